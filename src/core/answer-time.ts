@@ -1,13 +1,17 @@
-/** How soon a peer answers. Who is sent something at once, and who may wait for it, is decided by that. */
+/**
+ * Tracks a peer's response time, which decides which peers are sent to immediately and which are deferred.
+ */
 import type { Millis } from "./machine.ts";
 
 /** Weight of the latest answer in the mean. */
 const WEIGHT = 0.1;
-/** Whoever is asked at once stays so until another one answers in less than half its time, and this much sooner. */
+/**
+ * Hysteresis: a peer is deferred only once another one responds in under half its time, and this much sooner.
+ */
 const HEAD_START_MS = 1;
 
 export class AnswerTime {
-  /** Of the last answers; 0: there was none. */
+  /** Moving average of recent response times; 0 before the first response. */
   mean: Millis = 0;
   #asked: { readonly at: Millis; readonly upTo: number } | null = null;
 
@@ -16,7 +20,7 @@ export class AnswerTime {
     this.#asked ??= { at: now, upTo };
   }
 
-  /** Everything up to there has been answered. */
+  /** Records that all requests up to `upTo` have been answered. */
   answered(now: Millis, upTo: number): void {
     if (this.#asked === null || upTo < this.#asked.upTo) return;
     const time = now - this.#asked.at;
@@ -24,12 +28,14 @@ export class AnswerTime {
     this.#asked = null;
   }
 
-  /** Whatever was asked will not be answered. */
+  /** Forgets outstanding requests, which will never be answered. */
   forget(): void {
     this.#asked = null;
   }
 
-  /** The least is asked at once. What is under way counts as soon as it takes longer than usual. */
+  /**
+   * The lowest rank is sent to immediately. An outstanding request counts once it takes longer than usual.
+   */
   rank(now: Millis, isSpared: boolean): Millis {
     const time = this.#asked === null ? this.mean : Math.max(this.mean, now - this.#asked.at);
     return isSpared ? time : Math.max(0, time / 2 - HEAD_START_MS);

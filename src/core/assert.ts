@@ -1,11 +1,11 @@
-/** A broken invariant: a defect of Kvorum, never the result of bad input. Whoever catches it stops the replica. */
+/** A broken invariant: a bug in Kvorum, never the result of bad input. The catcher must stop the replica. */
 export class InvariantError extends Error {
   override readonly name = "InvariantError";
 }
 
 /**
- * Stays on in production: what must hold is checked where it is relied upon. A message with numbers in it costs more than all that a hot path does
- * besides: there it is a function.
+ * Asserts a condition, also in production. On hot paths pass the message as a function: formatting numbers
+ * costs more than the rest of the path.
  */
 export function invariant(condition: boolean, message: string | (() => string)): asserts condition {
   if (!condition) throw new InvariantError(typeof message === "string" ? message : message());

@@ -1,6 +1,7 @@
 /**
- * On how many disks an acknowledged write is, and when a shard has to serve: two columns of the README's table, as
- * functions of the rows in replications.ts. The simulator holds every protocol to them while faults last.
+ * Durability and availability guarantees: on how many disks an acknowledged write is, and when a shard must
+ * serve. These are two columns of the README's table, derived from the rows in replications.ts. The simulator
+ * checks every protocol against them during faults.
  */
 import type { NodeId } from "./ids.ts";
 import { IN_SYNC_VERSION, majorityOf, minInSyncOf, promisedDisks } from "./in-sync.ts";
@@ -9,7 +10,7 @@ import { promisesOf, type ReplicationChoice } from "./replications.ts";
 
 export interface ShardSpec {
   readonly choice: ReplicationChoice;
-  /** As configured, however many of them are up. */
+  /** The configured replicas, whether up or not. */
   readonly replicas: readonly NodeId[];
   readonly clusterVersion: number;
   /** Under views: among any `enough` of these members, one has every acknowledged write. */
@@ -20,7 +21,10 @@ export interface ShardSpec {
 export const hasOldViews = ({ choice, clusterVersion }: ShardSpec): boolean =>
   promisesOf(choice.replication).needs === "view" && clusterVersion < IN_SYNC_VERSION;
 
-/** The fewest disks that have a write when it is acknowledged, whatever has failed. `ack`: what the write asks for. */
+/**
+ * The fewest disks that have a write when it is acknowledged, whatever has failed. `ack`: what the write asks
+ * for.
+ */
 export function fewestDisks(shard: ShardSpec, ack?: Ack): number {
   const { choice, replicas } = shard;
   switch (promisesOf(choice.replication).needs) {
@@ -43,15 +47,15 @@ export interface Connectivity {
   linked(a: NodeId, b: NodeId): boolean;
   /** The node leads the system group, or reaches the node that does. */
   reachesSystemLeader(node: NodeId): boolean;
-  /** The node has done so at some time since its process started, and so knows which keyspaces there are. */
+  /** The node has reached the system leader since its process started, and so knows the keyspaces. */
   knowsCatalog(node: NodeId): boolean;
 }
 
 export type Access = "read" | "write";
 
 /**
- * Whether some node has to serve such requests, once these circumstances have lasted for a few seconds. A shard may
- * well serve in worse ones.
+ * Whether some node has to serve such requests, once these circumstances have lasted for a few seconds. A
+ * shard may well serve in worse ones.
  */
 export function mustServe(shard: ShardSpec, access: Access, world: Connectivity): boolean {
   const { choice, replicas, lastView } = shard;

@@ -4,43 +4,51 @@
  */
 import { type Bytes, joined, Pieces } from "./pieces.ts";
 
-/** Malformed bytes: where reading stopped and why. Input from a peer or a disk, never a defect of the caller. */
+/**
+ * Malformed bytes: where reading stopped and why. Input from a peer or a disk, never a defect of the caller.
+ */
 export class CodecError extends Error {
   override readonly name = "CodecError";
 }
 
 const EMPTY = new Uint8Array(0);
-/** Eight bytes to turn a number into; a view on every buffer would cost more than all that is read through it. */
+/** Scratch space for converting doubles. A view on every buffer would cost more than the reads through it. */
 const F64 = new Uint8Array(8);
 const F64_VIEW = new DataView(F64.buffer);
 const SMALLEST = 256;
-/** A writer that is used again starts with what it needed last, up to this. */
+/** A reused writer starts with the capacity that it last needed, up to this limit. */
 const LARGEST_KEPT = 1 << 16;
-/** A buffer that a large result has made longer is not kept for small ones. */
+/** A slab that a large result has grown beyond this size is not kept for small results. */
 const LARGEST_SLAB = 1 << 20;
 
-/** V8 keeps arrays of up to so many bytes in its own heap, which makes them ten times cheaper than a view of a buffer. */
+/**
+ * V8 keeps arrays of up to so many bytes in its own heap, which makes them ten times cheaper than a view of a
+ * buffer.
+ */
 export const ON_HEAP_BYTES = 64;
 
 const COPIED_ONE_BY_ONE = 24;
-/** From here on a payload is referred to. */
+/** Payloads of at least this size are referenced instead of copied. */
 export const LARGE_PAYLOAD_BYTES = 32 * 1024;
 
 /**
- * A byte buffer that grows by doubling. `finish` hands out what was written, without a copy unless it is short, and resets
- * the writer. With `slabs`, several results share one buffer of up to 64 KiB, which spares an allocation each: for what is
- * forgotten soon, or all at about the same time, as the buffer lives as long as any of them. With `refers`,
- * a large `payload` is not copied before `finish`, and not at all for `finishInPieces`: for payloads that never change.
+ * A byte buffer that grows by doubling. `finish` returns the bytes written, without a copy unless they are
+ * few, and resets the writer.
+ *
+ * With `slabs`, several results share one buffer of up to 64 KiB, which saves an allocation each. The buffer
+ * lives as long as any of them, so use it for results with short or similar lifetimes. With `refers`, a large
+ * `payload` is not copied before `finish`, and not at all by `finishInPieces`; such payloads must never
+ * change.
  */
 export class ByteWriter {
   #bytes: Uint8Array = EMPTY;
-  /** What is being written begins here. */
+  /** Offset at which the current result begins. */
   #start = 0;
   #end = 0;
   #nextCapacity: number;
   readonly #slabs: boolean;
   readonly #refers: boolean;
-  /** What comes before `#start` in the result, up to the last large payload. */
+  /** The parts of the result before `#start`, up to the last large payload. */
   #parts: Uint8Array[] | null = null;
   #partsBytes = 0;
 
@@ -93,7 +101,7 @@ export class ByteWriter {
     const target = this.#bytes;
     let at = this.#end;
     this.#end += length;
-    // A call of `set` costs more than copying so few.
+    // For a few bytes, a loop is cheaper than calling `set`.
     if (length > COPIED_ONE_BY_ONE) target.set(bytes, at);
     else for (let i = 0; i < length; i++) target[at++] = bytes[i]!;
   }
@@ -104,7 +112,7 @@ export class ByteWriter {
     this.raw(bytes);
   }
 
-  /** As `bytes`, for what may be large. */
+  /** Like `bytes`, for data that may be large. */
   payload(bytes: Uint8Array): void {
     this.varint(bytes.length);
     if (bytes.length < LARGE_PAYLOAD_BYTES || !this.#refers) {
@@ -123,7 +131,7 @@ export class ByteWriter {
     for (let i = 0; i < text.length; i++) this.#bytes[this.#end++] = text.charCodeAt(i);
   }
 
-  /** What was written so far. The writer starts over and changes it no more. */
+  /** Returns the bytes written so far and resets the writer, which never modifies them again. */
   finish(): Uint8Array {
     return this.#parts === null ? this.#take() : joined(this.finishInPieces());
   }
@@ -163,7 +171,7 @@ export class ByteWriter {
 
   #grow(more: number): void {
     const length = this.#end - this.#start;
-    // Of a slab only what is being written moves to the next one.
+    // With slabs, only the unfinished result is copied to the new buffer.
     const grown = new Uint8Array(Math.max(length + more, length * 2, this.#nextCapacity));
     if (length > 0) grown.set(this.#bytes.subarray(this.#start, this.#end));
     if (this.#slabs) this.#nextCapacity = Math.min(LARGEST_KEPT, this.#nextCapacity * 2);
@@ -180,10 +188,13 @@ function copyOf(bytes: Uint8Array, from: number, to: number): Uint8Array {
   return copy;
 }
 
-/** Reads what `ByteWriter` wrote. Every read is bounds-checked; a length is checked before anything is made of it. */
+/**
+ * Reads what `ByteWriter` wrote. Every read is bounds-checked; a length is checked before anything is made of
+ * it.
+ */
 export class ByteReader {
   readonly #bytes: Uint8Array;
-  /** Of `#bytes`, once a view was made: V8 does not inline that getter. */
+  /** Cached buffer of `#bytes`, set by the first view: V8 does not inline that getter. */
   #buffer: ArrayBufferLike | null = null;
   #offset = 0;
 
@@ -234,7 +245,7 @@ export class ByteReader {
   /** `length` raw bytes as a view into the source, not a copy. */
   raw(length: number): Uint8Array {
     this.#need(length);
-    // Not `subarray`: of a Node Buffer that costs twice as much, and gives another one.
+    // Avoid `subarray`: on a Node Buffer it costs twice as much and returns another Buffer.
     this.#buffer ??= this.#bytes.buffer;
     const out = new Uint8Array(this.#buffer, this.#bytes.byteOffset + this.#offset, length);
     this.#offset += length;
@@ -251,7 +262,7 @@ export class ByteReader {
     return binaryString(this.bytes());
   }
 
-  /** Throws unless everything has been read: trailing bytes mean that the format is not what we think. */
+  /** Throws unless everything has been read: trailing bytes indicate a different format. */
   end(): void {
     if (this.remaining !== 0)
       throw new CodecError(`${this.remaining} bytes left over at offset ${this.#offset}`);
@@ -264,7 +275,10 @@ export class ByteReader {
   }
 }
 
-/** One array for each short length: V8 takes arguments from an ordinary array much faster than from a typed one. */
+/**
+ * One array for each short length: V8 takes arguments from an ordinary array much faster than from a typed
+ * one.
+ */
 const SHORT_CODES: readonly number[][] = Array.from({ length: 65 }, (_, length) => [
   ...new Uint8Array(length),
 ]);

@@ -1,18 +1,23 @@
-/** How watchers keep the changes of a key in order when it moves to another shard (src/data/shard/ranges/SPEC.md, M8). */
+/**
+ * How watchers keep the changes of a key in order when it moves to another shard
+ * (src/data/shard/ranges/SPEC.md, M8).
+ */
 import type { GroupId } from "./ids.ts";
 
 /** An event without changes: keys have left the shard, or have arrived. */
 export interface Crossing {
   readonly revision: number;
   readonly changes: readonly never[];
-  /** Of an arrival: where they left. */
+  /** For an arrival: the shard and revision at which the keys left. */
   readonly follows?: { readonly group: GroupId; readonly revision: number };
 }
 
 /** The watch of a shard that had to stop at an arrival is opened again after this time. */
 export const CROSSING_RETRY_MS = 25;
 
-/** Up to which revision these events may be told, given how far the other shards have been. */
+/**
+ * The revision up to which these events may be delivered, given how far the other shards have been delivered.
+ */
 export function tellableUpTo(
   events: readonly Omit<Crossing, "changes">[],
   upTo: number,

@@ -1,6 +1,7 @@
 /**
- * How a watch ends at a node that no longer hears of its shard's changes. The code is `no-leader`, after which
- * clients of every version try another node; the detail tells it from a node that is only starting.
+ * The error that ends a watch on a node that no longer receives its shard's changes. The code is `no-leader`,
+ * on which clients of every version try another node; the detail distinguishes it from a node that is
+ * starting.
  */
 import type { ErrorCode } from "./errors.ts";
 

@@ -28,7 +28,10 @@ export function fixedText(value: number, decimals: number): string {
   return (Object.is(value, -0) ? "-" : "") + tieToEven(value.toFixed(decimals), value, decimals);
 }
 
-/** JavaScript rounds a tie away from zero, C to the even digit. A binary fraction ends in 25 or 75, so only a 3 can be wrong. */
+/**
+ * JavaScript rounds a tie away from zero, C to the even digit. A binary fraction ends in 25 or 75, so only a
+ * 3 can be wrong.
+ */
 function tieToEven(text: string, value: number, decimals: number): string {
   return text.endsWith("3") && Math.abs(value * 2 ** (decimals + 1)) % 2 === 1
     ? `${text.slice(0, -1)}2`

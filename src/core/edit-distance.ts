@@ -1,4 +1,6 @@
-/** The fewest insertions, deletions, replacements and swaps of neighbours that turn one word into the other. */
+/**
+ * The fewest insertions, deletions, replacements and swaps of neighbours that turn one word into the other.
+ */
 export function editDistance(from: string, to: string): number {
   let before: number[] = [];
   let row = Array.from({ length: to.length + 1 }, (_, index) => index);

@@ -1,4 +1,4 @@
-/** `docs/ERRORS.md`, from the tables. */
+/** Generates `docs/ERRORS.md` from the error tables. */
 import { ERRORS, HTTP_ERRORS } from "./errors.ts";
 
 const INTRODUCTION = `# Errors

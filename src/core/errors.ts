@@ -1,18 +1,19 @@
 /**
- * Every error that a caller can meet, in one table: a code, a sentence, a hint, and whether it is **definite**.
- * Definite: the operation did not happen and never will, so it is safe to do it again. Indefinite: it may have happened
- * or may still happen; only a read, or a retry under the same session, can tell.
+ * Every error that a caller can meet, in one table: a code, a sentence, a hint, and whether it is
+ * **definite**. Definite: the operation did not happen and never will, so it is safe to do it again.
+ * Indefinite: it may have happened or may still happen; only a read, or a retry under the same session, can
+ * tell.
  */
 interface ErrorRow {
   readonly definite: boolean;
-  /** Of HTTP. */
+  /** The HTTP status code. */
   readonly status: number;
   readonly sentence: string;
   /** What to do about `sentence`. Replies that shards remember contain it, so replicas must agree on it. */
   readonly hint: string;
   /**
-   * For an error with a message of its own, where the code has causes that `hint` is not true of. Empty: nothing is
-   * true of them all. Whoever raises the error may give a better hint.
+   * The hint for an error with its own message, where `hint` does not fit every cause of the code. Empty if
+   * no hint fits them all. The code that raises the error may supply a better one.
    */
   readonly generalHint?: string;
 }
@@ -321,7 +322,7 @@ export const ERRORS = {
 
 export type ErrorCode = keyof typeof ERRORS;
 
-/** What only HTTP refuses: a path, a method, a header, a precondition. All of them are definite. */
+/** Errors specific to HTTP: a bad path, method, header or precondition. All are definite. */
 export const HTTP_ERRORS = {
   "no-such-key": {
     status: 404,
@@ -416,10 +417,10 @@ const MAY_PASS: ReadonlySet<ErrorCode> = new Set([
   "unreachable",
 ]);
 
-/** A definite error that another attempt, a little later or elsewhere, may not meet. */
+/** Whether the error is definite and transient: a retry, later or on another node, may succeed. */
 export const mayPass = (code: ErrorCode): boolean => MAY_PASS.has(code);
 
-/** The hint of a row that is true of an error with this message; empty if there is none. */
+/** The row's hint that applies to an error with this message; empty if there is none. */
 export function hintFor(
   { sentence, hint, generalHint = hint }: Omit<ErrorRow, "definite">,
   message: string,
@@ -429,7 +430,10 @@ export function hintFor(
 
 const NOT_DONE = "It was not done.";
 
-/** An error reply of Kvorum ends with whether it was done, and then its hint. `hint` is null for any other text. */
+/**
+ * An error reply of Kvorum ends with whether it was done, and then its hint. `hint` is null for any other
+ * text.
+ */
 export function splitHint(reply: string): { readonly text: string; readonly hint: string | null } {
   const parts = /^(.* It (?:was not|may have been) done\.) ?(.*)$/s.exec(reply);
   return parts === null ? { text: reply, hint: null } : { text: parts[1]!, hint: parts[2]! };
@@ -441,7 +445,8 @@ export function hintOf(code: ErrorCode, message: string): string {
   const { text, hint } = splitHint(message);
   // Older nodes, and replies that shards remember, end with the row's hint whatever the cause is.
   if (hint === null || hint === row.hint) return hintFor(row, text);
-  // An indefinite error may quote the refusal of one attempt, whose "try again" would have the work done twice.
+  // An indefinite error may quote the refusal of one attempt, whose "try again" would have the work done
+  // twice.
   return !row.definite && text.endsWith(NOT_DONE) ? hintFor(row, text) : hint;
 }
 

@@ -1,6 +1,10 @@
+/** Format versioning of stored JSON. */
 import { DiskError } from "./world.ts";
 
-/** Stored JSON without a `format` has format 1. A newer one would parse, and be misread; it is no damage, so nothing may heal it. */
+/**
+ * Parses stored JSON; without a `format` field it has format 1. A newer format would parse but be misread.
+ * That is not corruption, so it must not trigger a repair.
+ */
 export function parseStored<Fields extends object>(text: string, path: string, known: number): Fields {
   const stored = JSON.parse(text) as Fields & { readonly format?: number };
   const { format = 1 } = stored;

@@ -1,7 +1,7 @@
 /**
- * MurmurHash3_x86_128 (Austin Appleby, SMHasher, in the public domain): fast where numbers have 32 bits, the same on every
- * machine. **Not cryptographic**: whoever chooses the bytes can make them collide. It places keys and finds accidental
- * differences; it protects nothing from an adversary.
+ * MurmurHash3_x86_128 (Austin Appleby, SMHasher, in the public domain): fast where numbers have 32 bits, the
+ * same on every machine. **Not cryptographic**: whoever chooses the bytes can make them collide. It places
+ * keys and finds accidental differences; it protects nothing from an adversary.
  */
 
 /** Two halves, each a whole number below 2^32. */
@@ -14,7 +14,10 @@ const C1 = 0x239b_961b;
 const C2 = 0xab0e_9789;
 const C3 = 0x38b3_4ae5;
 const C4 = 0xa1e3_8b93;
-/** Bytes behind the last whole block; zeros where there are none change nothing, as in the original's fall-through. */
+/**
+ * Bytes behind the last whole block; zeros where there are none change nothing, as in the original's
+ * fall-through.
+ */
 const TAIL = new Uint8Array(16);
 
 /** The first 64 of the 128 bits. `seed`: 32 bits. */

@@ -1,4 +1,7 @@
-/** Branded identifiers. A brand costs nothing at run time and keeps a node's id from being passed as a group's. */
+/**
+ * Branded identifiers. A brand costs nothing at run time and keeps a node's id from being passed as a
+ * group's.
+ */
 
 import { invariant } from "./assert.ts";
 
@@ -6,8 +9,9 @@ declare const brand: unique symbol;
 type Branded<T, B extends string> = T & { readonly [brand]: B };
 
 /**
- * The identity of one data directory, a positive integer below 2^32. It is never reused: a node whose directory was lost
- * comes back under the same name and a new id, because its votes and its log are gone (Raft assumes stable storage).
+ * The identity of one data directory, a positive integer below 2^32. It is never reused: a node whose
+ * directory was lost comes back under the same name and a new id, because its votes and its log are gone
+ * (Raft assumes stable storage).
  */
 export type NodeId = Branded<number, "NodeId">;
 
@@ -21,8 +25,9 @@ export type RequestId = Branded<number, "RequestId">;
 export type WriteId = Branded<number, "WriteId">;
 
 /**
- * One life of one replica of a merging shard: names its events (dots) and stamps. Unlike a `NodeId` it is also new when a node gets a shard
- * again that it had lost or given away, since that replica counts its events from 1 again. Below 2^53.
+ * One incarnation of a replica of a merging shard; it identifies the replica's events (dots) and stamps.
+ * Unlike a `NodeId`, it also changes when a node regains a shard that it had lost or given away, because the
+ * new replica numbers its events from 1 again. Below 2^53.
  */
 export type ReplicaId = Branded<number, "ReplicaId">;
 
@@ -33,13 +38,16 @@ export const writeId = (value: number): WriteId => value as WriteId;
 
 export const replicaId = (value: number): ReplicaId => value as ReplicaId;
 
-/** `life`: a whole number below 2^31, drawn by chance when the replica is created. */
+/** `life` is an integer below 2^31, chosen at random when the replica is created. */
 export function replicaOf(node: NodeId, life: number): ReplicaId {
   invariant(node < NODES_IN_REPLICA_IDS && life >= 0 && life < LIVES, `no replica ${life} of node ${node}`);
   return replicaId(life * NODES_IN_REPLICA_IDS + node);
 }
 
-/** A further name under which only this replica writes: another life of its node, as unlikely to be drawn as its own. */
+/**
+ * An extra id under which only this replica writes: another incarnation of its node, equally unlikely to
+ * collide.
+ */
 export const aliasOf = (replica: ReplicaId, rank: number): ReplicaId =>
   replicaOf(
     nodeId(replica % NODES_IN_REPLICA_IDS),
@@ -51,5 +59,8 @@ const LIVES = 2 ** 31;
 
 export const SYSTEM_GROUP: GroupId = groupId(0);
 
-/** Enough of a cluster's id to tell its watch positions from those of another one, with the same group numbers. */
+/**
+ * A prefix of the cluster id, enough to tell its watch positions from another cluster's with the same group
+ * ids.
+ */
 export const clusterTag = (cluster: string): number => Number.parseInt(cluster.slice(0, 8), 16) || 0;

@@ -1,6 +1,6 @@
 /**
- * How many replicas a shard needs where views say which ones take part (views.ts). `replicas` is always the number
- * that the shard is configured to have, however many of them are up.
+ * Minimum replica counts for shards whose membership is set by views (views.ts). `replicas` is always the
+ * configured number, however many are up.
  */
 import type { Ack } from "./machine.ts";
 import { promisesOf, type ReplicationChoice } from "./replications.ts";
@@ -10,10 +10,10 @@ export const IN_SYNC_VERSION = 5;
 
 type Choice = Pick<ReplicationChoice, "replication" | "ack" | "answer" | "minInSync">;
 
-/** How many of `count` outnumber the others. */
+/** The smallest majority of `count`. */
 export const majorityOf = (count: number): number => Math.floor(count / 2) + 1;
 
-/** Its writes wait for every member of the view: `chain`, and `ack: all`. */
+/** Whether writes wait for every member of the view: `chain`, and `ack: all`. */
 export const waitsForAll = ({ replication, ack, answer }: Choice): boolean =>
   promisesOf(replication).views === true && answer === undefined && (ack ?? "all") === "all";
 
@@ -22,8 +22,8 @@ export const quorumOf = ({ minInSync }: Choice, replicas: number): number =>
   typeof minInSync === "number" ? Math.min(minInSync, replicas) : majorityOf(replicas);
 
 /**
- * The fewest replicas with which a shard takes writes. Keyspaces that wait for all and have no `minInSync` are older
- * than that option, and were promised to go on with one.
+ * The fewest replicas with which a shard takes writes. Keyspaces that wait for all and have no `minInSync`
+ * are older than that option, and were promised to go on with one.
  */
 export function minInSyncOf(choice: Choice, replicas: number): number {
   const goesOnAlone = choice.minInSync === undefined && (choice.ack === "primary" || waitsForAll(choice));
@@ -31,8 +31,8 @@ export function minInSyncOf(choice: Choice, replicas: number): number {
 }
 
 /**
- * The fewest disks that have a write when it is acknowledged, whatever has failed. `ack`: what this one write asks
- * for, where that can be chosen.
+ * The fewest disks that have a write when it is acknowledged, whatever has failed. `ack`: what this one write
+ * asks for, where that can be chosen.
  */
 export function promisedDisks(choice: Choice, replicas: number, ack: Ack | undefined = choice.ack): number {
   if (ack === "primary" || choice.answer === "first") return 1;

@@ -1,12 +1,12 @@
 /**
- * Waiting without polling, for nodes and typed clients alike: try a command, and try it again when its key has changed or the
- * time has come that its reply named.
+ * Blocking waits without polling, shared by nodes and typed clients: try a command, and retry when its key
+ * changes or at the time that its reply named.
  *
- * No wake-up is lost. Changes and attempts are numbered by one counter, and a waiter is due while its key has changed since its
- * last attempt *began*. The start of a watch counts as a change, which covers whatever happened while nobody was watching.
+ * No wake-up is lost. One counter numbers changes and attempts, and a waiter is due if its key has changed
+ * since its last attempt *began*. The start of a watch counts as a change, which covers the unwatched time.
  *
- * Waiters for the same thing form a line, of which only the front tries again: if that fails, the others would too. Whoever waits
- * for several keys stands in a line at each.
+ * Waiters for the same thing form a line (a queue). Only the front retries: if it fails, the others would
+ * too. A waiter for several keys joins a line for each.
  */
 import { binaryBytes, binaryString } from "./bytes.ts";
 import { isCutOff } from "./cut-off.ts";
@@ -15,30 +15,38 @@ import type { GroupId } from "./ids.ts";
 import type { Millis } from "./machine.ts";
 import type { Clock, TimerHandle } from "./world.ts";
 
-/** An attempt that did not get what it wanted. It must not have changed the key for watchers, or waiters wake each other for ever. */
+/**
+ * A failed attempt. It must not have caused a watch event on the key, or waiters would wake each other
+ * forever.
+ */
 export interface NotYet {
   /** When an attempt may succeed without any change, as at the end of a lease; null: only after a change. */
   readonly retryAfter: Millis | null;
-  /** When this waiter has to try again wherever it stands, to keep its place in the shard. */
+  /** When this waiter must retry regardless of its position, to keep its place in the shard. */
   readonly refreshAfter?: Millis;
-  /** Its place, where the shard decides the order: the lowest is first. Default: the order of arrival. */
+  /** The waiter's position, if the shard decides the order; lowest first. Default: order of arrival. */
   readonly rank?: number;
 }
 
 export type WaitEnd = "done" | "timeout" | "cancelled";
 
 export interface Wait {
-  /** Whole, with the keyspace's prefix. A change of any of them is a reason to try again. */
+  /** Full keys, including the keyspace prefix. A change to any of them triggers a retry. */
   readonly keys: readonly Uint8Array[];
   /** Names what is waited for. Waiters for one key share a line if this is equal; null shares none. */
   readonly line: string | null;
   /** Infinity: for ever. The first attempt is made in any case, at once. */
   readonly timeout: Millis;
-  /** Calls back once; null ends the wait. It has to see all committed changes: a write, or a linearizable read. */
+  /**
+   * Calls back once; null ends the wait. Must see all committed changes: use a write or a linearizable read.
+   */
   attempt(tried: (notYet: NotYet | null) => void): void;
-  /** Once, and never during an attempt: one that succeeds after the deadline or a cancellation is still `done`. */
+  /**
+   * Called once, never during an attempt. An attempt that succeeds after the deadline or a cancellation is
+   * `done`.
+   */
   ended(end: WaitEnd): void;
-  /** Nothing is heard of a key's shard any more, and why. The wait goes on unless it is cancelled. */
+  /** Reports that a key's shard has become unreachable, and why. The wait continues unless cancelled. */
   onCutOff?(detail: string): void;
 }
 
@@ -53,17 +61,17 @@ interface ShardListener {
 export interface KeyWaitsHost {
   readonly clock: Pick<Clock, "now" | "setTimer">;
   groupOf(key: Uint8Array): GroupId | null;
-  /** Where keys move: all shards that those of this one may get to, itself included. */
+  /** For keyspaces whose keys move: all shards that this shard's keys may move to, including itself. */
   reachOf?(group: GroupId): readonly GroupId[] | undefined;
-  /** From the present on. Calls back neither before it returns nor after `close`. */
+  /** Watches from now on. Never calls back before it returns or after `close`. */
   watch(group: GroupId, prefix: Uint8Array, listener: ShardListener): { close(): void };
 }
 
-/** Nodes of older versions do not say that they are cut off: a watch that is silent for so long is opened anew. */
+/** Older nodes do not report being cut off, so a watch that is silent for this long is reopened. */
 export const LONGEST_SILENCE_MS = 10_000;
-/** After a failure that passes. */
+/** The retry after a transient failure. */
 export const SOON: NotYet & { readonly retryAfter: Millis } = { retryAfter: 100, refreshAfter: 100 };
-/** Attempts of one line. */
+/** Limit on concurrent attempts per line. */
 const MOST_AT_A_TIME = 128;
 /** Timers overflow after 24 days. */
 const LONGEST_TIMER_MS = 86_400_000;
@@ -86,11 +94,14 @@ interface Waiter {
 interface Line {
   readonly waited: WaitedKey;
   readonly name: string | number;
-  /** By rank, from the end of their first attempt on. */
+  /** Sorted by rank. A waiter is added when its first attempt ends. */
   readonly waiters: Waiter[];
-  /** With those in their first attempt. */
+  /** The number of waiters, including those in their first attempt. */
   size: number;
-  /** Successes in a row. So many try at a time, which serves n waiters in log n round trips when there is enough for all. */
+  /**
+   * Consecutive successes. This many waiters try concurrently, so n waiters are served in log n round trips
+   * if all can succeed.
+   */
   streak: number;
 }
 
@@ -262,7 +273,7 @@ export class KeyWaits {
     }
   }
 
-  /** Those who wait for a key that lies in another shard by now try again, and then watch that shard. */
+  /** Waiters whose key has moved to another shard retry, and then watch that shard. */
   followKeys(): void {
     for (const watch of Array.from(this.#watches.values())) {
       const reach = this.#host.reachOf?.(watch.group) ?? [watch.group];
@@ -274,7 +285,7 @@ export class KeyWaits {
     }
   }
 
-  /** False: the key has no shard now. */
+  /** Returns false if the key currently has no shard. */
   #watch(waited: WaitedKey): boolean {
     if (waited.watch !== null) return true;
     const { name } = waited;
@@ -292,7 +303,7 @@ export class KeyWaits {
     }
     watch.keys.add(waited);
     waited.watch = watch;
-    // It may have started while the attempt was under way.
+    // The watch may have started during the attempt.
     waited.changed = Math.max(waited.changed, watch.since);
     return true;
   }
@@ -327,7 +338,7 @@ export class KeyWaits {
     this.#review(watch, LONGEST_SILENCE_MS);
   }
 
-  /** As one watch, which ends with the first of them. */
+  /** Combines the shards' watches into one, which ends as soon as any of them does. */
   #watchAll(group: GroupId, prefix: Uint8Array, listener: ShardListener): { close(): void } {
     const groups = this.#host.reachOf?.(group);
     if (groups === undefined) return this.#host.watch(group, prefix, listener);
@@ -340,13 +351,14 @@ export class KeyWaits {
     return { close };
   }
 
-  /** A watch outlives its waiters until then: whoever takes one thing after the other does not open one for each. */
+  /** A watch outlives its waiters until this review, so that consecutive waits reuse it. */
   #review(watch: SharedWatch, after: Millis): void {
     watch.heard = false;
     watch.timer?.cancel();
     watch.timer = this.#host.clock.setTimer(after, () => {
       if (watch.keys.size === 0 || watch.since === 0) {
-        // The attempts meet whatever is wrong for good, such as a dropped keyspace; otherwise they open another watch.
+        // The retries report any permanent error, such as a dropped keyspace; otherwise they open a new
+        // watch.
         this.#drop(watch);
         this.#wake(watch.keys);
       } else if (watch.heard) this.#review(watch, LONGEST_SILENCE_MS);

@@ -1,6 +1,7 @@
 /**
- * The cluster's name for a keyspace that a program declares in camelCase: `userProfiles` is `user-profiles`. Names in
- * the cluster have no capitals, so that grants, and files on disks that ignore case, cannot confuse two of them.
+ * The cluster's name for a keyspace that a program declares in camelCase: `userProfiles` is `user-profiles`.
+ * Names in the cluster have no capitals, so that grants, and files on disks that ignore case, cannot confuse
+ * two of them.
  */
 export const keyspaceNameOf = (declared: string): string =>
   declared.replace(/([a-z\d])([A-Z])/g, "$1-$2").toLowerCase();

@@ -1,21 +1,23 @@
 /**
- * The contract between a **merging** protocol (gossip, quorum) and its host: what `machine.ts` is for ordered ones.
+ * The contract between a **merging** protocol (gossip, quorum) and its host; `machine.ts` is its counterpart
+ * for ordered protocols.
  *
- * The state of such a shard is a join-semilattice: any replica changes it on its own, the change leaves as a *delta*, and deltas may arrive
- * late, twice and in any order. So there is no log that all replicas share. Each replica has a log of its own: what was done
- * here and what was merged here, in the order in which it was applied here. Only recovery reads it.
+ * The state of such a shard is a join-semilattice: any replica changes it independently and sends the change
+ * as a *delta*, and deltas may arrive late, twice and in any order. So there is no shared log. Each replica
+ * logs its own commands and merges in the order in which it applied them, and only recovery reads that log.
  *
  * ```
- *   propose ──▶ persist ──(durable)──▶ apply ──▶ applied(delta) ──▶ sends; reply, once enough replicas have it
+ *   propose ──▶ persist ──(durable)──▶ apply ──▶ applied(delta) ──▶ sends; reply once enough replicas have it
  *   message ──▶ persist ──(durable)──▶ apply ──▶ applied        ──▶ acknowledgement to the sender
  * ```
  *
- * The rules H1 to H7 of `machine.ts` hold here too, with "log" read as this replica's own. In addition:
- *  - M1. Every entry that was handed out with `apply` is answered by one `applied`, in their order.
- *  - M2. A change leaves this node only after it is durable here (it comes with `applied`, which follows `apply`, which is
- *        held until its write is durable). Otherwise a crash could give the same dot to two events.
- *  - M3. `query` is answered by one `answer`, in any order; a failing disk stops the replica instead.
- *  - M4. The `Summary` that a machine was made with shows the state after the last `applied`; it never changes in a step.
+ * Rules H1 to H7 of `machine.ts` hold here too, with "log" meaning this replica's own. In addition:
+ * - M1. Every entry handed out with `apply` is answered by one `applied`, in order.
+ * - M2. A change leaves this node only after it is durable here (it comes with `applied`, which follows
+ *   `apply`, which is held until its write is durable). Otherwise a crash could give the same dot to two
+ *   events.
+ * - M3. `query` is answered by one `answer`, in any order; a failing disk stops the replica instead.
+ * - M4. The machine's `Summary` reflects the state after the last `applied`; it never changes during a step.
  */
 import type { ErrorCode } from "./errors.ts";
 import type { Hash64 } from "./hash64.ts";
@@ -28,48 +30,51 @@ import type { View } from "./views.ts";
 /** Numbers the queries of one machine. Local to the process. */
 export type QueryId = number;
 
-/** What a batch of commands changed, not yet encoded: only the state that made it knows what is in it. */
+/** The unencoded changes of a batch of commands. Opaque except to the state that produced it. */
 export interface ShortDelta {
-  /** About as many bytes as it takes encoded; at most `LONGEST_SHORT_DELTA`. */
+  /** Approximate encoded size in bytes; at most `LONGEST_SHORT_DELTA`. */
   readonly size: number;
 }
 
-/** So many bytes are encoded without a pause, in about a millisecond. */
+/** The most that is encoded without yielding, which takes about a millisecond. */
 export const LONGEST_SHORT_DELTA = 32 << 10;
 
-/** What a batch of commands changed. A long one is encoded already. */
+/** The changes of a batch of commands. A long delta is already encoded. */
 export type OwnDelta = ShortDelta | Uint8Array;
 
-/** What a machine may look at of the state that it replicates: in memory, and small. */
+/** The small, in-memory summary of the replicated state that a machine may read. */
 export interface Summary {
-  /** Over all items of the shard, of one shape on all replicas. */
+  /** Covers all items of the shard, and has the same shape on all replicas. */
   readonly tree: MerkleTree;
-  /** Which events this replica knows, encoded: everything in it is in the state, or was removed again. */
+  /** The encoded causal context: every event in it is in the state or has been removed. */
   context(): Uint8Array;
-  /** Everything that the other context knows, this replica knows. */
+  /** Whether this replica knows every event in the given context. */
   covers(context: Uint8Array): boolean;
-  /** Deltas of this replica, in their order and together not too long, encoded as one: without what one wrote and another one replaced. */
+  /**
+   * Joins consecutive deltas of this replica, of bounded total size, into one encoded delta without
+   * overwritten values.
+   */
   joined(deltas: readonly ShortDelta[]): Uint8Array;
 }
 
 /** A question about the items of the state, which may lie on the disk. */
 export type StateQuery =
-  /** All items of these leaves of the tree, up to about `maxBytes`, but those of some leaves at least. */
+  /** All items of these Merkle leaves, up to about `maxBytes`; always at least some whole leaves. */
   | { readonly type: "leaves"; readonly leaves: readonly number[]; readonly maxBytes: number }
   /** The items from a position of the tree's order on ("" is the start), up to about `maxBytes`. */
   | { readonly type: "page"; readonly from: string; readonly maxBytes: number }
-  /** The items that a read looked at. With a `digest`: only if they differ from what that stands for. */
+  /** The items that a read accessed. With a `digest`, only if they do not match it. */
   | { readonly type: "reading"; readonly reading: Uint8Array; readonly digest: Hash64 | null };
 
 export type StateAnswer =
-  /** `leaves`: those that `delta` has, the first ones of those that were asked for. */
+  /** `leaves`: the prefix of the requested leaves that `delta` covers. */
   | { readonly type: "leaves"; readonly leaves: readonly number[]; readonly delta: Uint8Array }
   /** `next`: where the following page starts; null after the last one. */
   | { readonly type: "page"; readonly delta: Uint8Array; readonly next: string | null }
   /** `delta`: null when the digests are equal. */
   | { readonly type: "reading"; readonly delta: Uint8Array | null };
 
-/** What this node is for the group, by the catalog. */
+/** The group's membership according to the catalog. */
 export interface GroupMembers {
   /** The N nodes that should hold the shard. */
   readonly holders: readonly NodeId[];
@@ -85,9 +90,9 @@ export interface GroupMembers {
 }
 
 /**
- * One entry of this replica's own log. A **command** runs against the state as it is and makes a delta. A **merge** joins a delta of
- * another replica. An **adoption** takes over the knowledge of another replica that has nothing which this one lacks: what it knows and neither has was
- * removed.
+ * One entry of this replica's own log. A **command** runs against the current state and produces a delta. A
+ * **merge** joins another replica's delta. An **adoption** takes over the causal context of a replica that
+ * has nothing this one lacks: events in that context that neither replica holds were removed.
  */
 export type MergingEntry =
   | {
@@ -103,13 +108,16 @@ export type MergingEntry =
 export type MergingInput<Message, Timer extends string> =
   | { readonly type: "start" }
   | { readonly type: "message"; readonly from: NodeId; readonly message: Message }
-  /** Replaces what was said before. Comes once before `start`. */
+  /** Replaces the previous membership. Given once before `start`. */
   | { readonly type: "members"; readonly members: GroupMembers }
-  /** A batch of commands. `w`: on how many replicas it has to be before it is acknowledged; gossip takes it as 1. */
+  /**
+   * A batch of commands. `w`: on how many replicas it has to be before it is acknowledged; gossip takes it as
+   * 1.
+   */
   | { readonly type: "propose"; readonly id: RequestId; readonly command: Uint8Array; readonly w: number }
   /**
-   * May a read be served? `reading` says what it looks at, `digest` what it saw here; `r`: how many replicas, this one included, have
-   * to be asked. Answered by `read-ready`, or a `reply` with an error.
+   * May a read be served? `reading` says what it looks at, `digest` what it saw here; `r`: how many replicas,
+   * this one included, have to be asked. Answered by `read-ready`, or a `reply` with an error.
    */
   | {
       readonly type: "read";
@@ -119,8 +127,9 @@ export type MergingInput<Message, Timer extends string> =
       readonly digest: Hash64;
     }
   /**
-   * The entry is part of the state now. `delta`: what a command changed, for the others; null when it changed nothing, and for all other
-   * entries. `taken`: false for a merge that was refused because too many events before it are missing here; anti-entropy brings it.
+   * The entry has been applied. `delta`: a command's changes, for the other replicas; null if it changed
+   * nothing, and for all other entries. `taken`: false for a merge rejected because too many earlier events
+   * are missing here; anti-entropy repairs that.
    */
   | {
       readonly type: "applied";
@@ -130,14 +139,19 @@ export type MergingInput<Message, Timer extends string> =
     }
   | { readonly type: "answer"; readonly id: QueryId; readonly answer: StateAnswer }
   | { readonly type: "timer"; readonly timer: Timer }
-  /** Somebody waits for what this peer has: begins anti-entropy with it now, unless an exchange is under way. */
+  /** Starts anti-entropy with the peer now, unless already running, because a request waits for its data. */
   | { readonly type: "exchange"; readonly peer: NodeId }
   /** Everything up to this write is durable on this node. */
   | { readonly type: "persisted"; readonly upTo: WriteId }
-  /** The transport has lost, or has got, its connection to the peer. Hints, not proofs. A peer of which nothing was said is reachable. */
+  /**
+   * The transport has lost or gained its connection to the peer. Only hints; peers are reachable by default.
+   */
   | { readonly type: "unreachable"; readonly peer: NodeId }
   | { readonly type: "reachable"; readonly peer: NodeId }
-  /** The state up to this index is durable in the state store: the log before it is no longer needed for recovery. */
+  /**
+   * The state up to this index is durable in the state store: the log before it is no longer needed for
+   * recovery.
+   */
   | { readonly type: "compact"; readonly upTo: LogIndex };
 
 export type MergingEffect<Message, Record, Timer extends string> =
@@ -145,44 +159,50 @@ export type MergingEffect<Message, Record, Timer extends string> =
   | { readonly type: "send"; readonly to: NodeId; readonly message: Message; readonly after?: WriteId }
   | { readonly type: "apply"; readonly entries: readonly MergingEntry[]; readonly after?: WriteId }
   | { readonly type: "query"; readonly id: QueryId; readonly query: StateQuery }
-  /** The reads under `ids` may be served once this replica has applied `index`. Unless something was `merged` for them, what they saw holds. */
+  /**
+   * The reads under `ids` may be served once this replica has applied `index`. Their results stand unless
+   * something was `merged` for them.
+   */
   | {
       readonly type: "read-ready";
       readonly ids: readonly RequestId[];
       readonly index: LogIndex;
       readonly merged: boolean;
     }
-  /** What became of a proposal, or of a read that cannot be served. */
+  /** The outcome of a proposal, or of a read that cannot be served. */
   | { readonly type: "reply"; readonly id: RequestId; readonly outcome: MergingOutcome }
   | { readonly type: "set-timer"; readonly timer: Timer; readonly min: Millis; readonly max: Millis }
   | { readonly type: "cancel-timer"; readonly timer: Timer }
-  /** A replica that stood in for others, or that the group no longer wants here, has handed over everything: it may be deleted. */
+  /** A stand-in or removed replica has handed off all its data and may be deleted. */
   | { readonly type: "retire" };
 
 export type MergingOutcome = { readonly ok: true } | { readonly ok: false; readonly error: ErrorCode };
 
-/** What a machine has counted since it was made; what is said to be a number "now" may fall again. */
+/** Counters since the machine was created. Those described as "now" are gauges. */
 export interface MergingCounts {
   /** Rumors that this replica still spreads, now. */
   readonly hotRumors: number;
   /** Deltas that came as rumors and were new here. */
   readonly deltasByRumor: number;
-  /** Anti-entropy that this replica began: until both had the same, or given up on the way. */
+  /** Anti-entropy exchanges started by this replica: completed, and abandoned. */
   readonly exchangesDone: number;
   readonly exchangesFailed: number;
-  /** Leaves of the Merkle tree that this replica fetched as they differed, and the bytes of items that anti-entropy brought, pushed ones included. */
+  /**
+   * Leaves of the Merkle tree that this replica fetched as they differed, and the bytes of items that
+   * anti-entropy brought, pushed ones included.
+   */
   readonly leavesReceived: number;
   readonly leafBytesReceived: number;
-  /** Kept for holders that could not be reached, now. */
+  /** Bytes of hints kept for unreachable holders, now. */
   readonly hintBytes: number;
   readonly hintsRefused: number;
-  /** Holders that were given everything that a replica in their place had. */
+  /** Completed handoffs from a stand-in replica to a holder. */
   readonly handoversDone: number;
   /** Replicas that were sent what a read found to be missing there. */
   readonly readRepairs: number;
   /** Writes that were refused, or given up, for want of W replicas. */
   readonly writesWithoutQuorum: number;
-  /** Deltas that could not be joined, as too much before them was missing here. */
+  /** Deltas that could not be joined because too many earlier events were missing here. */
   readonly deltasRefused: number;
 }
 
@@ -191,9 +211,15 @@ export interface RoundTrip {
   readonly milliseconds: Millis;
 }
 
-/** Recent operations of a coordinator, in no particular order. Its clock sees round trips only, never one way of them. */
+/**
+ * Latencies of a coordinator's recent operations, unordered. Only round trips can be measured, not one-way
+ * delays.
+ */
 export interface OperationTimes {
-  /** Milliseconds from a proposal until it was durable and applied at the coordinator, before it was sent to anybody. */
+  /**
+   * Milliseconds from a proposal until it was durable and applied at the coordinator, before it was sent to
+   * anybody.
+   */
   readonly durable: readonly Millis[];
   /** From a write's sending until the answer that it is durable and applied there. */
   readonly writes: readonly RoundTrip[];
@@ -205,7 +231,7 @@ export interface OperationTimes {
 export interface LastExchange {
   /** By the machine's clock. */
   readonly at: Millis;
-  /** Both had the same root from the start: nothing was missing anywhere. */
+  /** The Merkle roots were equal from the start, so nothing was missing on either side. */
   readonly same: boolean;
 }
 
@@ -213,8 +239,8 @@ export interface MergingMachine<Message, Record, Timer extends string> {
   /** Synchronous, total, deterministic. Throws only `InvariantError`. */
   step(now: Millis, input: MergingInput<Message, Timer>): readonly MergingEffect<Message, Record, Timer>[];
   /**
-   * A holder that has had all that some other holder had, or that the group began with: it may serve reads. A new replica is not ready until its first
-   * anti-entropy is complete.
+   * Whether this replica may serve reads: it is an initial holder, or has received all that another holder
+   * had. A new replica is not ready until its first anti-entropy exchange completes.
    */
   readonly isReady: boolean;
   /** Bytes of this replica's log that the state store does not have yet. */
@@ -231,5 +257,5 @@ export interface MergingMachine<Message, Record, Timer extends string> {
   checkpoint(): readonly Record[];
 }
 
-/** Records of merging protocols begin with a byte from here on: the log can tell them from others. */
+/** Records of merging protocols begin with at least this byte, which distinguishes them in the log. */
 export const FIRST_MERGING_RECORD = 0x80;

@@ -1,7 +1,7 @@
 /**
- * What replicas say about their Merkle trees, as bytes: parts of the messages of protocols. A family is the distance of its parent from the one
- * before, a bit for each child that holds anything, and eight bytes for each of those. Reading throws `CodecError` on anything that is not
- * written so; whether a tree has such nodes is for who asks it.
+ * Binary encoding of Merkle tree comparisons, used within protocol messages. A family is encoded as its
+ * parent's distance from the previous parent, a bit for each non-empty child, and eight bytes for each such
+ * child. Decoding throws `CodecError` on malformed input; the caller checks that its tree has these nodes.
  */
 import { type ByteReader, type ByteWriter, CodecError } from "./bytes.ts";
 import type { Hash64 } from "./hash64.ts";
@@ -50,7 +50,7 @@ export function readAscending(reader: ByteReader): readonly number[] {
   return numbers;
 }
 
-/** All of one fanout; their parents ascend. */
+/** The families must have the same fanout, and ascending parents. */
 export function writeFamilies(writer: ByteWriter, families: readonly MerkleFamily[]): void {
   writer.varint(families.length);
   const fanout = (families[0]?.hashes.length ?? 0) / 2;

@@ -1,5 +1,6 @@
 /**
- * A replica finds the leaves in which its Merkle tree differs from another's, walking only below nodes that differ.
+ * A replica finds the leaves in which its Merkle tree differs from another's, walking only below nodes that
+ * differ.
  *
  * ```
  *   asks                              answers
@@ -9,9 +10,9 @@
  *    | <-- their children --------------- |   level by level, until leaves differ
  * ```
  *
- * The side that answers keeps nothing. A write during the walk may show up as a difference, never hide one that was there at its start
- * and stays. Cost: two messages and one family of hashes for each level, for few differences; for each differing leaf at most
- * `depth` families.
+ * The side that answers keeps nothing. A write during the walk may show up as a difference, never hide one
+ * that was there at its start and stays. Cost: two messages and one family of hashes for each level, for few
+ * differences; for each differing leaf at most `depth` families.
  */
 import type { Hash64 } from "./hash64.ts";
 import type { MerkleTree } from "./merkle-tree.ts";
@@ -29,7 +30,7 @@ export interface DifferingLeaf {
   readonly theirs: Hash64;
 }
 
-/** Whose children a side is asked for first. */
+/** The node whose children are requested first. */
 export const ROOT = 0;
 
 /** The children of each of these nodes, none of which may be a leaf. */
@@ -38,8 +39,8 @@ export function familiesOf(tree: MerkleTree, parents: readonly number[]): readon
 }
 
 /**
- * One walk, at the side that asks. It begins with the root asked for, and goes deep before it goes on: at most
- * `depth * fanout * maxFamilies` nodes wait, however much differs.
+ * The requesting side of one comparison. It starts with the root requested and proceeds depth first, so at
+ * most `depth * fanout * maxFamilies` nodes are pending, however much differs.
  */
 export class MerkleWalk {
   readonly #tree: MerkleTree;
@@ -47,7 +48,7 @@ export class MerkleWalk {
   readonly #waiting: number[] = [];
   readonly #asked = new Set([ROOT]);
 
-  /** `maxFamilies`: in one message. */
+  /** `maxFamilies` is the limit per message. */
   constructor(tree: MerkleTree, maxFamilies = 64) {
     this.#tree = tree;
     this.#maxFamilies = maxFamilies;
@@ -58,14 +59,16 @@ export class MerkleWalk {
     return this.#asked.size > 0;
   }
 
-  /** Whose children to ask for next, ascending; empty when none waits. */
+  /** The nodes whose children to request next, ascending; empty if none is pending. */
   ask(): readonly number[] {
     const parents = this.#waiting.splice(-this.#maxFamilies).sort((a, b) => a - b);
     for (const parent of parents) this.#asked.add(parent);
     return parents;
   }
 
-  /** Families that were not asked for, or came before, are ignored, as are those of a tree of another fanout. */
+  /**
+   * Families that were not asked for, or came before, are ignored, as are those of a tree of another fanout.
+   */
   take(families: readonly MerkleFamily[]): readonly DifferingLeaf[] {
     const tree = this.#tree;
     const leaves: DifferingLeaf[] = [];

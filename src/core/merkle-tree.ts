@@ -1,25 +1,27 @@
 /**
- * An incremental Merkle tree (Merkle 1987) over the keys of a replica, for replicas to find out cheaply where they differ.
+ * An incremental Merkle tree (Merkle 1987) over the keys of a replica, for replicas to find out cheaply where
+ * they differ.
  *
- * A leaf stands for a range of key hashes, its bucket. Every node's hash is the XOR of the hashes of all entries (key and
- * version) below it: an incremental hash of a set (Bellare and Micciancio 1997), so that a change of one key costs one XOR
- * per level, the order of changes does not matter, no key is kept here, and what holds nothing is zero. Two
- * trees of one shape with different entries have the same hash by accident once in 2^64.
+ * A leaf stands for a range of key hashes, its bucket. Every node's hash is the XOR of the hashes of all
+ * entries (key and version) below it: an incremental hash of a set (Bellare and Micciancio 1997), so that a
+ * change of one key costs one XOR per level, the order of changes does not matter, no key is kept here, and
+ * what holds nothing is zero. Two trees of one shape with different entries have the same hash by accident
+ * once in 2^64.
  *
- * The tree is an array: the root is node 0, the children of node i are the `fanout` nodes from `i * fanout + 1` on. Level
- * by level, so an index means the same on every replica of the same shape.
+ * The tree is an array: the root is node 0, the children of node i are the `fanout` nodes from `i * fanout +
+ * 1` on. Level by level, so an index means the same on every replica of the same shape.
  */
 import { invariant } from "./assert.ts";
 import { ByteWriter } from "./bytes.ts";
 import { hash64, type Hash64 } from "./hash64.ts";
 
-/** Replicas that compare must have the same. */
+/** Replicas that compare trees must use the same shape. */
 export interface MerkleShape {
   /** Children of a node, 2 to 256. */
   readonly fanout: number;
   /** Levels below the root, from 1: there are `fanout ** depth` leaves, at most 2^22. */
   readonly depth: number;
-  /** Of all hashes: 32 bits. One that clients do not know makes it harder to aim at one leaf. */
+  /** The 32-bit seed of all hashes. A secret seed makes it harder for clients to target one leaf. */
   readonly seed: number;
 }
 
@@ -35,7 +37,7 @@ export class MerkleTree {
   readonly #hashes: Uint32Array;
   readonly #writer = new ByteWriter();
 
-  /** Without entries. Throws `RangeError` for a shape out of its bounds. Takes 8 bytes a node. */
+  /** Creates an empty tree of 8 bytes per node. Throws `RangeError` for a shape out of bounds. */
   constructor(shape: MerkleShape) {
     const { fanout, depth } = shape;
     const leaves = fanout ** depth;
@@ -50,9 +52,9 @@ export class MerkleTree {
   }
 
   /**
-   * A key goes from one version to another; null: is not there. A version is any bytes that are equal on two replicas
-   * if and only if the key's content is. `before` must be what was said last of this key: otherwise this tree
-   * differs from all others although its data does not, and every comparison says so.
+   * A key goes from one version to another; null: is not there. A version is any bytes that are equal on two
+   * replicas if and only if the key's content is. `before` must be what was said last of this key: otherwise
+   * this tree differs from all others although its data does not, and every comparison says so.
    */
   update(key: Uint8Array, before: Uint8Array | null, after: Uint8Array | null): void {
     const from = before === null ? NO_ENTRY : this.#entry(key, before);
@@ -60,7 +62,10 @@ export class MerkleTree {
     this.flip(this.leafOf(key), from.high ^ to.high, from.low ^ to.low);
   }
 
-  /** As `update`, for who knows the key's leaf: `high` and `low` are the XOR of the hashes of its entries before and after. */
+  /**
+   * Like `update`, for callers that know the leaf. `high` and `low` are the XOR of the old and new entry
+   * hashes.
+   */
   flip(leaf: number, high: number, low: number): void {
     const { fanout } = this.shape;
     for (let node = this.firstLeaf + leaf; ; node = ((node - 1) / fanout) | 0) {
@@ -75,7 +80,10 @@ export class MerkleTree {
     return hash64(entry, this.shape.seed);
   }
 
-  /** Gives a leaf the hash that it had in another tree of this shape: a tree is read back from its leaves alone. */
+  /**
+   * Gives a leaf the hash that it had in another tree of this shape: a tree is read back from its leaves
+   * alone.
+   */
   restore(leaf: number, hash: Hash64): void {
     invariant(leaf >= 0 && leaf < this.leaves, () => `no leaf ${leaf}`);
     const before = this.hashOf(this.firstLeaf + leaf);
@@ -142,7 +150,7 @@ export class MerkleTree {
     return this.#hashes.slice(2 * first, 2 * (first + this.shape.fanout));
   }
 
-  /** The key's length is part of it: what is key and what is version cannot be mistaken. */
+  /** Includes the key's length, so that the boundary between key and version is unambiguous. */
   #entry(key: Uint8Array, version: Uint8Array): Hash64 {
     this.#writer.bytes(key);
     this.#writer.raw(version);
@@ -150,7 +158,10 @@ export class MerkleTree {
   }
 }
 
-/** The smallest depth with which `keys` keys come to at most `keysPerLeaf` in a bucket, as far as a tree may be deep. */
+/**
+ * The smallest depth with which `keys` keys come to at most `keysPerLeaf` in a bucket, as far as a tree may
+ * be deep.
+ */
 export function depthFor(keys: number, fanout: number, keysPerLeaf: number): number {
   let depth = 1;
   while (fanout ** depth * keysPerLeaf < keys && fanout ** (depth + 1) <= MAX_LEAVES) depth++;

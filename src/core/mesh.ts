@@ -14,7 +14,7 @@ export interface Site {
   readonly mesh?: Mesh;
 }
 
-/** Without any other fields. */
+/** Copies only the fields of `Site`. */
 export const siteOf = ({ zone, mesh }: Site): Site => ({
   ...(zone === undefined ? {} : { zone }),
   ...(mesh === undefined ? {} : { mesh }),

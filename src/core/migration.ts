@@ -18,7 +18,9 @@ export interface Migration {
   readonly keys?: Readonly<Record<NodeId, number>>;
   /** Why the last attempt was given up. */
   readonly reason?: string;
-  /** Once done: the longest time for which a shard took no writes, of so many shards that have measured it. */
+  /**
+   * Once done: the longest time for which a shard took no writes, of so many shards that have measured it.
+   */
   readonly pause?: { readonly ms: number; readonly shards: number };
 }
 

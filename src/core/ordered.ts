@@ -1,13 +1,14 @@
 /**
- * What a host, and the node around it, ask the machine of an ordered protocol between its steps, whichever protocol it is. The steps themselves
- * are the contract in machine.ts.
+ * The queries that a host and its node make of any ordered protocol's machine between steps. The steps
+ * themselves are specified in machine.ts.
  */
 import type { NodeId } from "./ids.ts";
 import type { Ack, Codec, LogIndex, Machine, Millis, Vocabulary } from "./machine.ts";
 
 /**
- * Who belongs to a group. Lists are in ascending order and without duplicates. While `outgoing` is not empty, every decision needs a majority
- * of `voters` and one of `outgoing`. A learner is no voter; it may still be an outgoing one.
+ * A group's membership. Lists are ascending and without duplicates. While `outgoing` is not empty (joint
+ * consensus), every decision needs a majority of `voters` and one of `outgoing`. A learner is not a voter,
+ * but may still be an outgoing one.
  */
 export interface Members {
   readonly voters: readonly NodeId[];
@@ -15,22 +16,22 @@ export interface Members {
   readonly learners: readonly NodeId[];
 }
 
-/** What a node asks of a group whose members decide for themselves who they are and who leads. */
+/** Administrative requests to a group that manages its own membership and leadership. */
 export type GroupRequest =
-  /** The complete new membership. Answered when it is committed and the old one has no say any more. */
+  /** The complete new membership. Answered once it is committed and the old one no longer counts. */
   | { readonly type: "change"; readonly voters: readonly NodeId[]; readonly learners: readonly NodeId[] }
-  /** Hands leadership to a voter. Answered when it leads. */
+  /** Transfers leadership to a voter. Answered once that voter leads. */
   | { readonly type: "transfer"; readonly to: NodeId };
 
 /** Where several replicas propose: with the entry's term, the unique id of a request. */
 export interface Ticket {
   readonly frontEnd: NodeId;
   readonly number: number;
-  /** Nobody applies it before a majority has it durably. */
+  /** No replica applies the entry before a majority has it durably. */
   readonly uniform: boolean;
 }
 
-/** One place in the log. Its index is implied by where it stands. `term`: of the leader that put it there. */
+/** A log entry; its index is implied by its position. `term` is that of the leader that appended it. */
 export type LogEntry =
   | {
       readonly kind: "command";
@@ -38,11 +39,11 @@ export type LogEntry =
       readonly command: Uint8Array;
       readonly ticket?: Ticket;
     }
-  /** Says only that its leader leads. */
+  /** A no-op that only asserts its leader's term. */
   | { readonly kind: "noop"; readonly term: number }
   | { readonly kind: "configuration"; readonly term: number; readonly configuration: Members };
 
-/** What lies at or before the start is known by its last index and term only. */
+/** A view of the log. Of the compacted prefix only the last index and term are known. */
 export interface LogView {
   readonly startIndex: LogIndex;
   readonly lastIndex: LogIndex;
@@ -56,7 +57,7 @@ export interface OrderedVocabulary extends Vocabulary {
   readonly configuration: Members;
 }
 
-/** How long writes were on the leader's disk alone after they were acknowledged, in milliseconds: of the latest ones, half of them no longer than `median`. */
+/** How long recent acknowledged writes were durable only on the leader, in milliseconds. */
 export interface TimeAlone {
   readonly median: Millis;
   readonly longest: Millis;
@@ -66,29 +67,37 @@ export interface OrderedMachine<V extends OrderedVocabulary = OrderedVocabulary>
   readonly role: string;
   readonly term: number;
   readonly leader: NodeId | null;
-  /** Leads, and can serve reads. */
+  /** This replica leads and can serve reads. */
   readonly isReady: boolean;
-  /** Has waited for a leader as long as others must be given: when the timer `election` fires next, it wants to lead. */
+  /**
+   * This replica has waited the minimum time for a leader, and will campaign when the `election` timer next
+   * fires.
+   */
   readonly isImpatient: boolean;
-  /** No timer runs and no lease is held until somebody asks. */
+  /** The group is quiesced: no timer runs and no lease is held until a request arrives. */
   readonly isAsleep: boolean;
   readonly commitIndex: LogIndex;
   readonly lastIndex: LogIndex;
   /** Up to here the log is compacted. */
   readonly logStart: LogIndex;
-  /** What the log weighs in memory. */
+  /** The log's size in memory. */
   readonly logBytes: number;
-  /** The log in memory, as it is now; for those who check it. */
+  /** The current in-memory log, for checkers. */
   readonly log: LogView;
-  /** The latest in the log, committed or not. */
+  /** The latest configuration in the log, committed or not. */
   readonly configuration: Members;
   /** At the leader: how many entries each peer is behind, durably. Empty elsewhere. */
   peersLag(): ReadonlyMap<NodeId, number>;
-  /** Only under views: members for which it has long waited in vain (V8 of views.ts). */
+  /** Only under views: members that have made no progress for a long time (V8 of views.ts). */
   stalledMembers?(): readonly NodeId[];
-  /** At a leader whose writes need not be anywhere else. Null: nothing was written lately. */
+  /**
+   * Only at a leader that acknowledges writes before replicating them. Null if there were no recent writes.
+   */
   timeAlone?(): TimeAlone | null;
-  /** Only where every member proposes: the index of the last barrier, which its host has to apply first. Null: it takes no requests now. */
+  /**
+   * Only where every member proposes: the index of the last barrier, which its host has to apply first. Null:
+   * it takes no requests now.
+   */
   readonly frontEndFrom?: LogIndex | null;
 }
 
@@ -96,18 +105,24 @@ export interface OrderedMachine<V extends OrderedVocabulary = OrderedVocabulary>
 export interface OrderedProtocol {
   readonly machine: OrderedMachine;
   readonly codec: Codec<OrderedVocabulary>;
-  /** Only where there is a choice: what proposals wait for that do not say. May be changed at any time. */
+  /**
+   * The default for proposals without an `ack`, in protocols that offer the choice. May be changed at any
+   * time.
+   */
   ack?: Ack;
-  /** So many entries others may well have ordered before the leader has. Default 0. */
+  /** How many entries other replicas may order ahead of the leader. Default 0. */
   readonly othersAhead?: number;
-  /** By this message another node asks the leader for what its own clients want to read. */
+  /** Whether the message is another node's request to the leader on behalf of its clients' reads. */
   asksToRead(message: unknown): boolean;
   /** Also a replica that does not lead can serve linearizable reads. */
   readonly followersRead: boolean;
-  /** Each replica that serves them has everything in its log that was acknowledged: the machine is told of reads that nothing unfinished concerns. */
+  /**
+   * Every replica that serves reads has all acknowledged entries in its log, so the machine is told which
+   * reads are unaffected by pending entries.
+   */
   readonly logsAreComplete: boolean;
-  /** Views say who is who, and answers need a lease: rule V5 of views.ts. */
+  /** Views assign the roles, and replies need a lease: rule V5 of views.ts. */
   readonly hasViews: boolean;
-  /** Nodes that speak an older version of the protocol between nodes do not know this message, and are not sent it. */
+  /** The peer protocol version that introduced the message. It is not sent to older nodes. */
   sinceVersion(message: unknown): number;
 }

@@ -1,7 +1,7 @@
 /**
- * A map for values that come and go at a high rate. V8 links each outgrown table of a `Map` to its successor and leaves its entries in
- * it. Once one such table is in the old generation, values that were deleted long ago survive every scavenge, with all they refer to.
- * Here they are in cells, which `delete` empties.
+ * A map for values that come and go at a high rate. V8 links each outgrown table of a `Map` to its successor
+ * and leaves its entries in it. Once one such table is in the old generation, values that were deleted long
+ * ago survive every scavenge, with all they refer to. Here they are in cells, which `delete` empties.
  */
 export class PendingMap<Key, Value extends object> {
   readonly #cells = new Map<Key, { value: Value | undefined }>();

@@ -1,10 +1,15 @@
-/** What a protocol that agrees on each key by itself (paxos) shares with the commands that it runs, and with the catalog. */
+/**
+ * Types that a per-key consensus protocol (paxos) shares with the commands that it runs and with the catalog.
+ */
 import type { NodeId } from "./ids.ts";
 
-/** Of a wall-clock time. */
+/** A wall-clock time that is never reached. */
 export const NEVER = Number.MAX_SAFE_INTEGER;
 
-/** What outlives a forgotten key. A shard keeps the highest of each, and a new key starts from there. */
+/**
+ * Counters that outlive a garbage-collected key. A shard keeps the highest of each, and a new key starts
+ * there.
+ */
 export interface Legacy {
   /** The last version that was given out. */
   readonly version: number;
@@ -16,16 +21,19 @@ export interface Legacy {
 export interface Content extends Legacy {
   /** Opaque to the protocol. Empty: nothing is left, and the key may be forgotten. */
   readonly bytes: Uint8Array;
-  /** Clients see the key until then; 0: they do not. */
+  /** The key is visible to clients until this time; 0 if it is not visible. */
   readonly expires: number;
-  /** From then on `run` frees something, also without commands. */
+  /** From this time on, `run` frees something even without commands. */
   readonly due: number;
 }
 
 /** The change functions of CASPaxos. */
 export interface Interpreter<Command, Result> {
   isRead(command: Command): boolean;
-  /** Has no side effects, since it is repeated after a conflict. Returns `content` itself if nothing has to be decided. */
+  /**
+   * Has no side effects, since it is repeated after a conflict. Returns `content` itself if nothing has to be
+   * decided.
+   */
   run(
     key: string,
     content: Content,
@@ -34,20 +42,20 @@ export interface Interpreter<Command, Result> {
   ): { readonly content: Content; readonly results: readonly Result[] };
 }
 
-/** Who decides for a shard. The catalog holds it. */
+/** A shard's acceptor set, stored in the catalog. */
 export interface Acceptors {
   readonly epoch: number;
   readonly members: readonly NodeId[];
   /** While the shard moves: a quorum needs a majority of these as well. */
   readonly next: readonly NodeId[] | null;
-  /** By node: since which epoch it has taken part without a break. */
+  /** By node: the epoch since which it has been an acceptor continuously. */
   readonly joined: Readonly<Record<number, number>>;
 }
 
 export const everyAcceptor = ({ members, next }: Pick<Acceptors, "members" | "next">): readonly NodeId[] =>
   next === null ? members : [...new Set([...members, ...next])];
 
-/** Of each of these a quorum has a majority. */
+/** The sets of which a quorum needs a majority each. */
 export const electorates = ({ members, next }: Acceptors): readonly (readonly NodeId[])[] =>
   next === null ? [members] : [members, next];
 

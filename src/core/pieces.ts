@@ -1,9 +1,9 @@
 /**
- * Bytes that do not lie side by side: a frame or a record that refers to its large payloads. A copy of these would cost more than its making:
- * V8 marks its whole heap for every 64 MiB of array buffers that have lived for a moment.
+ * Non-contiguous bytes: a frame or record that references its large payloads. Copying these is costly beyond
+ * the copy itself: V8 marks its whole heap for every 64 MiB of short-lived array buffers.
  */
 export class Pieces {
-  /** None is empty, and nobody changes them. */
+  /** Non-empty and immutable. */
   readonly parts: readonly Uint8Array[];
   readonly length: number;
 
@@ -24,7 +24,7 @@ export function lengthOf(pieces: readonly Uint8Array[]): number {
 export const partsOf = (bytes: Bytes): readonly Uint8Array[] =>
   bytes instanceof Pieces ? bytes.parts : [bytes];
 
-/** Side by side: pieces are copied. */
+/** Returns contiguous bytes, copying if they are in pieces. */
 export function joined(bytes: Bytes): Uint8Array {
   if (!(bytes instanceof Pieces)) return bytes;
   const whole = new Uint8Array(bytes.length);

@@ -1,15 +1,16 @@
 /**
- * A shard's state as its data types see it: records in named spaces. Every element of a collection is a record of its
- * own, so one change to a set of ten million members writes one record.
+ * A shard's state as its data types see it: records in named spaces. Every element of a collection is a
+ * record of its own, so one change to a set of ten million members writes one record.
  *
- * A space and an id are binary strings (one char per byte; see `bytes.ts`); within a space, ids are ordered by byte.
- * Reads see all earlier writes at once. What is written here is durable only by way of the log that ordered it.
+ * A space and an id are binary strings (one char per byte; see `bytes.ts`); within a space, ids are ordered
+ * by byte. Reads see all earlier writes at once. What is written here is durable only by way of the log that
+ * ordered it.
  */
 export interface RecordReader {
   get(space: string, id: string): Uint8Array | undefined;
   /**
-   * The first byte of the record, 0 of an empty one, -1 where there is none. Cheaper than reading it: for who will write
-   * whatever the rest is.
+   * The record's first byte: 0 if it is empty, -1 if it is absent. Cheaper than a read, for callers that
+   * overwrite the rest.
    */
   firstByte(space: string, id: string): number;
 }
@@ -19,8 +20,8 @@ export interface RecordWriter extends RecordReader {
   put(space: string, id: string, value: Uint8Array): void;
   delete(space: string, id: string): void;
   /**
-   * Frees a whole space, of any size, in constant time: its records are unreachable at once and are deleted from the disk
-   * in the background, also after a restart. A dropped space must never be used again.
+   * Frees a whole space, of any size, in constant time: its records are unreachable at once and are deleted
+   * from the disk in the background, also after a restart. A dropped space must never be used again.
    */
   drop(space: string): void;
 }
@@ -35,23 +36,24 @@ export interface RangeRequest {
   /** From the last one downwards. */
   readonly reverse?: boolean;
   readonly limit: number;
-  /** It ends with the record that exceeds so many bytes, if that is sooner than usual. */
+  /** The range ends with the record that exceeds this many bytes, if that is below the default limit. */
   readonly bytes?: number;
-  /** All of it is needed: up to 64 MiB, where other ranges end after 8 MiB. */
+  /** The whole range is needed: raises the limit from 8 MiB to 64 MiB. */
   readonly whole?: true;
   /**
-   * Of all ranges of one load, which each say so. They are loaded a few at a time, so the records must not change
-   * meanwhile; once they exceed this, the others stay empty, with `more`.
+   * A limit shared by all ranges of one load, each of which must state it. They are loaded a few at a time,
+   * so the records must not change meanwhile. Once it is exceeded, the remaining ranges are empty, with
+   * `more` set.
    */
   readonly totalBytes?: number;
-  /** All values in the space are empty, so that nobody has to read them. */
+  /** All values in the space are empty, so they need not be read. */
   readonly valueless?: boolean;
 }
 
 export interface LoadedRecord {
   readonly id: string;
   readonly value: Uint8Array;
-  /** Of records that stay in memory: making it anew for each reply would be most of a read's cost. */
+  /** The id as bytes, kept for cached records: converting it for each reply would dominate a read's cost. */
   readonly idBytes?: Uint8Array;
 }
 
@@ -61,5 +63,5 @@ export interface LoadedRange {
   readonly more: boolean;
 }
 
-/** Is shown every record that is written; null: deleted. */
+/** Observes every record that is written; null means deleted. */
 export type RecordTap = (space: string, id: string, value: Uint8Array | null) => void;

@@ -1,4 +1,7 @@
-/** How far `kvorum recover` raises the command numbers of all shards above the highest that survived. A restore has to pass them. */
+/**
+ * How far `kvorum recover` raises the command numbers of all shards above the highest that survived. A
+ * restore has to pass them.
+ */
 export const RECOVERY_LEAP = 1e10;
 
 /** How far a shard's command numbers leap when it goes on without some writes, or replaces a dropped one. */

@@ -1,4 +1,4 @@
-/** What each replica tells people and tools, whichever protocol its keyspace has chosen. */
+/** The protocol-independent status that each replica reports to operators and tools. */
 import type { NodeId } from "./ids.ts";
 import type { Millis, PlainData } from "./machine.ts";
 
@@ -17,15 +17,18 @@ export interface ReplicaDescription {
   readonly learners: readonly NodeId[];
   /** At the leader: how many entries each other replica is behind. */
   readonly lag: Readonly<Record<string, number>>;
-  /** What else its protocol tells. */
+  /** Protocol-specific details. */
   readonly detail: PlainData;
   /** Only where the keyspace merges: there is no leader then, and no term. */
   readonly merging?: MergingStatus;
 }
 
 export interface MergingStatus {
-  /** The root of its Merkle tree, in hexadecimal: replicas with the same root have the same, unless more was written in between. */
+  /**
+   * The root of its Merkle tree, in hexadecimal: replicas with the same root have the same, unless more was
+   * written in between.
+   */
   readonly root: string;
-  /** With which holder it last completed anti-entropy on its own account, and how long ago. */
+  /** When this replica last completed an anti-entropy exchange that it started, by holder. */
   readonly exchanges: readonly { readonly node: NodeId; readonly milliseconds: Millis }[];
 }

@@ -1,40 +1,58 @@
 /**
- * The replication protocols that a keyspace can choose from, as names and promises: what their users can count on, whatever runs them. Client,
- * command line, catalog and doors decide by these rows, and never by a protocol's name.
+ * The replication protocols that a keyspace can choose, with the guarantees of each. The client, CLI, catalog
+ * and endpoints decide by these rows, never by a protocol's name.
  */
 import type { Ack } from "./machine.ts";
 
-/** How a read may be served: it sees everything acknowledged before it began; what its client has seen at least; whatever there is. */
+/**
+ * The consistency of a read. Linearizable sees everything acknowledged before it began, sequential at least
+ * what its client has seen, and stale any state.
+ */
 export type Consistency = "linearizable" | "sequential" | "stale";
 
 /** A protocol is of exactly one kind: `ordered`, `merges`, `perKey` or `external`. */
 interface Promises {
-  /** All replicas of a shard apply the same writes in one order, so that transactions, scripts, locks and watching work. */
+  /**
+   * All replicas of a shard apply the same writes in one order, so that transactions, scripts, locks and
+   * watching work.
+   */
   readonly ordered: boolean;
-  /** Every replica takes writes on its own, and what they hold is joined: nothing is conditional, linearizable or exactly-once. */
+  /**
+   * Every replica takes writes on its own, and what they hold is joined: nothing is conditional, linearizable
+   * or exactly-once.
+   */
   readonly merges?: true;
-  /** Replicas agree on each key by itself: one key is linearizable, has versions and exactly-once writes, and nothing spans keys. */
+  /**
+   * Replicas agree on each key by itself: one key is linearizable, has versions and exactly-once writes, and
+   * nothing spans keys.
+   */
   readonly perKey?: true;
-  /** Another engine stores the data, and there are no replicas. Strings, locks, watching and small transactions within that engine work. */
+  /**
+   * Another engine stores the data, and there are no replicas. Strings, locks, watching and small
+   * transactions within that engine work.
+   */
   readonly external?: true;
-  /** Of each shard one replica decides, and the others and all nodes know which. Otherwise any replica can be asked. */
+  /** Each shard has a leader, known to all nodes. Otherwise any replica can be asked. */
   readonly leader: boolean;
   /**
-   * Whom a write waits for, and so when a shard is available (availability.ts): a majority of its replicas; so many
-   * of a view as the keyspace has chosen; W of them; any one; another engine.
+   * What a write waits for, and hence when a shard is available (availability.ts): a majority of replicas,
+   * the configured part of a view, W replicas, any one replica, or an external engine.
    */
   readonly needs: "majority" | "view" | "quorum" | "one" | "engine";
-  /** What a read may ask for; the first one is what it gets otherwise. */
+  /** The consistency levels that a read may request. The first is the default. */
   readonly consistency: readonly Consistency[];
   /** What a write waits for can be chosen: for a keyspace, and for a single write (`ACKS`). */
   readonly acks?: true;
   /** Every replica multicasts the requests that reach it: a keyspace chooses `answer` and `order`. */
   readonly frontEnds?: true;
-  /** The system group decides which replicas take part, and in which order (views.ts); otherwise they do so themselves. */
+  /**
+   * The system group decides which replicas take part, and in which order (views.ts); otherwise they do so
+   * themselves.
+   */
   readonly views?: true;
   /** Every replica answers linearizable reads, as a rule without asking another. */
   readonly localReads?: true;
-  /** Nodes that speak an older version of the protocol between nodes do not know it. */
+  /** The peer protocol version that introduced this protocol. */
   readonly since?: number;
 }
 
@@ -102,7 +120,7 @@ const PROMISES = {
 
 export type Replication = keyof typeof PROMISES;
 
-/** Those in which a write can choose what it waits for. */
+/** The protocols in which a write can choose its acknowledgement level. */
 export type AckedReplication = {
   [R in Replication]: (typeof PROMISES)[R] extends { readonly acks: true } ? R : never;
 }[Replication];
@@ -113,23 +131,27 @@ const BY_NAME: ReadonlyMap<string, Promises> = new Map(Object.entries(PROMISES))
 
 export const isReplication = (name: string): name is Replication => BY_NAME.has(name);
 
-/** A newer node may have a protocol that is unknown here: nothing is counted on. */
+/** An unknown protocol, from a newer node, is assumed to guarantee nothing. */
 export const promisesOf = (replication: Replication): Promises => BY_NAME.get(replication) ?? MERGING;
 
 export const isMerging = (replication: Replication): boolean => promisesOf(replication).merges === true;
 
 export const isExternal = (replication: Replication): boolean => promisesOf(replication).external === true;
 
-/** Its changes have one order, which watches, locks and fences need. */
+/** Whether changes are totally ordered, as watches, locks and fences require. */
 export const hasRevisions = (replication: Replication): boolean =>
   promisesOf(replication).ordered || isExternal(replication);
 
 export type OwnReplication = Exclude<Replication, "etcd">;
 
-/** Those that nodes run themselves, so that they can be simulated. */
+/** The protocols that nodes run themselves, and that can therefore be simulated. */
 export const REPLICATIONS = ALL_REPLICATIONS.filter((name) => !isExternal(name)) as readonly OwnReplication[];
 
-/** What concurrent SETs of one key become where replicas merge: the latest, all of them until a later SET has seen them, the highest or the lowest. `timestamps` is `latest` for the members of sets too. See docs/CONFLICTS.md. */
+/**
+ * How concurrent SETs of one key are resolved in merging keyspaces: keep the latest, all of them until a
+ * later SET has seen them, the highest or the lowest. `timestamps` applies `latest` to set members too. See
+ * docs/CONFLICTS.md.
+ */
 export const CONFLICTS = ["latest", "siblings", "max", "min", "timestamps"] as const;
 
 export type Conflicts = (typeof CONFLICTS)[number];
@@ -140,26 +162,37 @@ export const isMonotonic = (conflicts: Conflicts | null): conflicts is "max" | "
 
 /** How many of the N replicas (`replicas`) take part in an operation of a quorum. */
 export interface QuorumSpec {
-  /** A read asks so many. */
+  /** The number of replicas that a read asks. */
   readonly r: number;
-  /** A write is acknowledged when so many have it on disk. */
+  /** The number of replicas that must have a write on disk before it is acknowledged. */
   readonly w: number;
-  /** Other nodes stand in for replicas that cannot be reached, and hand over what they took. False: `strict`. */
+  /**
+   * Other nodes stand in for replicas that cannot be reached, and hand over what they took. False: `strict`.
+   */
   readonly sloppy: boolean;
 }
 
-/** On which replicas a write has to be before it is acknowledged, where that can be chosen: the primary, a majority, all that are there. Each asks for more than the one before. */
+/**
+ * The acknowledgement levels of a write, from weakest to strongest: the primary, a majority, all available
+ * replicas.
+ */
 export const ACKS = ["primary", "majority", "all"] as const satisfies readonly Ack[];
 
-/** What asks for more. */
+/** The stronger of two acknowledgement levels. */
 export const strongerAck = (a: Ack, b: Ack): Ack => (ACKS.indexOf(a) < ACKS.indexOf(b) ? b : a);
 
-/** When a replica behind a front end executes a write and answers: once it has it on its own disk, or once a majority has. */
+/**
+ * When a replica behind a front end executes a write and answers: once it has it on its own disk, or once a
+ * majority has.
+ */
 export const ANSWERS = ["first", "uniform"] as const;
 
 export type Answer = (typeof ANSWERS)[number];
 
-/** What puts the writes of all front ends into one order: the view's first member, or priorities that a majority proposes. */
+/**
+ * How the writes of all front ends are ordered: by the view's first member, or by priorities that a majority
+ * proposes.
+ */
 export const ORDERINGS = ["sequencer", "agreed"] as const;
 
 export type Ordering = (typeof ORDERINGS)[number];
@@ -167,7 +200,7 @@ export type Ordering = (typeof ORDERINGS)[number];
 /** The fewest replicas with which a shard takes writes, like `min.insync.replicas` in Kafka. */
 export type MinInSync = number | "majority";
 
-/** What a keyspace has chosen. */
+/** A keyspace's replication settings. */
 export interface ReplicationChoice {
   readonly replication: Replication;
   /** Null unless `replication` is quorum. */

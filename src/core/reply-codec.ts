@@ -1,6 +1,6 @@
 /**
- * Replies between nodes, in a compact binary form: a tag, then what it needs. Texts are sequences of UTF-16 code units as
- * varints, which is one byte a character for ASCII and loses nothing.
+ * Replies between nodes, in a compact binary form: a tag, then what it needs. Texts are sequences of UTF-16
+ * code units as varints, which is one byte a character for ASCII and loses nothing.
  */
 import { invariant } from "./assert.ts";
 import { CodecError, type ByteReader, type ByteWriter } from "./bytes.ts";
@@ -117,7 +117,10 @@ function encodeAll(writer: ByteWriter, tag: number, replies: readonly Reply[], d
   for (const reply of replies) encode(writer, reply, depth - 1);
 }
 
-/** Bulk strings are views of the reader's bytes. Throws `CodecError` on anything that `encodeReply` does not write. */
+/**
+ * Bulk strings are views of the reader's bytes. Throws `CodecError` on anything that `encodeReply` does not
+ * write.
+ */
 export function decodeReply(reader: ByteReader): Reply {
   return decode(reader, MAX_DEPTH);
 }
@@ -185,7 +188,10 @@ function decodeText(reader: ByteReader): string {
   return text;
 }
 
-/** Everything counted takes at least one byte: a larger count is malformed, and is refused before it costs anything. */
+/**
+ * Everything counted takes at least one byte: a larger count is malformed, and is refused before it costs
+ * anything.
+ */
 function decodeCount(reader: ByteReader): number {
   const count = reader.varint();
   if (count > reader.remaining) throw new CodecError(`${count} items in ${reader.remaining} bytes`);

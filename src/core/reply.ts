@@ -1,6 +1,6 @@
 /**
- * What a command answers, independent of any wire format. The RESP door writes it as RESP2 or RESP3; nodes forward it to
- * one another in a compact form of their own (`reply-codec.ts`).
+ * Command replies, independent of any wire format. The RESP endpoint encodes them as RESP2 or RESP3; nodes
+ * forward them to each other in a compact form (`reply-codec.ts`).
  */
 
 import type { ErrorCode } from "./errors.ts";
@@ -13,8 +13,8 @@ export class Status {
   }
 }
 /**
- * An error reply; `message` starts with its upper-case prefix (ERR, WRONGTYPE, …), as Redis writes it. `code` says which
- * row of the error table it is; null: a command refused its arguments or its key, which is always definite.
+ * An error reply; `message` starts with its upper-case prefix (ERR, WRONGTYPE, …), as in Redis. `code` is its
+ * row in the error table, or null if a command rejected its arguments or key, which is always definite.
  */
 export class Failure {
   readonly message: string;
@@ -58,7 +58,10 @@ export class NullArray {
   readonly kind = "null-array";
 }
 
-/** `number` and `bigint` are integers (64-bit signed), `Uint8Array` a bulk string, `null` the null bulk string. */
+/**
+ * `number` and `bigint` are integers (64-bit signed), `Uint8Array` a bulk string, `null` the null bulk
+ * string.
+ */
 export type Reply =
   | null
   | number

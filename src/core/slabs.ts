@@ -1,7 +1,7 @@
 /**
- * Memory for many small byte arrays: each is a view of a block that they share, because an allocation of its own costs a small array more
- * than all else that is done with it (a call of the system's allocator, and the garbage collector's book-keeping). A block lives as long as
- * any of its views: for what is forgotten at about the same time.
+ * A slab allocator for small byte arrays. Each array is a view of a shared block, because a separate
+ * allocation (the system allocator plus GC bookkeeping) would dominate its cost. A block lives as long as any
+ * of its views, so use it for arrays with similar lifetimes.
  */
 
 export class Slabs {

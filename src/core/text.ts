@@ -1,6 +1,7 @@
 /**
- * Text that people save or send: UTF-8, with or without a byte-order mark, and UTF-16 and UTF-32, which Windows and spreadsheets
- * write. What cannot be decoded is refused, never replaced: two names that differ in an unreadable letter would become one.
+ * Decodes user-supplied text: UTF-8 with or without a byte-order mark, and the UTF-16 and UTF-32 that Windows
+ * and spreadsheets write. Invalid input is rejected, never replaced: two names that differ only in an
+ * undecodable letter would become one.
  */
 
 /** Every JavaScript host has one; the portable part compiles without the types of any. */
@@ -37,8 +38,8 @@ export function decodeText(bytes: Uint8Array): string {
 }
 
 /**
- * By the byte-order mark, else by where the zeros of the first character are, which in JSON, YAML and the like is ASCII
- * (YAML 1.2.2, section 5.2).
+ * By the byte-order mark, else by where the zeros of the first character are, which in JSON, YAML and the
+ * like is ASCII (YAML 1.2.2, section 5.2).
  */
 export function encodingOf(bytes: Uint8Array): Encoding {
   const [a, b, c, d] = bytes;
@@ -83,7 +84,10 @@ function utf8Problem(bytes: Uint8Array): TextError | null {
   return new TextError(line, `is not UTF-8 (${where}${meantBy(bytes, at)}); save it as UTF-8`);
 }
 
-/** One such byte among ASCII is a letter of Western Windows; several are a letter of nobody knows which code page. */
+/**
+ * A single such byte among ASCII is taken as a Western Windows letter; with several, the code page is
+ * unknown.
+ */
 function meantBy(bytes: Uint8Array, at: number): string {
   const alone = (bytes[at - 1] ?? 0) < 0x80 && (bytes[at + 1] ?? 0) < 0x80;
   const letter = new TextDecoder("windows-1252").decode(bytes.subarray(at, at + 1));

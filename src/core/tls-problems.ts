@@ -1,4 +1,7 @@
-/** What a failed connection over TLS means, for clients, the command line and nodes alike: the codes of OpenSSL tell few people anything. */
+/**
+ * Explains TLS connection failures in plain words for clients, the CLI and nodes, since OpenSSL's codes are
+ * obscure.
+ */
 
 const OTHER_AUTHORITY = "its certificate is of an authority that is not trusted here";
 

@@ -1,10 +1,10 @@
 /**
- * Everything a node needs from outside: time, chance, the network, the disk. The node gets a `World` and touches nothing
- * else, so that the simulator runs it unchanged.
+ * Everything a node needs from outside: time, randomness, the network and the disk. A node uses only its
+ * `World`, so the simulator can run it unchanged.
  *
- * All of it is callback-based, on purpose: a callback runs at a defined place in the order of events, which makes one
- * seed replay one history and spares the hot path a promise per operation. No callback is ever called before the method
- * that takes it has returned.
+ * The interface is deliberately callback-based. A callback has a defined place in the order of events, so one
+ * seed replays one history, and the hot path avoids a promise per operation. No callback is called before the
+ * method that takes it has returned.
  */
 import type { NodeId } from "./ids.ts";
 import type { Millis } from "./machine.ts";
@@ -19,7 +19,10 @@ export interface Clock {
   now(): Millis;
   /** Wall-clock milliseconds since 1970. May jump. */
   wall(): Millis;
-  /** Grows by the time for which the machine is suspended, which `now` leaves out. Slow, and not on every system. */
+  /**
+   * Grows by the time for which the machine is suspended, which `now` leaves out. Slow, and not on every
+   * system.
+   */
   suspended?(): Millis;
   setTimer(delay: Millis, fire: () => void): TimerHandle;
   /** Runs `task` once what the sockets and timers have for this turn of the event loop has been delivered. */
@@ -34,8 +37,8 @@ export interface Random {
 }
 
 /**
- * A failure of the disk. `full` is the one kind that passes by itself; every other one is final for this process. `corrupt`: what was
- * stored is damaged. `foreign`: it is intact, and another node's, or of a newer version.
+ * A disk failure. Only `full` clears by itself; every other kind is final for this process. `corrupt`: the
+ * stored data is damaged. `foreign`: it is intact, but belongs to another node or a newer version.
  */
 export class DiskError extends Error {
   override readonly name = "DiskError";
@@ -56,7 +59,10 @@ export type Done<T = void> = (error: DiskError | null, value?: T) => void;
 export interface DiskFile {
   /** Writes all of `bytes` at `position`. Durable only after a later `sync`. */
   write(bytes: readonly Uint8Array[], position: number, done: Done): void;
-  /** Makes everything written before it durable (fdatasync). After a failure nothing about the file can be relied upon. */
+  /**
+   * Makes everything written before it durable (fdatasync). After a failure nothing about the file can be
+   * relied upon.
+   */
   sync(done: Done): void;
   /** Fewer bytes than asked for only at the end of the file. */
   read(position: number, length: number, done: Done<Uint8Array>): void;
@@ -66,23 +72,32 @@ export interface DiskFile {
 }
 
 export interface NewFile {
-  /** Of no file that there is. */
+  /** The name must not exist yet. */
   readonly name: string;
   readonly bytes: Uint8Array;
 }
 
 /** One node's data directory. Paths are relative to it, with `/`. */
 export interface Disk {
-  /** `create`: fails if it exists, is filled with zeros up to `preallocate` bytes, and is durable with its name when done. */
+  /**
+   * `create`: fails if it exists, is filled with zeros up to `preallocate` bytes, and is durable with its
+   * name when done.
+   */
   create(path: string, preallocate: number, done: Done<DiskFile>): void;
-  /** Makes these files in one folder, durable with their names when done. Where that fails none is left; a crash may leave any part. */
+  /**
+   * Makes these files in one folder, durable with their names when done. Where that fails none is left; a
+   * crash may leave any part.
+   */
   write(folder: string, files: readonly NewFile[], done: Done): void;
   open(path: string, done: Done<DiskFile>): void;
-  /** Replaces the file as a whole: the old or the new content is there after a crash, never a mixture. Durable when done. */
+  /**
+   * Replaces the file as a whole: the old or the new content is there after a crash, never a mixture. Durable
+   * when done.
+   */
   replace(path: string, bytes: Uint8Array, done: Done): void;
   /** The whole content; `missing` when there is no such file. */
   readAll(path: string, done: Done<Uint8Array>): void;
-  /** The same without leaving the turn, for what a command reads. Throws `DiskError`. */
+  /** Synchronous `readAll`, for reads within a command. Throws `DiskError`. */
   readNow(path: string): Uint8Array;
   /** Names (not paths) in a folder, sorted; an empty list when it does not exist. */
   list(folder: string, done: Done<readonly string[]>): void;
@@ -90,7 +105,10 @@ export interface Disk {
   remove(path: string, done: Done): void;
   /** As `remove`, without a sync: the file may be back after a power failure. */
   discard(path: string, done: Done): void;
-  /** Gives a file, or a folder with all that is in it, another path, where nothing is yet. Durable when done. Moving what is not there is no error. */
+  /**
+   * Gives a file, or a folder with all that is in it, another path, where nothing is yet. Durable when done.
+   * Moving what is not there is no error.
+   */
   move(from: string, to: string, done: Done): void;
   /** Removes a folder with all that is in it. Removing what is not there is no error. */
   removeFolder(folder: string, done: Done): void;
@@ -121,7 +139,7 @@ export interface StoreRange {
   readonly limitBytes: number;
   /** From the last key downwards. */
   readonly reverse?: boolean;
-  /** Only keys are asked for: what comes as values means nothing. */
+  /** Only keys are wanted; the returned values are meaningless. */
   readonly valueless?: boolean;
   readonly snapshot?: StoreSnapshot;
 }
@@ -135,7 +153,9 @@ export interface StoreEntry {
 export interface Store {
   /** Synchronous, so that commands can be applied without leaving their turn. */
   get(key: Uint8Array): Uint8Array | undefined;
-  /** All or nothing, and durable when done. Writes become visible to `get` in the order they were asked for. */
+  /**
+   * All or nothing, and durable when done. Writes become visible to `get` in the order they were asked for.
+   */
   write(operations: readonly StoreOperation[], done: Done): void;
   /** In key order. `more`: the range goes on beyond the last entry. */
   range(
@@ -143,19 +163,25 @@ export interface Store {
     done: Done<{ readonly entries: readonly StoreEntry[]; readonly more: boolean }>,
   ): void;
   /**
-   * Deletes the first keys of [from, to), some hundreds, and answers from where to go on: null when nothing is left. Not
-   * atomic; safe to repeat.
+   * Deletes the first keys of [from, to), some hundreds, and answers from where to go on: null when nothing
+   * is left. Not atomic; safe to repeat.
    */
   clear(from: Uint8Array, to: Uint8Array, done: Done<Uint8Array | null>): void;
   /**
-   * Gives back some of the room that deleted records still take. For when room is short: it rewrites what is stored beside them.
-   * Not by a store that frees it at once.
+   * Reclaims some of the space of deleted records. Use it only when space is short, as it rewrites
+   * neighbouring data. Absent in stores that free space immediately.
    */
   reclaim?(done: Done): void;
   snapshot(): StoreSnapshot;
-  /** A write failed half way because the volume was full: nothing more is written until the store was closed and opened anew. Not by a store that copes. */
+  /**
+   * A write failed midway on a full volume, and the store accepts no more until it is reopened. Absent in
+   * stores that recover by themselves.
+   */
   readonly isStuck?: boolean;
-  /** Called once, when damage is found in the background; from then on every read fails with it. Not by a store that looks for none. */
+  /**
+   * The listener is called once, when background checks find corruption; every later read fails with it.
+   * Absent in stores without such checks.
+   */
   onDamaged?(listener: (error: DiskError) => void): void;
   close(done: Done): void;
 }
@@ -168,31 +194,31 @@ export interface Address {
 
 /** A member of the cluster as others know it: where it listens, as far as is known. */
 export interface Peer extends Address {
-  /** Other places where it may be by now. */
+  /** Other candidate addresses of the peer. */
   readonly elsewhere?: readonly Address[];
-  /** Of its data directory. */
+  /** The instance id of the peer's data directory. */
   readonly instance?: string | undefined;
-  /** It is dialled only once it has connected to this node, and from then on until `hangUp`. */
+  /** The peer is dialled only after it has connected to this node, and then until `hangUp`. */
   readonly onDemand?: boolean;
 }
 
 export interface TransportHandlers {
-  /** Frames of one peer in the order it sent them, all that one turn brought. The views are the receiver's to keep. */
+  /** All frames from one peer in this turn, in sending order. The receiver may keep the views. */
   onFrames(from: NodeId, frames: readonly Uint8Array[]): void;
   onUp(peer: NodeId): void;
   /** The connection is gone (reset, silence past the heartbeat limit, refused). Called once per loss. */
   onDown(peer: NodeId): void;
   /** A `call` from a process that may have no identity yet. `answer` may be called later, at most once. */
   onCall(request: Uint8Array, answer: (response: Uint8Array) => void): void;
-  /** Somebody looks here for a member of its cluster, to which this node does not belong. */
+  /** A node dialled this address expecting `member`, of a cluster to which this node does not belong. */
   onSought?(member: PeerIdentity, by: Address): void;
   /** `peer` talks to another process that runs as this node, and has refused this one for good. */
   onSupplanted?(peer: NodeId): void;
 }
 
 /**
- * Of the protocol between nodes. 2 brought groups that sleep, 3 keyspaces with a primary, 4 transactions over shards, locks
- * and queues. docs/UPGRADES.md lists what waits for 5.
+ * The version of the peer protocol. 2 added quiesced groups, 3 keyspaces with a primary, and 4 cross-shard
+ * transactions, locks and queues. docs/UPGRADES.md lists what requires 5.
  */
 export const PEER_VERSION = 5;
 
@@ -200,23 +226,34 @@ export interface PeerIdentity {
   /** 16 bytes in hex; nodes of different clusters never talk to each other. */
   readonly cluster: string;
   readonly node: NodeId;
-  /** Of its data directory: peers that know another one for this node refuse it. */
+  /** The instance id of the data directory. Peers that know a different one for this node reject it. */
   readonly instance?: string;
-  /** Where peers reach this node. Those who know another address learn this one when it connects to them. */
+  /**
+   * The advertised address. Peers that know a different one learn this one when the node connects to them.
+   */
   readonly address?: Address;
 }
 
-/** Messages between the nodes of one cluster. Frames may be lost when a connection breaks; they arrive once and in order otherwise. */
+/**
+ * Messages between the nodes of one cluster. Frames may be lost when a connection breaks; they arrive once
+ * and in order otherwise.
+ */
 export interface Transport {
-  /** From now on the node has an identity: peers may connect, and it connects to them. Until then only calls work. */
+  /**
+   * From now on the node has an identity: peers may connect, and it connects to them. Until then only calls
+   * work.
+   */
   identify(identity: PeerIdentity, peers: ReadonlyMap<NodeId, Peer>): void;
-  /** The node gives up its identity: every connection to a peer is closed, and only calls work until it is identified anew. */
+  /**
+   * The node gives up its identity: every connection to a peer is closed, and only calls work until it is
+   * identified anew.
+   */
   forgetIdentity(): void;
   /** Replaces the list of peers; connections to nodes no longer listed are closed. */
   setPeers(peers: ReadonlyMap<NodeId, Peer>): void;
   /** Closes the connections with a peer, if it is listed as `onDemand`. */
   hangUp(peer: NodeId): void;
-  /** Where the peer was found that is connected; null: it is not. */
+  /** The address of a connected peer; null if it is not connected. */
   whereIs(peer: NodeId): Address | null;
   /**
    * Queues a frame. False: the peer is not connected or its send queue is full, and the frame was dropped.
@@ -228,7 +265,7 @@ export interface Transport {
   isUp(peer: NodeId): boolean;
   /** The version of the nodes' protocol that both sides know, while the peer is up; 0 otherwise. */
   versionOf(peer: NodeId): number;
-  /** One question to an address, one answer; for joining a cluster, before there is an identity. */
+  /** One request to an address and its response. Used to join a cluster, before the node has an identity. */
   call(
     to: Address,
     request: Uint8Array,

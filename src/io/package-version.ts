@@ -1,4 +1,4 @@
-/** The version of this package: read when asked, so that an import has no effect. */
+/** The version of this package. Read lazily, so that importing the module has no side effect. */
 import { readFileSync } from "node:fs";
 
 export function packageVersion(): string {

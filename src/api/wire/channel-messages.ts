@@ -1,6 +1,6 @@
 /**
- * What a typed client and a node say about channels, as the bodies of `channels` messages. They have a codec of their
- * own so that a web page without channels does not bundle it. The ids are the client's.
+ * Channel messages between a typed client and a node, carried as the bodies of `channels` messages. They have
+ * their own codec, so that a web page without channels does not bundle it. The client chooses the ids.
  *
  * ```
  * client: publish                      node: published
@@ -12,10 +12,13 @@ import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
 import { ERRORS, type ErrorCode } from "../../core/errors.ts";
 import { type NodeId, nodeId } from "../../core/ids.ts";
 
-/** Older nodes hang up on these messages. */
+/** The cluster version that introduced these messages. Older nodes close the connection on receiving one. */
 export const CHANNELS_VERSION = 5;
 
-/** Names a message of a reliable channel: the membership of the node that published it, and its number there. */
+/**
+ * Identifies a message of a reliable channel: the publishing node's membership, and its sequence number
+ * there.
+ */
 export interface MessagePosition {
   readonly node: NodeId;
   readonly since: number;
@@ -32,11 +35,13 @@ export interface Refusal {
   readonly detail: string;
 }
 
-/** The number of receivers, or why nobody will hear the message. */
+/** The number of receivers, or the reason why the message will not be delivered. */
 export type PublicationOutcome = number | Refusal;
 
 export type ChannelRequest =
-  /** Publications of one guarantee, in order. All are refused as `behind` unless they would follow `after`. */
+  /**
+   * Publications of one guarantee, in order. All are refused as `behind` unless they would follow `after`.
+   */
   | {
       readonly type: "publish";
       readonly id: number;
@@ -52,7 +57,7 @@ export type ChannelRequest =
   | { readonly type: "unsubscribe"; readonly id: number };
 
 export type ChannelNotice =
-  /** `last`: of the last publication that was accepted. */
+  /** `last` is the position of the last accepted publication. */
   | {
       readonly type: "published";
       readonly id: number;
@@ -66,7 +71,7 @@ export type ChannelNotice =
       readonly position: MessagePosition | null;
     } & Publication)
   | ({ readonly type: "ended"; readonly id: number } & Refusal)
-  /** The node shuts down. All subscriptions are over, and what it has not answered was not published. */
+  /** The node is shutting down. All subscriptions end, and unanswered publications were not published. */
   | { readonly type: "closing" };
 
 const REQUESTS = ["publish", "subscribe", "unsubscribe"] as const;
@@ -152,7 +157,7 @@ function readWhole<T>(bytes: Uint8Array, read: (reader: ByteReader) => T): T {
   return result;
 }
 
-/** Of publications in one request, and of every other list. */
+/** Limit on the publications in one request, and on every other list. */
 export const MAX_LIST_LENGTH = 256;
 
 function writeList<T>(

@@ -1,6 +1,6 @@
 /**
- * What a typed client and a node say to each other once the connection is theirs (`KVORUM ATTACH`): one message a frame of
- * `stream.ts`. Answers come in any order; the numbers are the client's.
+ * The messages between a typed client and a node after `KVORUM ATTACH`, one per frame of `stream.ts`. Replies
+ * arrive in any order; the client chooses the numbers that match them to requests.
  *
  * ```
  * client: request | topology | admin           node: reply | topology | admin-result
@@ -21,7 +21,7 @@ import type { CommandCall } from "../../data/engine/contract.ts";
 import { decodeRequest, encodeRequest, type ForwardedRequest } from "../../node/requests/frames.ts";
 import { decodeEvents, encodeEvents } from "./watch-events.ts";
 
-/** What `KVORUM ATTACH` has to name. Grows when messages change in a way that the other side would not understand. */
+/** The version that `KVORUM ATTACH` must name. Increased when messages change incompatibly. */
 export const WIRE_VERSION = 1;
 
 /** A node, and where its RESP port is: attached connections begin there. */
@@ -36,11 +36,14 @@ export interface WireTopology {
   readonly self: NodeId | null;
   readonly nodes: readonly TopologyNode[];
   readonly keyspaces: readonly KeyspaceInfo[];
-  /** Tells clusters apart (`clusterTag`); older nodes do not say. */
+  /** Identifies the cluster (`clusterTag`). Older nodes omit it. */
   readonly cluster?: number;
   /** All nodes understand a `traceparent` in a request. */
   readonly takesTraces?: boolean;
-  /** The version that all nodes have committed to; absent before 5. A node hangs up on a command that it does not know. */
+  /**
+   * The version that all nodes have committed to; absent before 5. A node hangs up on a command that it does
+   * not know.
+   */
   readonly clusterVersion?: number | undefined;
 }
 
@@ -50,19 +53,19 @@ export type ClientMessage<Call extends NumberedCall = CommandCall> =
   | { readonly type: "admin"; readonly id: number; readonly request: unknown }
   | {
       readonly type: "watch";
-      /** The client's, for everything that concerns this watch. */
+      /** The watch id, chosen by the client and used in all messages about this watch. */
       readonly number: number;
       readonly group: GroupId;
       /** Events begin after this revision; null: from now on. */
       readonly from: number | null;
-      /** As keys are inside: of keyspaces other than the default one, with their name. */
+      /** The prefix in internal form: outside the default keyspace it includes the keyspace name. */
       readonly prefix: Uint8Array;
       /** Only for keyspaces that are placed by range: older nodes do not know it. */
       readonly crossings?: boolean;
     }
-  /** A page of events has been taken: the next one may come. */
+  /** The client has consumed a page of events, so the node may send the next. */
   | { readonly type: "watch-more"; readonly number: number }
-  /** What is on its way still comes. */
+  /** Events already in flight still arrive. */
   | { readonly type: "unwatch"; readonly number: number }
   | ChannelsMessage;
 
@@ -78,16 +81,16 @@ export type NodeMessage =
       readonly type: "reply";
       readonly id: number;
       readonly reply: Reply;
-      /** Who leads the group, or at least is closer to it than the node that answers, where that one knows it. */
+      /** The group's leader, or a node closer to it than the responder, if known. */
       readonly leader: NodeId | null;
-      /** The reply shows all of that of its shard. */
+      /** The shard's state that the reply reflects, at least. */
       readonly seen: Seen;
     }
   | { readonly type: "topology"; readonly topology: WireTopology }
   | { readonly type: "admin-result"; readonly id: number; readonly result: AdminResult }
-  /** Once, before all events: they begin after this revision. */
+  /** Sent once, before any event. Events begin after this revision. */
   | { readonly type: "watch-start"; readonly number: number; readonly revision: number }
-  /** Everything up to `upTo` is told then. No further page comes before `watch-more`. */
+  /** A page that completes all events up to `upTo`. No further page is sent before `watch-more`. */
   | {
       readonly type: "watch-events";
       readonly number: number;
@@ -128,7 +131,7 @@ const decoder = new TextDecoder();
 const sharedWriter = new ByteWriter(1024, { slabs: true });
 
 function emptyWriter(): ByteWriter {
-  // The rest of a message that could not be encoded.
+  // Discard what a message that failed to encode has left in the writer.
   if (sharedWriter.length > 0) sharedWriter.finish();
   return sharedWriter;
 }

@@ -1,6 +1,6 @@
 /**
- * Frames over a socket that was a RESP connection before: the packets in which nodes speak to each other (`src/io/transport`), of
- * the one kind `frames`. What one turn sends leaves in one write.
+ * Frames over a socket upgraded from RESP. Uses the `frames` packet of the peer transport
+ * (`src/io/transport`). All frames sent in one event-loop turn leave in one write.
  */
 import type { Socket } from "node:net";
 import { CodecError } from "../../core/bytes.ts";
@@ -13,11 +13,11 @@ import { DirectWriter } from "../../io/transport/direct-writer.ts";
 export interface FrameStreamOwner {
   /** A view of what was received: valid as long as it is held. */
   onFrame(frame: Uint8Array): void;
-  /** What has been sent so far is with the kernel. */
+  /** All sent bytes have been handed to the kernel. */
   onDrain(): void;
   /** The peer sends no more, or the connection is gone. Called once. */
   onClose(): void;
-  /** The peer does not keep to the protocol; the stream is closed after that. */
+  /** The peer violated the protocol. The stream is closed afterwards. */
   onProblem(problem: string): void;
 }
 
@@ -41,7 +41,7 @@ export class FrameStream {
     socket.on("drain", () => owner.onDrain());
     // The RESP port allows half-open connections, so nothing else would close the socket.
     socket.on("end", () => this.destroy());
-    // What is said to a connection that breaks is lost; that it broke is told by "close", which follows.
+    // Ignore write errors on a broken connection: the "close" event that follows reports the failure.
     socket.on("error", () => undefined);
     socket.on("close", () => this.#end());
     socket.write(PREFACE);

@@ -1,4 +1,4 @@
-/** What a node tells a watching client, as bytes. */
+/** Binary encoding of the watch events that a node sends to a client. */
 import { type ByteReader, type ByteWriter, CodecError } from "../../core/bytes.ts";
 import type { WatchEvent, WatchedChange } from "../../node/api.ts";
 import { groupId, SYSTEM_GROUP } from "../../core/ids.ts";
@@ -14,7 +14,7 @@ export function encodeEvents(writer: ByteWriter, events: readonly WatchEvent[]):
     writer.varint(changes.length);
     for (const change of changes) encodeChange(writer, change);
     if (changes.length > 0) continue;
-    // A crossing, which only those get who ask for them. No keys come from the system group.
+    // A crossing, sent only on request. The system group means "none", as no keys move out of it.
     writer.varint(follows?.group ?? SYSTEM_GROUP);
     if (follows !== undefined) writer.varint(follows.revision);
   }

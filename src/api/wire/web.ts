@@ -1,7 +1,8 @@
 /**
- * How a typed client reaches the HTTP port: by WebSocket, one message a frame. Browsers let a page set no header but the list of
- * subprotocols, so the login stands there, and a node reads nothing of whom it does not know. A page is not told
- * why a handshake was refused, but it is told why a WebSocket was closed: a refusal is a close with one of these codes.
+ * The WebSocket handshake of a typed client on the HTTP port; each frame carries one message. The subprotocol
+ * list is the only header that a browser lets a page set, so it carries the login, and a node reads nothing
+ * from an unauthenticated client. Browsers hide why a handshake was refused but expose close codes, so a
+ * refusal is a close with one of these codes.
  */
 import { WIRE_VERSION } from "./messages.ts";
 
@@ -24,7 +25,7 @@ export function webProtocols(login: { readonly user: string; readonly password: 
   return [WEB_PROTOCOL, `login.${toToken(login.user)}.${toToken(login.password)}`];
 }
 
-/** From the header; null where there is none. */
+/** Parses the login from the header. Null if there is none. */
 export function loginOf(header: string): { readonly user: string; readonly password: Uint8Array } | null {
   for (const protocol of header.split(",")) {
     const match = LOGIN.exec(protocol.trim());

@@ -1,13 +1,13 @@
-/** How often something happens through each node, where what is long past counts for little. */
+/** Per-node event rates with exponential decay. */
 import type { NodeId } from "../ids.ts";
 import type { Millis } from "../machine.ts";
 
-/** The first counts say little: so long has at least to be counted before a rate is believed in full. */
+/** Rates are computed over at least this window, because the first counts are noisy. */
 const LEAST_WINDOW: Millis = 2000;
 
 /**
- * Exponentially decaying sums. Divided by as much time, decayed likewise, they are rates that are right from the beginning, not only
- * after some half-lives; in the first two seconds they are rather too low.
+ * Exponentially decaying sums. Divided by as much time, decayed likewise, they are rates that are right from
+ * the beginning, not only after some half-lives; in the first two seconds they are rather too low.
  */
 export class DecayingRates {
   readonly #halfLife: Millis;
@@ -20,7 +20,7 @@ export class DecayingRates {
     this.#halfLife = halfLife;
   }
 
-  /** What has happened since the last call. */
+  /** Adds the counts since the last call. */
   add(now: Millis, counts: ReadonlyMap<NodeId, number>): void {
     const passed = Math.max(0, now - this.#at);
     const left = 2 ** (-passed / this.#halfLife);
@@ -30,7 +30,7 @@ export class DecayingRates {
     for (const [node, count] of counts) this.#sums.set(node, (this.#sums.get(node) ?? 0) + count);
   }
 
-  /** A second. */
+  /** Events per second, by node. */
   rates(): ReadonlyMap<NodeId, number> {
     const seconds = Math.max(this.#time, LEAST_WINDOW) / 1000;
     return new Map([...this.#sums].map(([node, sum]) => [node, sum / seconds]));

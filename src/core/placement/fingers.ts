@@ -1,25 +1,27 @@
 /**
- * The ring resolved hop by hop, by nodes that know little of it: the fingers of Chord (Stoica et al. 2001, section 4.3).
+ * The ring resolved hop by hop, by nodes that know little of it: the fingers of Chord (Stoica et al. 2001,
+ * section 4.3).
  *
- * For each of its points a node knows the next point, and the first point at or after each power of two from there:
- * O(log n) for a ring of n points. A question goes to the node of the known point that precedes the position most closely, which halves the
- * distance at least: O(log n) hops. The answer is the one that the whole ring gives.
+ * For each of its points a node knows the next point, and the first point at or after each power of two from
+ * there: O(log n) for a ring of n points. A question goes to the node of the known point that precedes the
+ * position most closely, which halves the distance at least: O(log n) hops. The answer is the one that the
+ * whole ring gives.
  */
 import type { NodeId } from "../ids.ts";
 import { CIRCLE, firstAtOrAfter, type Ring, type RingPoint } from "./ring.ts";
 
 export interface Fingers {
   readonly node: NodeId;
-  /** Of each own point, by its position: the one after it. */
+  /** The successor of each of this node's points, by position. */
   readonly successors: ReadonlyMap<number, RingPoint>;
   /** Own points, their successors and fingers; in order, each once. */
   readonly known: readonly RingPoint[];
 }
 
-/** Whose the position is, or whom to ask next. */
+/** The owner of the position, or the node to ask next. */
 export type Hop = { readonly owner: NodeId } | { readonly ask: NodeId };
 
-/** What a node of the ring knows; null if it is not on it. */
+/** Builds a node's finger table; null if the node is not on the ring. */
 export function fingersOf(ring: Ring, node: NodeId): Fingers | null {
   const successors = new Map<number, RingPoint>();
   const known = new Map<number, RingPoint>();

@@ -1,6 +1,7 @@
 /**
- * Which shard a key belongs to. Slots are those of Redis Cluster (CRC-16/XMODEM modulo 16384, with {tag} hashing), so a
- * cluster-aware client computes the same; a keyspace divides the slots evenly among its shards.
+ * Which shard a key belongs to. Slots are those of Redis Cluster (CRC-16/XMODEM modulo 16384, with {tag}
+ * hashing), so a cluster-aware client computes the same; a keyspace divides the slots evenly among its
+ * shards.
  */
 export const SLOTS = 16384;
 
@@ -19,7 +20,10 @@ function makeTable(): Uint16Array {
 const OPEN = 0x7b;
 const CLOSE = 0x7d;
 
-/** The slot of a key: of what stands between the first `{` and the next `}`, if anything does, else of the whole key. */
+/**
+ * The slot of a key: of what stands between the first `{` and the next `}`, if anything does, else of the
+ * whole key.
+ */
 export function hashSlot(key: Uint8Array): number {
   let start = 0;
   let end = key.length;

@@ -1,11 +1,14 @@
-/** Which shard has which keys. Of a keyspace that is placed by range, the catalog's layout says it (src/data/shard/ranges/SPEC.md). */
+/**
+ * Maps keys to shards. For a range-placed keyspace the catalog's layout defines the mapping
+ * (src/data/shard/ranges/SPEC.md).
+ */
 import { binaryString } from "../bytes.ts";
 import { hashSlot, shardOfSlot } from "./hash-slot.ts";
 import { rangeOf } from "./ranges.ts";
 import { type Span, spanOfKeyspace } from "./spans.ts";
 import type { GroupId } from "../ids.ts";
 
-/** As last measured. */
+/** A range's most recent measurements. */
 export interface RangeFigures {
   readonly keys: number;
   readonly bytes: number;
@@ -29,7 +32,7 @@ export interface Move extends Span {
   readonly reached: string;
   /** The present slice has arrived, and the source has yet to delete it. */
   readonly switched: boolean;
-  /** The boundary that goes once all have arrived. */
+  /** The range boundary to remove once all keys have arrived. */
   readonly merges: string | null;
 }
 

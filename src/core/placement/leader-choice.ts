@@ -1,24 +1,24 @@
 /**
- * Where a shard should be led: cost-based placement, of leaders. A request that comes in through node o costs the distance from o to the
- * leader; the leader belongs where these costs add up to least. Where requests are too few to matter, or come from everywhere alike, the
- * preferred node leads, which keeps the leaders spread.
+ * Cost-based leader placement. A request that enters through node o costs the distance from o to the leader,
+ * and the best leader minimises the total. If requests are few or evenly spread, the preferred node leads,
+ * which keeps leaders balanced.
  */
 import type { NodeId } from "../ids.ts";
 
 export interface LeaderCandidate {
   readonly node: NodeId;
-  /** It is up, votes and is caught up. */
+  /** The node is up, is a voter and has caught up. */
   readonly fit: boolean;
-  /** It has far more to do than others: it should not get any more. */
+  /** The node is far busier than the others and should get no more load. */
   readonly busy: boolean;
 }
 
-/** From where requests come in to where they are decided; 0 for a node to itself, otherwise more. */
+/** The distance from a request's entry node to the leader: 0 from a node to itself, otherwise positive. */
 export type Distance = (from: NodeId, to: NodeId) => number;
 
 export interface LeaderView {
   readonly self: NodeId;
-  /** By the catalog; null: nobody is. */
+  /** The preferred leader in the catalog; null if there is none. */
   readonly preferred: NodeId | null;
   /** The other members that vote. */
   readonly others: readonly LeaderCandidate[];
@@ -28,38 +28,42 @@ export interface LeaderView {
 }
 
 /**
- * Why a leader should be where it should be.
- *  - `requests`: leading there costs at most half of what it does here
- *  - `near`: it stays, as it is nearest to the requests, or nobody is clearly nearer
- *  - `preferred`: requests are too few to matter, or come from everywhere alike
- *  - `busy`, `unfit`: it stays, as who should lead has too much to do already, or cannot lead now
+ * The reason for a choice of leader.
+ * - `requests`: leading there costs at most half as much as here
+ * - `near`: the leader stays, as no node is clearly nearer to the requests
+ * - `preferred`: requests are too few to matter, or evenly spread
+ * - `busy`, `unfit`: the leader stays, as the ideal node is overloaded or cannot lead now
  */
 export type LeaderReason = "requests" | "near" | "preferred" | "busy" | "unfit";
 
 export interface LeaderChoice {
   readonly node: NodeId;
   readonly reason: LeaderReason;
-  /** Who would lead if it were not busy or unfit; otherwise the same as `node`. */
+  /** The node that would lead if it were not busy or unfit; otherwise the same as `node`. */
   readonly ideal: NodeId;
   /** The mean distance of a request if that node led. Empty: there are too few requests. */
   readonly costs: ReadonlyMap<NodeId, number>;
 }
 
 export interface ChoiceRules {
-  /** Requests a second, of all nodes: with fewer, they do not matter. */
+  /** Below this total rate, in requests per second, requests do not affect the choice. */
   readonly minimalRate: number;
   /**
-   * Another node leads for the sake of the requests if that costs at most this part of what it costs here: with two nodes, if it brings
-   * twice as many of them. Well below 1, so that noise does not move anything, and what has moved does not move back.
+   * Leadership follows the requests if the other node costs at most this fraction of the current cost: with
+   * two nodes, if it brings twice as many requests. Well below 1, so that noise neither moves a leader nor
+   * moves it back.
    */
   readonly clearlyLess: number;
-  /** The preferred node leads if that costs at most so many times as much as here, or where it would lead otherwise. */
+  /**
+   * The preferred node leads if that costs at most so many times as much as here, or where it would lead
+   * otherwise.
+   */
   readonly aboutTheSame: number;
 }
 
 export const CHOICE_RULES: ChoiceRules = { minimalRate: 5, clearlyLess: 0.5, aboutTheSame: 1.25 };
 
-/** Depends on nothing but its arguments; whoever leads decides for its own shard. */
+/** A pure function. Each leader evaluates it for its own shard. */
 export function chooseLeader(view: LeaderView, rules: ChoiceRules = CHOICE_RULES): LeaderChoice {
   const { self, preferred, others } = view;
   const costs = costsOf(view, rules);
@@ -109,7 +113,9 @@ function costsOf({ self, others, rates, distance }: LeaderView, { minimalRate }:
   return costs;
 }
 
-/** Of the others, the one with the least costs, ties by id; null: here it costs no more, or nothing is known of costs. */
+/**
+ * The cheapest other node, ties broken by id. Null if this node is no more expensive, or costs are unknown.
+ */
 function nearestOf({ self, others }: LeaderView, costs: LeaderChoice["costs"]): LeaderCandidate | null {
   let nearest: LeaderCandidate | null = null;
   let least = costs.get(self) ?? 0;

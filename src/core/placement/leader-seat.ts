@@ -1,12 +1,13 @@
 /**
- * When a shard's leadership moves to where it should be (leader-choice.ts): only after that has been so for a while, and not soon after it
- * has moved because of requests before. Each node keeps a seat for every shard that it has led.
+ * Decides when leadership moves to the chosen node (leader-choice.ts): only after the choice has been stable
+ * for a while, and not soon after a previous move caused by requests. Each node keeps a seat, the state of
+ * this decision, for every shard that it has led.
  *
- *   leads --look--> the choice is another node --(sustained)--> due --moved--> leads no more, remembers that it gave away
- *                   the choice changes: it begins anew
+ *   leads --look--> another node is chosen --(sustained)--> due --moved--> follows, remembers the transfer
+ *                   the choice changes: the wait restarts
  *
- * Whoever has got a leadership keeps it for a cool-down. A node that gives the same leadership away again waits twice as long as the last
- * time, so that load which wanders between two front ends moves it ever more seldom.
+ * A new leader keeps the leadership for a cool-down. A node that transfers the same leadership again waits
+ * twice as long as last time, so load that alternates between two front ends moves it less and less often.
  */
 import type { NodeId } from "../ids.ts";
 import type { Millis } from "../machine.ts";
@@ -21,20 +22,23 @@ import {
 } from "./leader-choice.ts";
 
 export interface SeatRules extends ChoiceRules {
-  /** After this time a request counts half. */
+  /** The half-life of request counts. */
   readonly halfLife: Millis;
-  /** So long have requests to be clearly nearer to another node before it gets the leadership. */
+  /** How long requests must be clearly nearer to another node before it gets the leadership. */
   readonly sustained: Millis;
-  /** So long has the preferred node to be fit before it gets the leadership. */
+  /** How long the preferred node must be fit before it gets the leadership. */
   readonly preferredAfter: Millis;
-  /** So long a leadership that requests hold here stays after they have become too few. */
+  /** How long a leadership held here by requests stays after they have become too few. */
   readonly lingering: Millis;
-  /** A new leader does not give way because of requests for so long; twice as long with each time that it does, up to `longestCoolDown`. */
+  /**
+   * How long a new leader ignores requests as a reason to transfer. Doubles with each transfer, up to
+   * `longestCoolDown`.
+   */
   readonly coolDown: Millis;
   readonly longestCoolDown: Millis;
-  /** Gave the leadership away longer ago than that: the cool-down begins anew. More than twice `longestCoolDown`. */
+  /** The cool-down is reset if the last transfer is older than this. More than twice `longestCoolDown`. */
   readonly forgotten: Millis;
-  /** A hand-over that did not happen is tried again after so long. */
+  /** The delay before a failed transfer is retried. */
   readonly retryAfter: Millis;
 }
 
@@ -55,9 +59,9 @@ export type SeatReason = LeaderReason | "lingering";
 
 export interface SeatDecision extends Omit<LeaderChoice, "reason"> {
   readonly reason: SeatReason;
-  /** The choice is the same since then. */
+  /** When the choice last changed. */
   readonly since: Millis;
-  /** This node leads since then. */
+  /** When this node became leader. */
   readonly ledSince: Millis;
   /** Before then the leadership does not move because of requests; one that lingers does not move at all. */
   readonly restsUntil: Millis;
@@ -101,17 +105,17 @@ export class LeaderSeat {
     };
   }
 
-  /** A hand-over is asked for. */
+  /** Records that a transfer was requested. */
   tried(now: Millis): void {
     if (this.#reign !== null) this.#reign.triedAt = now;
   }
 
-  /** It has happened, and requests had a say in it. */
+  /** Records a completed transfer that was influenced by requests. */
   gaveAway(now: Millis): void {
     this.#gave = { at: now, coolDown: this.#coolDown(now) };
   }
 
-  /** This node does not lead. */
+  /** Records that this node is not the leader. */
   vacate(): void {
     this.#reign = null;
   }
@@ -143,7 +147,10 @@ export class LeaderSeat {
 
 type Chosen = Omit<LeaderChoice, "reason"> & { readonly reason: SeatReason };
 
-/** A node under load may be behind for a moment, and gets the leadership all the same; the preferred one must be fit without a break. */
+/**
+ * A node under load may be behind for a moment, and gets the leadership all the same; the preferred one must
+ * be fit without a break.
+ */
 const isSame = (one: Chosen, other: Chosen): boolean =>
   one.ideal === other.ideal && (one.node === other.node || one.costs.size > 0);
 

@@ -1,7 +1,8 @@
 /**
- * Range placement: contiguous ranges of keys that are split when they grow too large or too busy and merged when they and their
- * neighbour have become small (Bigtable, Chang et al. 2006, section 5; CockroachDB, Taft et al. 2020, section 2). Decisions
- * only: who carries them out moves the data. Keys are binary strings, compared in byte order.
+ * Range placement: contiguous ranges of keys that are split when they grow too large or too busy and merged
+ * when they and their neighbour have become small (Bigtable, Chang et al. 2006, section 5; CockroachDB, Taft
+ * et al. 2020, section 2). Decisions only: who carries them out moves the data. Keys are binary strings,
+ * compared in byte order.
  */
 
 export interface RangeLoad {
@@ -12,14 +13,17 @@ export interface RangeLoad {
   readonly load: number;
   /** The key that halves the bytes, and the one that halves the load, as far as they are known. */
   readonly middle: { readonly bytes: string | null; readonly load: string | null };
-  /** It is not merged into the one before it. */
+  /** The range is never merged into its predecessor. */
   readonly staysApart?: boolean;
 }
 
 export interface RangeLimits {
   readonly maxBytes: number;
   readonly maxLoad: number;
-  /** Neighbours merge when together they have at most this share of both limits: below 1, or a split would be undone. */
+  /**
+   * Neighbours merge when together they have at most this share of both limits: below 1, or a split would be
+   * undone.
+   */
   readonly mergeShare: number;
 }
 
@@ -48,8 +52,9 @@ export function rangeOf(ranges: readonly { readonly from: string }[], key: strin
 }
 
 /**
- * What should happen now, in the order of the keys; no range is in two actions. Carried out, none of them causes its opposite
- * as long as sizes and loads stay: a split leaves more than a merge would take, and a merge less than a limit.
+ * The splits and merges that are due, in key order; no range is in two actions. While sizes and loads are
+ * stable, no action triggers its opposite: a split leaves more than a merge would take, and a merge less than
+ * a limit.
  */
 export function decideRanges(ranges: readonly RangeLoad[], limits: RangeLimits): readonly RangeAction[] {
   if (!(limits.mergeShare > 0 && limits.mergeShare < 1))
@@ -74,13 +79,16 @@ interface PlacedRange extends Pick<RangeLoad, "from" | "bytes" | "load"> {
   readonly staysPut: boolean;
 }
 
-/** In weights: a range at one of its limits weighs 1. Lighter ones are not worth a move, and smaller gains are noise. */
+/**
+ * A range at one of its limits weighs 1. Lighter ranges than this are not worth moving, and smaller gains are
+ * noise.
+ */
 const LIGHTEST_MOVED = 0.1;
 const SMALLEST_GAIN = 0.25;
 
 /**
- * The move to the lightest shard that evens the weights most; null: they are even enough. The target stays clearly lighter than the source
- * was, so no move causes its opposite.
+ * The move to the lightest shard that evens the weights most; null: they are even enough. The target stays
+ * clearly lighter than the source was, so no move causes its opposite.
  */
 export function chooseMove(
   ranges: readonly PlacedRange[],

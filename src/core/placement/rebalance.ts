@@ -1,4 +1,4 @@
-/** Spreads what is there over the nodes that there are now: as few moves as make it even. Deterministic. */
+/** Rebalances existing replicas over the current nodes with as few moves as possible. Deterministic. */
 import type { NodeId } from "../ids.ts";
 import type { Located } from "./zones.ts";
 
@@ -6,11 +6,12 @@ import type { Located } from "./zones.ts";
 type Holders = readonly NodeId[];
 
 /**
- * The same shards, each with as many replicas: no node holds two more of them than another that could take one, and none is preferred to
- * lead more than its part where that can be had in one round. No shard stands in fewer zones than before, and in more where it can. `elsewhere` is
- * what else the nodes hold, and decides between equals.
+ * Returns the same shards with the same replica counts, balanced: no node holds two more replicas than
+ * another that could take one, and none is the preferred leader of more than its share where one round can
+ * achieve that. No shard spans fewer zones than before, and each spans more where possible. `elsewhere` is
+ * the nodes' other load, and breaks ties.
  *
- * The catalog calls this when it applies an entry of its log: nodes of all versions have to come to the same.
+ * The catalog calls this while applying a log entry, so nodes of all versions must compute the same result.
  */
 export function rebalance(
   shards: readonly Holders[],
@@ -39,7 +40,7 @@ interface Move {
   readonly to: NodeId;
 }
 
-/** Every move either brings a zone more or evens out the load, so there is an end to them. Null: none does. */
+/** The best next move, or null. Every move adds a zone or evens the load, so rebalancing terminates. */
 function bestMove(
   holders: Holders,
   zones: ReadonlyMap<NodeId, string>,

@@ -1,7 +1,8 @@
 /**
- * Rendezvous hashing (Thaler and Ravishankar 1998) with weights (Schindelhauer and Schomaker 2005, the logarithmic method): every
- * node has a score for every key, and the highest have the key. Balanced without virtual nodes, nothing to store, O(nodes) a
- * key. A node that joins, leaves or changes its weight moves only keys to it or from it.
+ * Rendezvous hashing (Thaler and Ravishankar 1998) with weights (Schindelhauer and Schomaker 2005, the
+ * logarithmic method): every node has a score for every key, and the highest have the key. Balanced without
+ * virtual nodes, nothing to store, O(nodes) a key. A node that joins, leaves or changes its weight moves only
+ * keys to it or from it.
  */
 import { ByteWriter } from "../bytes.ts";
 import { avalanche, hash64 } from "../hash64.ts";
@@ -34,7 +35,10 @@ export function rendezvousOrder(members: readonly Weighted[], key: Uint8Array, s
     .map(({ node }) => node);
 }
 
-/** The one with the highest score, where there are many: the key is hashed once, and mixed with each one's own 32-bit `seed`. */
+/**
+ * The one with the highest score, where there are many: the key is hashed once, and mixed with each one's own
+ * 32-bit `seed`.
+ */
 export function rendezvousWinner<Member extends { readonly seed: number; readonly weight: number }>(
   members: readonly Member[],
   key: Uint8Array,

@@ -1,8 +1,9 @@
 /**
- * Consistent hashing (Karger et al. 1997) with virtual nodes: every node has several points on a circle of hashes, in proportion
- * to its weight (Dynamo, DeCandia et al. 2007, section 6.2); a key belongs to the node of the first point at or after
- * its own, its replicas to the nodes that follow. A node that joins takes keys from the others and moves none between
- * them. The share of a node with p points is off by about 1/sqrt(p): docs/experiments/rings.md.
+ * Consistent hashing (Karger et al. 1997) with virtual nodes: every node has several points on a circle of
+ * hashes, in proportion to its weight (Dynamo, DeCandia et al. 2007, section 6.2); a key belongs to the node
+ * of the first point at or after its own, its replicas to the nodes that follow. A node that joins takes keys
+ * from the others and moves none between them. The share of a node with p points is off by about 1/sqrt(p):
+ * docs/experiments/rings.md.
  */
 import { ByteWriter } from "../bytes.ts";
 import { hash64, type Hash64 } from "../hash64.ts";
@@ -13,7 +14,7 @@ export const CIRCLE = 2 ** 52;
 
 export interface Weighted {
   readonly node: NodeId;
-  /** Its share in comparison with the others: positive. */
+  /** The node's relative share; positive. */
   readonly weight: number;
 }
 
@@ -28,7 +29,10 @@ export interface Ring {
   readonly nodes: number;
 }
 
-/** A node of weight 1 gets `pointsPerNode` points, any node at least one. The order of the members does not matter. */
+/**
+ * A node of weight 1 gets `pointsPerNode` points, any node at least one. The order of the members does not
+ * matter.
+ */
 export function buildRing(members: readonly Weighted[], pointsPerNode: number, seed = 0): Ring {
   const points: RingPoint[] = [];
   const writer = new ByteWriter();
@@ -85,7 +89,10 @@ export function ringShares(ring: Ring): ReadonlyMap<NodeId, number> {
   return shares;
 }
 
-/** Which of the points, in order, is the first at or after a position; after the last one it is the first again. */
+/**
+ * Which of the points, in order, is the first at or after a position; after the last one it is the first
+ * again.
+ */
 export function firstAtOrAfter(points: readonly { readonly position: number }[], position: number): number {
   let low = 0;
   let high = points.length;

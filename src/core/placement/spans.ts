@@ -26,18 +26,21 @@ export function spanOfPrefix(prefix: string): Span {
   return { from: prefix, to: prefix.slice(0, last) + String.fromCharCode(prefix.charCodeAt(last) + 1) };
 }
 
-/** What a scan has left of the span once it has got to `next`. */
+/** The part of the span that remains once a scan has reached `next`. */
 export const restOf = (span: Span, next: string, reverse: boolean): Span =>
   intersection(span, reverse ? { from: span.from, to: next } : { from: next, to: span.to });
 
-/** The key up to the end of its `{tag}`, or all of it. Keys with the same unit are neighbours, and always in one shard. */
+/**
+ * The key up to the end of its `{tag}`, or all of it. Keys with the same unit are neighbours, and always in
+ * one shard.
+ */
 export function unitOf(key: string): string {
   const open = key.indexOf("{");
   const close = open < 0 ? -1 : key.indexOf("}", open);
   return close > open + 1 ? key.slice(0, close + 1) : key;
 }
 
-/** Null: they have several. */
+/** The unit that all keys share; null if they have several. */
 export function commonUnit(keys: readonly Uint8Array[]): string | null {
   const unit = unitOf(binaryString(keys[0]!));
   return keys.every((key, i) => i === 0 || unitOf(binaryString(key)) === unit) ? unit : null;

@@ -13,7 +13,10 @@ export interface Placement {
   readonly replicas: readonly NodeId[];
 }
 
-/** Chooses the `count` least loaded nodes, ties by id, and counts them; the one with the fewest leaderships comes first. */
+/**
+ * Chooses the `count` least loaded nodes, ties by id, and counts them; the one with the fewest leaderships
+ * comes first.
+ */
 export function placeShard(loads: Load[], count: number): Placement {
   const chosen = [...loads]
     .sort((a, b) => a.replicas - b.replicas || a.leaders - b.leaders || a.node - b.node)
@@ -24,7 +27,10 @@ export function placeShard(loads: Load[], count: number): Placement {
   return { replicas: chosen.map((load) => load.node) };
 }
 
-/** The least loaded node that does not hold the shard yet, to take the place of one that leaves; null if there is none. */
+/**
+ * The least loaded node that does not hold the shard yet, to take the place of one that leaves; null if there
+ * is none.
+ */
 export function substitute(loads: readonly Load[], holders: readonly NodeId[]): NodeId | null {
   const free = loads.filter((load) => !holders.includes(load.node));
   free.sort((a, b) => a.replicas - b.replicas || a.node - b.node);

@@ -1,9 +1,11 @@
 /**
- * Deterministic subsetting. Servers are spaced evenly around a circle; a client has a point on it, and its subset is the next few servers.
+ * Deterministic subsetting. Servers are spaced evenly around a circle; a client has a point on it, and its
+ * subset is the next few servers.
  *
- * - **Even.** Client i is at i times the golden ratio, which spreads any run of consecutive indexes almost perfectly.
- * - **Steady.** A server that joins or leaves shifts the others by less than one place, so a subset exchanges at most one server for that.
- *   Clients that come and go change nothing for others.
+ * - **Even.** Client i is at i times the golden ratio, which spreads any run of consecutive indexes almost
+ *   perfectly.
+ * - **Steady.** A server that joins or leaves shifts the others by less than one place, so a subset exchanges
+ *   at most one server for that. Clients that come and go change nothing for others.
  */
 import type { NodeId } from "../ids.ts";
 

@@ -1,14 +1,14 @@
 /**
- * Who votes in a group that follows all nodes, such as the system group: few, and standing so that the loss of any one zone leaves a
- * majority, where the nodes allow it.
+ * Chooses the voters of a group that spans all nodes, such as the system group: few, and placed so that a
+ * majority survives the loss of any one zone, where possible.
  */
 import type { NodeId } from "../ids.ts";
 import { chooseReplicas, type Located } from "./zones.ts";
 
 /**
- * As many as possible up to `most`, taken from the list in its order, zone by zone, such that no zone holds half of them. Where there is no
- * such choice (fewer than three zones): as many as possible. The more voters, the more single nodes may fail; but four of them, two of
- * which stand together, survive less than three that do not.
+ * Picks up to `most` voters in preference order, zone by zone, such that no zone holds half of them. If that
+ * is impossible (fewer than three zones), picks as many as possible. More voters tolerate more node failures,
+ * but four with two in one zone survive less than three in separate zones.
  */
 export function chooseVoters(preference: readonly Located[], most: number): readonly NodeId[] {
   const zones = new Map(preference.map(({ node, zone }) => [node, zone]));

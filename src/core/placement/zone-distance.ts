@@ -1,11 +1,11 @@
-/** How far nodes are from each other, as far as they say where they stand. */
+/** The distance between nodes, derived from their declared zones. */
 import type { Distance } from "./leader-choice.ts";
 import type { NodeId } from "../ids.ts";
 
-/** Next to two nodes of one zone. Zones are racks, buildings or data centres: further, but nobody says how much. */
+/** Relative to two nodes in one zone. An estimate: zones may be racks, buildings or data centres. */
 const BETWEEN_ZONES = 4;
 
-/** Nodes that do not say where they stand, stand together. */
+/** Nodes without a zone count as being in the same one. */
 export function zoneDistance(zoneOf: (node: NodeId) => string | undefined): Distance {
   return (from, to) => {
     if (from === to) return 0;

@@ -1,6 +1,6 @@
 /**
- * Which nodes of a preference list hold the replicas, when it matters where the nodes are: in different zones, so that the loss of a
- * zone costs one replica; or some of them near the zone that writes, so that a quorum need not leave it.
+ * Zone-aware choice of replicas from a preference list: either spread over zones, so that losing a zone costs
+ * one replica, or partly in the writing zone, so that a quorum can stay local.
  */
 import type { NodeId } from "../ids.ts";
 
@@ -15,8 +15,8 @@ export type ZonePolicy =
   | { readonly kind: "near"; readonly zone: string; readonly local: number };
 
 /**
- * `count` different nodes, fewer if there are fewer. Within what the policy asks for, the list decides. With `spread` no zone holds two
- * replicas more than another that has nodes left.
+ * `count` different nodes, fewer if there are fewer. Within what the policy asks for, the list decides. With
+ * `spread` no zone holds two replicas more than another that has nodes left.
  */
 export function chooseReplicas(
   preference: readonly Located[],
@@ -28,7 +28,7 @@ export function chooseReplicas(
   const outside = preference.filter(({ zone }) => zone !== policy.zone);
   const local = inside.slice(0, Math.min(policy.local, count)).map(({ node }) => node);
   const remote = spread(outside, count - local.length);
-  // Too few elsewhere: better near than not at all.
+  // If other zones have too few nodes, fill up from the local one.
   const rest = inside.slice(local.length, count - remote.length).map(({ node }) => node);
   return [...local, ...remote, ...rest];
 }

@@ -1,6 +1,6 @@
 /**
- * Small files of plain data, as JSON that people can read, with a checksum: a flipped digit leaves JSON valid. The checksum is taken of
- * the other fields as `JSON.stringify` writes them, so white space does not matter.
+ * Small, human-readable JSON files with a checksum, since a flipped digit still leaves valid JSON. The
+ * checksum covers the other fields as `JSON.stringify` writes them, so white space does not matter.
  */
 import { crc32 } from "./platform.ts";
 
@@ -23,7 +23,7 @@ export function decodeChecked(bytes: Uint8Array): CheckedReading {
   try {
     value = JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(bytes));
   } catch {
-    // Not UTF-8 or not JSON: said below.
+    // Invalid UTF-8 or JSON is reported below.
     value = null;
   }
   if (typeof value !== "object" || value === null || Array.isArray(value)) {

@@ -6,7 +6,10 @@ import { IS_LINUX } from "../world/platform/system.ts";
 
 const EXHAUSTED: ReadonlySet<unknown> = new Set(["EMFILE", "ENFILE"]);
 
-/** Whether the process or the system had no descriptor left. That says nothing about the file that was to be opened. */
+/**
+ * Whether the process or the system had no descriptor left. That says nothing about the file that was to be
+ * opened.
+ */
 export const lacksDescriptors = (error: unknown): boolean =>
   EXHAUSTED.has((error as NodeJS.ErrnoException | null)?.code);
 
@@ -18,7 +21,7 @@ export function descriptorLimit(): number | null {
       return limitIn(readFileSync("/proc/self/limits", "utf8"));
     } catch (error) {
       if (lacksDescriptors(error)) throw error;
-      // Without /proc the report below tells, which takes longer.
+      // Without /proc, fall back to the slower process report.
     }
   }
   const { userLimits } = process.report.getReport() as { userLimits?: { open_files?: { soft?: unknown } } };

@@ -1,6 +1,6 @@
 /**
- * Keeps a data directory to one process, by the lock of `folder-lock.ts`. The file `lock` in the directory is only a
- * note that says who holds it, for the error message.
+ * Restricts a data directory to one process, using `folder-lock.ts`. The file `lock` in the directory only
+ * names the holder, for the error message.
  */
 import { readFile, mkdir, rm, writeFile } from "node:fs/promises";
 import { hostname } from "node:os";
@@ -15,7 +15,10 @@ export interface DirectoryLock {
   release(): Promise<void>;
 }
 
-/** Creates the directory if need be, and closes it to other users. Rejects with `DiskError`: `locked`, naming the process that has it, or `io`. */
+/**
+ * Creates the directory if need be, and closes it to other users. Rejects with `DiskError`: `locked`, naming
+ * the process that has it, or `io`.
+ */
 export async function lockDirectory(path: string): Promise<DirectoryLock> {
   const note = join(path, "lock");
   try {
@@ -34,7 +37,7 @@ export async function lockDirectory(path: string): Promise<DirectoryLock> {
   }
 }
 
-/** A node has to start on a full volume, to delete. */
+/** Tolerates a full volume: a node must be able to start there in order to delete data. */
 async function writeNote(note: string): Promise<void> {
   try {
     await writeFile(note, JSON.stringify({ pid: process.pid, host: hostname() }), { mode: PRIVATE_FILE });
@@ -43,16 +46,16 @@ async function writeNote(note: string): Promise<void> {
   }
 }
 
-/** The lock alone: nothing in the directory changes. */
+/** Takes the lock without changing anything in the directory. */
 export async function holdDirectory(path: string): Promise<DirectoryLock> {
   const lock = await tryLockFolder(path);
-  // A node of an earlier version may be out of the lock's sight: in another container, or on another Node.js.
+  // The lock may not detect an older node that runs in another container or on another Node.js version.
   if (lock !== null && !(await isOpenElsewhere(join(path, "state")))) return lock;
   await lock?.release();
   throw new DiskError("locked", path, await describeHolder(join(path, "lock")));
 }
 
-/** The note goes first: once the lock is released, it may be another process's. */
+/** Removes the note first: once the lock is released, the note may belong to another process. */
 async function release(held: DirectoryLock, note: string): Promise<void> {
   await rm(note, { force: true });
   await held.release();

@@ -34,7 +34,7 @@ export const writeFence = (disk: Disk, fence: Fence, done: Done): void =>
 export function readFence(disk: Disk): Fence | null {
   try {
     const reading = decodeChecked(disk.readNow(FENCE_FILE));
-    // A damaged fence is a fence still.
+    // A corrupt fence file still fences the directory.
     return reading.type === "fields" && reading.isChecked
       ? (reading.fields as Fence)
       : { why: "replaced", successor: "unknown" };

@@ -1,6 +1,6 @@
 /**
- * `identity.json`: whose data directory this is. Written once a directory is first used, and when it joins a cluster. It has a checksum:
- * one digit that changed on the disk would make this node another one.
+ * `identity.json` records which node owns this data directory. It is written on first use and on joining a
+ * cluster. It has a checksum, because one corrupted digit would turn this node into another.
  */
 import { nodeId } from "../../core/ids.ts";
 import type { NodeId } from "../../core/ids.ts";
@@ -16,18 +16,24 @@ export interface DirectoryIdentity {
   /** 32 hex digits; null while the node belongs to no cluster. */
   readonly cluster: string | null;
   readonly node: NodeId | null;
-  /** Log and state may hold whatever this version of the nodes' protocol knows. */
+  /** The log and the state may contain anything defined by this peer protocol version. */
   readonly peerVersion?: number;
 }
 
-/** What else was written is handed back as it is, for its owner to check. */
+/** Additional fields are returned unchanged, for the caller to validate. */
 export type StoredIdentity = DirectoryIdentity & { readonly [field: string]: unknown };
 
 const PATH = "identity.json";
-/** The newest. The format is the `peerVersion`, or 1 without one: every release refuses a higher one before it touches anything. */
+/**
+ * The newest format. A file's format is its `peerVersion`, or 1 without one. Every release rejects a higher
+ * format before touching anything.
+ */
 const FORMAT = PEER_VERSION;
 
-/** Null when the directory has none: it was never used. A file without a checksum, as Kvorum 0.1.0 wrote it, gets one. */
+/**
+ * Null when the directory has none: it was never used. A file without a checksum, as Kvorum 0.1.0 wrote it,
+ * gets one.
+ */
 export function readIdentity(disk: Disk, done: Done<StoredIdentity | null>): void {
   disk.readAll(PATH, (error, bytes) => {
     if (error !== null) {

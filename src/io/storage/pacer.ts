@@ -1,30 +1,31 @@
 /**
- * When background work goes on, and how much of it at once. It is done in pieces, each in a turn of the event loop of its own:
+ * Paces background work. The work is done in pieces, each in its own event-loop turn:
  *
- *     piece --a turn for everybody else--> did anybody use the store lately?
+ *     piece --yield for one turn--> was the store used recently?
  *         no:  the next piece
- *         yes: a rest, and then the next one
+ *         yes: a pause, then the next piece
  *
- * While nobody waits for an answer, work is done as fast as it can be. While somebody does, a short piece, which holds up the event loop, is followed by
- * a rest of three times its time, so that most requests do not meet it. A long one has mostly waited, for the disk or the processor, and the others
- * get as long: more would not help them, and the work would never end on a busy node.
+ * Without foreground requests, work runs at full speed. With them, a short piece, which blocks the event
+ * loop, is followed by a pause of three times its duration, so most requests do not meet it. A long piece has
+ * mostly waited for the disk or the CPU, and is followed by an equal pause: more would not help requests, and
+ * the work would never finish on a busy node.
  *
- * A piece may be larger the longer it had to wait. Where turns are short, a small one is hardly felt; where much goes on and turns are long, the
- * work needs its share, or it would fall behind what it follows.
+ * The longer a piece had to wait, the larger it may be. When turns are short, a small piece is barely
+ * noticed; when they are long, the work needs its share to keep up.
  */
 import type { Millis } from "../../core/machine.ts";
 import type { Clock } from "../../core/world.ts";
 import { OperationQueue } from "./disk/operation-queue.ts";
 
-/** Counts what those who wait for an answer do. */
+/** Counts foreground operations. */
 export interface Demand {
   uses: number;
 }
 
-/** The rest after a short piece, in times of the piece; up to so many milliseconds. */
+/** The pause after a short piece as a multiple of its duration, capped at `REST_OF_SHORT`. */
 const REST = 3;
 const REST_OF_SHORT: Millis = 4;
-/** Who was there comes again within this time, or is hardly there at all. No rest is longer either. */
+/** Foreground use within this time counts as recent. Also the longest pause. */
 const LATELY: Millis = 100;
 
 const LEAST = 256;
@@ -32,10 +33,10 @@ const LEAST = 256;
 const PER_MILLISECOND = 256;
 const MOST = 4096;
 
-/** Calls `finish` when it is done. `records`: how many it should take, if it has a choice. */
+/** One piece of work, which calls `finish` when done. `records` is its suggested size. */
 export type Piece = (finish: () => void, records: number) => void;
 
-/** For one kind of work: its pieces are done one after another, in the order in which they came. */
+/** Runs the pieces of one kind of work sequentially, in order of arrival. */
 export class Pacer {
   readonly #clock: Pick<Clock, "now" | "defer" | "setTimer">;
   readonly #demand: Readonly<Demand>;
@@ -48,7 +49,7 @@ export class Pacer {
     this.#demand = demand;
   }
 
-  /** At once, if no other piece is under way and the last one has had its rest. */
+  /** Runs the piece at once if no other is running and the last pause has ended. */
   run(piece: Piece): void {
     const asked = this.#clock.now();
     this.#pieces.run((next) => {

@@ -1,4 +1,7 @@
-/** Node's fast primitives where they exist, and portable ones for the playground, whose nodes run in a browser. */
+/**
+ * Node's fast primitives where they exist, and portable ones for the playground, whose nodes run in a
+ * browser.
+ */
 const zlib = globalThis.process?.getBuiltinModule?.("node:zlib");
 const hasBuffer = typeof Buffer === "function";
 
@@ -24,7 +27,7 @@ export const crc32: typeof portableCrc32 = zlib?.crc32 ?? portableCrc32;
 /** Up to so many bytes, the table is quicker than making a view and calling zlib. */
 const CRC_BY_TABLE_BYTES = 96;
 
-/** Of `bytes[from]` up to `bytes[to - 1]`. */
+/** The CRC-32 of `bytes[from]` to `bytes[to - 1]`. */
 export const crc32OfPart = (bytes: Uint8Array, from: number, to: number, seed: number): number =>
   to - from <= CRC_BY_TABLE_BYTES
     ? crc32ByTable(bytes, from, to, seed)

@@ -1,6 +1,7 @@
 /**
- * A data directory holds everything that is stored, and the verifiers of passwords: it is closed to all users but its own. What Kvorum makes
- * is made so, whatever the umask; what was there is closed when the directory is opened.
+ * File permissions. A data directory holds all data and the password verifiers, so only its owner may access
+ * it. New files are created private whatever the umask; existing ones are restricted when the directory is
+ * opened.
  */
 import { chmod, readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
@@ -13,14 +14,17 @@ const OURS = /^(identity\.json|fenced\.json|lock|log|state|damaged|processes)(\.
 /** What file systems put into the root of a volume. */
 const OF_THE_VOLUME = "lost+found";
 
-/** A directory in which there is anything else is not ours alone: it stays as it is, and only what is Kvorum's in it is closed. */
+/**
+ * Restricts a data directory to its owner. If it also holds foreign files, only Kvorum's files are
+ * restricted.
+ */
 export async function closeToOthers(directory: string): Promise<void> {
   const names = await readdir(directory);
   if (names.every((name) => OURS.test(name) || name === OF_THE_VOLUME)) await close(directory);
   for (const name of names) if (OURS.test(name)) await closeAll(join(directory, name));
 }
 
-/** With all that is in it. */
+/** Restricts a path recursively. */
 export async function closeAll(path: string): Promise<void> {
   try {
     if (!(await close(path))) return;
@@ -31,14 +35,14 @@ export async function closeAll(path: string): Promise<void> {
   }
 }
 
-/** A folder, with the files that are in it, but nothing that is in its folders. */
+/** Restricts a folder and its files, without descending into subfolders. */
 export async function closeFolder(path: string): Promise<void> {
   await close(path);
   for (const entry of await readdir(path, { withFileTypes: true }))
     if (!entry.isDirectory()) await closeAll(join(path, entry.name));
 }
 
-/** Whether it is a folder. */
+/** Restricts one path. Returns whether it is a folder. */
 async function close(path: string): Promise<boolean> {
   const found = await stat(path);
   const isFolder = found.isDirectory();
@@ -46,7 +50,7 @@ async function close(path: string): Promise<boolean> {
   try {
     await chmod(path, isFolder ? PRIVATE_FOLDER : PRIVATE_FILE);
   } catch (error) {
-    // A volume may belong to another user, who decides who else may enter; or have no such rights at all.
+    // The volume may belong to another user, who controls access, or may not support permissions.
     if (!["EPERM", "ENOTSUP", "EROFS"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
   }
   return isFolder;

@@ -1,3 +1,4 @@
+/** Formats network addresses and listen errors for messages. */
 import type { Address } from "../../core/world.ts";
 
 export function formatAddress(address: Address): string {

@@ -1,6 +1,7 @@
 /**
- * A network cable that can be pulled, without the privileges that packet filters need. While it is cut, sockets neither send nor
- * receive, so both sides learn of it only by the silence. Connections that outlast the cut lose nothing, as with TCP.
+ * Simulates pulling a network cable, without the privileges that packet filters need. While it is cut,
+ * sockets neither send nor receive, so both sides notice only the silence. Connections that outlast the cut
+ * lose nothing, as with TCP.
  */
 import type { Socket } from "node:net";
 import type { SocketFactory } from "./sockets.ts";

@@ -1,3 +1,4 @@
+/** The packet and heartbeat layer shared by outgoing and incoming connections. */
 import type { Socket } from "node:net";
 import { CodecError } from "../../core/bytes.ts";
 import type { Millis } from "../../core/machine.ts";
@@ -12,19 +13,21 @@ export interface ConnectionOwner {
   onPacket(kind: number, body: Uint8Array): boolean;
   /** All packets of one chunk have been handed over. */
   onChunkEnd(): void;
-  /** Once, unless the owner closed it. `malformed`: what came was not what our protocol allows. */
+  /** Called once, unless the owner closed the connection. `malformed`: the peer violated the protocol. */
   onLost(reason: string, malformed: boolean): void;
 }
 
 /** Milliseconds without progress after which a closing socket is given up. */
 const LINGER = 1000;
 
-/** As a node with TLS does to one without it. */
+/** A node with TLS closes the connection silently when the other side has none. */
 const SILENTLY = " without a word (TLS on one side only?)";
 
 const PING = encodePacket(KIND.ping, new Uint8Array(0));
 
-/** A socket that carries packets, with the heartbeat in both directions. Either side of a connection uses it. */
+/**
+ * A socket that carries packets, with the heartbeat in both directions. Either side of a connection uses it.
+ */
 export class Connection {
   /** Address and port of the other side; known for connections that we accepted. */
   readonly remote: string;
@@ -35,12 +38,12 @@ export class Connection {
   #open = true;
   #first = true;
   #heard = false;
-  /** Whether something was sent since the last heartbeat: it tells as much as a ping. */
+  /** Whether anything was sent since the last heartbeat, which makes a ping unnecessary. */
   #spoke = false;
   #silence: Millis = 0;
 
   constructor(socket: Socket, owner: ConnectionOwner, limit: PacketLimit) {
-    // Asked for now: a closed socket no longer knows.
+    // Read the address now: a closed socket no longer has it.
     this.remote = `${socket.remoteAddress ?? "?"}:${socket.remotePort ?? "?"}`;
     this.#socket = socket;
     this.#output = new DirectWriter(socket);
@@ -74,9 +77,9 @@ export class Connection {
   }
 
   /**
-   * Called each heartbeat interval: pings, and gives the connection up when nothing came for `silenceLimit`. `elapsed` is what
-   * this process has waited, not what it has slept through: after a stall of our own, what has arrived meanwhile is read before
-   * the other side is blamed for silence. True: it has been silent for so long that it should be looked at twice as often.
+   * Called every heartbeat interval: sends a ping, and closes the connection after `silenceLimit` without
+   * input. `elapsed` excludes this process's own stalls, so that data which arrived during one is read before
+   * the peer is considered silent. Returns true if the silence is long enough to check twice as often.
    */
   tick(elapsed: Millis, silenceLimit: Millis): boolean {
     this.#silence += elapsed;
@@ -84,7 +87,7 @@ export class Connection {
       this.#lose(`nothing was heard for ${Math.round(this.#silence)} ms`);
       return false;
     }
-    // Bytes that the socket still holds are a sign of life on their way; adding to them would only fill memory.
+    // Bytes still queued in the socket already serve as a heartbeat; adding a ping would only use memory.
     if (!this.#spoke && this.#socket.writableLength === 0) this.#socket.write(PING);
     this.#spoke = false;
     return this.#silence > silenceLimit / 2;
@@ -108,7 +111,8 @@ export class Connection {
     if (!this.#open) return;
     this.#silence = 0;
     this.#heard = true;
-    // Plain Uint8Arrays from here on: a Buffer's `slice` shares memory, and those who keep frames expect a copy.
+    // Plain Uint8Arrays from here on: a Buffer's `slice` shares memory, and those who keep frames expect a
+    // copy.
     const bytes = new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length);
     let malformed: CodecError | null = null;
     try {

@@ -1,6 +1,6 @@
 /**
- * Writes to a socket's descriptor while its stream has nothing queued. The stream makes a request object and a tick for each write, also
- * when the kernel takes it at once.
+ * Writes to a socket's descriptor while its stream has nothing queued. The stream makes a request object and
+ * a tick for each write, also when the kernel takes it at once.
  */
 import { writeSync } from "node:fs";
 import type { Socket } from "node:net";
@@ -11,7 +11,10 @@ function descriptorOf(socket: Socket): number {
   return (socket as { _handle?: { fd?: number } | null })._handle?.fd ?? -1;
 }
 
-/** May be mixed with `socket.write`. Direct writes count neither for `bytesWritten` nor as activity for `setTimeout`. */
+/**
+ * May be mixed with `socket.write`. Direct writes count neither for `bytesWritten` nor as activity for
+ * `setTimeout`.
+ */
 export class DirectWriter {
   readonly #socket: Socket;
   #descriptor: number | null = null;
@@ -28,7 +31,7 @@ export class DirectWriter {
     return this.#socket.writableLength > 0;
   }
 
-  /** In one system call. The stream may keep them. */
+  /** Writes all pieces in one system call. The stream may keep references to them. */
   writeAll(pieces: readonly Uint8Array[]): void {
     this.#socket.cork();
     for (const piece of pieces) this.#socket.write(piece);

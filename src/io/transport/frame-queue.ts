@@ -1,3 +1,4 @@
+/** Batches outgoing frames into packets. */
 import { type Bytes, partsOf, Pieces } from "../../core/pieces.ts";
 import { FRAME_HEADER_BYTES, HEADER_BYTES, KIND, writeHeader, writeU32 } from "./packet.ts";
 import type { DirectWriter } from "./direct-writer.ts";
@@ -6,7 +7,10 @@ export type ByteSink = Pick<DirectWriter, "write" | "writeAll">;
 
 /** Frames from here on are not copied but handed to the socket as they are. */
 const LARGE_FRAME = 32 * 1024;
-/** A packet of small frames is closed once it is this long: the receiver can start on it while the next one is coming. */
+/**
+ * A packet of small frames is closed once it is this long: the receiver can start on it while the next one is
+ * coming.
+ */
 const FULL_PACKET = 64 * 1024;
 const INITIAL_BUFFER = 16 * 1024;
 /** A larger buffer is given back after use. */
@@ -18,8 +22,9 @@ export function longestPacket(maxFrameBytes: number): number {
 }
 
 /**
- * The frames that one peer gets at the next flush, already as packets. Small frames are copied into one buffer, which is
- * written in one piece and used again; large ones go to the socket by themselves, in the same system call (writev).
+ * The frames that one peer gets at the next flush, already as packets. Small frames are copied into one
+ * buffer, which is written in one piece and used again; large ones go to the socket by themselves, in the
+ * same system call (writev).
  */
 export class FrameQueue {
   #buffer: Buffer = Buffer.allocUnsafeSlow(INITIAL_BUFFER);
@@ -66,7 +71,7 @@ export class FrameQueue {
       if (at < this.#length) pieces.push(this.#buffer.subarray(at, this.#length));
       sink.writeAll(pieces);
     }
-    // Bytes that the kernel has not taken yet are the socket's: only a buffer that is through may be written again.
+    // The socket owns bytes that the kernel has not taken yet, so only a fully written buffer may be reused.
     if (isLent || this.#buffer.length > KEPT_BUFFER) this.#buffer = Buffer.allocUnsafeSlow(INITIAL_BUFFER);
     this.clear();
   }

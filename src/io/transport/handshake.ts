@@ -1,6 +1,6 @@
 /**
- * Who talks to whom. The dialler's first packet is a `hello`; the acceptor answers `welcome` or `refused`. Later versions
- * may add fields at the end of each: what is left over is not looked at.
+ * The handshake between peers. The dialler's first packet is a `hello`; the acceptor answers `welcome` or
+ * `refused`. Later versions may append fields to each, so trailing bytes are ignored.
  */
 import { binaryBytes, binaryString, ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
 import { nodeId, type NodeId } from "../../core/ids.ts";
@@ -15,7 +15,10 @@ export interface Versions {
   readonly max: number;
 }
 
-/** One life of one process: a peer whose incarnation changed has been restarted, even if the old connection looks well. */
+/**
+ * Identifies one run of a process. A changed incarnation means that the peer restarted, even if the old
+ * connection looks healthy.
+ */
 export type Incarnation = string;
 
 export interface Hello extends PeerIdentity {
@@ -23,7 +26,7 @@ export interface Hello extends PeerIdentity {
   /** The node that the dialler believes to be at this address. */
   readonly target: NodeId;
   readonly incarnation: Incarnation;
-  /** How often the sender lets hear from itself, in milliseconds. */
+  /** The sender's heartbeat interval, in milliseconds. */
   readonly heartbeatInterval: Millis;
 }
 
@@ -33,7 +36,7 @@ export interface Welcome extends PeerIdentity {
   readonly heartbeatInterval: Millis;
 }
 
-/** Why a node does not talk to another, as the one who is refused reads it in its log. */
+/** Reasons for rejecting a peer, worded for the rejected node's log. */
 export const REFUSALS = {
   version: "it speaks other protocol versions than this node: upgrade the older of the two",
   "not-ready": "it does not belong to a cluster yet",
@@ -116,7 +119,7 @@ export function decodeRefusal(body: Uint8Array): Refusal | null {
   return Object.hasOwn(REFUSALS, refusal) ? (refusal as Refusal) : null;
 }
 
-/** For the log. A reason that is not known is not repeated: it comes from outside. */
+/** Describes a refusal for the log. An unknown reason is not echoed, as it is untrusted input. */
 export const describeRefusal = (refusal: Refusal | null): string =>
   `it refuses this node: ${refusal === null ? "for a reason that this version does not know" : REFUSALS[refusal]}`;
 
@@ -126,7 +129,7 @@ export function commonVersion(ours: Versions, theirs: Versions): number | null {
   return version >= Math.max(ours.min, theirs.min) ? version : null;
 }
 
-/** What the acceptor makes of a `hello`. */
+/** The acceptor's decision on a `hello`. */
 export function judge(
   hello: Hello,
   own: PeerIdentity | null,
@@ -145,7 +148,7 @@ export function judge(
   return null;
 }
 
-/** A `call` or an `answer`: the caller's versions and patience come before the request. */
+/** A `call` or an `answer`. The caller's versions and timeout precede the request. */
 export interface CallPacket {
   readonly versions: Versions;
   readonly timeout: Millis;

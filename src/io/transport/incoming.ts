@@ -1,3 +1,4 @@
+/** The accepting side of a connection: its handshake, then frames or a call. */
 import type { Socket } from "node:net";
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
@@ -26,16 +27,16 @@ export interface IncomingHost {
   readonly clock: Clock;
   readonly options: TcpOptions;
   readonly warnings: RateLimitedLog;
-  /** Null: calls work, peers do not. */
+  /** Null while the node has no identity: it accepts calls, but not peers. */
   readonly ownIdentity: PeerIdentity | null;
   readonly incarnation: Incarnation;
-  /** Undefined: none that this node knows. */
+  /** Undefined if the node is not a known member. */
   member(node: NodeId): Pick<Peer, "instance"> | undefined;
   /** False: another process runs as that node. */
   admits(hello: Hello): boolean;
-  /** Somebody looks here for another member, and this node does not belong to that cluster. */
+  /** The dialler expected another member at this address, of a cluster to which this node does not belong. */
   incomingSeeker(hello: Hello): void;
-  /** The connection has said who it is, and was welcomed. */
+  /** The connection has completed the handshake as a peer. */
   incomingPeer(connection: IncomingConnection, hello: Hello): void;
   incomingFrames(peer: NodeId, frames: readonly Uint8Array[]): void;
   incomingCall(request: Uint8Array, answer: (response: Uint8Array) => void): void;
@@ -43,12 +44,12 @@ export interface IncomingHost {
   incomingClosed(connection: IncomingConnection): void;
 }
 
-/** No call is waited for longer, whatever the caller asks. */
+/** Caps the timeout that a caller may request. */
 const LONGEST_CALL: Millis = 60_000;
 
 /**
- * A connection that somebody opened to us: a peer, which then sends frames and gets pings, or a caller with one question.
- * Until it has said which, it may only say little, and not for long.
+ * An accepted connection: either a peer, which sends frames and receives pings, or a caller with one request.
+ * Until the first packet says which, tight size and time limits apply.
  */
 export class IncomingConnection implements ConnectionOwner {
   /** Set once the other side has been welcomed as a peer. */
@@ -74,7 +75,7 @@ export class IncomingConnection implements ConnectionOwner {
     });
   }
 
-  /** True: it should be looked at twice as often. */
+  /** Returns true if the connection should be checked twice as often. */
   tick(elapsed: Millis): boolean {
     return this.peer !== null && this.#connection.tick(elapsed, this.#silenceLimit);
   }

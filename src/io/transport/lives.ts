@@ -1,27 +1,34 @@
 /**
- * Notices that two processes run as one node, as when a data directory was copied. They would vote twice and forget what
- * the other has acknowledged, so one has to go.
+ * Detects two processes running as the same node, as after a data directory was copied. They would vote twice
+ * and lose each other's acknowledged writes, so one must be rejected.
  *
- * A restarted node comes under a new incarnation, sometimes before the loss of the former one is noticed; the former one
- * never comes back. When both come again and again, both live: the one that came later is refused. So is one that comes
- * back after its connection had been lost and another one had taken its place: it has missed what the node did since.
+ * A restarted node connects with a new incarnation, sometimes before the old one's loss is noticed, but the
+ * old one never returns. If both keep reconnecting, both are alive, and the later one is rejected. An
+ * incarnation that returns after it was disconnected and replaced is rejected too: it has missed what the
+ * node did since.
  */
 import type { Incarnation } from "./handshake.ts";
 
-/** A process that died may still have a `hello` or two under way. */
+/**
+ * How often incarnations must alternate to prove a duplicate: a dead process may have a `hello` or two in
+ * flight.
+ */
 const PROOF = 3;
 const REMEMBERED = 16;
 
 export class Lives {
-  /** Who speaks for the node. */
+  /** The incarnation currently accepted for the node. */
   #current: Incarnation | null = null;
-  /** Who did when the current one came, and may have been alive. */
+  /** The previous incarnation, if it may still have been alive when the current one connected. */
   #rival: Incarnation | null = null;
   #isCurrentFirst = true;
   #returns = 0;
   #refused: readonly Incarnation[] = [];
 
-  /** `connected`: the connection of who spoke last is open, as far as this node knows. False: this one is refused for good. */
+  /**
+   * `connected`: whether the previous incarnation's connection still appears open. Returns false if this
+   * incarnation is rejected permanently.
+   */
   admit(life: Incarnation, connected: boolean): boolean {
     if (this.#refused.includes(life)) return false;
     if (life === this.#current) return true;

@@ -1,7 +1,7 @@
 /**
- * How names of peers are looked up: anew for each connection, since the nodes behind them move. A name may stand for several
- * nodes, as that of a headless service does, and for the one that asks as well: each connection begins with any of them, so
- * that sooner or later everybody is reached.
+ * DNS resolution of peers, repeated for each connection because nodes move. A name, such as that of a
+ * headless service, may resolve to several nodes, including this one. Each connection starts with an
+ * arbitrary one, so every node is reached eventually.
  */
 import { randomInt } from "node:crypto";
 import { lookup } from "node:dns";

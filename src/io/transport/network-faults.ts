@@ -10,7 +10,10 @@ interface FaultRow {
   readonly meaning: string;
 }
 
-/** Numeric faults. With the defaults the network is a quiet local one and keeps everything `Transport` promises. */
+/**
+ * Numeric faults. With the defaults the network is a quiet local one and keeps everything `Transport`
+ * promises.
+ */
 export const NETWORK_FAULTS = {
   delayMin: { default: 0.2, from: 0.1, to: 5, unit: "milliseconds", meaning: "shortest way of a frame" },
   delayMax: { default: 0.5, from: 1, to: 50, unit: "milliseconds", meaning: "longest way of most frames" },
@@ -77,13 +80,15 @@ export type NumericFaults = { readonly [K in keyof typeof NETWORK_FAULTS]: numbe
 
 export interface NetworkFaults extends NumericFaults {
   /**
-   * What a blocked link does to frames while the connection stands. `stall`: they wait for the link to come back, as TCP
-   * repeats them, and are lost only with the connection. `lose`: they are lost, as datagrams are.
+   * What a blocked link does to frames while the connection stands. `stall`: they wait for the link to come
+   * back, as TCP repeats them, and are lost only with the connection. `lose`: they are lost, as datagrams
+   * are.
    */
   readonly blocked: "stall" | "lose";
   /**
-   * Whether connections end when nothing is heard on them, as TCP's with our heartbeats do, so that a one-way partition
-   * soon blocks both ways. False: they stand for ever, and a one-way partition lets one direction through for ever.
+   * Whether connections end when nothing is heard on them, as TCP's with our heartbeats do, so that a one-way
+   * partition soon blocks both ways. False: they stand for ever, and a one-way partition lets one direction
+   * through for ever.
    */
   readonly silenceCloses: boolean;
 }
@@ -125,8 +130,9 @@ export const partitions = {
   },
 
   /**
-   * Every host reaches a majority and no two reach the same one: each sees only its neighbours on a ring. Takes five
-   * hosts or more; with three, whose neighbours are all there are, one direction of the ring is blocked instead.
+   * Every host reaches a majority and no two reach the same one: each sees only its neighbours on a ring.
+   * Takes five hosts or more; with three, whose neighbours are all there are, one direction of the ring is
+   * blocked instead.
    */
   ring: (hosts: readonly string[]): DirectedLink[] => {
     const count = hosts.length;
@@ -148,7 +154,7 @@ function between(one: readonly string[], other: readonly string[]): DirectedLink
   return one.flatMap((a) => other.flatMap((b) => [link(a, b), link(b, a)]));
 }
 
-/** A delay of its own for one link: what makes a far place far. */
+/** An extra delay for one link, which models distance. */
 export interface LinkDelay {
   readonly min: Millis;
   readonly max: Millis;

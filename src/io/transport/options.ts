@@ -1,3 +1,4 @@
+/** Options of the TCP transport, and their defaults. */
 import type { Millis } from "../../core/machine.ts";
 import { PEER_VERSION } from "../../core/world.ts";
 
@@ -7,17 +8,23 @@ export interface TcpOptions {
   readonly maxFrameBytes: number;
   /** Limit of a `call`'s request and of its answer. Default 1 MiB. */
   readonly maxCallBytes: number;
-  /** What may wait for one peer: queued frames and bytes that its socket has not taken. Default 64 MiB. */
+  /** Limit on the bytes pending for one peer: queued frames and the socket's buffer. Default 64 MiB. */
   readonly maxQueueBytes: number;
-  /** A connection carries a ping this often; one that is silent for four times as long is closed. Default 500 ms. */
+  /**
+   * A connection carries a ping this often; one that is silent for four times as long is closed. Default 500
+   * ms.
+   */
   readonly heartbeatInterval: Millis;
-  /** Until then, whoever connects to us must have said who it is. Default 5 s. */
+  /** The time within which an incoming connection must identify itself. Default 5 s. */
   readonly handshakeTimeout: Millis;
-  /** Until then, a peer that we connect to must have answered our handshake. Default 2 s. */
+  /** The time within which a dialled peer must answer the handshake. Default 2 s. */
   readonly connectTimeout: Millis;
-  /** Connections that have not said who they are, calls included. More are closed at once. Default 256. */
+  /** Limit on unidentified connections, including calls. Further ones are closed at once. Default 256. */
   readonly maxAnonymous: number;
-  /** Delay before the first and between later attempts to connect; doubles in between, with jitter. Default 10 ms … 1 s. */
+  /**
+   * Delay before the first and between later attempts to connect; doubles in between, with jitter. Default 10
+   * ms … 1 s.
+   */
   readonly backoffMin: Millis;
   readonly backoffMax: Millis;
   /** How long `close` waits for bytes to be taken by peers. Default 500 ms. */

@@ -1,3 +1,4 @@
+/** The calling side of `Transport.call`. */
 import type { Millis } from "../../core/machine.ts";
 import type { Address, Clock, TimerHandle } from "../../core/world.ts";
 import { formatAddress } from "./address.ts";
@@ -14,7 +15,7 @@ export interface CallHost {
   callEnded(call: OutgoingCall): void;
 }
 
-/** One question to an address, on a connection of its own. Ends in exactly one callback, later than its start. */
+/** One request to an address, on its own connection. Calls back exactly once, asynchronously. */
 export class OutgoingCall implements ConnectionOwner {
   readonly #host: CallHost;
   readonly #to: Address;

@@ -1,22 +1,26 @@
+/** Incremental decoding of the packets defined in `packet.ts`. */
 import { crc32 } from "node:zlib";
 import { CodecError } from "../../core/bytes.ts";
 import { HEADER_BYTES, PREFACE, readU32 } from "./packet.ts";
 
-/** The longest body that is acceptable now for this kind of packet; undefined: this kind has no place here. */
+/** The maximum body length currently accepted for a kind of packet; undefined if the kind is not allowed. */
 export type PacketLimit = (kind: number) => number | undefined;
 
 /** False: stop, the connection is being closed. */
 export type PacketSink = (kind: number, body: Uint8Array) => boolean;
 
-/** A packet gets so much memory before its bytes have come, */
+/** The memory allocated for a packet before its bytes arrive. */
 const FIRST_ALLOCATION = 64 * 1024;
-/** and all that it claims once this part of them has: doubling to the end would copy each byte three times. */
+/**
+ * The full claimed length is allocated once this fraction has arrived: doubling to the end would copy each
+ * byte three times.
+ */
 const PROVEN_PART = 1 / 32;
 
 /**
- * Cuts a byte stream into packets, however it is chunked. A packet that is whole in a chunk is handed out as a view of the
- * chunk, so chunks must never be reused; one that is spread over several is gathered in a buffer that grows with what has
- * arrived, whatever length the header claims.
+ * Cuts a byte stream into packets, however it is chunked. A packet that is whole in a chunk is handed out as
+ * a view of the chunk, so chunks must never be reused; one that is spread over several is gathered in a
+ * buffer that grows with what has arrived, whatever length the header claims.
  */
 export class PacketDecoder {
   limit: PacketLimit;

@@ -1,13 +1,13 @@
 /**
- * What goes over a connection: in each direction the four bytes "KVRM", then packets.
+ * The wire format of a connection: in each direction the four bytes "KVRM", then packets.
  *
- *     u32 crc      of everything behind it (zlib's CRC-32): TCP's own checksum lets one error in some ten thousand through
+ *     u32 crc      of the rest (zlib's CRC-32): TCP's checksum misses one error in some ten thousand
  *     u32 length   of the body
  *     u8  kind
  *     body
  *
- * The body of a `frames` packet is a sequence of (u32 length, frame): one packet carries what one turn had for a peer.
- * Integers are big endian.
+ * The body of a `frames` packet is a sequence of (u32 length, frame): one packet carries what one turn had
+ * for a peer. Integers are big endian.
  */
 import { crc32 } from "node:zlib";
 import { CodecError } from "../../core/bytes.ts";
@@ -19,16 +19,16 @@ export const HEADER_BYTES = 9;
 export const FRAME_HEADER_BYTES = 4;
 
 export const KIND = {
-  /** Dialler: who I am, whom I want. */
+  /** From the dialler: its identity and the node that it expects. */
   hello: 1,
-  /** Acceptor: who I am; frames may follow. */
+  /** From the acceptor: its identity. Frames may follow. */
   welcome: 2,
-  /** Acceptor: why I will not talk to you. It then closes. */
+  /** From the acceptor: the reason for the rejection. It then closes. */
   refused: 3,
   frames: 4,
-  /** Nothing to say, but alive. */
+  /** A heartbeat. */
   ping: 5,
-  /** A question on a connection of its own, from somebody who may have no identity. */
+  /** A request on its own connection, from a process that may have no identity. */
   call: 6,
   answer: 7,
 } as const;

@@ -1,11 +1,11 @@
 /**
- * Our connection to one peer, on which we send. It looks after itself:
+ * The outgoing connection to one peer, on which we send. It reconnects by itself:
  *
  *             dial                    welcome
  *   waiting ────────> connecting ─────────────────> up
  *      ^                  │ refused, lost, too slow  │ lost, silent, peer restarted
  *      └──────────────────┴──────────────────────────┘
- *        after a delay that doubles from backoffMin to backoffMax and starts over once a connection has lasted
+ *        after a delay that doubles from backoffMin to backoffMax, and is reset by a lasting connection
  */
 import { invariant } from "../../core/assert.ts";
 import { CodecError } from "../../core/bytes.ts";
@@ -46,7 +46,7 @@ export interface LinkHost {
   linkHasFrames(link: PeerLink): void;
 }
 
-/** The same trouble is logged again after this long. */
+/** The minimum interval between two log lines about the same problem. */
 const REPEAT_LOG: Millis = 60_000;
 
 const handshakeLimit = (kind: number): number | undefined =>
@@ -56,20 +56,20 @@ const pingsOnly = (kind: number): number | undefined => (kind === KIND.ping ? 0 
 export class PeerLink implements ConnectionOwner {
   readonly peer: NodeId;
   readonly #where: Whereabouts;
-  /** Where this attempt went, or the connection goes. */
+  /** The address of the current attempt or connection. */
   #address: Address;
   readonly #host: LinkHost;
   readonly #queue = new FrameQueue();
   #state: "waiting" | "connecting" | "up" | "stopped" = "waiting";
   #connection: Connection | null = null;
-  /** Until the next attempt while waiting, until this one is given up while connecting. */
+  /** The backoff timer while waiting, the connect timeout while connecting. */
   #timer: TimerHandle | null = null;
   #backoff: Millis;
   #upSince: Millis = 0;
   #silenceLimit: Millis = 0;
   #peerIncarnation: Incarnation = "";
   #version = 0;
-  /** Since when it has not been up; null while it is. */
+  /** When the link went down; null while it is up. */
   #troubleSince: Millis | null = null;
   readonly #logged = new Set<string>();
   #loggedAt: Millis = 0;
@@ -87,7 +87,7 @@ export class PeerLink implements ConnectionOwner {
     return this.#state === "up";
   }
 
-  /** What both sides speak; 0 while it is not up. */
+  /** The negotiated protocol version; 0 while the link is not up. */
   get version(): number {
     return this.isUp ? this.#version : 0;
   }
@@ -96,12 +96,15 @@ export class PeerLink implements ConnectionOwner {
     return this.#address;
   }
 
-  /** The members' list is a new one. A connection to the peer stays, wherever it is said to be. */
+  /** Updates the peer's listed addresses. An existing connection is kept. */
   list(peer: Peer): void {
     if (this.#where.list(peer) && this.#state !== "up") this.#dialAnew();
   }
 
-  /** False: not connected, or the queue is full; the frame was dropped. A queue that is empty takes any one frame. */
+  /**
+   * False: not connected, or the queue is full; the frame was dropped. A queue that is empty takes any one
+   * frame.
+   */
   send(frame: Bytes): boolean {
     if (this.#state !== "up") return false;
     const { maxFrameBytes, maxQueueBytes } = this.#host.options;
@@ -120,7 +123,7 @@ export class PeerLink implements ConnectionOwner {
     if (this.#queue.bytes > 0) this.#connection!.flush(this.#queue);
   }
 
-  /** True: it should be looked at twice as often. */
+  /** Returns true if the link should be checked twice as often. */
   tick(elapsed: Millis): boolean {
     return this.#state === "up" && this.#connection!.tick(elapsed, this.#silenceLimit);
   }
@@ -133,9 +136,10 @@ export class PeerLink implements ConnectionOwner {
   }
 
   /**
-   * The peer's connection to us is gone, and frames of it may be lost. Our own is probably as dead (a killed process
-   * closes both at once), and whoever waits for an answer must hear of it: the pair fails together. A connection younger
-   * than a heartbeat interval is spared, or two nodes could answer each other's losses for ever.
+   * The peer's connection to us is gone, and its frames may be lost. Ours is probably dead too (a killed
+   * process closes both), and requests waiting for a reply must find out, so the pair fails together. A
+   * connection younger than a heartbeat interval is kept, or two nodes could keep closing each other's
+   * connections forever.
    */
   peerDisconnected(): void {
     if (this.#state !== "up") return;
@@ -230,14 +234,14 @@ export class PeerLink implements ConnectionOwner {
     this.#timer?.cancel();
     this.#state = "waiting";
     if (wasUp && now - this.#upSince >= options.backoffMax) this.#backoff = options.backoffMin;
-    // Between half and all of it, so that nodes that lost each other at once do not meet again and again.
+    // Jitter of 50 to 100%, so that nodes that lost each other at the same time do not retry in lockstep.
     this.#timer = clock.setTimer(this.#backoff * (0.5 + random.next() / 2), () => this.#dial());
     this.#backoff = Math.min(this.#backoff * 2, options.backoffMax);
     this.#report(reason, wasUp, now);
     if (wasUp) this.#host.linkDown(this.peer);
   }
 
-  /** One line for each place and reason. Nodes that start together miss each other at first: that is worth none. */
+  /** Logs one line per address and reason. Initial failures of nodes that start together are not logged. */
   #report(reason: string, wasUp: boolean, now: Millis): void {
     this.#troubleSince ??= now;
     if (!wasUp && now - this.#troubleSince < this.#host.options.backoffMax) return;
@@ -252,7 +256,7 @@ export class PeerLink implements ConnectionOwner {
   }
 }
 
-/** After how much silence a connection is given up; what the peer announces is taken within reason. */
+/** The silence after which a connection is closed. The peer's announced interval is used, within bounds. */
 export function silenceLimit(theirs: Millis, ours: Millis): Millis {
   return SILENT_INTERVALS * Math.min(Math.max(theirs, ours), 60_000);
 }

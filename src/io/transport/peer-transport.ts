@@ -1,6 +1,7 @@
 /**
- * Who the peers of a node are, and what connects it with them: for the real network and for the simulated one, which differ in what a connection
- * is. Each node dials every other one and sends on that connection (its *link*); it receives on those that it has accepted.
+ * Tracks a node's peers and its connections to them. Shared by the real and the simulated network, which
+ * differ in what a connection is. Each node dials every other one and sends on that connection (its *link*);
+ * it receives on the connections that it has accepted.
  */
 import { invariant } from "../../core/assert.ts";
 import type { NodeId } from "../../core/ids.ts";
@@ -12,12 +13,12 @@ import { Lives } from "./lives.ts";
 interface PeerEnd {
   readonly isUp: boolean;
   readonly address: Address;
-  /** The peer is listed with other addresses, perhaps. */
+  /** Updates the peer's listed addresses. */
   list(peer: Peer): void;
   /** False: the frame was dropped. */
   send(frame: Bytes): boolean;
   flush(): void;
-  /** The peer has connected to this node, or does so no more. */
+  /** The peer has connected to this node, or has disconnected. */
   peerConnected(incarnation: Incarnation, address: Address | undefined): void;
   peerDisconnected(): void;
 }
@@ -33,7 +34,7 @@ export abstract class PeerTransport<Link extends PeerEnd, Accepted> {
   readonly #lives = new Map<NodeId, Lives>();
 
   protected abstract dial(peer: NodeId, listed: Peer): Link;
-  /** The peer is not listed any more: the link ends, which is told if it was up. */
+  /** Ends the link to a peer that is no longer listed, and reports the loss if it was up. */
   protected abstract endLink(peer: NodeId, link: Link): void;
   /** `replaced`: by a newer connection of the same peer. */
   protected abstract endAccepted(connection: Accepted, replaced: boolean): void;
@@ -85,7 +86,7 @@ export abstract class PeerTransport<Link extends PeerEnd, Accepted> {
     }
   }
 
-  /** Undefined: none that this node knows. */
+  /** Undefined if the node is not a known member. */
   member(node: NodeId): Peer | undefined {
     return this.#listed.get(node);
   }
@@ -130,7 +131,7 @@ export abstract class PeerTransport<Link extends PeerEnd, Accepted> {
     return lives.admit(incarnation, this.accepted.has(node));
   }
 
-  /** A peer has connected; perhaps anew, before anybody noticed that its former connection was gone. */
+  /** Registers a peer's connection, which may replace an earlier one whose loss was not noticed yet. */
   protected enter({ node, incarnation, address }: Hello, connection: Accepted): void {
     const former = this.accepted.get(node);
     this.accepted.set(node, connection);
@@ -143,7 +144,7 @@ export abstract class PeerTransport<Link extends PeerEnd, Accepted> {
     link.peerConnected(incarnation, address);
   }
 
-  /** An accepted connection has ended; one that was replaced is not missed. */
+  /** Unregisters an accepted connection. The end of a replaced one is ignored. */
   protected leave(connection: Accepted): void {
     for (const [peer, present] of this.accepted) {
       if (present !== connection) continue;

@@ -1,3 +1,4 @@
+/** Rate limiting for transport warnings. */
 import type { Millis } from "../../core/machine.ts";
 import type { Clock, Logger } from "../../core/world.ts";
 
@@ -5,8 +6,8 @@ const INTERVAL: Millis = 10_000;
 const MAX_SUBJECTS = 64;
 
 /**
- * Warnings that anyone who can reach the port can provoke. Each subject gets one line in ten seconds, which says how many
- * like it were left out; beyond 64 subjects all others share one.
+ * Warnings that anyone who can reach the port can provoke. Each subject gets one line in ten seconds, which
+ * says how many like it were left out; beyond 64 subjects all others share one.
  */
 export class RateLimitedLog {
   readonly #log: Logger;

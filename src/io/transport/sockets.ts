@@ -1,9 +1,10 @@
+/** The socket factory interface, and its plain TCP implementation. */
 import { tlsProblem } from "../../core/tls-problems.ts";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import type { Address } from "../../core/world.ts";
 import { lookupAnyOf } from "./lookup.ts";
 
-/** Where sockets come from: the one place that knows whether they are encrypted. */
+/** Creates sockets. The only place that knows whether they are encrypted. */
 export interface SocketFactory {
   /** A server that is not listening yet. */
   server(onSocket: (socket: Socket) => void): Server;
@@ -16,7 +17,7 @@ export const plainTcp: SocketFactory = {
   connect: ({ host, port }) => connect({ host, port, noDelay: true, lookup: lookupAnyOf() }),
 };
 
-/** What the system says about a socket, in words, with the code for those who search for it. */
+/** Describes a socket error in words, with its code for searching. */
 export function describeSocketError(error: NodeJS.ErrnoException): string {
   const encryption = tlsProblem(error);
   if (encryption !== null) return encryption;

@@ -1,13 +1,16 @@
 /**
- * The network between nodes, over TCP. Each node dials each of its peers and sends on that connection only; what it
- * receives comes on the connections that peers have dialled. So a pair of nodes has two connections, nobody has to break
- * ties, and TCP's own acknowledgements suffice.
+ * The network between nodes, over TCP. Each node dials each of its peers and sends on that connection only;
+ * what it receives comes on the connections that peers have dialled. So a pair of nodes has two connections,
+ * nobody has to break ties, and TCP's own acknowledgements suffice.
  *
  * What a user of `Transport` can rely on beyond its contract:
- *  - `onUp` and `onDown` alternate for each peer, `onUp` first, and agree with `isUp` at the moment of the call. `onDown`
- *    also follows when only the peer's connection to us broke: the pair fails together (`PeerLink.peerDisconnected`).
- *  - Frames of a peer come on the connection that it dialled: some may come before its `onUp` or after its `onDown`.
- *  - A peer that `setPeers` leaves out while it is up gets its `onDown` in the next turn; after `close` nothing is called.
+ * - `onUp` and `onDown` alternate for each peer, `onUp` first, and agree with `isUp` at the moment of the
+ *   call. `onDown` also follows when only the peer's connection to us broke: the pair fails together
+ *   (`PeerLink.peerDisconnected`).
+ * - Frames of a peer come on the connection that it dialled: some may come before its `onUp` or after its
+ *   `onDown`.
+ * - A peer that `setPeers` leaves out while it is up gets its `onDown` in the next turn; after `close`
+ *   nothing is called.
  */
 import type { Server, Socket } from "node:net";
 import { invariant } from "../../core/assert.ts";
@@ -86,7 +89,7 @@ export class TcpTransport
   readonly incarnation: string;
   readonly #server: Server;
   readonly #handlers: TransportHandlers;
-  /** Connections that have not said who they are, and calls. */
+  /** Unidentified connections, and calls. */
   readonly #anonymous = new Set<IncomingConnection>();
   /** Their sockets, until they are closed: what counts towards `maxAnonymous`. */
   readonly #anonymousSockets = new Set<Socket>();
@@ -171,7 +174,8 @@ export class TcpTransport
     const impatient = this.clock.setTimer(this.options.closeTimeout, () => {
       for (const socket of this.#openSockets) socket.destroy();
     });
-    // The callback comes when the last accepted socket is gone; sockets that we dialled are awaited beside it.
+    // The callback comes when the last accepted socket is gone; sockets that we dialled are awaited beside
+    // it.
     let waiting = 1 + this.#openSockets.size;
     const oneLess = (): void => {
       if (--waiting > 0) return;
@@ -226,7 +230,10 @@ export class TcpTransport
     this.#boundSockets();
   }
 
-  /** Sockets in their TLS handshake reach `accept` only afterwards. One more than it takes, so that it can warn. */
+  /**
+   * Limits the server's sockets, since those in a TLS handshake have not reached `accept` yet. Allows one
+   * extra, so that `accept` can warn.
+   */
   #boundSockets(): void {
     this.#server.maxConnections = this.accepted.size + this.options.maxAnonymous + 1;
   }
@@ -260,7 +267,7 @@ export class TcpTransport
     return socket;
   }
 
-  /** `closely`: a connection may soon have been silent for too long. */
+  /** `closely`: tick sooner, because a connection is near its silence limit. */
   #armTicker(closely = false): TimerHandle {
     const { heartbeatInterval } = this.options;
     const period = closely ? heartbeatInterval / 2 : heartbeatInterval;

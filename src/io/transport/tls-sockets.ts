@@ -1,7 +1,7 @@
 /**
- * Sockets between nodes, encrypted, with a certificate on both sides. A node's certificate is one of the cluster's authority
- * with the DNS name `node.kvorum`: the same authority may vouch for clients, and those are no nodes. Which node it is, the
- * handshake above says; a node can do everything within its cluster anyway.
+ * Mutual TLS between nodes. A node's certificate is issued by the cluster's CA for the DNS name
+ * `node.kvorum`, which distinguishes it from client certificates of the same CA. The peer handshake, not the
+ * certificate, says which node it is: any node has full rights within its cluster anyway.
  */
 import type { Server } from "node:net";
 import { checkServerIdentity, connect, createServer, type Server as TlsServer } from "node:tls";
@@ -17,19 +17,19 @@ export const NODE_NAME = "node.kvorum";
 export interface TlsMaterial {
   readonly cert: string;
   readonly key: string;
-  /** Who vouches for nodes. */
+  /** The CA that signs node certificates. */
   readonly ca: string;
 }
 
 /** Certificates that may be renewed while the process runs. */
 export interface TlsIdentity {
-  /** As it is now, with what all our connections have in common. */
+  /** The current certificates, with the options common to all connections. */
   readonly options: TlsMaterial & { readonly minVersion: "TLSv1.2" };
   /** New connections of this server get the new certificate when it changes. */
   renew(server: TlsServer): void;
 }
 
-/** Whoever connects has to finish the handshake within this time. */
+/** The timeout of an incoming TLS handshake. */
 export const TLS_HANDSHAKE_MS = 5_000;
 
 export function tlsSockets(identity: TlsIdentity, log: Logger): SocketFactory {

@@ -1,6 +1,7 @@
 /**
- * Where to look for a peer. Nodes get new addresses when they are started elsewhere, so a list of members may be out of
- * date: what the peer said of itself comes first, then the list, then what was heard. Each failure leads to the next.
+ * The candidate addresses of a peer. A node restarted elsewhere has a new address, so the member list may be
+ * stale. The address that the peer advertised comes first, then the listed one, then others heard of. Each
+ * failure advances to the next.
  */
 import type { Address, Peer } from "../../core/world.ts";
 
@@ -23,18 +24,21 @@ export class Whereabouts {
     return this.#places[this.#next % this.#places.length]!;
   }
 
-  /** It was not there, or somebody else was. */
+  /** Advances to the next address, as the peer was not at this one. */
   failed(): void {
     this.#next++;
   }
 
-  /** There is a new list. True: it names a place that was not known. */
+  /** Updates the listed addresses. Returns true if one of them is new. */
   list(peer: Peer): boolean {
     this.#listed = peer;
     return this.#renew();
   }
 
-  /** The peer itself has connected, and says where it is; null: it does not, as earlier versions. True as above. */
+  /**
+   * Records the address that the peer advertised on connecting; null for older versions, which send none.
+   * Returns true if it is new.
+   */
   hear(address: Address | null): boolean {
     this.#said = address;
     return this.#renew();

@@ -1,21 +1,22 @@
 /**
- * How much garbage V8 lets gather in the old generation before it marks and sweeps all of it.
+ * Tunes how much garbage V8 lets accumulate in the old generation before a full collection.
  *
- * By itself it waits until the heap has grown by about three quarters, array buffers included: in a node whose live heap is 30 MiB, and
- * which keeps each write for some seconds in buffers (history, overlay, the log's memory), that is a collection a second at 20,000 writes
- * a second, each of which marks 30 MiB for 50 ms on all cores. So the room is made larger than what lives, by a fixed
- * number of bytes, which is all the memory that it costs.
+ * By default it waits until the heap, including array buffers, has grown by about 75%. A node with a live
+ * heap of 30 MiB keeps each write in buffers for some seconds (history, overlay, in-memory log), so at 20,000
+ * writes a second it collects once a second, marking 30 MiB for 50 ms on all cores. So the headroom is set to
+ * exceed the live heap by a fixed number of bytes, which is all the memory that this costs.
  *
- * Measured without gain: `--max-semi-space-size` of 2 or 64 MiB, `--single-threaded-gc`, `--always-sparkplug`.
+ * Measured without gain: `--max-semi-space-size` of 2 or 64 MiB, `--single-threaded-gc`,
+ * `--always-sparkplug`.
  */
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 
 const ROOM_BYTES = 128 * 1024 * 1024;
-/** Of what lives, in percent: a large heap keeps about V8's own room. */
+/** In percent of the live heap. A large heap keeps about V8's default headroom. */
 const MIN_PERCENT = 75;
 /** V8 itself grows a heap by no more than four times. */
 const MAX_PERCENT = 400;
-/** What lives changes slowly: keyspaces come, caches fill. */
+/** The live heap changes slowly, as keyspaces are created and caches fill. */
 const PERIOD_MS = 10_000;
 const FLAG = "--heap-growing-percent";
 
@@ -25,8 +26,8 @@ export function growthPercent(liveBytes: number, maxRoomBytes = Infinity): numbe
 }
 
 /**
- * Of this process; V8 reads the flag anew at the end of each collection. Whoever started Node with the flag has decided for himself, and nothing is
- * done. The timer does not keep the process alive.
+ * Keeps adjusting this process's headroom; V8 rereads the flag after each collection. Does nothing if Node
+ * was started with the flag. The timer does not keep the process alive.
  */
 export function keepGarbageRoom(
   given: readonly string[] = [...process.execArgv, process.env["NODE_OPTIONS"] ?? ""],

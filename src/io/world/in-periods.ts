@@ -1,9 +1,10 @@
+/** Periodic timers aligned to the wall clock. */
 import type { Millis } from "../../core/machine.ts";
 import { untilNextPeriod } from "../../core/periods.ts";
 
 /**
- * `setInterval` for what a process looks after now and then, in one turn with all else of that kind. It keeps no process alive.
- * The task may stop it.
+ * A `setInterval` for housekeeping, aligned so that all such tasks share one turn. It does not keep the
+ * process alive. The task may stop it.
  */
 export function inPeriods(period: Millis, task: () => void): { stop(): void } {
   let timer: NodeJS.Timeout;

@@ -1,8 +1,9 @@
+/** Measures event-loop lag. */
 import { createHistogram } from "node:perf_hooks";
 import type { Millis } from "../../core/machine.ts";
 import { untilNextPeriod } from "../../core/periods.ts";
 
-/** What the event loop's delays were, in nanoseconds. */
+/** Statistics of event-loop delays, in nanoseconds. */
 export interface LoopDelays {
   readonly count: number;
   readonly min: number;
@@ -10,14 +11,15 @@ export interface LoopDelays {
   readonly mean: number;
   readonly stddev: number;
   percentile(percent: number): number;
-  /** Forgets them. */
+  /** Resets the statistics. */
   reset(): void;
 }
 
 export interface LoopLag {
   /**
-   * The longest delay of the event loop in about the last second, in milliseconds. Includes the stall that is going on:
-   * asked in the middle of a long turn, it says how long this turn has been keeping the loop from its timers.
+   * The longest delay of the event loop in about the last second, in milliseconds. Includes the stall that is
+   * going on: asked in the middle of a long turn, it says how long this turn has been keeping the loop from
+   * its timers.
    */
   lagMilliseconds(): Millis;
   /** The longest delay since the previous call. */
@@ -28,14 +30,15 @@ export interface LoopLag {
 
 const PERIOD: Millis = 20;
 const WINDOW: Millis = 500;
-/** While the loop has next to nothing to do it is looked at this seldom: waking up fifty times a second costs more than all else. */
+/** The sampling period of a nearly idle loop, for which fifty wake-ups a second would be the main cost. */
 const IDLE_PERIOD: Millis = 1000;
 /** The share of a core that an idle process uses at most. */
 const IDLE_SHARE = 0.05;
 
 /**
- * Measures how late a short timer fires. (`monitorEventLoopDelay` measures the same, but learns of a stall only when it
- * has ended, which is too late for a lease holder, and wakes an idle process all the time.) The timer does not keep the process alive.
+ * Measures how late a short timer fires. (`monitorEventLoopDelay` measures the same, but learns of a stall
+ * only when it has ended, which is too late for a lease holder, and wakes an idle process all the time.) The
+ * timer does not keep the process alive.
  */
 export function measureLoopLag(now: () => Millis = () => performance.now()): LoopLag {
   const delays = createHistogram();
@@ -61,7 +64,7 @@ export function measureLoopLag(now: () => Millis = () => performance.now()): Loo
       previous = time >= windowEnds + WINDOW ? 0 : current;
       current = 0;
       windowEnds = time + WINDOW;
-      // Not the loop's own utilization: that counts the time in which others have the processor.
+      // Use CPU time, not event-loop utilization, which includes time in which other processes have the CPU.
       const usedNow = usedMicroseconds();
       period = (usedNow - used) / 1000 > IDLE_SHARE * (time - usedSince) ? PERIOD : IDLE_PERIOD;
       used = usedNow;

@@ -1,3 +1,4 @@
+/** A clock that also detects suspension of the machine. */
 import { uptime } from "node:os";
 import type { Millis } from "../../core/machine.ts";
 import { NodeClock } from "./node-clock.ts";

@@ -1,3 +1,4 @@
+/** The production implementation of `Clock`. */
 import type { Millis } from "../../core/machine.ts";
 import type { Clock, TimerHandle } from "../../core/world.ts";
 
@@ -28,12 +29,12 @@ class LongTimer implements TimerHandle {
 }
 
 /**
- * The machine's clock. `now` is CLOCK_MONOTONIC, which goes on while the process is stopped (SIGSTOP) but not while the
- * machine is suspended.
+ * The system clock. `now` is CLOCK_MONOTONIC, which advances while the process is stopped (SIGSTOP) but not
+ * while the machine is suspended.
  *
- * Timers keep the process alive until they have fired or are cancelled: a node that waits for a lock before it listens
- * must not end because nothing else is left to do.
- * A timer may fire up to one millisecond early, as libuv's do: who needs certainty re-reads `now`.
+ * Timers keep the process alive until they fire or are cancelled, so a node that waits for a lock before it
+ * listens does not exit. Like libuv's, a timer may fire up to one millisecond early; callers that need
+ * certainty re-read `now`.
  */
 export class NodeClock implements Clock {
   #deferred: (() => void)[] = [];
@@ -54,12 +55,18 @@ export class NodeClock implements Clock {
     return timer;
   }
 
-  /** Its node has closed: timers that are set from now on, by whatever still retries, do not keep the process alive. */
+  /**
+   * Call when the node has closed: timers set from now on, by leftover retries, do not keep the process
+   * alive.
+   */
   release(): void {
     this.#isReleased = true;
   }
 
-  /** One `setImmediate`, which runs after the poll phase, for all tasks of a turn. A task's own tasks run in the next turn. */
+  /**
+   * One `setImmediate`, which runs after the poll phase, for all tasks of a turn. A task's own tasks run in
+   * the next turn.
+   */
   defer(task: () => void): void {
     this.#deferred.push(task);
     this.#schedule();

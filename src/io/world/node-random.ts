@@ -1,10 +1,11 @@
+/** The production implementation of `Random`. */
 import { randomBytes } from "node:crypto";
 import type { Random } from "../../core/world.ts";
 import { Sfc32 } from "./sfc32.ts";
 
 /**
- * Chance in production. `bytes` come from the operating system's secure source and are fit for identifiers and secrets;
- * `next` comes from a fast generator seeded from there, and is for jitter and timeouts only.
+ * The production random source. `bytes` uses the operating system's secure source and suits identifiers and
+ * secrets; `next` uses a fast generator seeded from it, and is only for jitter and timeouts.
  */
 export function createNodeRandom(): Random {
   const seed = randomBytes(12);

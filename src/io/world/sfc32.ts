@@ -1,6 +1,6 @@
 /**
- * The pseudo-random generator of Kvorum: sfc32 ("small fast counting", Chris Doty-Humphrey, PractRand): 128 bits of state
- * of which 32 are a counter, so no seed has a period below 2^32. Not for secrets.
+ * The pseudo-random generator of Kvorum: sfc32 ("small fast counting", Chris Doty-Humphrey, PractRand): 128
+ * bits of state of which 32 are a counter, so no seed has a period below 2^32. Not for secrets.
  */
 export class Sfc32 {
   #a: number;
@@ -8,7 +8,10 @@ export class Sfc32 {
   #c: number;
   #counter = 1;
 
-  /** Any three 32-bit words are a good seed: the first twelve rounds, which mix them, are thrown away as published. */
+  /**
+   * Any three 32-bit words are a good seed: the first twelve rounds, which mix them, are thrown away as
+   * published.
+   */
   constructor(a: number, b: number, c: number) {
     this.#a = a | 0;
     this.#b = b | 0;

@@ -1,6 +1,7 @@
 /**
- * Interrupts code that holds the event loop. The main thread numbers what it runs in shared memory. A second thread looks at the number,
- * and when it stands still has V8 call back in the middle of that code, through an inspector session within the process (no port is opened).
+ * Interrupts code that blocks the event loop. The main thread numbers its runs in shared memory. A second
+ * thread polls the number and, when it stops changing, makes V8 call back in the middle of that code, through
+ * an in-process inspector session (no port is opened).
  */
 import { existsSync, readFileSync } from "node:fs";
 import { isMainThread, Worker } from "node:worker_threads";
@@ -8,13 +9,16 @@ import type { Millis } from "../../core/machine.ts";
 import { IS_BUN } from "./platform/system.ts";
 
 interface Watched {
-  /** Processor time that it has used, counted from the first interrupt. */
+  /** Reports the CPU time used since the first interrupt. */
   onBusy(milliseconds: Millis): void;
   onExit(): void;
 }
 
 const TICK_MS = 50;
-/** What counts at most between two interrupts. A garbage collection or a frozen virtual machine allows none, so either counts once. */
+/**
+ * Caps the time counted between two interrupts. None can occur during a garbage collection or a VM freeze, so
+ * either counts only once.
+ */
 const MOST_PER_TICK_MS = 4 * TICK_MS;
 /** After so many ticks without work the thread sleeps until it is woken. */
 const IDLE_TICKS = 20;
@@ -65,7 +69,10 @@ watch();`;
 const THREAD_STAT = "/proc/thread-self/stat";
 const MS_PER_JIFFY = 10;
 
-/** Without the kernel's time, which grows when the machine swaps. Of this thread where the system tells, else of the process. */
+/**
+ * Without the kernel's time, which grows when the machine swaps. Of this thread where the system tells, else
+ * of the process.
+ */
 function userTime(): Millis {
   if (!existsSync(THREAD_STAT)) return process.cpuUsage().user / 1000;
   const stat = readFileSync(THREAD_STAT, "latin1");
@@ -75,16 +82,20 @@ function userTime(): Millis {
 class Watchdog {
   #cells = newCells();
   #isStarted = false;
-  /** The global function by which the thread calls back. A process may have loaded several copies of Kvorum. */
+  /**
+   * The global function by which the thread calls back. A process may have loaded several copies of Kvorum.
+   */
   readonly #hook = `kvorum.watchdog.${process.hrtime.bigint()}`;
   readonly #onExit = (): void => this.#watched?.onExit();
-  /** Of each node that uses it: hears why stalls are not noticed. */
+  /** One callback per node that uses the watchdog, told why stalls cannot be detected. */
   readonly #users = new Set<(problem: string) => void>();
   #run = 0;
   #watched: Watched | null = null;
   #busy = { run: 0, userTime: 0, total: 0 };
 
-  /** Until the function that it returns is called. After its last user, nothing of it is left in the process. */
+  /**
+   * Uses the watchdog until the returned function is called. It releases all resources after its last user.
+   */
   use(onProblem: (problem: string) => void): () => void {
     this.#users.add(onProblem);
     return () => {
@@ -132,7 +143,7 @@ class Watchdog {
     Atomics.store(this.#cells, STOPPED, 1);
     Atomics.store(this.#cells, ASLEEP, 0);
     Atomics.notify(this.#cells, ASLEEP);
-    // The thread writes to the old ones until it has ended.
+    // Use new cells: the thread writes to the old ones until it has ended.
     this.#cells = newCells();
     this.#isStarted = false;
     process.off("exit", this.#onExit);
@@ -152,7 +163,7 @@ class Watchdog {
       this.#watched.onBusy(total);
       this.#busy = { run, total, userTime: userTime() };
     } catch (error) {
-      // The inspector would swallow it.
+      // Report the error here, because the inspector would swallow it.
       this.#report(error);
     }
   }

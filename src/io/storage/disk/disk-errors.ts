@@ -1,4 +1,4 @@
-/** From the operating system's errors to the kinds of `DiskError` that the rest of Kvorum decides by. */
+/** Maps operating system errors to the kinds of `DiskError`. */
 import { DiskError } from "../../../core/world.ts";
 import { lacksDescriptors } from "../descriptors.ts";
 
@@ -10,7 +10,7 @@ const QUOTA_NUMBERS: ReadonlySet<number> = new Set([-122, -69]);
 const hasNoSpace = (cause: NodeJS.ErrnoException): boolean =>
   FULL_CODES.has(cause.code ?? "") || QUOTA_NUMBERS.has(cause.errno ?? 0);
 
-/** Of anything but a sync. */
+/** Classifies the error of any operation except a sync. */
 export function diskError(path: string, cause: NodeJS.ErrnoException): DiskError {
   if (hasNoSpace(cause)) return new DiskError("full", path, cause.message);
   if (lacksDescriptors(cause)) return new DiskError("descriptors", path, cause.message);
@@ -18,12 +18,15 @@ export function diskError(path: string, cause: NodeJS.ErrnoException): DiskError
   return new DiskError("io", path, cause.message);
 }
 
-/** Of a sync, final whatever the reason: the kernel may have dropped the pages that it covered. */
+/** A failed sync is always fatal: the kernel may have dropped the dirty pages. */
 export function syncError(path: string, cause: NodeJS.ErrnoException): DiskError {
   return new DiskError("sync", path, `sync failed: ${cause.message}`);
 }
 
-/** Of a write and a sync in one, or of a sync whose file is thrown away on failure: too little space is no reason to stop. */
+/**
+ * For a combined write and sync, or a sync whose file is discarded on failure: lack of space is not fatal
+ * there.
+ */
 export function syncOrFullError(path: string, cause: NodeJS.ErrnoException): DiskError {
   return hasNoSpace(cause) ? diskError(path, cause) : syncError(path, cause);
 }

@@ -3,8 +3,8 @@ import type { DiskFile, Done } from "../../../core/world.ts";
 
 export interface DurableFile extends DiskFile {
   /**
-   * The same as `write` followed by `sync`, except that only these bytes become durable. A `full` error leaves open
-   * whether they did.
+   * The same as `write` followed by `sync`, except that only these bytes become durable. A `full` error
+   * leaves open whether they did.
    */
   writeDurable(bytes: readonly Uint8Array[], position: number, done: Done): void;
 }

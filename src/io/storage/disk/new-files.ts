@@ -1,4 +1,4 @@
-/** How files and names get durably onto the real disk. */
+/** Durable creation of files and directory entries on the real disk. */
 import * as fs from "node:fs";
 import { dirname, join } from "node:path";
 import { DiskError } from "../../../core/world.ts";
@@ -8,12 +8,13 @@ import { PRIVATE_FILE } from "../private.ts";
 import { diskError, syncError, syncOrFullError } from "./disk-errors.ts";
 import { alignedBytes } from "./whole-blocks.ts";
 
-/** What comes next at a position, to be written and synced at once; nothing at the end. */
+/** Returns the next part to write and sync at a position; empty at the end. */
 type PartFrom = (position: number) => Uint8Array;
 
 /**
- * Of a new file this much is synced at once, as of the state. The log's own syncs wait behind what the disk was given before them: for one
- * part, and not for a whole segment. With smaller parts a segment is not ready in time when values are large.
+ * A new file is synced in parts of this size, like the state. The log's syncs queue behind earlier I/O, so
+ * they wait for one part instead of a whole segment. With smaller parts, a segment is not ready in time when
+ * values are large.
  */
 const PART_BYTES = 1024 * 1024;
 /** One less than libuv has threads, so that the log finds a free one. */
@@ -21,7 +22,7 @@ const FILES_AT_ONCE = 3;
 
 let zeros: Uint8Array | null = null;
 
-/** As `createFilled`, with so many zeros. They are not read again, so the page cache is spared them. */
+/** Like `createFilled`, with zeros. They are never read, so they bypass the page cache. */
 export function createZeros(full: string, length: number, done: Done<number>): void {
   const slice = (zeros ??= alignedBytes(PART_BYTES));
   const zerosFrom = (position: number): Uint8Array => slice.subarray(0, length - position);
@@ -29,8 +30,8 @@ export function createZeros(full: string, length: number, done: Done<number>): v
 }
 
 /**
- * Writes past the page cache as far as the file system takes that, and tells how far it came. The rest is left to ordinary writes, which meet
- * and report whatever error there is.
+ * Writes with direct I/O as far as the file system allows, and reports the bytes written. The rest is left to
+ * ordinary writes, which report any error.
  */
 function fillDirectly(full: string, partFrom: PartFrom, done: (filled: number) => void): void {
   if (!HAS_DIRECT_WRITES) {
@@ -56,8 +57,8 @@ function fillDirectly(full: string, partFrom: PartFrom, done: (filled: number) =
 }
 
 /**
- * Creates `full` exclusively and syncs it, but not its name; leaves nothing behind when it fails. `begin`: writes the first bytes in its own way,
- * and tells how many.
+ * Creates `full` exclusively and syncs it, but not its name; leaves nothing behind when it fails. `begin`:
+ * writes the first bytes in its own way, and tells how many.
  */
 function createFilled(
   full: string,
@@ -95,7 +96,7 @@ function createFilled(
   });
 }
 
-/** The file could not be made. */
+/** Cleans up after a file could not be created. */
 export function closeAndRemove(
   full: string,
   descriptor: number,
@@ -104,14 +105,16 @@ export function closeAndRemove(
 ): void {
   fs.close(descriptor, () => {
     fs.unlink(full, (cause) => {
-      // The first error is the one that tells why; a file that could not be taken back belongs to the story.
+      // The first error is the cause; a failure to remove the file is reported with it.
       if (cause === null) done(error);
       else done(new DiskError(error.kind, full, `${error.message}; and not removed: ${cause.message}`));
     });
   });
 }
 
-/** Several at a time, as each waits for the disk most of the time; the names of all of them are synced together. */
+/**
+ * Writes several files concurrently, as each mostly waits for the disk, then syncs all their names together.
+ */
 export function writeFiles(folder: string, files: readonly NewFile[], done: Done): void {
   const made: string[] = [];
   let next = 0;

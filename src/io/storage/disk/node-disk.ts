@@ -1,6 +1,6 @@
 /**
- * The data directory on the real file system. Every change of a name is made durable by syncing its folder too: on Linux
- * the sync of a file says nothing about the entry that names it.
+ * The data directory on the real file system. Every change of a name is made durable by syncing its folder
+ * too: on Linux the sync of a file says nothing about the entry that names it.
  */
 import * as fs from "node:fs";
 import { dirname, join, sep } from "node:path";
@@ -47,7 +47,7 @@ export class NodeDisk implements Disk {
         done(folderError);
         return;
       }
-      // Asked first, because finding out by filling would take the last space from everybody else for a moment.
+      // Check free space first: finding out by filling the disk would briefly starve all other writers.
       this.free((freeError, free) => {
         if (freeError !== null) done(freeError);
         else if (free! < preallocate) {
@@ -164,7 +164,7 @@ export class NodeDisk implements Disk {
         if (cause?.code === "ENOENT") done(null);
         else if (cause !== null) done(diskError(source, cause));
         else {
-          // The new name first: a crash in between leaves two names, and not none.
+          // Sync the new name first, so that a crash in between leaves two names rather than none.
           syncFolder(dirname(target), (error) => {
             if (error !== null) done(error);
             else syncFolder(dirname(source), done);
@@ -220,7 +220,7 @@ export class NodeDisk implements Disk {
       }
       writeWhole(temporary, bytes, (writeError) => {
         if (writeError !== null) {
-          // A full disk keeps no half-written copy.
+          // Do not leave a partial copy on a full disk.
           fs.unlink(temporary, () => done(writeError));
           return;
         }

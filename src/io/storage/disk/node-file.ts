@@ -13,12 +13,13 @@ import { OWN_BYTES, WholeBlocks } from "./whole-blocks.ts";
 import { WritePace } from "./write-pace.ts";
 
 /**
- * With O_DSYNC the kernel syncs within the write: one trip through libuv's thread pool and the event loop instead of two
- * (measured by bench/micro/log.mjs). Only on Linux: on macOS the flag does not flush the drive's cache, fdatasync does.
+ * With O_DSYNC the kernel syncs within the write: one trip through libuv's thread pool and the event loop
+ * instead of two (measured by bench/micro/log.mjs). Only on Linux: on macOS the flag does not flush the
+ * drive's cache, fdatasync does.
  */
 const SYNCS_WITHIN_WRITE = HAS_DIRECT_WRITES;
 
-/** Past the page cache as well, which spares the kernel a tenth to a fifth of its work. */
+/** Also bypasses the page cache, which saves the kernel 10 to 20% of its work. */
 const DIRECT = fs.constants.O_DSYNC | fs.constants.O_DIRECT;
 
 /** Above this many buffers libuv splits a write, and would go on at a wrong position after a short part. */
@@ -31,7 +32,7 @@ export class NodeFile implements DurableFile {
   readonly #path: string;
   readonly #descriptor: number;
   readonly #queue = new OperationQueue();
-  /** Of writes that go to the disk, and of those that go to the system's memory. */
+  /** Separate pacing for synced writes and for writes that only reach the page cache. */
   readonly #syncedPace = new WritePace();
   readonly #pace = new WritePace();
   /** Descriptors for durable writes, by their flags. */
@@ -41,14 +42,19 @@ export class NodeFile implements DurableFile {
   #isCacheClean = true;
   #closed = false;
 
-  /** Takes over `descriptor`, which is open for reading and writing. `zeros`: the file is new, and has so many. */
+  /**
+   * Takes over `descriptor`, open for reading and writing. For a new file, `zeros` is its zero-filled length.
+   */
   constructor(path: string, descriptor: number, zeros = 0) {
     this.#blocks = SYNCS_WITHIN_WRITE && zeros > 0 ? new WholeBlocks(zeros) : null;
     this.#path = path;
     this.#descriptor = descriptor;
   }
 
-  /** A few bytes are written in place, as they go to the system's memory only: the log's next batch would wait for the pool. */
+  /**
+   * Small writes are synchronous, as they only reach the page cache; otherwise the log's next batch would
+   * wait for the thread pool.
+   */
   write(bytes: readonly Uint8Array[], position: number, done: Done): void {
     this.#run(done, (finish) => {
       this.#blocks?.note(bytes, position);
@@ -126,7 +132,7 @@ export class NodeFile implements DurableFile {
   #run<T>(done: Done<T>, operation: (finish: Done<T>) => void): void {
     this.#queue.run((next) => {
       const finish: Done<T> = (error, value) => {
-        // It is not known what a failed write has left.
+        // The file's content is unknown after a failed write.
         if (error !== null) this.#blocks = null;
         next();
         if (error === null) done(null, value as T);
@@ -155,7 +161,8 @@ export class NodeFile implements DurableFile {
       this.#writeThroughCache(bytes, position, finish);
       return;
     }
-    // After a write into the page cache, a direct one has to wait for that page first. Of a block that is written in part, the cache would read the rest.
+    // After a write into the page cache, a direct write would have to wait for that page. Whole blocks are
+    // written because the cache would read the rest of a partial one.
     if (!wasCacheClean && blocks.bytes.length <= OWN_BYTES) {
       this.#writeThroughCache([blocks.bytes], blocks.position, finish);
       return;
@@ -221,7 +228,10 @@ export class NodeFile implements DurableFile {
   }
 }
 
-/** One pwritev of so many new bytes, in place or by the pool (see write-pace.ts); what is done in place is answered in the next tick, in the same turn. */
+/**
+ * One pwritev, synchronous or in the thread pool (see write-pace.ts). A synchronous write calls back in the
+ * next tick of the same turn.
+ */
 function writeOnce(
   pace: WritePace,
   descriptor: number,

@@ -1,7 +1,10 @@
 /** Starts an operation; it calls `finish` when the next one may start. */
 export type Operation = (finish: () => void) => void;
 
-/** Runs operations one after another, in the order in which they came. The first one of an idle queue starts at once. */
+/**
+ * Runs operations one after another, in the order in which they came. The first one of an idle queue starts
+ * at once.
+ */
 export class OperationQueue {
   readonly #waiting: Operation[] = [];
   #busy = false;

@@ -1,6 +1,6 @@
 /**
- * Turns appends to a file of zeros into writes of whole blocks from aligned memory, as `O_DIRECT` wants them. It remembers the block in
- * which the file's content ends, so nothing is read first.
+ * Turns appends to a file of zeros into writes of whole blocks from aligned memory, as `O_DIRECT` wants them.
+ * It remembers the block in which the file's content ends, so nothing is read first.
  *
  *   │ block │ block │ block │
  *   │ content ░░▓▓▓▓▓▓▓0000│     ░ remembered   ▓ appended   0 zeros, as before
@@ -10,9 +10,9 @@ import { lengthOf } from "../../../core/pieces.ts";
 
 /** A multiple of the sector of nearly all disks. */
 export const BLOCK_BYTES = 4096;
-/** For so much each file has memory of its own. */
+/** Writes up to this size use the file's own buffer. */
 export const OWN_BYTES = 256 * 1024;
-/** A segment of the log. */
+/** The size of a log segment. */
 export const MOST_BYTES = 16 * 1024 * 1024;
 
 const blockOf = (position: number): number => position - (position % BLOCK_BYTES);
@@ -23,7 +23,7 @@ export function alignedBytes(length: number): Uint8Array {
   return new Uint8Array(new Resizable(length, { maxByteLength: length }), 0, length);
 }
 
-/** Memory for one larger write at a time, of any file. The system gives a page of it when that is first used. */
+/** A buffer shared by all files, for one large write at a time. The system maps its pages on first use. */
 const shared: { memory: Uint8Array | null; user: WholeBlocks | null } = { memory: null, user: null };
 
 export class WholeBlocks {
@@ -31,15 +31,17 @@ export class WholeBlocks {
   #memory: Uint8Array | null = null;
   /** The file has only zeros from here on. */
   #end = 0;
-  /** The block in which that is. */
+  /** The block that contains `#end`. */
   readonly #last = new Uint8Array(BLOCK_BYTES);
 
-  /** Of a file of so many zeros. */
+  /** `fileBytes` is the length of the zero-filled file. */
   constructor(fileBytes: number) {
     this.#fileBytes = fileBytes;
   }
 
-  /** Blocks that change the file as this write would, valid until `release`. Null: it has to be written as it is. */
+  /**
+   * The whole blocks equivalent to this write, valid until `release`. Null if it must be written as it is.
+   */
   around(
     pieces: readonly Uint8Array[],
     position: number,
@@ -73,7 +75,7 @@ export class WholeBlocks {
     return (shared.memory ??= alignedBytes(MOST_BYTES));
   }
 
-  /** Has to be told of every write to the file, however it is done, after `around` was asked about it. */
+  /** Must be called for every write to the file, of any kind, after `around` was called for it. */
   note(pieces: readonly Uint8Array[], position: number): void {
     const end = position + lengthOf(pieces);
     const lastAt = blockOf(Math.max(end, this.#end));

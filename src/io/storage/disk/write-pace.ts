@@ -1,12 +1,14 @@
 /**
- * Decides whether a durable write is done in place, keeping the event loop waiting, or by libuv's thread pool.
+ * Decides whether a durable write is done in place, blocking the event loop, or in libuv's thread pool.
  *
- * On a disk that syncs in a tenth of a millisecond, going through the pool and back costs more than the write itself: two
- * thread switches, on a machine whose processors are busy several times that. On a slow disk waiting in place would hold
- * up everything else the node does. So writes are done in place as long as they prove quick. Only writes in place tell
- * how quick the disk is: what comes back from the pool has also waited for a busy event loop, and would look slow just
- * when the pool is what makes it busy. For the same reason it is not the average that counts: where processors are short,
- * a quick write may wait for one as long as a slow disk takes. A slow disk is never quick, a quick one often is.
+ * On a disk that syncs in 0.1 ms, the round trip through the pool costs more than the write: two thread
+ * switches, and several times that on a busy machine. On a slow disk, blocking would stall the whole node. So
+ * writes stay in place as long as they prove fast.
+ *
+ * Only in-place writes measure the disk: a pooled write also waits for the event loop, and would look slow
+ * exactly when the pool makes the loop busy. For the same reason the share of fast writes counts, not the
+ * average: under CPU contention a fast write may wait as long as a slow disk takes. A slow disk is never
+ * fast; a fast one often is.
  */
 import type { Millis } from "../../../core/machine.ts";
 
@@ -20,7 +22,10 @@ const STALL_MS: Millis = 50;
 const CALM_MS: Millis = 2000;
 /** A disk that was slow is tried again this often. */
 const PROBE_MS: Millis = 500;
-/** Larger writes are never waited for: they come from many clients at once, and others of those have work for the event loop meanwhile. */
+/**
+ * Larger writes always use the pool: they come from many concurrent clients, so the event loop has other
+ * work.
+ */
 const SMALL_BYTES = 8 * 1024;
 /** Share of the newest write in the running share. */
 const WEIGHT = 0.1;
@@ -34,7 +39,7 @@ export class WritePace {
     return bytes <= SMALL_BYTES && now >= this.#poolUntil;
   }
 
-  /** A write in place took this long. */
+  /** Records the duration of an in-place write. */
   note(took: Millis, now: Millis): void {
     this.#quickShare += ((took <= QUICK_MS ? 1 : 0) - this.#quickShare) * WEIGHT;
     if (took >= STALL_MS) this.#poolUntil = now + CALM_MS;

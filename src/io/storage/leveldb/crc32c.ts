@@ -1,4 +1,7 @@
-/** CRC-32C (Castagnoli), which LevelDB's files have and Node does not: sixteen bytes a step, by tables ("slicing"). */
+/**
+ * CRC-32C (Castagnoli), which LevelDB's files have and Node does not: sixteen bytes a step, by tables
+ * ("slicing").
+ */
 
 const POLYNOMIAL = 0x82f63b78;
 const STEP = 16;
@@ -22,12 +25,12 @@ function makeTables(): Int32Array {
   return tables;
 }
 
-/** Of `bytes[from]` up to `bytes[to - 1]`. */
+/** The checksum of `bytes[from]` to `bytes[to - 1]`. */
 export function crc32c(bytes: Uint8Array, from = 0, to = bytes.length): number {
   const t = TABLES;
   let crc = -1;
   let i = from;
-  // Words are read where the memory has them: from an address that four divides.
+  // Advance to a 4-byte boundary, so that words can be read aligned.
   for (; i < to && ((bytes.byteOffset + i) & 3) !== 0; i++) crc = (crc >>> 8) ^ t[(crc ^ bytes[i]!) & 0xff]!;
   const steps = Math.floor((to - i) / STEP);
   const words = steps === 0 ? NONE : new Int32Array(bytes.buffer, bytes.byteOffset + i, steps * 4);

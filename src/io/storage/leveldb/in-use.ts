@@ -6,11 +6,12 @@ import { join, resolve } from "node:path";
 import { ClassicLevel } from "classic-level";
 
 /**
- * LevelDB holds a lock of fcntl(2) on its file `LOCK`, for which Node has no call. So LevelDB is asked to open an empty
- * folder whose `LOCK` is a link to that file: it tries the lock before it finds that there is no store.
+ * LevelDB holds a lock of fcntl(2) on its file `LOCK`, for which Node has no call. So LevelDB is asked to
+ * open an empty folder whose `LOCK` is a link to that file: it tries the lock before it finds that there is
+ * no store.
  *
- * This process must not have the store open: closing any descriptor of a file gives up the process's locks on it.
- * False also where no link can be made, as without a temporary folder, or on Windows.
+ * This process must not have the store open: closing any descriptor of a file gives up the process's locks on
+ * it. False also where no link can be made, as without a temporary folder, or on Windows.
  */
 export async function isOpenElsewhere(store: string): Promise<boolean> {
   const lock = resolve(store, "LOCK");

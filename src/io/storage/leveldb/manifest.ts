@@ -1,9 +1,11 @@
-/** LevelDB's list of its files: `CURRENT` names a `MANIFEST-000004`, whose records are changes to the list. */
+/**
+ * LevelDB's list of its files: `CURRENT` names a `MANIFEST-000004`, whose records are changes to the list.
+ */
 import { CodecError } from "../../../core/bytes.ts";
 import { LevelReader } from "./reader.ts";
 
 export interface Version {
-  /** Sizes of the tables that count, by number. */
+  /** Sizes of the live tables, by number. */
   readonly tables: ReadonlyMap<number, number>;
   /** Logs from this one on hold what is in no table yet; 0 in a new store. */
   readonly firstLog: number;

@@ -1,17 +1,17 @@
 /**
- * How many tables LevelDB keeps open. A look-up in any other one opens it and reads its index and filter: with 1,700 tables and 1,000 open
- * ones, look-ups take three times as long as with all open.
+ * How many tables LevelDB keeps open. A look-up in any other one opens it and reads its index and filter:
+ * with 1,700 tables and 1,000 open ones, look-ups take three times as long as with all open.
  */
 
-/** LevelDB maps so many into memory, where they need no descriptor. */
+/** LevelDB memory-maps this many tables, which then need no descriptor. */
 const MAPPED = 1000;
 /** Some 16 GiB of state. Each takes about 32 KiB of memory. */
 const MOST = 8192;
-/** Of the process' descriptors; the rest is for connections. */
+/** The tables' share of the process's descriptors; the rest is for connections. */
 const SHARE = 1 / 8;
 
 /** How many descriptors tables may take, out of the `limit` of the process. */
 export const tableDescriptors = (limit: number): number => Math.min(MOST - MAPPED, Math.floor(limit * SHARE));
 
-/** Where the system does not tell its limit, only what needs no descriptor. */
+/** If the system's limit is unknown, only memory-mapped tables are kept open. */
 export const openTablesUnder = (limit: number | null): number => MAPPED + tableDescriptors(limit ?? 0);

@@ -42,12 +42,12 @@ export class LevelReader {
     throw new CodecError("a number that is too long");
   }
 
-  /** Bytes after their length. */
+  /** Reads length-prefixed bytes. */
   slice(): Buffer {
     return this.take(this.varint());
   }
 
-  /** A view. */
+  /** Returns a view, not a copy. */
   take(length: number): Buffer {
     if (length > this.remaining)
       throw new CodecError(`${length} bytes are expected, ${this.remaining} are left`);

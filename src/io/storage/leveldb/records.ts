@@ -1,11 +1,14 @@
 /**
- * Reads the records of a log of LevelDB: its write-ahead logs (`000006.log`) and its list of files (`MANIFEST-000004`).
+ * Reads the records of a log of LevelDB: its write-ahead logs (`000006.log`) and its list of files
+ * (`MANIFEST-000004`).
  *
- * The file is divided into blocks of 32 KiB. A record that does not fit into what is left of a block is stored in fragments, each with a
- * header: masked CRC-32C of kind and content, length, kind. A rest of fewer than seven bytes is filled with zeros.
+ * The file is divided into blocks of 32 KiB. A record that does not fit into what is left of a block is
+ * stored in fragments, each with a header: masked CRC-32C of kind and content, length, kind. A rest of fewer
+ * than seven bytes is filled with zeros.
  *
- * LevelDB skips what is damaged and goes on behind it. Here, a damaged record is damage if the beginning of a later one is intact: a
- * record is only begun when the one before is durable. Without a later one it may be what a crash has left of the last write.
+ * LevelDB skips what is damaged and goes on behind it. Here, a damaged record is damage if the beginning of a
+ * later one is intact: a record is only begun when the one before is durable. Without a later one it may be
+ * what a crash has left of the last write.
  */
 import { maskedCrc32c } from "./crc32c.ts";
 import type { Damage } from "./table.ts";
@@ -21,7 +24,7 @@ export interface LevelRecords {
   readonly records: readonly Uint8Array[];
   /** Where the readable part ends before the file does. */
   readonly torn: Damage | null;
-  /** An intact record begins after it, so what is damaged there was durable. */
+  /** An intact record follows the damage, so the damaged data was durable. */
   readonly isDamaged: boolean;
 }
 
@@ -76,7 +79,10 @@ function fragmentAt(file: Uint8Array, at: number): Fragment | null {
     : null;
 }
 
-/** In the block of the damage a record may begin anywhere, as a damaged length hides where; in later ones they follow each other. */
+/**
+ * In the block of the damage a record may begin anywhere, as a damaged length hides where; in later ones they
+ * follow each other.
+ */
 function beginsAfter(file: Uint8Array, from: number): boolean {
   const isBegin = (fragment: Fragment | null): boolean => fragment?.kind === FULL || fragment?.kind === FIRST;
   const nextBlock = Math.ceil(from / BLOCK_BYTES) * BLOCK_BYTES;

@@ -1,6 +1,7 @@
 /**
- * Reads the tables of an open store again and again, so that damage is found before its place is asked for, or merged into a new table. One
- * table (2 MiB, 3 to 6 ms of work) every five seconds: less than 0.1% of a core, and 35 GB a day.
+ * Continuously verifies the tables of an open store, so that corruption is found before it is read or
+ * compacted into a new table. One table (2 MiB, 3 to 6 ms of work) every five seconds: under 0.1% of a core,
+ * and 35 GB a day.
  */
 import { stat } from "node:fs/promises";
 import { untilNextPeriod } from "../../../core/periods.ts";
@@ -11,7 +12,7 @@ import { damageOfTableFile, tablesInUse } from "./verify.ts";
 import type { FileDamage } from "./verify.ts";
 
 const PAUSE_MS = 5000;
-/** A folder that changed less than this before it was listed may have changed again at what its clock takes for the same time. */
+/** A folder modified less than this before it was listed may have changed again with the same timestamp. */
 const SETTLED_MS = 1000;
 
 export class Scrubber {
@@ -19,12 +20,12 @@ export class Scrubber {
   readonly #report: (damage: FileDamage) => void;
   readonly #problem: (error: Error) => void;
   #left: string[] = [];
-  /** What there was when the folder had last changed. */
+  /** The cached listing, with the folder's modification time. */
   #listed: { readonly at: number; readonly tables: readonly string[] } | null = null;
   #timer: NodeJS.Timeout | null = null;
   #stopped = false;
 
-  /** `report` is called once, and ends it; `problem` when a file cannot be read. */
+  /** `report` is called once and stops the scrubber. `problem` is called when a file cannot be read. */
   constructor(folder: string, report: (damage: FileDamage) => void, problem: (error: Error) => void) {
     this.#folder = folder;
     this.#report = report;
@@ -62,7 +63,7 @@ export class Scrubber {
     const file = this.#left.shift();
     const damage = file === undefined ? null : await damageOfTableFile(this.#folder, file);
     if (damage === null) return null;
-    // A table that was given up meanwhile may be half removed.
+    // A table that became obsolete meanwhile may be partly removed.
     const isInUse = (await tablesInUse(this.#folder))?.includes(damage.file) ?? false;
     return isInUse ? damageOfTableFile(this.#folder, damage.file) : null;
   }

@@ -1,4 +1,7 @@
-/** Decompresses Snappy: LevelDB compresses also the index of a table. https://github.com/google/snappy/blob/main/format_description.txt */
+/**
+ * Decompresses Snappy: LevelDB compresses also the index of a table.
+ * https://github.com/google/snappy/blob/main/format_description.txt
+ */
 import { CodecError } from "../../../core/bytes.ts";
 import { LevelReader } from "./reader.ts";
 

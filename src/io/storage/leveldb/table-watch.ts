@@ -1,8 +1,10 @@
 /**
- * Notices at once when a finished table of an open store changes, which LevelDB never does: it would answer from what is there now, or merge
- * it into a new table under a new checksum. The file is verified within the event, before anything else is read.
+ * Detects any modification of a finished table of an open store. LevelDB never modifies one and would not
+ * notice: it would serve the new content, or compact it into a new table under a new checksum. The file is
+ * verified within the event, before anything else is read.
  *
- * The system reports writes by any process of this machine. What a medium returns wrongly by itself raises no event: that is for the scrubber.
+ * The system reports writes by any process on this machine. Silent media corruption raises no event, and is
+ * left to the scrubber.
  */
 import {
   type FSWatcher,
@@ -30,28 +32,31 @@ interface Seen {
 export class TableWatch {
   readonly #folder: string;
   readonly #finished = new Map<string, Seen>();
-  /** The table that was last found without an end. */
+  /** The table that was last found unfinished. */
   #growing: string | null = null;
   readonly #watcher: FSWatcher | null;
   #found: FileDamage | null = null;
   #report: ((damage: FileDamage) => void) | null = null;
 
-  /** To be made before the tables are verified, so that nothing changes unseen in between. `unwatched`: the system reports no changes, and why. */
+  /**
+   * Create the watch before verifying the tables, so that no change is missed in between. `unwatched` is
+   * called if the system cannot report changes.
+   */
   constructor(folder: string, unwatched: (error: Error) => void) {
     this.#folder = folder;
     this.#watcher = this.#watch(unwatched);
     if (this.#watcher !== null) for (const name of readdirSync(folder)) this.#look(name);
   }
 
-  /** The first damage, which may have been found already. */
+  /** Reports the first corruption, which may have been found already. */
   onDamage(report: (damage: FileDamage) => void): void {
     this.#report = report;
     if (this.#found !== null) report(this.#found);
   }
 
   /**
-   * Before LevelDB opens the store. A process may have ended between finishing a table and naming it in the manifest: LevelDB gives
-   * the number of such a leftover to a new table, which is no damage.
+   * Call before LevelDB opens the store. A process may have died between finishing a table and adding it to
+   * the manifest. LevelDB reuses the number of such a leftover, which is not corruption.
    */
   forgetAllBut(inUse: readonly string[]): void {
     const kept = new Set(inUse);
@@ -75,8 +80,9 @@ export class TableWatch {
   }
 
   /**
-   * Each block of a table that is being written raises an event, faster than the file can be looked at: that would hold up the event loop for as long as
-   * a merge lasts. So it is looked at again when LevelDB turns to another table or to its manifest, which it does before it reads records from the new one.
+   * Every block written to a new table raises an event, faster than the file can be checked; checking each
+   * would block the event loop for a whole compaction. So the table is rechecked when LevelDB turns to
+   * another table or its manifest, which it does before reading from the new table.
    */
   #changed(name: string): void {
     const growing = this.#growing;
@@ -96,7 +102,7 @@ export class TableWatch {
       ({ offset, why } = damage);
     } catch (error) {
       if (lacksDescriptors(error) || isHeldByOthers(error)) {
-        // That is no damage. The table is looked at with the next event, and by the scrubber.
+        // This is not corruption. The table is checked on the next event, and by the scrubber.
         this.#growing = name;
         return;
       }
@@ -114,7 +120,7 @@ export class TableWatch {
     try {
       const { size, mtimeMs } = fstatSync(file);
       const before = this.#finished.get(name);
-      // Others may change its rights, or link it for a backup.
+      // Other programs may change the table's permissions, or link it for a backup.
       if (before?.size === size && before.mtimeMs === mtimeMs) return null;
       if (before === undefined && !hasEnd(file, size)) {
         this.#growing = name;

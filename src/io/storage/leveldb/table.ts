@@ -1,5 +1,6 @@
 /**
- * Verifies a table of LevelDB (`000005.ldb`): every block has a checksum, which LevelDB itself does not compare when it reads.
+ * Verifies a table of LevelDB (`000005.ldb`): every block has a checksum, which LevelDB itself does not
+ * compare when it reads.
  *
  *     block ...   the records
  *     block       the filter, named by the block after it ("metaindex")
@@ -55,7 +56,7 @@ export function damageOfTable(table: Uint8Array): Damage | null {
 }
 
 class TableVisitor {
-  /** Of the block that is looked at. */
+  /** Offset of the block being checked. */
   offset: number;
   readonly #table: Uint8Array;
   readonly #footer: number;
@@ -89,7 +90,7 @@ class TableVisitor {
     const end = index.offset + index.size;
     const stored = this.#table.subarray(index.offset, end);
     const block = this.#table[end] === SNAPPY ? decompressSnappy(stored) : stored;
-    // Behind the entries stand the places where a search may start, and how many there are.
+    // The entries are followed by the restart points and their count.
     const restarts = new LevelReader(block, block.length - 4).u32();
     const reader = new LevelReader(block.subarray(0, block.length - 4 * (restarts + 1)));
     const handles: BlockHandle[] = [];

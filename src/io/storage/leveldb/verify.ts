@@ -1,9 +1,11 @@
 /**
- * Reads the files of a LevelDB store before LevelDB does, and says what is damaged. It has to come first: LevelDB verifies nothing of its
- * tables, gives what it merges a new checksum, and when it opens drops damaged records of its log and goes on with later ones.
+ * Checks the files of a LevelDB store for corruption before LevelDB opens them. The order matters: LevelDB
+ * does not verify its tables, gives compacted data a new checksum, and on opening skips damaged log records
+ * and continues with later ones.
  *
- * What cannot be told from the files alone is a loss at the very end of the newest log, which is also what a crash leaves. Every write
- * carries the entries that it reflects, so Kvorum's own log has the rest, or says that it has not (`node/open-storage.ts`).
+ * A loss at the very end of the newest log cannot be detected from the files alone, since a crash looks the
+ * same. Every write records which entries it reflects, so Kvorum's own log either has the rest or reports
+ * that it does not (`node/open-storage.ts`).
  */
 import { writeFileSync } from "node:fs";
 import { readFile, readdir } from "node:fs/promises";
@@ -23,12 +25,12 @@ export interface FileDamage {
 }
 
 /**
- * Damage that was found while the store was open. LevelDB may merge what is damaged into new tables with whole checksums, and remove the old
- * ones before it is closed: the next start would find nothing.
+ * The marker file for corruption found while the store was open. LevelDB may compact damaged data into new
+ * tables with valid checksums and remove the old ones before closing, so the next start would find nothing.
  */
 const NOTE = "DAMAGED";
 
-/** Durable at once. */
+/** Writes the marker file, durably before returning. */
 export function noteDamage(folder: string, { file, offset, why }: FileDamage): void {
   const text = `${file} was found damaged while it was in use: offset ${offset}: ${why}`;
   writeFileSync(join(folder, NOTE), text, { mode: PRIVATE_FILE, flush: true });
@@ -45,8 +47,8 @@ export async function findDamage(folder: string): Promise<FileDamage | null> {
 }
 
 /**
- * Where the list of files breaks off, as a crash may leave it; null when it does not. LevelDB refuses some such ends, and does not say
- * where they are.
+ * Where the list of files breaks off, as a crash may leave it; null when it does not. LevelDB refuses some
+ * such ends, and does not say where they are.
  */
 export async function findTornList(folder: string): Promise<FileDamage | null> {
   const current = await readIfThere(join(folder, "CURRENT"));
@@ -112,7 +114,8 @@ async function readVersion(folder: string, names: readonly string[]): Promise<Ve
     if (!(error instanceof CodecError)) throw error;
     return damage(manifest, 0, error.message);
   }
-  // A change is durable before the files that it replaces are removed. If they are gone, a change is missing here.
+  // A change is durable before the files that it replaces are removed. If they are gone, a change is missing
+  // here.
   const tables = new Set(names.map((name) => fileNumber(name, "table")));
   const lost = [...version.tables.keys()].find((number) => !tables.has(number));
   const hasLog = version.firstLog === 0 || names.some((name) => fileNumber(name, "log") === version.firstLog);
@@ -129,7 +132,7 @@ async function damageOfTables(
   { tables }: Version,
 ): Promise<FileDamage | null> {
   const used = names.filter((name) => tables.has(fileNumber(name, "table") ?? -1));
-  // The next file is read while this one is looked at.
+  // Read the next file while this one is checked.
   let next = used.length === 0 ? null : readFile(join(folder, used[0]!));
   for (const [i, file] of used.entries()) {
     const table = (await next)!;

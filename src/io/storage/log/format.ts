@@ -1,10 +1,12 @@
 /**
- * How the log's bytes look; FORMAT.md draws it. Numbers are big-endian, as everywhere in Kvorum.
+ * The binary format of the write-ahead log; FORMAT.md has diagrams. Numbers are big-endian, as everywhere in
+ * Kvorum.
  *
- * A segment starts with a header in a sector of its own. Then come batches, each aligned to 8 bytes: a header that says
- * for itself where it belongs (segment, offset) and how many batches went before it (sequence), and the records. Behind
- * the last one stands an end mark, which the next batch overwrites. All checksums are seeded with the data directory's instance, so that no other bytes pass: neither those of another
- * directory, nor what an earlier file left behind, nor a batch that the disk wrote to the wrong place.
+ * A segment starts with a header in its own sector, followed by batches aligned to 8 bytes. A batch is a
+ * header with its own location (segment, offset) and sequence number, and then the records. An end mark
+ * follows the last batch, and the next batch overwrites it. All checksums are seeded with the data
+ * directory's instance, so no other bytes validate: not another directory's, not stale data of an earlier
+ * file, and not a misdirected write.
  */
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import { groupId } from "../../../core/ids.ts";
@@ -34,18 +36,18 @@ const CHECKPOINT_FLAG = 1;
 /** Payloads above this size are handed to the disk as they are, smaller ones are copied together. */
 const COPY_LIMIT = 4096;
 
-/** Who appends one may have its bytes in pieces. */
+/** A log record. On append, its bytes may be in pieces. */
 export interface LogRecord<B extends Bytes = Uint8Array> {
   readonly group: GroupId;
   /**
-   * The first record of a full description of its group: everything the log has of the group before it is superseded.
-   * The whole description belongs into one append.
+   * The first record of a full description of its group: everything the log has of the group before it is
+   * superseded. The whole description belongs into one append.
    */
   readonly checkpoint: boolean;
   readonly bytes: B;
 }
 
-/** What all checksums of a log start from. `instance`: 32 hex digits, the identity of the data directory. */
+/** The seed of all checksums in a log. `instance` is the data directory's identity, 32 hex digits. */
 export const checksumSeed = (instance: string): number => crc32(instance);
 
 const align = (bytes: number): number => Math.ceil(bytes / ALIGNMENT) * ALIGNMENT;
@@ -84,7 +86,9 @@ export type SegmentHeader =
       readonly type: "valid";
       readonly number: number;
       readonly instance: string;
-      /** The size that the file has at least; null in a segment made by Kvorum 0.1.0, which did not note it. */
+      /**
+       * The size that the file has at least; null in a segment made by Kvorum 0.1.0, which did not note it.
+       */
       readonly bytes: number | null;
     }
   | { readonly type: "newer"; readonly version: number }
@@ -154,7 +158,10 @@ export function encodeBatch(
   const pieces: Uint8Array[] = [];
   let checksum = seed;
   let offset = BATCH_HEADER_BYTES;
-  /** What has been copied, and is not yet in `pieces`, starts here; the first piece starts with the batch's header. */
+  /**
+   * What has been copied, and is not yet in `pieces`, starts here; the first piece starts with the batch's
+   * header.
+   */
   let start = 0;
   const addCopied = (end: number): void => {
     const from = start === 0 ? BATCH_HEADER_BYTES : start;
@@ -185,14 +192,14 @@ export function encodeBatch(
   return pieces;
 }
 
-/** Stands where the batch `place` will go, and says that all batches before it were durable. */
+/** An end mark occupies the place of the next batch, and states that all earlier batches were durable. */
 export function encodeEndMark(seed: number, place: BatchPlace): Uint8Array {
   const mark = uninitialized(BATCH_HEADER_BYTES);
   writeHeader(mark, seed, END_MAGIC, place, { payload: 0, records: 0, checksum: 0 });
   return mark;
 }
 
-/** Headers are put together here: a view of each buffer would cost more than the copy. */
+/** Scratch space for building headers: a view of each buffer would cost more than the copy. */
 const HEADER = new Uint8Array(BATCH_HEADER_BYTES);
 const HEADER_VIEW = viewOf(HEADER);
 
@@ -221,7 +228,7 @@ function putUint32(bytes: Uint8Array, at: number, value: number): void {
   bytes[at + 3] = value;
 }
 
-/** Of a batch, or of an end mark, which has no records. */
+/** The header of a batch, or of an end mark, which has no records. */
 export interface BatchHeader extends BatchPlace {
   readonly payload: number;
   readonly records: number;
@@ -270,7 +277,7 @@ export type BatchReading =
       /** With header and padding. */
       readonly bytes: number;
     }
-  /** The end mark, and that it belongs here. */
+  /** An end mark that is valid for this position. */
   | { readonly type: "end" }
   /** Zeros, or too little space for a batch: nothing was ever written here. */
   | { readonly type: "nothing" }
@@ -279,7 +286,7 @@ export type BatchReading =
   /** `torn`: this is the header of the batch expected here; only its records are incomplete. */
   | { readonly type: "invalid"; readonly torn: boolean; readonly why: string };
 
-/** What is at `offset`. `sequence`: the one expected; null takes any. */
+/** Reads the batch at `offset`. `sequence` is the expected number; null accepts any. */
 export function readBatch(
   segment: Uint8Array,
   number: number,
@@ -312,7 +319,10 @@ export function readBatch(
   return { type: "batch", sequence: header.sequence, records: header.records, payload, bytes };
 }
 
-/** The `count` records of a batch, as views into it. Null when that is not what `encodeBatch` can have written. */
+/**
+ * The `count` records of a batch, as views into it. Null when that is not what `encodeBatch` can have
+ * written.
+ */
 export function decodeRecords(payload: Uint8Array, count: number): LogRecord[] | null {
   const view = viewOf(payload);
   const records: LogRecord[] = [];

@@ -1,13 +1,16 @@
 /**
- * `newest.json`, in the log's folder: the newest segment in which a batch was acknowledged. Without it nobody would miss the newest
- * segments if they were gone, or cut to nothing. It is written once a segment, after the fact: an older number only says less.
+ * `newest.json`, in the log's folder, names the newest segment with an acknowledged batch. Without it, the
+ * loss or truncation of the newest segments would go unnoticed. It is written once per segment, after the
+ * fact: a stale number only weakens the check.
  */
 import type { Disk, Done } from "../../../core/world.ts";
 import { decodeChecked, encodeChecked } from "../checked-json.ts";
 
 const pathOf = (folder: string): string => `${folder}/newest.json`;
 
-/** 0 when nothing is known: there is no such file, or it is damaged, and written anew when the log is open. */
+/**
+ * 0 when nothing is known: there is no such file, or it is damaged, and written anew when the log is open.
+ */
 export function readReached(disk: Disk, folder: string, done: Done<number>): void {
   disk.readAll(pathOf(folder), (error, bytes) => {
     if (error !== null) {

@@ -1,11 +1,12 @@
 /**
- * Reads a log after a stop of any kind.
+ * Recovers the log after a shutdown or a crash.
  *
- * One write is under way at a time, and the next is begun only after the sync of the one before. So a crash can damage
- * only the last batch, which nobody was told of. From this follows the one rule: batches are numbered without a gap, and
- * the log ends where the next number is not found. If there is any intact batch header beyond that place, then the batch
- * in between was durable once: acknowledged data is damaged, and the log refuses to open. Behind the last batch an end mark
- * says the same of it; the sizes of the segments, and the newest one in use (`reached.ts`), say it of what was cut off.
+ * Only one write is in flight at a time, and the next begins after the previous sync. So a crash can damage
+ * only the last batch, which was not acknowledged. Hence the rule: batches are numbered without gaps, and the
+ * log ends where the next number is missing. An intact batch header beyond that point proves that the missing
+ * batch was once durable: acknowledged data is corrupt, and the log refuses to open. An end mark proves the
+ * same for the last batch; the segment sizes and the newest segment in use (`reached.ts`) prove it for
+ * truncated data.
  */
 import { areEqual } from "../platform.ts";
 import { DiskError } from "../../../core/world.ts";
@@ -28,9 +29,9 @@ import { segmentPath } from "./segment.ts";
 import type { OpenSegment, SegmentInfo } from "./segment.ts";
 
 export interface RecoveredLog {
-  /** Full ones, oldest first. */
+  /** Full segments, oldest first. */
   readonly closed: readonly SegmentInfo[];
-  /** The segment to go on in. Null: there is no batch at all. */
+  /** The segment to continue writing in. Null if the log has no batch. */
   readonly tail: OpenSegment | null;
   /** For a new segment when there is no tail. */
   readonly nextNumber: number;
@@ -149,7 +150,7 @@ class Recovery {
     const refusal = this.#checkHeader(number, bytes, newest);
     if (refusal !== null) return refusal;
     if (this.#stop !== null && this.#expected === null) {
-      // The oldest segment had no batch, though none is left before its first batch: nothing may follow.
+      // The oldest segment had no batch. The log never leaves a segment empty, so nothing may follow.
       const header = findHeader(bytes, SEGMENT_HEADER_BYTES, this.#seed);
       return header === null ? null : this.#lost(this.#stop, number, header);
     }
@@ -179,7 +180,7 @@ class Recovery {
     const torn = belongsHere || (reading.type === "invalid" && reading.torn);
     const stop: Stop = { segment: number, offset, why };
     const began = offset > SEGMENT_HEADER_BYTES;
-    // A segment in which the log does not go on: what is missing may be missing at the end of the segment before.
+    // If the log does not continue in this segment, the gap may be at the end of the previous one.
     if (began || this.#stop === null || (this.#stop.why === null && why !== null)) this.#stop = stop;
     const beyond = findHeader(bytes, torn ? offset + 1 : offset, this.#seed);
     if (beyond !== null) return this.#lost(this.#stop, number, beyond);
@@ -188,8 +189,8 @@ class Recovery {
   }
 
   /**
-   * Only of the newest segment may the header be incomplete: it was being made when the node stopped. The header is written last, so
-   * then nothing but zeros is there, or the file has its full size.
+   * Only of the newest segment may the header be incomplete: it was being made when the node stopped. The
+   * header is written last, so then nothing but zeros is there, or the file has its full size.
    */
   #checkHeader(number: number, bytes: Uint8Array, newest: boolean): DiskError | null {
     const header = decodeSegmentHeader(bytes);
@@ -249,7 +250,10 @@ class Recovery {
     return new DiskError("corrupt", this.#path(number), detail);
   }
 
-  /** Segments after the last batch were prepared and never used. The newest goes first, so that no gap can appear. */
+  /**
+   * Segments after the last batch were prepared and never used. The newest goes first, so that no gap can
+   * appear.
+   */
   #removeUnused(): void {
     const newest = this.#read.at(-1);
     if (newest === undefined || newest.number === this.#last?.segment) {
@@ -280,9 +284,10 @@ class Recovery {
   }
 
   /**
-   * The last batch was read, but perhaps from the cache only: its sync may have failed, or the process was killed before
-   * it. After a failed sync the cache counts as clean, and a sync alone would write nothing. So the batch is written
-   * again; then what follows is cleared, for nothing but zeros may lie where the next batch will end.
+   * The last batch may have been read from the page cache only: its sync may have failed, or the process was
+   * killed before it. After a failed sync the pages count as clean, so another sync would write nothing. The
+   * batch is therefore rewritten, and the bytes after it are zeroed, since only zeros may follow the next
+   * batch.
    */
   #mendTail(last: LastBatch, file: DiskFile): void {
     const zeros = new Uint8Array(last.garbageEnd - last.offset - last.bytes.length);

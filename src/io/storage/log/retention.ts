@@ -1,13 +1,13 @@
 /**
- * Which segments are still needed. A group needs the log from its newest checkpoint on, or from its first record while
- * it has none. Memory: one entry a group, one a segment that some group starts in.
+ * Which segments are still needed. A group needs the log from its newest checkpoint on, or from its first
+ * record while it has none. Memory: one entry a group, one a segment that some group starts in.
  */
 import type { GroupId } from "../../../core/ids.ts";
 
 export class Retention {
-  /** The segment that a group needs first. */
+  /** The oldest segment that each group needs. */
   readonly #from = new Map<GroupId, number>();
-  /** How many groups need a segment first. */
+  /** By segment: the number of groups for which it is the oldest one needed. */
   readonly #groups = new Map<number, number>();
 
   /** A record of `group` is durable in `segment`. */

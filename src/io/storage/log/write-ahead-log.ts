@@ -1,11 +1,11 @@
 /**
- * The node's one point of durability: a segmented, preallocated, checksummed log that all groups share. FORMAT.md tells
- * how it looks on the disk, recovery.ts what is made of it after a crash.
+ * The node's single point of durability: a segmented, preallocated, checksummed log shared by all groups.
+ * FORMAT.md describes the on-disk format, and recovery.ts the recovery after a crash.
  *
- *   append ──> queue ──(nothing under way)──> one batch, one write, one sync ──> callbacks, in order
- *                             │ no room in the segment: go on in the next one, prepared in the background
- *                             │ `full`: everything waiting is refused, definitely; later appends may succeed
- *                             └ any other error: failed for good
+ *   append ──> queue ──(nothing in flight)──> one batch, one write, one sync ──> callbacks, in order
+ *                             │ segment full: continue in the next one, prepared in the background
+ *                             │ `full`: all waiting appends fail, definitely; later ones may succeed
+ *                             └ any other error: the log fails permanently
  */
 import { DiskError } from "../../../core/world.ts";
 import type { Clock, Disk, Done, TimerHandle } from "../../../core/world.ts";
@@ -36,13 +36,16 @@ export interface LogOptions {
   readonly clock: Clock;
   /** The identity of the data directory, 32 hex digits. Segments of another one are refused. */
   readonly instance: string;
-  /** Size to which segments are preallocated. A batch that does not fit into an empty one makes it larger. Default 16 MiB. */
+  /**
+   * Size to which segments are preallocated. A batch that does not fit into an empty one makes it larger.
+   * Default 16 MiB.
+   */
   readonly segmentBytes?: number;
   /** Total size above which the oldest segments should go. Default 256 MiB. */
   readonly retainBytes?: number;
   /**
-   * The log is over `retainBytes`, and these groups' newest checkpoints keep the oldest segments: append new checkpoints
-   * for them, or drop them. Called once a segment while that is so, never within `append`.
+   * The log is over `retainBytes`, and these groups' newest checkpoints keep the oldest segments: append new
+   * checkpoints for them, or drop them. Called once a segment while that is so, never within `append`.
    */
   readonly onPressure: (groups: readonly GroupId[]) => void;
 }
@@ -56,18 +59,21 @@ export interface LogStats {
   readonly appends: number;
   /** Batches written, each with one sync. */
   readonly syncs: number;
-  /** Why the log takes no more appends for good; null while it does. */
+  /** The error that has failed the log permanently; null while it accepts appends. */
   readonly failed: DiskError | null;
 }
 
 const DEFAULT_SEGMENT_BYTES = 16 * 1024 * 1024;
 const DEFAULT_RETAIN_BYTES = 256 * 1024 * 1024;
-/** Appends are put together up to this size, so that the first of them does not wait for all. */
+/** Appends are batched up to this size, which bounds the wait of the first one. */
 const MAX_COALESCED_BYTES = 4 * 1024 * 1024;
-/** The next segment is prepared when this share of the current one is used: early enough to be ready, and never by an idle node. */
+/**
+ * The next segment is prepared when this share of the current one is used: early enough to be ready, and
+ * never by an idle node.
+ */
 const PREPARE_AT = 0.25;
 const ERASE_RETRY_MS = 1000;
-/** Under load the next batch has come by then, also to a follower that is spared. */
+/** Under load the next batch arrives within this time, even at a deferred follower. */
 const MARK_AFTER_MS = 15;
 
 interface Append {
@@ -82,9 +88,9 @@ type NextSegment =
   | { readonly type: "ready"; readonly segment: OpenSegment };
 
 /**
- * Opens the log in `folder`, making it if there is none. `visit` gets all records that survived, in their order; on a
- * record with `checkpoint` the caller forgets what it has of that group. Their bytes are views into whole segments: copy
- * what is kept for long. If `done` gets an error, what was visited means nothing.
+ * Opens the log in `folder`, making it if there is none. `visit` gets all records that survived, in their
+ * order; on a record with `checkpoint` the caller forgets what it has of that group. Their bytes are views
+ * into whole segments: copy what is kept for long. If `done` gets an error, what was visited means nothing.
  */
 export function openLog(
   disk: Disk,
@@ -150,9 +156,9 @@ export class WriteAheadLog {
   /** A batch, a change of segments, or the callbacks of a batch are under way. */
   #busy = false;
   #removing = false;
-  /** A segment was entered by the batch under way. */
+  /** The batch in flight has opened a new segment. */
   #entered = false;
-  /** The oldest segment when groups were last told to move on. */
+  /** The oldest segment at the time of the last `onPressure` call. */
   #reported = 0;
   #failure: DiskError | null = null;
   #closing: Done | null = null;
@@ -188,10 +194,10 @@ export class WriteAheadLog {
   }
 
   /**
-   * Appends `records` as a unit: after a crash all of them are there or none. `done` without an error: they are durable.
-   * With `full`: nothing of them was written, nor of any append that waited behind; the same may be tried again.
-   * With anything else: it is unknown whether they will be there, and the log has failed for good. Callbacks come in the
-   * order of the appends. The bytes must not change until then.
+   * Appends `records` as a unit: after a crash all of them are there or none. `done` without an error: they
+   * are durable. With `full`: nothing of them was written, nor of any append that waited behind; the same may
+   * be tried again. With anything else: it is unknown whether they will be there, and the log has failed for
+   * good. Callbacks come in the order of the appends. The bytes must not change until then.
    */
   append(records: readonly LogRecord<Bytes>[], done: Done): void {
     if (this.#failure !== null || this.#closing !== null) {
@@ -204,8 +210,8 @@ export class WriteAheadLog {
   }
 
   /**
-   * The group no longer exists: its records keep no segment from the next append on. They may still be visited when the
-   * log is opened again.
+   * Marks the group as deleted: from the next append on, its records retain no segment. They may still be
+   * visited when the log is reopened.
    */
   drop(group: GroupId): void {
     if (this.#busy) this.#dropped.add(group);
@@ -214,8 +220,8 @@ export class WriteAheadLog {
   }
 
   /**
-   * Room is short: asks for new checkpoints of all groups that keep full segments, however long the log may be. A checkpoint counts once a
-   * batch follows it, so this is called again while it is so.
+   * Call when space is short. Requests new checkpoints from all groups that retain full segments, whatever
+   * the log's size. A checkpoint counts only once a batch follows it, so call again while space stays short.
    */
   relieve(): void {
     const newest = this.#closed.at(-1);
@@ -279,8 +285,9 @@ export class WriteAheadLog {
   }
 
   /**
-   * Says that the last batch was durable, so that damage to it is not taken for a torn write. The next batch says the same, so a mark is
-   * written only when none follows soon. It is not synced: it outlives the process at once, and a power failure some seconds later.
+   * Writes an end mark, so that corruption of the last batch is not mistaken for a torn write. The next batch
+   * serves the same purpose, so a mark is written only if none follows soon. It is not synced: it survives a
+   * process crash at once, and a power failure after some seconds.
    */
   #markEnd(): void {
     this.#markTimer?.cancel();
@@ -316,7 +323,7 @@ export class WriteAheadLog {
   #place(batch: readonly Append[], records: readonly LogRecord<Bytes>[]): void {
     const { position } = this.#current;
     const bytes = batchBytes(records);
-    // One that was made when segments were larger is used up: on a full disk there may be no other.
+    // Use up a segment created under a larger size setting: on a full disk there may be no other.
     const fits = position + bytes <= Math.max(this.#segmentBytes, this.#current.bytes);
     // An empty segment takes a batch of any size: its file grows.
     if (fits || position === SEGMENT_HEADER_BYTES) {
@@ -358,18 +365,19 @@ export class WriteAheadLog {
     });
   }
 
-  /** The file is longer than it was made: from now on it must not be shorter than this. */
+  /** Records that the file has grown beyond its preallocated size, so that later truncation is detected. */
   #noteGrowth(batch: readonly Append[], bytes: number, succeed: () => void): void {
     const { file, number } = this.#current;
     const header = encodeSegmentHeader(number, this.#options.instance, bytes);
     writeDurably(file, [header], 0, (error) => {
-      // On a full copy-on-write disk the header keeps the size that it had: the batch is durable all the same.
+      // On a full copy-on-write disk the header keeps the size that it had: the batch is durable all the
+      // same.
       if (error === null || error.kind === "full") succeed();
       else this.#failed(batch, error);
     });
   }
 
-  /** In the background; on a full disk it is left to the next segment. */
+  /** Updates `newest.json` in the background. On a full disk the update is left to the next segment. */
   #noteReached(): void {
     const segment = this.#newest;
     if (segment <= this.#reached || this.#noting) return;
@@ -387,8 +395,8 @@ export class WriteAheadLog {
   }
 
   /**
-   * A checkpoint counts only once there is a batch behind it: that the last batch of a log is damaged cannot be noticed,
-   * and what it superseded must not be gone by then.
+   * A checkpoint counts only once another batch follows it. Corruption of the log's last batch may go
+   * undetected, so the records that it supersedes must be kept until then.
    */
   #noteRecords(records: readonly LogRecord<Bytes>[], segment: number): void {
     for (const group of this.#fresh) {
@@ -405,9 +413,9 @@ export class WriteAheadLog {
   }
 
   /**
-   * The disk became full within a segment: the batch did not fit into an empty one, or the file system writes every
-   * change to a new place. The batch may be on the disk all the same, but its callers will be told that it is not: so the end mark
-   * takes the place of its header first. They wait until that has worked.
+   * Handles a disk that filled up within a segment, because the batch exceeded an empty one or the file
+   * system is copy-on-write. The batch may be on disk although its callers will be told that it is not, so an
+   * end mark first overwrites its header. The callers wait until that has succeeded.
    */
   #erase(batch: readonly Append[], reason: DiskError): void {
     const { file, position, bytes } = this.#current;
@@ -438,7 +446,7 @@ export class WriteAheadLog {
     this.#proceed();
   }
 
-  /** What waits behind is refused as well: were it written, records of one group could become durable out of order. */
+  /** Also rejects the queued appends: writing them could make one group's records durable out of order. */
   #refuse(batch: readonly Append[], error: DiskError): void {
     this.#answer([...batch, ...this.#queue.splice(0)], error);
     this.#proceed();
@@ -545,7 +553,7 @@ export class WriteAheadLog {
     });
   }
 
-  /** A failure beside the appends. A batch under way may still succeed, and is answered for itself. */
+  /** Handles a failure outside an append. A batch in flight may still succeed, and gets its own result. */
   #fail(error: DiskError): void {
     this.#failure ??= error;
     this.#work();

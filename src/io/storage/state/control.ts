@@ -1,13 +1,19 @@
-/** The values of the control records (see `keys.ts`): what a node has to know about its groups before it reads a record. */
+/**
+ * The values of the control records (see `keys.ts`): what a node has to know about its groups before it reads
+ * a record.
+ */
 import { ByteReader, ByteWriter } from "../../../core/bytes.ts";
 import type { LogIndex } from "../../../core/machine.ts";
 
 /** The newest format of a store. One with a higher one was written by a newer Kvorum and is refused. */
 export const FORMAT_VERSION = 2;
-/** Every store begins with this one, and keeps it until a value is put into a file: versions that know no files can open it as long. */
+/**
+ * A store keeps this format until a value is first put into a file, so that older versions can open it until
+ * then.
+ */
 export const FIRST_FORMAT_VERSION = 1;
 
-/** Which incarnation of a group's records counts, and the number of the next one. Numbers are never reused. */
+/** The current generation of a group's records, and the number of the next. Numbers are never reused. */
 export interface Generations {
   readonly current: number;
   readonly next: number;

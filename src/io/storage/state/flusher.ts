@@ -1,13 +1,14 @@
 /**
- * Brings the overlays of all groups to the store in the background.
+ * Flushes the overlays of all groups to the store in the background.
  *
- *     overlay --seal, at an entry's boundary--> flushing layer --one atomic write with the applied index--> store
+ *     overlay --seal between entries--> flushing layer --one atomic write with the applied index--> store
  *
- * A group's layer is never split over two writes, so the store always holds the state after some entry; several groups
- * may share a write. Operations are made in pieces, so that a large layer does not hold up the event loop.
+ * A group's layer is never split over two writes, so the store always holds the state after some entry;
+ * several groups may share a write. Operations are made in pieces, so that a large layer does not hold up the
+ * event loop.
  *
- * A layer that does not fit on the disk absorbs the later changes before it is tried again. So deleting what it holds
- * makes it fit, and it holds up no other group.
+ * A layer that does not fit on the disk absorbs the later changes before it is tried again. So deleting what
+ * it holds makes it fit, and it holds up no other group.
  */
 import type { Clock, DiskError, Store, StoreOperation, TimerHandle } from "../../../core/world.ts";
 import type { Millis } from "../../../core/machine.ts";
@@ -42,7 +43,7 @@ export interface FlushHost {
   groups(): Iterable<GroupState>;
   /** The layer is in the store. */
   flushed(state: GroupState, sealed: Sealed): void;
-  /** A failure that does not pass. */
+  /** Reports a permanent failure. */
   fail(error: DiskError): void;
 }
 
@@ -52,7 +53,7 @@ interface Part {
   readonly operations: StoreOperation[];
 }
 
-/** A write in the making. */
+/** A write being assembled. */
 interface Batch {
   readonly parts: Part[];
   bytes: number;
@@ -65,7 +66,7 @@ const FIRST_RETRY: Millis = 250;
 const LAST_RETRY: Millis = 2000;
 
 export class Flusher {
-  /** Bytes of all overlays, and of all layers on their way. */
+  /** Bytes in all overlays, and in all layers being flushed. */
   overlayBytes = 0;
   flushingBytes = 0;
   /** Why nothing can be written at the moment. */
@@ -73,7 +74,7 @@ export class Flusher {
   /** Completed writes and the records in them. */
   writes = 0;
   records = 0;
-  /** Of all layers that were written. */
+  /** Total bytes of all layers written. */
   flushedBytes = 0;
 
   readonly #host: FlushHost;
@@ -101,7 +102,9 @@ export class Flusher {
     else if (!this.#busy) this.#wantAll();
   }
 
-  /** Seals the group's overlay now or, in the middle of an entry or of another flush, as soon as it can be. */
+  /**
+   * Seals the group's overlay now or, in the middle of an entry or of another flush, as soon as it can be.
+   */
   want(state: GroupState): void {
     if (this.#failed !== null || state.destroyed) return;
     if (state.midEntry || state.switching || state.flushing !== null) {
@@ -127,7 +130,9 @@ export class Flusher {
     this.want(state);
   }
 
-  /** Flushes these groups. One in the middle of an entry is waited for, except when the store is being closed. */
+  /**
+   * Flushes these groups. One in the middle of an entry is waited for, except when the store is being closed.
+   */
   flushAll(run: (error: DiskError | null) => void, groups = this.#host.groups()): void {
     const waiting = [...groups].filter((state) => state.dirty && !(this.#closing && state.midEntry));
     let left = waiting.length;
@@ -144,7 +149,7 @@ export class Flusher {
     }
   }
 
-  /** The group's unwritten layers are worth nothing any more: it was destroyed or replaced. */
+  /** Discards the unwritten layers of a group that was destroyed or replaced. */
   discard(state: GroupState): void {
     this.overlayBytes -= state.overlay.bytes;
     state.overlay = new Layer();
@@ -154,14 +159,14 @@ export class Flusher {
     this.#refused.delete(state);
   }
 
-  /** After a snapshot did or did not take the group's place: goes on with what is left to write. */
+  /** Resumes flushing after a snapshot installation, whether or not it succeeded. */
   resume(state: GroupState): void {
     if (state.flushing !== null) this.#enqueue(state);
     else if (state.wantsFlush) this.want(state);
     this.#answer(state);
   }
 
-  /** No more retries: what cannot be written now stays in the log. */
+  /** Stops retrying: changes that cannot be written now remain in the log. */
   beginClosing(): void {
     this.#closing = true;
     this.#timer?.cancel();
@@ -211,7 +216,7 @@ export class Flusher {
     });
   }
 
-  /** At most so many operations. True: those were the last ones. */
+  /** Generates at most `operations` operations. Returns true if they were the last. */
   #make(batch: Batch, operations: number): boolean {
     for (let left = operations; left > 0; left--) {
       const source = batch.source ?? this.#nextSource(batch);
@@ -223,7 +228,7 @@ export class Flusher {
     return false;
   }
 
-  /** Nothing is left to write, unless enough has come in the meantime. */
+  /** Goes idle, unless enough changes have accumulated meanwhile. */
   #rest(): void {
     this.#busy = false;
     if (this.#refused.size === 0) {
@@ -288,7 +293,9 @@ export class Flusher {
     this.#gather(newBatch());
   }
 
-  /** A full disk passes: the layers stay where they are, are read from there, and are written when there is space. */
+  /**
+   * A full disk is transient: the layers stay in memory, serve reads, and are written when there is space.
+   */
   #tryLater(error: DiskError, parts: readonly Part[]): void {
     this.problem = error.message;
     if (this.#closing) {
@@ -343,7 +350,7 @@ function seal(state: GroupState, layer: Layer): void {
   };
 }
 
-/** Answers everybody who waits for this group's flush. */
+/** Fails all waiters for this group's flush. */
 export function failWaiters(state: GroupState, error: DiskError): void {
   const waiters = state.waiters;
   state.waiters = [];
@@ -351,8 +358,9 @@ export function failWaiters(state: GroupState, error: DiskError): void {
 }
 
 /**
- * Also prepares what the index has to learn, and updates the cache. That need not wait for the write: until then the layer hides these
- * records, and a layer is only given up together with all that is cached of its group.
+ * Generates a layer's store operations, prepares the index changes, and updates the cache. The cache need not
+ * wait for the write: until then the layer shadows these records, and a layer is discarded only together with
+ * its group's cache.
  */
 function* operationsOf(
   state: GroupState,

@@ -1,15 +1,20 @@
-/** Many ranges within a bound on their bytes together: a union of a thousand large sets must not load them all. */
+/**
+ * Loads many ranges under a shared byte limit, so that a union of a thousand large sets does not load them
+ * all.
+ */
 import type { LoadedRange, RangeRequest } from "../../../core/records.ts";
 import type { DiskError } from "../../../core/world.ts";
 
-/** Ranges that are loaded at the same time. Part of the log's meaning, as it decides where loading stops. */
+/**
+ * The number of ranges loaded concurrently. Part of the log's semantics, as it decides where loading stops.
+ */
 const GROUP = 4;
 
 const NOT_LOADED: LoadedRange = { entries: [], more: true };
 
 type Done = (error: DiskError | null, loaded?: readonly LoadedRange[]) => void;
 
-/** Undefined: they are loaded all at once. */
+/** The shared byte limit. Undefined if there is none, and all ranges are loaded at once. */
 export const totalBytesOf = (requests: readonly RangeRequest[]): number | undefined =>
   requests.length > GROUP ? requests[0]!.totalBytes : undefined;
 

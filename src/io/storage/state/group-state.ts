@@ -1,4 +1,6 @@
-/** What a node holds in memory about one group's records. Plain state: the rules are with those who change it. */
+/**
+ * A node's in-memory state for one group's records. Data only: the logic is in the modules that change it.
+ */
 import type { DiskError } from "../../../core/world.ts";
 import type { GroupId } from "../../../core/ids.ts";
 import type { LogIndex } from "../../../core/machine.ts";
@@ -11,16 +13,19 @@ import type { IndexChanges, RecordIndex } from "./record-index.ts";
 
 export const EMPTY = new Uint8Array(0);
 
-/** A layer that ends at an entry's boundary and is on its way to the store. Not changed while it is being written. */
+/**
+ * A layer that ends at an entry's boundary and is on its way to the store. Not changed while it is being
+ * written.
+ */
 export interface Sealed {
   readonly layer: Layer;
   readonly index: LogIndex;
   readonly meta: Uint8Array;
-  /** What the store's index of records has to learn once the layer is there. */
+  /** Changes to apply to the record index once the layer is in the store. */
   readonly indexChanges: IndexChanges;
 }
 
-/** Wants to know when everything up to `index` is in the store. */
+/** Waits until everything up to `index` is in the store. */
 export interface FlushWaiter {
   readonly index: LogIndex;
   readonly run: (error: DiskError | null) => void;
@@ -31,7 +36,7 @@ export class GroupState {
   readonly group: GroupId;
   generation: number;
   nextGeneration: number;
-  /** What the keys of the current generation's records start with. */
+  /** The key prefix of the current generation's records. */
   prefix: Uint8Array;
 
   overlay = new Layer();
@@ -39,17 +44,17 @@ export class GroupState {
   readonly cache: CachePart;
   /** Spaces that are in the node's index of records, by their names. */
   readonly #indexed = new Map<string, IndexedSpace>();
-  /** Nothing has ever come to the store but what was noted in the index: it was empty when this process opened it. */
+  /** The group was empty when this process opened it, so the index has seen every stored record. */
   beganEmpty = false;
   /** Every dropped space whose records may still be in the store. They are hidden from reads. */
   readonly dropped = new Set<string>();
-  /** Those of them that stand on the store's purge list. */
+  /** The dropped spaces that are on the store's purge list. */
   readonly listed = new Set<string>();
 
   /** The last entry that was applied as a whole, and what the host gave with it. */
   appliedIndex: LogIndex = 0;
   #meta: Uint8Array | (() => Uint8Array) = EMPTY;
-  /** What the store's records reflect. */
+  /** The log index that the stored records reflect. */
   durableIndex: LogIndex = 0;
   durableMeta: Uint8Array = EMPTY;
 
@@ -71,7 +76,7 @@ export class GroupState {
     this.prefix = recordPrefix(group, generation);
   }
 
-  /** Made only when it is needed: a flush takes over many entries. Never in the middle of one. */
+  /** Computed lazily, since one flush covers many entries. Must not be read in the middle of an entry. */
   get meta(): Uint8Array {
     if (typeof this.#meta === "function") this.#meta = this.#meta();
     return this.#meta;
@@ -91,7 +96,7 @@ export class GroupState {
     return indexed;
   }
 
-  /** Nothing of a dropped space is in the store any more; what the index has of it stands under a number that nobody asks for. */
+  /** Call once a dropped space is purged. Its index entries remain under a number that is never looked up. */
   forgetDropped(space: string): void {
     this.dropped.delete(space);
     this.listed.delete(space);

@@ -1,6 +1,7 @@
 /**
- * Objects that are cached on the heap, under one bound for the whole node. Two halves, young and old: what is found in the old half moves to
- * the young one, and when the young half is full, the old one is thrown away as a whole. That is close to least-recently-used, with no list to keep.
+ * A two-generation cache of heap objects, with one size limit for the whole node. A hit in the old half moves
+ * to the young half; when the young half is full, the old one is discarded. This approximates LRU without a
+ * list.
  */
 
 export interface Weighed {
@@ -58,7 +59,7 @@ export class Halves<T extends Weighed> {
     return old;
   }
 
-  /** Under a name that it does not have. */
+  /** `name` must not be present. */
   add(name: string, cached: T): void {
     if (!this.#budget.admits(cached.bytes)) return;
     this.#budget.makeRoom(cached.bytes);
@@ -66,7 +67,7 @@ export class Halves<T extends Weighed> {
     this.#budget.youngBytes += cached.bytes;
   }
 
-  /** Removes it. */
+  /** Removes and returns the object. */
   take(name: string): T | undefined {
     const cached = this.#young.get(name) ?? this.#old.get(name);
     if (cached === undefined) return undefined;

@@ -1,9 +1,10 @@
 /**
- * Fills the index of records with what the store had before this process, or got from a snapshot. Until that is done each new key costs
- * a look-up, as only a complete index can say that a key is absent.
+ * Backfills the record index with records that predate this process or came from a snapshot. Until that is
+ * done every new key costs a look-up, as only a complete index can prove a key absent.
  *
- * The look-ups that the index would have saved drive it: a page is read for every few of them, and costs about what those did. So a space
- * that nobody asks about is never read, and no load costs much more than twice what it would without.
+ * The backfill is driven by the look-ups that the index would have saved: one page is read for every few of
+ * them, at about the same cost. So an unused space is never read, and no workload costs much more than twice
+ * what it would without the index.
  */
 import type { DiskError, Store } from "../../../core/world.ts";
 import type { GroupState } from "./group-state.ts";
@@ -17,9 +18,9 @@ const PAGE_BYTES = 128 * 1024;
 export interface ScanHost {
   readonly store: Store;
   readonly index: RecordIndex;
-  /** Nobody waits for what is being loaded any more. */
+  /** The store is closing, so pending loads are no longer needed. */
   readonly closing: boolean;
-  /** So many more loads are under way: the store is not closed under them. */
+  /** Adjusts the count of loads in flight, which keep the store open. */
   loading(by: 1 | -1): void;
   fail(error: DiskError): void;
 }
@@ -27,7 +28,7 @@ export interface ScanHost {
 /** One space of one generation of one group, in the index. */
 export class IndexedSpace {
   readonly number: number;
-  /** Every record that the store has of it was noted. */
+  /** The index has every stored record of this space. */
   isComplete: boolean;
   readonly #space: string;
   readonly #state: GroupState;
@@ -43,7 +44,7 @@ export class IndexedSpace {
     this.#state = state;
   }
 
-  /** The store was asked something that a complete index would have known. */
+  /** Called for a store look-up that a complete index would have avoided. */
   onLookUp(host: ScanHost): void {
     if (++this.#lookUps < LOOK_UPS_FOR_A_PAGE || this.#reading || !host.index.lossless || host.closing)
       return;

@@ -1,12 +1,12 @@
 /**
- * HalfSipHash-1-3 over binary strings, under two keys at once. SipHash: Aumasson and Bernstein, "SipHash: a fast short-input
- * PRF" (INDOCRYPT 2012); the variant of 32-bit words is of its reference code. Whoever does not know the keys cannot choose
- * strings whose hashes meet.
+ * HalfSipHash-1-3 over binary strings, under two keys at once. SipHash: Aumasson and Bernstein, "SipHash: a
+ * fast short-input PRF" (INDOCRYPT 2012); the variant of 32-bit words is of its reference code. Whoever does
+ * not know the keys cannot choose strings whose hashes meet.
  */
 const FINAL_ROUNDS = 3;
 
 export class KeyedHash {
-  /** Of the last call: 64 bits under the first key, 32 under the second; signed. */
+  /** The result of the last call, as signed words: 64 bits under the first key, 32 under the second. */
   first = 0;
   second = 0;
   third = 0;
@@ -38,7 +38,8 @@ export class KeyedHash {
     const end = whole + 4;
     const middle = end + 4 * FINAL_ROUNDS;
     const stop = middle + 4 * FINAL_ROUNDS;
-    // Both keys in one pass: two calls, each of which reads the text, take half as long again. One round for each word: the salt, the text, its rest with its length; then those without a word.
+    // Both keys in one pass: two calls, each of which reads the text, take half as long again. One round for
+    // each word: the salt, the text, its rest with its length; then those without a word.
     for (let at = -4; at < stop; at += 4) {
       let word = 0;
       if (at < 0) word = salt;

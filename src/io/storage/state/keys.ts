@@ -1,19 +1,19 @@
 /**
- * How a node's one store is divided. Integers are big endian, so that keys sort as they are written here.
+ * The key layout of a node's store. Integers are big endian, so that keys sort as they are written here.
  *
  *     00 "format"                            -> u32 format version
- *     00 "purge" group:u32                   -> (empty)   a destroyed group whose records are not all deleted yet
- *     00 "values"                            -> what marks references to files, since a value was first put into one
+ *     00 "purge" group:u32                   -> (empty)   a destroyed group that is not fully purged yet
+ *     00 "values"                            -> the mark of file references, once any value is in a file
  *     01 group:u32 01                        -> generations: which one is current, which one comes next
- *     01 group:u32 02                        -> applied: the index and the host's meta bytes that the records reflect
- *     01 group:u32 03                        -> import: how far a snapshot has been received, and into which generation
- *     01 group:u32 04 generation:u32         -> (empty)   a generation whose records are not all deleted yet
- *     01 group:u32 05 generation:u32 space   -> (empty)   a dropped space whose records are not all deleted yet
- *     02 group:u32 generation:u32 length:u8 space id -> the record's value, or a reference to the file that has it (`values/`)
+ *     01 group:u32 02                        -> applied: the records' log index and the host's meta bytes
+ *     01 group:u32 03                        -> import: progress and generation of an incoming snapshot
+ *     01 group:u32 04 generation:u32         -> (empty)   a generation that is not fully purged yet
+ *     01 group:u32 05 generation:u32 space   -> (empty)   a dropped space that is not fully purged yet
+ *     02 group:u32 generation:u32 length:u8 space id -> the value, or a reference to its file (`values/`)
  *     03 record's key                        -> the same reference: the list of files
  *
- * A generation is one incarnation of a group's records: a snapshot is received into a new one, which then becomes the
- * current one in a single write. Within a group, a generation and a space, ids are in byte order.
+ * A generation is one incarnation of a group's records: a snapshot is received into a new one, which then
+ * becomes the current one in a single write. Within a group, a generation and a space, ids are in byte order.
  */
 import { invariant } from "../../../core/assert.ts";
 import { binaryBytes, binaryString, CodecError } from "../../../core/bytes.ts";
@@ -43,7 +43,10 @@ export interface KeyRange {
   readonly to: Uint8Array;
 }
 
-/** The smallest key that does not start with `prefix`. Prefixes here never consist of 0xff alone: they start with a table. */
+/**
+ * The smallest key that does not start with `prefix`. Prefixes here never consist of 0xff alone: they start
+ * with a table.
+ */
 function afterPrefix(prefix: Uint8Array): Uint8Array {
   let length = prefix.length;
   while (prefix[length - 1] === 0xff) length--;
@@ -73,7 +76,7 @@ function setBinary(bytes: Uint8Array, offset: number, text: string): void {
   for (let i = 0; i < text.length; i++) bytes[offset + i] = text.charCodeAt(i);
 }
 
-/** Everything but the records: what a node reads when it starts. */
+/** All keys except the records. A node reads this range on startup. */
 export const CONTROL_RANGE: KeyRange = { from: Uint8Array.of(NODE), to: Uint8Array.of(RECORDS) };
 
 export const FORMAT_KEY: Uint8Array = Uint8Array.of(NODE, ...binaryBytes("format"));
@@ -87,7 +90,7 @@ export const VALUE_FILES_RANGE: KeyRange = {
 
 export const isRecordKey = (key: Uint8Array): boolean => key[0] === RECORDS;
 
-/** Where the list of files has the record with this key. In the order of the records. */
+/** The key of this record's entry in the list of files. Sorts in record order. */
 export function valueFileKey(key: Uint8Array): Uint8Array {
   const listed = new Uint8Array(1 + key.length);
   listed[0] = VALUE_FILES;
@@ -175,8 +178,8 @@ function writeRecordKey(key: Uint8Array, prefix: Uint8Array, space: string, id: 
 const KEY_BLOCK_BYTES = 64 * 1024;
 
 /**
- * Makes the keys of many records side by side in blocks. V8 keeps a small array of its own on its heap, and moves it to a
- * memory of its own when native code asks for it: that costs more than the look-up of a key.
+ * Makes the keys of many records side by side in blocks. V8 keeps a small array of its own on its heap, and
+ * moves it to a memory of its own when native code asks for it: that costs more than the look-up of a key.
  */
 export class RecordKeys {
   readonly #slabs = new Slabs(KEY_BLOCK_BYTES);
@@ -188,10 +191,10 @@ export class RecordKeys {
   }
 }
 
-/** The same for a key that is used up before the next one is made: a look-up. */
+/** Like `RecordKeys`, for a look-up key that is consumed before the next one is made. */
 export class LookupKey {
   readonly #bytes = new Uint8Array(KEY_BLOCK_BYTES / 16);
-  /** By length: also a view costs more than filling it in. */
+  /** Views cached by length: creating a view costs more than filling it. */
   readonly #views: Uint8Array[] = [];
 
   /** Valid until the next call. */
@@ -237,7 +240,9 @@ export type ControlEntry =
       readonly space: string;
     };
 
-/** What a key of the control range stands for. Throws `CodecError` when it is none that this version knows. */
+/**
+ * What a key of the control range stands for. Throws `CodecError` when it is none that this version knows.
+ */
 export function parseControlKey(key: Uint8Array): ControlEntry {
   if (key[0] === NODE) {
     const name = binaryString(key.subarray(1));

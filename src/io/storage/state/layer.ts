@@ -1,10 +1,12 @@
 /**
- * Changes that the store does not have yet: a map of maps, from space and id to the value, or to null where the record
- * was deleted. One layer takes the writes; another may be on its way to the disk, and changes only if that
- * refuses it.
+ * A layer holds changes that are not in the store yet: a map from space and id to the value, or to null for a
+ * deletion. One layer takes writes; another may be being flushed, and changes only if the disk rejects it.
  */
 
-/** What a record costs in memory besides its id and value: two map slots, a string header, a view. An estimate. */
+/**
+ * What a record costs in memory besides its id and value: two map slots, a string header, a view. An
+ * estimate.
+ */
 const RECORD_OVERHEAD = 96;
 export const SPACE_OVERHEAD = 256;
 
@@ -12,21 +14,21 @@ export function recordCost(id: string, value: Uint8Array | null): number {
   return RECORD_OVERHEAD + id.length + (value === null ? 0 : value.length);
 }
 
-/** The changes of a space as they were when somebody began to read them. */
+/** A snapshot of one space's changes. */
 export interface SpaceView {
   /** In byte order. */
   readonly ids: readonly string[];
   valueOf(id: string): Uint8Array | null;
-  /** Nobody reads it any more. */
+  /** Releases the view. */
   release(): void;
 }
 
 export class SpaceChanges {
   readonly records = new Map<string, Uint8Array | null>();
-  /** Of each view: what was overwritten since. */
+  /** For each open view: the values overwritten since it was taken. */
   readonly #views = new Set<Map<string, Uint8Array | null>>();
   bytes = SPACE_OVERHEAD;
-  /** Ids in order, once somebody asked for them; ids that came since then wait in `#fresh`. */
+  /** Sorted ids, computed on demand. Ids added since then are in `#fresh`. */
   #sorted: string[] | null = null;
   #fresh: string[] = [];
 
@@ -103,7 +105,7 @@ export class Layer {
     return grown;
   }
 
-  /** Returns by how many bytes the layer grew: less than nothing where the space had records in it. */
+  /** Returns the layer's growth in bytes, which is negative if the space had records in it. */
   drop(space: string): number {
     let grown = SPACE_OVERHEAD + space.length;
     const changes = this.spaces.get(space);

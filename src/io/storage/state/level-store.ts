@@ -1,13 +1,15 @@
 /**
- * The state store on LevelDB (classic-level). Its promises become callbacks here and nowhere else.
+ * The state store on LevelDB (classic-level). This is the only place where its promises become callbacks.
  *
- * Why LevelDB, measured with 10^7 records that are overwritten at random: LMDB looks up in a third of the time and merges nothing, but
- * writes a page of 4 KiB for each record (18 to 30 KiB an operation; LevelDB 2.3 to 7), takes as much processor time in all, and ends the
- * whole process on a disk error. Of the packages for RocksDB one reads asynchronously only, the other needs a newer Node.
+ * Why LevelDB, measured with 10^7 records overwritten at random: LMDB looks up in a third of the time and
+ * needs no compaction, but writes a 4 KiB page per record (18 to 30 KiB an operation; LevelDB 2.3 to 7), uses
+ * as much CPU in total, and aborts the process on a disk error. Of the RocksDB packages, one reads only
+ * asynchronously and the other needs a newer Node.
  *
- * What remains are LevelDB's merges, and it is look-ups that cause most of them (see `LEVEL_DEFAULTS`): of 10,000 overwrites a second each takes 6 us
- * of merges while nothing is looked up, and 52 us with as many look-ups, which takes a core at full load. Write buffers of 32 and 64 MiB and
- * tables of 32 MiB did not make that less, a buffer of 4 MiB and a lower priority of its thread brought nothing for latencies.
+ * The remaining cost is compaction, mostly caused by look-ups (see `LEVEL_DEFAULTS`). At 10,000 overwrites a
+ * second, each costs 6 us of compaction without look-ups, and 52 us with as many look-ups, which takes a core
+ * at full load. Write buffers of 32 and 64 MiB and tables of 32 MiB did not reduce that; a 4 MiB buffer and a
+ * lower thread priority did not improve latencies.
  */
 import { type FileHandle, open } from "node:fs/promises";
 import { dirname, join } from "node:path";
@@ -42,19 +44,24 @@ export interface LevelOptions {
   /** LevelDB's write buffer; up to two of them are in memory. Larger ones make fewer, larger tables. */
   readonly writeBufferBytes: number;
   readonly maxFileBytes: number;
-  /** False: LevelDB's sync leaves data in the drive's cache, so the store flushes the drive after each write. */
+  /**
+   * False: LevelDB's sync leaves data in the drive's cache, so the store flushes the drive after each write.
+   */
   readonly flushesDrive: boolean;
-  /** The system does not report changes of the tables: only reading them again and again finds damage while the store is open. */
+  /**
+   * Called if the system cannot report table changes. Only the scrubber then finds corruption while the store
+   * is open.
+   */
   readonly onUnwatched: (error: Error) => void;
 }
 
 /**
  * Fit for some ten million records, with a block cache that is not the whole memory.
  *
- * Files are small, because each is synced as a whole and the log's next sync waits behind it. The write buffer is not:
- * LevelDB counts every look-up that passes by a table without a hit, and soon merges that table downwards ("seek
- * compaction", which cannot be turned off), so what leaves the buffer is merged all the way down while records are looked
- * up. A larger buffer leaves less often.
+ * Files are small, because each is synced as a whole and the log's next sync waits behind it. The write
+ * buffer is not: LevelDB counts every look-up that passes by a table without a hit, and soon merges that
+ * table downwards ("seek compaction", which cannot be turned off), so what leaves the buffer is merged all
+ * the way down while records are looked up. A larger buffer leaves less often.
  */
 export const LEVEL_DEFAULTS: LevelOptions = {
   cacheBytes: 32 * 1024 * 1024,
@@ -67,11 +74,14 @@ export const LEVEL_DEFAULTS: LevelOptions = {
 /** Entries taken from an iterator at once. */
 const PAGE = 1024;
 const CLEAR_PAGE = 512;
-/** Records between which room is given back at once, with their values. */
+/** How many records, and bytes with their values, one step of reclaiming spans. */
 const RECLAIM = { records: 10_000, bytes: 2 * 1024 * 1024 };
-/** Behind every key. */
+/** Sorts after every key. */
 const END = new Uint8Array(8).fill(0xff);
-/** Of a small volume the write buffer is this part at most: up to twelve tables of its size are merged at once. */
+/**
+ * The write buffer is at most 1/128 of a small volume, since up to twelve tables of its size are compacted at
+ * once.
+ */
 const BUFFER_SHARE = 128;
 
 /** More than LevelDB and the write-ahead log open together. */
@@ -90,8 +100,8 @@ interface QueuedWrite {
 }
 
 /**
- * Opens, or creates, the store in `path` and recovers it, after all that is in it was verified. Errors: `locked` when another process
- * has it open, `corrupt`, `full`, `io`.
+ * Opens, or creates, the store in `path` and recovers it, after all that is in it was verified. Errors:
+ * `locked` when another process has it open, `corrupt`, `full`, `io`.
  */
 export function openLevelStore(path: string, done: Done<Store>, options: Partial<LevelOptions> = {}): void {
   void settle(openWatched(path, { ...LEVEL_DEFAULTS, ...options }), path, done);
@@ -104,12 +114,13 @@ async function openWatched(path: string, options: LevelOptions): Promise<Store> 
   try {
     db = await openVerified(path, options, tables);
     if (!options.flushesDrive) folder = await open(path, "r");
-    // What was recovered counts as durable from now on, also a write whose process died before it flushed the drive.
+    // What was recovered counts as durable from now on, also a write whose process died before it flushed the
+    // drive.
     await folder?.sync();
     return new LevelStore(db, path, tables, folder);
   } catch (error) {
     tables.close();
-    // The first error is the one that tells why.
+    // Report the first error, which is the cause.
     await Promise.allSettled([db?.close(), folder?.close()]);
     throw error;
   }
@@ -121,7 +132,7 @@ async function openVerified(path: string, options: LevelOptions, tables: TableWa
   const { totalBytes } = await volumeOf(dirname(path));
   // LevelDB skips a log that it cannot open, and then deletes it.
   await demandDescriptors(dirname(path), OPENING_DESCRIPTORS);
-  // Made only now, as it opens by itself.
+  // Constructed only now, because it opens automatically.
   const db: Level = new ClassicLevel<Uint8Array, Uint8Array>(path, {
     keyEncoding: "view",
     valueEncoding: "view",
@@ -129,7 +140,8 @@ async function openVerified(path: string, options: LevelOptions, tables: TableWa
     writeBufferSize: Math.min(options.writeBufferBytes, Math.ceil(totalBytes / BUFFER_SHARE)),
     maxFileSize: options.maxFileBytes,
     maxOpenFiles: openTablesUnder(descriptorLimit()),
-    // What looked like damage may be another process at work. LevelDB takes its lock before it refuses a store that exists, and changes nothing.
+    // Apparent corruption may be another process writing. LevelDB takes its lock before rejecting an existing
+    // store, and changes nothing.
     ...(damage === null ? {} : { createIfMissing: false, errorIfExists: true }),
   });
   try {
@@ -165,25 +177,29 @@ class LevelSnapshot implements StoreSnapshot {
 class LevelStore implements Store {
   readonly #db: Level;
   readonly #path: string;
-  /** LevelDB's worker threads take batches in any order, so it gets one at a time. These wait. */
+  /** Queued writes. LevelDB's worker threads run batches in any order, so it is given one at a time. */
   readonly #writes: QueuedWrite[] = [];
   #writing = false;
-  /** Never rests: other writes wait for the one that is being fed. */
+  /** This pacer never pauses, because other writes wait for the one being fed. */
   readonly #feeding = new Pacer(new NodeClock(), { uses: 0 });
   /** Iterators that are open: the store is not closed under them. */
   #reading = 0;
   #closing: Done | null = null;
   /**
-   * After a failed write the end of LevelDB's own log is unknown, and another write could make what it has unreadable. Only
-   * opening the store anew helps, also when the disk was full and is not any more (`isStuck`).
+   * After a failed write the end of LevelDB's own log is unknown, and another write could make what it has
+   * unreadable. Only opening the store anew helps, also when the disk was full and is not any more
+   * (`isStuck`).
    */
   #failed: DiskError | null = null;
   /** The range that is being cleared, step by step. */
   #clearing: Span | null = null;
-  /** In it records were deleted whose room was not given back. What a former process deleted is not known. */
+  /**
+   * The span with deleted records whose space was not reclaimed. Initially everything: earlier deletions are
+   * unknown.
+   */
   #deleted: Span | null = { from: Uint8Array.of(0), to: END };
   #reclaiming = false;
-  /** Found while the store is open: nothing that is read can be relied upon. */
+  /** Corruption found while the store is open. No read can be trusted afterwards. */
   #damage: DiskError | null = null;
   #onDamaged: ((error: DiskError) => void) | null = null;
   readonly #tables: TableWatch;
@@ -258,7 +274,7 @@ class LevelStore implements Store {
     void settle(this.#clear(from, to), this.#path, done);
   }
 
-  /** One piece after another. */
+  /** Reclaims one piece per call. */
   reclaim(done: Done): void {
     void settle(this.#reclaim(), this.#path, done);
   }
@@ -308,7 +324,8 @@ class LevelStore implements Store {
   }
 
   /**
-   * A chained batch costs a tenth of the array form per operation, and can be filled over several turns of the event loop.
+   * A chained batch costs a tenth of the array form per operation, and can be filled over several turns of
+   * the event loop.
    */
   async #feed(operations: readonly StoreOperation[]): Promise<void> {
     const batch = this.#db.batch();
@@ -359,7 +376,8 @@ class LevelStore implements Store {
         limitBytes: RECLAIM.bytes,
       });
       const last = more ? entries.at(-1)!.key : to;
-      // LevelDB looks how deep the range lies before it writes its buffers to tables, which it may put deeper: so they are written first.
+      // LevelDB picks the levels to compact before it flushes its buffers, whose tables may land deeper. So
+      // flush first.
       await this.#db.compactRange(from, from);
       await this.#db.compactRange(from, last);
       if (more) for (const key of [last, to]) this.#noteDeleted(key);
@@ -370,7 +388,7 @@ class LevelStore implements Store {
 
   async #range(range: StoreRange): Promise<{ entries: StoreEntry[]; more: boolean }> {
     const found = await this.#read(range);
-    // What changed while LevelDB's thread was reading is reported by now.
+    // Yield, so that any file change during LevelDB's read has been reported.
     await nextTurn();
     if (this.#damage !== null) throw this.#damage;
     return found;
@@ -423,8 +441,8 @@ class LevelStore implements Store {
   }
 
   /**
-   * Goes on behind what was deleted before: starting anew it would have to skip over all of that. Deleted by a write of its own, which is
-   * synced as all are: so whatever is missing between two writes is damage.
+   * Resumes after the previous deletion, since restarting would have to skip all its tombstones. Deletes with
+   * an ordinary synced write, so that anything missing between two writes is corruption.
    */
   async #clear(from: Uint8Array, to: Uint8Array): Promise<Uint8Array | null> {
     this.#refuseIfClosing();
@@ -437,7 +455,7 @@ class LevelStore implements Store {
     const last = keys.at(-1);
     if (this.#clearing === null || !Buffer.from(to).equals(this.#clearing.to)) this.#clearing = { from, to };
     if (last === undefined) {
-      // Deleted records keep their room until their tables are merged, which LevelDB may never come to.
+      // Deleted records occupy space until their tables are compacted, which LevelDB may never do.
       const { from: start } = this.#clearing;
       this.#clearing = null;
       if (!Buffer.from(from).equals(start)) await this.#db.compactRange(start, to);
@@ -455,7 +473,10 @@ function nextTurn(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }
 
-/** Calls `done` from a microtask of its own, so that what it throws is the process' uncaught exception and not a rejection. */
+/**
+ * Calls `done` from a microtask of its own, so that what it throws is the process' uncaught exception and not
+ * a rejection.
+ */
 async function settle<T>(promise: Promise<T>, path: string, done: Done<T>): Promise<void> {
   let answer: () => void;
   try {
@@ -471,7 +492,10 @@ function rethrow(error: DiskError | null): void {
   if (error !== null) throw error;
 }
 
-/** classic-level wraps the reason of a failed open in a `cause`; LevelDB has a code for some kinds and words for the others. */
+/**
+ * classic-level wraps the reason of a failed open in a `cause`; LevelDB has a code for some kinds and words
+ * for the others.
+ */
 function diskError(error: unknown, path: string): DiskError {
   if (error instanceof DiskError) return error;
   const parts: string[] = [];

@@ -1,12 +1,15 @@
 /**
- * Small records side by side in blocks of bytes, where the garbage collector has nothing to look at. A cache: it may forget any record at any time.
+ * Small records side by side in blocks of bytes, where the garbage collector has nothing to look at. A cache:
+ * it may forget any record at any time.
  *
  *     hash -> table -> bucket of 16 slots -> place in a block:  | header | id | value | spare |
  *
- * A new value takes the place of the old one if it fits there, so readers get copies. Otherwise it is appended. Once all blocks are full they are
- * swept in turn, and what was read since the last sweep stays (second chance).
+ * A new value takes the place of the old one if it fits there, so readers get copies. Otherwise it is
+ * appended. Once all blocks are full they are swept in turn, and what was read since the last sweep stays
+ * (second chance).
  *
- * The hash is no secret. A hash has one slot and a look-up ends with its bucket, so ids that are made to collide only push each other out.
+ * The hash is no secret. A hash has one slot and a look-up ends with its bucket, so ids that are made to
+ * collide only push each other out.
  */
 import { Slabs } from "../../../core/slabs.ts";
 
@@ -32,7 +35,7 @@ const MOST_BLOCKS = 2 ** (31 - OFFSET_BITS);
 const SLOTS = 16;
 const BUCKET_WORDS = 2 * SLOTS;
 const BUCKET_BYTES = 4 * BUCKET_WORDS;
-/** Tables grow one by one, and stay so small that it is not felt. */
+/** Tables grow one at a time, and stay small enough that growing causes no noticeable pause. */
 const MOST_BUCKETS = 4096;
 /** The lowest bits of a hash choose the bucket, those above them the table. */
 const BUCKET_BITS = Math.log2(MOST_BUCKETS);
@@ -103,7 +106,7 @@ export class PackedRecords {
     return copy;
   }
 
-  /** Of a record that it `admits`. */
+  /** The record must be one that `admits` accepts. */
   set(space: number, id: string, value: Uint8Array): void {
     const hash = hashOf(space, id);
     const place = this.#placeFor(hash, sizeOf(id, value));
@@ -168,7 +171,10 @@ export class PackedRecords {
     return this.#blocks[this.#head]!;
   }
 
-  /** Moves what was read to the block's start and forgets the rest. Half of the block becomes free in any case, so one sweep is enough for any entry. */
+  /**
+   * Moves what was read to the block's start and forgets the rest. Half of the block becomes free in any
+   * case, so one sweep is enough for any entry.
+   */
   #sweep(number: number): void {
     const block = this.#blocks[number]!;
     const { bytes, view } = block;

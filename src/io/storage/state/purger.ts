@@ -1,6 +1,6 @@
 /**
- * Deletes, in the background, what nothing can reach any more: dropped spaces, old generations, destroyed groups. Each
- * stands on a list in the store until its last record is gone, so that a restart goes on with it.
+ * Deletes unreachable records in the background: dropped spaces, old generations and destroyed groups. Each
+ * item stays on a list in the store until its last record is gone, so purging resumes after a restart.
  */
 import type { Clock, DiskError, Store, StoreOperation, TimerHandle } from "../../../core/world.ts";
 import type { Millis } from "../../../core/machine.ts";
@@ -9,7 +9,7 @@ import type { Demand } from "../pacer.ts";
 import type { KeyRange } from "./keys.ts";
 
 export interface PurgeItem {
-  /** Everything in them is deleted, the last range last. */
+  /** The ranges to delete. The last one is deleted last. */
   readonly ranges: readonly KeyRange[];
   /** The item's place on the list in the store. */
   readonly entry: Uint8Array;
@@ -45,7 +45,7 @@ export class Purger {
   #busy = false;
   #stopped = false;
   readonly #idle: (() => void)[] = [];
-  /** Until the next attempt. */
+  /** The retry timer. */
   #timer: TimerHandle | null = null;
 
   constructor(host: PurgeHost) {
@@ -66,7 +66,7 @@ export class Purger {
     this.#host.clock.defer(() => this.#next());
   }
 
-  /** Calls back when nothing of it is under way any more, soon. What is left goes on after the next start. */
+  /** Calls back once no deletion is in flight. The remaining work resumes after the next start. */
   stop(done: () => void): void {
     this.#stopped = true;
     if (this.#timer !== null) {
@@ -120,7 +120,7 @@ export class Purger {
     }
   }
 
-  /** Step by step. What is left when it is stopped stands on the list, for the next start. */
+  /** Purges in steps. If stopped, the item stays on the list for the next start. */
   #purgeLarge(item: PurgeItem): void {
     const clear = (which: number, from: Uint8Array): void =>
       this.#pacer.run((finish) => {

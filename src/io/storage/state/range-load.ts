@@ -1,7 +1,7 @@
 /**
- * One range of a space as it is at the moment of the call: what the layers change, laid over what a snapshot of the store
- * holds. The result depends on the state alone and never on how much of it has been flushed, because commands that every
- * replica must execute alike are built on it.
+ * Loads a range of a space as of the call, by merging the layers over a snapshot of the store. The result
+ * depends only on the state, never on how much has been flushed, because all replicas must execute commands
+ * identically.
  */
 import type { LoadedRange, RangeRequest } from "../../../core/records.ts";
 import type { Clock, DiskError, Done, Store, StoreEntry, StoreSnapshot } from "../../../core/world.ts";
@@ -15,7 +15,7 @@ const PAGE = 1024;
 /** Records that are merged in one turn of the event loop. */
 const PIECE = 5000;
 
-/** Takes entries in order until the request is met. `more` is exact: it needs the sight of one further entry. */
+/** Collects entries in order until the request is met. `more` is exact, which takes one extra entry. */
 class Result {
   readonly entries: { readonly id: string; readonly value: Uint8Array }[] = [];
   more = false;
@@ -56,7 +56,7 @@ const precedes = ({ reverse }: RangeRequest, a: string, b: string): boolean =>
 /** The changes of both layers within the request, as they are now, the newer one first. */
 class Changes {
   readonly #sources: { readonly view: SpaceView; at: number }[] = [];
-  /** The next one, or null behind the last. */
+  /** The next changed id, or null at the end. */
   id: string | null = null;
   readonly #request: RangeRequest;
 
@@ -72,7 +72,7 @@ class Changes {
     this.#find();
   }
 
-  /** What the next one has made of the record, null: deleted; and goes on to the one behind it. */
+  /** Returns the next change's value (null for a deletion) and advances. */
   take(): Uint8Array | null {
     const id = this.id!;
     let value: Uint8Array | null | undefined;
@@ -101,7 +101,10 @@ class Changes {
   }
 }
 
-/** Reads one range. `layers`: the newer one first; `prefix` is the generation's; `snapshot` was taken with the call. */
+/**
+ * Reads one range. `layers`: the newer one first; `prefix` is the generation's; `snapshot` was taken with the
+ * call.
+ */
 export function loadRange(
   { store, clock }: { readonly store: Pick<Store, "range">; readonly clock: Clock },
   snapshot: StoreSnapshot,
@@ -121,7 +124,10 @@ export function loadRange(
     if (error === null) done(null, { entries: result.entries, more: result.more });
     else done(error);
   };
-  /** Takes the entries and the changes among them, and behind the last page all others; a piece in a turn. */
+  /**
+   * Merges a page with the changes in its range, and after the last page all remaining ones. One piece per
+   * turn.
+   */
   const merge = (entries: readonly StoreEntry[], isLast: boolean, merged: () => void): void => {
     let at = 0;
     const go = (): void => {
@@ -147,7 +153,7 @@ export function loadRange(
     go();
   };
   const read = (from: string, to: string | undefined): void => {
-    // What was deleted since fills no page: the next one is larger.
+    // Deleted records do not count towards the result, so enlarge the next page.
     size = Math.min(PAGE, Math.max(result.missing + 1, 2 * size));
     store.range(
       {

@@ -1,9 +1,11 @@
 /**
- * Records as the store has them, under one bound for the whole node. Small ones are packed (`packed-records.ts`), large ones are objects (`halves.ts`).
+ * A cache of stored records, with one size limit for the whole node. Small records are packed
+ * (`packed-records.ts`); large ones are objects (`halves.ts`).
  *
- * A write does not touch the cache: the layers hide what it has, and the flush brings it up to date before its layer goes.
+ * Writes do not touch the cache: the layers shadow it, and a flush updates it before dropping its layer.
  *
- * Records are kept under a number of their space that is never given out again. So forgetting the number forgets them all, in constant time.
+ * Records are keyed by a space number that is never reused, so forgetting the number invalidates the whole
+ * space in constant time.
  */
 import { Halves, HeapBudget } from "./halves.ts";
 import type { Weighed } from "./halves.ts";
@@ -11,7 +13,7 @@ import { recordCost } from "./layer.ts";
 import { PackedRecords } from "./packed-records.ts";
 import { SpaceCache } from "./space-cache.ts";
 
-/** Of the memory, this part is for objects: large records, whole spaces, and the numbers of spaces. */
+/** The share of memory for heap objects: large records, whole spaces, and space numbers. */
 const HEAP_SHARE = 1 / 4;
 /** A map slot, a short string and an object. */
 const NUMBER_BYTES = 112;
@@ -69,13 +71,16 @@ export class RecordCache {
     return this.#large.get(nameOf(space, id))?.value;
   }
 
-  /** A record that it does not have was read from the store. */
+  /** Adds a record that was read from the store after a cache miss. */
   add(space: number, id: string, value: Uint8Array): void {
     if (this.#packed.admits(id, value)) this.#packed.set(space, id, value);
     else this.#large.add(nameOf(space, id), { value, bytes: recordCost(id, value) });
   }
 
-  /** The record is being flushed; null: its deletion. A large value is not kept, as it may be a view that holds on to much more. */
+  /**
+   * The record is being flushed; null: its deletion. A large value is not kept, as it may be a view that
+   * holds on to much more.
+   */
   update(space: number, id: string, value: Uint8Array | null): void {
     if (!this.#large.isEmpty) this.#large.take(nameOf(space, id));
     if (value !== null && this.#packed.admits(id, value)) this.#packed.set(space, id, value);
@@ -99,7 +104,7 @@ export class CachePart {
     return number === UNCACHED ? undefined : this.#cache.get(number, id);
   }
 
-  /** A record that it does not have was read from the store. */
+  /** Adds a record that was read from the store after a cache miss. */
   add(space: string, id: string, value: Uint8Array): void {
     this.#cache.add(this.admit(space), id, value);
   }

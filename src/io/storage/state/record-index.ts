@@ -1,17 +1,18 @@
 /**
- * The first bytes of records in the store, by the hash of their keys, in memory: whoever only overwrites a record needs to
- * know what kind it is (a header's first byte says that), not what is in it, and a look-up in LevelDB costs ten times as much
- * as one here, and has it merge its tables (docs/PERFORMANCE.md, "What limits it").
+ * An in-memory index from key hash to the first byte of the stored record. An overwrite needs only the
+ * record's kind, which a header's first byte gives. A LevelDB look-up costs ten times as much as one here,
+ * and triggers compactions (docs/PERFORMANCE.md, "What limits it").
  *
- * An entry is 12 bytes: 88 bits of a keyed hash and the first byte. Two records that meet in all 88 bits would be taken for one;
- * with ten million of them that has a probability of 10^-13, and nobody can choose keys that do, as the key is secret.
+ * An entry is 12 bytes: 88 bits of a keyed hash and the first byte. Two records that collide in all 88 bits
+ * would be confused. With ten million records the probability is 10^-13, and collisions cannot be crafted
+ * because the hash key is secret.
  *
- * 256 tables with linear probing (Knuth, TAOCP 3, 6.4), which grow one by one, so that no growth is felt. Once all memory is
- * used, new entries take the place of old ones.
+ * There are 256 tables with linear probing (Knuth, TAOCP 3, 6.4), which grow one at a time to avoid pauses.
+ * Once the memory limit is reached, new entries evict old ones.
  */
 import { KeyedHash } from "./keyed-hash.ts";
 
-/** What `find` and `firstByte` say instead of a byte. */
+/** Results of `find` and `firstByte` other than a byte. */
 export const UNKNOWN = -2;
 export const ABSENT = -1;
 
@@ -19,7 +20,7 @@ const TABLES = 256;
 const WORDS = 3;
 const ENTRY_BYTES = 4 * WORDS;
 const FIRST_SLOTS = 64;
-/** Of four: how full a table gets. */
+/** The maximum load factor of a table, in quarters. */
 const FULL_QUARTERS = 3;
 
 class Table {
@@ -32,7 +33,7 @@ class Table {
   }
 }
 
-/** Changes that become known at once, when what they tell of has happened. */
+/** A batch of index changes, applied together once the store has them. */
 export class IndexChanges {
   words = new Int32Array(64 * (WORDS + 1));
   length = 0;
@@ -55,17 +56,17 @@ const NO_TABLES: readonly (Table | null)[] = Array.from({ length: TABLES }, () =
 
 export class RecordIndex {
   readonly #hash: KeyedHash;
-  /** Each is made for its first entry: allocating all of them is a good part of what the start of a simulated node costs. */
+  /** Tables are allocated lazily: allocating all of them would be much of a simulated node's startup cost. */
   readonly #tables = NO_TABLES.slice();
   readonly #maxSlots: number;
   readonly #covers: (space: string) => boolean;
   #spaces = 0;
-  /** Nothing was ever pushed out: what is not here was not added, or was removed again. */
+  /** No entry was ever evicted, so a missing entry was never added or has been removed. */
   #lossless = true;
 
   /**
-   * `key`: 16 secret bytes. `covers`: of these spaces, the records are indexed. The memory is `limitBytes` at most, or 200 KiB
-   * if that is more; with 0 nothing is covered.
+   * `key`: 16 secret bytes. `covers`: of these spaces, the records are indexed. The memory is `limitBytes` at
+   * most, or 200 KiB if that is more; with 0 nothing is covered.
    */
   constructor(limitBytes: number, key: Uint8Array, covers: (space: string) => boolean) {
     this.#hash = new KeyedHash(key);
@@ -102,13 +103,13 @@ export class RecordIndex {
     return words[at] === 0 ? UNKNOWN : words[at + 2]! & 0xff;
   }
 
-  /** The store has this record, or (null) has it no more. */
+  /** Records that the store has this record, or (null) no longer has it. */
   note(space: number, id: string, value: Uint8Array | null): void {
     const { first, second, third } = this.#hashed(space, id);
     this.#set(first, second, third, firstByteOf(value));
   }
 
-  /** To be noted by `apply`, once it is so. */
+  /** Adds a change to `changes`, to take effect on `apply`. */
   prepare(changes: IndexChanges, space: number, id: string, value: Uint8Array | null): void {
     const { first, second, third } = this.#hashed(space, id);
     changes.add(first, second, third, firstByteOf(value));
@@ -177,7 +178,7 @@ function slotOf(words: Int32Array, first: number, second: number, third: number)
   }
 }
 
-/** Moves those behind it up, as far as that brings them nearer to where they belong. */
+/** Removes an entry, shifting later ones back towards their home slots. */
 function remove(table: Table, slot: number): void {
   const { words } = table;
   const last = table.slots - 1;

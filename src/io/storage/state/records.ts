@@ -14,7 +14,7 @@ import { loadRange } from "./range-load.ts";
 import { ABSENT, firstByteOf, UNKNOWN } from "./record-index.ts";
 import { bytesOf, loadInGroups, totalBytesOf } from "./group-load.ts";
 
-/** The same at every node: what is applied depends on it. */
+/** Must be the same on every node, because the result of applying an entry depends on it. */
 const WHOLE_BYTES = 64 * 1024 * 1024;
 
 const isWholeSpace = ({ whole, from }: RangeRequest): boolean => whole === true && from === "";
@@ -30,8 +30,9 @@ export interface RecordsHost extends ScanHost {
 }
 
 /**
- * Writes go to memory and reach the store in the background (see `flusher.ts`); what makes them durable is the log. The
- * host encloses every log entry in `begin` and `applied`, so that the store never holds half an entry.
+ * Writes go to memory and reach the store in the background (see `flusher.ts`); what makes them durable is
+ * the log. The host encloses every log entry in `begin` and `applied`, so that the store never holds half an
+ * entry.
  */
 export class ShardRecords implements RecordWriter {
   readonly #state: GroupState;
@@ -48,7 +49,10 @@ export class ShardRecords implements RecordWriter {
     return this.#state.group;
   }
 
-  /** The last entry applied as a whole. After a restart: the last one in the store; the log goes on from there. */
+  /**
+   * The last entry applied as a whole. After a restart: the last one in the store; the log goes on from
+   * there.
+   */
   get appliedIndex(): LogIndex {
     return this.#state.appliedIndex;
   }
@@ -73,12 +77,12 @@ export class ShardRecords implements RecordWriter {
     return !this.#state.midEntry && !this.#state.switching;
   }
 
-  /** Another one when all records were replaced at once, which no tap is told. */
+  /** Changes when all records are replaced at once, which taps are not told about. */
   get generation(): number {
     return this.#state.generation;
   }
 
-  /** Until the answer is called. */
+  /** Observes writes until the returned function is called. */
   tap(tap: RecordTap): () => void {
     (this.#taps ??= new Set()).add(tap);
     return () => {
@@ -87,7 +91,9 @@ export class ShardRecords implements RecordWriter {
     };
   }
 
-  /** Every id that the space may have, for one who can list the store's keys without waiting: the playground. */
+  /**
+   * Every id that the space may contain. For the playground, which can list the store's keys synchronously.
+   */
   idsIn(space: string, storedKeys: (range: KeyRange) => readonly Uint8Array[]): ReadonlySet<string> {
     const { overlay, flushing, prefix } = this.#state;
     const ids = new Set(storedKeys(spaceRange(prefix, space)).map(idOf));
@@ -175,9 +181,9 @@ export class ShardRecords implements RecordWriter {
   }
 
   /**
-   * The entry at `index` has been applied as a whole. `meta` is what the host wants back with this index after a restart,
-   * or makes it; that is asked of the last entry only, before the next one begins or between two. Bytes are kept, not
-   * copied. From now on the store may take this state over.
+   * The entry at `index` has been applied as a whole. `meta` is what the host wants back with this index
+   * after a restart, or makes it; that is asked of the last entry only, before the next one begins or between
+   * two. Bytes are kept, not copied. From now on the store may take this state over.
    */
   applied(index: LogIndex, meta: Uint8Array | (() => Uint8Array)): void {
     const state = this.#state;
@@ -189,7 +195,7 @@ export class ShardRecords implements RecordWriter {
     this.#host.entryDone(state);
   }
 
-  /** What `load` would answer, if all of it is in memory. */
+  /** The result of `load`, if all of it is in memory. */
   cached(requests: readonly RangeRequest[]): readonly LoadedRange[] | undefined {
     const loaded: LoadedRange[] = [];
     for (const request of requests) {
@@ -203,9 +209,9 @@ export class ShardRecords implements RecordWriter {
   }
 
   /**
-   * Reads ranges of spaces, all as of this moment, whatever is written or flushed before the answer. Never calls back
-   * before it returns. A range ends at its limit or once its ids and values exceed `loadBytes`; whether more follows is
-   * exact, and the same on every replica.
+   * Reads ranges of spaces, all as of this moment, whatever is written or flushed before the answer. Never
+   * calls back before it returns. A range ends at its limit or once its ids and values exceed `loadBytes`;
+   * whether more follows is exact, and the same on every replica.
    */
   load(
     requests: readonly RangeRequest[],

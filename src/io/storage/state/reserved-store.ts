@@ -1,6 +1,6 @@
 /**
- * A store that refuses writes as `full` before the volume is. LevelDB does not survive a full disk well: a write that
- * fails half way leaves the end of its own log unknown, and only opening it anew helps. So it is not driven into one.
+ * A store wrapper that rejects writes as `full` before the volume is. LevelDB handles a full disk badly: a
+ * partial write leaves the end of its log unknown, and it must be reopened.
  */
 import { DiskError } from "../../../core/world.ts";
 import type {
@@ -18,9 +18,11 @@ interface QueuedWrite {
   readonly done: Done;
 }
 
-/** A write goes through LevelDB's log and, later, its tables. A value in a file of its own is written once. */
+/**
+ * A write goes through LevelDB's log and, later, its tables. A value in a file of its own is written once.
+ */
 const COPIES = 2;
-/** Enough to note up to where a group was applied; what grows the store is mostly larger. */
+/** Enough to record a group's applied index; writes that grow the store are mostly larger. */
 const SMALL_BYTES = 8 * 1024;
 
 export class ReservedStore implements Store {
@@ -28,14 +30,14 @@ export class ReservedStore implements Store {
   readonly #free: (done: Done<number>) => void;
   readonly #reserveBytes: number;
   readonly #fileBytes: number;
-  /** Looked at in turn, so that writes keep their order. */
+  /** Checked one at a time, so that writes keep their order. */
   readonly #writes: QueuedWrite[] = [];
   #checking = false;
   #closing: Done | null = null;
 
   /**
-   * `reserveBytes` are left to compaction. Deletions, which make room in the end, may use three quarters of them, together
-   * with whatever has to be stored in the same write.
+   * `reserveBytes` are left to compaction. Deletions, which make room in the end, may use three quarters of
+   * them, together with whatever has to be stored in the same write.
    */
   constructor(store: Store, free: (done: Done<number>) => void, reserveBytes: number, fileBytes: number) {
     this.#store = store;
@@ -70,7 +72,9 @@ export class ReservedStore implements Store {
     this.#store.clear(from, to, done);
   }
 
-  /** Merging takes room before it gives some back: for deletions meanwhile a quarter of the reserve is enough. */
+  /**
+   * Compaction uses space before it frees any. Meanwhile a quarter of the reserve is enough for deletions.
+   */
   reclaim(done: Done): void {
     this.#free((error, available = 0) => {
       if (error !== null) done(error);
@@ -83,7 +87,7 @@ export class ReservedStore implements Store {
     return this.#store.snapshot();
   }
 
-  /** After the answers to all writes. */
+  /** Closes after all writes have completed. */
   close(done: Done): void {
     if (!this.#checking) this.#store.close(done);
     else this.#closing = done;

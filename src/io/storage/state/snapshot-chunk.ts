@@ -63,7 +63,7 @@ export class ChunkWriter {
   }
 }
 
-/** Null: the bytes are not what was sent. Throws `CodecError` when they are, and make no sense nevertheless. */
+/** Returns null on a checksum mismatch. Throws `CodecError` if the chunk is intact but malformed. */
 export function readChunk(
   data: Uint8Array,
 ): { readonly header: SnapshotHeader | null; readonly entries: readonly SnapshotEntry[] } | null {

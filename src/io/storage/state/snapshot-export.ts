@@ -1,4 +1,4 @@
-/** Handing out a group's state while it goes on changing: the store's own snapshot, read in pieces. */
+/** Exports a group's state while it keeps changing, by reading a store snapshot in chunks. */
 import type { LogIndex } from "../../../core/machine.ts";
 import type { LoadedRange, RangeRequest } from "../../../core/records.ts";
 import { DiskError } from "../../../core/world.ts";
@@ -18,7 +18,7 @@ import { ChunkWriter } from "./snapshot-chunk.ts";
 
 /** Records read at once, and taken over in one turn of the event loop: some 1.5 ms. */
 const PAGE = 256;
-/** Of a scan, a page has at most so many, unless one record is larger. */
+/** The byte limit of a scan's page, unless a single record is larger. */
 const SCAN_BYTES = 256 * 1024;
 
 export interface ExportedChunk {
@@ -34,14 +34,14 @@ export interface SnapshotHandle {
   readonly index: LogIndex;
   readonly meta: Uint8Array;
   /**
-   * The piece at `cursor` (empty: the first), self-checking, of at least one record and not much over `limitBytes` unless
-   * one record is. The same cursor always gives the same records. A cursor that this snapshot did not hand out, or a
-   * released snapshot, is an `io` error. Never calls back before it returns.
+   * The piece at `cursor` (empty: the first), self-checking, of at least one record and not much over
+   * `limitBytes` unless one record is. The same cursor always gives the same records. A cursor that this
+   * snapshot did not hand out, or a released snapshot, is an `io` error. Never calls back before it returns.
    */
   read(cursor: Uint8Array, limitBytes: number, done: Done<ExportedChunk>): void;
   /**
-   * Shows every record once, a page at a time. `share`: the part of the time that this may take from everybody else, above 0, at most 1.
-   * Holds the snapshot until `done`.
+   * Visits every record once, a page at a time. `share`, in (0, 1], is the fraction of time that the scan may
+   * use. Holds the snapshot until `done`.
    */
   scan(share: number, visit: VisitRecord, done: Done): void;
   /** Records of one space that is in use. */
@@ -59,7 +59,7 @@ interface Sink {
   add(space: string, id: string, value: Uint8Array): void;
 }
 
-/** At a moment when the store has exactly the group's `durableIndex`. */
+/** Must be called when the store is exactly at the group's `durableIndex`. */
 export function takeSnapshot(
   store: Store,
   clock: Clock,
@@ -77,11 +77,13 @@ class StoreSnapshotHandle implements SnapshotHandle {
   readonly #store: Store;
   readonly #clock: Clock;
   readonly #snapshot: StoreSnapshot;
-  /** One page at a time for all snapshots of the node: a new node asks for those of all its groups at once. */
+  /**
+   * One page at a time for all snapshots of the node: a new node asks for those of all its groups at once.
+   */
   readonly #pages: Pacer;
   readonly #prefix: Uint8Array;
   readonly #end: Uint8Array;
-  /** Their records wait for being deleted. Spaces dropped after this snapshot belong to it. */
+  /** Dropped spaces whose records await purging. Spaces dropped after this snapshot are still part of it. */
   readonly #dropped: ReadonlySet<string>;
   #reading = 0;
   #released = false;

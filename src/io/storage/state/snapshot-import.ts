@@ -1,10 +1,10 @@
 /**
- * Receiving a snapshot into a generation of its own, beside the state that is in use:
+ * Receives a snapshot into a generation of its own, beside the state that is in use:
  *
- *     first piece --> new generation, progress noted --> ... --> last piece --> the new generation becomes the current one
+ *     first piece --> new generation, progress noted --> ... --> last piece --> new generation is current
  *
- * Each arrow is one atomic write, so a crash anywhere leaves either the old state with the progress made, or the new one.
- * Emptying a group is the same with a generation that has nothing in it.
+ * Each arrow is one atomic write, so a crash anywhere leaves either the old state with the progress made, or
+ * the new one. Emptying a group is the same with a generation that has nothing in it.
  */
 import { CodecError } from "../../../core/bytes.ts";
 import type { SnapshotChunk, SnapshotId } from "../../../core/machine.ts";
@@ -18,15 +18,15 @@ import { appliedKey, generationsKey, importKey, oldGenerationKey, recordKey, rec
 import { readChunk } from "./snapshot-chunk.ts";
 import type { SnapshotEntry, SnapshotHeader } from "./snapshot-chunk.ts";
 
-/** What became of a piece. */
+/** The result of importing a chunk. */
 export interface ImportResult {
   /** The cursor of the piece that is wanted now; null when none is. */
   readonly next: Uint8Array | null;
   /** It was the last piece, and the records are now the snapshot's. */
   readonly installed: boolean;
   /**
-   * Why nothing was stored: another piece is wanted (`cursor`), the bytes were damaged on their way (`checksum`), or the
-   * records are as new as the snapshot already (`stale`).
+   * Why nothing was stored: another piece is wanted (`cursor`), the bytes were damaged on their way
+   * (`checksum`), or the records are as new as the snapshot already (`stale`).
    */
   readonly refused: "cursor" | "checksum" | "stale" | null;
 }
@@ -36,7 +36,7 @@ export interface ImportHost {
   readonly clock: Clock;
   /** The records are the snapshot's, and `old` is to be purged. */
   switched(state: GroupState, old: number): void;
-  /** They are not: what was on its way to the store goes on. */
+  /** The snapshot was not installed, so pending flushes resume. */
   notSwitched(state: GroupState): void;
   /** A generation that nothing refers to any more, on the store's list of them. */
   abandoned(state: GroupState, generation: number): void;
@@ -55,7 +55,7 @@ export class SnapshotImport {
   readonly #host: ImportHost;
   readonly #queue: Task[] = [];
   #blocked = false;
-  /** Asked for and not done. */
+  /** The number of pending resets. */
   #resets = 0;
 
   constructor(state: GroupState, host: ImportHost) {
@@ -63,7 +63,7 @@ export class SnapshotImport {
     this.#host = host;
   }
 
-  /** Where `snapshot` goes on; empty: at its start. */
+  /** The cursor at which `snapshot` continues; empty at its start. */
   expected(snapshot: SnapshotId): Uint8Array {
     const progress = this.#state.import;
     return progress !== null && progress.id === snapshot.id ? progress.cursor : EMPTY;
@@ -77,7 +77,9 @@ export class SnapshotImport {
     });
   }
 
-  /** Empties the group: index 0, no records, nothing received. What waits here before it is answered as `missing`. */
+  /**
+   * Empties the group: index 0, no records, no partial snapshot. Tasks queued before it fail as `missing`.
+   */
   reset(done: Done): void {
     this.#resets++;
     this.#add({
@@ -87,7 +89,7 @@ export class SnapshotImport {
     this.#unblock();
   }
 
-  /** An entry has been applied as a whole, or never will be: what waited for that goes on. */
+  /** Resumes tasks that waited for the current entry, which is now fully applied or abandoned. */
   entryDone(): void {
     this.#unblock();
   }
@@ -290,7 +292,7 @@ export class SnapshotImport {
     });
   }
 
-  /** A full disk is the sender's to try again; any other failure is final. */
+  /** On a full disk the sender retries; any other failure is fatal. */
   #write(operations: readonly StoreOperation[], done: Done<ImportResult>, then: () => void): void {
     this.#host.store.write(operations, (error) => {
       if (error === null) {
@@ -303,7 +305,7 @@ export class SnapshotImport {
   }
 }
 
-/** The first piece says what snapshot it is of; later ones do not. */
+/** Only the first chunk has a header that identifies the snapshot. */
 function checkHeader(
   header: SnapshotHeader | null,
   snapshot: SnapshotId,

@@ -1,6 +1,6 @@
 /**
- * An ordered map of binary strings with constant-time snapshots, for the simulated store: an array of sorted chunks,
- * copied on write. A change costs a binary search and a move within one chunk, also with 10^5 keys.
+ * An ordered map of binary strings with constant-time snapshots, for the simulated store: an array of sorted
+ * chunks, copied on write. A change costs a binary search and a move within one chunk, also with 10^5 keys.
  */
 import type { StoreEntry } from "../../../core/world.ts";
 
@@ -38,7 +38,10 @@ export class SortedView {
 
 export class SortedMap {
   #chunks: Chunk[] = [];
-  /** Chunks that no view can see, and that may therefore be changed in place. Null: a view shares even the list. */
+  /**
+   * Chunks that no view can see, and that may therefore be changed in place. Null: a view shares even the
+   * list.
+   */
   #owned: Set<Chunk> | null = new Set();
   #size = 0;
 

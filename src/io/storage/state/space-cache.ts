@@ -1,6 +1,7 @@
 /**
- * One group's small spaces that were loaded as a whole: the next HGETALL or SMEMBERS needs no iterator of the store, which costs
- * ten times the rest of the command. They follow writes, and share the bound of the record cache.
+ * One group's small spaces that were loaded as a whole: the next HGETALL or SMEMBERS needs no iterator of the
+ * store, which costs ten times the rest of the command. They follow writes, and share the bound of the record
+ * cache.
  */
 import { binaryBytes } from "../../../core/bytes.ts";
 import type { LoadedRange, LoadedRecord } from "../../../core/records.ts";
@@ -14,11 +15,11 @@ type Entries = LoadedRange["entries"];
 const ENTRY_OVERHEAD = 400;
 const MOST_ENTRIES = 1000;
 const MOST_BYTES = 1024 * 1024;
-/** Each write copies the list, which pays only while somebody reads it. */
+/** Each write copies the list, which is worthwhile only while the space is being read. */
 const MOST_UNREAD_WRITES = 32;
 
 interface Cached {
-  /** Never changed: readers keep it. */
+  /** Immutable, because readers keep references to it. */
   readonly entries: Entries;
   readonly bytes: number;
   unreadWrites: number;
@@ -26,7 +27,7 @@ interface Cached {
 
 export class SpaceCache {
   readonly #cached: Halves<Cached>;
-  /** A load of each space that no write has overtaken. */
+  /** For each space, the load in flight that no write has invalidated. */
   readonly #loads = new Map<string, object>();
 
   constructor(budget: HeapBudget) {
@@ -40,7 +41,10 @@ export class SpaceCache {
     return cached.entries;
   }
 
-  /** The space is being loaded from its start. The function takes the result; undefined if the load has failed. */
+  /**
+   * The space is being loaded from its start. The function takes the result; undefined if the load has
+   * failed.
+   */
   expect(space: string): (range: LoadedRange | undefined) => void {
     const arrive = (range: LoadedRange | undefined): void => {
       if (this.#loads.get(space) !== arrive) return;

@@ -1,7 +1,7 @@
 /**
- * The records of all groups of a node, in one store. Applied commands change memory only (`records.ts`); the store follows
- * in the background (`flusher.ts`) and always holds every group as of some applied entry, so that recovery replays the log
- * from exactly there. Which keys mean what: `keys.ts`.
+ * The records of all groups of a node, in one store. Applied commands change memory only (`records.ts`); the
+ * store follows in the background (`flusher.ts`) and always holds every group as of some applied entry, so
+ * that recovery replays the log from exactly there. Which keys mean what: `keys.ts`.
  */
 import { invariant } from "../../../core/assert.ts";
 import { CodecError } from "../../../core/bytes.ts";
@@ -38,9 +38,12 @@ export interface StateLimits {
   readonly overlayBytes: number;
   /** Records of the store that are also kept in memory, for all groups together. */
   readonly cacheBytes: number;
-  /** The index of records' first bytes: at most so much memory, 12 bytes a record, three to six eighths of it in use. */
+  /** Memory limit of the record index. An entry takes 12 bytes, and the tables are 3/8 to 6/8 full. */
   readonly indexBytes: number;
-  /** Changes of several groups share a write up to this size. It is synced, and syncs of the log wait for that. */
+  /**
+   * Changes of several groups share a write up to this size. It is synced, and syncs of the log wait for
+   * that.
+   */
   readonly batchBytes: number;
   /** Left free on the volume when it is known how much is (`free`): for compaction, and for deleting. */
   readonly reserveBytes: number;
@@ -51,7 +54,10 @@ export interface StateLimits {
 }
 
 const MiB = 1024 * 1024;
-/** In times `flushBytes`: one layer on its way and one that fills, with room for bursts. */
+/**
+ * The usual backlog, in multiples of `flushBytes`: one layer being flushed and one filling, with room for
+ * bursts.
+ */
 const USUAL_FLUSHES = 4;
 
 export const STATE_LIMITS: StateLimits = {
@@ -73,11 +79,15 @@ export interface StateStoreOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly limits?: Partial<StateLimits>;
-  /** Spaces whose records are asked for their first bytes (`RecordReader.firstByte`) alone. None, if left out. */
+  /**
+   * Spaces whose records are asked for their first bytes (`RecordReader.firstByte`) alone. None, if left out.
+   */
   readonly isIndexed?: (space: string) => boolean;
   /** Free bytes on the store's volume. Without it a full disk shows only when a write fails. */
   readonly free?: (done: Done<number>) => void;
-  /** The store reflects the group's log up to `index`: the log before it is not needed for recovery any more. */
+  /**
+   * The store reflects the group's log up to `index`: the log before it is not needed for recovery any more.
+   */
   readonly onFlushed: (group: GroupId, index: LogIndex) => void;
   /** The store failed for good: nothing is flushed any more. Called once. */
   readonly onFailed: (error: DiskError) => void;
@@ -100,7 +110,7 @@ interface Group {
 
 const SCAN_PAGE = 1024;
 
-/** A node that is told to stop does not write for longer: its log has everything. */
+/** The time limit of the final flush on shutdown. The log has everything that is left. */
 const LAST_FLUSH_MS: Millis = 1000;
 
 export class StateStore {
@@ -116,10 +126,10 @@ export class StateStore {
   /** Closes the store once nothing is loaded from it any more. */
   #afterLoads: (() => void) | null = null;
   readonly #purger: Purger;
-  /** Of those who read and change records, to whom background work gives way. */
+  /** Counts foreground reads and writes, to which background work yields. */
   readonly #demand: Demand = { uses: 0 };
   readonly #groups = new Map<GroupId, Group>();
-  /** Of snapshots that are being read. */
+  /** Paces the reading of snapshots. */
   readonly #pages: Pacer;
   /** Destroyed groups: their numbers are never used again. */
   readonly #destroyed = new Set<GroupId>();
@@ -129,8 +139,8 @@ export class StateStore {
   #failed: DiskError | null = null;
 
   /**
-   * Reads what the store knows about its groups, and goes on with purging. Errors: those of the store; `corrupt` when it
-   * holds something unreadable, `foreign` when it was written by a newer version.
+   * Reads what the store knows about its groups, and goes on with purging. Errors: those of the store;
+   * `corrupt` when it holds something unreadable, `foreign` when it was written by a newer version.
    */
   static open(options: StateStoreOptions, done: Done<StateStore>): void {
     const { store, disk, clock, random } = options;
@@ -194,14 +204,18 @@ export class StateStore {
     return this.#groups.get(group)?.state.durableIndex ?? 0;
   }
 
-  /** The group's records, as of the last entry that reached the store; empty, at index 0, for a group that is new here. */
+  /**
+   * The group's records, as of the last entry that reached the store; empty, at index 0, for a group that is
+   * new here.
+   */
   openGroup(group: GroupId): ShardRecords {
     return this.#group(group).records;
   }
 
   /**
-   * Deletes a group with everything that belongs to it. Its number is never used again. `done` when the decision is
-   * durable; the records go in the background, also after a restart. On a full disk the decision is not durable: ask again.
+   * Deletes a group with everything that belongs to it. Its number is never used again. `done` when the
+   * decision is durable; the records go in the background, also after a restart. On a full disk the decision
+   * is not durable: ask again.
    */
   destroyGroup(group: GroupId, done: Done): void {
     const found = this.#groups.get(group);
@@ -222,9 +236,10 @@ export class StateStore {
   }
 
   /**
-   * Empties a group, as if it had never been here: index 0, no records. For a replica that left and may come back one day.
-   * `done` when that is durable; the records go in the background. The host applies nothing to the group meanwhile; an
-   * entry that was being applied is forgotten. Errors: `full` (the group is as it was; ask again), the store's failure.
+   * Empties a group, as if it had never been here: index 0, no records. For a replica that left and may come
+   * back one day. `done` when that is durable; the records go in the background. The host applies nothing to
+   * the group meanwhile; an entry that was being applied is forgotten. Errors: `full` (the group is as it
+   * was; ask again), the store's failure.
    */
   resetGroup(group: GroupId, done: Done): void {
     const { state, imports } = this.#group(group);
@@ -236,16 +251,19 @@ export class StateStore {
     });
   }
 
-  /** Brings all changes, or those of some groups, to the store: `done` when everything applied before the call is there. */
+  /**
+   * Brings all changes, or those of some groups, to the store: `done` when everything applied before the call
+   * is there.
+   */
   flush(done: Done, groups?: readonly GroupId[]): void {
     const states = groups?.map((group) => this.#group(group).state);
     this.#flusher.flushAll((error) => this.#clock.defer(() => done(error)), states);
   }
 
   /**
-   * A snapshot of the group's present state (at the end of the entry that is being applied, if one is). The caller
-   * releases it. On a full disk it comes when there is space. Errors: `missing` when the group is deleted meanwhile, `io`
-   * when the store is closed, or the store's failure.
+   * A snapshot of the group's present state (at the end of the entry that is being applied, if one is). The
+   * caller releases it. On a full disk it comes when there is space. Errors: `missing` when the group is
+   * deleted meanwhile, `io` when the store is closed, or the store's failure.
    */
   exportSnapshot(group: GroupId, done: Done<SnapshotHandle>): void {
     const { state } = this.#group(group);
@@ -266,10 +284,11 @@ export class StateStore {
   }
 
   /**
-   * Stores one piece of a snapshot beside the group's state; durable when done. The last one replaces the state, at once
-   * and as a whole: between giving it here and its answer the host applies nothing to the group, and afterwards it goes on
-   * from the records' new `appliedIndex` and `meta`. A piece of another snapshot's start discards what there was of the
-   * former one. Errors: `full` (nothing happened; try again), `corrupt` (not a piece of a snapshot), the store's failure.
+   * Stores one piece of a snapshot beside the group's state; durable when done. The last one replaces the
+   * state, at once and as a whole: between giving it here and its answer the host applies nothing to the
+   * group, and afterwards it goes on from the records' new `appliedIndex` and `meta`. A piece of another
+   * snapshot's start discards what there was of the former one. Errors: `full` (nothing happened; try again),
+   * `corrupt` (not a piece of a snapshot), the store's failure.
    */
   importChunk(group: GroupId, snapshot: SnapshotId, chunk: SnapshotChunk, done: Done<ImportResult>): void {
     this.#group(group).imports.receive(snapshot, chunk, done);
@@ -280,12 +299,14 @@ export class StateStore {
     return this.#flusher.overlayBytes + this.#flusher.flushingBytes;
   }
 
-  /** The same of all changes that have reached it since it was opened. */
+  /** Total size of the changes flushed since the store was opened, measured like `overlayBytes`. */
   get flushedBytes(): number {
     return this.#flusher.flushedBytes;
   }
 
-  /** By how much more than usual waits for the store: 0 while it keeps up, 1 at twice the usual, 2 at three times. */
+  /**
+   * The flush backlog beyond the usual: 0 while the store keeps up, 1 at twice the usual, 2 at three times.
+   */
   get lag(): number {
     return Math.max(0, this.overlayBytes() / (USUAL_FLUSHES * this.#limits.flushBytes) - 1);
   }
@@ -295,7 +316,7 @@ export class StateStore {
     return this.overlayBytes() > this.#limits.overlayBytes;
   }
 
-  /** Room is short: gives back some of what deleted records still take. */
+  /** Reclaims some of the space of deleted records. Call when space is short. */
   reclaim(): void {
     if (this.#closing || this.#failed !== null || this.#store.reclaim === undefined) return;
     this.#loading(1);
@@ -305,17 +326,17 @@ export class StateStore {
     });
   }
 
-  /** Why nothing reaches the store at present; a full disk, mostly. Passes by itself. */
+  /** Why flushing is temporarily blocked, usually a full disk; null if it is not. */
   get problem(): string | null {
     return this.#flusher.problem ?? this.#purger.problem;
   }
 
-  /** Nothing will, until it is closed and opened anew. */
+  /** Flushing is blocked until the store is reopened. */
   get isStuck(): boolean {
     return this.#store.isStuck === true;
   }
 
-  /** Why nothing ever will again. */
+  /** The error that has failed the store permanently, if any. */
   get failed(): DiskError | null {
     return this.#failed;
   }
@@ -332,8 +353,9 @@ export class StateStore {
   }
 
   /**
-   * Flushes what can be flushed within a second, and closes the store. What cannot be (a slow or full disk, a failed store, an
-   * entry that is not applied as a whole) is in the log and is applied again after the next start.
+   * Flushes what can be flushed within a second, and closes the store. What cannot be (a slow or full disk, a
+   * failed store, an entry that is not applied as a whole) is in the log and is applied again after the next
+   * start.
    */
   close(done: Done): void {
     this.#closing = true;
@@ -488,7 +510,9 @@ export class StateStore {
     );
   }
 
-  /** Keys come in order: the format, destroyed groups, then group by group; a group's generations come first. */
+  /**
+   * Keys come in order: the format, destroyed groups, then group by group; a group's generations come first.
+   */
   #restoreEntry({ key, value }: StoreEntry): void {
     const entry = keys.parseControlKey(key);
     if (entry.kind === "format" || entry.kind === "value-mark") return;

@@ -1,9 +1,10 @@
 /**
  * Stopping and pausing a child process that runs Kvorum.
  *
- * Windows has no signals between processes: `child.kill("SIGTERM")` ends the child at once, and SIGSTOP does not exist.
- * There the parent sends its order over Node's IPC channel, and the child carries it out itself (`obeyParent`). A child
- * pauses in a blocking read from a pipe, which returns when the parent writes a byte, or dies.
+ * Windows has no signals between processes: `child.kill("SIGTERM")` ends the child at once, and SIGSTOP does
+ * not exist. There the parent sends its order over Node's IPC channel, and the child carries it out itself
+ * (`obeyParent`). A child pauses in a blocking read from a pipe, which returns when the parent writes a byte,
+ * or dies.
  */
 import type { ChildProcess } from "node:child_process";
 import { readSync } from "node:fs";
@@ -22,7 +23,10 @@ const RESUME_DESCRIPTOR = 4;
 /** What has to follow "ipc" in the `stdio` of a child that may be paused. */
 export const PAUSE_STDIO: readonly "pipe"[] = HAS_SIGNALS ? [] : ["pipe"];
 
-/** A detached process on Windows cannot write to its parent's console, so the parent has to pass its output on. */
+/**
+ * A detached process on Windows cannot write to its parent's console, so the parent has to pass its output
+ * on.
+ */
 export const detachedStderr = (): "pipe" | "inherit" => (IS_WINDOWS && isatty(2) ? "pipe" : "inherit");
 
 /** Asks the child to end gracefully. It needs an IPC channel. */
@@ -55,8 +59,8 @@ function send(child: ChildProcess, order: Order): void {
 }
 
 /**
- * In the child: carries out the orders above from now on. Node keeps messages only until the first listener comes, so
- * whoever listens to the channel calls this at the same time.
+ * In the child: carries out the orders above from now on. Node keeps messages only until the first listener
+ * comes, so whoever listens to the channel calls this at the same time.
  */
 export function obeyParent(): void {
   if (process.connected === true && !process.listeners("message").includes(obey)) process.on("message", obey);

@@ -6,10 +6,16 @@ import { IS_LINUX, IS_MACOS, IS_WINDOWS } from "./system.ts";
 /** Windows flushes only what is open for writing, which a folder cannot be. NTFS journals names by itself. */
 export const SYNCS_FOLDERS = !IS_WINDOWS;
 
-/** Whether `O_DIRECT` exists and `O_DSYNC` reaches the drive. On macOS it leaves the data in the drive's cache. */
+/**
+ * Whether `O_DIRECT` exists and `O_DSYNC` reaches the drive. On macOS it leaves the data in the drive's
+ * cache.
+ */
 export const HAS_DIRECT_WRITES = IS_LINUX;
 
-/** Windows has access control lists instead, which new files inherit from their folder. Node makes up the modes. */
+/**
+ * Windows has access control lists instead, which new files inherit from their folder. Node makes up the
+ * modes.
+ */
 export const HAS_FILE_MODES = !IS_WINDOWS;
 
 /** Windows has no limit that a process reaches. */
@@ -21,16 +27,16 @@ export const FOLLOW_FILE = IS_WINDOWS ? "Get-Content -Wait" : "tail -f";
 const IN_USE: ReadonlySet<unknown> = new Set(["EPERM", "EACCES", "EBUSY"]);
 
 /**
- * Whether Windows refused a file because somebody has it open, or is deleting it. That passes, and says nothing about
- * the file's content. A lack of rights has the same codes.
+ * Whether Windows refused a file because somebody has it open, or is deleting it. That passes, and says
+ * nothing about the file's content. A lack of rights has the same codes.
  */
 export const isHeldByOthers = (error: unknown): boolean =>
   IS_WINDOWS && IN_USE.has((error as NodeJS.ErrnoException | null)?.code);
 
 /**
- * Whether LevelDB's own sync reaches the medium. On macOS it calls fsync(2), which leaves the data in the drive's
- * cache. Node's sync uses `F_FULLFSYNC` there, which persists all that was synced on that drive before, of whatever
- * file.
+ * Whether LevelDB's own sync reaches the medium. On macOS it calls fsync(2), which leaves the data in the
+ * drive's cache. Node's sync uses `F_FULLFSYNC` there, which persists all that was synced on that drive
+ * before, of whatever file.
  */
 export const LEVELDB_FLUSHES_DRIVE = !IS_MACOS;
 

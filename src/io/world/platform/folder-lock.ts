@@ -1,14 +1,15 @@
 /**
- * Gives a folder to one holder at a time, without changing it. The system takes the lock back when its process dies,
- * however it dies. A file with a process id cannot do that: kill -9 leaves it, ids come back, and every container has
- * a process 1.
+ * Gives a folder to one holder at a time, without changing it. The system takes the lock back when its
+ * process dies, however it dies. A file with a process id cannot do that: kill -9 leaves it, ids come back,
+ * and every container has a process 1.
  *
  * The lock has two parts:
- *  - A listening socket, named after the folder's device and inode, so that the path does not matter. It exists
- *    everywhere, and earlier versions of Kvorum know no other lock. But it is seen only within one network namespace
- *    (Linux) or one temporary folder (macOS).
- *  - flock(2) on the folder, which all containers and users of a machine see. Node has no call for it: macOS takes it
- *    while opening, and on Linux the program `flock` takes it on a descriptor that it shares with this process.
+ * - A listening socket, named after the folder's device and inode, so that the path does not matter. It
+ *   exists everywhere, and earlier versions of Kvorum know no other lock. But it is seen only within one
+ *   network namespace (Linux) or one temporary folder (macOS).
+ * - flock(2) on the folder, which all containers and users of a machine see. Node has no call for it: macOS
+ *   takes it while opening, and on Linux the program `flock` takes it on a descriptor that it shares with
+ *   this process.
  */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -33,7 +34,10 @@ const O_EXLOCK = 0x20;
 /** The length of `sun_path` on Linux. */
 const SOCKET_ADDRESS_BYTES = 108;
 
-/** Null: somebody else holds it, in this process or another. The lock keeps no process alive. */
+/**
+ * Returns null if the lock is already held, in this process or another. The lock does not keep the process
+ * alive.
+ */
 export async function tryLockFolder(path: string): Promise<FolderLock | null> {
   const { dev, ino } = await stat(path, { bigint: true });
   const held: Release[] = [];
@@ -61,8 +65,8 @@ function socketsFor(name: string): (() => Promise<Release | null>)[] {
   const address = filelessSocket(name);
   if (address === null) return [() => listenOnFile(join(tmpdir(), `${name}.sock`))];
   if (!REFUSES_TAKEN_ADDRESSES) return [async () => ((await isAnswered(address)) ? null : listenOn(address))];
-  // Node.js 20 fills an abstract address up with zeros, and later versions do not, which makes it another address.
-  // They listen on both. Bun refuses an address of the full length.
+  // Node.js 20 fills an abstract address up with zeros, and later versions do not, which makes it another
+  // address. They listen on both. Bun refuses an address of the full length.
   const takesBoth = IS_LINUX && !IS_BUN && Number.parseInt(process.versions.node, 10) >= 22;
   const addresses = takesBoth ? [address.padEnd(SOCKET_ADDRESS_BYTES, "\0"), address] : [address];
   return addresses.map((each) => () => listenOn(each));
@@ -78,7 +82,7 @@ async function listenOnFile(file: string): Promise<Release | null> {
 
 function listenOn(path: string): Promise<Release | null> {
   return new Promise((done, failed) => {
-    // Nothing is said on this socket. Whoever connects only wants to know whether somebody is there.
+    // No data is exchanged: a client connects only to check whether the lock is held.
     const server = createServer((socket) => socket.destroy());
     server.once("error", (error: NodeJS.ErrnoException) => {
       if (error.code === "EADDRINUSE") done(null);
@@ -104,7 +108,7 @@ function isAnswered(file: string): Promise<boolean> {
   });
 }
 
-/** A number is the descriptor that holds the lock until it is closed. */
+/** Returns the descriptor that holds the lock until it is closed, or why there is none. */
 async function flock(folder: string): Promise<number | "taken" | "unsupported"> {
   if (IS_MACOS) {
     try {

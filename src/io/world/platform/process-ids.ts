@@ -3,8 +3,8 @@ import { readFile } from "node:fs/promises";
 import { hostname } from "node:os";
 
 /**
- * Whether a process other than this one has the id. It need not be the one that had it earlier. Whoever finds its own
- * id in a file that it has not written has a predecessor in a container, where every run gets the same id.
+ * Whether another process has this id; ids may be reused. A process that finds its own id in a file that it
+ * did not write had a predecessor in a container, where every run gets the same id.
  */
 export function isAnotherProcess(pid: number): boolean {
   if (!(pid > 0) || pid === process.pid) return false;
@@ -16,7 +16,8 @@ export function isAnotherProcess(pid: number): boolean {
 }
 
 /**
- * Equal for processes that see each other's locks. On Linux it is the running kernel's, whatever containers are named.
+ * Equal for processes that see each other's locks. On Linux it is the running kernel's, whatever containers
+ * are named.
  */
 export const machineId = (): Promise<string> =>
   readFile("/proc/sys/kernel/random/boot_id", "utf8").then((id) => id.trim(), hostname);

@@ -1,6 +1,6 @@
 /**
- * Renaming that waits for others. Windows refuses to replace a file, or to move a folder, while anybody has it open,
- * and virus scanners and indexers open every new file for a moment. Elsewhere these are Node's own functions.
+ * Renaming with retries. Windows refuses to replace a file or move a folder while it is open, and virus
+ * scanners and indexers briefly open every new file. On other systems these are Node's own functions.
  */
 import * as fs from "node:fs";
 import { isHeldByOthers } from "./files.ts";

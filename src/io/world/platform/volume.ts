@@ -1,9 +1,10 @@
 /**
  * The size of a volume, and its free space.
  *
- * Linux counts blocks in units of `frsize`, while `bsize` is the best size of a transfer. Most file systems make them
- * equal, but the shared folders of Docker Desktop have 4 KiB and 1 MiB. Node.js 20 and 22, early releases of 24, and
- * Bun tell only `bsize`, so there the program `stat` is asked wherever the two may differ.
+ * Linux counts blocks in units of `frsize`, while `bsize` is the best size of a transfer. Most file systems
+ * make them equal, but the shared folders of Docker Desktop have 4 KiB and 1 MiB. Node.js 20 and 22, early
+ * releases of 24, and Bun tell only `bsize`, so there the program `stat` is asked wherever the two may
+ * differ.
  */
 import { execFile } from "node:child_process";
 import type { StatsFs } from "node:fs";
@@ -20,10 +21,12 @@ export interface Volume {
 const FUSE = 0x65735546;
 const USUAL_BLOCK_BYTES = 4096;
 
-/** What `stat` has answered, by path and kind of file system: a node looks at its free space again and again. */
+/**
+ * Caches the answers of `stat` by path and file system type, since a node checks its free space repeatedly.
+ */
 const knownBlockBytes = new Map<string, number>();
 
-/** Of the volume that holds `path`. Rejects with the system's error. */
+/** Measures the volume that holds `path`. Rejects with the system's error. */
 export async function volumeOf(path: string): Promise<Volume> {
   const stats = await statfs(path);
   const blockBytes = await blockBytesOf(path, stats);

@@ -1,11 +1,13 @@
 /**
- * A store that keeps large values in files of their own, so that LevelDB does not write them again with each of its merges. To everybody else
- * it is a store like any other.
+ * A store wrapper that keeps large values in separate files, so that LevelDB does not rewrite them in every
+ * compaction. This is transparent to callers.
  *
- *     write:  value -> file, synced -> one atomic batch: the record refers to the file, and the list of files has it -> done
- *     change: one atomic batch: the record is another one, or gone, and the file is off the list -> done -> nobody reads it -> file removed
+ *     write:  value -> synced file -> atomic batch (record refers to file, file is listed) -> done
+ *     change: atomic batch (record replaced or deleted, file unlisted) -> done
+ *             -> last reader ends -> file removed
  *
- * So a record never refers to a file that is not whole, and what a crash leaves behind is not on the list, and goes at the next start.
+ * So a record never refers to an incomplete file. Files left by a crash are not listed, and are removed at
+ * the next start.
  */
 import { binaryString } from "../../../../core/bytes.ts";
 import { DiskError } from "../../../../core/world.ts";
@@ -37,7 +39,7 @@ export interface FiledStoreOptions {
   readonly minBytes: number;
   /** The files in use, by the keys of their records as binary strings. */
   readonly files: Map<string, Reference>;
-  /** What the first write with a reference has to say beside it. */
+  /** Operations that must accompany the first write of a reference. */
   readonly announcement: readonly StoreOperation[];
   /** Files that nothing refers to. */
   readonly leftOver: readonly number[];
@@ -49,10 +51,10 @@ type Page = { readonly entries: readonly StoreEntry[]; readonly more: boolean };
 /** Records with files that are deleted by one step of `clear`. */
 const CLEAR_FILES = 64;
 
-/** What a write comes to when its large values are in files. */
+/** A write, rewritten so that its large values are references to files. */
 class Placement {
   readonly operations: StoreOperation[] = [];
-  /** What becomes of the list of files: null takes one off. */
+  /** Changes to the list of files; null removes an entry. */
   readonly changes = new Map<string, Reference | null>();
   /** Files of records that it changes. */
   readonly replaced: number[] = [];
@@ -91,7 +93,7 @@ export class FiledStore implements Store {
   readonly #leftOver: readonly number[];
   /** One at a time: which files a write replaces depends on the ones before. */
   readonly #writes = new OperationQueue();
-  /** Of a write, its next operations are looked at in the next turn. */
+  /** Spreads the processing of a write's operations over several turns. */
   readonly #placing: Pacer;
   #ranges = 0;
   #closing: Done | null = null;
@@ -179,7 +181,9 @@ export class FiledStore implements Store {
     });
   }
 
-  /** Records with files go by writes, which know what to do with these; then all the others. */
+  /**
+   * Deletes records with files through ordinary writes, which release the files, and then all other records.
+   */
   clear(from: Uint8Array, to: Uint8Array, done: Done<Uint8Array | null>): void {
     if (this.#files.size === 0) {
       this.#store.clear(from, to, done);
@@ -292,7 +296,7 @@ export class FiledStore implements Store {
 
   #written({ changes, replaced }: Placement, made: readonly Reference[], error: DiskError | null): void {
     if (error !== null) {
-      // Otherwise it is unknown whether the records refer to them: the next start will see.
+      // After any other error it is unknown whether records refer to the files; the next start decides.
       if (error.kind === "full" && !this.isStuck) this.#unneeded.add(made.map(({ file }) => file));
       return;
     }
@@ -304,7 +308,9 @@ export class FiledStore implements Store {
     this.#unneeded.add(replaced);
   }
 
-  /** Puts the values in place of the references. With them the page may be larger than was asked for: it ends earlier then. */
+  /**
+   * Replaces references by their values. The page is cut short if the values make it exceed the byte limit.
+   */
   #fill({ limitBytes }: StoreRange, page: Page, done: Done<Page>): void {
     const { entries, more } = page;
     if (!entries.some(({ value }) => this.#references.decode(value) !== null)) {

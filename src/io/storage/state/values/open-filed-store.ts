@@ -1,4 +1,4 @@
-/** Opens the files of a store: which ones there are, and whether all of them are whole. */
+/** Opens a store's value files: lists them and verifies that all are intact. */
 
 import { binaryString, CodecError } from "../../../../core/bytes.ts";
 import { DiskError } from "../../../../core/world.ts";
@@ -26,8 +26,8 @@ const MARK_BYTES = 16;
 const AT_ONCE = 3;
 
 /**
- * Errors: those of the store and the disk, `corrupt` when a file is damaged or missing, `foreign` when the store is a newer version's. Background
- * work begins with `start`.
+ * Errors: those of the store and the disk, `corrupt` when a file is damaged or missing, `foreign` when the
+ * store is a newer version's. Background work begins with `start`.
  */
 export function openFiledStore(options: OpenOptions, done: Done<FiledStore>): void {
   const { store, disk, clock, random, minBytes } = options;
@@ -41,7 +41,8 @@ export function openFiledStore(options: OpenOptions, done: Done<FiledStore>): vo
   }
   const isNew = mark === null;
   mark ??= random.bytes(MARK_BYTES);
-  // Only now older versions could misread the store, and have to refuse it.
+  // Older versions could misread the store only from this write on, so this is when they must start rejecting
+  // it.
   const announcement: StoreOperation[] = isNew
     ? [
         { type: "put", key: FORMAT_KEY, value: encodeFormat(FORMAT_VERSION) },

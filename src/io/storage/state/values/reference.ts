@@ -3,7 +3,8 @@
  *
  *     mark:16 file:u64 length:u32 crc32:u32
  *
- * The mark tells it from every value: 16 random bytes that the store drew for itself, and that nobody ever sees.
+ * The mark tells it from every value: 16 random bytes that the store drew for itself, and that nobody ever
+ * sees.
  */
 
 const MARK_BYTES = 16;
@@ -12,7 +13,7 @@ export const REFERENCE_BYTES = 32;
 export interface Reference {
   /** Numbers are never used again. */
   readonly file: number;
-  /** Of the value. */
+  /** The length of the value. */
   readonly length: number;
   readonly checksum: number;
 }
@@ -34,7 +35,7 @@ export class References {
     return bytes;
   }
 
-  /** Null for a value that stands for itself. */
+  /** Returns null for an inline value. */
   decode(value: Uint8Array): Reference | null {
     if (value.length !== REFERENCE_BYTES) return null;
     for (let i = 0; i < MARK_BYTES; i++) if (value[i] !== this.#mark[i]) return null;

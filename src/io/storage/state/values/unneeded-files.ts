@@ -1,13 +1,14 @@
 /**
- * Files that no record refers to any more. Somebody may still read the store as it was when one did: a file goes when all have ended who
- * began before. Whatever is left when the process ends, the next one finds.
+ * Removes files that no record refers to any more. A reader may still see an older state of the store, so a
+ * file is removed only after all earlier readers have finished. Files left at exit are found by the next
+ * process.
  */
 import type { Clock, DiskError, Done, TimerHandle } from "../../../../core/world.ts";
 import type { Millis } from "../../../../core/machine.ts";
 
 const RETRY: Millis = 1000;
 
-/** When somebody began to read. */
+/** The logical time at which a reader began. */
 export type Moment = number;
 
 interface Unneeded {
@@ -21,7 +22,7 @@ export class UnneededFiles {
   readonly #fail: (error: DiskError) => void;
   /** Rises whenever files are added. */
   #now: Moment = 0;
-  /** How many began at each moment, the earliest first. */
+  /** The number of readers that began at each moment, earliest first. */
   readonly #readers = new Map<Moment, number>();
   #files: Unneeded[] = [];
   #busy = false;
@@ -35,7 +36,7 @@ export class UnneededFiles {
     this.#fail = fail;
   }
 
-  /** Somebody reads what there is now, or what somebody else reads who began at `moment`, until `ended`. */
+  /** Registers a reader of the current state, or of an active reader's `moment`, until `ended` is called. */
   began(moment: Moment = this.#now): Moment {
     this.#readers.set(moment, (this.#readers.get(moment) ?? 0) + 1);
     return moment;

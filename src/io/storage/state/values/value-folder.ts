@@ -1,4 +1,7 @@
-/** The files with large values, each as it is: length and checksum stand in the record, and are compared whenever a file is read. */
+/**
+ * The files that hold large values, as raw bytes. Length and checksum are in the record, and are verified on
+ * every read.
+ */
 import { crc32 } from "../../platform.ts";
 import { DiskError } from "../../../../core/world.ts";
 import type { Clock, Disk, Done } from "../../../../core/world.ts";
@@ -6,10 +9,12 @@ import type { Reference } from "./reference.ts";
 
 export type ValueDisk = Pick<Disk, "write" | "readAll" | "readNow" | "list" | "discard">;
 
-/** Beside the files of LevelDB, which does not touch what it does not know: whoever moves or copies the store takes them along. */
+/**
+ * Inside LevelDB's folder, so that moving or copying the store includes them. LevelDB ignores unknown files.
+ */
 const FOLDER = "state/values";
 
-/** Of values whose checksums are made in one turn: some 0.5 ms. */
+/** Bytes checksummed per turn: about 0.5 ms. */
 const PIECE_BYTES = 1024 * 1024;
 
 const nameOf = (file: number): string => `${String(file).padStart(6, "0")}.value`;
@@ -100,7 +105,7 @@ function damageOf({ file, length, checksum }: Reference, value: Uint8Array): Dis
   return why === null ? null : new DiskError("corrupt", pathOf(file), why);
 }
 
-/** What a record refers to was there once. */
+/** A missing file is corruption, because a record refers to it. */
 const asDamage = (error: DiskError): DiskError =>
   error.kind === "missing"
     ? new DiskError("corrupt", error.path, "the file is missing, though a record refers to it")

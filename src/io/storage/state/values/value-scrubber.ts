@@ -1,4 +1,7 @@
-/** Reads the files of an open store again and again, as `io/storage/leveldb/scrubber.ts` does with its tables, and at the same pace. */
+/**
+ * Reads the files of an open store again and again, as `io/storage/leveldb/scrubber.ts` does with its tables,
+ * and at the same pace.
+ */
 import { untilNextPeriod } from "../../../../core/periods.ts";
 import type { Clock, DiskError, TimerHandle } from "../../../../core/world.ts";
 import type { Millis } from "../../../../core/machine.ts";
@@ -7,7 +10,7 @@ import type { UnneededFiles } from "./unneeded-files.ts";
 import type { ValueFolder } from "./value-folder.ts";
 
 const PAUSE: Millis = 5000;
-/** Between two pauses; the last file may exceed it. */
+/** Bytes read between two pauses; the last file may exceed this. */
 const BYTES = 2 * 1024 * 1024;
 
 export class ValueScrubber {
@@ -21,7 +24,7 @@ export class ValueScrubber {
   #timer: TimerHandle | null = null;
   #stopped = false;
 
-  /** `report` is called once, and ends it. */
+  /** `report` is called once and stops the scrubber. */
   constructor(
     clock: Clock,
     folder: ValueFolder,
@@ -60,7 +63,7 @@ export class ValueScrubber {
       this.#look(bytes);
       return;
     }
-    // While it is read it is not removed.
+    // Register as a reader, so that the file is not removed meanwhile.
     const moment = this.#unneeded.began();
     this.#folder.read(reference, (error) => {
       this.#unneeded.ended(moment);
