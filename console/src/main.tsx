@@ -1,3 +1,4 @@
+/** The console's entry point. */
 import "./ui/tokens.css";
 import "./ui/base.css";
 import "./ui/controls.css";

@@ -18,7 +18,7 @@ import { UsersPage } from "./users/page.tsx";
 export interface PageEntry {
   /** The first part of its addresses: `#/id/…`. */
   readonly id: string;
-  /** Under which older links reach it. */
+  /** A former id, which older links still use. */
   readonly formerId?: string;
   readonly title: string;
   readonly group: "Observe" | "Data" | "Coordination" | "Manage";

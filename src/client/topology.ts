@@ -1,3 +1,4 @@
+/** The cluster's topology in the form that the client uses. */
 import type { WireTopology } from "../api/wire/messages.ts";
 import type { Topology } from "./transport.ts";
 

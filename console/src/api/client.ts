@@ -43,7 +43,7 @@ export const unreachable = (status = 0): ApiError =>
     definite: false,
   });
 
-/** By path, since one proxy may serve several nodes. Not a cookie: no other page can make the browser send it. */
+/** Keyed by path, since one proxy may serve several nodes. Not a cookie, so other pages cannot send it. */
 const TOKEN = `kvorum-session:${location.pathname}`;
 
 export function setToken(token: string): void {
@@ -68,7 +68,9 @@ function segment(text: string): string {
   return encodeURIComponent(text);
 }
 
-/** The successful response as it is, for its headers or its stream. Throws an `ApiError`, or the signal's reason. */
+/**
+ * Returns the raw successful response, for its headers or stream. Throws `ApiError` or the signal's reason.
+ */
 export async function request<R extends Route>(
   route: R,
   ...[input, signal]: Arguments<R, AbortSignal>
@@ -90,7 +92,7 @@ export async function request<R extends Route>(
     throw unreachable();
   });
   if (response.ok) return response;
-  // What is not an error of ours comes from a proxy in front of the node.
+  // An error in another format comes from a proxy in front of the node.
   const answer = (await response.json().catch(() => null)) as { error?: Problem } | null;
   throw answer?.error?.code === undefined
     ? unreachable(response.status)

@@ -1,3 +1,5 @@
+/** A parser of server-sent events. */
+
 export interface ServerEvent {
   readonly event: string;
   readonly id: string | undefined;
@@ -5,7 +7,10 @@ export interface ServerEvent {
   readonly data: unknown;
 }
 
-/** Takes the text of a node's event stream in pieces of any size, and returns the events that each completes. */
+/**
+ * Returns an incremental parser: it takes chunks of an event stream, and returns the events that each
+ * completes.
+ */
 export function eventParser(): (text: string) => ServerEvent[] {
   let unfinished = "";
   const fields = new Map<string, string>();

@@ -5,7 +5,7 @@ import { eventParser, type ServerEvent } from "./event-parser.ts";
 import { recheckSession } from "./queries.ts";
 
 const RETRY_MS = 2_000;
-/** Nodes send a heartbeat every ten seconds: a longer silence is a node that hangs, or a lost connection. */
+/** Nodes send a heartbeat every ten seconds; a longer silence means a hung node or a lost connection. */
 const SILENCE_MS = 20_000;
 
 /** The events of one connection. */

@@ -1,3 +1,5 @@
+/** The console's access to the HTTP API. */
+
 export * from "./client.ts";
 export * from "./event-parser.ts";
 export * from "./events.ts";

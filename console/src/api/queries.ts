@@ -1,4 +1,4 @@
-/** What pages read, cached and kept fresh by react-query. */
+/** API queries, cached and refreshed by react-query. */
 import {
   keepPreviousData,
   MutationCache,
@@ -11,7 +11,7 @@ import { type Arguments, call, hasCode, type Output, type Route } from "./client
 
 export const SESSION_KEY = ["session"];
 
-/** These errors concern the whole console, which learns more by asking for its session. */
+/** Refetches the session after errors that affect the whole console. */
 export function recheckSession(error: unknown): void {
   if (hasCode(error, "unauthenticated", "unreachable", "console-read-only"))
     void queryClient.invalidateQueries({ queryKey: SESSION_KEY }, { cancelRefetch: false });
@@ -32,7 +32,7 @@ export const queryClient: QueryClient = new QueryClient({
 });
 
 interface Reading {
-  /** Asks again this often, while the tab is visible. */
+  /** The polling interval while the tab is visible. */
   readonly everyMs?: number;
   readonly enabled?: boolean;
   /** Shows the last answer while one for another input is on its way. */

@@ -1,4 +1,4 @@
-/** Who is logged in and whether this console may write. The node decides both; this is its last answer. */
+/** The logged-in user, and whether the console may write, as last reported by the node. */
 import { useQuery, type UseQueryResult } from "@tanstack/react-query";
 import { createContext, use } from "react";
 import { Access } from "../../../src/server/security/access.ts";
@@ -8,7 +8,7 @@ import { queryClient, SESSION_KEY } from "./queries.ts";
 export type Session = Output<"GET /v1/console">;
 
 const ASK_EVERY_MS = 5_000;
-/** A paused node accepts connections and says nothing. */
+/** A timeout, because a paused node accepts connections but never answers. */
 const SILENCE_MS = 5_000;
 
 export const SessionContext = createContext<Session | null>(null);
@@ -24,7 +24,7 @@ export const useSessionQuery = (): UseQueryResult<Session> =>
     refetchOnWindowFocus: true,
   });
 
-/** A role in one keyspace, or without one in all. */
+/** A required role, in one keyspace or, if none is given, in all. */
 export interface Need {
   readonly role: "read" | "write" | "admin";
   readonly keyspace?: string;
@@ -39,7 +39,7 @@ const refresh = (): Promise<void> => queryClient.invalidateQueries({ queryKey: S
 
 export async function logIn(name: string, password: string): Promise<void> {
   setToken((await call("POST /v1/console/login", { body: { name, password } })).token);
-  // Nothing that the previous user saw may show up.
+  // Drop the previous user's cached data.
   await queryClient.resetQueries();
 }
 
@@ -47,7 +47,7 @@ export async function logOut(): Promise<void> {
   try {
     await call("POST /v1/console/logout", {}, AbortSignal.timeout(SILENCE_MS));
   } finally {
-    // Also if the node is gone: nothing of this user stays in the tab.
+    // Clear the user's data from the tab even if the node is unreachable.
     sessionStorage.clear();
     location.reload();
   }

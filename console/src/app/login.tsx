@@ -1,3 +1,4 @@
+/** The login form. */
 import { useMutation } from "@tanstack/react-query";
 import { type ReactNode, useState } from "react";
 import { logIn } from "../api/index.ts";

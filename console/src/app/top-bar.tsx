@@ -1,4 +1,4 @@
-/** What is always in sight: which cluster this is, whether it can be changed, and whether the node answers. */
+/** The top bar: the cluster's name, whether writes are allowed, and whether the node answers. */
 import type { ReactNode } from "react";
 import { allowWrites, useSession } from "../api/index.ts";
 import { Button, formatTime, Notice, notify, unlock, usePlace } from "../ui/index.ts";
@@ -33,7 +33,7 @@ const MOST_LINKS = 4;
 
 export function Unreachable({ sinceMs }: { readonly sinceMs: number }): ReactNode {
   const { node, others } = useSession();
-  // The links lead to the same place at the other nodes, so they follow the visitor.
+  // The links point to the current page at other nodes, so they must update on navigation.
   usePlace();
   const links = others.slice(0, MOST_LINKS).map(({ name, url }) => (
     <a key={name} className="button small" href={url + location.hash}>

@@ -1,9 +1,10 @@
+/** A live feed of the messages on pub/sub channels. */
 import { type ReactNode, useState } from "react";
 import { type Output, type ServerEvent, useEvents } from "../api/index.ts";
 import { base64url, type JsonBytes, Line, lineOf } from "../listing/index.ts";
 import { Button, Card, type Column, Empty, ErrorNotice, formatTime, plural, Table } from "../ui/index.ts";
 
-/** Nobody reads faster, and a busy channel must not keep the node busy. */
+/** A rate limit: users cannot read faster, and a busy channel must not load the node. */
 const PER_SECOND = 20;
 const KEPT = 200;
 const KEPT_CHARACTERS = 2_000;
@@ -11,7 +12,7 @@ const KEPT_CHARACTERS = 2_000;
 interface Heard {
   readonly serial: number;
   readonly at: number;
-  /** Null: `text` is a remark about the stream. */
+  /** Null if `text` is a notice about the stream. */
   readonly channel: JsonBytes | null;
   readonly text: string;
 }

@@ -1,3 +1,4 @@
+/** The Channels page: lists pub/sub channels, and publishes to them. */
 import { type ReactNode, useState } from "react";
 import { call, type Output, useApi, useSession } from "../api/index.ts";
 import {
@@ -99,7 +100,7 @@ export function ChannelsPage(): ReactNode {
   );
 }
 
-/** With an example that reaches this cluster. */
+/** The empty state, with an example that connects to this cluster. */
 function NobodyListens(): ReactNode {
   const { node, user } = useSession();
   const nodes = useApi("GET /v1/cluster").data?.nodes.filter(({ resp }) => resp !== "") ?? [];
@@ -137,7 +138,7 @@ function Subscriptions(): ReactNode {
   );
 }
 
-/** Without a channel it asks for one. */
+/** The publish form. Asks for a channel if none is given. */
 function Publish({ channel }: { readonly channel: JsonBytes | null }): ReactNode {
   const [typed, setTyped] = useState("");
   const [message, setMessage] = useState("");

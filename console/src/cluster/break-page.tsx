@@ -1,4 +1,4 @@
-/** Faults by a click, under `kvorum dev`. */
+/** The fault injection page, available under `kvorum dev`. */
 import { type ReactNode, useEffect } from "react";
 import { call, hasRole, type Input, type Output, useApi, useSession } from "../api/index.ts";
 import { useLive } from "../live/use-live.ts";
@@ -40,7 +40,7 @@ export function BreakPage(): ReactNode {
   );
 }
 
-/** A page that a node serves could not bring that node back. */
+/** Links to another port: a page served by a node could not restart that node. */
 function MoveTo({ port }: { readonly port: number }): ReactNode {
   useEffect(() => location.replace(`http://${location.hostname}:${port}/${location.hash}`), [port]);
   return <Loading label={`Moving to port ${port}, which outlives the nodes…`} />;

@@ -15,7 +15,7 @@ import "./cluster.css";
 
 const TREND_MS = 5 * 60_000;
 
-/** As after loading a page: the link that was followed is gone. */
+/** Scrolls to the top as after a page load, since the link that was followed is gone. */
 function startAtTop(view: HTMLElement | null): void {
   scrollTo(0, 0);
   if (document.activeElement === document.body) view?.closest("main")?.focus({ preventScroll: true });

@@ -1,4 +1,4 @@
-/** What happened: one line for a cause, which opens to its effects. */
+/** The cluster's events: one line per cause, which expands to its effects. */
 import type { ReactNode } from "react";
 import { alike } from "../../../src/node/report/phrases.ts";
 import type { Output } from "../api/index.ts";

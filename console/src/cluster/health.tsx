@@ -1,4 +1,4 @@
-/** What is wrong right now, and what to do. */
+/** The cluster's current problems and their remedies. */
 import type { ReactNode } from "react";
 import { Badge, useFirst } from "../ui/index.ts";
 import { Freshness, HEALTH_TONES, type LiveOverview } from "./overview.tsx";

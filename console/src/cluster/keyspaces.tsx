@@ -1,3 +1,4 @@
+/** The cluster's keyspaces with their shard maps, and the detail of one keyspace. */
 import type { ReactNode } from "react";
 import { useApi } from "../api/index.ts";
 import { Badge, Card, Empty, Facts, formatCount, Loaded, plural, useFirst } from "../ui/index.ts";
@@ -65,7 +66,10 @@ function Summary({ keyspace: { replication, shards, hasLeaders } }: Pick<Props, 
   );
 }
 
-/** In the leaders' colours. The squares of a dense map are for the mouse; the table of shards has the same links. */
+/**
+ * Shards coloured by leader. A dense map's squares are for the mouse only; the shard table has the same
+ * links.
+ */
 function ShardMap({ overview, keyspace: { name, shards, hasLeaders } }: Props): ReactNode {
   const colors = colorsOf(overview);
   const isDense = shards.length > MOST_TILES;

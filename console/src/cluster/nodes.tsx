@@ -1,3 +1,4 @@
+/** The cluster's nodes, and the detail of one node. */
 import type { ReactNode } from "react";
 import type { MetricsHistory, Series } from "../../../src/server/history/series.ts";
 import { useSession } from "../api/index.ts";

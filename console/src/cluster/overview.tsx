@@ -24,7 +24,7 @@ export const keyspaceHref = (keyspace: Keyspace): string =>
 
 const NODE_COLORS = 6;
 
-/** By name, for the attribute `data-node`. */
+/** Maps node names to colours, for the attribute `data-node`. */
 export const colorsOf = ({ nodes }: Overview): ReadonlyMap<string, number> =>
   new Map(nodes.map(({ name }, index) => [name, (index % NODE_COLORS) + 1]));
 
@@ -39,7 +39,7 @@ export function ledBy({ keyspaces }: Overview, node: string): string {
   return parts.filter(Boolean).join(" and ") || "nothing";
 }
 
-/** Says why what is shown is missing or old. */
+/** Explains why the data shown is missing or stale. */
 export function Freshness({ live: { data, error, state } }: { readonly live: LiveOverview }): ReactNode {
   if (state !== "offline" && error === null) return data === undefined && <Loading />;
   return (

@@ -1,4 +1,4 @@
-/** The last minute of a writing and a reading client at each node. */
+/** The last minute of read and write probes at each node. */
 import { type ReactNode, useState } from "react";
 import { type Output, useApi } from "../api/index.ts";
 import { Badge, Card, formatDuration, formatTime, KeyspacePicker, Loaded, Table } from "../ui/index.ts";
@@ -7,7 +7,7 @@ type Report = Output<"POST /v1/dev/probes">;
 type Lane = Report["lanes"][number];
 
 const TONES = { ok: "good", slow: "warn", error: "bad" } as const;
-/** In percent, so that colour is not all that tells them apart. */
+/** Bar heights in percent, so that states differ in more than colour. */
 const HEIGHTS = { ok: 30, slow: 65, error: 100 };
 
 const spanText = ({ from, to, outcome, detail }: Lane["spans"][number]): string =>

@@ -1,3 +1,4 @@
+/** The table of shards, and the detail of one shard. */
 import { type ReactNode, useState } from "react";
 import { call, useApi } from "../api/index.ts";
 import {

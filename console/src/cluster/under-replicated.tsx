@@ -1,4 +1,4 @@
-/** The shards that lack a replica, one row for all that lack the same. */
+/** Under-replicated shards, grouped by the replicas that they lack. */
 import type { ReactNode } from "react";
 import { alike } from "../../../src/node/report/phrases.ts";
 import { Badge, Card, formatCount, plural, Table, useFirst } from "../ui/index.ts";

@@ -102,7 +102,7 @@ function Vital({ title, value, trend = [], children }: VitalProps): ReactNode {
   );
 }
 
-/** From zero to the greatest value, beginning at the first known one; what is unknown later leaves a gap. */
+/** Scaled from zero to the maximum. Starts at the first known value; later unknown values leave gaps. */
 function Sparkline({ values }: { readonly values: readonly (number | null)[] }): ReactNode {
   const known = values.slice(
     Math.max(

@@ -1,4 +1,4 @@
-/** The changes of the keys that fit the search, as they happen. */
+/** A live feed of changes to the keys that match the search. */
 import { type ReactNode, useEffect, useMemo, useRef, useState } from "react";
 import { isReplication, hasRevisions } from "../../../src/core/replications.ts";
 import { compileGlob } from "../../../src/data/engine/glob.ts";
@@ -11,7 +11,7 @@ import { patternOf, plainPrefix } from "./text/search.ts";
 
 const ROUTE = "GET /v1/keyspaces/{keyspace}/watch";
 const KEPT = 50;
-/** Nobody can read more, and the node would work for nothing. */
+/** A rate limit: users cannot read more, so the node's work would be wasted. */
 const MOST_PER_SECOND = 2000;
 
 type Row = Output<typeof ROUTE>["changes"][number] & { readonly id: number; readonly at: number };
@@ -52,7 +52,7 @@ function Feed(): ReactNode {
       inbox.heard = 0;
       const fresh = inbox.rows.splice(0).toReversed();
       if (fresh.length > 0) setRows((earlier) => [...fresh, ...earlier].slice(0, KEPT));
-      // A search that is under way may have missed the change, and is not to be cut short every second.
+      // Wait for a running search: it may have missed the change, but must not be restarted every second.
       if (inbox.listedId === inbox.lastId || isScanning("keys")) return;
       inbox.listedId = inbox.lastId;
       void refresh("keys");

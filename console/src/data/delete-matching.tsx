@@ -1,4 +1,4 @@
-/** Deleting all keys that fit the search: first what and how many, then the progress. */
+/** Deletes all keys that match the search: a confirmation with their number, then the progress. */
 import { type ReactNode, useCallback, useEffect, useId, useRef, useState } from "react";
 import { ApiError, call, type Output } from "../api/index.ts";
 import {
@@ -37,7 +37,7 @@ interface Progress {
 }
 
 export function DeleteMatching({ place }: { readonly place: DataPlace }): ReactNode {
-  // A copy: Back must not change the pattern under a deletion that was agreed to.
+  // A copy, so that the Back button cannot change the pattern of a confirmed deletion.
   const [target, setTarget] = useState<DataPlace | null>(null);
   return (
     <>

@@ -1,4 +1,4 @@
-/** Searching a keyspace: how many keys match, and these as a tree or a page at a time. */
+/** Searches a keyspace: counts the matching keys, and shows them as a tree or a paged list. */
 import { type ReactNode, useEffect, useState } from "react";
 import { call, useApi } from "../api/index.ts";
 import { Button, Field, formatCount, navigate, Pager, plural, Select } from "../ui/index.ts";
@@ -11,7 +11,7 @@ import { type Counts, PAGE_KEYS, searchInput, useCounts } from "./searching.ts";
 import { inUrl } from "./text/bytes.ts";
 import { isPrefix, placeOf } from "./text/search.ts";
 
-/** Beyond these the node's counts are not exact. */
+/** The node's counts are exact only for this many of the largest groups. */
 const LARGEST_GROUPS = 100;
 const FIRST_GROUPS = 6;
 /** Counting reads every key, and opening a page should cost the node little. */
@@ -24,7 +24,7 @@ export function KeyList({ keyspaces }: { readonly keyspaces: readonly string[] }
   useEffect(() => setTyped(q), [q]);
   const counts = useCounts(place, FIRST_COUNTING_STEPS);
   const isTree = place.view === undefined && isPrefix(q);
-  // Only new input can name a keyspace: the folder `jobs:` in the keyspace `jobs` must not turn into all its keys.
+  // Only new input can name a keyspace: the folder `jobs:` in the keyspace `jobs` must not match all keys.
   const next = typed === q ? { keyspace, q } : placeOf(typed, keyspace, keyspaces);
   const search = (): void => {
     if (typed === q) scanAnew();

@@ -9,13 +9,13 @@ import { type Counts, PAGE_KEYS, searchInput, useCounts } from "./searching.ts";
 import { binaryOf, type Bytes, fromBinary, inUrl, labelOf } from "./text/bytes.ts";
 import { searchFor } from "./text/search.ts";
 
-/** Each open folder costs a count, so the way to the open key unfolds by itself only this far. */
+/** Each open folder costs a count, so the path to the open key expands automatically only to this depth. */
 const MAX_UNFOLDED_DEPTH = 4;
 
 interface LevelProps {
   readonly q: string;
   readonly counts: Counts;
-  /** Bytes at the beginning of each name that the folders above show already. */
+  /** The length in bytes of the prefix that the parent folders already show. */
   readonly shown: number;
   readonly depth: number;
 }

@@ -1,4 +1,4 @@
-/** The address of the Data page. */
+/** The URL parameters of the Data page. */
 import { href, usePlace } from "../ui/index.ts";
 import type { KeyType } from "./key/calls.ts";
 import { type Bytes, fromBinary } from "./text/bytes.ts";

@@ -1,12 +1,12 @@
-/** Scans go on by one bounded request after the other, so the node stops working as soon as the page stops asking. */
+/** Scans as a series of bounded requests, so that the node stops working as soon as the page stops asking. */
 import { useInfiniteQuery } from "@tanstack/react-query";
 import { type ReactNode, useEffect, useState } from "react";
 import { queryClient } from "../api/index.ts";
 import { Button, ErrorNotice } from "../ui/index.ts";
 
-/** Then it waits to be told to go on. */
+/** After this many steps, a scan pauses until the user continues it. */
 const STEPS_UNASKED = 50;
-/** A longer scan is not repeated unasked. */
+/** A scan with more steps is not refreshed automatically. */
 const STEPS_REFRESHED = 1;
 
 interface Step {
@@ -19,14 +19,14 @@ interface Scanning<T> {
   readonly step: (cursor: string | undefined, signal: AbortSignal) => Promise<T>;
   readonly isEnough?: (steps: readonly T[]) => boolean;
   readonly everyMs?: number;
-  /** Steps before its first pause, for a scan that nobody has asked for. */
+  /** Steps before the first pause, for a scan that the user did not request. */
   readonly firstSteps?: number;
 }
 
 export interface Scan<T> {
   readonly steps: readonly T[];
   readonly state: "running" | "stopped" | "done";
-  /** Once it is done: where the next page begins. */
+  /** The cursor of the next page, once the scan is done. */
   readonly next: string | null;
   readonly error: Error | null;
   readonly stop: () => void;
@@ -80,7 +80,7 @@ export function useScan<T extends Step>({
   };
 }
 
-/** Short scans only. Resolves when the page has the answers. */
+/** Repeats short scans only. Resolves when the page has the results. */
 export const refresh = (what: "keys" | "prefixes" | "contents"): Promise<void> =>
   queryClient.invalidateQueries({ queryKey: ["scan", what] });
 

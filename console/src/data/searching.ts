@@ -1,4 +1,4 @@
-/** Asking the node about the keys that fit a search. */
+/** Queries for the keys that match a search. */
 import { call, type Input } from "../api/index.ts";
 import type { DataPlace } from "./place.ts";
 import { type Scan, useScan } from "./scan.tsx";
@@ -17,11 +17,11 @@ export const searchInput = (
 
 export interface Counts {
   readonly scan: Scan<{ readonly cursor: string | null }>;
-  /** So far. */
+  /** The keys counted so far. */
   readonly total: number;
-  /** By the search that finds the group. */
+  /** Counts, keyed by the search that finds each group. */
   readonly groups: ReadonlyMap<string, number>;
-  /** The group that the count has not got through yet. */
+  /** The group that is still being counted. */
   readonly unfinished: string | undefined;
 }
 

@@ -1,3 +1,4 @@
+/** The Ledgers page: the list of ledgers, and the entries of one. */
 import type { ReactNode } from "react";
 import { headText } from "../../../src/data/types/ledger/verify.ts";
 import { call, type Output, useApi } from "../api/index.ts";
@@ -63,7 +64,10 @@ export const LedgersPage = (): ReactNode => (
   />
 );
 
-/** The newest first. The node reads forwards and stops after 1 MiB, so large entries make the page start later. */
+/**
+ * Returns entries newest first. The node reads forwards and stops after 1 MiB, so with large entries the page
+ * starts later.
+ */
 async function entriesBefore(
   at: Keyed["at"],
   before: number | undefined,

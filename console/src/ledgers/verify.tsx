@@ -1,4 +1,4 @@
-/** A replica recomputes its own hashes. Proofs are checked here, by the code of the typed client. */
+/** Ledger verification: a replica recomputes its hashes, and the typed client's code checks proofs here. */
 import { type ReactNode, useEffect, useMemo, useState } from "react";
 import { verifyReceipt } from "../../../src/client/ledger/receipts.ts";
 import { headText, parseHead, verifyConsistency } from "../../../src/data/types/ledger/verify.ts";

@@ -16,7 +16,7 @@ interface FormButtonProps<Values> extends Pick<ButtonProps, "variant" | "small">
   readonly title?: string;
   readonly need: Need;
   readonly initial: Values;
-  /** `once` stays the same until a value changes, so that a retry after a lost answer is not done twice. */
+  /** `once` is stable until a value changes, so that a retry after a lost reply is not applied twice. */
   readonly submit: (values: Values, once: { readonly "idempotency-key": string }) => Promise<unknown>;
   readonly done?: string;
   readonly children: (bind: Bind<Values>) => ReactNode;

@@ -1,3 +1,4 @@
+/** The layout shared by list pages and their detail pages. */
 import { type ReactNode, useEffect, useRef, useState } from "react";
 import {
   Button,
@@ -18,16 +19,16 @@ import "./listing.css";
 export const REFRESH = { everyMs: 5_000 };
 
 export interface Subject {
-  /** Of the page. */
+  /** The page's id. */
   readonly id: string;
   readonly title: string;
   readonly description: string;
-  /** For an empty list: what the thing is, and how to get one. */
+  /** The empty state: explains the item, and how to create one. */
   readonly primer: { readonly title: string; readonly sentence: string; readonly snippet: string };
 }
 
 interface FrameProps {
-  /** Tells details apart; null: the list is shown. */
+  /** Identifies the selected detail; null while the list is shown. */
   readonly selected: string | null;
   readonly children: ReactNode;
 }

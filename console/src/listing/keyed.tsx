@@ -1,4 +1,4 @@
-/** Things that live in keyspaces, listed over all of them. */
+/** Lists the keys of one type across all keyspaces. */
 import type { ComponentType, ReactNode } from "react";
 import { promisesOf, type Replication } from "../../../src/core/replications.ts";
 import { ApiError, hasCode, hasRole, type Need, useApi, useSession } from "../api/index.ts";
@@ -7,7 +7,7 @@ import { Frame, ListPage, PrefixField, Primer, REFRESH, type Subject, useParamet
 import { PAGE_ROWS, Paged, type Rows } from "./paged.tsx";
 import { base64url, fromQuery, inQuery, type JsonBytes, Line, lineOf } from "./values.tsx";
 
-/** A page ends after so many, however few rows they found. */
+/** A page ends after this many requests, however few rows they found. */
 const MOST_REQUESTS = 32;
 
 interface Listing {
@@ -23,7 +23,7 @@ interface Position {
   readonly cursor?: string;
 }
 
-/** One keyspace after the other. One that fails does not hide the rest. */
+/** Lists keyspaces one after another. One that fails does not hide the rest. */
 async function across<Row>(
   keyspaces: readonly string[],
   list: Lister<Row>,
@@ -51,10 +51,10 @@ async function across<Row>(
 interface KeyspaceListProps<Row> {
   readonly subject: Subject;
   readonly list: Lister<Row>;
-  /** The keyspace's goes after the first. */
+  /** The keyspace column is inserted after the first. */
   readonly columns: readonly Column<Placed<Row>>[];
   readonly nameOf: (row: Row) => JsonBytes;
-  /** What `list` filters by; absent if it cannot. */
+  /** The prefix that `list` filters by; absent if it cannot filter. */
   readonly prefix?: string;
 }
 
@@ -99,7 +99,7 @@ export function KeyspaceList<Row>({
   );
 }
 
-/** What a detail knows of its key. */
+/** The context of a key's detail page. */
 export interface Keyed {
   /** For `DetailPage`. */
   readonly heading: { readonly subject: Subject; readonly title: string; readonly description: string };
@@ -108,7 +108,7 @@ export interface Keyed {
     readonly params: { readonly keyspace: string; readonly key: string };
     readonly query: { readonly keyEncoding: "base64url" };
   };
-  /** To change it. */
+  /** The role needed to change the key. */
   readonly need: Need;
 }
 
@@ -122,7 +122,7 @@ export function asking<const Query extends object>(
 
 interface KeyedPageProps<Row> extends Pick<KeyspaceListProps<Row>, "subject" | "list" | "columns"> {
   readonly detail: ComponentType<Keyed>;
-  /** The key that clients use when they name only a keyspace. People know that one by the keyspace's name. */
+  /** The key that clients use when they name only a keyspace. It is shown under the keyspace's name. */
   readonly implied?: string;
 }
 
@@ -143,7 +143,7 @@ export function KeyedPage<Row extends { readonly key: JsonBytes }>({
 }: KeyedPageProps<Row>): ReactNode {
   const { query } = usePlace();
   const [key, keyspace] = [fromQuery(query, "key"), query.get("keyspace") ?? "default"];
-  // Stale reads need no majority, and let idle shards sleep.
+  // Stale reads need no majority, and let idle shards stay quiesced.
   const filter = { prefix: query.get("prefix") ?? "", consistency: "stale" };
   const link = (row: Placed<Row>): ReactNode => (
     <a href={href([subject.id], { keyspace: row.keyspace, ...inQuery("key", row.key) })}>

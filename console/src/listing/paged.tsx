@@ -1,4 +1,6 @@
-/** A table that holds and refreshes one page at a time, so that its cost does not grow as the visitor goes on. */
+/**
+ * A table that holds and refreshes one page at a time, so that its cost does not grow as the user pages on.
+ */
 import { useQuery } from "@tanstack/react-query";
 import { type ReactNode, useState } from "react";
 import { type Column, Empty, Loaded, Notice, Pager, Table } from "../ui/index.ts";

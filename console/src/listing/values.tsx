@@ -1,4 +1,4 @@
-/** Names and values that users wrote, as the HTTP API has them. */
+/** Displays user-written names and values, which come in the HTTP API's encoding. */
 import type { ReactNode } from "react";
 import { HexView, JsonView } from "../data/key/viewers.tsx";
 import type { Bytes } from "../data/text/bytes.ts";
@@ -35,7 +35,7 @@ export function lineOf(value: JsonBytes, most = LINE_CHARACTERS): string {
 
 export const Line = ({ value }: { readonly value: JsonBytes }): ReactNode => <code>{lineOf(value)}</code>;
 
-/** Nothing for null. */
+/** Renders nothing for null. */
 export function Block({
   title,
   value,

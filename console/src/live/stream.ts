@@ -2,7 +2,7 @@
 import type { ServerEvent } from "../api/event-parser.ts";
 
 export interface Live<T> {
-  /** The latest snapshot; it stays while the stream is away. */
+  /** The latest snapshot. It is kept while the stream is disconnected. */
   readonly data: T | undefined;
   readonly error: string | null;
   readonly state: "connecting" | "live" | "offline";
@@ -32,7 +32,7 @@ export class LiveStream {
   subscribe(topic: string, changed: () => void): () => void {
     const listener = { topic, changed };
     this.#listeners.add(listener);
-    // Later, so that a change of page reconnects once.
+    // Deferred, so that a change of page reconnects only once.
     queueMicrotask(() => this.#adjust());
     return () => {
       this.#listeners.delete(listener);

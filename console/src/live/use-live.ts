@@ -1,3 +1,4 @@
+/** The React hook for the node's live stream. */
 import { useCallback, useSyncExternalStore } from "react";
 import { events, recheckSession } from "../api/index.ts";
 import { type Live, LiveStream } from "./stream.ts";
@@ -13,7 +14,7 @@ const stream = new LiveStream(async function* (topics, signal) {
 stream.setHidden(document.hidden);
 document.addEventListener("visibilitychange", () => stream.setHidden(document.hidden));
 
-/** The latest snapshot of a topic of `/v1/live`. Null: of none. */
+/** Returns the latest snapshot of a topic of `/v1/live`. A null topic subscribes to nothing. */
 export function useLive<T>(topic: string | null): Live<T> {
   const subscribe = useCallback(
     (changed: () => void) => (topic === null ? () => undefined : stream.subscribe(topic, changed)),

@@ -1,3 +1,4 @@
+/** The Locks page: the list of locks, and the holders of one. */
 import type { ReactNode } from "react";
 import { MOST_HOLDERS } from "../../../src/data/types/lock/limits.ts";
 import { call, type Output, useApi } from "../api/index.ts";
@@ -106,7 +107,7 @@ function Lock(lock: Keyed): ReactNode {
   );
 }
 
-/** By token, so that it never hits a later holder. */
+/** Revokes by token, so that it never affects a later holder. */
 function Break({ at, need, holder: { owner, token } }: Keyed & { readonly holder: Holder }): ReactNode {
   const run = async (): Promise<void> => {
     const { released } = await call("POST /v1/keyspaces/{keyspace}/locks/{key}/release", {

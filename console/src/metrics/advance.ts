@@ -1,6 +1,10 @@
+/** Merges live metrics into a loaded history. */
 import { byMetric, type MetricsHistory, type Series } from "../../../src/server/history/series.ts";
 
-/** Moves a history on to the end of `latest`, for all nodes or the one named. Null: something was missed, and it must be read again. */
+/**
+ * Extends a history to the end of `latest`, for all nodes or the one named. Returns null if steps were missed
+ * and the history must be reloaded.
+ */
 export function advance(held: MetricsHistory, latest: MetricsHistory, only?: string): MetricsHistory | null {
   const { length } = held.total.nodes;
   const offset = (latest.from - held.from) / held.step;
@@ -15,7 +19,7 @@ export function advance(held: MetricsHistory, latest: MetricsHistory, only?: str
     byMetric((metric) =>
       Array.from({ length }, (_, i) => {
         const at = i + shift;
-        // What a node reported before it died stays.
+        // Keep what a node reported before it died.
         const keeps = (old?.nodes[at] ?? 0) > (fresh?.nodes[at - offset] ?? 0);
         return (keeps ? old?.[metric][at] : fresh?.[metric][at - offset]) ?? null;
       }),

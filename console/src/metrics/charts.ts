@@ -1,4 +1,4 @@
-/** Which charts there are, and the lines that each takes from a history. */
+/** The chart definitions, and the lines that each takes from a history. */
 import type { Metric, MetricsHistory, Series } from "../../../src/server/history/series.ts";
 import { formatBytes, formatCompact, formatCount, formatDuration } from "../ui/format.ts";
 
@@ -109,7 +109,7 @@ export const totalLines = ({ metrics }: Chart, { total }: MetricsHistory): Line[
 
 const ALL = "All";
 
-/** By what nodes can be compared. */
+/** The values by which nodes can be compared in a chart. */
 export const choicesOf = ({ metrics, adds }: Chart): string[] => [
   ...(adds ? [ALL] : []),
   ...Object.keys(metrics),

@@ -1,4 +1,4 @@
-/** The cluster's metrics over time. The address holds what is shown, so a link shares it and Back undoes a zoom. */
+/** The cluster's metrics over time. The URL holds the view, so a link shares it and Back undoes a zoom. */
 import { type ReactNode, useState } from "react";
 import type { NodeInfo } from "../../../src/node/api.ts";
 import { MAX_COMPARED_NODES, type MetricsHistory } from "../../../src/server/history/series.ts";
@@ -24,7 +24,7 @@ import "./metrics.css";
 const RANGES = [1, 5, 15, 60, 180, 360, 1440].map((minutes) => minutes * 60_000);
 const DEFAULT_RANGE = RANGES[1]!;
 const LEAST_STEPS = 10;
-/** In place of a node's name. */
+/** Stands for every node, in place of a node's name. */
 const EACH = "*";
 const STATES = {
   connecting: ["neutral", "Connecting"],

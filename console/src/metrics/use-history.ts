@@ -1,3 +1,4 @@
+/** The React hook that loads a metrics history and keeps it current. */
 import type { UseQueryResult } from "@tanstack/react-query";
 import { useEffect, useEffectEvent } from "react";
 import { type MetricsHistory, resolutionFor } from "../../../src/server/history/series.ts";
@@ -8,7 +9,7 @@ import { advance } from "./advance.ts";
 
 export interface View {
   readonly range: number;
-  /** Undefined: it follows the present. */
+  /** The end of the view; undefined to follow the present. */
   readonly until: number | undefined;
   readonly node: string | undefined;
 }

@@ -1,3 +1,4 @@
+/** The playground's top-level layout. */
 import { type ReactNode, useCallback, useEffect, useRef, useState } from "react";
 import { setTheme, useTheme } from "../ui/theme.ts";
 import { Home } from "./home.tsx";
@@ -15,7 +16,7 @@ import { freePlayLink } from "./route.ts";
 import type { Select, Selection } from "./stage/selection.ts";
 import { Stage } from "./stage/stage.tsx";
 
-/** Where a node serves the page, beside its console. Everywhere else it is the index of a directory. */
+/** Whether a node serves the page, beside its console. Elsewhere the page is a directory index. */
 const HAS_CONSOLE = location.pathname.endsWith("/playground");
 
 export function App({

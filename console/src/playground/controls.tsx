@@ -1,4 +1,6 @@
-/** Native controls: the console's component library would not fit into the page's size limit beside the nodes. */
+/**
+ * Native controls: with the nodes' code, the console's component library would exceed the page's size limit.
+ */
 import { type ReactNode, useId } from "react";
 import type { Facts } from "../../../src/sim/playground/frame.ts";
 

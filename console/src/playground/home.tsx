@@ -1,3 +1,4 @@
+/** The playground's start page, which lists the lessons. */
 import type { ReactNode } from "react";
 import { type OwnReplication, REPLICATIONS } from "../../../src/core/replications.ts";
 import { LESSONS } from "../../../src/sim/playground/lessons/lessons.ts";

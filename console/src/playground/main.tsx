@@ -1,3 +1,4 @@
+/** The playground's entry point. */
 import "../ui/tokens.css";
 import "../ui/base.css";
 import "./page.css";
@@ -15,7 +16,7 @@ const root = createRoot(document.getElementById("root")!);
 let player: Player | null = null;
 let visits = 0;
 
-/** Shows what the address says. One that is refused leaves the page as it is. */
+/** Shows the route in the URL. An invalid route leaves the page unchanged. */
 function visit(): void {
   let problem: string | null = null;
   try {

@@ -1,4 +1,4 @@
-/** Takes the place of Lua's compiler and libraries in the bundle: the playground refuses scripts, and needs the room. */
+/** A stub for Lua's compiler and libraries, to keep the bundle small. The playground refuses scripts. */
 import { LuaTable } from "../../../src/data/lua/runtime/table.ts";
 
 export function compile(): never {

@@ -1,4 +1,7 @@
-/** Plays a history against the wall clock, and publishes its state field by field, so that a frame redraws only what has changed. */
+/**
+ * Plays a history against the wall clock. Publishes its state field by field, so that a frame redraws only
+ * what changed.
+ */
 import { useSyncExternalStore } from "react";
 import { type Frame, isBackground, type Judgement } from "../../../src/sim/playground/frame.ts";
 import {
@@ -19,12 +22,12 @@ import { explain, shorten } from "./words.ts";
 interface Settings {
   /** Virtual milliseconds per second. Null: slow while there is something to see. */
   readonly speed: number | null;
-  /** Also show, and step through, the background. */
+  /** Whether to show, and step through, background traffic too. */
   readonly allTraffic: boolean;
 }
 
 interface State extends Frame {
-  /** Of the nodes. */
+  /** The nodes' names. */
   readonly names: readonly string[];
   readonly clients: readonly string[];
   readonly end: number;
@@ -45,12 +48,15 @@ export const reducedMotion = matchMedia("(prefers-reduced-motion: reduce)");
 const AUTO_SPEED = { messages: 12, heartbeats: 70, waiting: 250 };
 /** A tab that was hidden, or a slow device, loses time instead of jumping ahead. */
 const LONGEST_FRAME_MS = 50;
-/** Virtual. Acting in the past replays from the start, so a page that is left open should not pile up idle time. */
+/**
+ * In virtual time. Acting in the past replays from the start, so an open page should not accumulate idle
+ * time.
+ */
 const REST_AFTER_MS = 15_000;
 /** Browsers limit how often a page may change its address. */
 const SAVE_AFTER_MS = 350;
 
-/** The list from before if its items are the same. */
+/** Returns the previous list if its items are the same. */
 const kept = <T>(before: readonly T[] | undefined, now: readonly T[]): readonly T[] =>
   before?.length === now.length && now.every((item, i) => item === before[i]) ? before : [...now];
 
@@ -229,7 +235,7 @@ export class Player {
   #saveSoon(): void {
     const { hash } = location;
     clearTimeout(this.#saving);
-    // The address changes before the page hears of it.
+    // The URL changes before the page gets the event.
     this.#saving = window.setTimeout(() => location.hash === hash && this.save(), SAVE_AFTER_MS);
   }
 

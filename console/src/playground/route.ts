@@ -1,4 +1,6 @@
-/** The address: `#lesson=ID&at=MILLISECONDS&history=…`. A fragment needs no server, and is never sent to one. */
+/**
+ * The route: `#lesson=ID&at=MILLISECONDS&history=…`. A fragment needs no server, and is never sent to one.
+ */
 import {
   type Action,
   type History,
@@ -36,7 +38,7 @@ export const linkTo = ({ lesson, history, at }: Route): string =>
 
 export const lessonLink = (lesson: string): string => linkTo({ lesson, history: null, at: 0 });
 
-/** Without it the stage would be empty: a group that has had no request sleeps. */
+/** Without a first request the stage would be empty, because the group is quiesced. */
 const FIRST_WRITE: Action = { type: "request", client: "Ada", node: "n1", command: "SET x 1" };
 
 export const freePlayLink = (setup: Setup): string =>

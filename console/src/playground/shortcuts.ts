@@ -1,3 +1,4 @@
+/** The playground's keyboard shortcuts. */
 import { useEffect, useEffectEvent } from "react";
 
 /** Keys that work anywhere on the page, unless the focused control has its own use for them. */

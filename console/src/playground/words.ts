@@ -1,4 +1,4 @@
-/** How the page words what it shows. */
+/** Text formatting for the playground. */
 import type {
   LinkView,
   MessageView,

@@ -1,3 +1,4 @@
+/** The Quarantine page. */
 import type { ReactNode } from "react";
 import { deedsOf, type Incident } from "../../../src/node/quarantine/judging/cases.ts";
 import { call, hasRole, type Output, useApi, useSession } from "../api/index.ts";

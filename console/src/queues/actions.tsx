@@ -1,3 +1,4 @@
+/** Actions on a queue: add a job, pause or resume, and retry dead letters. */
 import type { ReactNode } from "react";
 import { call } from "../api/index.ts";
 import { FormButton, type Keyed } from "../listing/index.ts";

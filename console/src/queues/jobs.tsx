@@ -1,3 +1,4 @@
+/** The jobs of a queue in one state. */
 import type { ReactNode } from "react";
 import type { JobState } from "../../../src/data/types/queue/limits.ts";
 import { call, type Output, useApi } from "../api/index.ts";

@@ -1,3 +1,4 @@
+/** The keys of a directory, with their owners. */
 import type { ReactNode } from "react";
 import { call, type Output } from "../api/index.ts";
 import {

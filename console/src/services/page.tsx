@@ -1,3 +1,4 @@
+/** The Services page: the list of directories, and the servers of one. */
 import type { ReactNode } from "react";
 import { call, type Output, useApi } from "../api/index.ts";
 import { counted, DetailPage, type Keyed, KeyedPage, Line, REFRESH, type Subject } from "../listing/index.ts";

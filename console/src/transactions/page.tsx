@@ -1,3 +1,4 @@
+/** The Transactions page. */
 import type { ReactNode } from "react";
 import { call, type Output, useApi } from "../api/index.ts";
 import {

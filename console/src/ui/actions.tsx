@@ -1,4 +1,4 @@
-/** Everything that changes something goes through here, so that all pages treat roles and the read-only mode alike. */
+/** All writes go through these helpers, so that every page treats roles and the read-only mode alike. */
 import { type ReactNode, useRef, useState } from "react";
 import { allowWrites, hasRole, type Need, queryClient, type Session, useSession } from "../api/index.ts";
 import { Button, type ButtonProps } from "./controls.tsx";
@@ -27,7 +27,10 @@ export interface Action {
   /** Why unlocking would not help; null if the visitor can do it. */
   readonly refusal: string | null;
   readonly isPending: boolean;
-  /** Unlocks, confirms, works, shows the outcome and refreshes all queries. True if the work succeeded; never rejects. */
+  /**
+   * Unlocks, confirms, runs `work`, shows the outcome and refreshes all queries. Resolves to whether `work`
+   * succeeded; never rejects.
+   */
   readonly run: (work: () => Promise<unknown>, steps?: Steps) => Promise<boolean>;
 }
 

@@ -65,7 +65,7 @@ interface SelectProps<T extends string> extends Labelled {
   readonly isDisabled?: boolean;
 }
 
-/** The browser's own: phones have a better picker than a page can draw. */
+/** A native select, because phones have a better picker than a page can draw. */
 export function Select<T extends string>({
   label,
   hideLabel,

@@ -1,3 +1,5 @@
+/** The console's shared components and formatters. */
+
 export * from "./actions.tsx";
 export * from "./controls.tsx";
 export * from "./format.ts";

@@ -1,3 +1,4 @@
+/** A control that selects a keyspace. */
 import type { ReactNode } from "react";
 import { Select } from "./controls.tsx";
 

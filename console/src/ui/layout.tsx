@@ -1,4 +1,4 @@
-/** What pages are put together from. */
+/** Layout components for pages. */
 import type { ReactNode } from "react";
 
 interface SectionProps {

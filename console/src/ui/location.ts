@@ -1,4 +1,7 @@
-/** Where the visitor is: `#/page/part/part?name=value`. In the hash, so that links work below any path and at any node. */
+/**
+ * The current route: `#/page/part/part?name=value`. Kept in the hash, so that links work under any path and
+ * at any node.
+ */
 import { useMemo, useSyncExternalStore } from "react";
 
 export interface Place {

@@ -1,4 +1,4 @@
-/** What lies above the page: dialogs, questions and toasts. */
+/** Overlays: dialogs, confirmations and toasts. */
 import { type ReactNode, useState, useSyncExternalStore } from "react";
 import * as Aria from "react-aria-components";
 import { useSession } from "../api/session.ts";
@@ -52,7 +52,7 @@ export interface Question {
   /** The label of the button that agrees. */
   readonly action: string;
   readonly danger?: boolean;
-  /** Has to be typed first, for what destroys much. */
+  /** Text that must be typed to confirm a very destructive action. */
   readonly typed?: string;
 }
 
@@ -88,7 +88,10 @@ export function confirm(question: Question): Promise<boolean> {
   });
 }
 
-/** The outcome of an action, until the next one. A success fades from sight, but a screen reader can still look it up. */
+/**
+ * Shows an action's outcome until the next one. A success fades visually, but stays available to screen
+ * readers.
+ */
 export function notify(message: string | Error): void {
   const toast = { message };
   show({ toast });

@@ -1,3 +1,4 @@
+/** Navigation between the pages of a cursor-based list. */
 import type { ReactNode } from "react";
 import { Button } from "./controls.tsx";
 
@@ -10,7 +11,7 @@ interface PagerProps<Cursor> {
   readonly isPending: boolean;
 }
 
-/** Nothing, if there is only one page. */
+/** Renders nothing if there is only one page. */
 export function Pager<Cursor>({ of, trail, onChange, next, isPending }: PagerProps<Cursor>): ReactNode {
   if (trail.length === 0 && next === null) return null;
   return (

@@ -1,4 +1,4 @@
-/** How things stand: good, bad, empty, on their way. */
+/** Components for status, error, empty and loading states. */
 import type { ReactNode } from "react";
 import { ApiError, hasCode } from "../api/client.ts";
 import { Button } from "./controls.tsx";

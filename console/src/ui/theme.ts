@@ -1,4 +1,4 @@
-/** Light or dark: as the system has it, unless the visitor chose. */
+/** The light or dark theme: the system's, unless the user has chosen one. */
 import { useSyncExternalStore } from "react";
 
 export type Theme = "light" | "dark";
@@ -30,7 +30,7 @@ function subscribe(changed: () => void): () => void {
 export const useTheme = (): Theme =>
   useSyncExternalStore(subscribe, () => (dataset["theme"] as Theme | undefined) ?? systemTheme());
 
-/** What a token such as `--accent` is in the present theme, for a canvas. */
+/** Resolves a token such as `--accent` in the current theme, for a canvas. */
 export function colorOf(token: string): string {
   const probe = document.body.appendChild(document.createElement("span"));
   probe.style.color = `var(${token})`;

@@ -1,3 +1,4 @@
+/** Shows a long list incrementally. */
 import { type ReactNode, useState } from "react";
 import { Button } from "./controls.tsx";
 import { formatCount } from "./format.ts";

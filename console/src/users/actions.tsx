@@ -1,3 +1,4 @@
+/** Actions that add and change users. */
 import type { ReactNode } from "react";
 import { type Grant, ROLES } from "../../../src/node/catalog/users.ts";
 import { call, type Need, type Output, useSession } from "../api/index.ts";
@@ -17,7 +18,7 @@ interface Bound<Value> {
   readonly onChange: (value: Value) => void;
 }
 
-/** Twice: a typo could lock the only administrator out. */
+/** Asks for the password twice, since a typo could lock the only administrator out. */
 function Password({ bind }: { readonly bind: (name: keyof typeof NO_PASSWORD) => Bound<string> }): ReactNode {
   const secret = { type: "password", autoComplete: "new-password", isRequired: true };
   const same = (text: string): string | null =>

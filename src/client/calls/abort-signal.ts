@@ -1,3 +1,5 @@
+/** Abort signals: portable types, and one shared listener per signal. */
+
 /** The part of an `AbortSignal` that is used, for projects with the types of neither Node nor browsers. */
 export interface AbortSignalLike {
   readonly aborted: boolean;

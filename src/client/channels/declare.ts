@@ -1,3 +1,4 @@
+/** Declares a pub/sub channel among a client's keyspaces. */
 import { KvorumError } from "../../core/errors.ts";
 import { checkOptions, type OptionNames } from "../calls/check-options.ts";
 import { optionalNameText } from "../calls/name-text.ts";

@@ -1,3 +1,4 @@
+/** Errors of routing a request to a key's owner. */
 import { KvorumError } from "../../core/errors.ts";
 import type { Owner } from "../../data/types/directory/replies.ts";
 

@@ -187,8 +187,8 @@ export class RegisterKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
   }
 
   /**
-   * Returns the values in the order of `keys`; undefined for missing keys. The keys of one shard are read
-   * atomically.
+   * Returns the values in the order of `keys`; undefined for missing keys. Up to 200 keys of one shard are
+   * read atomically.
    */
   async getMany(keys: readonly string[], options?: ReadOptions): Promise<(Out | undefined)[]> {
     checkOptions(options, READ_OPTIONS);

@@ -1,3 +1,4 @@
+/** The error for a ledger that fails verification. */
 import { KvorumError } from "../../core/errors.ts";
 
 /** `tampered`: a ledger from the server contradicts its own hashes or the client's trusted head. */

@@ -1,3 +1,4 @@
+/** Declares a keyspace of lists. */
 import type { OfAck } from "../calls/options.ts";
 import type {
   AckedOptions,

@@ -1,3 +1,4 @@
+/** The error for a lock that could not be acquired. */
 import { KvorumError } from "../../core/errors.ts";
 import { heldBy, type Standing } from "../../data/types/lock/replies.ts";
 

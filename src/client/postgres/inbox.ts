@@ -155,8 +155,9 @@ CREATE INDEX IF NOT EXISTS ${names.bare("_age")} ON ${this.#table} (recorded_at)
       return { duplicate: true, result: (claim.stored === null ? undefined : JSON.parse(claim.stored)) as R };
     const result = await effect(sql);
     const values = [key, result === undefined ? null : canonicalJson(result)];
-    // Also without a result: if the effect has swallowed an SQL error, this fails, where COMMIT would roll back in silence.
-    // An UPDATE would read the table, and under SERIALIZABLE that makes jobs with different keys abort each other.
+    // Run even without a result: if the effect swallowed an SQL error, this fails, whereas COMMIT would
+    // silently roll back. An UPDATE would read the table, and under SERIALIZABLE that makes jobs with
+    // different keys abort each other.
     const stored = await sql.query(
       `INSERT INTO ${this.#table} (key, result) SELECT $1::text, $2::json WHERE ${TRANSACTION} = $3
       ON CONFLICT (key) DO UPDATE SET result = excluded.result`,

@@ -1,3 +1,4 @@
+/** The public type of sorted sets in merging keyspaces. */
 import type { MergingReadOptions, MergingWriteOptions } from "../calls/options.ts";
 import type { MergingKeyspace, MergingPageSize } from "../keyspaces/merging.ts";
 import type { Scored, ScoreOrder, ScoreQuery, ScoreRange, TextQuery, TextRange } from "./operations.ts";

@@ -26,8 +26,8 @@ export interface StreamEntry<T> {
   /** `milliseconds-sequence`; it grows from entry to entry. */
   readonly id: string;
   /**
-   * Decoded on access: throws `InvalidValueError` if another client wrote an undecodable value, so that such
-   * an entry does not block the others.
+   * Reading it throws `InvalidValueError` if another client wrote an undecodable value, so that such an entry
+   * does not block the others.
    */
   readonly value: T;
 }

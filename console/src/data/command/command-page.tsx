@@ -1,4 +1,7 @@
-/** A command line as redis-cli's. The node decides what writes and what is dangerous; the page only asks the visitor. */
+/**
+ * A command line like redis-cli. The node decides which commands write or are dangerous; the page only asks
+ * for confirmation.
+ */
 import { type ReactNode, useEffect, useRef, useState } from "react";
 import { ApiError, call, hasCode, type Session, useApi, useSession } from "../../api/index.ts";
 import { confirm, Empty, formatDuration, Loaded, Page, unlock } from "../../ui/index.ts";
@@ -24,7 +27,7 @@ interface Transcript {
   readonly exchanges: readonly (Outcome & { readonly id: number; readonly line: string })[];
 }
 
-/** Outlasts a visit to another page. Not stored, as commands hold users' data. */
+/** Survives navigation to other pages. Not persisted, since commands contain user data. */
 let kept: Transcript | undefined;
 
 async function send(

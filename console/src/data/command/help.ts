@@ -6,7 +6,7 @@ export type Manual = Output<"GET /v1/commands">;
 export interface Completion {
   readonly word: string;
   readonly summary: string;
-  /** The whole line with it. */
+  /** The whole line with this completion applied. */
   readonly line: string;
 }
 

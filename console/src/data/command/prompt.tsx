@@ -1,4 +1,6 @@
-/** The line that is being typed: a combobox whose arrows walk the completions while there are any, and otherwise the history. */
+/**
+ * The command prompt: a combobox whose arrow keys move through the completions, if any, or else the history.
+ */
 import { type KeyboardEvent, type ReactNode, useId, useState } from "react";
 import { Badge, Button, notify } from "../../ui/index.ts";
 import { completions, entryFor, type Manual } from "./help.ts";
@@ -16,7 +18,7 @@ export function Prompt({ manual, history, onRun, onStop }: PromptProps): ReactNo
   const id = useId();
   const [typed, setTyped] = useState("");
   const [recalled, setRecalled] = useState(-1);
-  /** Among the completions. -1: none; null: they are closed. */
+  /** The index of the selected completion. -1: none; null: the list is closed. */
   const [chosen, setChosen] = useState<number | null>(null);
   const line = history[recalled] ?? typed;
   const offered = chosen === null || recalled >= 0 ? [] : completions(manual, line);
@@ -85,7 +87,7 @@ export function Prompt({ manual, history, onRun, onStop }: PromptProps): ReactNo
         onKeyDown={onKeyDown}
         onBlur={() => setChosen(null)}
         onPaste={(event) => {
-          // The input would join them, and `DEL a` would take the next line for more keys.
+          // The input would join pasted lines, and `DEL a` would take the next line as more keys.
           if (!/[\r\n]/.test(event.clipboardData.getData("text").trim())) return;
           event.preventDefault();
           notify(new Error("That is several lines. Paste one command at a time."));

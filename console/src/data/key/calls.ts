@@ -1,3 +1,4 @@
+/** API types and helpers shared by the views of one key. */
 import { call, type Input, type Need, type Output } from "../../api/index.ts";
 import { type Bytes, inUrl } from "../text/bytes.ts";
 
@@ -22,7 +23,7 @@ interface Seen {
   readonly siblings?: Contents["siblings"];
 }
 
-/** Whether an edit that began with one would be refused because of the other. */
+/** Whether the two differ, so that an edit based on one would conflict with the other. */
 export const differs = (a: Seen, b: Seen): boolean =>
   a.value?.digest !== b.value?.digest || inUrl(a.siblings?.token ?? "") !== inUrl(b.siblings?.token ?? "");
 

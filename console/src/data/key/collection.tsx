@@ -160,7 +160,7 @@ function EntryTime({ id }: { readonly id: string }): ReactNode {
   );
 }
 
-/** Entries of streams never change, and saving what was cut would lose the rest. */
+/** Stream entries are immutable, and saving a truncated element would lose the rest. */
 const isFixed = ({ name, value, fields }: Element): boolean =>
   fields !== undefined || name.cut || value?.cut === true;
 

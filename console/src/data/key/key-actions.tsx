@@ -1,4 +1,4 @@
-/** What can be done to a key of any type. */
+/** Actions on a key of any type. */
 import { type ReactNode, useState } from "react";
 import { call } from "../../api/index.ts";
 import { ActionButton, Field, navigate, OpenButton, WriteDialog } from "../../ui/index.ts";

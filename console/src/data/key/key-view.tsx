@@ -1,4 +1,4 @@
-/** The open key: what it is, where it lives, what it holds. */
+/** The open key: its type, location and contents. */
 import { type ReactNode, useEffect, useRef, useState } from "react";
 import { call, hasCode, useApi } from "../../api/index.ts";
 import {

@@ -1,3 +1,4 @@
+/** The dialog that creates a key. */
 import { type ReactNode, useState } from "react";
 import { Field, navigate, Select, WriteDialog } from "../../ui/index.ts";
 import { dataHref, EDITED_TYPES, type EditedType, useDataPlace } from "../place.ts";

@@ -1,3 +1,4 @@
+/** Shows the concurrent values (siblings) of a key. */
 import type { ReactNode } from "react";
 import { ActionButton, Notice } from "../../ui/index.ts";
 import type { Bytes } from "../text/bytes.ts";

@@ -1,4 +1,4 @@
-/** A string or counter. It follows the node's value until somebody types. */
+/** The editor of a string or counter. It follows the node's value until the user types. */
 import { type ReactNode, useMemo, useState } from "react";
 import { FileTrigger } from "react-aria-components";
 import { binaryString } from "../../../../src/core/bytes.ts";
@@ -20,7 +20,7 @@ interface StringProps {
   readonly siblings: Contents["siblings"];
 }
 
-/** With what the node had when it began. */
+/** An edit in progress, with the value that it started from. */
 interface Editing extends Omit<StringProps, "target"> {
   readonly draft: Draft;
   readonly isChanged: boolean;

@@ -1,4 +1,4 @@
-/** Values to read: JSON in colours and folds, bytes as a hex dump. */
+/** Read-only viewers: highlighted, foldable JSON, and hex dumps. */
 import { type ReactNode, useCallback, useMemo, useState } from "react";
 import { plural, useFirst } from "../../ui/index.ts";
 import { type Bytes, dumpOf } from "../text/bytes.ts";
@@ -6,7 +6,7 @@ import { type JsonLine, linesOf } from "../text/json.ts";
 import "./viewers.css";
 
 const FIRST_LINES = 400;
-/** What a row of 16 bytes takes. */
+/** The width needed for a row of 16 bytes. */
 const WIDE_PIXELS = 545;
 
 function kindOf(token: string, next: string | undefined): string | undefined {

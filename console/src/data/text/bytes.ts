@@ -1,7 +1,7 @@
-/** Keys and values are bytes. These are the ways to write them down, each without loss. */
+/** Lossless text representations of keys and values, which are bytes. */
 import { binaryBytes, binaryString } from "../../../../src/core/bytes.ts";
 
-/** As the HTTP API has them. */
+/** Bytes as the HTTP API encodes them. */
 export type Bytes = string | { readonly base64: string };
 
 const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
@@ -27,7 +27,7 @@ const digitsOf = (byte: string): string => byte.charCodeAt(0).toString(16).padSt
 export const byteOf = (digits: string): string => String.fromCharCode(Number.parseInt(digits, 16));
 export const escaped = (binary: string): string => binary.replace(/./gs, (byte) => `\\x${digitsOf(byte)}`);
 
-/** On one line, with `\xNN` for what cannot be seen or would reorder the text. */
+/** Formats bytes on one line, with `\xNN` for invisible characters and those that would reorder the text. */
 export const nameOf = (bytes: Bytes): string =>
   typeof bytes === "string"
     ? bytes.replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]|^ | $|\\(?=x[\da-fA-F]{2})/gu, (char) =>

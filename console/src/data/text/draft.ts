@@ -1,4 +1,4 @@
-/** A value while it is being edited. Text that was not touched stands for exactly the bytes that it came from. */
+/** A value being edited. Unmodified text always converts back to exactly the original bytes. */
 import { type Bytes, hexOf, parseHex } from "./bytes.ts";
 import { compact, indented, isJsonDocument, jsonProblem } from "./json.ts";
 
@@ -52,7 +52,7 @@ export function bytesOf({ source, format, text, isTouched }: Draft): Bytes {
   return usesCrLf(source) ? text.replaceAll("\n", "\r\n") : text;
 }
 
-/** What is no longer JSON can still go on as text. */
+/** Converts a draft to another format. Invalid JSON can still be edited as text. */
 export function reformatted(draft: Draft, format: Format): Draft {
   const isBroken = draft.format === "json" && jsonProblem(draft.text) !== null;
   return draftOf(bytesOf(isBroken ? { ...draft, format: "text" } : draft), format);

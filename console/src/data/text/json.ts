@@ -1,10 +1,12 @@
-/** JSON is laid out token by token: parsing and printing it would round numbers, reorder names and drop duplicates. */
+/**
+ * Formats JSON token by token: parsing and printing would round numbers, reorder names and drop duplicates.
+ */
 
 const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|[{}[\],:]|[^\s"{}[\],:]+/g;
 /** Indenting without a bound would take quadratic space. */
 const DEEPEST_INDENT = 20;
 
-/** Null: it is JSON. */
+/** Returns why the text is not JSON, or null if it is. */
 export function jsonProblem(text: string): string | null {
   try {
     JSON.parse(text);
@@ -22,7 +24,7 @@ export const isJsonDocument = (text: string): boolean => /^\s*[[{]/.test(text) &
 export interface JsonLine {
   readonly depth: number;
   readonly tokens: string[];
-  /** If it opens an object or array: the index of the line that closes that, and how many members lie between. */
+  /** For a line that opens an object or array: the index of its closing line, and its number of members. */
   block?: { end: number; size: number };
 }
 

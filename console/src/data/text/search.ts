@@ -1,4 +1,4 @@
-/** What people type into a search: a prefix, or with `*` or `?` a pattern as in SCAN. */
+/** Search input: a prefix or, with `*` or `?`, a pattern as in SCAN. */
 import { binaryOf, byteOf, type Bytes, escaped, fromBinary, nameOf, parseName } from "./bytes.ts";
 
 export function patternOf(search: string): Bytes {
@@ -8,7 +8,7 @@ export function patternOf(search: string): Bytes {
   return fromBinary(binaryOf(search).replace(/\\(?:x([\da-fA-F]{2})|.)/gs, unescape));
 }
 
-/** Whether it finds everything below a prefix. */
+/** Whether the search matches exactly the keys under a prefix. */
 export const isPrefix = (search: string): boolean => /^[^*?]*$|^[^*?[\\]*\*$/.test(search);
 
 export const searchFor = (prefix: Bytes): string => nameOf(prefix).replace(/[*?]/g, escaped);

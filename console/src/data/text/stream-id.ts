@@ -1,3 +1,5 @@
+/** Extracts the time from a stream entry's id. */
+
 /** Ids outside the years 2001 to 2286 were chosen by their writer, and mean no time. */
 const TIMED_ID = /^([1-9]\d{12})-\d+$/;
 

@@ -1,3 +1,5 @@
+/** Parses a time to live as users type it. */
+
 const UNITS: readonly (readonly [RegExp, number])[] = [
   [/^(ms|milliseconds?)$/, 1],
   [/^(s|secs?|seconds?)$/, 1000],

@@ -35,7 +35,7 @@ export function LessonPanel({ player, info }: PlayerProps & { readonly info: Les
   const done = view.steps.filter(({ outcome }) => outcome !== null);
   const outcomes = done.length + (view.phase === "strayed" ? 1 : 0);
   useEffect(() => {
-    // The latest outcome is what to read first.
+    // Scroll to the latest outcome, which should be read first.
     const latest = text.current!.querySelectorAll<HTMLElement>(".outcome")[outcomes - 1];
     text.current!.scrollTop = (latest?.offsetTop ?? 0) - 12;
     // On a phone it is the page that scrolls.

@@ -1,3 +1,4 @@
+/** Lays out operations as bars on a time axis. */
 import type { OperationView } from "../../../../src/sim/playground/frame.ts";
 
 type Timed = Pick<OperationView, "invokedAt" | "completedAt" | "state">;
@@ -12,7 +13,10 @@ export interface Bar {
 const endOf = ({ state, completedAt }: Timed): number =>
   state === "unknown" ? Infinity : (completedAt ?? Infinity);
 
-/** Moments are spaced evenly. Linearizability depends only on their order, and to scale a reply would be a speck beside a timeout. */
+/**
+ * Spaces events evenly. Linearizability depends only on their order, and drawn to scale a reply would be
+ * invisible beside a timeout.
+ */
 export function barsOf(operations: readonly Timed[]): Bar[] {
   const moments = [...new Set(operations.flatMap((each) => [each.invokedAt, endOf(each)]))].sort(
     (a, b) => a - b,

@@ -1,4 +1,4 @@
-/** What is selected on the stage, and what can be done to it. */
+/** The inspector: details and actions for the selection on the stage. */
 import { type ReactNode, useEffect, useRef, useState } from "react";
 import type { Facts, MessageView, NodeView } from "../../../../src/sim/playground/frame.ts";
 import type { Action } from "../../../../src/sim/playground/history.ts";
@@ -9,10 +9,10 @@ import { findLink } from "../stage/links.tsx";
 import type { StageProps } from "../stage/stage.tsx";
 import { describeMessage, faultOf, seconds, shorten, statusOf } from "../words.ts";
 
-/** A button; without an action it does not apply at present. */
+/** A button. It is disabled while it has no action. */
 type Offer = readonly [label: string, action: Action | false];
 
-/** Buttons stay in place and focusable, so that the keyboard can crash a node and restart it with the same key. */
+/** Buttons stay in place and focusable, so that the same key can crash a node and restart it. */
 const Offers = ({
   player,
   offers,

@@ -1,4 +1,4 @@
-/** What the clients saw, as bars from invocation to completion, and the checker's verdict on it. */
+/** The clients' operations as bars from invocation to completion, with the checker's verdict. */
 import { memo, type ReactNode, useEffect, useRef } from "react";
 import type { Judgement, OperationView } from "../../../../src/sim/playground/frame.ts";
 import { Panel } from "../controls.tsx";

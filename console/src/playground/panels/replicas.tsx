@@ -1,4 +1,4 @@
-/** What every node holds. Logs are aligned by index, so that a divergence is a column that differs. */
+/** The state of every replica. Logs are aligned by index, so that a divergence shows in one column. */
 import { memo, type ReactNode, useLayoutEffect, useRef, useState } from "react";
 import type { EntryView, Facts, NodeView, ReplicaView } from "../../../../src/sim/playground/frame.ts";
 import { Choice, FactList, Panel } from "../controls.tsx";
@@ -71,7 +71,7 @@ function Logs({ rows }: { readonly rows: readonly Row[] }): ReactNode {
 
 interface CellsProps {
   readonly log: readonly EntryView[] | undefined;
-  /** Indexes with commas between them, which compare by value. */
+  /** Comma-separated indexes: a string, so that it compares by value. */
   readonly columns: string;
   readonly epoch: string;
 }

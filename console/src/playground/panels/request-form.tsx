@@ -1,3 +1,4 @@
+/** The form that sends a client request to the simulated cluster. */
 import { type ReactNode, useState } from "react";
 import { type Consistency, promisesOf } from "../../../../src/core/replications.ts";
 import { LIMITS } from "../../../../src/sim/playground/history.ts";

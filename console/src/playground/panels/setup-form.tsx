@@ -1,3 +1,4 @@
+/** The form that configures the simulated cluster. */
 import { type ReactNode, useState } from "react";
 import {
   ACKS,

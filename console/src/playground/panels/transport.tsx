@@ -1,4 +1,4 @@
-/** Time: play, steps, speed and the scrubber. */
+/** Playback controls: play, step, speed and the scrubber. */
 import { memo, type ReactNode } from "react";
 import { Choice, Toggle } from "../controls.tsx";
 import { type PlayerProps, usePlayer } from "../player.ts";

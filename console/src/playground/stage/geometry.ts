@@ -1,4 +1,4 @@
-/** Where things stand on the stage: nodes on an ellipse, clients in a row below, messages on lanes between them. */
+/** The stage layout: nodes on an ellipse, clients in a row below, messages on lanes between them. */
 
 export interface Point {
   readonly x: number;
@@ -25,7 +25,10 @@ export interface Segment {
   readonly to: Point;
 }
 
-/** Fixed, so that no client moves when another one appears; from the middle, where the way to every node is clearest. */
+/**
+ * Fixed slots, so that no client moves when another appears. Filled from the middle, which has the clearest
+ * path to every node.
+ */
 const CLIENT_SLOTS = [2, 3, 1, 4, 0, 5];
 const MARGIN = { top: 72, side: 72, bottom: 128 };
 

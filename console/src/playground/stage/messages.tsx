@@ -29,12 +29,12 @@ const MOST_DRAWN = 150;
 const MOST_LABELS = 12;
 /** Beyond this many messages, a label is only the type. */
 const MOST_FULL_LABELS = 6;
-/** Of the monospaced type in labels; measuring text would force a layout. */
+/** The width of a monospaced letter in labels. Measuring text would force a layout. */
 const LETTER_WIDTH = 6.7;
 
 function progress({ sentAt, arrivesAt }: MessageView, time: number): number {
   if (reducedMotion.matches) return 0.4;
-  // It starts clear of its sender, so that a single step shows where it is going.
+  // A message starts clear of its sender, so that a single step shows its direction.
   return 0.15 + 0.85 * Math.min(1, (time - sentAt) / (arrivesAt - sentAt || 1));
 }
 
@@ -47,7 +47,7 @@ export function Messages({ layout, messages, time, selected, hinted, select }: P
     if (from === undefined || to === undefined) return null;
     const way = lane(from, to, 6);
     const point = along(way, progress(message, time));
-    // Of a broadcast, one copy says what all of them carry.
+    // Only one copy of a broadcast gets a full label.
     const isBrief =
       foreground.length > MOST_FULL_LABELS ||
       (message.topic !== "client" && foreground.find(({ label }) => label === message.label) !== message);
@@ -70,7 +70,7 @@ export function Messages({ layout, messages, time, selected, hinted, select }: P
           message.id === selected && "selected",
         )}
         transform={translate(point)}
-        // By the end of a click it would have moved on.
+        // Select on pointer down: the message would have moved on by the end of a click.
         onPointerDown={() => select({ kind: "message", message })}
       >
         <circle className="reach" r={13} />

@@ -1,3 +1,4 @@
+/** The selection on the stage, and the props of selectable shapes. */
 import type { KeyboardEvent, SVGProps } from "react";
 import type { MessageView } from "../../../../src/sim/playground/frame.ts";
 

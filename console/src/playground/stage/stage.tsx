@@ -1,3 +1,4 @@
+/** The stage: an SVG drawing of the nodes, clients, links and messages. */
 import { type ReactNode, useLayoutEffect, useMemo, useRef, useState } from "react";
 import type { Action } from "../../../../src/sim/playground/history.ts";
 import type { LessonView } from "../../../../src/sim/playground/lessons/view.ts";
