@@ -54,8 +54,8 @@ const RESERVED = ["close", "status", "then"] as const;
 type Reserved = { readonly [Name in (typeof RESERVED)[number]]?: never };
 
 /**
- * Keyspaces by name: letters, digits, dots, dashes and underscores, with a letter first. In the cluster a name has no
- * capitals: `userProfiles` is the keyspace `user-profiles`.
+ * Keyspaces by name: letters, digits, dots, dashes and underscores, starting with a letter. Names in the
+ * cluster have no capitals: `userProfiles` is the keyspace `user-profiles`.
  */
 export type Keyspaces = Readonly<Record<string, Descriptor>>;
 

@@ -38,8 +38,8 @@ const passes = (error: unknown): boolean =>
   error instanceof ApiError && (error.code === "unreachable" || error.status === 429 || error.status >= 500);
 
 /**
- * Follows a stream unless `input` is null, and resumes after the last event when it breaks. Hidden tabs disconnect: all tabs
- * together get only six connections to a node. Returns why the stream is down, or null.
+ * Follows a stream unless `input` is null, and resumes after the last event when it breaks. Hidden tabs
+ * disconnect, because all tabs share six connections to a node. Returns why the stream is down, or null.
  */
 export function useEvents<R extends Route>(
   route: R,

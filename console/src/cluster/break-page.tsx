@@ -40,7 +40,7 @@ export function BreakPage(): ReactNode {
   );
 }
 
-/** Links to another port: a page served by a node could not restart that node. */
+/** Redirects to a port that outlives the nodes: a page served by a node could not restart that node. */
 function MoveTo({ port }: { readonly port: number }): ReactNode {
   useEffect(() => location.replace(`http://${location.hostname}:${port}/${location.hash}`), [port]);
   return <Loading label={`Moving to port ${port}, which outlives the nodes…`} />;

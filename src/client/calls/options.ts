@@ -42,8 +42,8 @@ interface Delivered<D extends Delivery> {
 
 interface Keyed {
   /**
-   * In place of the client's own session: the write is done once for this key, also when another process repeats it with the
-   * same key and the same arguments. 1 to 256 bytes of UTF-8.
+   * Deduplicates the write by this key instead of the client's session: it is applied once, even if another
+   * process repeats it with the same key and arguments. 1 to 256 bytes of UTF-8.
    */
   readonly idempotencyKey: string;
   /** Milliseconds for which the key is remembered, at most a week. Default: a day. */

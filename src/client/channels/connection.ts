@@ -1,6 +1,6 @@
 /**
- * The one node at which a client publishes and subscribes. Nodes order what is published at them after what they have
- * delivered, so a client keeps to its node for as long as that answers.
+ * The connection to the one node at which a client publishes and subscribes. A node orders what is published
+ * at it after what it has delivered, so the client stays with its node as long as that answers.
  *
  * ```
  *           somebody waits            the transport has a link

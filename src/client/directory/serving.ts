@@ -167,7 +167,10 @@ export class Serving {
     if (holding !== undefined) this.#member.holdings.end(holding, "forgotten");
   }
 
-  /** Hands every key over with its state, and leaves the directory. Rejects with `fenced` if the lease was lost before that was done. */
+  /**
+   * Hands over every key with its state, and leaves the directory. Rejects with `fenced` if the lease is lost
+   * first.
+   */
   async drain(): Promise<void> {
     this.#member.drain();
     const error = await this.#over;

@@ -1,6 +1,6 @@
 /**
- * Exponential backoff with full jitter: uniform in [0, base × 2^n], capped. Spreads clients that failed at the same moment
- * better than any fixed fraction (M. Brooker, "Exponential Backoff And Jitter", 2015).
+ * Exponential backoff with full jitter: uniform in [0, base × 2^n], capped. Spreads clients that failed at
+ * the same moment better than any fixed fraction (M. Brooker, "Exponential Backoff And Jitter", 2015).
  */
 import type { Millis } from "../../core/machine.ts";
 

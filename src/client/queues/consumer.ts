@@ -2,8 +2,8 @@
  * A queue consumer: takes jobs while its loop asks for them and fewer than `concurrency` are running.
  *
  * ```
- *        stop(), signal, break, a permanent error          all jobs are settled, or the grace is over
- *  open ─────────────────────────────────────────▶ stopping ──────────────────────────────────────────▶ stopped
+ *       stop(), signal, break, a permanent error          all jobs settled, or the grace is over
+ * open ─────────────────────────────────────────▶ stopping ──────────────────────────────────────▶ stopped
  * ```
  */
 import { KvorumError } from "../../core/errors.ts";

@@ -43,8 +43,9 @@ export interface Job<Data, Result = unknown, Tx = unknown> {
   readonly outcome: Promise<JobOutcome>;
 
   /**
-   * Starts the handler, acknowledges the job when it returns, and fails it when it throws. **Resolves when the consumer has room for another
-   * handler**, so a loop that awaits it runs `concurrency` jobs at a time; `outcome` waits for this job. Errors go to the consumer's `onError`.
+   * Starts the handler, acknowledges the job when it returns, and fails it when it throws. **Resolves when
+   * the consumer has room for another handler**, so a loop that awaits it runs `concurrency` jobs at a time;
+   * `outcome` waits for this job. Errors go to the consumer's `onError`.
    */
   run(handler: JobHandler<Data, Result>): Promise<void>;
   /**

@@ -1,14 +1,14 @@
 /**
- * Watches one shard, through one node as long as it answers, then through another, from where the last one stopped.
+ * Watches one shard through one node, and on failure resumes at another from the last delivered revision.
  *
  * ```
  *             a node is chosen             it begins
  *   pausing ──────────────────▶ asking ─────────────▶ following
  *      ▲                          │                       │
- *      └────── the node ended it, for a reason that passes ┘        compacted, forbidden, … : failed
+ *      └────── the node ended it, for a transient reason ─┘        compacted, forbidden, … : failed
  * ```
  *
- * With `requireLeader` it also fails when a node is cut off from the shard, and no other one takes over in time.
+ * With `requireLeader` it also fails when a node is cut off from the shard and no other takes over in time.
  */
 import { isCutOff } from "../../core/cut-off.ts";
 import { ERRORS, type ErrorCode, KvorumError, mayPass } from "../../core/errors.ts";
