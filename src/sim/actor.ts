@@ -1,4 +1,4 @@
-/** A simulated client with a life of its own, for what is more than one request and its answer. */
+/** An actor is a stateful simulated client, for work that takes more than one request and reply. */
 import type { Ack } from "../core/machine.ts";
 import type { HistoryEvent, HistoryKey, HistoryValue, Outcome } from "./history/event.ts";
 import type { SimulatedCluster } from "./simulated-cluster.ts";
@@ -6,13 +6,16 @@ import type { SimulatedRandom } from "./simulated-random.ts";
 
 export interface Stage {
   readonly cluster: SimulatedCluster;
-  /** The actor's own. */
+  /** The actor's private random stream. */
   readonly random: SimulatedRandom;
-  /** What each write waits for; null: what the keyspace says. */
+  /** The acknowledgement level of each write; null: the keyspace's default. */
   readonly ack: Ack | null;
-  /** A number that nobody else gets. */
+  /** Returns a number that is unique within the run. */
   unique(): number;
-  /** Begins an operation of the history, and returns the function that ends it. One that is never ended has an unknown outcome. */
+  /**
+   * Begins an operation of the history, and returns the function that ends it. One that is never ended has an
+   * unknown outcome.
+   */
   invoke(
     f: string,
     key: HistoryKey,
@@ -22,8 +25,11 @@ export interface Stage {
 }
 
 export interface Actor {
-  /** One piece of work, such as taking, using and releasing a lock. Once everything has healed, it has to end. */
+  /**
+   * Does one unit of work, such as taking, using and releasing a lock. It must finish once all faults have
+   * healed.
+   */
   act(done: () => void): void;
-  /** No more faults of its own. */
+  /** Stops the faults that the actor injects itself. */
   heal(): void;
 }

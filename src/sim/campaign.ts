@@ -1,4 +1,4 @@
-/** Many simulations, one seed after the other: what each seed stands for, and what a run of one tells. */
+/** A campaign runs many simulations, one per seed. This file derives the options from a seed and runs it. */
 import type { Mesh } from "../core/mesh.ts";
 import { NODES_OF_MESH } from "./meshes.ts";
 import type { Ack } from "../core/machine.ts";
@@ -33,7 +33,7 @@ export interface Chosen {
   readonly schedule?: readonly Strike[];
 }
 
-/** What a seed stands for, as far as it is not chosen. */
+/** Derives the simulation options from a seed; options in `chosen` take precedence. */
 export function optionsOfSeed(seed: number, chosen: Chosen): SimulationOptions {
   const random = new SimulatedRandom(seed).fork("campaign");
   const drawn = {
@@ -49,12 +49,12 @@ export function optionsOfSeed(seed: number, chosen: Chosen): SimulationOptions {
   return { seed, ...drawn, duration, ...(chosen.mesh && { nodes: NODES_OF_MESH[chosen.mesh] }), ...chosen };
 }
 
-/** One machine loses its power at the n-th such moment, and comes back a little later. */
+/** A schedule in which one machine loses power at the n-th such crash point and restarts shortly after. */
 export function crashSchedule(moment: CrashMoment, n: number): readonly Strike[] {
   return [{ at: 0, fault: `crash-at-${moment}`, target: 0, lasts: 300, amount: n }];
 }
 
-/** What a run is like in which every moment is to be tried in turn, as far as it is not chosen: short. */
+/** Options for a sweep over every crash point. Runs are short unless chosen otherwise. */
 export function optionsOfMoment(
   seed: number,
   moment: CrashMoment,
@@ -72,10 +72,10 @@ export function optionsOfMoment(
   return optionsOfSeed(seed, { ...short, ...chosen, schedule: crashSchedule(moment, n) });
 }
 
-/** Whether the n-th moment came: when it did not, no later one would. */
+/** Whether the run reached the n-th crash point. If not, it would not reach a later one either. */
 export const momentCame = (report: Report): boolean => report.strikes > 1;
 
-/** This part of all runs is done twice, and must give the same history. */
+/** The fraction of runs that are repeated to check that they produce the same history. */
 export const REPEATED = 1 / 20;
 
 export interface Report {
@@ -88,7 +88,7 @@ export interface Report {
   readonly virtualMilliseconds: number;
 }
 
-/** Runs a seed, and some of them twice. */
+/** Runs a seed. A fraction of the seeds runs twice, to check determinism. */
 export function runSeed(options: SimulationOptions): { report: Report; result: SimulationResult } {
   const result = trySimulation(options);
   const repeated = new SimulatedRandom(options.seed).fork("repeat").chance(REPEATED);

@@ -1,4 +1,4 @@
-/** A planned operation as calls of a node. */
+/** Executes a workload's planned operation as calls on a node. */
 import { ERRORS } from "../core/errors.ts";
 import type { Ack } from "../core/machine.ts";
 import { Failure, NULL_ARRAY, type Reply } from "../core/reply.ts";
@@ -9,7 +9,7 @@ import { commandCall, textOf, type PlannedOperation, type Watch, watchOf } from 
 /** One reply for each call, or the one failure; null when the guard did not hold. */
 export type Outcome = readonly Reply[] | null;
 
-/** As a door of the node does it for GET, for MULTI … EXEC, and for WATCH, GET, MULTI … EXEC. */
+/** Executes the operation as a node's endpoint would: as GET, MULTI … EXEC, or WATCH, GET, MULTI … EXEC. */
 export function carryOut(
   node: KvorumNode,
   operation: PlannedOperation,
@@ -67,7 +67,7 @@ export function readWatched(
   next();
 }
 
-/** A guard that could not be read: nothing was written, whatever became of the reading. */
+/** Makes a failure to read the guard definite: nothing was written, whatever happened to the read. */
 function definitely(failure: Failure): Failure {
   return failure.code === null || ERRORS[failure.code].definite
     ? failure

@@ -1,6 +1,7 @@
 /**
- * Clients of a simulated cluster: each does one operation after the other through some node and writes down what it asked
- * for and what it was told. An indefinite outcome is `info`, and the client goes on as a new process, as after a crash.
+ * The clients of a simulated cluster. Each runs one operation at a time through some node and records the
+ * request and the reply. An indefinite outcome is recorded as `info`, and the client continues as a new
+ * process, as after a crash.
  */
 import { ERRORS } from "../core/errors.ts";
 import type { Ack } from "../core/machine.ts";
@@ -19,16 +20,16 @@ export interface ClientOptions {
   readonly clients: number;
   /** Milliseconds between two operations of a client, uniform in [0, 2 × pause]. */
   readonly pause: number;
-  /** What each write waits for; null: what the keyspace says. */
+  /** The acknowledgement level of each write; null: the keyspace's default. */
   readonly ack: Ack | null;
   /** Deadlines may come early by any time, so idempotency keys promise nothing and are not used. */
   readonly mayExpireEarly?: boolean;
   readonly onPlanned?: (operation: PlannedOperation) => void;
-  /** What it returns is told the outcome, in the moment in which the client has it; undefined: there is none. */
+  /** Returns a callback that gets the outcome as soon as the client has it, or undefined if there is none. */
   readonly onBegin?: (operation: PlannedOperation) => ((outcome: Outcome | undefined) => void) | undefined;
 }
 
-/** The node died or hangs: its client gives up. Longer than any request may take. */
+/** A client gives up on a dead or hung node after this time, which exceeds any request timeout. */
 const ABANDON_AFTER_MS = 15_000;
 const BACK_OFF_MS = 100;
 const USERS_OF_A_TYPED_CLIENT = 3;
@@ -65,7 +66,7 @@ export class Clients {
     }
   }
 
-  /** What lies between typed clients and nodes works from now on. */
+  /** Ends the faults between typed clients and nodes. */
   heal(): void {
     this.#healed = true;
     for (const client of this.#typed.values()) client.heal();
@@ -81,14 +82,14 @@ export class Clients {
     return this.#open === 0;
   }
 
-  /** These operations one after the other, by a process of its own that has patience, through the node with this name. */
+  /** Runs the operations in sequence through the named node, as a separate process with the given timeout. */
   inTurn(host: string, operations: readonly PlannedOperation[], timeout: number): void {
     const [first, ...rest] = operations;
     if (first === undefined) return;
     this.#execute(this.#processes++, null, host, first, () => this.inTurn(host, rest, timeout), { timeout });
   }
 
-  /** As `inTurn`, by every typed client there is, in its own session. */
+  /** Like `inTurn`, but on every typed client, each in its own session. */
   inSessions(operations: readonly PlannedOperation[]): void {
     for (const client of this.#typed.values()) this.#inSession(client, operations);
   }
@@ -135,7 +136,7 @@ export class Clients {
     scheduler.trace([event.type, event.process, event.f, event.key, event.value]);
   }
 
-  /** `place`: which of the clients it is, whatever its process is called by now. */
+  /** `place`: the client's index, which stays the same when its process id changes. */
   #think(place: number, process: number): void {
     if (!this.#running) return;
     const pause = this.#random.next() * 2 * this.#options.pause;
@@ -156,7 +157,7 @@ export class Clients {
       );
   }
 
-  /** Each serves several users at a time. */
+  /** Each typed client is shared by several concurrent users. */
   #typedClientOf(place: number): TypedClient {
     const number = Math.floor(place / USERS_OF_A_TYPED_CLIENT);
     let client = this.#typed.get(number);
@@ -170,7 +171,7 @@ export class Clients {
     return client;
   }
 
-  /** A node that dies with the request answers nobody: then the outcome stays open, and the process ends. */
+  /** If the node dies with the request there is no reply: the outcome stays unknown, and the process ends. */
   #execute(
     process: number,
     client: TypedClient | null,
@@ -229,12 +230,13 @@ export class Clients {
     if (client !== null) client.execute(operation, answered);
     else if (node !== null && clock !== null) {
       const patientUntil = scheduler.now() + (options.timeout ?? 0);
-      // The request reaches the node's process, and the answer its client, like everything: not while it is stopped.
+      // The request and its reply pass through the node's process, so they wait while it is paused.
       const send = (): void =>
         clock.deliver(() => {
           carryOut(node, operation, options, this.#options.ack, (replies) => {
             if (clock.killed) return;
-            // A last read of several shards goes through their logs, and may meet backpressure as a write does.
+            // A last read of several shards goes through their logs, and may meet backpressure as a write
+            // does.
             const isOverloaded = replies?.[0] instanceof Failure && replies[0].code === "overloaded";
             if (isOverloaded && scheduler.now() < patientUntil) scheduler.after(BACK_OFF_MS, send);
             else answered(replies);

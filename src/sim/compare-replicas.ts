@@ -1,12 +1,12 @@
-/** What `kvorum verify` does, for every shard of a simulated cluster that has healed. */
+/** Compares the replicas of every shard of a healed simulated cluster, as `kvorum verify` does. */
 import type { AdminResult } from "../node/api.ts";
 import type { SimulatedCluster } from "./simulated-cluster.ts";
 
 const LIMIT_MS = 60_000;
-/** A leadership may be moving, or a replica catching up. */
+/** Retries are needed because leadership may be moving, or a replica catching up. */
 const TRIES = 10;
 
-/** The problems that it finds. */
+/** Returns the problems found. */
 export function compareReplicas({ hosts, scheduler }: SimulatedCluster): readonly string[] {
   const node = hosts.find((host) => host.node?.ready === true)?.node ?? null;
   if (node === null) return ["no node is ready to compare replicas"];

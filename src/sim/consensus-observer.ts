@@ -1,4 +1,4 @@
-/** Turns what the replicas of a simulated cluster report into the events that the checkers of consensus understand. */
+/** Translates the reports of simulated replicas into events for the consensus checkers. */
 import type { ReplicaEvent } from "../node/options.ts";
 import type { LogEntry as Entry } from "../core/ordered.ts";
 import { crc32 } from "../io/storage/platform.ts";
@@ -12,7 +12,7 @@ import type { Refused } from "./checkers/verdict.ts";
 
 type Stepped = Extract<ReplicaEvent, { readonly type: "stepped" }>;
 
-/** What was last seen of one replica's log. */
+/** The last observed state of one replica's log. */
 interface Seen {
   lastIndex: number;
   lastTerm: number;
@@ -33,7 +33,7 @@ export class ConsensusObserver {
   /** By node, then by group. */
   readonly #seen = new Map<number, Map<number, Seen>>();
   readonly #elected = new Set<string>();
-  /** Each era has logs and terms of its own. */
+  /** Each protocol generation has its own logs and terms. */
   readonly #laterEras = new Map<number, ConsensusObserver>();
 
   observe(event: ReplicaEvent, time: number): void {
@@ -96,11 +96,12 @@ export class ConsensusObserver {
     const isQuiet = before.lastIndex === lastIndex && before.lastTerm === lastTerm;
     if (isQuiet && commitIndex <= before.commitIndex && before.log === log) return;
     if (!isQuiet) {
-      // What grew is looked at with the entry before it; a log that was cut is looked at as a whole.
+      // Check new entries together with the one before them; check a truncated log in full.
       const grew = before.lastIndex >= 0 && lastIndex > before.lastIndex && before.log === log;
       const isSame = grew && termAt(log, before.lastIndex) === before.lastTerm;
       let entries = entriesOf(log, isSame ? before.lastIndex : log.startIndex + 1);
-      // Until its term is durable a leader says nothing, and after a crash it may begin the same one. Its `leader` shows the whole log.
+      // A leader sends nothing until its term is durable, and may start the same term again after a crash.
+      // Its `leader` event reports the whole log.
       if (event.leads === true && !this.#elected.has(reignOf(event)))
         entries = entries.filter(([, of]) => of !== term);
       if (entries.length > 0) this.#logMatching.observe({ type: "log", node, group, entries, time });
@@ -148,7 +149,10 @@ function termAt(log: Stepped["log"], index: number): number | undefined {
 /** For more bytes than this, a call of zlib is quicker than a loop. */
 const HASHED_IN_A_LOOP = 128;
 
-/** Enough to tell commands apart that should be the same. Four bytes at a time: every replica's commands come here. */
+/**
+ * A hash just strong enough to detect diverging commands. Reads four bytes at a time, because it runs on
+ * every command of every replica.
+ */
 function contentHash(bytes: Uint8Array): number {
   const { length } = bytes;
   if (length > HASHED_IN_A_LOOP) return crc32(bytes, length) | 0;
@@ -160,7 +164,7 @@ function contentHash(bytes: Uint8Array): number {
   return hash;
 }
 
-/** One to one, so a difference in one word is never lost. */
+/** A bijection, so a difference in one word is never lost. */
 function mix(word: number): number {
   const product = Math.imul(word, 0x9e3779b1);
   return product ^ (product >>> 15);

@@ -1,4 +1,4 @@
-/** A network as one process sees it, which counts what the process asks of it. */
+/** Wraps a process's network to count each of its effects. */
 import type { Network, Transport } from "../core/world.ts";
 import type { Effect } from "./gated-disk.ts";
 

@@ -1,11 +1,12 @@
+// The fingerprint used to check that two runs of a simulation are identical.
 import type { HistoryValue } from "./history/event.ts";
 
 const float = new Float64Array(1);
 const words = new Uint32Array(float.buffer);
 
 /**
- * A rolling 64-bit fingerprint in two 32-bit lanes (multiply, rotate, xor; after the mixing steps of MurmurHash3). Cheap
- * enough to be fed by every event of a simulation; not for adversaries.
+ * A rolling 64-bit fingerprint in two 32-bit lanes (multiply, rotate, xor; after the mixing steps of
+ * MurmurHash3). Cheap enough to be fed by every event of a simulation; not for adversaries.
  */
 export class EventHash {
   #low = 0x9747b28c | 0;

@@ -1,4 +1,7 @@
-/** A disk as one process sees it: while the process is paused it hears nothing, once it is killed it hears nothing more. */
+/**
+ * A process's view of its disk: completions are held while the process is paused and dropped once it is
+ * killed.
+ */
 import type { Disk, DiskFile, Done, Store } from "../core/world.ts";
 import { type DurableFile, writeDurably } from "../io/storage/disk/durable-file.ts";
 import type { SimulatedClock } from "./simulated-clock.ts";
@@ -14,7 +17,10 @@ function gated<T>(clock: SimulatedClock, done: Done<T>, wrap?: (value: T) => T):
   };
 }
 
-/** Is called before everything that the process asks of the world, and may kill it: false, and nothing is asked. */
+/**
+ * Called before each I/O effect of the process. It may kill the process and return false, which cancels the
+ * effect.
+ */
 export type Effect = () => boolean;
 
 /** `writesDurably`: its files offer a write and its sync as one operation. */

@@ -1,4 +1,4 @@
-/** What a complete history of a workload is checked for; the same for simulated and for real clusters. */
+/** Runs a workload's checkers on a complete history, from a simulated or a real cluster. */
 import { checkLinearizability } from "./checkers/linearizability.ts";
 import { MODELS } from "./checkers/models.ts";
 import { checkNoLostWrites } from "./checkers/no-lost-writes.ts";

@@ -1,7 +1,7 @@
 /**
- * What is rare in production and common here: each knob is turned in a quarter of the simulations that ask for it, so that
- * their combinations come too (FoundationDB calls it buggify). None of them changes code: they are limits, timings and
- * manners of the world that a user could have as well.
+ * Knobs make conditions common that are rare in production (FoundationDB's buggify). Each is turned on in a
+ * quarter of the simulations that use knobs, so combinations occur too. Knobs change no code: they are
+ * limits, timings and environment behaviour that a user could have as well.
  */
 import { DEFAULT_PLACEMENT } from "../node/options.ts";
 import type { ClusterOptions } from "./simulated-cluster.ts";
@@ -49,7 +49,7 @@ export const KNOBS = {
   },
   "small-overlay": {
     meaning: "applied state that waits for the store is soon too much, and writes are refused",
-    // More than the catalog takes, which waits until there is something else to be written.
+    // Larger than the catalog, which is not flushed until there is something else to write.
     turn: (random) => ({ limits: { maxOverlayBytes: 8000 + random.integer(2000, 20_000) } }),
   },
   "small-cache": {
@@ -155,7 +155,7 @@ type KnobName = keyof typeof KNOBS;
 
 const PROBABILITY = 0.25;
 
-/** The names of those that were turned, and what they amount to, on top of `base`. */
+/** Returns the names of the knobs turned on, and the resulting options on top of `base`. */
 export function turnKnobs(
   random: SimulatedRandom,
   base: Turned,
@@ -163,7 +163,7 @@ export function turnKnobs(
   const turned: string[] = [];
   let options = base;
   for (const name of Object.keys(KNOBS) as KnobName[]) {
-    // A stream of its own, so that a new knob does not change what the others do.
+    // Each knob has its own random stream, so that adding one does not change the others.
     const own = random.fork(name);
     if (!own.chance(PROBABILITY)) continue;
     turned.push(name);

@@ -1,7 +1,7 @@
 /**
- * A simulation spreads its time over thousands of functions, and each fault that comes for the first time has V8 optimise some of them
- * again: over a third of the processor time of a campaign's first half minute. With less inlining and no peeled loops the compiler has less
- * to do, and a long campaign is quicker too.
+ * A simulation spreads its time over thousands of functions, and each fault that comes for the first time has
+ * V8 optimise some of them again: over a third of the processor time of a campaign's first half minute. With
+ * less inlining and no peeled loops the compiler has less to do, and a long campaign is quicker too.
  *
  * Measured without further gain: another `--interrupt-budget`, `--always-sparkplug`, larger semi-spaces.
  */
@@ -14,8 +14,9 @@ const FLAGS = [
 ];
 
 /**
- * For a process that simulates and does nothing else: the flags hold for all its threads. Only in Node 20, where they were measured; later
- * versions have other compilers. Whoever started Node with one of them keeps their choice.
+ * Sets the V8 flags. They affect all threads, so use this only in a process that does nothing but simulate.
+ * Applies only to Node 20, where the flags were measured; later versions have other compilers. A flag given
+ * on Node's command line takes precedence.
  */
 export function optimiseLightly(
   version: string = process.versions.node,

@@ -1,9 +1,9 @@
-/** What the gauges of a simulated node must never exceed, from the limits that it was started with. */
+/** Upper bounds for a simulated node's memory gauges, derived from its configured limits. */
 import { DEFAULT_NODE_LIMITS } from "../node/options.ts";
 import type { ClusterOptions } from "./simulated-cluster.ts";
 import { SMALL_LIMITS } from "./simulated-host.ts";
 
-/** A limit stops what comes next; what was let in before it may be over by some requests. */
+/** A limit only blocks new requests, so those already admitted may exceed it somewhat. */
 const SLACK_VALUES = 160;
 const SLACK_BYTES = 1024 * 1024;
 

@@ -1,4 +1,6 @@
-/** An operator who cannot decide: migrates a keyspace from one protocol to the next, and calls some of that off. */
+/**
+ * A simulated operator that keeps migrating a keyspace between protocols and cancels some of the migrations.
+ */
 import { isUnderWay, type Migration } from "../core/migration.ts";
 import type { MigrationRequest, MigrationTarget } from "../node/catalog/migration.ts";
 import type { SimulatedCluster } from "./simulated-cluster.ts";
@@ -46,7 +48,7 @@ export class Migrator {
     this.#isStopped = true;
   }
 
-  /** Answers what is wrong if the migration that is under way does not end in time. */
+  /** Waits for the current migration to end. Returns problems if it does not end in time. */
   settle(limit: number): string[] {
     const { scheduler } = this.#cluster;
     const deadline = scheduler.now() + limit;
@@ -62,7 +64,7 @@ export class Migrator {
     clock?.deliver(() => node?.admin(request, () => undefined));
   }
 
-  /** The newest that a node knows of. */
+  /** The newest migration state known to any node. */
   #look(): Migration | undefined {
     const [newest] = this.#cluster.hosts
       .flatMap(({ node }) => node?.keyspaces().find(({ name }) => name === this.#name)?.migration ?? [])

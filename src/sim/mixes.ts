@@ -1,4 +1,4 @@
-/** Named mixes of faults: what strikes, how often, in what kind of world. */
+/** Named fault mixes: which faults strike, how often, and in what environment. */
 import { type FaultName, faultsOf } from "./faults/table.ts";
 import type { ClusterOptions } from "./simulated-cluster.ts";
 
@@ -13,7 +13,7 @@ interface Mix {
   readonly duration?: number;
   /** Clients pause so many times longer than usual, so that a long history costs no more than a short one. */
   readonly slowdown?: number;
-  /** What the world is like all the time. */
+  /** The environment's settings for the whole run. */
   readonly world?: Pick<ClusterOptions, "network" | "disk" | "limits">;
 }
 

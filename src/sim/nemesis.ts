@@ -1,4 +1,7 @@
-/** Carries out a schedule of faults on a simulated cluster, as far as its data can be expected to survive it. */
+/**
+ * The nemesis injects a schedule of faults into a simulated cluster, skipping those that its data could not
+ * be expected to survive.
+ */
 import { unreachable } from "../core/assert.ts";
 import { majorityOf } from "../core/in-sync.ts";
 import { promisesOf } from "../core/replications.ts";
@@ -19,16 +22,18 @@ export interface StrikeReport {
   readonly text: string;
 }
 
-/** Between two losses of a disk the first machine must have got its replicas back: two at once are a lost majority. */
+/**
+ * Minimum time between disk losses. The first machine must recover its replicas, or a majority would be lost.
+ */
 const DISK_LOSS_INTERVAL_MS = 20_000;
-/** A crash that waits for its moment comes at last after this time. */
+/** A crash that waits for a crash point happens anyway after this time. */
 const MOMENT_LIMIT_MS = 3000;
 const RESTART_RETRY_MS = 300;
 
 /**
- * At most a minority of the machines is hurt at a time, except in blackouts and outages (partitions come on top). A
- * second disk or member is lost only when the first has been replaced: losing a majority's disks loses data in every
- * system. A strike that must not be carried out is passed over.
+ * At most a minority of the machines is faulty at a time, except in blackouts and outages (partitions come on
+ * top). A second disk or member is lost only after the first has been replaced, since losing a majority's
+ * disks loses data in any system. Strikes that would break these rules are skipped.
  */
 export class Nemesis {
   readonly done: StrikeReport[] = [];
@@ -42,7 +47,7 @@ export class Nemesis {
   #outages = 0;
   #lostDisks = 0;
   #lastDiskLoss = Number.NEGATIVE_INFINITY;
-  /** A write or sync of theirs is to fail, and they have not been restarted since. */
+  /** Machines with an injected write or sync failure that have not restarted since. */
   readonly #erring = new Set<SimulatedHost>();
   #running = false;
 
@@ -75,7 +80,7 @@ export class Nemesis {
       host.leapBy(0);
       host.healDisk();
       host.disarm();
-      // What has met an error of its disk stays stopped until its owner starts it again.
+      // A node that hit a disk error stays stopped until its operator restarts it.
       if (host.node?.status().storage.healthy === false) host.crash("process");
       else if (this.#erring.has(host)) this.#awaitError(host, 50);
       this.#restart(host);
@@ -83,7 +88,7 @@ export class Nemesis {
     this.#hurt.clear();
   }
 
-  /** An operation that was doomed before the disk healed tells so only when it ends. */
+  /** A disk operation that was set to fail before healing reports its error only on completion. */
   #awaitError(host: SimulatedHost, looks: number): void {
     if (host.node?.status().storage.healthy === false) {
       host.crash("process");
@@ -91,7 +96,7 @@ export class Nemesis {
     } else if (looks > 0) this.#cluster.scheduler.after(10, () => this.#awaitError(host, looks - 1));
   }
 
-  /** Nodes that were told to leave have left. */
+  /** Whether all nodes that were told to leave have left. */
   get settled(): boolean {
     return this.#membership.settled;
   }
@@ -100,7 +105,7 @@ export class Nemesis {
     return this.#lastingPartitions + this.#outages > 0;
   }
 
-  /** Frames are slow or lost on every link. */
+  /** Whether frames are being delayed or lost on every link. */
   get isNetworkPoor(): boolean {
     return this.#network.isPoor;
   }
@@ -120,7 +125,7 @@ export class Nemesis {
       scheduler.trace(text);
       this.#cluster.timeline.note({ time: scheduler.now(), host: null, text });
     };
-    /** The machine is hurt for a while, then `end` helps it. */
+    /** Marks the machine faulty for a while, then calls `end` to repair it. */
     const hurt = (end: () => void = () => this.#restart(host)): void => {
       note(host.name);
       this.#hurtFor(host, lasts, end);
@@ -197,7 +202,7 @@ export class Nemesis {
       case "state-damage":
         if (!mayHurt || !this.#mayLoseDisk()) return;
         host.store.damage();
-        // Nobody helps it.
+        // The nemesis does not repair this machine.
         hurt(() => undefined);
         return;
       case "misdirect":
@@ -258,7 +263,7 @@ export class Nemesis {
       case "lasting-bridge":
       case "lasting-one-way":
       case "lasting-isolation":
-        // More of them at once would mostly leave no majority, and then nothing is promised that could be checked.
+        // More simultaneous partitions would usually leave no majority, and so no guarantee to check.
         if (this.#lastingPartitions >= Math.max(1, Math.ceil(hosts.length / 2) - 1)) return;
         this.#lastingPartitions++;
         scheduler.after(lasts, () => this.#lastingPartitions--);
@@ -294,7 +299,7 @@ export class Nemesis {
         host.clock?.setWallOffset(host.leap + amount);
         return;
       case "clock-leap":
-        // Nobody can tell the time where most clocks are wrong, and nodes compare them only from version 5 on.
+        // True time is unknowable if most clocks are wrong, and nodes compare clocks only from version 5 on.
         if (hosts.some(({ leap, peerVersion }) => leap !== 0 || (peerVersion ?? 1) < 5)) return;
         note(`${host.name} by ${Math.round(leapOf(amount) / 1000)} s`);
         host.leapBy(leapOf(amount));
@@ -329,14 +334,14 @@ export class Nemesis {
   #hurtFor(host: SimulatedHost, milliseconds: number, end: () => void): void {
     this.#hurt.add(host);
     this.#cluster.scheduler.after(milliseconds, () => {
-      // After `heal` everybody is well already.
+      // `heal` has already repaired every machine.
       if (!this.#running) return;
       this.#hurt.delete(host);
       end();
     });
   }
 
-  /** Starts a machine, again if it fails. One that finds its disk damaged has to help itself. */
+  /** Starts a machine, retrying on failure. A machine that finds its disk damaged must recover by itself. */
   #restart(host: SimulatedHost): void {
     if (!this.#cluster.hosts.includes(host)) return;
     host.start();
@@ -346,7 +351,7 @@ export class Nemesis {
     });
   }
 
-  /** How many machines have lost their disk, or what was on it. */
+  /** The number of machines that have lost their disk or its contents. */
   get lostDisks(): number {
     return this.#lostDisks;
   }
@@ -359,7 +364,10 @@ export class Nemesis {
     );
   }
 
-  /** Where the catalog says who takes part, a single member may have what nobody else has, until the others have caught up. */
+  /**
+   * Where the catalog decides membership, one member may hold the only copy of some data until the others
+   * catch up.
+   */
   #isWhole(): boolean {
     return this.#cluster.hosts.every(({ node }) => {
       const { keyspaces, replicas } = node!.status();

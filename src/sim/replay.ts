@@ -1,4 +1,4 @@
-/** The command that plays a simulation again. */
+/** Builds the command line that replays a simulation. */
 import type { Strike } from "./faults/schedule.ts";
 import type { SimulationOptions } from "./simulate.ts";
 

@@ -1,4 +1,7 @@
-/** An operator who never rests: splits, merges and moves the ranges of a keyspace, at the keys that clients use. */
+/**
+ * A simulated operator that keeps splitting, merging and moving a keyspace's ranges, at the keys that clients
+ * use.
+ */
 import type { RangeRequest } from "../node/catalog/ranges.ts";
 import type { Layout } from "../core/placement/layout.ts";
 import { unitOf } from "../core/placement/spans.ts";
@@ -8,7 +11,7 @@ import { binaryString } from "../core/bytes.ts";
 import { keysOf } from "../node/transactions/rounds.ts";
 import type { PlannedOperation } from "./workloads/workload.ts";
 
-/** So low that the balancer has work too, and a few keys are several slices. */
+/** Limits low enough that the balancer acts too, and that a few keys span several slices. */
 export const SMALL_RANGES = { maxRangeBytes: 2048, maxRangeLoad: 50 } as const;
 
 const REMEMBERED_KEYS = 64;
@@ -26,7 +29,7 @@ export class Reshaper {
     this.#random = cluster.random.fork("reshaper");
   }
 
-  /** The newest one that a node has. */
+  /** The newest layout known to any node. */
   get layout(): Layout | undefined {
     return this.#cluster.hosts
       .flatMap(({ node }) => node?.keyspaces().find(({ name }) => name === this.#name)?.layout ?? [])
@@ -49,7 +52,7 @@ export class Reshaper {
         key: this.#random.pick(this.#keys),
         shard: Math.floor(this.#random.next() * (this.layout?.arrivals.length ?? 1)),
       };
-      // Most are refused, as another range is moving.
+      // Most requests are rejected because another range is moving.
       clock?.deliver(() => node?.admin(request, () => undefined));
       this.start(longestPauseMs);
     });
@@ -59,7 +62,7 @@ export class Reshaper {
     this.#isStopped = true;
   }
 
-  /** Answers what is wrong if the step that is under way does not end in time. */
+  /** Waits for the current step to end. Returns problems if it does not end in time. */
   settle(limit: number): string[] {
     const { scheduler } = this.#cluster;
     const step = this.layout?.step;

@@ -1,6 +1,6 @@
 /**
- * Watchers that stay at their node, one for each node and shard. While faults last, each has to hear of what others
- * have heard, or of an error: a watch must not go silent, even if its node is cut off.
+ * Watchers pinned to a node, one per node and shard. During faults, each must receive the changes that others
+ * received, or an error: a watch must not go silent, even if its node is partitioned.
  */
 import type { GroupId } from "../core/ids.ts";
 import type { KvorumNode } from "../node/api.ts";
@@ -8,14 +8,16 @@ import type { SimulatedClock } from "./simulated-clock.ts";
 import type { SimulatedCluster } from "./simulated-cluster.ts";
 
 const LOOK_MS = 250;
-/** Two seconds until a silent peer is noticed, three that a watch waits for a leader, and room for slow disks. */
+/**
+ * Two seconds to detect a silent peer, three for the watch to wait for a leader, plus slack for slow disks.
+ */
 const MAX_SILENCE_MS = 9000;
 
 export class ResidentWatchers {
   readonly problems: string[] = [];
   readonly #cluster: SimulatedCluster;
   readonly #groups: readonly GroupId[];
-  /** The highest revision that anybody has heard of. */
+  /** The highest revision that any watcher has received. */
   readonly #heard = new Map<GroupId, number>();
   readonly #occupied = new WeakSet<KvorumNode>();
   #isStopped = false;
@@ -25,7 +27,7 @@ export class ResidentWatchers {
     this.#groups = groups;
   }
 
-  /** Also moves in with every process that is started later. */
+  /** Also attaches watchers to every process that starts later. */
   start(): void {
     if (this.#isStopped || this.#groups.length === 0) return;
     for (const { name, node, clock } of this.#cluster.hosts) {

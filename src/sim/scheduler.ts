@@ -1,14 +1,15 @@
+// The discrete-event scheduler that drives virtual time.
 import type { Millis } from "../core/machine.ts";
 import { invariant } from "../core/assert.ts";
 import { EventHash } from "./event-hash.ts";
 import type { HistoryValue } from "./history/event.ts";
 
-/** Something that will happen. Cancelling what has happened already is no error. */
+/** A scheduled event. Cancelling one that has already run is harmless. */
 export interface ScheduledEvent {
   cancel(): void;
 }
 
-/** Gets the tasks that come due for it, and decides when they run. This spares each of its events a closure. */
+/** Receives its due tasks and decides when they run. This saves a closure per event. */
 export interface Receiver {
   receive(task: () => void, event: { readonly isCancelled: boolean }): void;
 }
@@ -21,9 +22,9 @@ class Entry implements ScheduledEvent {
   readonly sequence: number;
   task: (() => void) | null;
   readonly receiver: Receiver | null;
-  /** Also if that was after it came due. */
+  /** Also set if the entry was cancelled after it came due. */
   isCancelled = false;
-  /** In the queue of the present instant. */
+  /** The next entry in the queue of the current instant. */
   next: Entry | null = null;
   readonly #scheduler: Scheduler;
 
@@ -50,11 +51,12 @@ class Entry implements ScheduledEvent {
 }
 
 /**
- * Virtual time. Events run one at a time, ordered by their time and, at the same time, by when they were asked for; the
- * clock jumps from one to the next. Nothing else moves it, so one program replays one history.
+ * Virtual time. Events run one at a time, ordered by their time and, at the same time, by when they were
+ * asked for; the clock jumps from one to the next. Nothing else moves it, so one program replays one history.
  *
- * Two structures hold the events: a binary heap for the future, and a plain queue for this very instant. Everything in the
- * heap for the present instant was put there before the instant began, hence runs before the queue.
+ * Two structures hold the events: a binary heap for the future, and a plain queue for this very instant.
+ * Everything in the heap for the present instant was put there before the instant began, hence runs before
+ * the queue.
  */
 export class Scheduler {
   #now: Millis;
@@ -86,8 +88,9 @@ export class Scheduler {
   }
 
   /**
-   * Fingerprint of the history so far: of the time and number of every event that ran, and of everything given to `trace`.
-   * Two runs with one seed have equal fingerprints at equal times, or something below them is not deterministic.
+   * Fingerprint of the history so far: of the time and number of every event that ran, and of everything
+   * given to `trace`. Two runs with one seed have equal fingerprints at equal times, or something below them
+   * is not deterministic.
    */
   get hash(): string {
     return this.#hash.hex;
@@ -140,7 +143,9 @@ export class Scheduler {
     return true;
   }
 
-  /** Called by an entry that was cancelled before it ran. Entries stay where they are until too many are dead. */
+  /**
+   * Called by an entry that was cancelled before it ran. Entries stay where they are until too many are dead.
+   */
   noteCancelled(): void {
     this.#pending--;
     this.#cancelled++;
@@ -163,7 +168,7 @@ export class Scheduler {
     else entry.receiver.receive(task, entry);
   }
 
-  /** Takes the next living event out, unless it lies beyond `until`. */
+  /** Removes and returns the next uncancelled event, unless it is later than `until`. */
   #next(until: Millis): Entry | undefined {
     for (;;) {
       const top = this.#heap[0];
@@ -175,7 +180,7 @@ export class Scheduler {
       } else {
         if (entry === null || this.#now > until) return undefined;
         this.#first = entry.next;
-        // Whoever keeps the entry, to cancel it, must not keep all that came after it.
+        // Unlink, so that a caller holding the entry to cancel it does not retain all later entries.
         entry.next = null;
       }
       if (entry.task !== null) return entry;

@@ -1,4 +1,7 @@
-/** From a simulation that fails to a shorter one that fails in the same way: fewer strikes, less time, fewer clients. */
+/**
+ * Shrinks a failing simulation to a smaller one with the same failure: fewer strikes, less time, fewer
+ * clients.
+ */
 import { type SimulationOptions, type SimulationResult, trySimulation } from "./simulate.ts";
 
 export interface Shrunk {
@@ -11,9 +14,9 @@ export interface Shrunk {
 export interface ShrinkOptions {
   /** At most so many simulations. Default 80. */
   readonly runs?: number;
-  /** What runs a simulation; for tests. */
+  /** Replaces the function that runs a simulation; for tests. */
   readonly run?: (options: SimulationOptions) => SimulationResult;
-  /** Is asked before each simulation: false ends the search. */
+  /** Called before each simulation; returning false ends the search. */
   readonly goOn?: () => boolean;
 }
 
@@ -27,7 +30,7 @@ export function shrink(
   const kind = kindOf(result);
   let best: Shrunk = { options, result, runs: 0 };
   let runs = 0;
-  /** Whether it fails in the same way; if so it is the best from now on. */
+  /** Whether the candidate fails in the same way. If so, it becomes the new best. */
   const fails = (candidate: SimulationOptions): boolean => {
     if (runs >= most || !goOn()) return false;
     runs++;

@@ -1,4 +1,7 @@
-/** One simulated history: a safety phase under faults, a liveness phase after everything has healed, then the verdicts. */
+/**
+ * Runs one simulation: a safety phase under faults, a liveness phase after all faults have healed, then the
+ * checkers.
+ */
 import type { Ack } from "../core/machine.ts";
 import {
   type Answer,
@@ -57,46 +60,46 @@ export interface SimulationOptions {
   readonly faults?: readonly FaultName[];
   /** Strikes in place of those that the mix would draw. */
   readonly schedule?: readonly Strike[];
-  /** How the keyspace is kept that the workload works on. */
+  /** The replication protocol of the workload's keyspace. */
   readonly replication: Replication;
   /** Only with quorum; the catalog's defaults for what is left out. */
   readonly quorum?: Partial<QuorumSpec>;
   /** Only with a primary. */
   readonly ack?: Ack;
-  /** Likewise: what each write of a client asks for. */
+  /** Only with a primary: the acknowledgement level that each client write requests. */
   readonly callAck?: Ack;
   /** Only with front ends. Default: uniform, by a sequencer. */
   readonly answer?: Answer;
   readonly order?: Ordering;
   readonly shards: number;
-  /** Its ranges then split, merge and move all the time. */
+  /** With range placement, ranges split, merge and move throughout the run. */
   readonly placement?: "range";
-  /** It then migrates all the time, among these protocols and its own. */
+  /** The keyspace migrates throughout the run, among these protocols and its own. */
   readonly migrate?: readonly Replication[];
   /** Also puts nodes and typed clients into zones. */
   readonly mesh?: Mesh;
-  /** On top of what the mix says. */
+  /** Overrides the mix's cluster options. */
   readonly cluster?: Partial<Omit<ClusterOptions, "seed" | "nodes">>;
 }
 
 export interface SimulationResult {
   readonly seed: number;
   readonly ok: boolean;
-  /** Everything that is wrong, in sentences. */
+  /** All problems found, as sentences. */
   readonly problems: readonly string[];
   readonly events: readonly HistoryEvent[];
   readonly operations: readonly Operation[];
   readonly acknowledged: number;
   /** Of a keyspace that is placed by range: how many ranges have moved. */
   readonly moves?: number;
-  /** Those that were completed, such as `raft to chain`. */
+  /** The completed migrations, such as `raft to chain`. */
   readonly migrations?: readonly string[];
-  /** What the promises were checked against while the faults lasted. */
+  /** How much the oracle checked while the faults lasted. */
   readonly oracle?: OracleCounts;
-  /** What struck, in its order. */
+  /** The strikes that were carried out, in order. */
   readonly strikes: readonly StrikeReport[];
   readonly knobs: readonly string[];
-  /** What happened to the nodes lately. */
+  /** The most recent node events. */
   readonly timeline: readonly TimelineEvent[];
   /** The names of all machines, also of those that are gone. */
   readonly hosts: readonly string[];
@@ -106,20 +109,20 @@ export interface SimulationResult {
   readonly virtualMilliseconds: number;
 }
 
-/** Where clients work; the `default` keyspace exists beside it. */
+/** The keyspace that clients use; `default` exists beside it. */
 const KEYSPACE = "sim";
 const SMALL_VALUE_BYTES = 1000;
 const CREATE_LIMIT_MS = 20_000;
 const START_LIMIT_MS = 30_000;
-/** All faults have ended: so long may it take until everything works again. */
+/** The cluster must recover within this time after all faults have ended. */
 const HEAL_LIMIT_MS = 30_000;
-/** Once it works again an operation succeeds within this time. */
+/** After recovery, an operation must succeed within this time. */
 const ANSWER_LIMIT_MS = 5000;
 const SAMPLE_INTERVAL_MS = 250;
 /** After the last operation, watchers have heard of everything within this time. */
 const WATCHERS_LIMIT_MS = 5000;
 
-/** Like `simulate`; what it throws, a broken invariant for example, is a problem among others. */
+/** Like `simulate`, but reports an exception, such as a broken invariant, as a problem. */
 export function trySimulation(options: SimulationOptions): SimulationResult {
   try {
     return simulate(options);
@@ -152,9 +155,9 @@ export function simulate(options: SimulationOptions): SimulationResult {
     : { turned: [], options: mix.world ?? {} };
   const workload: Workload = WORKLOADS[options.workload].make(`${KEYSPACE}:`);
   const placement = options.placement ?? workload.placement;
-  // The checker of watchers takes each key to have one shard for good.
+  // The watch checker assumes that keys never change shards.
   const prefixes = placement === undefined ? workload.watched : undefined;
-  // Nobody uses the default keyspace: one shard of it costs least.
+  // The default keyspace is unused, so give it a single shard.
   const clusterOptions = {
     defaultShards: 1,
     peerVersion: PEER_VERSION,
@@ -227,7 +230,7 @@ export function simulate(options: SimulationOptions): SimulationResult {
   clients.heal();
   const healedAt = scheduler.now();
   const deadline = healedAt + HEAL_LIMIT_MS;
-  // Clients go on for a moment: the way back must not need silence.
+  // Keep the clients running briefly: recovery must not depend on an idle cluster.
   scheduler.run(healedAt + 1000);
   clients.stop();
   reshaper?.stop();
@@ -239,7 +242,7 @@ export function simulate(options: SimulationOptions): SimulationResult {
   if (!scheduler.runUntil(allReady, deadline)) problems.push(notReady(cluster));
   problems.push(...(reshaper?.settle(HEAL_LIMIT_MS) ?? []));
   problems.push(...(migrator?.settle(HEAL_LIMIT_MS) ?? []));
-  // Where writes are lost, logs differ in entries that were committed.
+  // If writes can be lost, logs may differ in committed entries.
   const losesWrites =
     workload.toleratesLoss === true && (options.ack === "primary" || own.answer === "first");
   problems.push(...failedReplicas(cluster), ...(losesWrites ? [] : cluster.violations()));
@@ -329,7 +332,7 @@ function createKeyspace(
   };
   const giveUpAt = scheduler.now() + CREATE_LIMIT_MS;
   let result = ask();
-  // Where messages are lost, a user asks again: a change that was made after all is found to be there.
+  // Retry, since messages may be lost. `exists` means that an earlier attempt succeeded.
   while (!result.ok && result.code !== "exists" && scheduler.now() < giveUpAt) {
     scheduler.run(scheduler.now() + 100);
     result = ask();
@@ -365,7 +368,7 @@ function circumstancesOf(
   const { r, w, sloppy } = keyspace?.quorum ?? { r: 1, w: 1, sloppy: true };
   const { early, late } = allowanceFor(schedule, cluster.hosts.length);
   return {
-    // Never two at a time: the nemesis waits until the first machine has got everything back.
+    // At most one disk is lost at a time: the nemesis waits until the first machine has fully recovered.
     damage: { lostDisks: Math.min(1, lostDisks), copies: w },
     fresh: !sloppy && r + w > (keyspace?.replicas ?? 1),
     clocksApart: (at) => clocksApart(schedule) + at * CLOCK_DRIFT + early,
@@ -373,7 +376,7 @@ function circumstancesOf(
   };
 }
 
-/** A jump sets a clock that much off; what a drift has brought stays. */
+/** The maximum clock skew: a jump offsets a clock by its amount, and accumulated drift remains. */
 function clocksApart(schedule: readonly Strike[]): number {
   const amounts = (name: FaultName): readonly number[] =>
     schedule.filter(({ fault }) => fault === name).map(({ amount, lasts }) => amount * Math.max(1, lasts));
@@ -382,7 +385,10 @@ function clocksApart(schedule: readonly Strike[]): number {
   return Math.max(...jumps) - Math.min(...jumps) + drifts;
 }
 
-/** What a session has seen may have been lost with a disk before anybody else had it: then no node has it any more. */
+/**
+ * Data that a session has seen may have been lost with a disk before it was replicated, so that no node has
+ * it.
+ */
 const withoutExcused = (operations: readonly Operation[], { lostDisks }: Nemesis): readonly Operation[] =>
   lostDisks === 0
     ? operations
@@ -411,7 +417,7 @@ function notReady(cluster: SimulatedCluster): string {
   return `not ready ${HEAL_LIMIT_MS} ms after everything had healed: ${states.join("; ")}`;
 }
 
-/** Gives recovery its time, where there are any. */
+/** Reports transactions that are still open, after giving recovery time to resolve them. */
 function openTransactions({ hosts, scheduler }: SimulatedCluster): string[] {
   const open = (): string[] =>
     hosts.flatMap(({ name, node }) => {

@@ -1,3 +1,4 @@
+// The per-process clock of the simulator, with skew, drift, pauses and kills.
 import type { Millis } from "../core/machine.ts";
 import { type Clock, DiskError, type TimerHandle } from "../core/world.ts";
 import { invariant } from "../core/assert.ts";
@@ -6,13 +7,18 @@ import type { Receiver, Scheduler } from "./scheduler.ts";
 export interface ClockOptions {
   /** What `now` shows when the process starts. Processes do not share a zero. Default 0. */
   readonly skew?: Millis;
-  /** Milliseconds of this clock per millisecond of virtual time. Default 1; a crystal is within 1 ± 0.0001. */
+  /**
+   * Milliseconds of this clock per millisecond of virtual time. Default 1; a crystal is within 1 ± 0.0001.
+   */
   readonly rate?: number;
   /** What `wall` shows at virtual time 0. Default 2026-01-01. */
   readonly wallStart?: Millis;
 }
 
-/** Ends its process if nobody catches it. Any other exception is a defect, and ends the simulation. */
+/**
+ * An injected exception that kills its process if uncaught. Any other exception is a bug and ends the
+ * simulation.
+ */
 export class PlantedException extends Error {
   readonly onUncaught: () => void;
 
@@ -22,22 +28,22 @@ export class PlantedException extends Error {
   }
 }
 
-/** Ends what a process was doing when it died. No request is blamed for an error of this class. */
+/** Unwinds the stack of a process that has died. No request is blamed for an error of this class. */
 export class Unwinding extends DiskError {
   constructor() {
     super("io", "process", "it has died");
   }
 }
 
-/** As `measureLoopLag` does. */
+/** How long a stall is remembered, as in `measureLoopLag`. */
 const STALL_REMEMBERED: Millis = 1000;
 
 const DEFAULT_WALL_START = Date.UTC(2026, 0, 1);
 
 /**
- * The clock of one simulated process, and the gate through which everything reaches it: while the process is paused
- * (SIGSTOP, a long garbage collection) what comes due for it is held and delivered at `resume`, in order; once it is
- * killed nothing reaches it any more. Its time goes on meanwhile, as a machine's does.
+ * The clock of one simulated process, and the gate through which everything reaches it: while the process is
+ * paused (SIGSTOP, a long garbage collection) what comes due for it is held and delivered at `resume`, in
+ * order; once it is killed nothing reaches it any more. Its time goes on meanwhile, as a machine's does.
  */
 export class SimulatedClock implements Clock, Receiver {
   readonly #scheduler: Scheduler;
@@ -48,7 +54,7 @@ export class SimulatedClock implements Clock, Receiver {
   #wallOffset: Millis;
   readonly #wallStart: Millis;
   #state: "running" | "paused" | "killed" = "running";
-  /** Is called before everything that the process is told, and may kill it. */
+  /** Called before each delivery to the process; it may kill the process. */
   onDelivery: (() => void) | null = null;
   #held: (() => void)[] = [];
   #heldAt = 0;
@@ -98,14 +104,17 @@ export class SimulatedClock implements Clock, Receiver {
     });
   }
 
-  /** Runs `task` as this process: now when it is running, at `resume` when it is paused, never when it was killed. */
+  /**
+   * Runs `task` as this process: now when it is running, at `resume` when it is paused, never when it was
+   * killed.
+   */
   deliver(task: () => void): void {
     if (this.#state === "killed") return;
     if (this.#holdsBack()) this.#held.push(task);
     else this.#run(task);
   }
 
-  /** What is delivered now has to wait: for `resume`, or for what is held already, which nothing may overtake. */
+  /** Whether a delivery must wait, either for `resume` or behind tasks that are already held. */
   #holdsBack(): boolean {
     return this.#state === "paused" || this.#held.length > 0;
   }
@@ -134,13 +143,13 @@ export class SimulatedClock implements Clock, Receiver {
     this.#pausedAt = this.#scheduler.now();
   }
 
-  /** How long the process was stopped, if that was a moment ago: what a real one measures as the delay of its event loop. */
+  /** The length of a recent pause, which a real process would measure as event loop lag. */
   get stall(): Millis {
     const { length, end } = this.#lastStall ?? { length: 0, end: 0 };
     return this.#scheduler.now() - end < STALL_REMEMBERED ? length : 0;
   }
 
-  /** Everything held comes at this instant, in the order in which it came due. */
+  /** Delivers all held tasks at this instant, in the order in which they came due. */
   resume(): void {
     if (this.#state !== "paused") return;
     this.#state = "running";
@@ -149,7 +158,10 @@ export class SimulatedClock implements Clock, Receiver {
     this.#drain();
   }
 
-  /** kill -9: no timer fires and no deferred task runs from now on, for ever. A restarted process has a clock of its own. */
+  /**
+   * kill -9: no timer fires and no deferred task runs from now on, for ever. A restarted process has a clock
+   * of its own.
+   */
   kill(): void {
     this.#state = "killed";
     this.#held = [];
@@ -164,12 +176,14 @@ export class SimulatedClock implements Clock, Receiver {
     this.#rate = rate;
   }
 
-  /** The wall clock jumps, backwards when negative, as when an operator or NTP sets it. `now` does not notice. */
+  /**
+   * The wall clock jumps, backwards when negative, as when an operator or NTP sets it. `now` does not notice.
+   */
   jumpWall(by: Millis): void {
     this.#wallOffset += by;
   }
 
-  /** The wall clock goes wrong by so much from now on, compared with what it should show. */
+  /** Offsets the wall clock from its correct value by this amount from now on. */
   setWallOffset(by: Millis): void {
     this.#wallOffset = this.#wallStart + this.#scheduler.now() - this.now() + by;
   }

@@ -1,4 +1,6 @@
-/** A cluster in virtual time: `src/node` unchanged on simulated machines. Everything follows from the seed. */
+/**
+ * A cluster in virtual time: `src/node` unchanged on simulated machines. Everything follows from the seed.
+ */
 import type { RaftTimings } from "../node/replication/replica.ts";
 import type { ReachOptions } from "../client/machine/reach.ts";
 import type { Site } from "../core/mesh.ts";
@@ -21,14 +23,17 @@ import type { Killer } from "./world/simulated-box.ts";
 export interface ClusterOptions {
   readonly seed: number;
   readonly nodes: number;
-  /** What all hosts commit to. Default: they take no part in upgrades. */
+  /** The peer version that all hosts commit to. Default: they take no part in upgrades. */
   readonly peerVersion?: number;
   readonly siteOf?: (host: string) => Site;
   /** Draws how a typed client connects. */
   readonly reachOf?: (random: SimulatedRandom) => ReachOptions;
   readonly network?: Partial<NetworkFaults>;
   readonly disk?: Partial<DiskFaults>;
-  /** A write to the log and its sync are one operation, as on Linux. Default: two, between which a host can crash. */
+  /**
+   * A write to the log and its sync are one operation, as on Linux. Default: two, between which a host can
+   * crash.
+   */
   readonly writesDurably?: boolean;
   readonly limits?: Partial<NodeLimits>;
   readonly raft?: Partial<RaftTimings>;
@@ -39,13 +44,13 @@ export interface ClusterOptions {
   readonly quarantine?: Partial<QuarantineOptions>;
   readonly killer?: Killer;
   readonly tcp?: Partial<TcpOptions>;
-  /** Of the keyspace `default`. */
+  /** The number of shards of the keyspace `default`. */
   readonly defaultShards?: number;
   readonly node?: HostOptions["node"];
   readonly requestTimeout?: number;
-  /** In which order a host's list names the founders; as they are numbered, unless said otherwise. */
+  /** The order in which a host's list names the founding members. Default: by number. */
   readonly initialOrder?: (host: string, names: readonly string[]) => readonly string[];
-  /** Is given every line the nodes log. */
+  /** Receives every line that the nodes log. */
   readonly log?: (level: string, fields: object, message: string) => void;
 }
 
@@ -53,12 +58,12 @@ export class SimulatedCluster {
   readonly scheduler = new Scheduler();
   readonly random: SimulatedRandom;
   readonly network: SimulatedNetwork;
-  /** The machines that are there, running or not. */
+  /** All current machines, running or not. */
   readonly hosts: SimulatedHost[] = [];
   readonly retired: SimulatedHost[] = [];
   readonly #options: ClusterOptions;
   readonly timeline = new Timeline(400);
-  /** Is shown what becomes durable in the log of each machine. */
+  /** Receives the bytes that become durable in each machine's log. */
   onDurable: ((host: string, bytes: Uint8Array) => void) | null = null;
   readonly #consensus = new ConsensusObserver();
   /** Machines that are about to be started. */
@@ -90,7 +95,9 @@ export class SimulatedCluster {
     }
   }
 
-  /** A machine that will join through one of `through` when started: all, unless said otherwise. No other has ever had its name. */
+  /**
+   * Adds a machine with a never-used name. When started, it joins through one of `through` (default: all).
+   */
   addHost(
     name = `n${this.hosts.length + this.retired.length + 1}`,
     through: readonly string[] = this.hosts.map((host) => host.name),
@@ -115,14 +122,14 @@ export class SimulatedCluster {
     return found;
   }
 
-  /** What the replicas do goes to the checkers of consensus. */
+  /** Forwards a replica's event to the consensus checkers. */
   #observe(host: string, event: ReplicaEvent): void {
     const time = this.scheduler.now();
     if (event.type === "leader") this.#noteLeader(host, event.group, event.term, time);
     this.#consensus.observe(event, time);
   }
 
-  /** What is wrong with the consensus so far, in sentences. */
+  /** The consensus violations so far, as sentences. */
   violations(): string[] {
     return this.#consensus.refusals().map(formatVerdict);
   }
@@ -153,7 +160,7 @@ export class SimulatedCluster {
     return { debug: line("debug"), info: line("info"), warn: line("warn"), error: line("error") };
   }
 
-  /** Where these machines are, or were. */
+  /** The current or last addresses of these machines. */
   #addresses(names: readonly string[]): { name: string; peer: Address }[] {
     return names.flatMap((name) =>
       [...this.hosts, ...this.retired]

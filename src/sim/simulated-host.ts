@@ -1,4 +1,4 @@
-/** One machine of the simulated world: a disk that outlives processes, and at most one process with a node in it. */
+/** A simulated machine: a disk that outlives processes, and at most one process that runs a node. */
 import type { RaftTimings } from "../node/replication/replica.ts";
 import type { Address, Logger, World } from "../core/world.ts";
 import type { NodeAddresses } from "../node/catalog/state.ts";
@@ -34,7 +34,7 @@ import { type Killer, SimulatedBox } from "./world/simulated-box.ts";
 
 export interface HostOptions {
   readonly name: string;
-  /** Asked at each start: machines move. */
+  /** Called at each start, because addresses change. */
   readonly initial: () => readonly InitialMember[];
   readonly join: () => readonly Address[];
   readonly disk: Partial<DiskFaults>;
@@ -70,10 +70,10 @@ const USUAL_DISK: Partial<DiskFaults> = {
 const RESP_PORT = 7410;
 const HTTP_PORT = 7411;
 const PEER_PORT = 7412;
-/** How far the ports move each time. */
+/** The port offset added by each move. */
 const STRIDE = 10;
 
-/** The moments at which a process can be made to die: each is counted from now on. */
+/** The kinds of crash points at which a process can be killed. */
 export const CRASH_MOMENTS = ["effect", "callback", "boundary"] as const;
 
 export type CrashMoment = (typeof CRASH_MOMENTS)[number];
@@ -105,15 +105,15 @@ export class SimulatedHost {
   /** Milliseconds of this process's clock per millisecond, before any drift that a fault adds. */
   #rate = 1;
   #armed: ArmedCrash | null = null;
-  /** How late its event loop is said to run at least, in milliseconds: turns take no time here, only pauses do. */
+  /** The minimum reported event loop lag, in milliseconds. Turns take no virtual time; only pauses do. */
   loopLag = 0;
-  /** The version that it says it runs from its next start on; null: it says none, as versions before 4. */
+  /** The version that it announces from its next start on; null: none, like versions before 4. */
   peerVersion: number | null = null;
   /** From its next start on a write to the log and its sync are one operation. */
   writesDurably = false;
   /** Its zone and mesh from its next start on. */
   site: Site = {};
-  /** Why the last start came to nothing. */
+  /** Why the last start failed. */
   refusal: string | null = null;
 
   constructor(
@@ -159,7 +159,7 @@ export class SimulatedHost {
     return { host: this.name, port: PEER_PORT + this.#moves * STRIDE };
   }
 
-  /** It will be started at another address. */
+  /** Gives the machine a new address for its next start. */
   move(): void {
     this.#moves++;
   }
@@ -211,7 +211,7 @@ export class SimulatedHost {
     });
   }
 
-  /** SIGTERM: the process ends when its node has handed over what it has. */
+  /** SIGTERM: the process exits after its node has finished handing over. */
   stop(done: () => void): void {
     const clock = this.#clock!;
     const node = this.#node!;
@@ -224,7 +224,7 @@ export class SimulatedHost {
     );
   }
 
-  /** kill -9, and with `power` the machine's plug: what was not synced may be lost. */
+  /** kill -9; with `power`, also a power failure, which may lose unsynced data. */
   crash(kind: "process" | "power" = "power"): void {
     this.#clock?.kill();
     this.#network.crashHost(this.name);
@@ -235,7 +235,10 @@ export class SimulatedHost {
     this.#node = null;
   }
 
-  /** Copies the data directory of a node that is down; the result puts the copy in its place, when it is down again. */
+  /**
+   * Copies the data directory of a stopped node. The returned function restores it; call it while the node is
+   * down.
+   */
   copyDirectory(): () => void {
     const parts = [this.#disk.copy(), this.#store.copy()];
     return () => {
@@ -250,16 +253,16 @@ export class SimulatedHost {
     this.#disk = this.#makeDisk();
   }
 
-  // Faults -------------------------------------------------------------------------------------------------------
+  // --- Faults ---
 
-  /** The machine loses its power at the n-th such moment from now on, and `done` is called. */
+  /** Cuts the machine's power at the n-th such crash point from now, then calls `done`. */
   crashAt(moment: CrashMoment, n: number, done: () => void): void {
     this.disarm();
     this.#armed = { moment, left: Math.max(1, Math.floor(n)), done };
     if (moment === "boundary") this.#disk.setBoundaryHook(() => this.#count("boundary"));
   }
 
-  /** True: the crash had not come yet, and will not come any more. */
+  /** Cancels a pending crash. Returns true if it had not happened yet. */
   disarm(): boolean {
     const wasArmed = this.#armed !== null;
     this.#armed = null;
@@ -281,7 +284,7 @@ export class SimulatedHost {
     this.#store.setFull(true);
   }
 
-  /** The disk is as it was at the beginning; what was lost or damaged stays so. */
+  /** Ends the disk's faults. Lost or damaged data stays so. */
   healDisk(): void {
     this.#disk.setFaults({ ...NO_DISK_FAULTS, ...USUAL_DISK, ...this.#options.disk });
     this.#disk.forgetPlans();
@@ -289,9 +292,12 @@ export class SimulatedHost {
     this.#store.failNextWrite(null);
   }
 
-  /** Flips one bit of what is on the disk; `where` in [0, 1). Returns where that was, or null when nothing is there. */
+  /**
+   * Flips one bit of what is on the disk; `where` in [0, 1). Returns where that was, or null when nothing is
+   * there.
+   */
   flipBit(where: number, random: SimulatedRandom): string | null {
-    // Nobody reads the ballast, and it is so large that it would take nearly every hit.
+    // Skip the ballast file: it is never read, and so large that it would take nearly every hit.
     const paths = this.#disk.paths().filter((path) => path !== BALLAST_FILE);
     let offset = Math.floor(where * paths.reduce((sum, path) => sum + this.#disk.sizeOf(path), 0));
     for (const path of paths) {
@@ -351,7 +357,7 @@ export class SimulatedHost {
     };
   }
 
-  /** Disks answer by the world's own time; what a stopped process hears of it is the gate's affair. */
+  /** Disks run on virtual time. The process's gate decides when a paused process sees their completions. */
   #machineClock(): SimulatedClock {
     return new SimulatedClock(this.#scheduler);
   }

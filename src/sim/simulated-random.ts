@@ -1,9 +1,10 @@
+// The simulator's seeded random source.
 import type { Random } from "../core/world.ts";
 import { Sfc32 } from "../io/world/sfc32.ts";
 
 /**
- * Chance from a seed. Streams of their own for parts of a simulation (`fork`) keep a draw more in one part from changing
- * all others, which is what makes a failing history shrink.
+ * A seeded random source. Each part of a simulation gets its own stream (`fork`), so that an extra draw in
+ * one part does not change the others. This is what lets a failing history shrink.
  */
 export class SimulatedRandom implements Random {
   readonly seed: string;
@@ -16,8 +17,8 @@ export class SimulatedRandom implements Random {
   }
 
   /**
-   * An independent stream, determined by this one's seed and the label alone, however much has been drawn. The same label
-   * gives the same stream again: a process that restarts needs a label of its own for each life.
+   * An independent stream, determined only by this one's seed and the label, however much has been drawn. The
+   * same label gives the same stream, so a process needs a new label for each incarnation.
    */
   fork(label: string | number): SimulatedRandom {
     return new SimulatedRandom(`${this.seed}/${label}`);
@@ -46,7 +47,7 @@ export class SimulatedRandom implements Random {
     return this.#generator.next() < probability;
   }
 
-  /** One of the items, which must not be none. */
+  /** Picks one of the items, which must not be empty. */
   pick<T>(items: readonly T[]): T {
     if (items.length === 0) throw new RangeError("cannot pick from nothing");
     return items[this.integer(0, items.length - 1)]!;
@@ -63,7 +64,10 @@ export class SimulatedRandom implements Random {
   }
 }
 
-/** Three words from a text of any length: FNV-1a with three offsets, each finished by MurmurHash3's last steps. */
+/**
+ * Three words from a text of any length: FNV-1a with three offsets, each finished by MurmurHash3's last
+ * steps.
+ */
 function seedWords(text: string): readonly [number, number, number] {
   const words = [0x811c9dc5, 0x01000193, 0x9e3779b9].map((offset) => {
     let word = offset;

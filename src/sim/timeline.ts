@@ -1,11 +1,14 @@
-/** What happened to the nodes of a simulated cluster lately, and a space-time diagram of it: time goes down, nodes side by side. */
+/**
+ * Records recent node events of a simulated cluster and draws them as a space-time diagram: time runs down,
+ * one column per node.
+ */
 import type { HistoryEvent, Operation } from "./history/event.ts";
 import { pairOperations } from "./history/pair.ts";
 
 export interface TimelineEvent {
   /** Virtual milliseconds. */
   readonly time: number;
-  /** The machine; null for what concerns all of them. */
+  /** The machine; null for a cluster-wide event. */
   readonly host: string | null;
   readonly text: string;
 }
@@ -29,7 +32,7 @@ export class Timeline {
   }
 }
 
-/** What clients asked a node and were told, as events of that node. */
+/** Converts client requests and replies to events of the node that served them. */
 export function eventsOfHistory(history: readonly HistoryEvent[]): readonly TimelineEvent[] {
   return pairOperations(history).flatMap((operation) => {
     const host = operation.node === undefined ? null : String(operation.node);

@@ -1,6 +1,6 @@
 /**
- * Watchers of a keyspace that wander: each follows every shard, leaves its node now and then or loses it, and goes on at
- * another one from the last revision that it was told.
+ * Roaming watchers of a keyspace. Each follows every shard, occasionally leaves or loses its node, and
+ * resumes at another one from the last revision it received.
  */
 import { binaryBytes, binaryString } from "../core/bytes.ts";
 import type { GroupId } from "../core/ids.ts";
@@ -14,7 +14,9 @@ const SHORTEST_STAY_MS = 50;
 const LONGEST_STAY_MS = 3000;
 /** How soon another node is tried. */
 const RETRY_MS = 40;
-/** A part of the stays begins with a pause: what came meanwhile is told afterwards, or forgotten. */
+/**
+ * The fraction of stays that begin with a pause. Changes made meanwhile are delivered later, or compacted.
+ */
 const PAUSES = 0.2;
 
 export class Watchers {
@@ -34,7 +36,7 @@ export class Watchers {
     for (const follower of this.#followers) follower.go();
   }
 
-  /** From now on everybody stays where it can. */
+  /** Stops roaming: from now on each watcher stays at its node if it can. */
   settle(): void {
     for (const follower of this.#followers) follower.settle();
   }
@@ -53,7 +55,7 @@ class Follower implements Stream {
   at = 0;
   readonly #cluster: SimulatedCluster;
   readonly #random: SimulatedRandom;
-  /** Counts the nodes that it was at; what an earlier one still says is not heard. */
+  /** Counts the nodes visited, so that late events from an earlier node are ignored. */
   #visit = 0;
   #wandering = true;
   #leave: () => void = () => undefined;
@@ -72,7 +74,7 @@ class Follower implements Stream {
     this.prefix = prefix;
   }
 
-  /** To some node, and on to another one after a while. */
+  /** Connects to some node, and moves on to another after a while. */
   go(): void {
     this.#leave();
     this.#leave = () => undefined;
@@ -121,7 +123,7 @@ class Follower implements Stream {
       this.#leave = leaving(clock, handle);
     });
     if (this.#wandering) this.#after(stay, visit);
-    // A node that hangs or dies says nothing: without wandering, too, it is left.
+    // A hung or dead node sends nothing, so leave it eventually even when not roaming.
     else this.#after(LONGEST_STAY_MS, visit);
   }
 

@@ -1,8 +1,8 @@
-/** What all observers share: they remember their first refusal, and whether they saw anything at all. */
+/** The base of all observers: records the first violation, and whether any relevant event was seen. */
 import type { GroupEvent, Observer } from "./observer.ts";
 import { ACCEPTED, undecided, type Refused, type Verdict } from "./verdict.ts";
 
-/** `check` answers undefined for events that do not concern it, null for those that are fine. */
+/** `check` returns undefined for an irrelevant event and null for a valid one. */
 export function observer(
   nothingSeen: string,
   check: (event: GroupEvent) => Refused | null | undefined,

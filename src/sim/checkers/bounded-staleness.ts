@@ -1,13 +1,17 @@
 /**
- * Bounded staleness: a read shows every write that was acknowledged a given time before the read was invoked (Terry and others,
- * "Consistency-based service level agreements", 2013). Needs versions as `sessions.ts` does.
+ * Bounded staleness: a read shows every write that was acknowledged a given time before the read was invoked
+ * (Terry and others, "Consistency-based service level agreements", 2013). Needs versions as `sessions.ts`
+ * does.
  */
 import { describeOperation } from "../history/describe.ts";
 import type { Operation } from "../history/event.ts";
 import { partitionByKey } from "./models/arguments.ts";
 import { ACCEPTED, refused, undecided, worst, type Verdict } from "./verdict.ts";
 
-/** `bound`: milliseconds of the history. Reads are the operations named `f`; all others that carry a version are writes. */
+/**
+ * `bound`: milliseconds of the history. Reads are the operations named `f`; all others that carry a version
+ * are writes.
+ */
 export function checkBoundedStaleness(operations: readonly Operation[], f: string, bound: number): Verdict {
   const known = operations.filter(({ outcome, version }) => outcome === "ok" && version !== undefined);
   const verdicts = partitionByKey(known).map((part) => checkKey(part.operations, f, bound));

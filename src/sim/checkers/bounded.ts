@@ -20,12 +20,12 @@ export class BoundedChecker {
     this.#unseen = new Set(this.#limits.keys());
   }
 
-  /** Gauges without a limit are passed over. Returns the refusal if this sample causes one. */
+  /** Ignores gauges without a limit. Returns the violation if this sample causes one. */
   observe(sample: Sample): Refused | null {
     const limit = this.#limits.get(sample.gauge);
     if (limit === undefined) return null;
     this.#unseen.delete(sample.gauge);
-    // Not `>`: what is not a number is over the limit too.
+    // Tests `<=` rather than `>`, so that NaN counts as over the limit.
     if (sample.value <= limit || this.#refusal !== null) return null;
     this.#refusal = refused(`${sample.gauge} exceeds its limit of ${limit}`, [
       `node ${sample.node} had ${sample.value} at ${sample.time} ms`,

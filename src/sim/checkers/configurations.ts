@@ -1,16 +1,19 @@
 /**
- * The configurations that a search has already been in. A configuration is a fixed number of integers (what has been
- * placed, and the state), and the set of optional operations that were used up on the way to it.
+ * The visited set of a search. A configuration is a fixed number of integers (the placed operations and the
+ * state), plus the set of optional operations consumed to reach it.
  *
- * Optional operations are only ever a resource: whoever used fewer of them can still do all that the other can. So a
- * configuration is not worth visiting if it was visited before with a subset of them.
+ * Optional operations are only a resource: a path that consumed fewer can do everything that the other can.
+ * So a configuration can be skipped if it was visited before with a subset of them.
  */
 export class Configurations {
   readonly #width: number;
   #records: Int32Array;
   #slots: Int32Array;
   #count = 0;
-  /** Per record, the minimal sets it was visited with. Sparse: nothing for a record visited with the empty set. */
+  /**
+   * Per record, the minimal sets it was visited with. Sparse: nothing for a record visited with the empty
+   * set.
+   */
   readonly #used = new Map<number, bigint[]>();
 
   constructor(width: number) {
@@ -97,7 +100,7 @@ export class Configurations {
   }
 }
 
-/** What a search may spend before it has to say that it does not know. */
+/** The resources that a search may use before it gives up undecided. */
 export interface Budget {
   /** Steps of the model. */
   readonly steps: number;
@@ -105,7 +108,7 @@ export interface Budget {
   readonly memory: number;
 }
 
-/** Some twenty seconds and half a gigabyte at the worst. */
+/** At worst about twenty seconds and half a gigabyte. */
 export const DEFAULT_BUDGET: Budget = { steps: 50_000_000, memory: 60_000_000 };
 
 /** Numbers the states of a model, so that a configuration can hold one as an integer. */

@@ -1,4 +1,4 @@
-/** What a node promises a client that has no session of its own, such as a Redis connection. */
+/** Checks a node's guarantees to a client without its own session, such as a Redis connection. */
 import { describeOperation } from "../history/describe.ts";
 import type { Operation } from "../history/event.ts";
 import { ACCEPTED, refused, type Verdict } from "./verdict.ts";
@@ -17,7 +17,9 @@ export function checkWritesAreRepeated(operations: readonly Operation[]): Verdic
   );
 }
 
-/** A session's operations on one key take effect in the order in which they were sent, also when they overlap. */
+/**
+ * A session's operations on one key take effect in the order in which they were sent, also when they overlap.
+ */
 export function checkPipelineOrder(operations: readonly Operation[]): Verdict {
   const latest = new Map<string, Operation>();
   for (const operation of operations.toSorted((a, b) => a.call - b.call)) {

@@ -1,4 +1,7 @@
-/** What transactions move about is neither lost nor multiplied: tokens between keys, money between accounts. */
+/**
+ * Checks that transactions neither lose nor duplicate what they move: tokens between keys, money between
+ * accounts.
+ */
 import { describeOperation } from "../history/describe.ts";
 import type { Operation } from "../history/event.ts";
 import { ACCEPTED, refused, undecided, type Verdict, worst } from "./verdict.ts";

@@ -1,4 +1,6 @@
-/** Why a history was refused: the longest prefix that has an explanation, and the few operations that contradict each other. */
+/**
+ * Explains a rejected history: finds its longest valid prefix and a small set of contradictory operations.
+ */
 import { describeOperation } from "../history/describe.ts";
 import { drawDiagram } from "../history/diagram.ts";
 import type { Operation } from "../history/event.ts";
@@ -6,20 +8,19 @@ import type { Decision } from "./model.ts";
 import { forgotten } from "./weaker.ts";
 import type { Evidence } from "./verdict.ts";
 
-/** Decides about any operations of the object in question, within a small budget. */
+/** Checks any subset of the object's operations, within a small budget. */
 export type Decide = (operations: readonly Operation[]) => Decision;
 
 /** How many decisions may be spent on making the explanation shorter. */
 const MOST_DECISIONS = 300;
-/** And for how many operations altogether: a decision costs in proportion to them. */
+/** Limits the total operations over all decisions, since a decision's cost is proportional to them. */
 const MOST_WORK = 400_000;
 
 /**
- * Explains a refusal. What is refused stays refused in every longer history, so that the operation whose completion made
- * the history impossible is found by bisection. Then each operation that can be given up is: a read is left out, and of
- * any other it is forgotten that it was acknowledged, so that it may take effect late or never. What is left contradicts
- * itself whatever else happened.
- *
+ * Explains a rejection. Every extension of a rejected history is rejected too, so bisection finds the
+ * operation whose completion made it impossible. Then every dispensable operation is relaxed: a read is
+ * dropped, and any other loses its acknowledgement, so that it may take effect late or never. The rest is
+ * contradictory whatever else happened.
  */
 export function explainContradiction(
   operations: readonly Operation[],
@@ -55,7 +56,7 @@ export function explainContradiction(
 }
 
 export interface ExplanationContext {
-  /** When the operations are a weaker form of a history: that history's, to be shown instead. */
+  /** If the operations are a weakened history: the original operations, to be shown instead. */
   readonly originals?: readonly Operation[];
   /** A weaker history that is refused at this line already; null when none is known. */
   readonly narrow?: (line: number) => readonly Operation[] | null;
@@ -84,8 +85,8 @@ function inOriginal(operations: readonly Operation[], originals: readonly Operat
 }
 
 /**
- * Only shrinks: for properties of which a part of a refused history says nothing, as an operation may be explained by
- * one that comes later.
+ * Explains by shrinking alone, without bisection. For properties where a rejected prefix proves nothing,
+ * because a later operation may explain an earlier one.
  */
 export function explainByShrinking(operations: readonly Operation[], decide: Decide): Evidence {
   const core = shrink(operations, decide);
@@ -121,10 +122,13 @@ function historyUntil(operations: readonly Operation[], line: number): readonly 
     );
 }
 
-/** Leave no trace once nobody knows what they saw. */
+/** Read-only functions: they have no effect once their result is discarded. */
 const READS: ReadonlySet<string> = new Set(["read", "contains"]);
 
-/** The first return whose history is refused, by bisection; null if none is, because the budget did not suffice. */
+/**
+ * The first return whose history is refused, by bisection; null if none is, because the budget did not
+ * suffice.
+ */
 function firstRefused(byReturn: readonly Operation[], refuses: (line: number) => boolean): number | null {
   let low = 0;
   let high = byReturn.length - 1;
@@ -141,19 +145,21 @@ function firstRefused(byReturn: readonly Operation[], refuses: (line: number) =>
 interface Core {
   /** If there are many: those that are refused on their own, and the latest of the others. */
   readonly essential: readonly Operation[];
-  /** How many others there are. They matter only because they are over: an open one could still help. */
+  /**
+   * The number of omitted operations. They matter only because they completed: an open one could still help.
+   */
   readonly tooEarly: number;
 }
 
 const LATEST_SHOWN = 6;
 
-/** The acknowledged operations of a refused history that cannot be given up. */
+/** Finds the acknowledged operations that are needed for the history to be rejected. */
 function shrink(operations: readonly Operation[], decide: Decide): Core {
   let current = operations;
   let decisions = 0;
   let work = 0;
   const acknowledged = (): Operation[] => current.filter((operation) => operation.outcome === "ok");
-  // In ever smaller pieces, the oldest first: what lies far back is rarely part of it.
+  // Relaxes operations in shrinking chunks, oldest first: old ones are rarely part of the contradiction.
   const giveUp = (replace: (operation: Operation) => readonly Operation[]): void => {
     for (let size = acknowledged().length >> 1; size >= 1; size >>= 1) {
       const candidates = acknowledged();

@@ -1,4 +1,4 @@
-/** Time goes on: a value with a time to live ends within a bound of true time, and not long before. */
+/** Checks expiry: a value with a TTL expires within a bound of true time, neither much later nor earlier. */
 import type { Millis } from "../../core/machine.ts";
 import { describeOperation } from "../history/describe.ts";
 import type { Operation } from "../history/event.ts";
@@ -7,14 +7,14 @@ import { ACCEPTED, refused, type Verdict } from "./verdict.ts";
 /** Clocks show whole milliseconds. */
 const ROUNDING_MS = 1;
 
-/** How long a written value lives; infinity: it stays. */
+/** The TTL of a written value; Infinity if it never expires. */
 type Lifetime = (value: string) => Millis;
 /** By how much a deadline at this time may be missed. */
 type Tolerance = (at: Millis) => Millis;
 
 const isRead = ({ f, outcome }: Operation): boolean => f === "read" && outcome === "ok";
 
-/** A value's time began before its write was answered. */
+/** Checks that no value expires late. A value's TTL started before its write was acknowledged. */
 export function checkNothingOutlived(
   operations: readonly Operation[],
   lifetime: Lifetime,
@@ -35,8 +35,8 @@ export function checkNothingOutlived(
 }
 
 /**
- * A value's time began after its write was sent. A read may find nothing only if a value that may be the last is
- * over.
+ * Checks that no value expires early. A value's TTL started after its write was sent, so a read may find
+ * nothing only if a value that could be the latest has expired.
  */
 export function checkNothingEndedEarly(
   operations: readonly Operation[],

@@ -1,4 +1,4 @@
-/** What has to come before what, and why. A cycle means that no order does. */
+/** A graph of ordering dependencies, each with its reason. A cycle means that no valid order exists. */
 
 export interface Dependency<T> {
   readonly before: T;
@@ -6,7 +6,10 @@ export interface Dependency<T> {
   readonly why: string;
 }
 
-/** A symbol is a junction: n edges into it and m out of it stand for n × m dependencies. Junctions alone must form no cycle. */
+/**
+ * A symbol is a junction: n edges into it and m out of it stand for n × m dependencies. Junctions alone must
+ * form no cycle.
+ */
 type Vertex<T> = T | symbol;
 
 export class DependencyGraph<T extends object> {
@@ -19,7 +22,7 @@ export class DependencyGraph<T extends object> {
     if (this.#edges.get(before)?.push(edge) === undefined) this.#edges.set(before, [edge]);
   }
 
-  /** A short one, in linear time; null: there is none. */
+  /** Finds a short cycle in linear time; null if there is none. */
   cycle(): readonly Dependency<T>[] | null {
     const members = this.#anyCycle().filter((vertex) => typeof vertex !== "symbol");
     if (members.length === 0) return null;

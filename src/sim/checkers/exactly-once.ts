@@ -1,6 +1,6 @@
 /**
- * Exactly once: a request with a unique id, sent any number of times, is applied at most once; an acknowledged one was
- * applied, and was acknowledged once; a refused one was not applied.
+ * Exactly once: a request with a unique id, sent any number of times, is applied at most once; an
+ * acknowledged one was applied, and was acknowledged once; a refused one was not applied.
  */
 import type { Operation } from "../history/event.ts";
 import { badOutput, token } from "./models/arguments.ts";
@@ -9,7 +9,9 @@ import { ACCEPTED, refused, undecided, type Verdict } from "./verdict.ts";
 export type OnceEvent =
   /** A client has decided to make this request; retries are not issued again. */
   | { readonly type: "issued"; readonly id: string }
-  /** The final state shows one application of it. Report every replica's applications through its own checker. */
+  /**
+   * The final state shows one application of it. Report every replica's applications through its own checker.
+   */
   | { readonly type: "applied"; readonly id: string }
   | { readonly type: "acknowledged"; readonly id: string }
   /** Answered with a definite error. */
@@ -20,7 +22,9 @@ export function checkExactlyOnce(events: readonly OnceEvent[]): Verdict {
   return check(events, ({ applied }) => (applied > 1 ? `was applied ${applied} times` : null));
 }
 
-/** The same where a request may be applied more than once: an acknowledged one was, and a refused one never. */
+/**
+ * Like `checkExactlyOnce`, but allows duplicates: an acknowledged request was applied, a refused one was not.
+ */
 export function checkAtLeastOnce(events: readonly OnceEvent[]): Verdict {
   return check(events, () => null);
 }
@@ -57,8 +61,8 @@ function brokenRule(count: Counts): string | null {
 }
 
 /**
- * The events in a history of one list to which every request appended its id: what the last read holds was applied.
- * Only use it when that read came after everything else.
+ * Derives the events from the history of a list to which every request appended its id: the ids in the last
+ * read were applied. That read must come after all other operations.
  */
 export function onceEventsOfList(operations: readonly Operation[]): readonly OnceEvent[] {
   const events: OnceEvent[] = [];

@@ -1,7 +1,7 @@
 /**
- * A list to which no element is appended twice can be checked without a search: the longest read ranks every operation.
- * The history is linearizable if and only if all reads are prefixes of the longest one and the ranks agree with real time.
- * O(n log n), beside the length of the reads.
+ * A list to which no element is appended twice can be checked without a search: the longest read ranks every
+ * operation. The history is linearizable if and only if all reads are prefixes of the longest one and the
+ * ranks agree with real time. O(n log n), beside the length of the reads.
  */
 import type { Operation } from "../history/event.ts";
 import type { Decision } from "./model.ts";

@@ -1,8 +1,9 @@
 /**
- * A set to which every element is added at most once, and from which nothing is removed, can be checked without a search:
- * its reads form a chain, each of them containing the one before. That ranks every operation: an `add` comes before the
- * first read that has its element and after the last one that has not. The history is linearizable if and only if the
- * reads form a chain and the ranks agree with real time. O(n log n).
+ * A set to which every element is added at most once, and from which nothing is removed, can be checked
+ * without a search: its reads form a chain, each of them containing the one before. That ranks every
+ * operation: an `add` comes before the first read that has its element and after the last one that has not.
+ * The history is linearizable if and only if the reads form a chain and the ranks agree with real time. O(n
+ * log n).
  */
 import type { Operation } from "../history/event.ts";
 import type { Decision } from "./model.ts";

@@ -1,11 +1,12 @@
 /**
- * What a queue promises. The key of an operation is its queue. A job is called `group.number`, or `.number` without a group.
+ * Checks the guarantees of queues. An operation's key is its queue. A job is named `group.number`, or
+ * `.number` without a group. An effect is `job/token/number`.
  *
  * | f | input | output |
  * |---|---|---|
  * | `enqueue` | the job, which the same transaction appends to the *orders* | |
  * | `take` | | `Lease[]` |
- * | `commit` | an effect, `job/token/number`, which the transaction of the acknowledgement appends to the *effects* | |
+ * | `commit` | an effect, which the acknowledging transaction appends to the *effects* | |
  * | `audit` | | `Audit`, read in one transaction |
  */
 import { describeOperation } from "../history/describe.ts";
@@ -93,7 +94,10 @@ function unbalanced([orders, effects, open]: Audit): Fault | null {
   return lost === undefined ? null : [lost, "is lost: it is not in the queue, and has had no effect"];
 }
 
-/** A ledger has what was acknowledged before the audit, and nothing that was refused or not yet asked for. */
+/**
+ * Checks that an audited list has everything acknowledged before the audit, and nothing refused or not yet
+ * requested.
+ */
 function misreported(
   ledger: readonly string[],
   writes: readonly Operation[],
@@ -112,9 +116,12 @@ function misreported(
     : [jobOf(entry), `has the entry ${entry}, which was refused or never written`];
 }
 
-/** The effects of a group are the beginning of its orders, and of the rest all but the first are blocked. */
+/**
+ * Checks that a group's effects are a prefix of its orders, and that all remaining jobs but the first are
+ * blocked.
+ */
 function outOfOrder([orders, effects, open]: Audit): Fault | null {
-  // Each with its first job at the end.
+  // Each list is reversed: its first job is last.
   const lines = new Map<string, string[]>();
   for (const job of orders.toReversed()) {
     if (!lines.has(groupOf(job))) lines.set(groupOf(job), []);
@@ -134,7 +141,7 @@ function outOfOrder([orders, effects, open]: Audit): Fault | null {
   return null;
 }
 
-/** No clock is trusted: the newest job tells how far the queue's time has come at least. */
+/** Trusts no clock: the newest job gives a lower bound on the queue's time. */
 function stuck([, , open]: Audit): Fault | null {
   const now = Math.max(...open.map(([, , addedAt]) => addedAt));
   const overdue = open.find(([, , , until]) => until !== null && until <= now);

@@ -1,7 +1,9 @@
 /**
- * Leader completeness: an entry committed in a term is in the log of every leader of a later term (Raft, figure 3).
+ * Leader completeness: an entry committed in a term is in the log of every leader of a later term (Raft,
+ * figure 3).
  *
- * Every leader's log is remembered as it was at the election, as the news of an earlier commitment may come later.
+ * Every leader's log is remembered as it was at the election, as the news of an earlier commitment may come
+ * later.
  */
 import { observer } from "./base-observer.ts";
 import { describeWhere, type GroupEventOf, type Observer } from "./observer.ts";
@@ -19,11 +21,11 @@ interface Group {
 }
 
 export interface LeaderCompletenessOptions {
-  /** How many elections of a group are remembered for late news; older ones are forgotten. Default 64. */
+  /** How many elections per group are kept to check late commit reports against. Default 64. */
   readonly elections?: number;
 }
 
-/** A leader whose log was never reported is passed over. */
+/** Skips leaders whose log was never reported. */
 export function leaderCompleteness(options: LeaderCompletenessOptions = {}): Observer {
   const { elections = 64 } = options;
   const groups = new Map<number, Group>();
@@ -49,7 +51,7 @@ export function leaderCompleteness(options: LeaderCompletenessOptions = {}): Obs
         return firstOf(group.committed.values(), (entry) => compare(leader, entry));
       }
       case "committed": {
-        // The earliest term in which it was known to be committed says most.
+        // Keep the earliest term in which the entry was known committed: it is the strongest constraint.
         const known = group.committed.get(event.index);
         if (known === undefined || event.committedIn < known.committedIn)
           group.committed.set(event.index, event);
@@ -65,7 +67,7 @@ export function leaderCompleteness(options: LeaderCompletenessOptions = {}): Obs
 function compare(leader: Elected, entry: GroupEventOf<"committed">): Refused | null | undefined {
   const { event, log } = leader;
   if (entry.committedIn >= event.term) return undefined;
-  // What a snapshot has replaced was committed.
+  // Entries covered by a snapshot were committed.
   if (entry.index <= (log.snapshotIndex ?? 0)) return undefined;
   const first = log.entries[0]?.[0];
   if (first !== undefined && entry.index < first) return undefined;

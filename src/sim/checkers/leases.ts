@@ -1,5 +1,6 @@
 /**
- * What locks with leases promise (docs/LOCKS.md). Each lock guards a list, to which its holders append by fenced writes.
+ * What locks with leases promise (docs/LOCKS.md). Each lock guards a list, to which its holders append by
+ * fenced writes.
  *
  * | `f` | argument | result |
  * |---|---|---|
@@ -16,20 +17,23 @@ import { partitionByKey } from "./models/arguments.ts";
 import { firstBehind, type Tokened } from "./mutual-exclusion.ts";
 import { ACCEPTED, refused, undecided, type Verdict, worst } from "./verdict.ts";
 
-/** No lease in a history is shorter. */
+/** The minimum lease duration in any history. */
 export const SHORTEST_TTL_MS = 500;
 
-/** What is wrong, and the operations that show it. */
+/** A violation, and the operations that show it. */
 export type Finding = readonly [string, ...Operation[]] | null;
 
-/** A sign that a token held its lock, at a time or at a place in the list. */
+/** Evidence that a token held its lock, at a time or at a position in the list. */
 interface Sign extends Tokened {
   readonly at: number;
 }
 
 type Of = (f: string) => readonly Operation[];
 
-/** `clocksApart`: by how much the wall clocks of nodes may have differed at a time. Only beliefs and places depend on it. */
+/**
+ * `clocksApart`: the maximum wall clock skew between nodes at a time. Only the checks of beliefs and of queue
+ * positions depend on it.
+ */
 export function checkLeases(operations: readonly Operation[], clocksApart: (at: Millis) => Millis): Verdict {
   if (!operations.some(({ f }) => f === "acquire")) return undecided("nobody asked for a lock");
   const verdicts = partitionByKey(operations).map((part) => {
@@ -114,8 +118,8 @@ export function checkBeliefs(
 }
 
 /**
- * Holders at one moment who may not be together. Locks are granted in the order of their tokens, so a smaller token that shows
- * itself later holds the lock now, or was overtaken: this also judges the order of waiters.
+ * Finds simultaneous holders that conflict. Locks are granted in token order, so a smaller token that appears
+ * later either holds the lock now or was overtaken; this also checks the order of waiters.
  */
 function crowd(
   signs: readonly Sign[],
@@ -137,7 +141,7 @@ function crowd(
 
 /** A waiter who asks again in time keeps its token. */
 function checkPlaces(of: Of, clocksApart: (at: Millis) => Millis): Finding {
-  /** Its last answer, and a time before the request for that was sent. */
+  /** Per waiter: its last reply, and a time before the request for that reply was sent. */
   const waiters = new Map<string, { readonly last?: Tokened; readonly sent: Millis }>(
     of("acquire").map((acquire) => [pairOf(acquire)[0], { sent: acquire.invoked }]),
   );
@@ -145,7 +149,8 @@ function checkPlaces(of: Of, clocksApart: (at: Millis) => Millis): Finding {
     const [owner] = pairOf(place.operation);
     const { last, sent } = waiters.get(owner)!;
     const now = place.operation.completed;
-    // Granted without knowing it, it has the lease that it asked for, which may be shorter than that of a place.
+    // A waiter that is granted the lock unknowingly gets the lease it requested, which may be shorter than
+    // that of a queue position.
     const inTime = now - sent + clocksApart(now) < SHORTEST_TTL_MS;
     if (last !== undefined && last.token !== place.token && inTime)
       return found("a waiter has lost its place", [last, place]);

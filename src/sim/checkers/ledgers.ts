@@ -1,6 +1,6 @@
 /**
- * Ledgers: everything that anybody saw is a prefix of one history, in the order of real time, and every proof holds. Entries are unique
- * and know their index, so no search is needed.
+ * Ledgers: everything that anybody saw is a prefix of one history, in the order of real time, and every proof
+ * holds. Entries are unique and know their index, so no search is needed.
  *
  * | f | input | output |
  * |---|---|---|
@@ -26,7 +26,10 @@ export type SeenEntry = readonly [index: number, time: number, previous: string,
 type Proven = readonly [size: number, root: string, proof: readonly string[], entries: readonly SeenEntry[]];
 type Append = readonly [values: readonly string[], ifSize: number | null];
 
-/** The sizes of the ledger before and after an operation; null if it tells nothing of them; or what is wrong with it. */
+/**
+ * The ledger's size before and after an operation; null if the operation does not reveal it; or a description
+ * of the violation.
+ */
 type Place = readonly [before: number, after: number] | null | string;
 
 const raw = ([index, time, previous, hash, data]: SeenEntry): RawEntry => ({

@@ -1,7 +1,7 @@
 /**
- * Linearizability (Herlihy and Wing, 1990): every operation seems to take effect at one moment between its invocation and
- * its return. An operation that ended `info`, or not at all, takes effect at any time after its invocation, or never; one
- * that ended `fail` never.
+ * Linearizability (Herlihy and Wing, 1990): every operation seems to take effect at one moment between its
+ * invocation and its return. An operation that ended `info`, or not at all, takes effect at any time after
+ * its invocation, or never; one that ended `fail` never.
  */
 import type { Operation } from "../history/event.ts";
 import { DEFAULT_BUDGET, type Budget } from "./configurations.ts";
@@ -20,8 +20,10 @@ const EXPLANATION_BUDGET: Budget = { steps: 300_000, memory: 3_000_000 };
 
 /**
  * Checks a history of objects of one kind, each part by itself.
- * @returns refused with the contradiction in the first part that has one; `unknown` when the budget was used up, or when
- * no operation succeeded, so that there is nothing to check.
+ *
+ * @returns refused with the contradiction in the first part that has one; `unknown` when the budget was used
+ * up, or when no operation succeeded, so that there is nothing to check.
+ *
  * @throws HistoryError when an operation does not belong to this kind of object.
  */
 export function checkLinearizability(
@@ -45,8 +47,9 @@ export function checkLinearizability(
 /**
  * Whether the operations of one part are linearizable; accepted with an order of them that shows it.
  *
- * A history that is fine is nearly always accepted at once. So a short search comes first; when it does not get through,
- * something is probably wrong where it got stuck, and weaker histories may show that. The long search comes last.
+ * A history that is fine is nearly always accepted at once. So a short search comes first; when it does not
+ * get through, something is probably wrong where it got stuck, and weaker histories may show that. The long
+ * search comes last.
  */
 export function decideLinearizability(
   operations: readonly Operation[],
@@ -74,7 +77,7 @@ function refusedWeaker(
   kind: ObjectKind,
   budget: Budget,
 ): readonly Operation[] | null {
-  // Weakened once: a part that stays undecided would be weakened to itself for ever.
+  // Weaken only once: an undecided part would otherwise be weakened to itself forever.
   const { weaken, ...asItIs } = kind;
   const weaker = weaken?.(operations) ?? [];
   const parts = weaker.length === 0 ? [] : kind.partition(weaker);

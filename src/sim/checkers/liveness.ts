@@ -1,6 +1,6 @@
 /**
- * Liveness after healing: once all faults have ended, the cluster answers again within a bound. A safety checker accepts
- * a cluster that does nothing; this one does not.
+ * Liveness after healing: once all faults have ended, the cluster answers again within a bound. A safety
+ * checker accepts a cluster that does nothing; this one does not.
  */
 import { describeOperation } from "../history/describe.ts";
 import type { Operation } from "../history/event.ts";
@@ -17,8 +17,9 @@ export interface LivenessOptions {
 }
 
 /**
- * Every operation invoked after healedAt + within succeeds within `within`, and every key that was tried from healedAt on
- * has a success by healedAt + 2 x within. Operations whose time had not run out at the end are passed over.
+ * Every operation invoked after healedAt + within succeeds within `within`, and every key that was tried from
+ * healedAt on has a success by healedAt + 2 x within. Operations whose time had not run out at the end are
+ * passed over.
  */
 export function checkLiveness(operations: readonly Operation[], options: LivenessOptions): Verdict {
   const { healedAt, within } = options;

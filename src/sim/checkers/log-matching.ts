@@ -1,8 +1,10 @@
 /**
- * Log matching: if two logs have an entry with the same index and term, they are the same up to it (Raft, figure 3).
+ * Log matching: if two logs have an entry with the same index and term, they are the same up to it (Raft,
+ * figure 3).
  *
- * By induction it is enough that one index and term always goes with one content and one term of the entry before it, in
- * all logs that ever existed; so one look at each entry suffices, and logs need not be compared pairwise.
+ * By induction it is enough that one index and term always goes with one content and one term of the entry
+ * before it, in all logs that ever existed; so one look at each entry suffices, and logs need not be compared
+ * pairwise.
  */
 import { observer } from "./base-observer.ts";
 import { mapAt } from "./map-at.ts";

@@ -1,25 +1,25 @@
 /**
- * What a merging keyspace promises, as checks of a complete history. Every key is read last through every node, after everything has
- * healed and has had the time to converge.
+ * Checks the guarantees of a merging keyspace on a complete history. At the end, every key is read through
+ * every node, after all faults have healed and the replicas have had time to converge.
  */
 import type { HistoryKey, HistoryValue, Operation } from "../history/event.ts";
 import { ACCEPTED, refused, type Verdict, worst } from "./verdict.ts";
 
-/** How much of what was acknowledged may be gone, by what the run did to the disks. */
+/** The run's disk damage, which determines whether acknowledged writes may be lost. */
 export interface Damage {
-  /** Disks that were lost, or lost what they had said to be durable. */
+  /** The number of disks that were lost, or lost data they had reported durable. */
   readonly lostDisks: number;
-  /** How many disks have an acknowledged write at least. */
+  /** The minimum number of disks that hold an acknowledged write. */
   readonly copies: number;
 }
 
-/** With as many disks lost as have a write at the least, a write may be lost with them. */
+/** A write may be lost once the number of lost disks reaches its number of copies. */
 const mayLose = ({ lostDisks, copies }: Damage): boolean => lostDisks >= copies;
 
 const isRead = ({ f, outcome }: Operation): boolean => f === "read" && outcome === "ok";
 const mayHaveHappened = ({ outcome }: Operation): boolean => outcome !== "fail";
 
-/** The last read of the key through each node that there is at the end; those of typed clients name no node. */
+/** The last read of the key through each node that exists at the end. Reads by typed clients name no node. */
 function lastReads(operations: readonly Operation[], key: HistoryKey): readonly Operation[] {
   const lastWrite = operations.reduce((line, { f, call }) => (f === "read" ? line : Math.max(line, call)), 0);
   const last = new Map<unknown, Operation>();
@@ -54,8 +54,8 @@ export function checkConvergence(operations: readonly Operation[], keys: readonl
 }
 
 /**
- * Counters that only grow: nothing that was acknowledged is lost, and nothing is counted twice. With `fresh`, every read also shows what
- * was acknowledged before it began (R + W > N without stand-ins).
+ * Counters that only grow: nothing that was acknowledged is lost, and nothing is counted twice. With `fresh`,
+ * every read also shows what was acknowledged before it began (R + W > N without stand-ins).
  */
 export function checkGrowth(
   operations: readonly Operation[],
@@ -112,7 +112,10 @@ function checkRead(operations: readonly Operation[], read: Operation, fresh: boo
   );
 }
 
-/** Sets whose elements are added once each: what was added stays, what was seen and removed never returns, nothing else appears. */
+/**
+ * Sets whose elements are added once each: what was added stays, what was seen and removed never returns,
+ * nothing else appears.
+ */
 export function checkElements(
   operations: readonly Operation[],
   keys: readonly HistoryKey[],
@@ -153,8 +156,8 @@ function checkMembers(operations: readonly Operation[], read: Operation, damage:
 }
 
 /**
- * Registers: in the end there is a value that was written, and none that a later write through the same node has replaced: that node had
- * seen it. For clusters in which every node holds every shard.
+ * Registers: in the end there is a value that was written, and none that a later write through the same node
+ * has replaced: that node had seen it. For clusters in which every node holds every shard.
  */
 export function checkReplaced(
   operations: readonly Operation[],
@@ -196,7 +199,10 @@ function checkSurvivor(operations: readonly Operation[], read: Operation, damage
   );
 }
 
-/** A max register shows a number that was written. In the end, and with `fresh` always, no higher one was acknowledged before. */
+/**
+ * A max register shows a number that was written. In the end, and with `fresh` always, no higher one was
+ * acknowledged before.
+ */
 export function checkMaxima(
   operations: readonly Operation[],
   key: HistoryKey,

@@ -37,7 +37,7 @@ export const MODELS: Readonly<Record<ModelName, ObjectKind>> = {
   kv: {
     name: "kv",
     partition: partitionKv,
-    // A map that only ever sees operations of one key at a time has come apart into registers.
+    // A partition of the map that has only single-key operations is a register.
     model: (operations) => (isSingleRegister(operations) ? registerModel() : kvModel(operations)),
     shortcut: (operations) => (isSingleRegister(operations) ? decideUniqueRegister(operations) : null),
     weaken: (operations) => (isSingleRegister(operations) ? [] : kvByKey(operations)),

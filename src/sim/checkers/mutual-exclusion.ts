@@ -1,10 +1,10 @@
 /**
- * Mutual exclusion by fencing token. A lease alone cannot exclude a holder that was paused; the token can: it grows with
- * every grant, and whoever guards a resource refuses a smaller token than one it has seen.
+ * Mutual exclusion by fencing token. A lease alone cannot exclude a holder that was paused; the token can: it
+ * grows with every grant, and whoever guards a resource refuses a smaller token than one it has seen.
  *
- * The history: `acquire` ends with the token, or with null when somebody else holds the lock; `renew`, `release` and `use`
- * (the guarded work) carry the token in their invocation, and end `ok` only if it was accepted: a result of false counts
- * as refused.
+ * The history: `acquire` ends with the token, or with null when somebody else holds the lock; `renew`,
+ * `release` and `use` (the guarded work) carry the token in their invocation, and end `ok` only if it was
+ * accepted: a result of false counts as refused.
  */
 import { describeOperation } from "../history/describe.ts";
 import { HistoryError, type Operation } from "../history/event.ts";
@@ -19,9 +19,11 @@ export interface Tokened {
 
 /**
  * Checks each lock (key):
- *  - no token is granted twice, and a grant that began after another had ended has the greater token;
- *  - no `renew`, `release` or `use` is accepted that began after a greater token had been granted and used: a `use` with
- *    a greater token ended before it, or, for `renew` and `release`, a greater token was granted before it.
+ * - no token is granted twice, and a grant that began after another had ended has the greater token;
+ * - no `renew`, `release` or `use` is accepted that began after a greater token had been granted and used: a
+ *   `use` with a greater token ended before it, or, for `renew` and `release`, a greater token was granted
+ *   before it.
+ *
  * @throws HistoryError for an unknown function or a malformed token.
  */
 export function checkMutualExclusion(operations: readonly Operation[]): Verdict {

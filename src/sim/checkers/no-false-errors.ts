@@ -1,4 +1,4 @@
-/** Errors that say something about the world which is not so. For histories whose one keyspace is there all the time. */
+/** Detects errors that misreport the cluster's state. For histories whose one keyspace exists throughout. */
 import { describeOperation } from "../history/describe.ts";
 import type { Operation } from "../history/event.ts";
 import { ACCEPTED, refused, type Verdict } from "./verdict.ts";

@@ -1,6 +1,7 @@
 /**
- * No acknowledged write is lost, and nothing is there that nobody wrote. Compares the last read of each key with what was
- * acknowledged before it; far cheaper than linearizability, and it says directly what is missing.
+ * No acknowledged write is lost, and nothing is there that nobody wrote. Compares the last read of each key
+ * with what was acknowledged before it; far cheaper than linearizability, and it says directly what is
+ * missing.
  *
  * Writes still open when the last read begins may or may not be in it. A `fail` must not be.
  */
@@ -71,7 +72,10 @@ function checkCounter(part: Part, last: Operation): Verdict {
   );
 }
 
-/** Every acknowledged element is there, unless a `remove` may have taken it; no other is, and none is there twice. */
+/**
+ * Every acknowledged element is there, unless a `remove` may have taken it; no other is, and none is there
+ * twice.
+ */
 function checkElements(part: Part, last: Operation, f: "add" | "append"): Verdict {
   const found = new Map<string, number>();
   if (last.output !== null && !Array.isArray(last.output)) return badOutput(last, "an array");
@@ -132,7 +136,7 @@ function checkRegister(part: Part, last: Operation): Verdict {
     const gives = compileRegisterOp(operation).gives?.[0];
     return gives === undefined ? [] : [{ operation, gives }];
   });
-  // The acknowledged write that began last: whatever had ended before it began cannot be what the read saw.
+  // The acknowledged write that began last. The read cannot return a write that ended before this one began.
   let latest: Operation | null = null;
   for (const { operation } of writes) {
     if (operation.return < last.call && (latest === null || operation.call > latest.call)) latest = operation;

@@ -1,4 +1,4 @@
-/** What the checkers of a consensus protocol are told about the nodes, as it happens. */
+/** The events that nodes report, as they happen, to the checkers of a consensus protocol. */
 import type { Refused, Verdict } from "./verdict.ts";
 
 interface Observation {
@@ -17,8 +17,8 @@ export type GroupEvent =
   /** The node applied the entry to its state, for the first time or again after a restart. */
   | (Observation & { readonly type: "applied"; readonly index: number; readonly hash: string | number })
   /**
-   * The whole log of the node as it is now, in the order of the index, without gaps; except what a snapshot has replaced,
-   * up to `snapshotIndex`.
+   * The whole log of the node as it is now, in the order of the index, without gaps; except what a snapshot
+   * has replaced, up to `snapshotIndex`.
    */
   | (Observation & {
       readonly type: "log";
@@ -37,9 +37,9 @@ export type GroupEvent =
 export type GroupEventOf<T extends GroupEvent["type"]> = Extract<GroupEvent, { readonly type: T }>;
 
 export interface Observer {
-  /** Takes every event and passes over those that do not concern it. Returns the refusal if this event causes one. */
+  /** Accepts every event and ignores irrelevant ones. Returns the violation if this event causes one. */
   observe(event: GroupEvent): Refused | null;
-  /** `unknown` when it has seen nothing to check. The first refusal stays. */
+  /** `unknown` if there was nothing to check. The first violation is final. */
   verdict(): Verdict;
 }
 

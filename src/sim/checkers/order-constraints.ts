@@ -1,15 +1,17 @@
 /** Real-time order between operations whose order is otherwise known. */
 import type { Operation } from "../history/event.ts";
 
-/** An operation and where it must stand: lower ranks come first, operations of one rank may come in any order. */
+/**
+ * An operation and where it must stand: lower ranks come first, operations of one rank may come in any order.
+ */
 export interface Ranked {
   readonly operation: Operation;
   readonly rank: number;
 }
 
 /**
- * Whether the order of the ranks agrees with real time: no operation returned before one of a lower rank was invoked.
- * Operations of one rank never contradict each other, as real time alone is a partial order.
+ * Whether the order of the ranks agrees with real time: no operation returned before one of a lower rank was
+ * invoked. Operations of one rank never contradict each other, as real time alone is a partial order.
  */
 export function agreesWithRealTime(ranked: readonly Ranked[]): boolean {
   const ordered = [...ranked].sort((a, b) => b.rank - a.rank);

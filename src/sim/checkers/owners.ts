@@ -1,6 +1,6 @@
 /**
- * What directories promise (src/data/types/directory/SPEC.md). To its owners a key is a lock, so beliefs and fenced writes are judged as those of
- * leases are.
+ * What directories promise (src/data/types/directory/SPEC.md). To its owners a key is a lock, so beliefs and
+ * fenced writes are judged as those of leases are.
  *
  * | `f` | argument | result |
  * |---|---|---|
@@ -25,7 +25,7 @@ interface Grant extends Tokened {
   readonly stateOf: number | null;
 }
 
-/** Its operation reads as the claim of a lock, with an owner and permits. */
+/** Presents the operation as a lock acquisition, with an owner and permits. */
 const grantOf = (operation: Operation, [token, shared, lease, stateOf = null]: Told): Grant => ({
   operation: {
     ...operation,
@@ -86,7 +86,7 @@ function checkReaders(writes: readonly Operation[], grants: readonly Grant[]): F
   return write === undefined ? null : ["an owner of a shared key has written", write];
 }
 
-/** A state may be lost with its server, but is never out of date. */
+/** Checks that handed-over state is never stale, though it may be lost with its server. */
 function checkStates(acquired: readonly Grant[], acts: readonly Operation[]): Finding {
   const acted = new Set(acts.map(({ input }) => input));
   const writers = acquired.filter(({ token, shared }) => !shared && acted.has(token));

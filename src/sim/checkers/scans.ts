@@ -1,4 +1,7 @@
-/** Where keys are only added: a scan or a count has all that were acknowledged before it began, and none that nobody had asked for by its end. */
+/**
+ * Checks scans and counts where keys are only added: each includes every key acknowledged before it began,
+ * and none first requested after it ended.
+ */
 import { describeOperation } from "../history/describe.ts";
 import type { Operation } from "../history/event.ts";
 import { ACCEPTED, refused, type Verdict } from "./verdict.ts";

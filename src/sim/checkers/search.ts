@@ -1,36 +1,43 @@
 /**
- * The search for a linearization of one object's history: Wing and Gong's depth-first search ("Testing and verifying
- * concurrent objects", 1993) with Lowe's memoisation of configurations and just-in-time order ("Testing for
- * linearizability", 2017).
+ * The search for a linearization of one object's history: Wing and Gong's depth-first search ("Testing and
+ * verifying concurrent objects", 1993) with Lowe's memoisation of configurations and just-in-time order
+ * ("Testing for linearizability", 2017).
  *
- * Operations are *required* (they ended `ok`) or *optional* (`info`: they take effect at any time after their invocation,
- * or never). A configuration is: the earliest return `p` of a required operation that is not placed yet; which of the
- * required operations open at that moment are placed; the state; the optional operations used. Everything that returned
- * before `p` is placed and nothing invoked after `p` can be, so that a configuration stays small however long the history.
+ * Operations are *required* (they ended `ok`) or *optional* (`info`: they take effect at any time after their
+ * invocation, or never). A configuration is: the earliest return `p` of a required operation that is not
+ * placed yet; which of the required operations open at that moment are placed; the state; the optional
+ * operations used. Everything that returned before `p` is placed and nothing invoked after `p` can be, so
+ * that a configuration stays small however long the history.
  *
  * What keeps the search narrow, and why no linearization is lost by it:
- *  - S1. A legal operation that never changes the state, here or later, is placed at once. (Wherever a linearization has
- *        it, it can be moved forward to here: it changes nothing for the others.)
- *  - S2. Of the legal operations with the same signature only the one that returns first is tried, and no optional one
- *        while a legal required one has the same effect. (In a linearization the two can be exchanged.)
- *  - S3. Optional operations are tried only where the model says that they could help a blocked operation. (Elsewhere
- *        they can be moved behind the next operation, or left out.)
- *  - S4. A configuration is given up when an open operation is hopeless, or a value that is still needed can no longer
- *        be produced.
- *  - S6. Before an operation that overwrites whatever is there, those that overwrite too are placed, and the open reads of
- *        their values, if nobody else can ever see these values. Otherwise they are tried only at their own return. (In a
- *        linearization they can be moved in front of the next overwriting operation, where they leave no trace.)
- *  - S5. A configuration that was visited before with the same or fewer optional operations used is not visited again.
+ * - S1. A legal operation that never changes the state, here or later, is placed at once. (Wherever a
+ *   linearization has it, it can be moved forward to here: it changes nothing for the others.)
+ * - S2. Of the legal operations with the same signature only the one that returns first is tried, and no
+ *   optional one while a legal required one has the same effect. (In a linearization the two can be
+ *   exchanged.)
+ * - S3. Optional operations are tried only where the model says that they could help a blocked operation.
+ *   (Elsewhere they can be moved behind the next operation, or left out.)
+ * - S4. A configuration is given up when an open operation is hopeless, or a value that is still needed can
+ *   no longer be produced.
+ * - S6. Before an operation that overwrites whatever is there, those that overwrite too are placed, and the
+ *   open reads of their values, if nobody else can ever see these values. Otherwise they are tried only at
+ *   their own return. (In a linearization they can be moved in front of the next overwriting operation, where
+ *   they leave no trace.)
+ * - S5. A configuration that was visited before with the same or fewer optional operations used is not
+ *   visited again.
  *
- * Order of trial: the operation that returns first if it is legal, then those that make it legal, then those that come
- * closer to that, then the others by their return. It only matters for speed.
+ * Order of trial: the operation that returns first if it is legal, then those that make it legal, then those
+ * that come closer to that, then the others by their return. It only matters for speed.
  */
 import type { Operation } from "../history/event.ts";
 import { Configurations, StateNumbers, type Budget } from "./configurations.ts";
 import type { Compiled, Decision, Model } from "./model.ts";
 import { SupplyAndDemand } from "./supply.ts";
 
-/** Decides whether the operations of one object are linearizable. `fail`ed operations are ignored: they did not happen. */
+/**
+ * Decides whether the operations of one object are linearizable. `fail`ed operations are ignored: they did
+ * not happen.
+ */
 export function searchLinearization(
   operations: readonly Operation[],
   model: Model<unknown>,
@@ -49,7 +56,10 @@ interface Frame {
   /** Length of the trail when the frame was entered, after S1. */
   readonly trail: number;
   readonly state: number;
-  /** Required operations to try, and the states they lead to; optional ones as `~index`. Extended by the next stage. */
+  /**
+   * Required operations to try, and the states they lead to; optional ones as `~index`. Extended by the next
+   * stage.
+   */
   readonly tries: number[];
   readonly leadsTo: number[];
   next: number;
@@ -63,7 +73,9 @@ interface Frame {
   readonly free: readonly number[];
 }
 
-/** Which alternatives have been listed so far; optional ones are listed late because it costs most and helps least. */
+/**
+ * Which alternatives have been listed so far. Optional operations come late: they cost most and help least.
+ */
 type Stage = "first" | "enabling-optional" | "others" | "all";
 
 const NONE = -1;
@@ -73,7 +85,10 @@ class LinearizationSearch {
   readonly #budget: Budget;
   readonly #required: readonly Entry[];
   readonly #optional: readonly Entry[];
-  /** Optional operations by effect, each in the order of invocation: those of one effect are used in that order. */
+  /**
+   * Optional operations by effect, each in the order of invocation: those of one effect are used in that
+   * order.
+   */
   readonly #classes: readonly (readonly number[])[];
   readonly #classOf: Int32Array;
   readonly #usedOfClass: Int32Array;
@@ -81,7 +96,9 @@ class LinearizationSearch {
   readonly #classesGiving = new Map<string, number[]>();
   #used = 0n;
 
-  /** Required operations that are not placed, in the order of invocation: a list whose head is at index `n`. */
+  /**
+   * Required operations that are not placed, in the order of invocation: a list whose head is at index `n`.
+   */
   readonly #after: Int32Array;
   readonly #before: Int32Array;
   readonly #call: Float64Array;
@@ -194,7 +211,7 @@ class LinearizationSearch {
     return { verdict: "undecided", why: `no answer within ${bound}`, suspects };
   }
 
-  /** Places what costs nothing (S1) and lists what can be tried next. Null: nothing comes of this configuration. */
+  /** Places the operations that need no choice (S1) and lists the alternatives. Null: a dead end. */
   #enter(number: number, from: number = number): Frame | null {
     const state = this.#states.state(number);
     if (number !== from && this.#leavesNeededValue(from, number)) return null;
@@ -351,8 +368,8 @@ class LinearizationSearch {
   }
 
   /**
-   * The classes that can be of use to the blocked operations, by the values that these miss, as there may be thousands of
-   * classes. Null: it takes more than values to tell.
+   * The classes that can be of use to the blocked operations, by the values that these miss, as there may be
+   * thousands of classes. Null: it takes more than values to tell.
    */
   #usefulClasses(state: unknown, blocked: readonly number[]): Iterable<number> | null {
     const { values, helps } = this.#model;
@@ -403,7 +420,7 @@ class LinearizationSearch {
     return op.needs.some((value) => !values.holds(state, value) && !this.#canBecome(value, time));
   }
 
-  /** Something that is seen was never there, or certainly not at that time. */
+  /** Whether some observed value was never produced, or cannot have been present at that time. */
   #isHopelessFromTheStart(): boolean {
     const { values, init } = this.#model;
     if (values === undefined) return false;
@@ -419,7 +436,10 @@ class LinearizationSearch {
     );
   }
 
-  /** S4: somebody will need a value that has just been replaced, and nobody is left who can bring it back in time. */
+  /**
+   * S4: whether a value that was just replaced is still needed, and no remaining operation can restore it in
+   * time.
+   */
   #leavesNeededValue(from: number, to: number): boolean {
     const { values } = this.#model;
     if (values === undefined) return false;
@@ -462,7 +482,7 @@ class LinearizationSearch {
     );
   }
 
-  /** S6: what goes without saying before a blind operation. */
+  /** S6: places the unobservable operations that can precede a blind operation. */
   #placeFree(choice: number, free: readonly number[]): void {
     if (free.length === 0) return;
     const { op } = choice >= 0 ? this.#required[choice]! : this.#optional[~choice]!;

@@ -1,11 +1,11 @@
 /**
- * Refutes sequential consistency of registers in which no value is written twice to one key, without a search: by what
- * must come before what.
+ * Refutes sequential consistency of registers in which no value is written twice to one key, without a
+ * search: by what must come before what.
  *
- * A process's operations come in its order, and a write before those that saw its value. When a write w' must come before
- * a read of w's value, it must come before w too; when it must come after w, it must come after the read. These rules are
- * applied until nothing new follows. A cycle refutes the history; without one nothing is known (the general problem is
- * NP-complete: Gibbons and Korach, "Testing shared memories", 1997).
+ * A process's operations come in its order, and a write before those that saw its value. When a write w' must
+ * come before a read of w's value, it must come before w too; when it must come after w, it must come after
+ * the read. These rules are applied until nothing new follows. A cycle refutes the history; without one
+ * nothing is known (the general problem is NP-complete: Gibbons and Korach, "Testing shared memories", 1997).
  */
 import type { Operation, ProcessId } from "../history/event.ts";
 import { token } from "./models/arguments.ts";
@@ -15,7 +15,10 @@ interface Node {
   readonly operation: Operation;
   readonly op: RegisterOp;
   readonly key: string;
-  /** A chain is a process, or one operation of unknown outcome, as the next one of its process does not wait for it. */
+  /**
+   * A chain is a process, or one operation of unknown outcome, as the next one of its process does not wait
+   * for it.
+   */
   readonly chain: number;
   /** From 1, in its chain. */
   readonly place: number;
@@ -34,9 +37,9 @@ interface Registers {
 }
 
 const INITIAL = token(null);
-/** What is wrong shows in the first few. */
+/** Violations show up in the first few rounds. */
 const MOST_ROUNDS = 20;
-/** Operations times chains. */
+/** Limit on operations × chains. */
 const MOST_MEMORY = 20_000_000;
 
 /** True: no order of these operations exists. False: there may be one, or these rules do not apply. */
@@ -64,7 +67,7 @@ function registersOf(operations: readonly Operation[]): Registers | "impossible"
     if (value === INITIAL || producers.has(`${entry.key} ${value}`)) return null;
     producers.set(`${entry.key} ${value}`, entry);
   }
-  // Those of unknown outcome count only if somebody saw their value.
+  // Operations of unknown outcome count only if their value was read.
   const happened = new Set<(typeof entries)[number]>();
   const todo = entries.filter(({ operation }) => operation.outcome === "ok");
   for (let entry = todo.pop(); entry !== undefined; entry = todo.pop()) {
@@ -147,7 +150,7 @@ function close({ nodes, chains }: Registers): boolean {
   return done === nodes.length;
 }
 
-/** Adds what follows from the present order. False: nothing new. */
+/** Adds the constraints that the current order implies. Returns false if there are no new ones. */
 function derive({ nodes, writers, writes }: Registers): boolean {
   let isNew = false;
   const order = (earlier: Node, later: Node): void => {

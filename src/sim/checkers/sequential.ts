@@ -1,14 +1,15 @@
 /**
- * Sequential consistency (Lamport, 1979): all operations seem to take effect one after another, those of each process in
- * its own order. Real time between processes does not count, so that a read may be stale, but it may not go back.
+ * Sequential consistency (Lamport, 1979): all operations seem to take effect one after another, those of each
+ * process in its own order. Real time between processes does not count, so that a read may be stale, but it
+ * may not go back.
  *
- * Unlike linearizability it is not local: objects that are sequentially consistent one by one need not be so together, and
- * all of them are searched as one. The problem is NP-complete even for registers with unique writes; the search is
- * bounded and says `unknown` at its bound. In practice unique values make it fast: a value that somebody still has to
- * read cannot be replaced, which leaves little to choose.
+ * Unlike linearizability it is not local: objects that are sequentially consistent one by one need not be so
+ * together, and all of them are searched as one. The problem is NP-complete even for registers with unique
+ * writes; the search is bounded and says `unknown` at its bound. In practice unique values make it fast: a
+ * value that somebody still has to read cannot be replaced, which leaves little to choose.
  *
- * An operation of unknown outcome takes effect at any time after the earlier operations of its process, or never; later
- * ones of the process do not wait for it.
+ * An operation of unknown outcome takes effect at any time after the earlier operations of its process, or
+ * never; later ones of the process do not wait for it.
  */
 import type { Operation, ProcessId } from "../history/event.ts";
 import { Configurations, DEFAULT_BUDGET, StateNumbers, type Budget } from "./configurations.ts";
@@ -21,7 +22,7 @@ export interface SequentialOptions {
   readonly budget?: Budget;
 }
 
-/** For the attempt to be done with it quickly. */
+/** The budget of the quick first attempt. */
 const SHORT_BUDGET: Budget = { steps: 1_000_000, memory: 10_000_000 };
 const EXPLANATION_BUDGET: Budget = { steps: 200_000, memory: 3_000_000 };
 
@@ -53,27 +54,27 @@ export function checkSequential(
   }
 }
 
-/** Linearizable histories are sequentially consistent, and many that should be the one are the other, too. */
+/** A fast path: linearizability implies sequential consistency, and many histories satisfy both. */
 function isLinearizable(operations: readonly Operation[], kind: ObjectKind): boolean {
   return kind
     .partition(operations)
     .every((part) => decideLinearizability(part.operations, kind, SHORT_BUDGET).verdict === "accepted");
 }
 
-/** Accepted with an order that shows it. */
+/** An accepted decision includes a witness order. */
 export function decideSequential(
   operations: readonly Operation[],
   kind: ObjectKind,
   budget: Budget = DEFAULT_BUDGET,
 ): Decision {
   const search = (limit: Budget): Decision => new SequentialSearch(operations, kind, limit).run();
-  // What is fine is mostly found at once; what is not, by its contradictions.
+  // A short search accepts most valid histories; invalid ones are mostly refuted by their contradictions.
   const short = search({ ...budget, steps: Math.min(budget.steps, 100_000 + 300 * operations.length) });
   if (short.verdict !== "undecided") return short;
   return kind.refuteSequential?.(operations) === true ? { verdict: "refused" } : search(budget);
 }
 
-/** An object, and what it still has to give and to show; see S4 in search.ts. */
+/** An object, with the values that remain to be produced and read; see S4 in search.ts. */
 interface Component {
   readonly model: Model<unknown>;
   readonly states: StateNumbers<unknown>;
@@ -85,7 +86,9 @@ interface Entry {
   readonly operation: Operation;
   readonly op: Compiled;
   readonly component: number;
-  /** The process as its place in the configuration, and the number of its required operations before this one. */
+  /**
+   * The process as its place in the configuration, and the number of its required operations before this one.
+   */
   readonly process: number;
   readonly place: number;
 }
@@ -202,7 +205,7 @@ class SequentialSearch {
     };
   }
 
-  /** Places what costs nothing and lists what can be tried next. Null: nothing comes of this configuration. */
+  /** Places the operations that need no choice and lists the alternatives. Null: a dead end. */
   #enter(): Frame | null {
     const tries: [Entry, number, number][] = [];
     const blocked: Entry[] = [];

@@ -1,12 +1,13 @@
 /**
- * Strict serializability of transactions that read lists and append unique entries to them, by the method of Elle (Kingsbury and Alvaro,
- * 2020). A list shows the order of its writes, so dependencies need no search, and the cost is linear in the size of the history:
+ * Strict serializability of transactions that read lists and append unique entries to them, by the method of
+ * Elle (Kingsbury and Alvaro, 2020). A list shows the order of its writes, so dependencies need no search,
+ * and the cost is linear in the size of the history:
  *
  *   ww  B appended behind A's entry            rw         B appended what A's read lacks
  *   wr  B read a list that ends in A's entry   real time  B began after A was answered
  *
- * A transaction's input and output are its steps. Output null: it was answered that it had no effect. One of unknown outcome has committed
- * if any of its entries was read.
+ * A transaction's input and output are its steps. Output null: it was answered that it had no effect. One of
+ * unknown outcome has committed if any of its entries was read.
  */
 import { describeOperation, describeValue } from "../history/describe.ts";
 import type { Operation } from "../history/event.ts";
@@ -144,18 +145,20 @@ function addDependencies(
     precedes(by, entries.length, rw);
   }
 
-  // Entries that nobody has read follow all others, in any order. This is how a lost write, or half a transaction, shows.
+  // Entries that nobody has read follow all others, in any order. This is how a lost write, or half a
+  // transaction, shows.
   const seen = new Set(order);
   const unread = new Set(
     [...appends].flatMap(([entry, { by }]) => (committed.has(by) && !seen.has(entry) ? [by] : [])),
   );
-  // One that is at the end itself has to be the first of them, and must not depend on itself through the junction.
+  // A writer that itself read the end of the list must be the first unread one, and must not depend on itself
+  // through the junction.
   const first = [...unread].find((writer) => atEnd.has(writer)) ?? Symbol("end");
   for (const [before, why] of atEnd) graph.add(before, first, why);
   for (const writer of unread) graph.add(first, writer, typeof first === "symbol" ? "" : atEnd.get(first));
 }
 
-/** Through a chain of junctions, one for each answer. */
+/** Adds real-time edges through a chain of junctions, one per reply. */
 function addRealTime(graph: Graph, committed: readonly Operation[]): void {
   const answered = committed.filter(isAcknowledged).sort((a, b) => b.return - a.return);
   let now = Symbol("moment");

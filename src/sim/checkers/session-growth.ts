@@ -1,6 +1,6 @@
 /**
- * Sessions over counters that only grow, in a keyspace that merges. There are no versions there, and a replica shows whatever has come to it; what a
- * counter shows is the measure instead.
+ * Checks session guarantees on grow-only counters in a merging keyspace. Such a keyspace has no versions, and
+ * a replica shows whatever it has received, so the counter's value serves as the version.
  */
 import { describeOperation } from "../history/describe.ts";
 import type { HistoryKey, Operation } from "../history/event.ts";
@@ -8,8 +8,9 @@ import { token } from "./models/arguments.ts";
 import { ACCEPTED, refused, type Verdict, worst } from "./verdict.ts";
 
 /**
- * **Read your writes**: a read comes to at least what its session has added before, as far as that was acknowledged before the read began.
- * **Monotonic reads**: and to no less than any read or increment of its session has shown by then.
+ * **Read your writes**: a read returns at least the sum of its session's increments acknowledged before the
+ * read began. **Monotonic reads**: it returns no less than any read or increment of its session had returned
+ * by then.
  */
 export function checkSessionGrowth(operations: readonly Operation[], keys: readonly HistoryKey[]): Verdict {
   const sessions = new Map<string, Operation[]>();

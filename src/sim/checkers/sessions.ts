@@ -1,9 +1,10 @@
 /**
- * The session guarantees of Terry and others ("Session guarantees for weakly consistent replicated data", 1994), one
- * checker each. They need more than values: every `ok` must carry `version`, a number that grows with every write of its
- * key (0: the key does not exist). For a write it is the version that the write made, for a read the one that it saw. A
- * `read` is the function named read; every other function that carries a version counts as a write. Operations without a
- * version, or whose outcome is unknown, are passed over. A session is the operations' `session`, or else their process.
+ * The session guarantees of Terry and others ("Session guarantees for weakly consistent replicated data",
+ * 1994), one checker each. They need more than values: every `ok` must carry `version`, a number that grows
+ * with every write of its key (0: the key does not exist). For a write it is the version that the write made,
+ * for a read the one that it saw. A `read` is the function named read; every other function that carries a
+ * version counts as a write. Operations without a version, or whose outcome is unknown, are passed over. A
+ * session is the operations' `session`, or else their process.
  */
 import { describeOperation } from "../history/describe.ts";
 import type { Operation } from "../history/event.ts";
@@ -50,7 +51,7 @@ export function checkWritesFollowReads(operations: readonly Operation[]): Verdic
   });
 }
 
-/** All four. */
+/** Checks all four session guarantees. */
 export function checkSessionGuarantees(operations: readonly Operation[]): Verdict {
   return worst([
     checkReadYourWrites(operations),
@@ -70,7 +71,10 @@ interface Rule {
   readonly problem: string;
 }
 
-/** Compares every `second` with the greatest version among the `first`s that its session had completed before it. */
+/**
+ * Compares every `second` with the greatest version among the `first`s that its session had completed before
+ * it.
+ */
 function checkPairs(operations: readonly Operation[], rule: Rule): Verdict {
   let compared = false;
   for (const session of sessionsOf(operations)) {

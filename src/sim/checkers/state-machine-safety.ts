@@ -5,7 +5,7 @@ import { describeWhere, type GroupEventOf, type Observer } from "./observer.ts";
 import { refused } from "./verdict.ts";
 
 export function stateMachineSafety(): Observer {
-  /** By group, then by index: who applied it first, and what. */
+  /** By group, then by index: the first report of an applied entry. */
   const groups = new Map<number, Map<number, GroupEventOf<"applied">>>();
   return observer("nothing was applied", (event) => {
     if (event.type !== "applied") return undefined;

@@ -1,5 +1,6 @@
 /**
- * Streams with one consumer group. Entries are unique numbers, and each `take` is a consumer of its own, so the last read says who got what.
+ * Streams with one consumer group. Entries are unique numbers, and each `take` is a consumer of its own, so
+ * the last read says who got what.
  *
  * | f | input | output |
  * |---|---|---|

@@ -1,6 +1,6 @@
 /**
- * For objects whose state is one value: which operations produce a value and which need it. A search that sees that a
- * value is still needed, and that nobody is left who can produce it in time, can turn back at once.
+ * Tracks which operations produce a value and which need it, for objects whose state is one value. A search
+ * can backtrack at once when a value is still needed and no remaining operation can produce it in time.
  */
 import type { Operation } from "../history/event.ts";
 import type { Compiled } from "./model.ts";
@@ -13,8 +13,8 @@ interface ByCall {
 }
 
 /**
- * Knows the required operations only; they are given in the order of invocation, and by their index from then on. Times
- * are lines. In all questions everything that returned before `deadline` is placed.
+ * Covers only the required operations. They are passed in invocation order and then identified by index.
+ * Times are line numbers. Every query assumes that all operations that returned before `deadline` are placed.
  */
 export class SupplyAndDemand {
   readonly #required: readonly { readonly operation: Operation; readonly op: Compiled }[];
@@ -22,7 +22,7 @@ export class SupplyAndDemand {
   readonly #demanders: ReadonlyMap<string, ByCall>;
   readonly #demandersByReturn = new Map<string, readonly number[]>();
   readonly #avoiders: ByCall;
-  /** Per operation: whoever is invoked after this time comes after a change that came after the operation. */
+  /** Per operation: any operation invoked after this time is separated from it by a change of state. */
   readonly #horizon: Float64Array;
   /** The first return of an operation that changes anything. */
   readonly #firstChange: number;
@@ -66,7 +66,9 @@ export class SupplyAndDemand {
     return suppliers !== undefined && this.#someUnplaced(suppliers, time, deadline, placed, () => true);
   }
 
-  /** The return of the next operation that needs the value and is not placed yet; Infinity when there is none. */
+  /**
+   * The return of the next operation that needs the value and is not placed yet; Infinity when there is none.
+   */
   nextDemand(value: string, deadline: number, placed: Uint8Array): number {
     const indices = this.#demandersByReturn.get(value);
     if (indices === undefined) return Infinity;
@@ -78,8 +80,9 @@ export class SupplyAndDemand {
   }
 
   /**
-   * For a single value: whether an operation that produces what this one needs may come right before it, that is, begins
-   * before its return and is not certainly overwritten before its call. `isInitial`: the object starts with the value.
+   * For a single value: whether an operation that produces what this one needs may come right before it, that
+   * is, begins before its return and is not certainly overwritten before its call. `isInitial`: the object
+   * starts with the value.
    */
   canBeServed(index: number, value: string, isInitial: boolean): boolean {
     if (isInitial && this.#firstChange >= this.#call(index)) return true;
@@ -95,9 +98,9 @@ export class SupplyAndDemand {
   }
 
   /**
-   * Whether the blind operation `index`, which is open, can be placed right before any other blind one, together with the
-   * operations that need its value, and nobody would miss it: all that could still see it are open reads.
-   * `canBecome` answers whether the state can be a value at some moment before a time.
+   * Whether the blind operation `index`, which is open, can be placed right before any other blind one,
+   * together with the operations that need its value, and nobody would miss it: all that could still see it
+   * are open reads. `canBecome` answers whether the state can be a value at some moment before a time.
    */
   isFree(
     index: number,

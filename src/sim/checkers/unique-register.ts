@@ -1,14 +1,15 @@
 /**
- * A register in which no value is written twice can be checked without a search (Gibbons and Korach, "Testing shared
- * memories", 1997). Whoever reads a value, or swaps it for another, is tied to the one write of it: they form a block in
- * which nothing else can happen, because the value never comes back. A compare-and-set continues the block of the value
- * that it expects.
+ * A register in which no value is written twice can be checked without a search (Gibbons and Korach, "Testing
+ * shared memories", 1997). Whoever reads a value, or swaps it for another, is tied to the one write of it:
+ * they form a block in which nothing else can happen, because the value never comes back. A compare-and-set
+ * continues the block of the value that it expects.
  *
- * A block must contain every moment between the first return and the last invocation of its operations: its zone. When
- * the first return comes first, the block occupies its zone (a forward zone); otherwise it fits into any one moment of it
- * (a backward zone). A linearization exists if and only if real time agrees within each block, no two forward zones
- * overlap, and no backward zone lies within a forward one. O(n log n), however many operations have an unknown outcome:
- * those whose value nobody saw did not happen, the others did.
+ * A block must contain every moment between the first return and the last invocation of its operations: its
+ * zone. When the first return comes first, the block occupies its zone (a forward zone); otherwise it fits
+ * into any one moment of it (a backward zone). A linearization exists if and only if real time agrees within
+ * each block, no two forward zones overlap, and no backward zone lies within a forward one. O(n log n),
+ * however many operations have an unknown outcome: those whose value nobody saw did not happen, the others
+ * did.
  */
 import type { Operation } from "../history/event.ts";
 import type { Decision } from "./model.ts";
@@ -58,7 +59,9 @@ export function decideUniqueRegister(operations: readonly Operation[]): Decision
   return insertDiffering(inOrder(ranked), differing);
 }
 
-/** Who produces each value; null when a value has two producers, or the initial one comes back. */
+/**
+ * Maps each value to its producer; null if a value has two producers, or the initial value is written again.
+ */
 function producersOf(entries: readonly Entry[]): ReadonlyMap<string, Entry> | null {
   const producers = new Map<string, Entry>();
   for (const entry of entries) {
@@ -74,8 +77,8 @@ function producersOf(entries: readonly Entry[]): ReadonlyMap<string, Entry> | nu
 }
 
 /**
- * The operations that must have happened, except failed compare-and-sets: the acknowledged ones, and those whose value
- * one of them saw. Null: a value was seen that nobody wrote.
+ * The operations that must have happened, except failed compare-and-sets: the acknowledged ones, and those
+ * whose value one of them saw. Null: a value was seen that nobody wrote.
  */
 function whatHappened(
   entries: readonly Entry[],
@@ -95,7 +98,10 @@ function whatHappened(
   return happened;
 }
 
-/** The initial value's block comes first. Null: two operations swapped the same value, or a swap has no beginning. */
+/**
+ * The initial value's block comes first. Null: two operations swapped the same value, or a swap has no
+ * beginning.
+ */
 function blocksOf(happened: ReadonlySet<Entry>): readonly Block[] | null {
   const reads = new Map<string, Entry[]>();
   const swaps = new Map<string, Entry>();
@@ -151,7 +157,8 @@ function inZoneOrder(blocks: readonly Block[]): readonly Block[] {
   const placed = others.map((block) => {
     const isForward = block.earliestReturn < block.latestCall;
     if (isForward) return { block, at: block.latestCall, after: 0 };
-    // A moment of the backward zone outside every forward zone: its start, or the end of the zone around that.
+    // A moment of the backward zone outside every forward zone: its start, or the end of the zone around
+    // that.
     const around = lastStartingBefore(forward, block.latestCall);
     return around !== undefined && around.latestCall > block.latestCall
       ? { block, at: around.latestCall, after: 1 }
@@ -173,8 +180,8 @@ function lastStartingBefore(forward: readonly Block[], time: number): Block | un
 }
 
 /**
- * Puts the compare-and-sets that found another value into an order of everything else. They may not fit into this order
- * and yet into another one: then a search has to tell.
+ * Puts the compare-and-sets that found another value into an order of everything else. They may not fit into
+ * this order and yet into another one: then a search has to tell.
  */
 function insertDiffering(order: readonly Operation[], differing: readonly Entry[]): Decision | null {
   const values = valuesAlong(order);

@@ -1,4 +1,4 @@
-/** What a checker says. There is no fourth answer: what could not be decided is never `ok`. */
+/** A checker's verdict: accepted, refused or unknown. An undecided check is never reported as `ok`. */
 import type { Operation } from "../history/event.ts";
 
 export type Verdict = Accepted | Refused | Undecided;

@@ -1,8 +1,8 @@
-/** A version names one state of its key for good, also where acknowledged writes are lost. */
+/** Checks that a version identifies one state of its key forever, even where acknowledged writes are lost. */
 import type { Operation } from "../history/event.ts";
 import { ACCEPTED, refused, type Verdict } from "./verdict.ts";
 
-/** Of reads and writes that tell the key's version. Every write has a value of its own. */
+/** Checks the reads and writes that report a version. Every write must have a unique value. */
 export function checkVersions(operations: readonly Operation[]): Verdict {
   const values = new Map<string, string>();
   for (const { f, key, input, output, outcome, version } of operations) {

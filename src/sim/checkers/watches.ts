@@ -1,12 +1,12 @@
 /**
- * What watchers were told, against each other and against what clients were told: everything, once, in one order, or
- * `compacted`.
+ * Checks watch streams against each other and against client replies: a watcher receives every change once
+ * and in one order, or else `compacted`.
  */
 import type { GroupId } from "../../core/ids.ts";
 import type { HistoryKey, Operation } from "../history/event.ts";
 import { ACCEPTED, refused, type Verdict } from "./verdict.ts";
 
-/** One change as a watcher was told it; `value` of a register. */
+/** One change as a watcher received it; `value` is a register's value. */
 export interface ToldChange {
   readonly revision: number;
   readonly kind: "set" | "delete" | "expire" | "flush";
@@ -15,15 +15,15 @@ export interface ToldChange {
 }
 
 export interface Stream {
-  /** Who watched, for people. */
+  /** The watcher's name, for messages. */
   readonly name: string;
   readonly group: GroupId;
   readonly prefix: string;
-  /** In the order of telling, over all resumptions. */
+  /** The changes in delivery order, across all resumptions. */
   readonly told: readonly ToldChange[];
-  /** Revisions (after, upTo] of which the watcher was told definitely that it missed them. */
+  /** Revision ranges (after, upTo] that the watcher was explicitly told it had missed. */
   readonly gaps: readonly { readonly after: number; readonly upTo: number }[];
-  /** Everything up to there was told, beginning with 0. */
+  /** The watcher has been told everything from revision 0 up to this one. */
   readonly at: number;
 }
 
@@ -54,8 +54,9 @@ export function checkWatches(
 }
 
 /**
- * Where acknowledged writes may be lost: a revision still names one change, and a watcher that was told of a lost
- * change hears `compacted` afterwards. So what it was told since its last gap is what all others were told.
+ * For keyspaces that may lose acknowledged writes. A revision still identifies one change, and a watcher that
+ * received a lost change later gets `compacted`. So its changes since its last gap must match those of all
+ * other watchers.
  */
 export function checkWatchesAcrossLosses(streams: readonly Stream[]): Verdict {
   for (const same of groupsOf(streams).values()) {
@@ -84,7 +85,7 @@ const text = ({ revision, kind, key, value }: ToldChange): string =>
 
 const isWhole = ({ gaps, prefix }: Stream): boolean => gaps.length === 0 && prefix === "";
 
-/** Revisions grow: nothing is told again after a resumption. */
+/** Checks that revisions increase, so that nothing is redelivered after a resumption. */
 function disorder({ name, told }: Stream): string | null {
   for (const [i, change] of told.entries()) {
     const before = told[i - 1];
@@ -104,7 +105,7 @@ function disagreement({ name, told }: Stream, known: Map<number, ToldChange>): s
   return null;
 }
 
-/** What another watcher was told, and this one not, although nobody told it of a gap. */
+/** Finds a change that another watcher received and this one missed without being told of a gap. */
 function missing(stream: Stream, known: ReadonlyMap<number, ToldChange>): string | null {
   const own = new Set(stream.told.map(({ revision }) => revision));
   for (const change of known.values()) {
@@ -126,11 +127,11 @@ function lag(stream: Stream, streams: readonly Stream[]): string | null {
 interface Known {
   /** In the order of their revisions. */
   readonly changes: readonly ToldChange[];
-  /** Somebody was told everything. */
+  /** Whether some watcher received every change. */
   readonly whole: boolean;
 }
 
-/** Against what clients were told: writes of values that nobody else wrote, and the last read of each key. */
+/** Compares the changes with client replies: writes of unique values, and the last read of each key. */
 function contradiction(operations: readonly Operation[], knownOf: (key: string) => Known): string | null {
   const byKey = new Map<HistoryKey, Operation[]>();
   for (const operation of operations) {
@@ -146,7 +147,7 @@ function contradiction(operations: readonly Operation[], knownOf: (key: string) 
   return null;
 }
 
-/** What the operation sets when it is done; undefined: nothing. */
+/** The value that the operation sets if it takes effect; undefined if none. */
 function writtenBy({ f, input, outcome, output }: Operation): string | undefined {
   if (f === "write") return String(input);
   if (f !== "cas" || (outcome === "ok" && output !== true)) return undefined;

@@ -1,7 +1,7 @@
 /**
- * Weaker histories: fewer operations, or fewer demands, such that an order of the whole history contains an order of the
- * weaker one. When a weaker history is refused, so is the whole; it is often refused a thousand times faster, because a
- * contradiction is nearly always a local one. When it is accepted nothing is known.
+ * Weaker histories: fewer operations, or fewer demands, such that an order of the whole history contains an
+ * order of the weaker one. When a weaker history is refused, so is the whole; it is often refused a thousand
+ * times faster, because a contradiction is nearly always a local one. When it is accepted nothing is known.
  */
 import type { HistoryValue, Operation } from "../history/event.ts";
 import { token } from "./models/arguments.ts";
@@ -10,9 +10,8 @@ import { compileRegisterOp, type RegisterOp } from "./models/register.ts";
 import { compileSetOp } from "./models/set.ts";
 
 /**
- * The last `width` operations of a register that returned until this line, and before them only those that produced a
- * value which these see. What a compare-and-set expected long ago is forgotten, and so is who found another value than
- * expected.
+ * The last `width` operations of a register that returned by this line, plus the others that produced a value
+ * these observe. Older compare-and-sets become blind writes, and failed compare-and-sets are dropped.
  */
 export function registerWindow(
   operations: readonly Operation[],
@@ -42,19 +41,19 @@ export function registerWindow(
   });
 }
 
-/** As a write that does not ask what was there. */
+/** Converts the operation to a blind write. */
 function blindly(operation: Operation, op: RegisterOp): Operation {
   if (op.kind === "write") return operation;
   const input = op.kind === "cas" ? (operation.input as readonly HistoryValue[])[1]! : null;
   return { ...operation, f: "write", input, output: null };
 }
 
-/** The operation, without the knowledge that it happened. */
+/** The operation with its outcome made unknown. */
 export function forgotten(operation: Operation): Operation {
   return { ...operation, outcome: "info", output: null, completed: Infinity, return: Infinity };
 }
 
-/** Every element of a set by itself: a read of the whole set becomes a question for each element. */
+/** Splits a set by element: a read of the whole set becomes one membership test per element. */
 export function setByElement(operations: readonly Operation[]): readonly Operation[] {
   const elements = new Map<string, HistoryValue>();
   let reads = 0;
@@ -82,7 +81,7 @@ export function setByElement(operations: readonly Operation[]): readonly Operati
 
 const MOST_QUESTIONS = 1_000_000;
 
-/** Every key of a map by itself: a transaction becomes one operation on each of its keys. */
+/** Splits a map by key: a transaction becomes one operation on each of its keys. */
 export function kvByKey(operations: readonly Operation[]): readonly Operation[] {
   return operations.flatMap((operation) => {
     if (operation.f !== "txn" || operation.outcome === "fail") return [operation];

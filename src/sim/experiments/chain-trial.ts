@@ -1,6 +1,6 @@
 /**
- * One trial of the experiment with reads along a chain (Terrace and Freedman 2009): members whose processors are the bottleneck, clients who always have a
- * request under way, and one object that all of them read and write.
+ * One trial of the chain read experiment (Terrace and Freedman 2009): CPU-bound members, closed-loop clients,
+ * and one object that all clients read and write.
  */
 import { invariant } from "../../core/assert.ts";
 import { nodeId, type NodeId, type RequestId, requestId } from "../../core/ids.ts";
@@ -15,21 +15,21 @@ import { type HostWorld, MachineHost } from "./machine-host.ts";
 
 export interface ChainReads {
   readonly members: number;
-  /** Of all requests, how many are writes. */
+  /** The fraction of requests that are writes. */
   readonly writes: number;
   /** `tail`: as in chain replication. `all`: every member answers reads, as in CRAQ. */
   readonly readers: "tail" | "all";
-  /** `same`: what is read is what is written. `other`: there are writes, and none of them changes what is read. */
+  /** `same`: reads and writes use the same object. `other`: writes never change the object that is read. */
   readonly object: "same" | "other";
 }
 
 export interface ChainThroughput {
-  /** In a second. */
+  /** Per second. */
   readonly reads: number;
   readonly writes: number;
 }
 
-/** What a member's processor takes for a read or a write, and for a message that carries none. */
+/** A member's CPU time for a read or write, and for a message that carries neither. */
 const REQUEST_MS = 0.05;
 const MESSAGE_MS = 0.01;
 const ONE_WAY_MS = 0.1;
@@ -52,7 +52,7 @@ class Trial implements HostWorld<ChainVocabulary> {
   readonly #options: ChainReads;
   readonly #ids: readonly NodeId[];
   readonly #hosts = new Map<NodeId, MachineHost<ChainVocabulary, Chain>>();
-  /** When a member's processor has done what it was given. */
+  /** When each member's CPU finishes its queued work. */
   readonly #busyUntil = new Map<NodeId, Millis>();
   readonly #asked = new Map<RequestId, { readonly client: number; readonly kind: "reads" | "writes" }>();
   #nextRequest = 1;
@@ -105,7 +105,7 @@ class Trial implements HostWorld<ChainVocabulary> {
     );
   }
 
-  /** One thing after the other. */
+  /** Queues work on the member's CPU, which runs one task at a time. */
   #work(node: NodeId, takes: Millis, then: () => void): void {
     const until = Math.max(this.scheduler.now(), this.#busyUntil.get(node) ?? 0) + takes;
     this.#busyUntil.set(node, until);

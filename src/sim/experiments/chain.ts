@@ -1,4 +1,6 @@
-/** The page docs/experiments/chain.md and its plot: what reads a chain answers, against the share of writes. */
+/**
+ * Generates docs/experiments/chain.md and its plot: a chain's read throughput against the share of writes.
+ */
 import { linePlots, type Line } from "../../cli/bench/plot/line-plot.ts";
 import { SimulatedRandom } from "../simulated-random.ts";
 import { type ChainReads, type ChainThroughput, runChainTrial } from "./chain-trial.ts";
@@ -16,7 +18,7 @@ const WAYS: readonly (Way & { readonly name: string })[] = [
   { name: "all read other keys", readers: "all", object: "other" },
 ];
 
-/** `scale` shortens the runs, for tests. `say` is told what is being measured. */
+/** `scale` shortens the runs, for tests. `say` receives progress messages. */
 export function measureChain(
   say: (line: string) => void,
   scale = 1,

@@ -1,4 +1,4 @@
-/** Whole simulated nodes, and typed clients on a network without faults. */
+/** A trial with complete simulated nodes and typed clients on a fault-free network. */
 import { ClientDriver } from "../../client/driver.ts";
 import type { CallSpec } from "../../client/machine/call.ts";
 import type { ReachOptions } from "../../client/machine/reach.ts";
@@ -43,7 +43,7 @@ export class ClientTrial {
     scheduler.run(scheduler.now() + duration);
   }
 
-  /** `distance`: the time that a message takes to a host, or back. */
+  /** `distance`: the one-way latency to a host. */
   connect(options: ReachOptions, distance: (host: string) => Millis = () => 0.35): TrialClient {
     const { scheduler } = this.cluster;
     const random = this.cluster.random.fork(`client ${++this.#clients}`);
@@ -53,7 +53,7 @@ export class ClientTrial {
     return { driver, transport };
   }
 
-  /** How long the calls take, which are all made at once; Infinity for one that fails. */
+  /** Issues the calls concurrently and returns their latencies; Infinity for a failed call. */
   time({ driver }: TrialClient, access: Access, keys: readonly string[]): readonly Millis[] {
     const { scheduler } = this.cluster;
     const start = scheduler.now();
@@ -69,7 +69,7 @@ export class ClientTrial {
     return times;
   }
 
-  /** Of each node that runs. */
+  /** The metric's value on each running node. */
   metric(name: string): readonly number[] {
     return this.cluster.hosts.flatMap(({ node }) => {
       const metrics = node?.metrics();

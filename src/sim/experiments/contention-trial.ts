@@ -1,4 +1,4 @@
-/** Three whole nodes whose clients increment counters, each as soon as it has its last answer. */
+/** One contention trial: three complete nodes whose closed-loop clients increment counters. */
 import { invariant } from "../../core/assert.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Replication } from "../../core/replications.ts";
@@ -10,18 +10,21 @@ import { type Sample, sample } from "./statistics.ts";
 
 export interface Contention {
   readonly replication: Replication;
-  /** Through so many nodes, with `clients` at each. */
+  /** The number of nodes that take requests, with `clients` clients each. */
   readonly proposers: number;
   readonly clients: number;
   readonly keys: number;
-  /** Strikes the leader, or else the first node, once the clients are at work. Only the other nodes' answers count. */
+  /**
+   * Strikes the leader, or else the first node, once the clients are at work. Only the other nodes' answers
+   * count.
+   */
   readonly fault?: "kill" | "pause";
 }
 
 export interface ContentionResult {
   readonly perSecond: number;
   readonly latency: Sample;
-  /** Of all increments, those of the node that made the fewest. */
+  /** The share of all increments made by the node that made the fewest. */
   readonly leastShare: number;
   readonly conflictsEach: number;
   readonly failed: number;
@@ -55,7 +58,10 @@ function clusterWith(replication: Replication, seed: number): SimulatedCluster {
 const leads = ({ node }: SimulatedHost): boolean =>
   node!.status().replicas.some(({ keyspace, role }) => keyspace === "hot" && role === "leader");
 
-/** Throws unless every acknowledged increment has made another count, and, where none has failed, no count was skipped. */
+/**
+ * Throws unless every acknowledged increment returned a distinct count and, if none failed, no count was
+ * skipped.
+ */
 export function runContentionTrial(setting: Contention, duration: Millis, seed: number): ContentionResult {
   const { hosts, scheduler, random } = clusterWith(setting.replication, seed);
   const dice = random.fork("keys");

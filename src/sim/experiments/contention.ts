@@ -1,4 +1,7 @@
-/** The page docs/experiments/contention.md and its plot: what rival proposers cost in CASPaxos, and what a failure does not. */
+/**
+ * Generates docs/experiments/contention.md and its plot: the cost of competing proposers in CASPaxos, and how
+ * little a node failure costs.
+ */
 import { linePlots } from "../../cli/bench/plot/line-plot.ts";
 import { type Contention, runContentionTrial } from "./contention-trial.ts";
 import { quantile, sample } from "./statistics.ts";
@@ -16,7 +19,7 @@ const WAYS = [
   { name: "raft, 3 nodes, 1 key", replication: "raft", proposers: 3, keys: 1 },
 ] as const;
 
-/** `say` is told what is being measured. */
+/** `say` receives progress messages. */
 export function measureContention(say: (line: string) => void): {
   readonly page: string;
   readonly plot: string;

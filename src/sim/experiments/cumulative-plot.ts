@@ -1,4 +1,7 @@
-/** Cumulative plots with a logarithmic time axis, one below the other, as one SVG file: no script, no fonts of its own. */
+/**
+ * Cumulative plots with a logarithmic time axis, one below the other, as one SVG file: no script, no fonts of
+ * its own.
+ */
 import { escape, round, stylesheet } from "../../cli/bench/plot/plot-style.ts";
 import { quantile, shareUpTo } from "./statistics.ts";
 import type { Sample } from "./statistics.ts";
@@ -21,7 +24,7 @@ export interface Panel {
 const WIDTH = 820;
 const PANEL_HEIGHT = 300;
 const PLOT = { left: 62, right: 610, top: 34, bottom: 244 };
-/** Enough for an eye, and few enough for a small file. */
+/** Enough points for a smooth curve, few enough for a small file. */
 const POINTS = 200;
 
 export function cumulativePlots(label: string, panels: readonly Panel[]): string {
@@ -97,7 +100,7 @@ function isLabelled(time: number): boolean {
   return ["1", "2", "5"].includes(String(time).replace(/0+$/, ""));
 }
 
-/** What lies beyond the axis is left out: the curve then ends below 100%. */
+/** Values beyond the axis are omitted, so the curve may end below 100%. */
 function steps(times: Sample, to: number, x: (time: number) => number, y: (share: number) => number): string {
   const end = shareUpTo(times, to);
   const start = times.sorted[0]!;

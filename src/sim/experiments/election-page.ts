@@ -1,4 +1,4 @@
-/** The page as Markdown: tables from the measurements, and the words around them. */
+/** Renders the election experiment's page as Markdown: tables of measurements and the text around them. */
 import { statisticOf } from "./election-runs.ts";
 import type { ElectionRuns } from "./election-runs.ts";
 import type { ElectionSetting, Published } from "./election-settings.ts";
@@ -9,7 +9,7 @@ export interface MeasuredSetting {
   readonly runs: ElectionRuns;
 }
 
-/** Variants of the local network are given up here: some of them elect nobody. */
+/** The time limit for variants on the local network, some of which never elect a leader. */
 export const VARIANT_LIMIT_MS = 3000;
 
 /** Null: the variant says nothing about that setting. */

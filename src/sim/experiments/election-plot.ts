@@ -1,4 +1,6 @@
-/** Figure 16 of the paper again (9.4 of the thesis), and the thesis' wide area below it. */
+/**
+ * Reproduces figure 16 of the Raft paper (9.4 of the thesis), with the thesis' wide-area experiment below it.
+ */
 import { cumulativePlots } from "./cumulative-plot.ts";
 import type { Curve } from "./cumulative-plot.ts";
 import type { MeasuredSetting } from "./election-page.ts";
@@ -20,7 +22,7 @@ export function electionPlot(settings: readonly MeasuredSetting[]): string {
     {
       title: "Five servers, election timeouts of more or less randomness",
       from: 60,
-      // Before the limit of a trial: what was given up is no step of a curve.
+      // Ends before the trial limit, so that abandoned trials do not appear as a step.
       to: 29_000,
       curves: curves("randomness"),
     },
@@ -39,7 +41,10 @@ export function electionPlot(settings: readonly MeasuredSetting[]): string {
   ]);
 }
 
-/** Where a published number stands on the vertical axis. A mean has no place of its own there: it is put on the curve. */
+/**
+ * Where a published number stands on the vertical axis. A mean has no place of its own there: it is put on
+ * the curve.
+ */
 function shareOf({ statistic, value }: Published, { runs }: MeasuredSetting): number {
   if (statistic === "median") return 0.5;
   if (statistic === "99.9%") return 0.999;

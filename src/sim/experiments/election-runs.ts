@@ -1,4 +1,4 @@
-/** Many trials of one setting. Each trial has a stream of chance of its own: any of them can be repeated alone. */
+/** Runs many election trials of one setting. Each has its own random stream, so it can be repeated alone. */
 import { unreachable } from "../../core/assert.ts";
 import { SimulatedRandom } from "../simulated-random.ts";
 import type { ElectionSetting, Statistic } from "./election-settings.ts";
@@ -7,7 +7,7 @@ import type { ElectionOptions } from "./election-trial.ts";
 import { quantile, sample } from "./statistics.ts";
 import type { Sample } from "./statistics.ts";
 
-/** The thesis took the worst of so many. */
+/** The thesis reports the worst of this many trials. */
 const BATCH = 1000;
 
 export interface ElectionRuns {

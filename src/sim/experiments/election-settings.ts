@@ -1,13 +1,13 @@
-/** What is measured: the settings of the published experiments, what was published about them, and what we vary. */
+/** The settings of the published election experiments, their published results, and our variants. */
 import type { ElectionOptions, Span } from "./election-trial.ts";
 
-/** `worst`: of each thousand trials; of several thousands the middle one. */
+/** `worst`: the maximum of each thousand trials; with several thousands, the median of these. */
 export type Statistic = "mean" | "median" | "99%" | "99.9%" | "worst" | "best";
 
 export interface Published {
   readonly statistic: Statistic;
   readonly value: number;
-  /** How far off is near enough: 0.05 for what is in the middle, 0.15 for tails. */
+  /** The accepted relative deviation: 0.05 for central statistics, 0.15 for tails. */
   readonly tolerance: number;
   /** Only bounded from below: "more than". */
   readonly atLeast?: boolean;
@@ -92,10 +92,10 @@ export const ELECTION_SETTINGS: readonly ElectionSetting[] = [
   wideArea(2, 650, 3000),
 ];
 
-/** A change of one thing, and what it does to the same five settings. */
+/** A variant changes one option and is measured on the same five settings. */
 export interface ElectionVariant {
   readonly name: string;
-  /** Undefined: the change says nothing about that network. */
+  /** Undefined: the variant does not apply to that network. */
   readonly lan?: Partial<ElectionOptions>;
   readonly wideArea?: Partial<ElectionOptions>;
 }

@@ -1,7 +1,7 @@
 /**
- * One trial of the election experiment (Ongaro and Ousterhout 2014, section 9.3; Ongaro's thesis, section 9.4): a leader
- * crashes after a heartbeat that reached everybody at the same moment, and the group is without a leader until it has
- * elected another one.
+ * One trial of the election experiment (Ongaro and Ousterhout 2014, section 9.3; Ongaro's thesis, section
+ * 9.4): a leader crashes after a heartbeat that reached everybody at the same moment, and the group is
+ * without a leader until it has elected another one.
  */
 import { invariant } from "../../core/assert.ts";
 import { nodeId, requestId } from "../../core/ids.ts";
@@ -16,7 +16,7 @@ import { Scheduler } from "../scheduler.ts";
 import type { SimulatedRandom } from "../simulated-random.ts";
 import { type HostWorld, MachineHost } from "./machine-host.ts";
 
-/** Drawn uniformly between the two. */
+/** A range to draw from uniformly. */
 export interface Span {
   readonly min: Millis;
   readonly max: Millis;
@@ -35,22 +35,22 @@ export interface ElectionOptions {
   /** Every follower's log has another length: those that lack what is committed cannot be elected. */
   readonly logsDiffer: boolean;
   /**
-   * `in-interval`: at a random moment of the heartbeat interval, as the paper's servers did. `at-heartbeat`: the very moment
-   * in which the last heartbeat arrives, as in the thesis' simulator.
+   * `in-interval`: at a random moment of the heartbeat interval, as the paper's servers did. `at-heartbeat`:
+   * the very moment in which the last heartbeat arrives, as in the thesis' simulator.
    */
   readonly crash: "in-interval" | "at-heartbeat";
   /** Our addition to the paper's Raft (thesis, 9.6). */
   readonly preVote: boolean;
-  /** Another one: a leader without contact to a quorum steps down (thesis, 6.2). */
+  /** Also our addition: a leader without contact to a quorum steps down (thesis, 6.2). */
   readonly checkQuorum: boolean;
   /** A candidate asks for votes while it writes its own (thesis, 9.3). Our Raft asks afterwards. */
   readonly overlapsOwnVote: boolean;
   /**
-   * The host rounds shorter delays up. Above a microsecond it blurs narrow ranges of timeouts; below, a rounding error could
-   * become an endless loop.
+   * The host rounds shorter delays up. Above a microsecond it blurs narrow ranges of timeouts; below, a
+   * rounding error could become an endless loop.
    */
   readonly shortestTimer: Millis;
-  /** A trial without a leader for so long is given up, and counts as lasting so long. */
+  /** A trial is abandoned after this long without a leader, and counts as lasting this long. */
   readonly limit: Millis;
 }
 
@@ -64,7 +64,7 @@ export interface ElectionTrial {
 }
 
 const FIRST_LEADER = nodeId(1);
-/** What happens before the crash takes far less, or something is wrong. */
+/** The preparation before the crash takes far less than this, unless something is wrong. */
 const PREPARATION_LIMIT_MS = 60_000;
 
 export function runElectionTrial(options: ElectionOptions, random: SimulatedRandom): ElectionTrial {
@@ -103,7 +103,7 @@ class Trial implements HostWorld<RaftVocabulary> {
       heartbeatInterval: options.timeout.min / 2,
       preVote: options.preVote,
       checkQuorum: options.checkQuorum,
-      // The papers' groups never sleep.
+      // The papers' groups never quiesce.
       sleepAfter: Number.POSITIVE_INFINITY,
     };
     for (const id of ids) {
@@ -128,14 +128,17 @@ class Trial implements HostWorld<RaftVocabulary> {
     return this.#hosts.get(id)!;
   }
 
-  /** The others start with its first message: nobody contests its election. */
+  /** The other nodes start on the leader's first message, so its election is uncontested. */
   #electFirstLeader(): void {
     const leader = this.#host(FIRST_LEADER);
     leader.step({ type: "start" });
     this.#prepare("a first leader", () => leader.machine.isReady && isReplicated(leader));
   }
 
-  /** Each entry reaches one follower less. What a majority has is committed, and who lacks it cannot be elected. */
+  /**
+   * Each entry reaches one follower fewer. Entries on a majority are committed, and a follower that lacks
+   * them cannot be elected.
+   */
   #letLogsDiffer(): void {
     const leader = this.#host(FIRST_LEADER);
     this.#followers.forEach((id, at) => this.#lengths.set(id, leader.machine.lastIndex + at));
@@ -154,7 +157,7 @@ class Trial implements HostWorld<RaftVocabulary> {
     scheduler.run(scheduler.now());
   }
 
-  /** Its last heartbeat arrives everywhere at the same moment, in which all election timers start anew. */
+  /** The leader's last heartbeat arrives everywhere at the same instant, which resets all election timers. */
   #crashLeader(): Millis {
     const { scheduler, random } = this;
     const { crash, timeout, latency, failed } = this.#options;
@@ -169,7 +172,7 @@ class Trial implements HostWorld<RaftVocabulary> {
     return crash === "at-heartbeat" ? arrives : sent + random.between(0, timeout.min / 2);
   }
 
-  /** Fit for trials in which no candidate restarts, and for nothing else. */
+  /** Safe only in trials in which no candidate restarts. */
   isHasty({ type }: RaftMessage): boolean {
     return type === "vote-request" && this.#options.overlapsOwnVote;
   }

@@ -1,4 +1,7 @@
-/** The page docs/experiments/elections.md and its plot: everything is measured anew, and the seed decides every digit. */
+/**
+ * Generates docs/experiments/elections.md and its plot. All figures are measured anew and determined by the
+ * seed.
+ */
 import { runElections } from "./election-runs.ts";
 import type { ElectionRuns } from "./election-runs.ts";
 import { electionPage, VARIANT_LIMIT_MS } from "./election-page.ts";
@@ -9,7 +12,9 @@ import type { ElectionSetting } from "./election-settings.ts";
 import type { ElectionOptions } from "./election-trial.ts";
 
 const SEED = "elections";
-/** Of each variant; enough to tell a cause from chance. Some elect nobody: their trials are given up early. */
+/**
+ * Trials per variant: enough to tell an effect from noise. Trials that elect no leader are abandoned early.
+ */
 const VARIANT_TRIALS = 1000;
 
 export interface ElectionFiles {
@@ -17,7 +22,7 @@ export interface ElectionFiles {
   readonly plot: string;
 }
 
-/** `scale` thins the trials out, for tests. `say` is told what is being measured. */
+/** `scale` reduces the number of trials, for tests. `say` receives progress messages. */
 export function measureElections(say: (line: string) => void, scale = 1): ElectionFiles {
   const trials = (full: number) => Math.max(10, Math.round(full * scale));
   const settings = ELECTION_SETTINGS.map((setting): MeasuredSetting => {

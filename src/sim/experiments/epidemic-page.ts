@@ -1,4 +1,4 @@
-/** The page as Markdown: tables from the measurements, and the words around them. */
+/** Renders the epidemic experiment's page as Markdown: tables of measurements and the text around them. */
 import { AT_ONCE } from "./epidemic-runs.ts";
 import type { EpidemicRuns } from "./epidemic-runs.ts";
 import type { EpidemicFigures, EpidemicSetting } from "./epidemic-settings.ts";
@@ -9,7 +9,7 @@ export interface MeasuredEpidemic {
 }
 
 const TOLERANCE = 0.1;
-/** Where so few sites are missed that chance decides the digits: so many standard errors are near enough. */
+/** The tolerance, in standard errors, where so few sites are missed that noise dominates. */
 const ERRORS = 2;
 
 export function epidemicPage(seed: string, measured: readonly MeasuredEpidemic[]): string {

@@ -1,4 +1,7 @@
-/** Residue (logarithmic) against traffic, measured beside published, as an SVG file without script or fonts of its own. */
+/**
+ * Residue (logarithmic) against traffic, measured beside published, as an SVG file without script or fonts of
+ * its own.
+ */
 import type { MeasuredEpidemic } from "./epidemic-page.ts";
 
 const WIDTH = 820;
@@ -70,7 +73,7 @@ function axes(): string {
 
 function series(table: string, at: number, measured: readonly MeasuredEpidemic[]): string {
   const of = measured.filter(({ setting }) => setting.table === table);
-  // None missed has no place on a logarithmic axis.
+  // A residue of zero cannot be drawn on a logarithmic axis.
   const points = of
     .filter(({ runs }) => runs.residue > 0)
     .map(({ runs }) => `${x(runs.traffic)} ${y(runs.residue)}`);

@@ -1,9 +1,9 @@
-/** Many rumors of one setting. */
+/** Spreads many rumors with one setting and aggregates the results. */
 import { SimulatedRandom } from "../simulated-random.ts";
 import type { EpidemicFigures, EpidemicSetting } from "./epidemic-settings.ts";
 import { EpidemicSites } from "./epidemic-trial.ts";
 
-/** How many go round at once. They share their contacts, so each run of so many is one sample of its own. */
+/** The number of concurrent rumors. They share their contacts, so each such run counts as one sample. */
 export const AT_ONCE = 25;
 
 export interface EpidemicRuns extends EpidemicFigures {

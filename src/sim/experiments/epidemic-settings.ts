@@ -1,4 +1,7 @@
-/** What is measured: the three tables of Demers et al. 1987 (section 1.4), and push-pull, of which they give none. */
+/**
+ * The measured settings: the three tables of Demers et al. 1987 (section 1.4), and push-pull, for which they
+ * give no table.
+ */
 import type { EpidemicOptions } from "./epidemic-trial.ts";
 
 export interface EpidemicFigures {

@@ -1,4 +1,7 @@
-/** Machines of rumor mongering in lockstep, as the paper simulated its sites, and rumors that go round among them. */
+/**
+ * Runs rumor-mongering machines in lockstep, as Demers et al. simulated their sites, and spreads rumors among
+ * them.
+ */
 import { unreachable } from "../../core/assert.ts";
 import { nodeId } from "../../core/ids.ts";
 import { DEFAULT_RUMOR_OPTIONS, RumorMonger } from "../../protocols/gossip/index.ts";
@@ -13,7 +16,7 @@ export interface EpidemicOptions {
   readonly rumors: number;
 }
 
-/** What became of one rumor. */
+/** The outcome of one rumor. */
 export interface Epidemic {
   /** Sites that have never heard the rumor when nobody spreads it any more. */
   readonly missed: number;
@@ -42,7 +45,9 @@ interface Course {
   last: number;
 }
 
-/** The sites stay from one run to the next: they have quite forgotten, or at least lost interest. */
+/**
+ * The sites are reused between runs: by then they have forgotten the old rumors, or stopped spreading them.
+ */
 export class EpidemicSites {
   readonly #options: EpidemicOptions;
   readonly #sites: readonly RumorMonger[];
@@ -55,7 +60,7 @@ export class EpidemicSites {
   #begun = 0;
   /** Over all rumors: at how many sites they are infective. */
   #infective = 0;
-  /** Whose next round is due, and what is under way in the present cycle. */
+  /** The sites whose next round is due, and the messages in flight in the current cycle. */
   #due: number[] = [];
   #flights: Flight[] = [];
 
@@ -80,7 +85,7 @@ export class EpidemicSites {
     for (const at of peers.keys()) this.#step(at, { type: "peers", peers, all: true });
   }
 
-  /** New rumors begin; runs until nobody spreads any of them. */
+  /** Starts new rumors and runs until no site spreads any of them. */
   run(): readonly Epidemic[] {
     const { sites, rumors } = this.#options;
     this.#start = this.#cycle;
@@ -107,7 +112,7 @@ export class EpidemicSites {
     const due = this.#due;
     this.#due = [];
     for (const site of due) this.#step(site, { type: "timer", timer: "round" });
-    // What is sent meanwhile is appended, and has its turn in this cycle too.
+    // Messages sent meanwhile are appended, and delivered in this cycle too.
     for (const { from, to, message } of this.#flights)
       this.#step(to, { type: "message", from: nodeId(from), message });
     this.#flights = [];

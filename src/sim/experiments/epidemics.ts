@@ -1,4 +1,7 @@
-/** The page docs/experiments/epidemics.md and its plot: everything is measured anew, and the seed decides every digit. */
+/**
+ * Generates docs/experiments/epidemics.md and its plot. All figures are measured anew and determined by the
+ * seed.
+ */
 import { epidemicPage } from "./epidemic-page.ts";
 import type { MeasuredEpidemic } from "./epidemic-page.ts";
 import { epidemicPlot } from "./epidemic-plot.ts";
@@ -13,7 +16,7 @@ export interface EpidemicFiles {
   readonly plot: string;
 }
 
-/** `thin` makes of a setting what is measured of it, for tests. `say` is told what is being measured. */
+/** `thin` reduces a setting, for tests. `say` receives progress messages. */
 export function measureEpidemics(
   say: (line: string) => void,
   thin: (setting: EpidemicSetting) => EpidemicSetting = (setting) => setting,

@@ -1,6 +1,6 @@
 /**
- * The smallest host that the machine of an ordered protocol can have: timers, a network without losses and a disk, as delays in virtual time.
- * It keeps the rules of the contract (core/machine.ts), unless its world asks for an exception.
+ * A minimal host for an ordered protocol's machine: timers, a lossless network and a disk, all as delays in
+ * virtual time. It follows the host contract (core/machine.ts), unless its world requests an exception.
  */
 import type { NodeId, WriteId } from "../../core/ids.ts";
 import type { Effect, Input, Millis } from "../../core/machine.ts";
@@ -11,16 +11,16 @@ import type { SimulatedRandom } from "../simulated-random.ts";
 export interface HostWorld<V extends OrderedVocabulary> {
   readonly scheduler: Scheduler;
   readonly random: SimulatedRandom;
-  /** How long the next sync takes. One runs at a time; what is written meanwhile shares the next. */
+  /** The duration of the next sync. One sync runs at a time; writes made meanwhile share the next. */
   syncDelay(): Millis;
-  /** H6 says a millisecond. */
+  /** Rule H6 of the contract specifies one millisecond. */
   readonly shortestTimer: Millis;
   send(from: NodeId, to: NodeId, message: V["message"]): void;
-  /** Against H3: a message leaves before what it waits for is durable. */
+  /** Whether the message may leave before the state it depends on is durable, in violation of H3. */
   isHasty?(message: V["message"]): boolean;
-  /** A machine has taken an input, its effects have run. */
+  /** Called after a machine has processed an input and its effects have run. */
   stepped(host: MachineHost<V>, input: Input<V>): void;
-  /** What concerns clients, or views. */
+  /** Receives the effects that concern clients or views. */
   told?(host: MachineHost<V>, effect: Effect<V>): void;
 }
 
@@ -44,7 +44,7 @@ export class MachineHost<V extends OrderedVocabulary, M extends OrderedMachine<V
     return this.#alive;
   }
 
-  /** For good: nothing of it happens any more. */
+  /** Stops the host permanently. */
   crash(): void {
     this.#alive = false;
     for (const timer of this.#timers.values()) timer.cancel();

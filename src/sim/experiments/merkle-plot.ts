@@ -1,4 +1,7 @@
-/** What a comparison costs, against what differs and against the size of the set; a line for each of the other. */
+/**
+ * Plots the cost of a Merkle comparison against the number of differing keys and against the size of the set,
+ * with one line per value of the other variable.
+ */
 import { linePlots, type Axis, type Line } from "../../cli/bench/plot/line-plot.ts";
 
 export interface MeasuredComparison {

@@ -1,4 +1,7 @@
-/** The page docs/experiments/merkle.md and its plot: what a comparison of two replicas costs, against their size and their difference. */
+/**
+ * Generates docs/experiments/merkle.md and its plot: the cost of comparing two replicas, against their size
+ * and their difference.
+ */
 import { ByteReader, ByteWriter } from "../../core/bytes.ts";
 import {
   readAscending,
@@ -21,13 +24,13 @@ const NEW = Uint8Array.of(2);
 const KEYS_PER_LEAF = 16;
 
 export interface MerkleCost {
-  /** One way of the network each, one after the other. */
+  /** The number of sequential one-way messages. */
   readonly messages: number;
   readonly bytes: number;
   readonly leaves: readonly number[];
 }
 
-/** As anti-entropy does it: one question at a time, everything through bytes. */
+/** Compares two trees as anti-entropy does: one request at a time, with every message encoded. */
 export function costOfComparison(asking: MerkleTree, answering: MerkleTree): MerkleCost {
   const leaves: number[] = [];
   let [messages, bytes] = [0, 0];
@@ -79,7 +82,9 @@ class Replicas {
     }
   }
 
-  /** With this many keys of another version, spread over all. Afterwards the two are the same again. */
+  /**
+   * Measures a comparison with `count` differing keys, spread over the set. Leaves the replicas equal again.
+   */
   differingIn(count: number): MerkleCost & { readonly found: number } {
     const changed = Array.from({ length: count }, (_, at) => keyOf(Math.floor((at * this.#keys) / count)));
     for (const key of changed) this.right.update(key, OLD, NEW);
@@ -89,7 +94,7 @@ class Replicas {
   }
 }
 
-/** `scale` makes the sets smaller, for tests. `say` is told what is being measured. */
+/** `scale` makes the sets smaller, for tests. `say` receives progress messages. */
 export function measureMerkle(
   say: (line: string) => void,
   scale = 1,

@@ -1,4 +1,7 @@
-/** The parts of a node that connect, route and notice deaths (`MeshTransport`, `Members`) on the simulated network, without storage and replicas. */
+/**
+ * Runs a node's connection, routing and failure detection (`MeshTransport`, `Members`) on the simulated
+ * network, without storage or replicas.
+ */
 import { invariant } from "../../core/assert.ts";
 import { type NodeId, nodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
@@ -124,7 +127,7 @@ export class MeshTrial {
     this.scheduler.run(this.scheduler.now() + duration);
   }
 
-  /** Looks every `step` milliseconds. */
+  /** Runs until the condition holds, checking every `step` milliseconds. */
   until(condition: () => boolean, step: Millis): void {
     const deadline = this.scheduler.now() + LIMIT_MS;
     while (!condition()) {

@@ -1,4 +1,7 @@
-/** The page docs/experiments/mesh.md and its plot: connections, hops and the time to notice a death, by the size of the cluster. */
+/**
+ * Generates docs/experiments/mesh.md and its plot: connections, hops and failure detection time by cluster
+ * size.
+ */
 import { type NodeId, nodeId } from "../../core/ids.ts";
 import { type Mesh, MESHES } from "../../core/mesh.ts";
 import { subsetOrder } from "../../core/placement/subsets.ts";
@@ -88,7 +91,7 @@ function betweenNodes(nodes: number, mesh: Mesh): { readonly links: number; read
   const survivors = [...processes.values()];
   trial.until(() => survivors.every(({ transport }) => !victims.some((node) => transport.isUp(node))), 100);
   const noticed = victims.map((node) => trial.downs.findLast(({ peer }) => peer === node)!.time - start);
-  // No connection is silent any more, and looking at all of them is most of the work.
+  // No connection is silent any more, and checking them all for silence is most of the work.
   trial.network.setFaults({ silenceCloses: false });
   if (swim) trial.until(() => survivors.every(({ members }) => members!.stateOf(victims[1]) === "dead"), 100);
   const dead = swim ? `${((scheduler.now() - start) / 1000).toFixed(1)} s` : "not run";
@@ -110,7 +113,7 @@ function withClients(nodes: number, mesh: Mesh): Row {
   const clients = Array.from({ length: CLIENTS }, (_, clientIndex) => trial.connect({ mesh, clientIndex }));
   const round = (): Sample => sample(clients.flatMap((client) => trial.time(client, "write", keys)));
   const forwarded = (): number => sample(trial.metric("requests_forwarded_total")).mean * nodes;
-  // The first one finds the leaders.
+  // The first round finds the leaders.
   round();
   const before = forwarded();
   const times = round();

@@ -1,4 +1,7 @@
-/** One outbreak: a typed client keeps sending a killer to whole simulated nodes, which a supervisor restarts. */
+/**
+ * One quarantine trial: a typed client keeps sending a query of death to complete simulated nodes, which a
+ * supervisor restarts.
+ */
 import { ClientDriver } from "../../client/driver.ts";
 import { invariant } from "../../core/assert.ts";
 import { binaryBytes } from "../../core/bytes.ts";

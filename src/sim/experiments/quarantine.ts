@@ -1,4 +1,6 @@
-/** The page docs/experiments/quarantine.md and its plot: how many of 30 nodes a query of death takes down. */
+/**
+ * Generates docs/experiments/quarantine.md and its plot: how many of 30 nodes a query of death takes down.
+ */
 import { MESHES } from "../../core/mesh.ts";
 import { type Line, linePlots } from "../../cli/bench/plot/line-plot.ts";
 import {
@@ -26,7 +28,7 @@ const SETUPS = [false, true].flatMap((quarantine) =>
   MESHES.map((mesh) => ({ mesh, quarantine, title: quarantine ? `${mesh}, quarantine` : mesh })),
 );
 
-/** `say` is told what is being measured. */
+/** `say` receives progress messages. */
 export function measureQuarantine(say: (line: string) => void): {
   readonly page: string;
   readonly plot: string;

@@ -1,4 +1,7 @@
-/** The page docs/experiments/regions.md and its plot: what a client's zone saves, with two regions. */
+/**
+ * Generates docs/experiments/regions.md and its plot: the gain from setting a client's zone, with two
+ * regions.
+ */
 import type { ReachOptions } from "../../client/machine/reach.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Replication } from "../../core/replications.ts";
@@ -60,14 +63,17 @@ export class Regions extends ClientTrial {
     );
   }
 
-  /** Once the client has its connections. */
+  /** The mean latency once the client has connected. */
   mean(client: TrialClient, keyspace: Replication, access: Access): Millis {
     const keys = keysOf(keyspace, KEYS);
     this.time(client, access, keys);
     return sample(this.time(client, access, keys)).mean;
   }
 
-  /** One sequential read after the other, while the west falls silent and comes back: when each began, in seconds, and how long it took. */
+  /**
+   * Issues sequential reads one at a time while the west goes silent and returns. Gives each read's start, in
+   * seconds, and its latency.
+   */
   outage(): readonly (readonly [number, Millis])[] {
     const { scheduler } = this.cluster;
     const client = this.client({ zone: "west" });

@@ -1,4 +1,7 @@
-/** The page docs/experiments/rings.md and its plot: how even the placements are, and what moves when a node joins. */
+/**
+ * Generates docs/experiments/rings.md and its plot: how balanced the placements are, and how much moves when
+ * a node joins.
+ */
 import { ByteWriter } from "../../core/bytes.ts";
 import { nodeId, type NodeId } from "../../core/ids.ts";
 import { fingersOf, resolve } from "../../core/placement/fingers.ts";
@@ -22,7 +25,10 @@ const MOVEMENT_KEYS = 5000;
 type Row = readonly (string | number)[];
 type Place = (members: readonly Weighted[], seed: number) => (key: Uint8Array) => NodeId;
 
-/** The standard deviation of the shares of all nodes of several rings, as a part of the mean share; and the extremes. */
+/**
+ * The standard deviation of the shares of all nodes of several rings, as a part of the mean share; and the
+ * extremes.
+ */
 export function ringBalance(points: number, rings: number, nodes = BALANCE_NODES) {
   let squares = 0;
   let [least, most] = [Number.POSITIVE_INFINITY, 0];
@@ -37,7 +43,7 @@ export function ringBalance(points: number, rings: number, nodes = BALANCE_NODES
   return { error: Math.sqrt(squares / (rings * nodes)), least, most };
 }
 
-/** `scale` thins the runs out, for tests. `say` is told what is being measured. */
+/** `scale` reduces the number of runs, for tests. `say` receives progress messages. */
 export function measureRings(
   say: (line: string) => void,
   scale = 1,

@@ -1,10 +1,12 @@
 /**
- * How Bailis et al. found the times of their table: for t = 0, one step, two steps … a fresh lot of trials is drawn, and the first t
- * whose lot has few enough stale reads is the answer (`SWEEP` of their simulator and the script that printed the table:
- * github.com/pbailis/pbs-vldb-historical-paper-material, nrw_solver/src/Simulator.java and sim-graphs/graphsmallps.py).
+ * Models how Bailis et al. found the times in their table: for t = 0, one step, two steps … a fresh batch of
+ * trials is drawn, and the first t whose batch has few enough stale reads is the answer (`SWEEP` of their
+ * simulator and the script that printed the table: github.com/pbailis/pbs-vldb-historical-paper-material,
+ * nrw_solver/src/Simulator.java and sim-graphs/graphsmallps.py).
  *
- * Every lot is a chance to end early, so the answer is shorter than the time at which the share is reached: the more so the finer
- * the steps, the smaller the lots and the heavier the tail. Nothing is drawn here: the distribution of the answer is calculated.
+ * Every batch is a chance to stop early, so the answer underestimates the time at which the share is reached:
+ * more so with finer steps, smaller batches and a heavier tail. This file computes the answer's distribution;
+ * it draws no samples.
  */
 import type { Millis } from "../../core/machine.ts";
 import type { StalenessEstimate } from "../../protocols/quorum/staleness.ts";
@@ -13,11 +15,11 @@ export interface Sweep {
   /** Between t and the next t, milliseconds. */
   readonly step: Millis;
   readonly trials: number;
-  /** A lot with fewer stale reads ends the sweep. */
+  /** A batch with fewer stale reads than this ends the sweep. */
   readonly fewer: number;
 }
 
-/** The answer that these shares of all sweeps do not exceed; shares ascending, below 1. */
+/** The quantiles of the sweep's answer at these shares, which must be ascending and below 1. */
 export function sweepTimes(
   estimate: StalenessEstimate,
   { step, trials, fewer }: Sweep,
@@ -39,7 +41,7 @@ export function fewerThan(limit: number, trials: number, probability: number): n
   if (probability === 1) return trials < limit ? 1 : 0;
   const odds = Math.log(probability) - Math.log1p(-probability);
   let sum = 0;
-  // Of exactly `count`, as a logarithm: none at all is less than a number can hold.
+  // The log probability of exactly `count` successes; that of zero successes would underflow a double.
   let exactly = trials * Math.log1p(-probability);
   for (let count = 0; count < Math.min(limit, trials + 1); count++) {
     sum += Math.exp(exactly);

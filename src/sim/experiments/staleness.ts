@@ -1,4 +1,6 @@
-/** The page docs/experiments/staleness.md and its plot: the table of Bailis et al. 2012, from our estimate. */
+/**
+ * Generates docs/experiments/staleness.md and its plot: the table of Bailis et al. 2012, from our estimator.
+ */
 import type { Millis } from "../../core/machine.ts";
 import { estimateStaleness, type Legs, type StalenessEstimate } from "../../protocols/quorum/staleness.ts";
 import { SimulatedRandom } from "../simulated-random.ts";
@@ -9,7 +11,10 @@ import { percent, table } from "./table.ts";
 const SEED = "staleness";
 const TRIALS = 1_000_000;
 const SHARE = 0.999;
-/** A lot of the paper's sweep; of 50,000 reads 49 may be stale: its floating point puts 50 on the wrong side of .999. */
+/**
+ * One batch of the paper's sweep. Of 50,000 reads 49 may be stale: its floating point puts 50 on the wrong
+ * side of .999.
+ */
 const LOT = { trials: 50_000, fewer: 50 };
 
 type Fit = "LNKD-DISK" | "LNKD-SSD" | "YMMR";
@@ -63,7 +68,7 @@ function legsOf(fit: Fit, random: SimulatedRandom): Legs {
   }
 }
 
-/** Each takes a uniform number in (0, 1]. */
+/** An inverse distribution function: takes a uniform number in (0, 1]. */
 type Inverse = (uniform: number) => Millis;
 const pareto =
   (smallest: Millis, shape: number): Inverse =>
@@ -95,7 +100,7 @@ export function isNear(published: number, measured: number, tolerance: number): 
   return Math.abs(measured - published) <= tolerance * published;
 }
 
-/** `scale` thins the trials out, for tests. `say` is told what is being measured. */
+/** `scale` reduces the number of trials, for tests. `say` receives progress messages. */
 export function measureStaleness(
   say: (line: string) => void,
   scale = 1,

@@ -1,4 +1,6 @@
-/** Of a list of numbers, not empty. */
+// Summary statistics for the experiments.
+
+/** A non-empty sample of numbers. */
 export interface Sample {
   readonly sorted: readonly number[];
   readonly mean: number;

@@ -1,10 +1,12 @@
-/** How soon a crash is noticed, beside what is published, and what a member sends, against the size of the group. */
+/**
+ * Plots crash detection time, measured and published, and each member's message load, against the group size.
+ */
 import { linePlots, type Axis, type Line } from "../../cli/bench/plot/line-plot.ts";
 import { expectedDetection, type Load } from "./swim-runs.ts";
 
 export interface MeasuredDetection {
   readonly members: number;
-  /** The share of them that is well. */
+  /** The fraction of members that are healthy. */
   readonly healthy: number;
   /** Until the first detection, on average. */
   readonly periods: number;

@@ -1,4 +1,4 @@
-/** What is measured of SWIM: when a crash is first noticed, who is wrongly declared dead, and what it costs. */
+/** The SWIM measurements: time to first detection of a crash, false positives, and message load. */
 import { DEFAULT_SWIM_OPTIONS, PLAIN_SWIM } from "../../protocols/swim/options.ts";
 import { sample } from "./statistics.ts";
 import type { Sample } from "./statistics.ts";
@@ -6,12 +6,13 @@ import { SwimTrial } from "./swim-trial.ts";
 
 const { period } = DEFAULT_SWIM_OPTIONS;
 const LATENCY_MS = 1;
-/** Lists are compared far less often than anything here lasts, except where that is what is counted. */
+/** Effectively disables member list synchronisation, except in runs that measure it. */
 const NO_SYNC = 1e9;
 
 /**
- * Periods until somebody suspects a member that has crashed, the period of the failing probe counted whole: the paper's
- * "expected time to first detection". A share of 1 - `healthy` crash at the same moment. One number for each crash.
+ * Periods until somebody suspects a member that has crashed, the period of the failing probe counted whole:
+ * the paper's "expected time to first detection". A share of 1 - `healthy` crash at the same moment. One
+ * number for each crash.
  */
 export function detectionTimes(
   seed: string,
@@ -30,7 +31,8 @@ export function detectionTimes(
       if (event.kind !== "changed" || event.member.status !== "suspect") return;
       if (!first.has(event.member.id)) first.set(event.member.id, at);
     });
-    // Some periods first, so that rounds stand anywhere in their passes; then just before all begin the next.
+    // Run a few periods so that probe rounds are at arbitrary positions, then stop just before the next
+    // period.
     const before = run.random.integer(1, 20);
     const crashAt = before * period;
     run.run(crashAt);
@@ -45,7 +47,7 @@ export function detectionTimes(
 /** The published expectation: 1/(1 - e^-q), q the share of members that is well. */
 export const expectedDetection = (healthy: number): number => 1 / (1 - Math.exp(-healthy));
 
-/** The same for a group so small that e is not yet reached: each of the healthy others picks one of n - 1. */
+/** The expectation for a group too small for that limit: each healthy member probes one of n - 1 others. */
 export function expectedInGroup(members: number, healthy: number): number {
   const crashed = Math.max(1, Math.round(members * (1 - healthy)));
   return 1 / (1 - (1 - 1 / (members - 1)) ** (members - crashed));
@@ -65,8 +67,8 @@ const RELEASED_MS = 4;
 const ANOMALY_MS = 120_000;
 
 /**
- * `slow` members are blocked for 16.4 s, run for 4 ms, are blocked again, and so on for two minutes, as in the Lifeguard paper's
- * interval experiment. Counted is what is said until a minute after.
+ * `slow` members are blocked for 16.4 s, run for 4 ms, are blocked again, and so on for two minutes, as in
+ * the Lifeguard paper's interval experiment. Counted is what is said until a minute after.
  */
 export function falsePositives(seed: string, members: number, slow: number, plain: boolean): FalsePositives {
   let total = 0;
@@ -111,7 +113,7 @@ export function declarationTimes(seed: string, members: number, plain: boolean, 
 
 export interface Load {
   readonly members: number;
-  /** A member and period, on average, sent. */
+  /** Messages sent per member and period, on average. */
   readonly messages: number;
   readonly bytes: number;
   /** The same in the minute that follows a crash. */
@@ -121,7 +123,7 @@ export interface Load {
 
 export function measureLoad(seed: string, members: number, periods: number): Load {
   const run = new SwimTrial(seed, { members, swim: {}, inStep: false, latency: LATENCY_MS }, () => undefined);
-  // The news of everybody's arrival has to pass first.
+  // Wait until the gossip about the initial joins has died down.
   const settled = 40 * period;
   const count = (from: number, to: number, alive: number) => {
     run.run(from);

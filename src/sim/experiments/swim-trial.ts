@@ -1,7 +1,7 @@
 /**
- * A group of our own SWIM machines on virtual time: the smallest host that such a machine can have, and a network without
- * losses. Members begin knowing each other. While a member is blocked its clock runs on, but no message gets in or out until it is
- * released; then all do at once, as in the Lifeguard paper's anomalies.
+ * A group of our own SWIM machines on virtual time: the smallest host that such a machine can have, and a
+ * network without losses. Members begin knowing each other. While a member is blocked its clock runs on, but
+ * no message gets in or out until it is released; then all do at once, as in the Lifeguard paper's anomalies.
  */
 import { unreachable } from "../../core/assert.ts";
 import { nodeId } from "../../core/ids.ts";
@@ -25,7 +25,7 @@ import { SimulatedRandom } from "../simulated-random.ts";
 export interface SwimTrialOptions {
   readonly members: number;
   readonly swim: Partial<SwimOptions>;
-  /** All periods begin at the same moments, as the SWIM paper's analysis counts them; otherwise each at its own. */
+  /** Whether all members' periods start together, as in the SWIM paper's analysis. */
   readonly inStep: boolean;
   /** One way. */
   readonly latency: Millis;
@@ -43,7 +43,7 @@ export class SwimTrial {
   readonly random: SimulatedRandom;
   readonly #hosts = new Map<number, Host>();
 
-  /** `heard` is told of every event of every member. */
+  /** `heard` receives every event of every member. */
   constructor(
     seed: string,
     options: SwimTrialOptions,
@@ -69,7 +69,7 @@ export class SwimTrial {
     this.#hosts.get(id)!.blockedUntil = until;
   }
 
-  /** What a member holds of another. */
+  /** One member's record of another. */
   held(by: number, of: number): MemberRecord | undefined {
     return this.#hosts.get(by)!.swim.member(nodeId(of));
   }

@@ -1,4 +1,6 @@
-/** The page docs/experiments/swim.md and its plot: everything is measured anew, and the seed decides every digit. */
+/**
+ * Generates docs/experiments/swim.md and its plot. All figures are measured anew and determined by the seed.
+ */
 import { PLAIN_SWIM } from "../../protocols/swim/options.ts";
 import { quantile } from "./statistics.ts";
 import {
@@ -13,7 +15,7 @@ import type { FalsePositives, Load } from "./swim-runs.ts";
 import { swimPlot, type MeasuredDetection } from "./swim-plot.ts";
 
 const SEED = "swim";
-/** Members and the share of them that is well after the crash. */
+/** Pairs of group size and the fraction of members that survive the crash. */
 const DETECTION = [
   [3, 1],
   [10, 1],
@@ -32,7 +34,10 @@ const LOADS = [
   [1000, 30],
 ] as const;
 
-/** `scale` thins the trials out; below 1 the longest measurements are left out, for tests. `say` is told what is being measured. */
+/**
+ * `scale` reduces the number of trials, for tests; below 1 the longest measurements are skipped. `say`
+ * receives progress messages.
+ */
 export function measureSwim(
   say: (line: string) => void,
   scale = 1,

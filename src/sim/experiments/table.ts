@@ -1,3 +1,5 @@
+// Table formatting for the experiments' pages.
+
 /** A Markdown table, its columns aligned to the right. */
 export function table(head: readonly string[], rows: readonly (readonly (string | number)[])[]): string {
   const line = (cells: readonly (string | number)[]) => `| ${cells.join(" | ")} |`;

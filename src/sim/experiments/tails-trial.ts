@@ -1,4 +1,7 @@
-/** One trial of the experiment with tail latency: three whole nodes, one shard, and writes that come at a steady rate whatever became of those before. */
+/**
+ * One trial of the tail latency experiment: three complete nodes, one shard, and open-loop writes at a steady
+ * rate.
+ */
 import { PEER_VERSION } from "../../core/world.ts";
 import { invariant } from "../../core/assert.ts";
 import type { Millis } from "../../core/machine.ts";

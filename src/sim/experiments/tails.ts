@@ -1,4 +1,7 @@
-/** The page docs/experiments/tails.md and its plot: the latency of writes while one replica is slow, with active replication and with Raft. */
+/**
+ * Generates docs/experiments/tails.md and its plot: write latency with one slow replica, under active
+ * replication and under Raft.
+ */
 import { linePlots } from "../../cli/bench/plot/line-plot.ts";
 import { quantile, type Sample } from "./statistics.ts";
 import { table } from "./table.ts";
@@ -27,7 +30,7 @@ interface Measured {
   readonly runs: readonly { readonly name: string; readonly latencies: Sample }[];
 }
 
-/** `say` is told what is being measured. */
+/** `say` receives progress messages. */
 export function measureTails(say: (line: string) => void): { readonly page: string; readonly plot: string } {
   const measured = Object.entries(TROUBLES).map(([title, trouble]): Measured => {
     say(title);

@@ -1,4 +1,4 @@
-/** Wall clocks that are wrong by minutes to a year, and what checkers have to allow for then. */
+/** Wall clock leaps of minutes to a year, and the tolerance that checkers need for them. */
 import type { Millis } from "../../core/machine.ts";
 import type { Strike } from "./schedule.ts";
 
@@ -6,12 +6,12 @@ const MIN_LEAP_MS = 120_000;
 const MAX_LEAP_MS = 365 * 86_400_000;
 
 /**
- * A node that takes the time from others is off by up to half a round trip, and so may be the one it is compared
- * with.
+ * A node that takes the time from others is off by up to half a round trip, and so may be the one it is
+ * compared with.
  */
 const MEASURING_ERROR_MS = 500;
 
-/** A single node notices within so long that its clock was set back, and sets its shards' time back too. */
+/** A single node detects within this time that its clock was set back, and rewinds its shards' time too. */
 const RECOVERY_MS = 10_000;
 
 /** The milliseconds of a strike's amount, which is in [-1, 1]: every order of magnitude is as likely. */
@@ -19,8 +19,9 @@ export const leapOf = (amount: number): Millis =>
   Math.sign(amount) * Math.round(MIN_LEAP_MS * (MAX_LEAP_MS / MIN_LEAP_MS) ** Math.abs(amount));
 
 /**
- * By how much leaps may make a deadline come early or late, in true time. A node that has others to compare with must
- * ignore its clock. A single node cannot tell a lasting leap from the truth, so it follows it, but has to recover.
+ * By how much leaps may make a deadline come early or late, in true time. A node that has others to compare
+ * with must ignore its clock. A single node cannot tell a lasting leap from the truth, so it follows it, but
+ * has to recover.
  */
 export function allowanceFor(schedule: readonly Strike[], nodes: number): { early: Millis; late: Millis } {
   const has = (name: Strike["fault"]): boolean => schedule.some(({ fault }) => fault === name);

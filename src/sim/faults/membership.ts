@@ -1,4 +1,6 @@
-/** Changes that operators make while everything else goes on: nodes come and go, leaders move, keyspaces too. */
+/**
+ * Operator actions during a run: adding and removing nodes, moving leaders, creating and dropping keyspaces.
+ */
 import type { NodeId } from "../../core/ids.ts";
 import type { AdminRequest, AdminResult } from "../../node/api.ts";
 import type { SimulatedCluster } from "../simulated-cluster.ts";
@@ -27,7 +29,7 @@ export class MembershipFaults {
     return this.#leaving.size === 0 && this.#dropping === 0;
   }
 
-  /** The name of the machine that joins; null when there are enough. */
+  /** Adds a machine and returns its name; null if the cluster is at its maximum size. */
   add(): string | null {
     const { hosts } = this.#cluster;
     if (hosts.length >= this.#mostNodes) return null;
@@ -36,7 +38,7 @@ export class MembershipFaults {
     return host.name;
   }
 
-  /** False: it is not done. The machine is switched off once no shard has a replica there any more. */
+  /** Returns false if the removal is skipped. The machine is switched off once it holds no replica. */
   remove(host: SimulatedHost): boolean {
     const id = host.node?.status().id;
     if (this.#cluster.hosts.length <= FEWEST_NODES || id === undefined || id === null) return false;
@@ -55,7 +57,7 @@ export class MembershipFaults {
     return shards.length > 0;
   }
 
-  /** A keyspace comes, is written to, and goes; operations on all others go on beside it. */
+  /** Creates a keyspace, writes to it and drops it, while operations on other keyspaces continue. */
   churnKeyspace(through: SimulatedHost, name: string, shards: number, lasts: number): boolean {
     const { node } = through;
     if (node?.ready !== true) return false;
@@ -94,7 +96,7 @@ export class MembershipFaults {
     node?.admin(request, finish);
   }
 
-  /** Whether some node still has it on its list. */
+  /** Whether some node still lists the machine as a member. */
   #isListed(host: SimulatedHost): boolean {
     return this.#cluster.hosts.some(
       (other) =>

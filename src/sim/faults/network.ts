@@ -1,4 +1,4 @@
-/** Faults of the network that begin and end: partitions that may overlap, slow and lossy times. */
+/** Temporary network faults: partitions, which may overlap, and periods of delay or loss. */
 import { unreachable } from "../../core/assert.ts";
 import {
   type DirectedLink,
@@ -30,11 +30,11 @@ type NetworkFault = Extract<
 
 export class NetworkFaultsInTime {
   readonly #cluster: SimulatedCluster;
-  /** What the network does all the time. */
+  /** The network's baseline faults. */
   readonly #usual: NetworkFaults;
   readonly #cuts = new Set<readonly DirectedLink[]>();
   #healed = false;
-  /** A slow or lossy time is going on. */
+  /** Whether a slow or lossy period is in progress. */
   isPoor = false;
 
   constructor(cluster: SimulatedCluster) {
@@ -50,7 +50,7 @@ export class NetworkFaultsInTime {
     this.#cluster.network.setFaults(NO_NETWORK_FAULTS);
   }
 
-  /** Returns what is to be told about it. */
+  /** Applies the strike and returns its description. */
   strike(strike: Strike, host: string, random: SimulatedRandom): string {
     const names = this.#cluster.hosts.map(({ name }) => name);
     const { lasts, amount } = strike;

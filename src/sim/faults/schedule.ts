@@ -1,4 +1,4 @@
-/** Which fault strikes when, drawn from the seed before anything happens; so that a part of it can be played again. */
+/** The fault schedule. It is drawn from the seed before the run, so that any subset of it can be replayed. */
 import type { SimulatedRandom } from "../simulated-random.ts";
 import { FAULTS, type FaultName, type Range } from "./table.ts";
 
@@ -18,7 +18,7 @@ export interface ScheduleOptions {
   readonly faults: readonly FaultName[];
   /** Milliseconds between two strikes on average; they come as a Poisson process does. */
   readonly interval: number;
-  /** Milliseconds within which they strike. */
+  /** The length of the period in which faults strike, in milliseconds. */
   readonly duration: number;
 }
 

@@ -7,7 +7,9 @@ import type { SimulatedHost } from "../simulated-host.ts";
 
 interface ShardHolders {
   readonly holders: readonly SimulatedHost[];
-  /** Its writes are promised to be on more than one disk, or its checkers allow for a loss. */
+  /**
+   * True if the shard's writes are guaranteed to be on more than one disk, or its checkers tolerate a loss.
+   */
   readonly mayLoseDisk: boolean;
 }
 

@@ -1,7 +1,7 @@
 /**
- * Everything that can happen to a simulated cluster while clients work on it, as data: one row for each fault, with the
- * ranges that a simulation draws from. What a network or a disk does all the time, in small, stands in
- * `io/transport/network-faults.ts` and `sim/world/disk-faults.ts`.
+ * The table of faults that can strike a simulated cluster: one row per fault, with the ranges that a
+ * simulation draws from. Constant low-level faults are in `io/transport/network-faults.ts` and
+ * `sim/world/disk-faults.ts`.
  */
 
 /** Uniform in [from, to]. */
@@ -10,7 +10,10 @@ export interface Range {
   readonly to: number;
 }
 
-/** The `lasting-` ones outlive every timeout and lease: promises have to hold in them, not just afterwards. */
+/**
+ * `lasting-` faults outlast every timeout and lease, so guarantees must hold during them, not just
+ * afterwards.
+ */
 export type FaultArea =
   | "process"
   | "disk"
@@ -23,9 +26,9 @@ export type FaultArea =
 interface FaultRow {
   readonly area: FaultArea;
   readonly meaning: string;
-  /** Milliseconds until it is over; 0 for what happens in a moment. */
+  /** The duration in milliseconds; 0 for an instantaneous fault. */
   readonly lasts: Range;
-  /** How much of it. */
+  /** The fault's magnitude. */
   readonly amount: Range & { readonly unit: string };
 }
 

@@ -1,4 +1,4 @@
-/** Operations in words. */
+/** Formats operations as readable text. */
 import type { HistoryValue, Operation } from "./event.ts";
 
 /** `line 12-15: process 3 read "x" -> 7 [10.5 ms to 12 ms]` */

@@ -15,9 +15,9 @@ export interface DiagramOptions {
 }
 
 /**
- * The lines of the diagram, with a legend below it. Distances show the order of events, not their duration: every
- * invocation and every completion gets its own column, as far as the width allows. `>` marks an operation whose end
- * nobody saw.
+ * The lines of the diagram, with a legend below it. Distances show the order of events, not their duration:
+ * every invocation and every completion gets its own column, as far as the width allows. `>` marks an
+ * operation whose end nobody saw.
  */
 export function drawDiagram(
   operations: readonly Operation[],
@@ -65,7 +65,10 @@ function clip(text: string, width: number): string {
   return text.length <= width ? text : `${text.slice(0, width - 3)}...`;
 }
 
-/** Which column every event is drawn in: as far apart as the width allows, at most `SPACIOUS`, in the order of the lines. */
+/**
+ * Which column every event is drawn in: as far apart as the width allows, at most `SPACIOUS`, in the order of
+ * the lines.
+ */
 function columnsOf(
   operations: readonly Operation[],
   width: number,

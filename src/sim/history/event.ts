@@ -1,6 +1,6 @@
 /**
- * The history format: what clients asked for and what they were told, one event a line, in the order in which one
- * observer saw it. docs/HISTORIES.md describes it for people who write such files with other tools.
+ * The history format: what clients asked for and what they were told, one event a line, in the order in which
+ * one observer saw it. docs/HISTORIES.md describes it for people who write such files with other tools.
  */
 
 /** What an argument or a result can be: JSON without objects. */
@@ -13,8 +13,8 @@ export type ProcessId = string | number;
 export const EVENT_TYPES = ["invoke", "ok", "fail", "info"] as const;
 
 /**
- * `invoke` starts an operation. It ends with `ok` (it happened), `fail` (it did not happen and never will) or `info`
- * (it may have happened, may still happen, or never).
+ * `invoke` starts an operation. It ends with `ok` (it happened), `fail` (it did not happen and never will) or
+ * `info` (it may have happened, may still happen, or never).
  */
 export type EventType = (typeof EVENT_TYPES)[number];
 
@@ -33,7 +33,10 @@ export interface HistoryEvent {
   readonly node?: ProcessId;
   /** The session the operation belongs to; without it the process is the session. */
   readonly session?: ProcessId;
-  /** In an `ok`: the version of the key that was read, or that the write created. The session checkers need it. */
+  /**
+   * In an `ok`: the version of the key that was read, or that the write created. The session checkers need
+   * it.
+   */
   readonly version?: number;
   /** In a `fail` or `info`: the error's code. */
   readonly error?: string;
@@ -64,7 +67,10 @@ export interface Operation {
   readonly error?: string;
 }
 
-/** A history that cannot be checked because it is malformed. `line` counts from 1; 0 stands for the whole history. */
+/**
+ * A history that cannot be checked because it is malformed. `line` counts from 1; 0 stands for the whole
+ * history.
+ */
 export class HistoryError extends Error {
   override readonly name = "HistoryError";
   readonly line: number;

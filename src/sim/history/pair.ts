@@ -1,15 +1,19 @@
 /** Joins every invocation with its completion. */
 import { HistoryError, type HistoryEvent, type HistoryKey, type Operation, type ProcessId } from "./event.ts";
 
-/** Is completed in place: copies by `{ ...operation, more }` would each have a hidden class of their own, and slow every checker. */
+/**
+ * Completed in place: copies made by `{ ...operation, more }` would each get their own hidden class and slow
+ * every checker.
+ */
 type OpenOperation = { -readonly [Field in keyof Operation]: Operation[Field] };
 
 /**
- * The operations of a history in the order of their invocations. An invocation that the history never completes is an
- * `info`: nobody knows what became of it.
- * @throws HistoryError for an empty history, time that goes back, a completion without its invocation, a completion of
- * another operation than the open one, and a second invocation while one is open. `lines`: where each event stands, if not
- * one after the other.
+ * The operations of a history in the order of their invocations. An invocation that the history never
+ * completes is an `info`: nobody knows what became of it.
+ *
+ * @throws HistoryError for an empty history, time that goes back, a completion without its invocation, a
+ * completion of another operation than the open one, and a second invocation while one is open. `lines`:
+ * where each event stands, if not one after the other.
  */
 export function pairOperations(
   events: readonly HistoryEvent[],

@@ -1,4 +1,4 @@
-/** Reads the history format. Every complaint names its line. */
+/** Parses the history format. Every error names its line. */
 import {
   EVENT_TYPES,
   HistoryError,
@@ -69,7 +69,10 @@ export function parseEvent(text: string, line: number): HistoryEvent {
 
 const IN_AN_ARRAY = "is not a JSON object but an array; write one event a line (jq -c '.[]' does that)";
 
-/** Two values that `JSON.parse` makes one would hide a violation. */
+/**
+ * Finds an integer that `JSON.parse` would round: two distinct values that become equal could hide a
+ * violation.
+ */
 function roundedInteger(text: string): string | null {
   if (!/\d{16}/.test(text)) return null;
   const tokens = text.match(/"(?:[^"\\]|\\.)*"|-?\d[\d.eE+-]*/g) ?? [];

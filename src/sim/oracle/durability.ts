@@ -1,7 +1,8 @@
 /**
- * At every acknowledgement, the stated number of disks has the write. No protocol is asked: a disk has a write if its
- * key, and in a log of commands also its last argument, were among the bytes that became durable there while the write
- * was under way. That is exact for unique values; where they repeat, a concurrent write can stand in for a missing one.
+ * At every acknowledgement, the stated number of disks has the write. No protocol is asked: a disk has a
+ * write if its key, and in a log of commands also its last argument, were among the bytes that became durable
+ * there while the write was under way. That is exact for unique values; where they repeat, a concurrent write
+ * can stand in for a missing one.
  */
 import type { Millis } from "../../core/machine.ts";
 import { isMonotonic, promisesOf, type ReplicationChoice } from "../../core/replications.ts";
@@ -16,7 +17,7 @@ const MAX_MARK_BYTES = 48;
 export interface PendingWrite {
   readonly call: CommandCall;
   readonly marks: readonly Uint8Array[];
-  /** The machines on whose disks it has become durable. */
+  /** The machines on whose disks the write has become durable. */
   readonly disks: Set<string>;
 }
 
@@ -28,13 +29,13 @@ export class DurabilityChecker {
   /** How many acknowledgements were judged. */
   checked = 0;
 
-  /** `choices`: all that the keyspace has during the history. */
+  /** `choices`: every replication setting that the keyspace has during the history. */
   constructor(choices: readonly ReplicationChoice[]) {
     this.#choices = choices;
     this.#logsCommands = choices.every(({ replication }) => promisesOf(replication).ordered);
   }
 
-  /** Null: the call is no write of one key. One of several keys may be logged as other commands. */
+  /** Returns null unless the call writes a single key. A multi-key write may be logged as other commands. */
   begin(call: CommandCall): PendingWrite | null {
     const { spec, args } = call;
     const [keyAt, another] = spec.access === "write" ? spec.keys(args) : [];
@@ -54,7 +55,7 @@ export class DurabilityChecker {
       if (!disks.has(host) && marks.every((mark) => contains(bytes, mark))) disks.add(host);
   }
 
-  /** `reply`: undefined if there was none. `stated`: so many disks are promised. */
+  /** `reply`: undefined if there was none. `stated`: the number of disks guaranteed. */
   end(write: PendingWrite, reply: Reply | undefined, stated: number, time: Millis): void {
     this.#pending = this.#pending.filter((other) => other !== write);
     if (reply === undefined || reply instanceof Failure || !this.#mustBeStored(reply)) return;

@@ -1,4 +1,7 @@
-/** What the faults have really done to machines and links, and since when. No failure detector is asked. */
+/**
+ * The true state of machines and links, and when it changed, taken from the faults and not from a failure
+ * detector.
+ */
 import { type Connectivity, hasLinkedSet } from "../../core/availability.ts";
 import { type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
 import { majorityOf } from "../../core/in-sync.ts";
@@ -13,10 +16,12 @@ import type { SimulatedHost } from "../simulated-host.ts";
 export class GroundTruth {
   readonly #cluster: SimulatedCluster;
   readonly #nemesis: Nemesis;
-  /** As they were before the first fault. A machine that loses its data returns with another id, and counts no more. */
+  /**
+   * The machines before the first fault. One that loses its data returns with a new id and no longer counts.
+   */
   readonly #hosts: ReadonlyMap<NodeId, SimulatedHost>;
   readonly #systemVoters: readonly NodeId[];
-  /** Another one than at the last sample shows a restart in between. */
+  /** Each node's process at the last sample; a different one reveals a restart. */
   readonly #processes = new Map<NodeId, Running | null>();
   readonly #lastUnwell = new Map<NodeId, Millis>();
   readonly #lastBlocked = new Map<DirectedLink, Millis>();
@@ -55,12 +60,14 @@ export class GroundTruth {
     this.#faults = described;
   }
 
-  /** As real ones are. Where silent connections stand for ever, a node cannot know that it is not heard. */
+  /**
+   * Whether silent connections time out, as real ones do. Otherwise a node cannot know that it is not heard.
+   */
   get areLinksWatched(): boolean {
     return this.#cluster.network.faults.silenceCloses;
   }
 
-  /** What is wrong at the moment, for a person. */
+  /** Describes the current faults for a person. */
   describe(): string {
     return this.#faults === "" ? "no fault" : `down, replaced or blocked: ${this.#faults}`;
   }
@@ -96,7 +103,10 @@ export class GroundTruth {
     );
   }
 
-  /** Of the latest term. Which node leads is the protocol's choice; that one does is checked like any shard. */
+  /**
+   * The system group's leader in the latest term. The protocol chooses it; that one exists is checked as for
+   * any shard.
+   */
   #systemLeader(): NodeId | null {
     let latest: { readonly id: NodeId; readonly term: number } | null = null;
     for (const [id, { node }] of this.#hosts) {

@@ -12,7 +12,7 @@ export interface HealthReport {
   readonly view: ClusterView;
 }
 
-/** From every node that answers, in both ways. */
+/** Collects both kinds of health report from every node that answers. */
 export function healthReports({ hosts }: SimulatedCluster): readonly HealthReport[] {
   const statuses = hosts.flatMap(({ node, clock }) => (node === null || clock!.paused ? [] : node.status()));
   return statuses.flatMap((own) =>

@@ -1,4 +1,7 @@
-/** Holds a simulated cluster to the table of promises (src/core/replications.ts) while its faults last. */
+/**
+ * Checks a simulated cluster against the table of guarantees (src/core/replications.ts) while its faults
+ * last.
+ */
 import type { Ack } from "../../core/machine.ts";
 import { fewestDisks, type ShardSpec } from "../../core/availability.ts";
 import { waitsForAll } from "../../core/in-sync.ts";
@@ -21,19 +24,21 @@ import { shardSpecOf } from "./shard-spec.ts";
 const TICK_MS = 250;
 
 export interface OracleOptions {
-  /** Where the clients work. */
+  /** The keyspace that clients use. */
   readonly keyspace: string;
-  /** What each of their writes waits for; null: what the keyspace says. */
+  /** The acknowledgement level of each client write; null: the keyspace's default. */
   readonly ack: Ack | null;
-  /** What else the keyspace becomes during the history. */
+  /** The other replication settings that the keyspace migrates to during the history. */
   readonly migratesTo: readonly Pick<ReplicationChoice, "replication" | "answer" | "order">[];
-  /** Each key stays in its shard, and nodes talk to each other directly. Otherwise only durability is checked. */
+  /**
+   * Each key stays in its shard, and nodes talk to each other directly. Otherwise only durability is checked.
+   */
   readonly hasFixedLayout: boolean;
   /** Until the first fault no frame is lost or late, so that no replica can be taken for missing. */
   readonly startsCalm: boolean;
 }
 
-/** How much there was to judge. */
+/** Counts of the checks that the oracle made. */
 export interface OracleCounts {
   readonly acknowledgements: number;
   readonly outages: number;
@@ -44,14 +49,14 @@ export class Oracle {
   readonly #nemesis: Nemesis;
   readonly #node: Node;
   readonly #prefix: string;
-  /** The disks that each write is promised: whatever has failed, and before anything has. */
+  /** The number of disks guaranteed to hold each write: under any faults, and before the first fault. */
   readonly #disks: { readonly always: number; readonly withoutFaults: number };
   readonly #truth: GroundTruth;
   readonly #durability: DurabilityChecker;
   readonly #service: ServiceChecker | null;
   #isStopped = false;
 
-  /** Begins to watch. Null: no node knows the keyspace. */
+  /** Starts the oracle. Returns null if no node knows the keyspace. */
   static start(cluster: SimulatedCluster, nemesis: Nemesis, options: OracleOptions): Oracle | null {
     const node = cluster.hosts.find((host) =>
       host.node?.running?.host.table().keyspace(options.keyspace),
@@ -86,9 +91,11 @@ export class Oracle {
     this.#isStopped = true;
   }
 
-  /** A client begins an operation. The result is to be told its outcome; undefined: it got none. */
+  /**
+   * Notes the start of a client operation. Call the result with its outcome, or undefined if there was none.
+   */
   begin({ calls, watch, consistency }: PlannedOperation): (outcome: Outcome | undefined) => void {
-    // What a transaction writes after it has read is not known beforehand.
+    // The writes of a transaction that reads first are not known in advance.
     const judged = (call: CommandCall): PendingWrite | null =>
       // Other keyspaces make other promises.
       keysOf(call).every((key) => this.#isOwn(key)) ? this.#durability.begin(call) : null;
@@ -104,7 +111,8 @@ export class Oracle {
       const [call] = calls;
       if (call === undefined || outcome === null || watch !== undefined || consistency !== undefined) return;
       const key = call.args[call.spec.keys(call.args)[0] ?? -1];
-      // Other prefixes change their keyspace, which the node that was up at the start may not live to learn.
+      // Other prefixes move between keyspaces, and the node captured at the start may die before it learns of
+      // that.
       const group = key !== undefined && this.#isOwn(key) ? this.#node.groupOfKey(key) : null;
       if (group !== null)
         this.#service?.noteOutcome(group, call.spec.access === "write" ? "write" : "read", isServed);
@@ -131,6 +139,6 @@ export class Oracle {
   }
 }
 
-/** "All replicas that are there" can be counted only as long as nobody can have been left out. */
+/** "All available replicas" can be counted only while no replica can have been excluded. */
 const isOnAllDisks = ({ choice }: ShardSpec, { ack, startsCalm, migratesTo }: OracleOptions): boolean =>
   startsCalm && migratesTo.length === 0 && (ack === null ? waitsForAll(choice) : ack === "all");

@@ -1,4 +1,4 @@
-/** Finds out since when a group has not served reads, or writes, through any node. */
+/** Probes that measure how long a group has failed to serve reads, or writes, through any node. */
 import type { Access } from "../../core/availability.ts";
 import { binaryBytes } from "../../core/bytes.ts";
 import { type GroupId, SYSTEM_GROUP } from "../../core/ids.ts";
@@ -10,11 +10,11 @@ import type { Node } from "../../node/node.ts";
 import type { SimulatedCluster } from "../simulated-cluster.ts";
 import { commandCall } from "../workloads/workload.ts";
 
-/** Longer than it takes a group to fall asleep, so that faults also meet groups that sleep. */
+/** Longer than a group takes to quiesce, so that faults also hit quiesced groups. */
 const QUIET_MS = 2500;
 const ROUND_MS = 1000;
 
-/** Calls back only if it was served. */
+/** One probe request. Calls back only if it was served. */
 type Attempt = (node: Node, served: () => void) => void;
 
 export class Probe {
@@ -23,9 +23,9 @@ export class Probe {
   readonly #cluster: SimulatedCluster;
   readonly #attempt: Attempt;
   servedAt: Millis;
-  /** From then on it was tried through all nodes, in vain. */
+  /** Since this time, probes through all nodes have failed. */
   failingSince: Millis | null = null;
-  /** A client has failed since it was last served. */
+  /** Whether a client has failed since the group last served a request. */
   isSuspect = false;
   #rounds = 0;
   #nextRoundAt: Millis = 0;
@@ -46,7 +46,9 @@ export class Probe {
     this.#rounds = 0;
   }
 
-  /** Without a lasting fault or a failed client nothing is sent, and idle groups sleep on. */
+  /**
+   * Probes are sent only during a lasting fault or after a client failure, so that idle groups stay quiesced.
+   */
   isDue(hasLastingFault: boolean): boolean {
     const now = this.#cluster.scheduler.now();
     if (now < this.servedAt + QUIET_MS || now < this.#nextRoundAt) return false;
@@ -80,7 +82,10 @@ export function systemProbes(cluster: SimulatedCluster): readonly Probe[] {
   ];
 }
 
-/** `ack`: what the clients' writes ask for. One that waited for less could be lost, which the checkers refuse. */
+/**
+ * `ack`: the level that client writes request. A probe with a weaker one could be lost, which the checkers
+ * reject.
+ */
 export function shardProbes(
   cluster: SimulatedCluster,
   node: Node,
@@ -91,7 +96,8 @@ export function shardProbes(
   let number = 0;
   while (node.groupOfKey(binaryBytes(`${name}:probe${number}`)) !== group) number++;
   const key = `${name}:probe${number}`;
-  // A log takes every command, so there the probe need leave nothing that watchers and scans would see.
+  // A log replicates every command, so there the probe need not leave anything that watchers or scans would
+  // see.
   const write = (): CommandCall =>
     promisesOf(replication).ordered ? commandCall("del", key) : commandCall("set", key, String(++number));
   const asked = ack !== null && promisesOf(replication).acks === true && { ack };

@@ -1,4 +1,7 @@
-/** While faults last: every shard whose stated condition holds serves, and health tells which ones do not. */
+/**
+ * Checks availability during faults: every shard whose stated condition holds must serve, and health reports
+ * must name those that do not.
+ */
 import { type Access, hasOldViews, mustServe, type ShardSpec } from "../../core/availability.ts";
 import { type GroupId, SYSTEM_GROUP } from "../../core/ids.ts";
 import type { Ack, Millis } from "../../core/machine.ts";
@@ -24,10 +27,10 @@ type Property = "availability" | "hidden outage" | "false alarm" | "readiness";
 export class ServiceChecker {
   readonly #cluster: SimulatedCluster;
   readonly #truth: GroundTruth;
-  /** As it was before the first fault. */
+  /** The catalog before the first fault. */
   readonly #catalog: Catalog;
   readonly #probes: readonly Probe[];
-  /** The first of each property. */
+  /** The first violation of each property. */
   readonly #refusals = new Map<Property, Refused>();
   /** Findings count once the next round of probes has failed too: the shard may just have recovered. */
   readonly #unconfirmed = new Map<Probe, { readonly at: Millis; readonly found: Map<Property, Refused> }>();
@@ -98,7 +101,7 @@ export class ServiceChecker {
           `replicas: ${shard.replicas.map((id) => this.#catalog.nodes.find((node) => node.id === id)!.name).join(" ")}`,
         ]),
       );
-    // Before version 5 nodes do not tell what keeps a view from serving.
+    // Before version 5, nodes do not report why a view cannot serve.
     const isTold = !hasOldViews(shardSpecOf(this.#catalog, group));
     const isKnowable = isTold && this.#truth.areLinksWatched && now - this.#truth.changedAt >= GRACE_MS;
     const silent = isKnowable && healthReports(this.#cluster).find((report) => !admitsOutage(report, group));
@@ -113,7 +116,9 @@ export class ServiceChecker {
     this.#unconfirmed.set(probe, { at: now, found });
   }
 
-  /** Null: nodes were added or removed, and which replicas count is up to the change of members. */
+  /**
+   * Returns null if nodes were added or removed: which replicas count then depends on the membership change.
+   */
   #replicasOf(group: GroupId): ShardSpec | null {
     const first = this.#catalog;
     const latest = this.#cluster.hosts
@@ -151,7 +156,9 @@ export class ServiceChecker {
     }
   }
 
-  /** Health that is always red would hide nothing, and say nothing either. */
+  /**
+   * Checks for false alarms: a health report that is always red would pass the other checks and be useless.
+   */
   #checkFalseAlarms(): void {
     const now = this.#cluster.scheduler.now();
     const last = this.#lastHealth;

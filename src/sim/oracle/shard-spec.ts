@@ -1,10 +1,11 @@
+// Reads a group's replication settings from the catalog, for the oracle.
 import type { ShardSpec } from "../../core/availability.ts";
 import { type GroupId, SYSTEM_GROUP } from "../../core/ids.ts";
 import { type Catalog, clusterVersion } from "../../node/catalog/state.ts";
 
 const RAFT = { replication: "raft", quorum: null, conflicts: null } as const;
 
-/** What the promises of a group depend on. */
+/** The settings that a group's guarantees depend on. */
 export function shardSpecOf(catalog: Catalog, group: GroupId): ShardSpec {
   const version = clusterVersion(catalog);
   if (group === SYSTEM_GROUP)

@@ -1,4 +1,4 @@
-/** Carries out what the visitor does to nodes and to the network. A refused action has changed nothing. */
+/** Applies the visitor's actions to nodes and to the network. A rejected action changes nothing. */
 import { promisesOf } from "../../core/replications.ts";
 import type { AdminRequest } from "../../node/api.ts";
 import type { SimulatedHost } from "../simulated-host.ts";
@@ -16,7 +16,7 @@ function refuseIf(condition: boolean, sentence: string): void {
   if (condition) throw new PlaygroundError(sentence);
 }
 
-/** Returns the sentence that tells of it. */
+/** Applies the action and returns a sentence that describes it. */
 export function perform(action: Fault, world: World, traffic: Traffic): string {
   if ("node" in action) return onNode(action, world, traffic);
   const { cluster, now } = world;

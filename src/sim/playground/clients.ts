@@ -20,7 +20,7 @@ interface Call {
 }
 
 const DEFAULT_TIMEOUT_MS = 1000;
-/** Longer than clocks can be set apart. */
+/** Longer than the maximum clock skew. */
 const REQUEST_ID_LIFETIME_MS = 24 * 3_600_000;
 const SHOWN_KEYS = 32;
 const PENDING = { state: "pending", completedAt: null, result: null, reply: null } as const;
@@ -37,7 +37,7 @@ const wording = (type: string, label: string, fields: Wording["fields"]): Wordin
 
 export class Clients {
   operations: readonly OperationView[] = [];
-  /** The newest of those that requests have named. */
+  /** The keys most recently named in requests. */
   keys: readonly string[] = [];
   readonly #world: World;
   readonly #traffic: Traffic;

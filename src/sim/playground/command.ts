@@ -1,4 +1,4 @@
-/** What a visitor types, as calls for a node. */
+/** Parses the commands that a visitor types into calls for a node. */
 import { splitLine } from "../../core/split-line.ts";
 import { admitsArguments } from "../../data/engine/arguments.ts";
 import { findCommand } from "../../data/commands/commands.ts";

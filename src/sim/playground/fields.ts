@@ -1,4 +1,6 @@
-/** What setups and actions may contain. Links are written in the order of these tables: add only at their ends. */
+/**
+ * The allowed fields of setups and actions. Links encode them in the order of these tables, so only append.
+ */
 import { ACKS, ANSWERS, CONFLICTS, ORDERINGS, REPLICATIONS } from "../../core/replications.ts";
 import { type Action, type History, LIMITS, PlaygroundError, type Setup } from "./history.ts";
 

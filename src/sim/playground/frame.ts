@@ -1,4 +1,7 @@
-/** One moment of a history, as plain data to draw. A node, link, message or operation stays the same object until it changes. */
+/**
+ * A frame is one instant of a history, as plain data to draw. A node, link, message or operation keeps its
+ * object identity until it changes.
+ */
 import type { Millis, PlainData } from "../../core/machine.ts";
 import type { InterceptAction } from "./history.ts";
 
@@ -27,16 +30,16 @@ export interface ReplicaView {
   /** In the protocol's words: leader, candidate, primary, head, tail, holder, stand-in, … */
   readonly role: string;
   readonly leads: boolean;
-  /** Who leads, as far as this replica knows. */
+  /** The leader, as far as this replica knows. */
   readonly leader: string | null;
   /** Null where the protocol has neither. */
   readonly epoch: { readonly name: "term" | "view"; readonly number: number } | null;
-  /** Under views in their order. */
+  /** In view order, for protocols with views. */
   readonly members: readonly string[];
   /** The last entries; empty where replicas share no log. */
   readonly log: readonly EntryView[];
   readonly commitIndex: number;
-  /** Of the keys that clients have named. Those of a stand-in are its hints. */
+  /** The values of the keys that clients have named. For a stand-in, its hints. */
   readonly values: readonly ValueView[];
   /** `voted for`, `root` of the hash tree, `hot rumors`, `prepared` transactions, … */
   readonly facts: Facts;
@@ -49,9 +52,9 @@ export interface NodeView {
   readonly id: number | null;
   /** What a starting node waits for. */
   readonly waiting: string | null;
-  /** By shard. Of a node that is down: as they were last. */
+  /** By shard. For a node that is down, their last state. */
   readonly replicas: readonly ReplicaView[];
-  /** What its subscriber has heard, in that order. */
+  /** The messages delivered to the node's subscriber, in order. */
   readonly delivered: readonly { readonly channel: string; readonly text: string }[];
   /** Published messages that have arrived and wait for their turn. */
   readonly heldBack: readonly string[];
@@ -73,11 +76,14 @@ export interface MessageView {
   readonly to: string;
   readonly sentAt: Millis;
   readonly arrivesAt: Millis;
-  /** It vanishes then, on its way or at a node that is down. */
+  /** When the message is lost, in flight or at a node that is down. */
   readonly lostAt: Millis | null;
   /** `heartbeat` and `housekeeping` (SWIM, the system group, leases) are the background. */
   readonly topic: "client" | "protocol" | "heartbeat" | "housekeeping";
-  /** The protocol's own word (`append`, `prepare`, `rumors`); `request` and `reply` for clients; `forward` and `outcome` between nodes. */
+  /**
+   * The protocol's own word (`append`, `prepare`, `rumors`); `request` and `reply` for clients; `forward` and
+   * `outcome` between nodes.
+   */
   readonly type: string;
   /** `append SET x 1` */
   readonly label: string;
@@ -90,7 +96,7 @@ export interface OperationView {
   /** From 1 on. */
   readonly id: number;
   readonly client: string;
-  /** Of the last attempt. */
+  /** The node of the last attempt. */
   readonly node: string;
   readonly command: string;
   readonly requestId: boolean;
@@ -124,7 +130,7 @@ export interface Frame {
   readonly nodes: readonly NodeView[];
   readonly silences: readonly Silence[];
   readonly links: readonly LinkView[];
-  /** Those in force, with what is left of their counts. */
+  /** The active intercepts, with their remaining counts. */
   readonly intercepts: readonly InterceptAction[];
   /** In flight. */
   readonly messages: readonly MessageView[];

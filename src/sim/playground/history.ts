@@ -1,6 +1,7 @@
 /**
- * A history is a setup and what the visitor did when; everything else follows from it. Times are virtual milliseconds since the
- * cluster became ready. Nodes are named n1, n2, …; a client exists once an action names it.
+ * A history is a setup plus the visitor's timed actions; everything else follows from it. Times are virtual
+ * milliseconds since the cluster became ready. Nodes are named n1, n2, …; a client exists once an action
+ * names it.
  */
 import type { Ack, Millis } from "../../core/machine.ts";
 import type { Answer, Conflicts, Consistency, Ordering, OwnReplication } from "../../core/replications.ts";
@@ -9,7 +10,7 @@ export interface Setup {
   readonly protocol: OwnReplication;
   readonly nodes: number;
   readonly seed: number;
-  /** Of each shard. Default: one on every node. */
+  /** Replicas per shard. Default: one on every node. */
   readonly replicas?: number;
   /** Default: 1. */
   readonly shards?: number;
@@ -22,7 +23,9 @@ export interface Setup {
   readonly conflicts?: Conflicts;
   /** Between two exchanges of anti-entropy. Default: as in production, 1 to 5 s. */
   readonly antiEntropy?: Millis;
-  /** For `gossip`: how many peers hear a rumor in a round, and after how many wasted rounds a node drops it. */
+  /**
+   * For `gossip`: how many peers hear a rumor in a round, and after how many wasted rounds a node drops it.
+   */
   readonly fanout?: number;
   readonly rumorRounds?: number;
   /** For `primary`. */
@@ -32,7 +35,7 @@ export interface Setup {
   readonly order?: Ordering;
   /** One way, between nodes and to clients. Default: 10. */
   readonly latency?: Millis;
-  /** A message takes up to so much longer. Default: a fifth of the latency. */
+  /** The maximum extra delay of a message. Default: a fifth of the latency. */
   readonly jitter?: Millis;
   /** Raft's election timeouts lie between 300 ms and so much more. Default: 300. */
   readonly electionSpread?: Millis;
@@ -54,11 +57,14 @@ export interface RequestAction {
   /** R or W of this request. */
   readonly quorum?: number;
   readonly ack?: Ack;
-  /** The client gives up after so long. Default: 1000. */
+  /** The client's timeout. Default: 1000. */
   readonly timeout?: Millis;
 }
 
-/** Catches messages as they are sent. What is left out matches all; without `label`, background messages pass. */
+/**
+ * Intercepts messages as they are sent. An omitted field matches everything, but without `label` background
+ * messages pass.
+ */
 export interface InterceptAction {
   readonly type: "intercept";
   /** A node or a client. */
@@ -68,7 +74,7 @@ export interface InterceptAction {
   readonly label?: string;
   /** Default: all until `heal`. */
   readonly count?: number;
-  /** They arrive so much later. Default: they are lost. */
+  /** Delays the messages by this much. Default: drops them. */
   readonly delay?: Millis;
 }
 
@@ -82,7 +88,10 @@ export type Action =
   | RequestAction
   /** Sends an operation again that has no answer, or an error; by default to the same node. */
   | { readonly type: "retry"; readonly operation: number; readonly node?: string }
-  /** `wipe` crashes the node and empties its disk. `isolate` cuts its links to all other nodes. `lead` hands it the leaderships. */
+  /**
+   * `wipe` crashes the node and empties its disk. `isolate` cuts its links to all other nodes. `lead` hands
+   * it the leaderships.
+   */
   | {
       readonly type: "crash" | "restart" | "pause" | "resume" | "wipe" | "isolate" | "remove" | "lead";
       readonly node: string;
@@ -97,7 +106,7 @@ export type Action =
   | ({ readonly type: "degrade"; readonly loss: number } & LinkTarget)
   /** Mends all links and ends all intercepts. */
   | { readonly type: "heal" }
-  /** Of a message in flight. `deliver`: it arrives now. */
+  /** Acts on a message in flight. `deliver` makes it arrive now. */
   | { readonly type: "drop" | "deliver"; readonly message: number }
   | { readonly type: "delay"; readonly message: number; readonly by: Millis }
   | InterceptAction;

@@ -1,4 +1,7 @@
-/** Gives what the visitor's clients saw to the simulator's linearizability checker. An operation and its retries count as one. */
+/**
+ * Runs the linearizability checker on what the visitor's clients saw. An operation and its retries count as
+ * one.
+ */
 import type { CommandCall } from "../../data/engine/contract.ts";
 import { internalCall } from "../../data/shard/internal-call.ts";
 import { checkLinearizability } from "../checkers/linearizability.ts";
@@ -24,7 +27,10 @@ interface Part {
   readonly seen: readonly Seen[];
 }
 
-/** Their replies follow from the values alone: not from time, chance, versions or the order of a hash's fields. */
+/**
+ * The commands that are checked. Their replies depend only on values, not on time, randomness, versions or
+ * the order of a hash's fields.
+ */
 const JUDGED: ReadonlySet<string> = new Set(
   `get set setnx getset getdel mget mset msetnx append strlen incr incrby decr decrby del unlink exists type
   sadd srem smembers sismember scard smove hset hsetnx hget hmget hgetall hdel hincrby hlen hexists
@@ -32,7 +38,7 @@ const JUDGED: ReadonlySet<string> = new Set(
 );
 
 const BUDGET = { steps: 50_000, memory: 1_000_000 };
-/** For one judgement with its explanation, which runs between two frames. Running a command counts for 50 steps. */
+/** The budget of one check with its explanation, which runs between two frames. A command costs 50 steps. */
 const MOST_STEPS = 500_000;
 const MOST_QUOTED = 4;
 
@@ -74,7 +80,7 @@ export function judge(operations: readonly OperationView[], setup: Setup): Judge
   return { verdict: "linearizable", sentence, operations: [] };
 }
 
-/** Nothing for what has neither changed nor shown a value. */
+/** Empty for an operation that neither changed nor returned a value. */
 function seenOf(view: OperationView): readonly Seen[] {
   const command = parseCommand(view.command);
   if (command.type !== "calls" || view.state === "failed") return [];
@@ -96,7 +102,7 @@ function partition(all: readonly Seen[]): readonly Part[] {
   return groups.map((keys) => ({ keys, seen: all.filter((it) => keys.includes(it.keys[0]!)) }));
 }
 
-/** Empty: there is none. Null: undecided. */
+/** Returns the contradictory operations: empty if there are none, null if undecided. */
 function contradictionIn({ seen }: Part, model: Model<SingleCopy>): readonly Seen[] | null {
   const events = seen.flatMap(
     ({ readOnly, state, invokedAt, completedAt, reply }, process): HistoryEvent[] => {

@@ -3,7 +3,8 @@
  *
  *     version | setup | count | (time since the last action | type | action)…
  *
- * A setup or an action is a bit for each field that it has, then their values. A value is JSON the first time, and its number after that.
+ * A setup or an action is a bit for each field that it has, then their values. A value is JSON the first
+ * time, and its number after that.
  */
 import { binaryBytes, binaryString, ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
 import { ACTION_FIELDS, checkHistory, type Fields, SETUP_FIELDS } from "./fields.ts";

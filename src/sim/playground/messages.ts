@@ -1,4 +1,4 @@
-/** The bytes between nodes, decoded with the protocols' own codecs and put into words. */
+/** Decodes frames between nodes with the protocols' own codecs and describes them in words. */
 import { ByteReader } from "../../core/bytes.ts";
 import { type GroupId, SYSTEM_GROUP } from "../../core/ids.ts";
 import type { PlainData } from "../../core/machine.ts";
@@ -83,7 +83,10 @@ function worded<M extends { readonly type: string }>(
   };
 }
 
-/** Its type is the part of the node, so that an intercept of `append` leaves the system group alone. */
+/**
+ * The message's type is the name of the node's subsystem, so that an intercept of `append` does not match the
+ * system group.
+ */
 const housekeeping = (type: string, fields: object, gist = ""): Wording => ({
   ...worded({ ...fields, type }, gist),
   topic: "housekeeping",

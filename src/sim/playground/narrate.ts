@@ -1,4 +1,4 @@
-/** What has changed at a node between two frames, in sentences. */
+/** Describes in sentences how a node changed between two frames. */
 import type { NodeView, ReplicaView } from "./frame.ts";
 
 export function* narrate(before: NodeView, after: NodeView, shards: number): Generator<string> {

@@ -1,4 +1,4 @@
-/** A machine as a frame shows it, through all its restarts. */
+/** Builds a machine's view for each frame, across its restarts. */
 import type { Node } from "../../node/node.ts";
 import { Raft } from "../../protocols/raft/raft.ts";
 import type { Replica } from "../../node/replication/replica.ts";
@@ -37,7 +37,7 @@ export class NodeObserver {
     };
   }
 
-  /** Subscribes once in each life of the node. True: it has joined the channels' groups. */
+  /** Subscribes once per incarnation of the node. Returns true once it has joined the channels' groups. */
   subscribe(): boolean {
     const { node, name } = this.#host;
     if (node?.ready !== true) return false;
@@ -60,7 +60,7 @@ export class NodeObserver {
     return this.#joining === 0;
   }
 
-  /** Costs nothing unless its process has run, or the visitor has `acted`. */
+  /** Rebuilds the view only if the process has run or changed state, or the visitor has `acted`. */
   look(keys: readonly string[], acted: boolean): NodeView {
     const { clock, node, disk, name } = this.#host;
     const state = this.#state();
@@ -85,7 +85,7 @@ export class NodeObserver {
     }));
   }
 
-  /** Apart from the view, which would otherwise change with every heartbeat. */
+  /** Kept separate from the view, which would otherwise change with every heartbeat. */
   silence(): Silence | null {
     const { state, name, replicas } = this.#view;
     if (state !== "up" || replicas[0]?.shard !== 0) return null;
@@ -122,7 +122,7 @@ export class NodeObserver {
 
   #heldBack(): readonly string[] {
     const channels = this.#world.setup.channels && this.#host.node?.channels;
-    // Counting them costs far less than describing them.
+    // Counting the messages is far cheaper than describing them.
     if (channels === undefined || channels.metrics().gauges["channel_messages_held_back"] === 0) return [];
     const { groups } = channels.describe();
     return groups.flatMap(({ heldBack, detail }) =>

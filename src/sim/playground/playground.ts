@@ -1,6 +1,6 @@
 /**
- * Real nodes on the simulator's network and clock, with a time that goes back and forth. Looking back shows recorded frames; acting
- * in the past replays the history up to there and gives up what came after.
+ * The playground runs real nodes on the simulator's network and clock, with time travel. Seeking back shows
+ * recorded frames; acting in the past replays the history to that point and discards the rest.
  */
 import { type GroupId, groupId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
@@ -14,7 +14,7 @@ import { type Moment, Recording } from "./recording.ts";
 import { bytesOf } from "./text.ts";
 import { replicasAt } from "./world.ts";
 
-/** A step looks so far for something to happen. */
+/** How far a step looks ahead for the next event. */
 const LONGEST_STEP_MS = 5000;
 
 /** How many items there are before the first that fails the test, by bisection. */
@@ -82,7 +82,7 @@ export class Playground {
     this.seek(this.#time + by);
   }
 
-  /** To the next event. False: five seconds have passed without one. */
+  /** Advances to the next event. Returns false if five seconds pass without one. */
   step(background = false): boolean {
     return this.#forwardUntil(({ isNews }) => background || isNews, LONGEST_STEP_MS);
   }
@@ -110,7 +110,7 @@ export class Playground {
     return false;
   }
 
-  /** Throws `PlaygroundError`, and then keeps the history as it is, with its future. */
+  /** Throws `PlaygroundError` for a rejected action, leaving the history and its future unchanged. */
   act(action: Action): void {
     if (this.isOver)
       throw new PlaygroundError("This history is as long as one can be: go back, or start again.");
@@ -133,7 +133,7 @@ export class Playground {
     return recording;
   }
 
-  /** All that were sent between the two times, inclusive, with what is known of their fate. */
+  /** The messages sent between the two times, inclusive, with their fate as far as it is known. */
   messages(from: Millis = 0, to: Millis = this.#time): readonly MessageView[] {
     const { sent } = this.#recording.traffic;
     return sent.slice(
@@ -142,7 +142,7 @@ export class Playground {
     );
   }
 
-  /** Of what the clients have seen until now. */
+  /** Checks what the clients have seen so far. */
   judge(): Judgement {
     const { operations } = this.#moment.frame;
     const judgement = this.#judgements.get(operations) ?? judge(operations, this.#history.setup);
@@ -158,7 +158,9 @@ export class Playground {
     return groupId(shard + 1);
   }
 
-  /** Of a merging replica that runs. Trees are too large to record: in the past this costs a replay. */
+  /**
+   * The hash tree of a running merging replica. Trees are too large to record, so a past time costs a replay.
+   */
   hashTree(node: string, shard = 0): MerkleTree | null {
     this.#recording = this.#live();
     const replica = replicasAt(this.#recording.world.host(node)).find(

@@ -13,7 +13,7 @@ import { World } from "./world.ts";
 
 export interface Moment {
   readonly frame: Frame;
-  /** More than the background has changed. */
+  /** Whether anything other than background activity changed. */
   readonly isNews: boolean;
 }
 
@@ -35,7 +35,7 @@ export class Recording {
     this.#performPlanned();
   }
 
-  /** It goes no further. */
+  /** Whether the recording has reached its limit. */
   get isFull(): boolean {
     return this.world.now >= LIMITS.duration || this.traffic.sent.length >= LIMITS.messages;
   }
@@ -49,7 +49,7 @@ export class Recording {
     }
   }
 
-  /** In place of all that was planned. */
+  /** Performs the action now and discards all planned ones. */
   act(action: Action): void {
     this.#perform(action);
     this.#planned = [];

@@ -1,4 +1,4 @@
-/** A running replica as a frame shows it. */
+/** Builds a running replica's view for each frame. */
 import { binaryString } from "../../core/bytes.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { LogEntry } from "../../core/ordered.ts";
@@ -17,7 +17,7 @@ import { ballotText, bytesOf, clip, entryText, keyText, type NameOf, textOf } fr
 import { contentText, valueAt } from "./values.ts";
 import type { World } from "./world.ts";
 
-/** What is used of the machines' `status()`; each protocol has some of it. */
+/** The fields used from the machines' `status()`; each protocol has a subset. */
 interface Status {
   readonly vote?: NodeId | null;
   readonly members?: readonly NodeId[];
@@ -139,7 +139,7 @@ function presentFacts(all: Readonly<Record<string, string | number | null | unde
   return facts;
 }
 
-/** Each entry is in many frames. */
+/** A cache, because each entry appears in many frames. */
 const ENTRY_TEXTS = new WeakMap<LogEntry, string>();
 
 function logOf(

@@ -1,4 +1,4 @@
-/** Frames share what has not changed, which saves memory, and spares the page from drawing it again. */
+/** Structural sharing between frames, which saves memory and lets the page skip redrawing unchanged parts. */
 
 function areEqual(a: unknown, b: unknown): boolean {
   if (a === b) return true;
@@ -12,6 +12,6 @@ function areEqual(a: unknown, b: unknown): boolean {
   );
 }
 
-/** `next`, unless `before` says the same. For plain data. */
+/** Returns `before` if it equals `next`, otherwise `next`. For plain data. */
 export const unlessSame = <T>(before: T | undefined, next: T): T =>
   before !== undefined && areEqual(before, next) ? before : next;

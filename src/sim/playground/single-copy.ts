@@ -1,4 +1,4 @@
-/** What clients' answers are measured against: one unreplicated shard in memory, which runs the real commands. */
+/** The reference model for clients' replies: one unreplicated in-memory shard that runs the real commands. */
 import type { RecordWriter } from "../../core/records.ts";
 import type { Reply } from "../../core/reply.ts";
 import { PEER_VERSION } from "../../core/world.ts";
@@ -11,7 +11,7 @@ import { MAX_VALUE_BYTES } from "./world.ts";
 
 type Spaces = Map<string, Map<string, Uint8Array>>;
 
-/** Never changed. */
+/** Immutable. */
 export interface SingleCopy {
   readonly spaces: Spaces;
   readonly meta?: Uint8Array;

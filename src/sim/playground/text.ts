@@ -1,4 +1,4 @@
-/** Replies, commands and log entries in words. */
+/** Formats replies, commands and log entries as text. */
 import { binaryBytes } from "../../core/bytes.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { PlainData } from "../../core/machine.ts";

@@ -1,4 +1,4 @@
-/** Carries every message by itself, so that the visitor can see, drop and delay it. */
+/** Delivers each message individually, so that the visitor can see, drop and delay it. */
 import type { Millis } from "../../core/machine.ts";
 import type { ScheduledEvent } from "../scheduler.ts";
 import type { SimulatedRandom } from "../simulated-random.ts";
@@ -11,7 +11,7 @@ import type { World } from "./world.ts";
 interface Flight {
   readonly view: MessageView;
   readonly end: ScheduledEvent;
-  /** False: nobody was there. */
+  /** Returns false if there was no receiver. */
   readonly arrive: () => boolean;
 }
 
@@ -81,7 +81,8 @@ export class Traffic {
       for (const message of this.inFlight)
         if (message.from === from && message.to === to)
           this.divert(message.id, () => ({ lostAt: this.#world.now }));
-    // The transport gives up both directions when one is silent: a cut stays one-way only if it does not notice.
+    // The transport gives up both directions when one is silent: a cut stays one-way only if it does not
+    // notice.
     const severed = this.links.filter((it) => it.cut && this.#link(it.to, it.from)?.cut === true);
     this.#world.cluster.network.partition(severed.map((it) => link(it.from, it.to)));
   }

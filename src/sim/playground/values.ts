@@ -88,6 +88,6 @@ export function valueAt(
     : replyText(value);
 }
 
-/** Of a value of Paxos, which begins with the key's header. */
+/** The text of a Paxos value, which begins with the key's header. */
 export const contentText = ({ bytes, expires }: Content): string | null =>
   expires === 0 ? null : textOf(stringValue(new ByteReader(bytes).bytes()));

@@ -19,7 +19,7 @@ import { bytesOf } from "./text.ts";
 export const MAX_VALUE_BYTES = 4096;
 const START_LIMIT_MS = 30_000;
 const NARRATED_LINES = 200;
-/** With more, idle shards sleep as they do in production. */
+/** With more shards than this, idle ones quiesce as in production. */
 const SHARDS_AWAKE = 4;
 
 /** The keys k1, k2, … with the values v1, v2, … */
@@ -70,7 +70,7 @@ export class World {
     });
   }
 
-  /** What happens within a millisecond counts for its end. */
+  /** Events within a millisecond are attributed to its end. */
   get now(): Millis {
     return Math.ceil(this.cluster.scheduler.now()) - this.#origin;
   }
@@ -149,7 +149,7 @@ export class World {
   }
 }
 
-/** Without those that are undefined. */
+/** Drops the properties that are undefined. */
 export const given = <T extends object>(values: T): { [K in keyof T]?: Exclude<T[K], undefined> } =>
   Object.fromEntries(Object.entries(values).filter(([, value]) => value !== undefined)) as object;
 

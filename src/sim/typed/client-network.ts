@@ -1,4 +1,7 @@
-/** What the network between clients and nodes does to requests and replies, as data. Always, unlike the faults of a mix. */
+/**
+ * Faults of the network between clients and nodes, as data. Unlike the faults of a mix, they are always
+ * active.
+ */
 import type { Millis } from "../../core/machine.ts";
 import type { SimulatedRandom } from "../simulated-random.ts";
 
@@ -6,7 +9,9 @@ import type { SimulatedRandom } from "../simulated-random.ts";
 export interface ClientNetworkFaults {
   readonly dropRequest: number;
   readonly dropReply: number;
-  /** What may be repeated (reads, and writes in an envelope) arrives a second time, up to `longDelay` later. */
+  /**
+   * A repeatable request (a read, or a write in an envelope) arrives a second time, up to `longDelay` later.
+   */
   readonly repeatRequest: number;
   /** A request or a reply takes up to `longDelay`. */
   readonly slow: number;
@@ -15,9 +20,9 @@ export interface ClientNetworkFaults {
   readonly cut: number;
   /** A cut node cannot be reached for up to so long. */
   readonly outage: Millis;
-  /** Of the replies that are lost: the shard ends the session then, as it does to make room for others. */
+  /** The fraction of lost replies after which the shard also ends the session, as it does on eviction. */
   readonly endSession: number;
-  /** The time that a message takes to a host, or back. Default: drawn. */
+  /** The one-way latency to a host. Default: random. */
   readonly distance?: (host: string) => Millis;
 }
 
@@ -32,7 +37,7 @@ export const NO_CLIENT_FAULTS: ClientNetworkFaults = {
   endSession: 0,
 };
 
-/** Anything between a good network and a very bad one. */
+/** Draws a network between good and very bad. */
 export function drawClientNetwork(random: SimulatedRandom): ClientNetworkFaults {
   const upTo = (most: number): number => (random.chance(0.2) ? 0 : random.between(0, most));
   return {

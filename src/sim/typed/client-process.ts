@@ -1,4 +1,7 @@
-/** The process of an application that holds leases: a typed client with a clock that drifts, over a network with faults. */
+/**
+ * The process of an application that holds leases: a typed client with a clock that drifts, over a network
+ * with faults.
+ */
 import { ClientDriver } from "../../client/driver.ts";
 import type { CommandName } from "../../api/command-ids.ts";
 import type { Stage } from "../actor.ts";
@@ -7,9 +10,9 @@ import { ClientClock } from "./client-clock.ts";
 import { drawClientNetwork, NO_CLIENT_FAULTS } from "./client-network.ts";
 import { SimulatedClientTransport } from "./simulated-client-transport.ts";
 
-/** Nearly all that the default margin allows for. */
+/** Nearly the most drift that the default margin tolerates. */
 const DRIFT = 0.09;
-/** Replies take a good part of a lease. */
+/** A slow network, on which replies take a large part of a lease. */
 const FAR = { ...NO_CLIENT_FAULTS, slow: 0.5, longDelay: 300 };
 const REQUEST_TIMEOUT_MS = 2000;
 
@@ -45,7 +48,7 @@ export class ClientProcess {
     this.transport.close();
   }
 
-  /** As `{ fence }` does it. */
+  /** A fenced write, as `{ fence }` makes it. */
   write({ f, key, value, calls }: PlannedOperation, done: () => void): void {
     const ended = this.#stage.invoke(f, key, value);
     const keys = calls.map(({ args }) => ({ keyspace: null, key: args[0]! }));

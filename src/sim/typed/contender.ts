@@ -1,6 +1,7 @@
 /**
- * An application that waits for a lock, writes under it and releases it: by the typed client's real lease keeper, or by a blocking
- * command at a node. Its clock drifts; it is paused beyond its lease and killed; and it often writes without looking at its lease.
+ * A simulated application that waits for a lock, writes under it and releases it, using the typed client's
+ * real lease keeper or a blocking command at a node. Its clock drifts, it is paused beyond its lease and
+ * killed, and it often writes without checking its lease.
  */
 import { binaryBytes } from "../../core/bytes.ts";
 import { KvorumError } from "../../core/errors.ts";
@@ -14,7 +15,7 @@ import { ClientProcess } from "./client-process.ts";
 
 export const PERMITS = [1, 1, 1, 2, 2, 2, MOST_HOLDERS];
 
-/** Even of two shards, the lists of contenders are in the other one than their locks. */
+/** A lock's list is in a different shard than the lock, even with only two shards. */
 export const listOf = (lock: string): string => `${lock}.entries`;
 
 export const fencedWrite = (key: string, token: number, unique: number, fence = key): PlannedOperation => ({
@@ -29,7 +30,7 @@ export const fencedWrite = (key: string, token: number, unique: number, fence = 
 });
 
 const LOOK_EVERY_MS = 15;
-/** A node that has died answers nobody. */
+/** A dead node never replies, so give up after this time. */
 const ABANDON_AFTER_MS = 4000;
 
 interface Round {
@@ -81,7 +82,10 @@ export class Contender implements Actor {
     else this.#process.clock.deliver(() => this.#keep(round));
   }
 
-  /** Soon the process stands still or is cut off for up to twice its lease, is killed, or closes its client. */
+  /**
+   * Schedules a fault: the process is paused or cut off for up to twice its lease, is killed, or closes its
+   * client.
+   */
   #strike(round: Round): void {
     const { random, cluster } = this.#stage;
     cluster.scheduler.after(random.between(0, 100), () => {
@@ -151,7 +155,7 @@ export class Contender implements Actor {
     this.#work(round.key, token, until, () => keeper.release(round.done));
   }
 
-  /** As a Redis client that never renews or releases. */
+  /** Acquires the lock like a Redis client that never renews or releases. */
   #block(round: Round): void {
     const { random, cluster } = this.#stage;
     const { key, owner, permits } = round;
@@ -171,7 +175,7 @@ export class Contender implements Actor {
     );
   }
 
-  /** Writes until then, and once more. */
+  /** Keeps writing up to `until`, and once more afterwards. */
   #work(key: string, token: number, until: Millis, done: () => void): void {
     const clock = this.#process.clock;
     clock.setTimer(this.#stage.random.between(0, 60), () => {

@@ -1,6 +1,7 @@
 /**
- * A server of a service, by the typed client's real `Member`: one act is one life of its process. It serves whatever it believes it owns, with
- * handlers that are slow, fail or hang. Its clock drifts; it is paused for up to twice its lease; in the end it drains, closes, is cut off or killed.
+ * A simulated server of a service, built on the typed client's real `Member`. Each act is one incarnation of
+ * its process. It serves the keys it believes it owns, with handlers that are slow, fail or hang. Its clock
+ * drifts and it is paused for up to twice its lease; in the end it drains, closes, is cut off or is killed.
  */
 import type { Holding } from "../../client/directory/holdings.ts";
 import { Member, type MemberListener } from "../../client/directory/member.ts";
@@ -12,7 +13,7 @@ import { SHORTEST_TTL_MS } from "../checkers/leases.ts";
 import { ClientProcess } from "./client-process.ts";
 import { fencedWrite } from "./contender.ts";
 
-/** Few enough that a server now and then replaces a living one. */
+/** Few enough names that a new server sometimes replaces a live one. */
 export const SERVER_NAMES = Array.from({ length: 12 }, (_, i) => `s${i}`);
 
 const LOOK_EVERY_MS = 20;

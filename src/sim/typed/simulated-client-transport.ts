@@ -1,6 +1,7 @@
 /**
- * The typed client's way to simulated nodes: connections that take time, lose requests and replies, repeat requests, break,
- * and end with the process that they lead to. Keeps what `ClientTransport` promises, and no more.
+ * The typed client's transport to simulated nodes. Connections add latency, lose requests and replies,
+ * duplicate requests, break, and end with the remote process. It guarantees what `ClientTransport` specifies,
+ * and no more.
  */
 import { ERRORS, type ErrorCode } from "../../core/errors.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
@@ -25,21 +26,21 @@ import type { SimulatedRandom } from "../simulated-random.ts";
 import { commandCall } from "../workloads/workload.ts";
 import { type ClientNetworkFaults, NO_CLIENT_FAULTS } from "./client-network.ts";
 
-/** How soon somebody else is asked for the topology. */
+/** The delay before asking another node for the topology. */
 const ASK_AGAIN_MS = 150;
-/** How often a connection is looked at: whether the process at its other end still lives. */
+/** How often a connection checks that the remote process is still alive. */
 const WATCH_MS = 50;
-/** A machine without power says nothing: it takes until so much later that its connections are given up. */
+/** A machine without power sends nothing, so its connections take up to this long to time out. */
 const LONGEST_SILENCE_MS = 3_000;
 
 interface Pending {
   readonly request: ClientRequest;
   readonly done: ReplyListener;
-  /** Copies that are at the node, unanswered. */
+  /** The number of unanswered copies of the request at the node. */
   atNode: number;
   /** A copy was answered with something else than a definite error. */
   mayBeDone: boolean;
-  /** Definitely, by every copy that has arrived: no other one may arrive any more. */
+  /** Every copy that arrived was definitely refused, so no further copy may arrive. */
   refused: boolean;
   answered: boolean;
 }
@@ -66,7 +67,7 @@ export class SimulatedClientTransport implements ClientTransport {
   #asking = false;
   #closed = false;
 
-  /** `process`: of a client that can be paused or killed, and hears nothing then. */
+  /** `process`: set for a client that can be paused or killed, and then receives nothing. */
   constructor(
     cluster: SimulatedCluster,
     random: SimulatedRandom,
@@ -83,7 +84,7 @@ export class SimulatedClientTransport implements ClientTransport {
     return [...this.#connections.values()].flatMap(({ node, state }) => (state === "open" ? node : []));
   }
 
-  /** The network is a good one from now on. */
+  /** Ends all network faults. */
   heal(): void {
     this.#faults = NO_CLIENT_FAULTS;
     this.#unreachableUntil.clear();
@@ -167,7 +168,7 @@ export class SimulatedClientTransport implements ClientTransport {
     for (const connection of this.#connections.values()) this.#break(connection);
   }
 
-  // Who is there
+  // Topology
 
   #askSomebody(): void {
     if (!this.#asking || this.#closed) return;
@@ -230,7 +231,7 @@ export class SimulatedClientTransport implements ClientTransport {
     });
   }
 
-  /** Everything that has left on it may have been done. */
+  /** Breaks the connection. Any request already sent on it may have been executed. */
   #break(connection: Connection): void {
     if (connection.state === "closed") return;
     const code = connection.state === "opening" ? "unreachable" : "unknown";
@@ -272,7 +273,7 @@ export class SimulatedClientTransport implements ClientTransport {
 
   #arrive(connection: Connection, pending: Pending): void {
     if (pending.refused) return;
-    // Of what was under way when the connection was cut, the node may have got a part.
+    // The node may still receive some of the requests in flight when the connection was cut.
     if (connection.state === "closed" && this.#random.chance(0.5)) return;
     const { node, clock } = this.#hostOf(connection.name) ?? {};
     if (!node || !clock || clock !== connection.clock) return;

@@ -1,6 +1,7 @@
 /**
- * An application with a typed client (`src/client`: the real machine and driver) in the simulated world. Its user aborts
- * calls, has deadlines that are too short, and starts it anew now and then; its network loses, repeats and breaks.
+ * A simulated application with a typed client (the real machine and driver of `src/client`). Its user aborts
+ * calls, sets deadlines that are too short, and sometimes restarts it; its network loses and duplicates
+ * messages and breaks connections.
  */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { ERRORS, type KvorumError } from "../../core/errors.ts";
@@ -27,10 +28,10 @@ const LONGEST_TIMEOUT_MS = 10_000;
 const ABORTED = 0.03;
 const STARTED_ANEW = 0.01;
 const HEDGED = 0.3;
-/** Of the writes that are done exactly once: those that carry an idempotency key in place of the client's session. */
+/** The fraction of exactly-once writes that use an idempotency key instead of the client's session. */
 const KEYED = 0.2;
 const KEY_LIFETIME_MS = 3_600_000;
-/** A caller with an idempotency key asks again so often when it does not know what became of its request. */
+/** How often a caller with an idempotency key retries after an unknown outcome. */
 const KEYED_REPETITIONS = 2;
 
 export class TypedClient {
@@ -45,7 +46,10 @@ export class TypedClient {
   #healed = false;
   #keys = 0;
 
-  /** `ack`: what each write waits for; null: what the keyspace says. `usesKeys`: idempotency keys. */
+  /**
+   * `ack`: the acknowledgement level of each write; null: the keyspace's default. `usesKeys`: idempotency
+   * keys.
+   */
   constructor(
     cluster: SimulatedCluster,
     random: SimulatedRandom,
@@ -61,18 +65,18 @@ export class TypedClient {
     this.#start();
   }
 
-  /** Whose writes it reads: a client that was started anew knows of none. */
+  /** The session for read-your-writes. A restarted client has a new one. */
   get session(): string {
     return `${this.#name}.${this.#life}`;
   }
 
-  /** Its network is a good one from now on, and its users are patient. */
+  /** Ends the network's faults, and the users' aborts and short deadlines. */
   heal(): void {
     this.#healed = true;
     this.#transport.heal();
   }
 
-  /** Any number at a time. Calls back once. */
+  /** Operations may run concurrently. Calls back once. */
   execute(operation: PlannedOperation, done: (replies: Replies) => void): void {
     const watch = watchOf(operation);
     const settled = (replies: Replies): void => {
@@ -112,14 +116,17 @@ export class TypedClient {
     );
   }
 
-  /** What its other users have under way is settled with what is known, and never asked for again. */
+  /**
+   * Sometimes restarts the client. Its other users' pending calls settle with what is known and are never
+   * retried.
+   */
   #startAnewPerhaps(): void {
     if (this.#healed || !this.#random.chance(STARTED_ANEW)) return;
     this.#driver.close();
     this.#start();
   }
 
-  /** A call of its own, as of an application. */
+  /** Reads in a separate call, as an application would. */
   #read(operation: PlannedOperation, call: CommandCall, then: (reply: Reply) => void): void {
     this.#submit({ ...operation, calls: [call], repetition: "read" }, [], (replies) => {
       const reply = replies?.[0] ?? null;
@@ -209,5 +216,5 @@ const failureOf = ({ code, message }: KvorumError): Failure => new Failure(messa
 
 const UNKNOWN = new Failure(`UNKNOWN ${ERRORS.unknown.sentence}`, "unknown");
 
-/** Nothing was written, whatever became of the reading. */
+/** Makes a read's failure definite: nothing was written, whatever happened to the read. */
 const definitely = (failure: Failure): Failure => new Failure(failure.message, "no-leader");

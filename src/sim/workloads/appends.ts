@@ -1,6 +1,6 @@
 /**
- * Appends: every request adds an entry of its own to the end of a string, as to a list. What was done twice, lost, or
- * done after all although it was refused stands there for good.
+ * Appends: every request adds a unique entry to the end of a string, as to a list. A write that was
+ * duplicated, lost, or applied despite being refused leaves permanent evidence.
  */
 import { checkExactlyOnce, onceEventsOfList } from "../checkers/exactly-once.ts";
 import { worst } from "../checkers/verdict.ts";

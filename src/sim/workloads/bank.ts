@@ -1,4 +1,7 @@
-/** Transfers between accounts in several shards. Each is entered in its payer's journal, so that one done twice shows though the sum stays. */
+/**
+ * Transfers between accounts in several shards. Each is recorded in the payer's journal, so that a duplicate
+ * shows even though the sum is unchanged.
+ */
 import { type Audit, checkBank, type Transfer } from "../checkers/conservation.ts";
 import { append, entriesOf } from "./appends.ts";
 import {
@@ -10,7 +13,7 @@ import {
   textOf,
 } from "./workload.ts";
 
-/** Of eight shards, each has one of these. */
+/** With eight shards, each shard has one of these tags. */
 const TAGS = ["{0}", "{1}", "{2}", "{3}", "{a}", "{b}", "{c}", "{d}"];
 const ACCOUNTS = [...TAGS.keys()];
 

@@ -1,6 +1,6 @@
 /**
- * Redis connections that stay with their node while it runs. They pipeline increments, use transactions and scripts,
- * and read with `READONLY`. Counters are their own versions.
+ * Redis connections that stay with their node while it runs. They pipeline increments, use transactions and
+ * scripts, and read with `READONLY`. Counters are their own versions.
  */
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { Clock } from "../../core/world.ts";
@@ -52,7 +52,7 @@ class Connection {
     });
   }
 
-  /** Each is sent a moment after the one before, without waiting for its reply. */
+  /** Pipelines the reads: each is sent shortly after the previous one, without waiting for its reply. */
   readRepeatedly(key: string, count: number, clock: Clock): void {
     this.read(key);
     if (count === 1) return;

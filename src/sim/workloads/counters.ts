@@ -1,4 +1,7 @@
-/** Counters: increments of different sizes that answer what they made, and reads. A repeated increment shows at once. */
+/**
+ * Counters: reads, and increments of different sizes that return the new value. A duplicated increment shows
+ * at once.
+ */
 import type { Reply } from "../../core/reply.ts";
 import type { HistoryKey } from "../history/event.ts";
 import {

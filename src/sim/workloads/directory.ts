@@ -1,6 +1,7 @@
 /**
- * Keys of a directory are looked up, moved and shared, and servers drained and reported. These clients also join as servers that never renew, and
- * write with tokens long after their end; in a simulation, servers with the typed client's real logic join them.
+ * Directories: clients look up, move and share keys, and drain and report servers. They also join as servers
+ * that never renew, and write with long-expired tokens. In a simulation, servers with the typed client's real
+ * logic join them.
  */
 import { commandNamed } from "../../data/commands/commands.ts";
 import { binaryBytes } from "../../core/bytes.ts";

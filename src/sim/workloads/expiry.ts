@@ -1,6 +1,6 @@
 /**
- * Registers with values that expire, and others that stay. A value ends on time, as far as the clocks agree; one that
- * was seen to be gone does not come back, on no node; and in the end all are gone but those that stay.
+ * Registers with expiring and permanent values. A value expires on time, within clock skew; once seen expired
+ * it never returns on any node; and in the end only the permanent values remain.
  */
 import { checkNothingEndedEarly, checkNothingOutlived } from "../checkers/deadlines.ts";
 import { refused, undecided, ACCEPTED, type Verdict } from "../checkers/verdict.ts";
@@ -34,7 +34,7 @@ export const expiry: MakeWorkload = (prefix) => {
     plan(dice, unique) {
       const key = pick(dice, keys);
       if (dice.next() < 0.6) return readRegister(key);
-      // What stays takes the place of what expires, and must not inherit its end.
+      // A permanent value overwrites an expiring one and must not inherit its deadline.
       if (dice.next() < 0.3) return writeRegister(key, `v${unique}`);
       const milliseconds = 1 + Math.floor(dice.next() * LONGEST_MS);
       return expiring(key, `${EXPIRING}${unique}.${milliseconds}`, milliseconds);
@@ -48,7 +48,7 @@ export const expiry: MakeWorkload = (prefix) => {
   };
 };
 
-/** The value says how long it lives. */
+/** The value encodes its own TTL. */
 const lifetimeOf = (value: string): number =>
   value.startsWith(EXPIRING) ? Number(value.split(".")[1]) : Infinity;
 

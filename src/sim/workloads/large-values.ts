@@ -1,4 +1,7 @@
-/** Registers with values of up to a fifth of a mebibyte: they come in many frames, and logs and snapshots fill quickly. */
+/**
+ * Registers with values of up to a fifth of a mebibyte: they come in many frames, and logs and snapshots fill
+ * quickly.
+ */
 import type { HistoryKey } from "../history/event.ts";
 import {
   commandCall,
@@ -11,13 +14,13 @@ import {
 
 const MOST_BYTES = 200_000;
 
-/** The name once, then up to the size; so that a value that lost or mixed up a part is not taken for itself. */
+/** Builds a value from its name and size, such that a lost or reordered part is detected. */
 function valueOf(name: string): string {
   const [, size] = name.split(":");
   return `${name}|`.repeat(Math.ceil(Number(size) / (name.length + 1))).slice(0, Number(size));
 }
 
-/** The history holds names; a value that is not what its name says is shown as damaged. */
+/** The history records names. A value that does not match its name is recorded as damaged. */
 function nameOf(value: string | null): string | null {
   if (value === null) return null;
   const name = value.slice(0, value.indexOf("|"));
@@ -43,7 +46,7 @@ export const largeValues: MakeWorkload = (prefix) => {
     plan(dice, unique) {
       const key = pick(dice, keys);
       if (dice.next() < 0.4) return read(key);
-      // Most are of moderate size: cubed, so that all sizes come.
+      // Cubing makes most values moderate while covering all sizes.
       const name = `v${unique}:${100 + Math.floor(dice.next() ** 3 * MOST_BYTES)}`;
       return {
         f: "write",

@@ -1,6 +1,7 @@
 /**
- * Locks, read/write locks and semaphores, whose holders append to a list in another shard by fenced writes. These clients neither
- * wait nor renew, and use tokens long after their end; in a simulation, contenders with the real lease keeper join them.
+ * Locks, read/write locks and semaphores, whose holders append to a list in another shard by fenced writes.
+ * These clients neither wait nor renew, and use long-expired tokens. In a simulation, contenders with the
+ * real lease keeper join them.
  */
 import { checkLeases, SHORTEST_TTL_MS } from "../checkers/leases.ts";
 import type { HistoryKey } from "../history/event.ts";
@@ -54,7 +55,7 @@ export const leases: MakeWorkload = (prefix) => {
       const calls = [commandCall("lock.release", key, String(token))];
       return { f: "release", key, value: token, calls, output: (replies) => replies![0] === 1 };
     },
-    // One lock is left to those who do not wait, and would hardly ever get it.
+    // Reserve one lock for the clients that do not wait, which would otherwise hardly ever get one.
     actor: (stage) => new Contender(stage, keys.slice(1)),
     lastRead: readList,
     verdicts: (operations, { clocksApart }) => [checkLeases(operations, clocksApart)],

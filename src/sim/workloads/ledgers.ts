@@ -1,4 +1,7 @@
-/** Unique entries are appended to ledgers, alone, several at once, at a given size and in transactions, while others ask for proofs. */
+/**
+ * Unique entries are appended to ledgers, alone, several at once, at a given size and in transactions, while
+ * others ask for proofs.
+ */
 import type { Reply } from "../../core/reply.ts";
 import {
   appendedOf,
@@ -47,9 +50,9 @@ function asking(
 }
 
 export const ledgers: MakeWorkload = (prefix) => {
-  // They keep a ledger within one page, which the last read needs.
+  // Generations keep each ledger within one page, which the last read needs.
   const generations = new Generations(prefix);
-  /** As last acknowledged. */
+  /** Each ledger's last acknowledged size. */
   const sizes = new Map<string, number>();
 
   function append(dice: Dice, key: string, unique: number): PlannedOperation {

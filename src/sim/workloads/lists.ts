@@ -1,4 +1,6 @@
-/** Transactions that read and append to lists in several shards, beside plain reads and appends of one list. */
+/**
+ * Transactions that read and append to lists in several shards, beside plain reads and appends of one list.
+ */
 import { checkSerializability, type ListStep } from "../checkers/serializability.ts";
 import { append, entriesOf } from "./appends.ts";
 import {

@@ -1,6 +1,7 @@
 /**
- * Locks with fencing tokens, built from transactions: who takes a free lock counts the token up in the same step; the
- * guarded resource remembers the greatest token it has seen. Locks expire under their holders' hands.
+ * Locks with fencing tokens, built from transactions. Taking a free lock increments the token atomically, and
+ * the guarded resource remembers the greatest token it has seen. Locks expire while their holders still use
+ * them.
  */
 import { checkMutualExclusion } from "../checkers/mutual-exclusion.ts";
 import type { HistoryKey } from "../history/event.ts";
@@ -41,7 +42,10 @@ export const locks: MakeWorkload = (prefix) => {
     },
   });
 
-  /** Guarded work: carried out if the resource has seen no greater token. What it has seen is known from the last use. */
+  /**
+   * Guarded work: carried out if the resource has seen no greater token. What it has seen is known from the
+   * last use.
+   */
   const seen = new Map<string, string | null>(keys.map((key) => [key, null]));
   const use = (key: string, token: number): PlannedOperation => {
     const expected = seen.get(key)!;

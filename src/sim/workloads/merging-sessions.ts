@@ -1,6 +1,6 @@
 /**
- * Counters that grow, by the typed client: it carries what its session has seen from node to node, so that its users read their own writes and nothing
- * older than they have read, through whichever node.
+ * Grow-only counters through the typed client, which carries its session's causal context from node to node,
+ * so that its users get read-your-writes and monotonic reads through any node.
  */
 import { checkSessionGrowth } from "../checkers/session-growth.ts";
 import { increment, readCounter } from "./counters.ts";

@@ -1,4 +1,4 @@
-/** What merging keyspaces are for, and what they promise: counters that grow, sets, and registers, at any node at any time. */
+/** Workloads for merging keyspaces: grow-only counters, sets and registers, used at any node at any time. */
 import { Double, type Reply } from "../../core/reply.ts";
 import {
   checkConvergence,
@@ -19,7 +19,9 @@ import {
   textOf,
 } from "./workload.ts";
 
-/** Rumors, hints, then anti-entropy with its longest interval, some of it more than once. */
+/**
+ * Time to converge: rumors, hints, then anti-entropy at its longest interval, some of them more than once.
+ */
 const MERGING_SETTLE_MS = 40_000;
 
 export const mergingCounters: MakeWorkload = (prefix) => {
@@ -42,7 +44,7 @@ export const mergingCounters: MakeWorkload = (prefix) => {
   };
 };
 
-/** Elements that came lately are those that are removed: some of them are still on their way to other nodes. */
+/** Removals pick among this many recent elements, some of which have not reached all nodes yet. */
 const LATELY = 12;
 
 export const mergingSets: MakeWorkload = (prefix) => {
@@ -119,7 +121,7 @@ export const mergingMaxima: MakeWorkload = (prefix) => {
     plan(dice, unique) {
       const key = String(pick(dice, keys));
       if (dice.next() < 0.4) return readRegister(key);
-      // They drift upwards, so that some win and some lose throughout the run.
+      // Values drift upwards, so that some writes win and some lose throughout the run.
       const value = String(unique + Math.floor(dice.next() * 100));
       return { f: "write", key, value, calls: [commandCall("set", key, value)], output: () => value };
     },

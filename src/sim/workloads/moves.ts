@@ -1,4 +1,6 @@
-/** Commands whose own keys lie in several shards make tokens and move them about: strings between slots, members between sets. */
+/**
+ * Multi-key commands across shards create tokens and move them: strings between slots, members between sets.
+ */
 import type { Reply } from "../../core/reply.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import { checkTokens } from "../checkers/conservation.ts";
@@ -26,7 +28,7 @@ const mint = (key: string, tokens: readonly number[], call: CommandCall): Planne
   output: (replies) => replies?.[0] === 1,
 });
 
-/** Whatever it answers, and also where a source is missing, all tokens are still there. */
+/** A move conserves all tokens, whatever its reply and even if a source is missing. */
 const move = (key: string, ...commands: readonly Words[]): PlannedOperation => ({
   f: "move",
   key,

@@ -1,4 +1,7 @@
-/** Unique elements are pushed to lists or sorted sets, and popped. In a simulation others wait for them, at any node and over several shards. */
+/**
+ * Unique elements are pushed to lists or sorted sets, and popped. In a simulation others wait for them, at
+ * any node and over several shards.
+ */
 import type { Reply } from "../../core/reply.ts";
 import type { Actor, Stage } from "../actor.ts";
 import { checkPops } from "../checkers/pops.ts";

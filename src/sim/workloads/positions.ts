@@ -1,6 +1,7 @@
 /**
- * Registers with the versions that compare-and-set would use, and watchers. It asks nothing about lost writes, so it
- * also runs with `--ack primary` and `--answer first`, where a new primary must not give out the same numbers again.
+ * Registers with the versions that compare-and-set would use, and watchers. Lost writes are not checked, so
+ * this workload also runs with `--ack primary` and `--answer first`, where a new primary must not reuse
+ * version numbers.
  */
 import type { Reply } from "../../core/reply.ts";
 import { checkVersions } from "../checkers/versions.ts";

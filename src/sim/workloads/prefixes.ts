@@ -21,11 +21,11 @@ const PAXOS = { shards: 1, replication: "paxos" } as const;
 const MAX_REST_MS = 2500;
 /** The node may have died with the request. */
 const GIVE_UP_MS = 15_000;
-/** Earlier versions order no hand-over. */
+/** Earlier peer versions do not order hand-overs. */
 const ORDERED_SINCE = 5;
 const SET_UNDECLARED = "return redis.call('set', ARGV[1], ARGV[2])";
 
-/** Those of every third prefix are all strings, so that paxos can hold them. */
+/** The keys of every third prefix are all strings, so that paxos can hold them. */
 const hasOnlyStrings = (name: string): boolean => Number(name.slice(1)) % 3 === 2;
 const keysOf = (name: string): readonly string[] =>
   ["a", "b", hasOnlyStrings(name) ? "c" : "hash"].map((key) => `${name}:${key}`);
@@ -37,7 +37,7 @@ const read = (key: HistoryKey): PlannedOperation =>
 /** The prefixes of a history: clients use the newest. */
 class Prefixes {
   readonly keys: string[] = [];
-  /** Dropped while a shard may not have been told, which then goes on serving. */
+  /** Keyspaces dropped while a shard may not have been told, and so may keep serving. */
   readonly unsealed = new Set<string>();
   current = "";
   #count = 0;
@@ -118,7 +118,7 @@ export const prefixes: MakeWorkload = (prefix) => {
       const write = writeRegister(key, value);
       if (isHash(key)) return { ...write, calls: [commandCall("hset", key, "f", value)] };
       if (chance < 0.55) return { ...write, calls: [commandCall("eval", SET_UNDECLARED, "0", key, value)] };
-      // With a key of another shard, so that it is prepared.
+      // Add a key of another shard, so that the write goes through a prepare phase.
       if (chance < 0.7) return { ...write, calls: [...write.calls, commandCall("incr", `${prefix}count`)] };
       return write;
     },

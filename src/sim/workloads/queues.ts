@@ -1,6 +1,7 @@
 /**
- * Producers enqueue in a transaction with an order; workers acknowledge in a transaction with an effect (`checkers/jobs.ts`). A worker is
- * a lease, whose next step any client does: soon, long after the lease has ended (it stalled), or never (it died).
+ * Producers enqueue in a transaction with an order; workers acknowledge in a transaction with an effect
+ * (`checkers/jobs.ts`). A worker is a lease, whose next step any client does: soon, long after the lease has
+ * ended (it stalled), or never (it died).
  */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { MapReply, type Reply } from "../../core/reply.ts";
@@ -25,7 +26,7 @@ const GROUPS = ["", "", "", "a", "b", "c", "d"];
 const LEASES_MS = [40, 200, 600];
 /** Producers hold back beyond this, so that an audit sees all open jobs in one page. */
 const MOST_OPEN = 150;
-/** Chances of a worker before each of its steps. */
+/** The probabilities of a worker's faults before each of its steps. */
 const DIES = 0.05;
 const STALLS = 0.15;
 
@@ -144,7 +145,7 @@ class Business {
     const { job, token, receipt } = worker;
     const name = `${job}/${token}/${unique}`;
     const choice = dice.next();
-    // Some go on after they have settled their job, as one does whose answer was lost.
+    // Some workers continue after settling their job, as they would after a lost reply.
     if (choice < 0.1 || dice.next() < 0.15) this.#running.unshift(worker);
     if (choice < 0.1) return this.#step("renew", name, queueCalls.renew(pick(dice, LEASES_MS), [receipt]));
     if (choice < 0.2) return this.#step("fail", name, queueCalls.fail(receipt, "no luck"));

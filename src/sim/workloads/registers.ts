@@ -54,7 +54,7 @@ export interface RegisterOptions {
 export function registers(prefix: string, options: Partial<RegisterOptions> = {}): Workload {
   const { keys: count = 4, pause = 20 } = options;
   const keys = numberedKeys(prefix, count);
-  /** What was last seen or written: what a compare-and-set may well find. */
+  /** The last value read or written per key: a likely match for a compare-and-set. */
   const last = new Map<HistoryKey, string | null>();
   return {
     name: "registers",

@@ -1,6 +1,6 @@
 /**
- * What the typed client promises of each delivery, through failures of everything between it and the shard: increments,
- * compare-and-set and appends that are done exactly once, appends at most once, appends at least once.
+ * Tests the typed client's delivery guarantees under failures between it and the shard: exactly-once
+ * increments, compare-and-set and appends, at-most-once appends, and at-least-once appends.
  */
 import { checkAtLeastOnce, checkExactlyOnce, onceEventsOfList } from "../checkers/exactly-once.ts";
 import { checkLinearizability } from "../checkers/linearizability.ts";
@@ -32,7 +32,7 @@ export const retries: MakeWorkload = (prefix) => {
   const registers = { keys: named("r0"), model: "register", delivery: "exactly-once" } as const;
   const lists = { keys: named("l0", "l1"), model: "list", delivery: "exactly-once" } as const;
   const atMostOnce = { keys: named("m0"), model: "list", delivery: "at-most-once" } as const;
-  /** With elements that stand there twice, and later than they were acknowledged, it is no list that a model knows. */
+  /** No model fits this list: elements may appear twice, and later than their acknowledgement. */
   const atLeastOnce = { keys: named("a0"), model: null, delivery: "at-least-once" } as const;
   const parts: readonly Part[] = [counters, registers, lists, atMostOnce, atLeastOnce];
   const keys = parts.flatMap((part) => part.keys);
@@ -83,7 +83,7 @@ function verdictsOf({ keys, model, delivery }: Part, all: readonly Operation[]):
   if (model !== null)
     verdicts.push(checkLinearizability(operations, MODELS[model]), checkNoLostWrites(operations, model));
   if (model !== null && model !== "list") return verdicts;
-  // That an unknown outcome is none holds for at-most-once as it does for exactly-once.
+  // At-most-once appends use the exactly-once checker, which allows an unknown outcome to have had no effect.
   const check = delivery === "at-least-once" ? checkAtLeastOnce : checkExactlyOnce;
   for (const key of used)
     verdicts.push(check(onceEventsOfList(operations.filter((operation) => operation.key === key))));

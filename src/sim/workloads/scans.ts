@@ -10,7 +10,7 @@ import { checkScans } from "../checkers/scans.ts";
 import { readCounter } from "./counters.ts";
 import { commandCall, type MakeWorkload } from "./workload.ts";
 
-/** Its node has died with the request. */
+/** After this time, assume that the node died with the request. */
 const ABANDON_AFTER_MS = 6000;
 
 export const scans: MakeWorkload = (prefix) => ({
@@ -32,7 +32,7 @@ export const scans: MakeWorkload = (prefix) => ({
 
 function reader(stage: Stage, prefix: string): Actor {
   const { cluster, random } = stage;
-  /** At any node. Null: it failed. */
+  /** Sends the call to any node. The reply is null on failure. */
   function ask(call: CommandCall, done: (reply: Reply) => void): void {
     const { node, clock } = random.pick(cluster.hosts);
     const shard = node?.shards().find(({ keyspace }) => `${keyspace}:` === prefix);

@@ -1,4 +1,7 @@
-/** Counters that scripts increment under keys which they do not declare, while they wait for ranges, use chance and time, or run into a limit. */
+/**
+ * Counters that scripts increment under keys which they do not declare, while they wait for ranges, use
+ * chance and time, or run into a limit.
+ */
 import { binaryBytes } from "../../core/bytes.ts";
 import { sha1 } from "../../data/scripts/sha1.ts";
 import { counters, increment, readCounter } from "./counters.ts";

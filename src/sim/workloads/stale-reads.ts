@@ -1,7 +1,7 @@
 /**
- * Reads of any replica by the typed client: `sequential` ones, for which it carries the index of what it has seen from node to
- * node, so that its users read their own writes and nothing older than they have read; and `stale` ones with a bound on how
- * old. Counters are their own versions.
+ * Reads from any replica through the typed client. For `sequential` reads it carries the last index it has
+ * seen from node to node, which gives read-your-writes and monotonic reads; `stale` reads have a staleness
+ * bound. Counters serve as their own versions.
  */
 import { checkBoundedStaleness } from "../checkers/bounded-staleness.ts";
 import type { Reply } from "../../core/reply.ts";
@@ -13,7 +13,7 @@ import type { Operation } from "../history/event.ts";
 import { increment, numberOf, readCounter } from "./counters.ts";
 import { type MakeWorkload, numberedKeys, pick } from "./workload.ts";
 
-/** What the reads ask for, and how much longer that may be where a clock goes wrong by as much as faults let it. */
+/** The staleness bound that reads request, and the slack for the largest clock error that faults cause. */
 const MAX_STALENESS_MS = 300;
 const CLOCKS = 1.1;
 
@@ -41,7 +41,7 @@ export const staleReads: MakeWorkload = (prefix) => {
     },
     lastRead: readCounter,
     verdicts: (operations) => {
-      // Those of the typed client are stale; the last ones, through each node, are not.
+      // The typed client's reads are stale; the final reads through each node are not.
       const isFresh = ({ f, node }: Operation): boolean =>
         f !== "stale-read" && (f !== "read" || node !== undefined);
       return [

@@ -1,4 +1,7 @@
-/** Unique entries are added to streams and delivered to a group. In a simulation others wait for them, follow along and acknowledge. */
+/**
+ * Unique entries are added to streams and delivered to a group. In a simulation others wait for them, follow
+ * along and acknowledge.
+ */
 import { NestedMap, type Reply } from "../../core/reply.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import type { Actor, Stage } from "../actor.ts";

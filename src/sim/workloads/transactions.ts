@@ -39,7 +39,7 @@ export const transactions: MakeWorkload = (prefix) => {
       });
       return transaction(steps);
     },
-    /** All keys of a tag at one moment. */
+    /** Reads all keys of a tag atomically. */
     lastRead: (tag: HistoryKey) => transaction(keysOf(String(tag)).map((key): Step => ["r", key, null])),
   };
 };

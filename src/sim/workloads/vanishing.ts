@@ -1,4 +1,7 @@
-/** Registers that are busy for a moment, then deleted and left alone for long enough to be forgotten, and then used again. */
+/**
+ * Registers that are busy for a moment, then deleted and left alone for long enough to be forgotten, and then
+ * used again.
+ */
 import { deleteRegister, readRegister, writeRegister } from "./registers.ts";
 import { type MakeWorkload, numberedKeys } from "./workload.ts";
 
@@ -17,7 +20,7 @@ export const vanishing: MakeWorkload = (prefix) => {
       const step = planned % OPERATIONS_PER_VISIT;
       const at = Math.floor(planned++ / OPERATIONS_PER_VISIT) % keys.length;
       const key = keys[at]!;
-      // Every third key stays: what is at rest has to outlast changes of members.
+      // Keep every third key: idle data must survive membership changes.
       if (step === OPERATIONS_PER_VISIT - 1 && at % 3 !== 0) return deleteRegister(key);
       return step < 2 || dice.next() < 0.4 ? readRegister(key) : writeRegister(key, `v${unique}`);
     },

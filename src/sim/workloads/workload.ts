@@ -1,4 +1,7 @@
-/** What clients do to a cluster, in the words of the history and as commands. Simulated and real clusters share them. */
+/**
+ * The workload interface: client operations, both as history events and as commands. Simulated and real
+ * clusters share the workloads.
+ */
 import type { Millis } from "../../core/machine.ts";
 import type { Conflicts, Consistency } from "../../core/replications.ts";
 import { invariant } from "../../core/assert.ts";
@@ -16,7 +19,7 @@ import type { HistoryKey, HistoryValue, Operation } from "../history/event.ts";
 /** Keys that are read first, and must not change until the commit: WATCH, GET, MULTI, EXEC. */
 export interface Watch {
   readonly keys: readonly string[];
-  /** In place of the operation's own, from what the keys hold. Null: nothing is to be done. */
+  /** Computes the calls from the keys' values, replacing the operation's own. Null: do nothing. */
   calls(texts: readonly (string | null)[]): readonly CommandCall[] | null;
 }
 
@@ -30,11 +33,16 @@ export interface PlannedOperation {
   /** Carried out only while the key holds this text (null: does not exist): the simplest `watch`. */
   readonly guard?: { readonly key: string; readonly expected: string | null };
   readonly watch?: Watch;
-  /** For the typed client: its keys lie in any shards, it commits as `db.transaction` does, and this key's shard decides. */
+  /**
+   * For the typed client: its keys lie in any shards, it commits as `db.transaction` does, and this key's
+   * shard decides.
+   */
   readonly decider?: string;
-  /** What the replies, one for each call, mean in the words of the history. Null: the guard did not hold. */
+  /** Converts the replies, one per call, to the history's output. Null replies: the guard did not hold. */
   output(replies: readonly Reply[] | null): HistoryValue;
-  /** In a simulation: done by the typed client, and so often. Default: sent to some node, once. */
+  /**
+   * In a simulation: run by the typed client with this delivery guarantee. Default: sent once to some node.
+   */
   readonly repetition?: Repetition;
   /** For reads of the typed client. Default linearizable. */
   readonly consistency?: Consistency;
@@ -43,26 +51,26 @@ export interface PlannedOperation {
   /** The version of the key that was read, or that was made. */
   version?(replies: readonly Reply[]): number;
   /**
-   * Something that may happen by itself at any time from the invocation on, such as an expiry. The history gets it as an
-   * operation of unknown outcome.
+   * An event that may happen by itself at any time after the invocation, such as an expiry. It enters the
+   * history as an operation of unknown outcome.
    */
   readonly aftermath?: { readonly f: string; readonly key: HistoryKey; readonly value: HistoryValue };
 }
 
-/** Where a workload gets its chance from. */
+/** A workload's random source. */
 export interface Dice {
   /** Uniform in [0, 1). */
   next(): number;
 }
 
-/** What a history was made under, for checkers of promises that depend on it. */
+/** The conditions of a run, for checkers whose guarantees depend on them. */
 export interface Circumstances {
   readonly damage: Damage;
-  /** Every read sees what was acknowledged before it: R + W > N, and nobody stands in. */
+  /** Whether every read sees all previously acknowledged writes: R + W > N, without stand-ins. */
   readonly fresh: boolean;
-  /** So far apart two wall clocks may have been at this time, in milliseconds. */
+  /** The maximum skew between two wall clocks at this time, in milliseconds. */
   clocksApart(at: Millis): Millis;
-  /** So much later than in true time a deadline at this time may come, in milliseconds. */
+  /** How late a deadline at this time may fire in true time, in milliseconds. */
   lateness(at: Millis): Millis;
 }
 
@@ -78,7 +86,7 @@ export interface Workload {
   readonly name: string;
   /** Which object its history is checked as; null when only `verdicts` judges it. */
   readonly model: ModelName | null;
-  /** What its keyspace has to be created with. */
+  /** The conflict policy that the workload's keyspace needs. */
   readonly conflicts?: Conflicts;
   readonly placement?: "range";
   /** The keys of its history. */
@@ -87,15 +95,20 @@ export interface Workload {
   readonly pause: number;
   /** `unique` is a number that no other operation of the run gets. */
   plan(dice: Dice, unique: number): PlannedOperation;
-  /** In a simulation, each client has one of these beside it. */
+  /** In a simulation, each client has one such actor beside it. */
   actor?(stage: Stage): Actor;
-  /** Reads all there is to know of a key; done for every key through every node once everything has healed. */
+  /**
+   * Reads all there is to know of a key; done for every key through every node once everything has healed.
+   */
   lastRead(key: HistoryKey): PlannedOperation;
-  /** Done for every key by every session of a typed client then: it must not be stuck with what it has seen. */
+  /**
+   * A final read of every key by every typed client session, to check that no session is stuck on what it has
+   * seen.
+   */
   lastOfSession?(key: HistoryKey): PlannedOperation;
-  /** What is to be said about a complete history beside linearizability and lost writes. */
+  /** Further checks of a complete history, beyond linearizability and lost writes. */
   verdicts?(operations: readonly Operation[], circumstances: Circumstances): readonly Verdict[];
-  /** Watchers wander through a simulated cluster meanwhile, one for each of these prefixes. */
+  /** In a simulation, one roaming watcher follows each of these prefixes. */
   readonly watched?: readonly string[];
   /** Its checkers also hold in keyspaces that may lose acknowledged writes. */
   readonly toleratesLoss?: boolean;
@@ -136,13 +149,13 @@ export function pick<T>(dice: Dice, items: readonly T[]): T {
   return items[Math.floor(dice.next() * items.length)]!;
 }
 
-/** Different ones. */
+/** Picks `count` distinct items. */
 export function pickSeveral<T>(dice: Dice, items: readonly T[], count: number): T[] {
   const left = [...items];
   return Array.from({ length: count }, () => left.splice(Math.floor(dice.next() * left.length), 1)[0]!);
 }
 
-/** Null: it reads nothing before its calls. */
+/** Null if the operation reads nothing before its calls. */
 export function watchOf({ watch, guard, calls }: PlannedOperation): Watch | null {
   if (guard === undefined) return watch ?? null;
   return { keys: [guard.key], calls: ([text]) => (text === guard.expected ? calls : null) };
@@ -158,9 +171,12 @@ export function byEitherClient(dice: Dice, operation: PlannedOperation, decider:
 
 const OPERATIONS_PER_GENERATION = 150;
 
-/** Fresh keys now and then: values stay short, and a history grows no faster than its operations. */
+/**
+ * Switches to fresh keys periodically, so that values stay short and a history grows linearly with its
+ * operations.
+ */
 export class Generations {
-  /** Of all so far. */
+  /** The prefixes of all generations so far. */
   readonly prefixes: string[] = [];
   readonly #prefix: string;
 

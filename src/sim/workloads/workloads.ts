@@ -158,7 +158,7 @@ export const WORKLOADS = {
   },
 } as const satisfies Record<string, WorkloadRow>;
 
-/** Those for keyspaces that merge; all others need an order. */
+/** The workloads for merging keyspaces; all others need an ordered keyspace. */
 export const MERGING_WORKLOAD_NAMES = [
   "merging-counters",
   "merging-sets",
@@ -173,7 +173,7 @@ export type WorkloadName = keyof typeof WORKLOADS;
 
 export const WORKLOAD_NAMES = Object.keys(WORKLOADS) as readonly WorkloadName[];
 
-/** Those whose operations name one string each. */
+/** The workloads whose operations each touch one string key. */
 const PER_KEY_WORKLOAD_NAMES: readonly WorkloadName[] = [
   "registers",
   "counters",
@@ -186,7 +186,7 @@ const PER_KEY_WORKLOAD_NAMES: readonly WorkloadName[] = [
   "idle",
 ];
 
-/** What a campaign draws from for a keyspace of this protocol. */
+/** The workloads that a campaign draws from for this protocol. */
 export function workloadsFor(replication: Replication): readonly WorkloadName[] {
   const { merges, perKey } = promisesOf(replication);
   if (merges === true) return MERGING_WORKLOAD_NAMES;

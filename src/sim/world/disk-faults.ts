@@ -1,4 +1,4 @@
-/** What can go wrong with a simulated disk, as data. */
+/** The fault options of a simulated disk. */
 
 /** Uniform in [min, max], in milliseconds. */
 export interface LatencyRange {
@@ -10,34 +10,40 @@ export interface DiskFaults {
   /** Of `read`, `readAll`, `size`, `open`, `list` and `free`. */
   readonly readLatency: LatencyRange;
   readonly writeLatency: LatencyRange;
-  /** Of a sync; `create`, `replace` and `remove` take one as well. */
+  /** The latency of a sync; `create`, `replace` and `remove` include one as well. */
   readonly syncLatency: LatencyRange;
   /** The chance that an operation takes this much longer, as when a device collects its garbage. */
   readonly stall: LatencyRange & { readonly probability: number };
   /** Bytes that all files together may take, by their sizes. */
   readonly capacity: number;
   /**
-   * The file system writes every change to a new place, as btrfs and ZFS do: a full disk then refuses also to overwrite,
-   * and may have taken the bytes that it refused.
+   * The file system writes every change to a new place, as btrfs and ZFS do: a full disk then refuses also to
+   * overwrite, and may have taken the bytes that it refused.
    */
   readonly copyOnWrite: boolean;
   /** The chance that a write fails with `io`, with an arbitrary part of it written. */
   readonly writeErrorProbability: number;
   /** The chance that a read fails with `io`. */
   readonly readErrorProbability: number;
-  /** The chance that a sync fails: what it covered is dropped from the cache's list, so that no later sync writes it. */
+  /**
+   * The chance that a sync fails: what it covered is dropped from the cache's list, so that no later sync
+   * writes it.
+   */
   readonly syncErrorProbability: number;
   /** The chance that a write lands at another sector of its file, and is reported as done. */
   readonly misdirectProbability: number;
   /** The chance, at each crash, that one bit of one file flips at rest. */
   readonly rotProbability: number;
-  /** At a crash each unsynced write survives whole, or torn, or else not at all; each independently of the others. */
+  /**
+   * At a crash each unsynced write survives whole, or torn, or else not at all; each independently of the
+   * others.
+   */
   readonly survival: { readonly whole: number; readonly torn: number };
   /** A sector is written as a whole or not at all. */
   readonly sectorBytes: number;
 }
 
-/** A quick disk that keeps its word; a crash still loses what was not synced. */
+/** A fast, reliable disk. A crash still loses unsynced data. */
 export const NO_DISK_FAULTS: DiskFaults = {
   readLatency: { min: 0, max: 0 },
   writeLatency: { min: 0, max: 0 },

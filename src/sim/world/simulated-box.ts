@@ -1,17 +1,21 @@
-/** The black box of a simulated machine, and the place where killers are planted: requests that harm the process that runs them. */
+/**
+ * A simulated machine's black box, and the injection point for killers: requests that harm the process that
+ * runs them.
+ */
 import type { Operation } from "../../data/shard/batch.ts";
 import type { BlackBox, Interrupts, Stage } from "../../node/quarantine/black-box.ts";
 import { PlantedException, type SimulatedClock, Unwinding } from "../simulated-clock.ts";
 
 /**
- * `throw`: an exception. `stall`: computes for five seconds, and is done. `loop`: computes for ever. `exhaust`: computes for a moment, and
- * dies without last words, as when the heap is full. `abort`: dies so at once. Computing takes no virtual time.
+ * `throw`: an exception. `stall`: computes for five seconds, then completes. `loop`: computes forever.
+ * `exhaust`: computes briefly, then dies without a message, as when out of memory. `abort`: dies that way at
+ * once. Computing takes no virtual time.
  */
 export const KILLS = ["throw", "stall", "loop", "exhaust", "abort"] as const;
 
 export type Kill = (typeof KILLS)[number];
 
-/** Is asked before every operation that a host runs; null: it is harmless. */
+/** Called before every operation that a host runs; returns null for a harmless one. */
 export type Killer = (operation: Operation, host: string, stage: Stage) => Kill | null;
 
 const BUSY_MS = { stall: [100, 5000], loop: [100, 5000, 3_600_000], exhaust: [100], abort: [] } as const;

@@ -1,3 +1,4 @@
+// Simulated TCP connections: a pair of ordered pipes in virtual time.
 import type { Millis } from "../../core/machine.ts";
 import type { NetworkFaults } from "../../io/transport/network-faults.ts";
 import type { Receiver } from "../scheduler.ts";
@@ -8,7 +9,7 @@ export interface SimulatedTime {
   at(time: Millis, task: () => void, receiver?: Receiver): { cancel(): void };
 }
 
-/** Through which everything reaches a simulated process; `SimulatedClock` is one. */
+/** The gate through which all events reach a simulated process; `SimulatedClock` is one. */
 export interface ProcessGate {
   readonly paused: boolean;
   /** Runs the task as that process: now, when it resumes, or never. */
@@ -27,7 +28,7 @@ export interface Wire {
   readonly time: SimulatedTime;
   readonly faults: NetworkFaults;
   isBlocked(from: string, to: string): boolean;
-  /** Draws how long the way takes now. */
+  /** Draws the current one-way latency. */
   latency(from: string, to: string): Millis;
 }
 
@@ -52,7 +53,7 @@ export class Pipe implements Receiver {
     return this.#stalledBytes;
   }
 
-  /** False: lost at once. */
+  /** Returns false if the data is lost at once. */
   put(bytes: number, arrive: () => void): boolean {
     if (this.#cut) return false;
     if (!this.#wire.isBlocked(this.#from, this.#to)) {
@@ -65,7 +66,7 @@ export class Pipe implements Receiver {
     return true;
   }
 
-  /** Comes out `late` after its turn, overtaken by what is put in meanwhile. */
+  /** Delivers `late` after its turn, so that later data overtakes it. */
   putLate(late: Millis, arrive: () => void): boolean {
     if (this.#cut || this.#wire.isBlocked(this.#from, this.#to)) return false;
     const { time } = this.#wire;
@@ -73,7 +74,7 @@ export class Pipe implements Receiver {
     return true;
   }
 
-  /** The state of the link has changed: what waited for it goes on its way if it is open. */
+  /** Called when the link's state changes: if it is open, stalled data is sent. */
   release(): void {
     if (this.#stalled.length === 0 || this.#wire.isBlocked(this.#from, this.#to)) return;
     const stalled = this.#stalled;
@@ -82,7 +83,7 @@ export class Pipe implements Receiver {
     for (const { arrive } of stalled) this.#depart(arrive);
   }
 
-  /** Nothing comes out any more, not even what is under way. */
+  /** Stops all delivery, including data in flight. */
   cut(): void {
     this.#cut = true;
     this.#stalled = [];
@@ -104,7 +105,7 @@ export type Side = "dialler" | "acceptor";
 
 export interface EndOwner {
   readonly process: SimulatedProcess;
-  /** Once, when the connection ends without this side having closed it. */
+  /** Called once, when the connection ends without this side having closed it. */
   connectionLost(connection: SimulatedConnection, side: Side, reason: string): void;
 }
 
@@ -119,7 +120,10 @@ class End {
   }
 }
 
-/** A connection as TCP makes it: frames go from the dialler to the acceptor, either end can close, and neither need notice. */
+/**
+ * A connection as TCP makes it: frames go from the dialler to the acceptor, either end can close, and neither
+ * need notice.
+ */
 export class SimulatedConnection {
   readonly forward: Pipe;
   readonly backward: Pipe;
@@ -134,7 +138,7 @@ export class SimulatedConnection {
     this.backward = new Pipe(wire, toHost, dialler.process.host);
   }
 
-  /** Both ends are closed, or were never opened: nothing will come of it any more. */
+  /** Whether both ends are closed or were never opened. */
   get isOver(): boolean {
     return this.#dialler.state === "closed" && (this.#acceptor === null || this.#acceptor.state === "closed");
   }
@@ -147,7 +151,7 @@ export class SimulatedConnection {
     return this.#end(side)?.owner.process === process;
   }
 
-  /** The acceptor has said yes. False: the dialler has given up meanwhile. */
+  /** The acceptor accepts the connection. Returns false if the dialler has given up meanwhile. */
   accept(acceptor: EndOwner, silenceLimit: Millis): boolean {
     if (this.#dialler.state === "closed") return false;
     this.#acceptor = new End(acceptor);
@@ -155,12 +159,15 @@ export class SimulatedConnection {
     return true;
   }
 
-  /** The dialler has heard so. */
+  /** The dialler learns that the connection was accepted. */
   established(silenceLimit: Millis): void {
     this.#opened(this.#dialler, silenceLimit);
   }
 
-  /** One side closes. The other one hears of it after everything that was sent before, unless this side died silently. */
+  /**
+   * One side closes. The other one hears of it after everything that was sent before, unless this side died
+   * silently.
+   */
   close(side: Side, silently = false): void {
     const end = this.#end(side);
     if (end === null || end.state === "closed") return;
@@ -186,7 +193,10 @@ export class SimulatedConnection {
     this.backward.release();
   }
 
-  /** Gives up the ends that have heard nothing for too long. `reaches`: whether a heartbeat gets from one host to the other. */
+  /**
+   * Times out the ends that have been silent too long. `reaches`: whether a heartbeat gets from one host to
+   * the other.
+   */
   watch(reaches: (from: SimulatedProcess, to: SimulatedProcess) => boolean): void {
     if (this.#acceptor === null) return;
     this.#watchEnd("acceptor", this.#acceptor, this.#dialler, reaches);

@@ -1,4 +1,4 @@
-/** What a simulated file holds: as processes see it, and as it would be after a power failure. */
+/** The contents of a simulated file: as processes see them, and as they would be after a power failure. */
 import type { Random } from "../../core/world.ts";
 import type { DiskFaults } from "./disk-faults.ts";
 import { SparseBytes } from "./sparse-bytes.ts";
@@ -7,13 +7,13 @@ export type Change =
   | { readonly type: "write"; readonly position: number; readonly bytes: Uint8Array }
   | { readonly type: "truncate"; readonly length: number };
 
-/** Is shown the part of a file in which bytes have become durable, as the disk has it now. */
+/** Receives the on-disk contents of each part of a file that has become durable. */
 export type DurableListener = (bytes: Uint8Array) => void;
 
 export class SimulatedContent {
   #visible = new SparseBytes();
   #durable = new SparseBytes();
-  /** In the cache only, in order. After a failed sync there can be more of that than this list knows. */
+  /** Changes that are only in the cache, in order. After a failed sync the cache may hold others too. */
   #unsynced: Change[] = [];
 
   /** `size` zeros, durable. */
@@ -41,22 +41,22 @@ export class SimulatedContent {
   }
 
   /**
-   * A sync that fails leaves its pages in the cache and marks them clean: readers see them, later syncs succeed without
-   * writing them, a power failure loses them (the "fsyncgate" of 2018).
+   * A sync that fails leaves its pages in the cache and marks them clean: readers see them, later syncs
+   * succeed without writing them, a power failure loses them (the "fsyncgate" of 2018).
    */
   failSync(random: Random, faults: DiskFaults, listener?: DurableListener): void {
     this.#settle(random, faults);
     this.#forgetUnsynced(listener);
   }
 
-  /** Each unsynced change survives by lot; the cache is gone. */
+  /** Each unsynced change survives at random; the cache is lost. */
   powerFailure(random: Random, faults: DiskFaults, listener?: DurableListener): void {
     this.#settle(random, faults);
     this.#forgetUnsynced(listener);
     this.#visible = this.#durable.clone();
   }
 
-  /** Changes the bytes beneath everybody: damage at rest, or a test that plants something. */
+  /** Changes the stored bytes directly, for damage at rest or for a test. */
   overwrite(position: number, bytes: Uint8Array): void {
     this.#visible.write(position, bytes);
     this.#durable.write(position, bytes);

@@ -1,4 +1,7 @@
-/** What a simulated disk and its open files share: time, chance, faults, and who is still alive to be answered. */
+/**
+ * State shared by a simulated disk and its open files: the clock, randomness, faults and the node's
+ * incarnation.
+ */
 import { DiskError } from "../../core/world.ts";
 import type { Clock, Random } from "../../core/world.ts";
 import type { DiskFaults, LatencyRange } from "./disk-faults.ts";
@@ -8,15 +11,15 @@ import type { DurableListener } from "./simulated-content.ts";
 export type CrashKind = "power" | "process";
 
 /**
- * The moments at which a crash makes a difference. `begun`: the operation is in the hands of the disk, and a crash may
- * leave any part of it. `ended`: it is done, and nobody has been told.
+ * The points at which a crash matters. `begun`: the disk has started the operation, and a crash may leave any
+ * part of it. `ended`: it is complete, but the caller has not been told.
  */
 export type Boundary =
   `${"write" | "sync" | "truncate" | "create" | "replace" | "remove"}-${"begun" | "ended"}`;
 
 export type BoundaryHook = (n: number, kind: Boundary) => void;
 
-/** An operation in the hands of the disk. Should the node crash, `leave` leaves behind what the disk made of it. */
+/** An operation in progress. If the node crashes, `leave` applies whatever part the disk completed. */
 export interface Underway {
   leave(kind: CrashKind): void;
 }
@@ -31,7 +34,9 @@ export class SimulatedDevice {
   readonly random: Random;
   readonly #clock: Clock;
   readonly #used: () => number;
-  /** In the order in which they began. Few, and they come and go all the time: a `Set` would be rebuilt again and again. */
+  /**
+   * In start order. An array, because entries are few and short-lived: a `Set` would be rebuilt constantly.
+   */
   #underway: Underway[] = [];
   readonly #planned: { readonly kind: PlannedFault; readonly path: string | null }[] = [];
   #incarnation = 1;
@@ -45,12 +50,12 @@ export class SimulatedDevice {
     this.#used = used;
   }
 
-  /** Numbers the lives of the node: what was opened or asked for in an earlier one is dead. */
+  /** The node's incarnation number. Handles and requests of earlier incarnations are dead. */
   get incarnation(): number {
     return this.#incarnation;
   }
 
-  /** Ends a life of the node. */
+  /** Ends the node's current incarnation. */
   crash(kind: CrashKind): void {
     this.#incarnation++;
     for (const operation of this.#underway) operation.leave(kind);
@@ -96,7 +101,7 @@ export class SimulatedDevice {
     this.#planned.length = 0;
   }
 
-  /** Null: that many bytes more fit. */
+  /** Returns an error unless that many more bytes fit. */
   noRoomFor(bytes: number, path: string): DiskError | null {
     const { capacity } = this.faults;
     if (capacity === Infinity || this.#used() + bytes <= capacity) return null;

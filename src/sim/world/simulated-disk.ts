@@ -1,7 +1,7 @@
 /**
- * The twin of `NodeDisk`: a disk in memory that is driven by the injected clock and random source alone, so that one seed
- * replays one history. It outlives the node that uses it: `crash` drops what was not synced and leaves every open handle
- * and every operation under way without an answer, and the next incarnation of the node finds what survived.
+ * The simulated counterpart of `NodeDisk`: an in-memory disk driven only by the injected clock and random
+ * source, so that one seed replays one history. It outlives its node: `crash` drops unsynced data and never
+ * completes pending operations or calls on open handles, and the node's next incarnation finds what survived.
  */
 import { DiskError } from "../../core/world.ts";
 import type { Clock, Disk, DiskFile, Done, NewFile, Random, Store } from "../../core/world.ts";
@@ -19,13 +19,13 @@ export type { Boundary, BoundaryHook, CrashKind } from "./simulated-device.ts";
 export interface SimulatedDiskOptions {
   readonly clock: Clock;
   readonly random: Random;
-  /** Opens the ordered store in a folder; what it keeps over crashes is its own affair (see `onCrash`). */
+  /** Opens the ordered store in a folder. The store handles crashes itself (see `onCrash`). */
   readonly openStore: (folder: string, done: Done<Store>) => void;
   /** The folder was moved away; whatever ordered store was in it is not there any more. */
   readonly onFolderGone?: (folder: string) => void;
-  /** What is not named is as in `NO_DISK_FAULTS`. */
+  /** Omitted options are as in `NO_DISK_FAULTS`. */
   readonly faults?: Partial<DiskFaults>;
-  /** Called at the `n`-th boundary of this disk's life, from 1. It may call `crash`. */
+  /** Called at the disk's `n`-th boundary, counted from 1. It may call `crash`. */
   readonly onBoundary?: BoundaryHook;
   /** For open files, such as the log. */
   readonly onDurable?: DurableListener;
@@ -240,14 +240,17 @@ export class SimulatedDisk implements Disk {
 
   // --- Faults ---
 
-  /** Called at each boundary from now on, with its number in this disk's life, from 1. It may call `crash`. */
+  /**
+   * Sets the hook called at each boundary, with its number since the disk's creation, from 1. It may call
+   * `crash`.
+   */
   setBoundaryHook(hook: BoundaryHook | undefined): void {
     this.#device.onBoundary = hook;
   }
 
   /**
-   * The node is gone: no operation under way is answered any more, no open handle works. What the next incarnation
-   * finds is decided here.
+   * Crashes the node: pending operations never complete and open handles stop working. Decides what the next
+   * incarnation finds.
    */
   crash(kind: CrashKind = "power"): void {
     this.#device.crash(kind);
@@ -263,7 +266,10 @@ export class SimulatedDisk implements Disk {
     for (const listener of this.#crashListeners) listener(kind);
   }
 
-  /** For what lives beside the files, such as simulated stores. Called at the end of every crash. */
+  /**
+   * Registers a listener called at the end of every crash, for state beside the files such as simulated
+   * stores.
+   */
   onCrash(listener: (kind: CrashKind) => void): void {
     this.#crashListeners.push(listener);
   }
@@ -291,7 +297,7 @@ export class SimulatedDisk implements Disk {
     this.#device.plan("misdirect", path);
   }
 
-  /** What was planned for a next operation, and has not come yet, will not come. */
+  /** Cancels the planned faults that have not happened yet. */
   forgetPlans(): void {
     this.#device.forgetPlans();
   }
@@ -323,7 +329,7 @@ export class SimulatedDisk implements Disk {
     this.#content(path).overwrite(offset, bytes);
   }
 
-  /** Keeps what all files hold now; the result puts it back, while no node uses the disk. */
+  /** Snapshots all files. The returned function restores them; call it while no node uses the disk. */
   copy(): () => void {
     const files = this.paths().map((path) => [path, this.peek(path).slice()] as const);
     return () => {
@@ -343,9 +349,9 @@ export class SimulatedDisk implements Disk {
     return bytes;
   }
 
-  // --- Inside ---
+  // --- Internals ---
 
-  /** An operation that changes the set of files: all of it or nothing. */
+  /** Runs an operation that changes the set of files atomically. */
   #changeNames<T>(
     name: "create" | "replace" | "remove",
     done: Done<T>,

@@ -8,14 +8,14 @@ import { tear } from "./simulated-content.ts";
 import type { Change, SimulatedContent } from "./simulated-content.ts";
 import type { CrashKind, SimulatedDevice, Underway } from "./simulated-device.ts";
 
-/** For the copies of what is written, which are forgotten at the next sync. */
+/** Memory for copies of written data, which are released at the next sync. */
 const COPIES = new Slabs(64 * 1024);
 
 export class SimulatedFile implements DurableFile {
   readonly #device: SimulatedDevice;
   readonly #path: string;
   readonly #content: SimulatedContent;
-  /** The life of the node in which the file was opened; after its end nothing is answered. */
+  /** The node incarnation that opened the file. No call completes after it ends. */
   readonly #incarnation: number;
   readonly #queue = new OperationQueue();
   #closed = false;
@@ -145,7 +145,7 @@ export class SimulatedFile implements DurableFile {
     const growth = Math.max(0, position + bytes.length - this.#content.size);
     const growthRefused = growth === 0 ? null : this.#device.noRoomFor(growth, this.#path);
     if (growthRefused !== null) {
-      // What still fits inside the file is written: a short write, and the error only for the rest.
+      // A short write: the part that fits inside the file is written, and only the rest fails.
       const fits = Math.max(0, Math.min(bytes.length, this.#content.size - position));
       if (fits > 0) this.#content.change({ type: "write", position, bytes: bytes.subarray(0, fits) });
       done(growthRefused);
@@ -166,7 +166,7 @@ export class SimulatedFile implements DurableFile {
     if (!this.#device.crashesAt("sync-ended")) done(null);
   }
 
-  /** The same bytes at another sector of the file, one that it has. */
+  /** Misdirects a write to another existing sector of the file. */
   #elsewhere(change: Change & { type: "write" }): Change {
     const { sectorBytes } = this.#device.faults;
     const sectors = Math.max(1, Math.floor((this.#content.size - change.bytes.length) / sectorBytes));

@@ -1,7 +1,7 @@
 /**
- * A network in virtual time, on which each simulated host has a `Network` of its own. Without faults it keeps what
- * `Transport` promises; with them it does what networks do, and more if asked. Everything that is drawn comes from the
- * one `Random` it is given, and everything happens in an order that only the seed decides.
+ * A network in virtual time, on which each simulated host has its own `Network`. Without faults it meets the
+ * guarantees of `Transport`; with them it behaves like a real network, or worse on request. All randomness
+ * comes from the one `Random` it is given, so the seed alone decides the order of events.
  */
 import { invariant } from "../../core/assert.ts";
 import type { Millis } from "../../core/machine.ts";
@@ -34,7 +34,7 @@ export interface SimulatedNetworkSetup {
   readonly random: Random;
   readonly options?: Partial<SimulatedOptions>;
   readonly faults?: Partial<NetworkFaults>;
-  /** Is told what happens, in order; for diagrams and fingerprints. */
+  /** Receives every network event in order, for diagrams and fingerprints. */
   readonly observe?: (event: NetworkEvent) => void;
 }
 
@@ -63,7 +63,7 @@ class HostProcess implements SimulatedProcess, ProcessGate {
   }
 }
 
-/** How often connections are looked at for silence, as often as nodes look. */
+/** How often connections are checked for silence; the same rate as in real nodes. */
 const WATCHES_PER_HEARTBEAT = 2;
 const FIRST_EPHEMERAL_PORT = 49_152;
 
@@ -91,8 +91,9 @@ export class SimulatedNetwork implements SimulatedWire {
   }
 
   /**
-   * The network as a new process on `host` sees it. Everything reaches the process through `gate`, so a paused one gets
-   * it later and a killed one never; whoever kills the process also tells the network (`crashHost`).
+   * The network as a new process on `host` sees it. Everything reaches the process through `gate`, so a
+   * paused one gets it later and a killed one never; whoever kills the process also tells the network
+   * (`crashHost`).
    */
   forHost(host: string, gate: ProcessGate = ALWAYS_RUNNING): Network {
     invariant(this.#processes.get(host)?.alive !== true, `a process runs on ${host} already: crash it first`);
@@ -118,8 +119,9 @@ export class SimulatedNetwork implements SimulatedWire {
   }
 
   /**
-   * The host's process is killed: nothing reaches it any more. What it sent is still under way and arrives; then its peers
-   * see their connections close. With `silently` they see nothing, as when a machine loses its power.
+   * The host's process is killed: nothing reaches it any more. What it sent is still under way and arrives;
+   * then its peers see their connections close. With `silently` they see nothing, as when a machine loses its
+   * power.
    */
   crashHost(host: string, silently = false): void {
     const process = this.#processes.get(host);
@@ -139,7 +141,7 @@ export class SimulatedNetwork implements SimulatedWire {
     this.#faults = { ...this.#faults, ...faults };
   }
 
-  /** A delay of its own for one link, or the common one again. */
+  /** Sets one link's delay; null restores the common delay. */
   setDelay(from: string, to: string, delay: LinkDelay | null): void {
     if (delay === null) this.#delays.delete(link(from, to));
     else this.#delays.set(link(from, to), delay);
@@ -182,7 +184,10 @@ export class SimulatedNetwork implements SimulatedWire {
     }
   }
 
-  /** Connections that are not over, half-closed ones included; those that ended are forgotten within a heartbeat. */
+  /**
+   * Connections that are not over, half-closed ones included; those that ended are forgotten within a
+   * heartbeat.
+   */
   get connections(): number {
     return this.#connections.size;
   }
@@ -235,7 +240,7 @@ export class SimulatedNetwork implements SimulatedWire {
     for (const connection of this.#connections) connection.release();
   }
 
-  /** One event for all connections, as long as there are any. */
+  /** One timer event serves all connections, as long as there are any. */
   #watch(): void {
     if (this.#watching) return;
     this.#watching = true;

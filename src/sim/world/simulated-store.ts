@@ -1,6 +1,6 @@
 /**
- * The twin of the level store in the simulated world. The disk outlives its node: what was written is there when the
- * store is opened again, and a crash decides by chance how much of what was under way is.
+ * The simulated counterpart of the level store. The disk outlives its node: written data is there when the
+ * store is reopened, and a crash keeps a random part of the writes in progress.
  */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { GroupId } from "../../core/ids.ts";
@@ -33,7 +33,7 @@ export interface SimulatedStoreOptions {
   readonly latency?: Latency;
 }
 
-/** What was asked of the disk since it was made, over all openings. */
+/** Counts of the requests to the disk since its creation, over all openings. */
 export interface StoreCounts {
   gets: number;
   ranges: number;
@@ -44,7 +44,7 @@ export interface StoreCounts {
 
 const PATH = "state";
 const CLEAR_PAGE = 64;
-/** Behind every key. */
+/** Sorts after every key. */
 const END = "\xff";
 
 export class SimulatedStoreDisk {
@@ -84,8 +84,8 @@ export class SimulatedStoreDisk {
   }
 
   /**
-   * The process dies: its handle never calls back again. Writes under way are lost or survive, each as a whole and never
-   * without the ones before it. Completed ones survive.
+   * The process dies: its handle never calls back again. Writes under way are lost or survive, each as a
+   * whole and never without the ones before it. Completed ones survive.
    */
   crash(): void {
     this.#crashes++;
@@ -95,7 +95,7 @@ export class SimulatedStoreDisk {
     store?.crash(() => this.#random.next() < 0.5);
   }
 
-  /** What is stored is damaged from now on: whoever has it open finds that soon, and nobody can open it again. */
+  /** Corrupts the store: an open handle soon detects it, and it cannot be opened again. */
   damage(): void {
     const damage = new DiskError("corrupt", PATH, "checksum mismatch (simulated)");
     this.#damage = damage;
@@ -103,7 +103,7 @@ export class SimulatedStoreDisk {
     if (store !== null) this.after(store, () => store.findDamage(damage));
   }
 
-  /** Keeps what is stored now; the result puts it back, while no node has it open. */
+  /** Snapshots the contents. The returned function restores them; call it while the store is not open. */
   copy(): () => void {
     const before = this.#map.view();
     return () => {
@@ -118,14 +118,14 @@ export class SimulatedStoreDisk {
   }
 
   /**
-   * The next write fails, as on a broken disk or one that is full before anybody knew. By chance it is done or not; the handle takes no
-   * further one.
+   * Fails the next write, as on a broken or unexpectedly full disk. The write may or may not take effect, and
+   * the handle accepts no more writes.
    */
   failNextWrite(kind: "io" | "full" | "descriptors" | null = "io"): void {
     this.#failNext = kind;
   }
 
-  /** While it is set, nothing asynchronous comes to an end. */
+  /** While set, no asynchronous operation completes. */
   setStalled(stalled: boolean): void {
     this.#stalled = stalled;
     if (stalled) return;
@@ -134,7 +134,9 @@ export class SimulatedStoreDisk {
     for (const resume of waiting) resume();
   }
 
-  /** One record of a group is lost at rest, without a trace; `where`, from 0 to 1, says which. False: there is none. */
+  /**
+   * Silently loses one record of a group; `where`, from 0 to 1, selects it. Returns false if there is none.
+   */
   loseRecord(group: GroupId, where: number): boolean {
     const { from, to } = groupRecordsRange(group);
     const records = [...this.#map.view().range(binaryString(from), binaryString(to))];
@@ -143,7 +145,10 @@ export class SimulatedStoreDisk {
     return lost !== undefined;
   }
 
-  /** Notes what is stored; the answer puts it back, and every write since is lost without a trace. For a disk that nobody has open. */
+  /**
+   * Marks the current contents. The returned function restores them, silently losing every later write. The
+   * store must not be open.
+   */
   noteEnd(): () => void {
     const noted = [...this.#map.view().range("", END)];
     return () => {
@@ -152,7 +157,7 @@ export class SimulatedStoreDisk {
     };
   }
 
-  /** At once, and unnoticed by the node. */
+  /** Reads synchronously, unnoticed by the node. */
   keysIn({ from, to }: KeyRange): readonly Uint8Array[] {
     return Array.from(this.#map.view().range(binaryString(from), binaryString(to)), ({ key }) => key);
   }
@@ -231,7 +236,7 @@ interface Fault {
 class SimulatedStore implements Store {
   readonly #disk: SimulatedStoreDisk;
   readonly #map: SortedMap;
-  /** The first one is under way. */
+  /** The first write is in progress. */
   #writes: QueuedWrite[] = [];
   #writing = false;
   #closing: Done | null = null;
@@ -249,7 +254,7 @@ class SimulatedStore implements Store {
     this.#onDamaged = listener;
   }
 
-  /** For the disk. */
+  /** Called by the disk. */
   findDamage(damage: DiskError): void {
     this.#damage = damage;
     this.#failed ??= damage;
@@ -325,7 +330,7 @@ class SimulatedStore implements Store {
     if (!this.#writing) this.#closeNow(done);
   }
 
-  /** For the disk. */
+  /** Called by the disk. */
   crash(survives: () => boolean): void {
     this.#dead = true;
     for (const write of this.#writes) {
@@ -336,7 +341,7 @@ class SimulatedStore implements Store {
     this.#writes = [];
   }
 
-  /** A handle that crashed says nothing any more; one that was closed says so. */
+  /** A crashed handle never calls back; a closed one reports an error. */
   #refusesWhenClosed<T>(done: Done<T>): boolean {
     if (!this.#dead) return false;
     this.#disk.answerAfterClose(() => done(closedError()));

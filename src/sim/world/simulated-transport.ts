@@ -1,6 +1,7 @@
 /**
- * The twin of `TcpTransport`: the same behaviour towards its user, on a simulated wire. Where the two share a rule (who is
- * refused, that a pair fails together, when a link is dialled anew), the comments are there. They have their table of peers in common.
+ * The simulated counterpart of `TcpTransport`, with the same behaviour towards its user. Rules that the two
+ * share (which peers are refused, that a pair fails together, when a link is redialled) are explained there.
+ * Both use the same peer table.
  */
 import { invariant } from "../../core/assert.ts";
 import { ON_HEAP_BYTES } from "../../core/bytes.ts";
@@ -28,7 +29,7 @@ import {
 } from "./simulated-connection.ts";
 import { Whereabouts } from "../../io/transport/whereabouts.ts";
 
-/** What of the TCP transport's options means something here. */
+/** The TCP transport's options that apply in simulation. */
 export type SimulatedOptions = Pick<
   TcpOptions,
   | "maxFrameBytes"
@@ -40,7 +41,7 @@ export type SimulatedOptions = Pick<
   | "versions"
 >;
 
-/** What the network tells a curious simulator. Hosts are named as in addresses. */
+/** The events that the network reports to an observer. Hosts are named as in addresses. */
 export type NetworkEvent =
   | {
       readonly type: "delivered";
@@ -66,7 +67,10 @@ export type NetworkEvent =
       readonly reason: string;
     };
 
-/** Decides when each frame arrives, in place of the network's faults. `arrive` answers whether its connection still stood. */
+/**
+ * Decides when each frame arrives, replacing the network's faults. `arrive` returns whether the connection
+ * was still open.
+ */
 export type Courier = (from: string, to: string, frame: Uint8Array, arrive: () => boolean) => void;
 
 /** The part of the network that a transport uses. */
@@ -89,7 +93,7 @@ interface Sender {
 
 interface QueuedFrame {
   readonly bytes: Uint8Array;
-  /** Tells whether somebody changed the frame after it was sent. */
+  /** Detects a frame that was modified after it was sent. */
   readonly fingerprint: number;
 }
 
@@ -180,12 +184,12 @@ export class SimulatedTransport
     });
   }
 
-  /** The process is gone. Silently: as when the machine loses its power, and not only the process its life. */
+  /** Kills the process. `silently`: as in a power failure, where peers see no connection close. */
   crash(silently: boolean): void {
     this.#end(silently);
   }
 
-  /** Somebody's hello has arrived. */
+  /** Handles a peer's hello. */
   accept(
     connection: SimulatedConnection,
     hello: Hello,
@@ -339,7 +343,7 @@ class SimulatedLink {
     if (this.#queue.length > 0) this.#queue.push(queued);
     else {
       this.#owner.linkHasFrames(this);
-      // Most stay alone, and `push` would make room for seventeen.
+      // Most queues hold one frame, and `push` would allocate room for seventeen.
       this.#queue = [queued];
     }
     this.#queuedBytes += frame.length;
@@ -449,7 +453,7 @@ class SimulatedLink {
       incarnation: owner.incarnation,
       heartbeatInterval: wire.options.heartbeatInterval,
     };
-    // The answer counts only if this attempt is still the one.
+    // Ignore the answer unless this is still the current attempt.
     const back = (task: () => void): void => {
       connection.backward.put(0, () => {
         process.gate.deliver(() => {
@@ -513,7 +517,10 @@ const happens = (random: Random, probability: number): boolean =>
 
 const RECEIVED = new Slabs(16 * 1024);
 
-/** Decoders make views of frames. For the first view of a short array V8 allocates a buffer, which costs more than this copy. */
+/**
+ * Decoders make views of frames. For the first view of a short array V8 allocates a buffer, which costs more
+ * than this copy.
+ */
 function asReceived(frame: Uint8Array): Uint8Array {
   if (frame.length > ON_HEAP_BYTES) return frame;
   const copy = RECEIVED.take(frame.length);
@@ -521,7 +528,7 @@ function asReceived(frame: Uint8Array): Uint8Array {
   return copy;
 }
 
-/** Of a frame's length and up to 64 of its bytes: enough to notice sooner or later that somebody writes to it. */
+/** Hashes a frame's length and up to 64 of its bytes: enough to catch modifications sooner or later. */
 function fingerprintOf(frame: Uint8Array): number {
   let hash = frame.length;
   const stride = Math.max(1, Math.floor(frame.length / 64));

@@ -1,9 +1,13 @@
+// Sparse storage for the contents of simulated files.
 import { Slabs } from "../../core/slabs.ts";
 
 const PAGE_BYTES = 4096;
 const PAGES = new Slabs(16 * PAGE_BYTES);
 
-/** A growable run of bytes that stores only the pages something was written to: preallocated zeros cost nothing. */
+/**
+ * A growable run of bytes that stores only the pages something was written to: preallocated zeros cost
+ * nothing.
+ */
 export class SparseBytes {
   readonly #pages = new Map<number, Uint8Array>();
   #size = 0;

@@ -1,4 +1,4 @@
-/** What all models share in reading operations. */
+/** Helpers that all models use to parse the arguments and results of operations. */
 import { HistoryError, type HistoryValue, type Operation } from "../../history/event.ts";
 import type { Part } from "../model.ts";
 

@@ -1,6 +1,6 @@
 /**
- * A counter that starts at 0: `increment` n (1 when the value is null; may be negative) and `read`. An increment may
- * return the new value, or null. Missing counters read as 0.
+ * A counter that starts at 0: `increment` n (1 when the value is null; may be negative) and `read`. An
+ * increment may return the new value, or null. Missing counters read as 0.
  */
 import type { Operation } from "../../history/event.ts";
 import { REFUSED, type Compiled, type Model } from "../model.ts";

@@ -1,7 +1,8 @@
 /**
- * A map of registers with transactions: `read`, `write`, `cas`, `delete` of one key as in the register model, and `txn`,
- * whose value is a list of steps ["r", key, null], ["w", key, value], ["d", key] that happen as one operation. In an `ok`
- * the steps carry what the reads saw: ["r", key, value]. Reads see the writes before them in the same transaction.
+ * A map of registers with transactions: `read`, `write`, `cas`, `delete` of one key as in the register model,
+ * and `txn`, whose value is a list of steps ["r", key, null], ["w", key, value], ["d", key] that happen as
+ * one operation. In an `ok` the steps carry what the reads saw: ["r", key, value]. Reads see the writes
+ * before them in the same transaction.
  */
 import type { HistoryValue, Operation } from "../../history/event.ts";
 import { REFUSED, type Compiled, type Model, type Part } from "../model.ts";
@@ -75,7 +76,7 @@ export function compileKvOp(operation: Operation): KvOp {
   };
 }
 
-/** What the steps read that they have not written themselves. */
+/** The values that the steps read, excluding their own writes. */
 function readsFromOutside(steps: readonly TxnStep[]): readonly string[] {
   const written = new Set<string>();
   return steps.flatMap((step) => {
@@ -217,7 +218,7 @@ export function kvModel(operations: readonly Operation[]): Model<KvState, KvOp> 
   };
 }
 
-/** A part that is a single register in disguise can be checked as one. */
+/** Whether the part is equivalent to a single register and can be checked as one. */
 export function isSingleRegister(operations: readonly Operation[]): boolean {
   return operations.every((operation) => operation.f !== "txn");
 }

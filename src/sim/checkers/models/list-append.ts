@@ -1,9 +1,10 @@
 /**
  * A list that starts empty: `append` x and `read` (an array). An `append` may return the new length, or null.
  *
- * A list only grows, so the longest read tells what every shorter list was: each state of a legal order is a prefix of
- * it, or extends it. The model uses that: its state is just the length, an append is legal only where the longest read
- * has it, and appends that no read saw come after all reads. No legal order is lost by this.
+ * A list only grows, so the longest read tells what every shorter list was: each state of a legal order is a
+ * prefix of it, or extends it. The model uses that: its state is just the length, an append is legal only
+ * where the longest read has it, and appends that no read saw come after all reads. No legal order is lost by
+ * this.
  */
 import type { HistoryValue, Operation } from "../../history/event.ts";
 import { REFUSED, type Compiled, type Model } from "../model.ts";
@@ -108,8 +109,8 @@ export function listModel(operations: readonly Operation[]): Model<number, ListO
       if (op.kind === "read") return op.elements !== null && (op.length! < state || !isPrefix(op));
       return op.length !== null && op.length < state + 1;
     },
-    // Only the next element of the longest read can be appended, and nothing else moves the list on; beyond it only an
-    // append that returned a greater length can want one that nobody saw.
+    // Only the next element of the longest read can be appended, and nothing else moves the list on; beyond
+    // it only an append that returned a greater length can want one that nobody saw.
     helps: (state, _optional, blocked) => state < longest.length || blocked.length !== null,
   };
 }

@@ -1,7 +1,8 @@
 /**
- * A register: `read`, `write` v, `cas` [expected, new], `delete`. It starts as null, and null is what a deleted or
- * missing one reads. A `cas` that ends `ok` has taken place, unless its result is false: then it found another value
- * than expected and changed nothing. The result of a `delete` may say whether there was something to delete.
+ * A register: `read`, `write` v, `cas` [expected, new], `delete`. It starts as null, and null is what a
+ * deleted or missing one reads. A `cas` that ends `ok` has taken place, unless its result is false: then it
+ * found another value than expected and changed nothing. The result of a `delete` may say whether there was
+ * something to delete.
  */
 import type { HistoryValue, Operation } from "../../history/event.ts";
 import { REFUSED, type Compiled, type Model, type Step } from "../model.ts";
@@ -107,8 +108,9 @@ export function registerModel(): Model<string, RegisterOp> {
     key: (state) => state,
     describe: (state) => (state === ABSENT ? "absent" : state),
     values: { isSingle: true, holds: (state, value) => state === value, replaced: (from) => [from] },
-    // A blind write that nothing observes can be left out; so an optional one is worth a try only if it makes the value
-    // that a blocked operation, or another optional compare-and-set, needs. Anything may help one that must differ.
+    // A blind write that nothing observes can be left out; so an optional one is worth a try only if it makes
+    // the value that a blocked operation, or another optional compare-and-set, needs. Anything may help one
+    // that must differ.
     helps: (_state, optional, blocked) =>
       blocked.needs === undefined || blocked.needs[0] === optional.gives?.[0],
   };

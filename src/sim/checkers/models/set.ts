@@ -1,6 +1,6 @@
 /**
- * A set that starts empty: `add` x, `remove` x, `contains` x (true or false), `read` (an array, in any order). `add` and
- * `remove` may return whether they changed the set, or null.
+ * A set that starts empty: `add` x, `remove` x, `contains` x (true or false), `read` (an array, in any
+ * order). `add` and `remove` may return whether they changed the set, or null.
  */
 import type { HistoryValue, Operation } from "../../history/event.ts";
 import { REFUSED, type Compiled, type Model, type Part } from "../model.ts";
@@ -156,7 +156,7 @@ export function setModel(operations: readonly Operation[]): Model<SetState, SetO
     },
     describe: (state) => `{${elements.filter((element) => has(state, element)).join(", ")}}`,
     hopeless(state, op) {
-      // An element that nothing ever removes stays.
+      // An element that no operation removes stays in the set.
       if (op.kind !== "read") {
         return op.before === false && !removed.has(op.element) && has(state, op.element);
       }
@@ -173,8 +173,8 @@ export function setModel(operations: readonly Operation[]): Model<SetState, SetO
       return false;
     },
     inert: (state, op) => op.kind === "add" && !removed.has(op.element) && has(state, op.element),
-    // Blind changes of one element overwrite each other and those of different elements commute: an optional one can
-    // wait until an operation that sees its element is blocked.
+    // Blind changes of one element overwrite each other and those of different elements commute: an optional
+    // one can wait until an operation that sees its element is blocked.
     helps(_state, optional, blocked) {
       if (optional.kind === "read") return false;
       if (blocked.kind !== "read") return blocked.element === optional.element;
@@ -185,7 +185,7 @@ export function setModel(operations: readonly Operation[]): Model<SetState, SetO
   };
 }
 
-/** Reads times elements. Beyond it the search does without knowing which presence is still needed. */
+/** Limit on reads × elements. Above it, the search does not track which presence values are still needed. */
 const MOST_TRACED = 3_000_000;
 
 /** The values of a set are the presence (`+x`) or absence (`-x`) of each element. */

@@ -1,3 +1,4 @@
+// Playground lesson: "An add and a remove, out of order"
 import type { Lesson, Script } from "./lesson.ts";
 import type { Scene } from "./scene.ts";
 import { request, task } from "./tasks.ts";

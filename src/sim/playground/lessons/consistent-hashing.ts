@@ -1,3 +1,4 @@
+// Playground lesson: "A server joins the ring"
 import { nodeId } from "../../../core/ids.ts";
 import { ringOf, ringPositionOf } from "../../../node/catalog/placement.ts";
 import { CIRCLE, firstAtOrAfter } from "../../../core/placement/ring.ts";

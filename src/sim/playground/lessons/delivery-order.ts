@@ -1,3 +1,4 @@
+// Playground lesson: "The answer before the question"
 import type { RequestAction } from "../history.ts";
 import type { Lesson, Script, Step } from "./lesson.ts";
 import type { Scene } from "./scene.ts";

@@ -1,3 +1,4 @@
+// Playground lesson: "A lease, a pause and a fencing token"
 import type { RequestAction } from "../history.ts";
 import type { Lesson, Script } from "./lesson.ts";
 import type { Scene } from "./scene.ts";

@@ -1,3 +1,4 @@
+// Playground lesson: "One difference in a thousand"
 import { ROOT } from "../../../core/merkle-comparison.ts";
 import type { MerkleTree } from "../../../core/merkle-tree.ts";
 import type { MessageView } from "../frame.ts";

@@ -1,3 +1,4 @@
+// Playground lesson: "Hinted handoff and read repair"
 import type { Lesson, Script, Step } from "./lesson.ts";
 import type { Scene } from "./scene.ts";
 import { request, task } from "./tasks.ts";

@@ -1,3 +1,4 @@
+// The list of playground lessons.
 import { activeReplication } from "./active-replication.ts";
 import { addAndRemove } from "./add-and-remove.ts";
 import { brokenLink } from "./broken-link.ts";
@@ -17,7 +18,7 @@ import { splitVote } from "./split-vote.ts";
 import { twoPhaseCommit } from "./two-phase-commit.ts";
 import type { Lesson } from "./lesson.ts";
 
-/** In the order in which they are best taken. */
+/** In the recommended order. */
 export const LESSONS: readonly Lesson[] = [
   raft,
   lostAcknowledgement,

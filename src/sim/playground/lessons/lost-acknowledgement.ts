@@ -1,3 +1,4 @@
+// Playground lesson: "The like that counts twice"
 import type { Lesson, Script } from "./lesson.ts";
 import type { Scene } from "./scene.ts";
 import { request, task } from "./tasks.ts";

@@ -1,3 +1,4 @@
+// Playground lesson: "Paxos and the value that spreads"
 import type { Lesson, Script } from "./lesson.ts";
 import type { Scene } from "./scene.ts";
 import { request, task } from "./tasks.ts";

@@ -1,6 +1,7 @@
 /**
- * Runs a lesson's script along one history, forwards only, and notes how the lesson stood when. Goals are checked at instants that
- * follow from the history alone, so frame rate and seeking have no bearing on where a step ends.
+ * Runs a lesson's script forwards along one history and records the lesson's state over time. Goals are
+ * checked at instants determined by the history alone, so frame rate and seeking do not affect where a step
+ * ends.
  */
 import type { Millis } from "../../../core/machine.ts";
 import { type Action, type Setup, type TimedAction } from "../history.ts";
@@ -13,7 +14,7 @@ import type { LessonView, Mark, Phase, StepView } from "./view.ts";
 /** In seconds as the visitor watches them, at the step's speed. */
 const CHECK_EVERY = 0.1;
 const GIVE_UP_AFTER = 90;
-/** While the visitor lets time run instead of acting. */
+/** The check interval while the visitor lets time run instead of acting. */
 const IDLE_CHECK_MS = 10;
 
 const STRAYED = {
@@ -65,7 +66,7 @@ export class Progress {
     return true;
   }
 
-  /** All checks that are due before it have been made. */
+  /** Applies an action. All checks due before it must have been made. */
   take(timed: TimedAction): void {
     this.actions.push(timed);
     const step = this.#step;
@@ -118,7 +119,7 @@ export class Progress {
   #check(step: Step): void {
     if (step.task === undefined || this.#left.length === 0) this.#checkGoal(step);
     else if (this.#isPossible(step)) {
-      // Ever more rarely, so that minutes of waiting cost little.
+      // Back off, so that minutes of waiting cost little.
       this.#nextCheck = this.time + Math.max(IDLE_CHECK_MS, Math.floor((this.time - this.#start.time) / 10));
       this.#show({ phase: "act", button: step.task.button, actions: this.#left });
     } else this.#stray("late", this.#start);
@@ -142,7 +143,7 @@ export class Progress {
 
   #stray(why: keyof typeof STRAYED, back: Mark): void {
     this.#step = null;
-    // It would go stale: the history is not followed any further.
+    // The figure would go stale, since the history is no longer followed.
     this.#figure = undefined;
     this.#show({ phase: "strayed", reason: STRAYED[why], back });
   }

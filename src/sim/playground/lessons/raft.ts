@@ -1,3 +1,4 @@
+// Playground lesson: "Raft: an election and a write"
 import type { EntryView } from "../frame.ts";
 import type { Lesson, Script } from "./lesson.ts";
 import type { Scene } from "./scene.ts";

@@ -1,3 +1,4 @@
+// Playground lesson: "Request ids or idempotent sets?"
 import type { Action } from "../history.ts";
 import type { Lesson, Script } from "./lesson.ts";
 import type { Scene } from "./scene.ts";

@@ -1,4 +1,4 @@
-/** What a lesson can see of the cluster, at the present moment of a history. */
+/** A lesson's view of the cluster at the current instant of a history. */
 import { invariant } from "../../../core/assert.ts";
 import type { Millis } from "../../../core/machine.ts";
 import type { MessageView, NodeView, OperationView, ReplicaView, ValueView } from "../frame.ts";
@@ -71,7 +71,7 @@ export class Scene {
     return nodes.every((node) => this.value(node, key) === value);
   }
 
-  /** Of replicas that merge: their hash trees have the same root. */
+  /** For merging replicas: whether their hash trees have the same root. */
   get hasConverged(): boolean {
     return new Set(this.names.map((node) => this.replica(node)?.facts["root"])).size === 1;
   }

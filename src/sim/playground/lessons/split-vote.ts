@@ -1,3 +1,4 @@
+// Playground lesson: "A split vote"
 import type { Lesson, Script } from "./lesson.ts";
 import type { Scene } from "./scene.ts";
 import { request, task } from "./tasks.ts";

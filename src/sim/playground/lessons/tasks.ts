@@ -1,4 +1,4 @@
-/** What lessons ask for, and whether an action of the visitor is that. */
+/** The tasks that lessons set, and the matching of the visitor's actions against them. */
 import type { Action, RequestAction } from "../history.ts";
 import type { Step } from "./lesson.ts";
 
@@ -14,7 +14,7 @@ export const request = (
   options: Pick<RequestAction, "requestId" | "quorum" | "timeout"> = {},
 ): RequestAction => ({ type: "request", client, node, command, ...options });
 
-/** Who sends a request, how long they wait and how they spell its verb make no difference to a lesson. */
+/** Ignores a request's sender, its timeout and the spelling of its verb. */
 export const fulfils = (done: Action, asked: Action): boolean =>
   essence(done, asked) === essence(asked, asked);
 

@@ -1,6 +1,7 @@
 /**
- * Says how a lesson stands in a playground. That depends only on the playground's history and time, so links and stepping back
- * need no state of their own. The history is followed on a second cluster, which leaves the visitor free to seek in the first.
+ * Computes a lesson's state for a playground. The state depends only on the playground's history and time, so
+ * links and stepping back need no state of their own. The history is replayed on a second cluster, which
+ * leaves the visitor free to seek in the first.
  */
 import type { Millis } from "../../../core/machine.ts";
 import type { History } from "../history.ts";

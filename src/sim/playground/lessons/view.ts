@@ -15,7 +15,7 @@ export interface LessonInfo {
 
 export interface StepView {
   readonly text: string;
-  /** What came of it, with the values that were seen; null for the present step. */
+  /** The step's outcome, with the observed values; null for the current step. */
   readonly outcome: string | null;
   /** Where in the history the step begins. */
   readonly start: Mark;
@@ -28,25 +28,28 @@ export interface Mark {
 }
 
 export interface Conclusion {
-  /** The right one of the `choices`. */
+  /** The index of the correct entry of `choices`. */
   readonly answer: number;
   readonly explanation: string;
-  /** What it means for those who use Kvorum. */
+  /** The practical consequence for users of Kvorum. */
   readonly inPractice: string;
   readonly tryNext: string;
 }
 
 export type Phase =
-  /** Time should stand still. The visitor does `actions` on the stage, or all at once by a button with this label. */
+  /**
+   * Time should stand still. The visitor does `actions` on the stage, or all at once by a button with this
+   * label.
+   */
   | { readonly phase: "act"; readonly button: string; readonly actions: readonly Action[] }
   /** Time should run. `speed`: virtual milliseconds per second at which the step is best watched. */
   | { readonly phase: "watch"; readonly speed: number }
-  /** The lesson cannot go on from here. It does once the history is cut off at `back`. */
+  /** The lesson cannot continue from here until the history is truncated at `back`. */
   | { readonly phase: "strayed"; readonly reason: string; readonly back: Mark }
   | { readonly phase: "done"; readonly conclusion: Conclusion };
 
 export type LessonView = Phase & {
-  /** Those done, then the present one. */
+  /** The completed steps, then the current one. */
   readonly steps: readonly StepView[];
   readonly figure: Figure | null;
 };
@@ -74,7 +77,10 @@ export interface RingFigure {
   }[];
 }
 
-/** A walk down two hash trees, from the root. Each level has the children of the cell that differs in the level above. */
+/**
+ * A walk down two hash trees, from the root. Each level has the children of the cell that differs in the
+ * level above.
+ */
 export interface TreeFigure {
   readonly kind: "tree";
   readonly caption: string;
