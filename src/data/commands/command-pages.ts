@@ -1,4 +1,4 @@
-/** The files that `npm run errors` makes from the descriptors of commands. */
+/** Generates files from the command descriptors, for `npm run errors`. */
 import { allCommands, publicCommands } from "./commands.ts";
 import type { CommandSpec } from "../engine/contract.ts";
 import { mergingCommand } from "../merging/commands.ts";

@@ -108,12 +108,15 @@ function indexById(specs: readonly CommandSpec[]): readonly (CommandSpec | undef
   return table;
 }
 
-/** `name` in lower case, one char per byte. Finds internal commands too: a door refuses those that start with a dot. */
+/**
+ * Looks up a command by its lower-case name (one char per byte). Also finds internal commands, which start
+ * with a dot; endpoints must reject those.
+ */
 export function findCommand(name: string): CommandSpec | undefined {
   return byName.get(name);
 }
 
-/** Where only a mistake in Kvorum itself can name one that does not exist. */
+/** Looks up a command that must exist: an unknown name is a bug in Kvorum. */
 export function commandNamed(name: string): CommandSpec {
   const spec = findCommand(name);
   invariant(spec !== undefined, `there is a command ${name}`);
@@ -128,5 +131,5 @@ export function commandById(id: number): CommandSpec | undefined {
 /** In the order of their numbers. */
 export const allCommands: readonly CommandSpec[] = [...all].sort((a, b) => a.id - b.id);
 
-/** What Redis clients may call. */
+/** The commands that Redis clients may call. */
 export const publicCommands: readonly CommandSpec[] = allCommands.filter(({ name }) => !name.startsWith("."));

@@ -52,7 +52,7 @@ function parseOptions(args: Args): { readonly replace: boolean } | Failure {
   return keyArg(args, 0) === keyArg(args, 1) ? SAME_OBJECT : { replace };
 }
 
-/** There is database 0 and no other. */
+/** Only database 0 exists. */
 function refuseDatabase(arg: Uint8Array): Failure | null {
   const database = parseInteger(arg);
   if (database === undefined) return NOT_AN_INTEGER;

@@ -55,7 +55,7 @@ function* dump(records: RecordReader, args: Args, context: ShardContext): Work {
   return body.length > BOUNDS.bytes ? TOO_LARGE : yield* seal(body);
 }
 
-/** The names of those given. IDLETIME and FREQ are for eviction, so they are only checked. */
+/** Returns the names of the given options. IDLETIME and FREQ concern eviction, so they are only validated. */
 function parseOptions(args: Args): ReadonlySet<string> | Failure {
   const given = new Set<string>();
   for (let at = 3; at < args.length; at++) {

@@ -1,6 +1,6 @@
 /**
- * OBJECT. The encodings are those Redis would most likely use: nothing here is encoded that way, but clients and people
- * look at them.
+ * OBJECT. It reports the encodings that Redis would most likely use. Nothing here is encoded that way, but
+ * clients and people look at them.
  */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { RangeRequest, RecordReader } from "../../core/records.ts";
@@ -50,7 +50,7 @@ const SUBCOMMAND_FACTS = new Map<string, SubcommandFacts>([
 const SUBCOMMANDS: Readonly<Record<string, (header: Header, context: ShardContext) => Reply>> = {
   encoding: (header, context) => binaryBytes(encodingOf(header, context)),
   freq: () => NO_FREQUENCY,
-  // Reads leave no trace.
+  // Reads are not tracked, so idle time counts from the last write.
   idletime: (header, { shard, clock }) =>
     Math.max(0, Math.floor((clock - shard.timeline.timeOf(headerVersion(header))) / 1000)),
   refcount: () => 1,

@@ -1,6 +1,7 @@
 /**
- * The steps of SCAN, HSCAN, SSCAN and RANDOMKEY over one shard. A cursor is the key or element to go on from (inclusive),
- * so a scan holds no state, survives failover, and returns everything that is there from its start to its end.
+ * Single steps of SCAN, HSCAN, SSCAN and RANDOMKEY on one shard. A cursor is the key or element to resume
+ * from (inclusive), so a scan is stateless, survives failover, and returns everything that exists throughout
+ * it.
  */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { LoadedRange, RangeRequest, RecordReader } from "../../core/records.ts";
@@ -39,13 +40,13 @@ export function stepSize(arg: Uint8Array): number | Failure {
   return count instanceof Failure ? count : Math.min(Math.max(count, 1), MOST_PER_STEP);
 }
 
-/** [where to go on, or null at the end; what was found]. */
+/** Builds the reply: [next cursor, or null at the end; the items found]. */
 function stepReply(loaded: LoadedRange | undefined, items: readonly Reply[]): Reply {
   const last = loaded?.entries.at(-1);
   return [loaded?.more === true && last !== undefined ? binaryBytes(`${last.id}\0`) : null, items];
 }
 
-/** The entries of a step that are wanted. It pauses by what their pattern has cost. */
+/** Filters the entries of a step, pausing according to the cost of pattern matching. */
 export function* matching(entries: readonly Entry[], isWanted: (entry: Entry) => boolean): Work<Entry[]> {
   const found: Entry[] = [];
   for (const entry of entries) {
@@ -55,12 +56,15 @@ export function* matching(entries: readonly Entry[], isWanted: (entry: Entry) =>
   return found;
 }
 
-/** The size of a step, unless that or its pattern is refused. Logs from before the limits have any pattern. */
+/**
+ * Returns the step size, or a failure for a bad size or pattern. Log entries that predate the limits may have
+ * any pattern.
+ */
 export function parseStep(count: Uint8Array, pattern: Uint8Array, areLimitsInForce = true): number | Failure {
   return (areLimitsInForce ? refuseGlobs([pattern]) : null) ?? stepSize(count);
 }
 
-/** A copy of a key that a new keyspace has taken over. */
+/** Whether the key is a stale copy of one that a new keyspace has taken over. */
 const isLeftOver = ({ shard }: ShardContext, key: string): boolean =>
   shard.prefixes?.stateOfId(key) === "purging";
 
@@ -96,7 +100,10 @@ function* scan(_records: RecordReader, args: Args, context: ShardContext): Work 
   );
 }
 
-/** `.hscan key from count pattern` and `.sscan key from count pattern`: a hash gives field, value, field, value, … */
+/**
+ * `.hscan key from count pattern` and `.sscan key from count pattern`. A hash yields fields and values in
+ * turn.
+ */
 function elementScan(type: CollectionType, facts: CommandFacts): CommandSpec {
   return readCommand({
     ...facts,

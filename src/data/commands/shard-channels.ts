@@ -1,4 +1,7 @@
-/** Redis keeps shard channels apart from the others. Here a mark does that: at the end of the name, as its start chooses the guarantee. */
+/**
+ * Shard channels, which Redis keeps in a separate namespace. Here a suffix marks them, because the prefix of
+ * a channel name selects its delivery guarantee.
+ */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { compileGlob } from "../engine/glob.ts";
 import { Failure } from "../../core/reply.ts";
@@ -17,7 +20,7 @@ export function compileChannelPattern(pattern: string): (channel: string) => boo
 
 /** A name of up to this length is always published. */
 const SHORT_NAME_BYTES = 256;
-/** Of a longer name, times the patterns that it is matched against. */
+/** Limit on the length of a longer name multiplied by the number of patterns it is matched against. */
 export const MAX_MATCHED_BYTES = 8 * 1024 * 1024;
 
 /** Every pattern may have to search the whole name, and a message is delivered in one piece. */

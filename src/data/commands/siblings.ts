@@ -1,6 +1,7 @@
 /**
- * `.siblings` and `.resolve`: concurrent values of merging keyspaces, and their resolution (data/merging/siblings.ts). An ordered
- * keyspace has none, and says so.
+ * `.siblings` and `.resolve` show and resolve concurrent values in merging keyspaces
+ * (data/merging/siblings.ts). These are the versions for ordered keyspaces, which have no siblings and say
+ * so.
  */
 import { CodecError } from "../../core/bytes.ts";
 import { Failure } from "../../core/reply.ts";
@@ -14,7 +15,7 @@ const NO_SIBLINGS = new Failure(
 );
 const BAD_TOKEN = new Failure("ERR invalid token: use the one that KVORUM SIBLINGS returned");
 
-/** What the reader of the siblings had seen. */
+/** Decodes a token: the causal context that the reader of the siblings had seen. */
 export function parseToken(arg: Uint8Array): CausalContext | Failure {
   try {
     return fromBytes(causalContexts, arg);
@@ -35,7 +36,7 @@ export const siblingCommands: readonly CommandSpec[] = [
     forClients: true,
     run: () => NO_SIBLINGS,
   }),
-  /** `.resolve key token value [field]`: writes the value in the place of what the token's reader had seen. */
+  /** `.resolve key token value [field]`: replaces the siblings that the token covers with the value. */
   writeCommand({
     id: 513,
     name: ".resolve",

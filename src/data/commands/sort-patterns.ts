@@ -1,4 +1,7 @@
-/** What BY and GET of SORT find for an element: `#` is the element, `weight:*` a string, `user:*->age` a field of a hash. */
+/**
+ * Resolves the BY and GET patterns of SORT: `#` is the element, `weight:*` a string, `user:*->age` a hash
+ * field.
+ */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { RecordReader } from "../../core/records.ts";
 import { Failure } from "../../core/reply.ts";

@@ -26,7 +26,7 @@ import { inPieces, type Work } from "../engine/work.ts";
 
 const TOO_LARGE = new Failure("ERR the collection is too large to be read at once");
 
-/** Sets and hashes need `loadWhole` first. Null: its type has no such form. */
+/** Reads the key's whole value; null if its type has no such form. Sets and hashes need `loadWhole` first. */
 export function* wholeValue(
   records: RecordReader,
   context: ShardContext,
@@ -55,13 +55,13 @@ export function* wholeValue(
   return { type: type === HASH ? "hash" : "set", elements };
 }
 
-/** All but its scores. */
+/** All strings of the value, without scores. */
 export function stringsOf(value: PlainValue): readonly Uint8Array[] {
   if (value.type === "string") return [value.bytes];
   return value.type === "zset" ? value.entries.map(({ member }) => member) : value.elements;
 }
 
-/** The caller has seen to it that no string is over the keyspace's limit. Null only removes the key. */
+/** Replaces the key's value; null only removes the key. The caller must have checked the size limit. */
 export function* replaceValue(
   records: RecordWriter,
   context: ShardContext,

@@ -12,7 +12,7 @@ import {
   MOST_NAME_BYTES,
 } from "../types/queue/limits.ts";
 
-/** Ends a command, which then has changed nothing. */
+/** Thrown to abort a command that has not changed anything. */
 class Refusal extends Error {
   readonly failure: Failure;
 
@@ -26,18 +26,18 @@ export function refuse(why: string | Failure): never {
   throw new Refusal(why instanceof Failure ? why : new Failure(`ERR ${why}`));
 }
 
-/** Throws what is no refusal. */
+/** Returns the failure of a `Refusal`; rethrows any other error. */
 export function failureOf(error: unknown): Failure {
   if (error instanceof Refusal) return error.failure;
   throw error;
 }
 
-/** A client's word inside an error. */
+/** Quotes a client's argument for an error message. */
 export const shown = (word: string): string => `'${word.slice(0, 64).replace(/[^ -~]/g, "?")}'`;
 
 export class Words {
   readonly #args: Args;
-  /** The key is not among them. */
+  /** Index of the next argument; starts after the key. */
   #at = 1;
 
   constructor(args: Args) {
@@ -52,7 +52,7 @@ export class Words {
     return this.#args[this.#at++] ?? refuse(`${what} needs a value`);
   }
 
-  /** In lower case. */
+  /** Reads the next argument in lower case. */
   option(): string {
     return optionName(this.bytes("an option"));
   }
@@ -62,7 +62,7 @@ export class Words {
     return next?.length === option.length && next.every((byte, i) => (byte | 0x20) === option.charCodeAt(i));
   }
 
-  /** Passes the next word if it is this option. */
+  /** Consumes the next argument if it is this option. */
   accept(option: string): boolean {
     const found = this.isAt(option);
     if (found) this.#at++;
@@ -116,7 +116,7 @@ export class Words {
     return shown(binaryString(this.#args[this.#at - 1]!.subarray(0, 64)));
   }
 
-  /** One job at a time, to the end or to the option `until`. */
+  /** Applies `read` repeatedly, up to the end or to the option `until`. */
   rest<T>(read: (words: Words) => T, until?: string): T[] {
     const all: T[] = [];
     while (this.more) {

@@ -22,7 +22,7 @@ export function integerArg(arg: Uint8Array): Int | Failure {
   return parseInteger(arg) ?? NOT_AN_INTEGER;
 }
 
-/** An integer clamped to ±(2^53-1): for offsets and counts. */
+/** Parses an offset or count, clamped to ±(2^53-1). */
 export function offsetArg(arg: Uint8Array): number | Failure {
   const value = parseInteger(arg);
   return value === undefined ? NOT_AN_INTEGER : clampToSafe(value);
@@ -35,7 +35,7 @@ export function signedCountArg(arg: Uint8Array): number | Failure {
   return value === LONG_MIN ? outsideRange(`-${LONG_MAX}`, `${LONG_MAX}`) : clampToSafe(value);
 }
 
-/** A count that may not be negative; `otherwise` is the answer to everything else. */
+/** Parses a non-negative count; any other argument yields `otherwise`. */
 export function countArg(arg: Uint8Array, otherwise: Failure = NOT_POSITIVE): number | Failure {
   const value = parseInteger(arg);
   return value === undefined || value < 0 ? otherwise : clampToSafe(value);
@@ -46,7 +46,7 @@ export function failureOrNull(parsed: unknown): Failure | null {
   return parsed instanceof Failure ? parsed : null;
 }
 
-/** An arity counts the name. */
+/** Checks an argument count against an arity, which includes the command name. */
 export function admitsArguments(arity: number, count: number): boolean {
   return arity >= 0 ? count + 1 === arity : count + 1 >= -arity;
 }

@@ -1,4 +1,7 @@
-/** Commands that wait, such as LOCK.ACQUIRE … BLOCK. A shard never waits: the node repeats attempts (`core/key-waits.ts`). */
+/**
+ * Blocking commands, such as LOCK.ACQUIRE … BLOCK. A shard never blocks: the node retries
+ * (`core/key-waits.ts`).
+ */
 import type { NotYet } from "../../core/key-waits.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Reply } from "../../core/reply.ts";
@@ -9,24 +12,35 @@ export interface NamedCall {
   readonly args: readonly Uint8Array[];
 }
 
-/** How one call waits for its keys. In a transaction nothing waits: there the command's own `run` answers. */
+/**
+ * Describes how a call blocks on its keys. Inside a transaction nothing blocks, and the command's `run`
+ * replies.
+ */
 export interface Blocking {
   /** Infinity: for ever. */
   readonly timeout: Millis;
-  /** Those whose changes it waits for, in any shards. Default: all keys of the call. */
+  /** The keys to watch for changes, in any shards. Default: all keys of the call. */
   readonly keys?: readonly Uint8Array[];
-  /** What is sent. Default: the call itself. */
+  /** The command sent on each attempt. Default: the call itself. */
   readonly attempt?: NamedCall;
-  /** Calls that wait for the same thing; null if no other does. Default: the command's name. */
+  /** Groups calls that wait for the same thing; null if the call waits alone. Default: the command's name. */
   readonly line?: string | null;
-  /** An attempt with an unknown outcome may be followed by another one. Otherwise it is a write, which the node sends in a session until it knows. */
+  /**
+   * Whether an attempt with an unknown outcome may be retried. If not, it is a write that the node resends in
+   * a session until the outcome is known.
+   */
   readonly repeatable: boolean;
-  /** Null: this reply ends the wait. Like the following, it is never given a failure. */
+  /**
+   * Returns null if this reply ends the wait. Neither this method nor those below are called with a failure.
+   */
   notYet(reply: Reply): NotYet | null;
-  /** What is sent from now on, after a reply that did not end the wait. Default: the same again. */
+  /** The command for later attempts, after a reply that did not end the wait. Default: unchanged. */
   next?(reply: Reply): NamedCall;
-  /** What the caller is told for the last reply, also at the deadline. Default: that reply. */
+  /** Converts the last reply for the caller, also on timeout. Default: that reply. */
   answer?(reply: Reply): Reply;
-  /** Gives back what the last reply stands for: a place in a line at the deadline, or what was won for a caller who has left. */
+  /**
+   * Releases what the last reply acquired: a wait-queue entry on timeout, or a grant whose caller has
+   * disconnected.
+   */
   undo?(reply: Reply): NamedCall | null;
 }

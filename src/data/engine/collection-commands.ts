@@ -1,4 +1,7 @@
-/** Descriptors of commands on one collection: the arguments are parsed, the key is opened, and a write saves it unless it is refused. */
+/**
+ * Descriptor helpers for commands on one collection. They parse the arguments, open the key and, for a
+ * successful write, save it.
+ */
 import type { RecordReader, RecordWriter } from "../../core/records.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import { countArg, failureOrNull } from "./arguments.ts";

@@ -1,7 +1,7 @@
 /**
- * What a data type is to the rest of Kvorum: a set of commands, each a deterministic function of the shard's records,
- * its arguments and a context that was fixed before the command was ordered. Every replica runs the same commands in the
- * same order and gets the same records and the same replies.
+ * The interface between data types and the rest of Kvorum. A type is a set of commands, each a deterministic
+ * function of the shard's records, its arguments and a context fixed before the command was ordered. Every
+ * replica runs the same commands in the same order, and so gets the same records and replies.
  */
 import type { LoadedRange, RangeRequest, RecordReader, RecordWriter } from "../../core/records.ts";
 import type { Failure, Reply } from "../../core/reply.ts";
@@ -14,23 +14,28 @@ import type { Plan } from "../shard/transactions/plans.ts";
 /** Arguments of a command without its name. Views: a command that stores one copies it. */
 export type Args = readonly Uint8Array[];
 
-/** Fixed by the proposer before the command is ordered, or by the order itself. Nothing else may influence a command. */
+/** Inputs fixed by the proposer or by the position in the log. No other input may influence a command. */
 export interface CommandContext {
-  /** The shard's log time in wall-clock milliseconds, whole and the same on every replica. Only `.rewind` sets it back. */
+  /**
+   * The shard's log time: whole wall-clock milliseconds, equal on all replicas. Only `.rewind` sets it back.
+   */
   readonly time: number;
   /** Uniform in [0, 1), from a seed in the log. */
   random(): number;
-  /** Grows with every command of the shard: the key's new version, and the identity of a collection created by it. */
+  /**
+   * The shard's command number. It becomes the key's new version, and the id of a collection that the command
+   * creates.
+   */
   readonly version: number;
   /** A value that grows beyond this many bytes is refused. */
   readonly maxValueBytes: number;
-  /** What `ranges` asked for, in that order. */
+  /** The ranges that `ranges` requested, in that order. */
   readonly loaded: readonly LoadedRange[];
   /** Tells the host that a key expires at this time (milliseconds). */
   noteExpiry(at: number): void;
 }
 
-/** What a command is told of that names what to do by its first argument, such as CLIENT LIST. */
+/** Metadata of a subcommand, such as CLIENT LIST. */
 export interface SubcommandFacts {
   /** Counts the command's name and its own; negative means "at least". */
   readonly arity: number;
@@ -45,63 +50,92 @@ export interface SubcommandFacts {
 export type KeyFlags =
   `${"RO" | "RW" | "OW" | "RM"}${"" | " access"}${"" | " update" | " insert" | " delete"}`;
 
-/** What the first argument of EVAL, EVALSHA and FCALL is. */
+/** How the first argument of EVAL, EVALSHA and FCALL names the script. */
 export type ScriptNaming = "script" | "sha1" | "function";
 
-/** Answers the script's own reply and then its other effects, or why it did not start. */
+/** Returns the script's reply followed by its other effects, or the reason why it did not start. */
 type ScriptTask = (
   records: RecordWriter,
   args: Args,
   context: CommandContext,
 ) => Task<readonly Reply[] | Failure>;
 
-/** What most commands leave out of their descriptor; `define.ts` has the defaults. */
+/** Optional parts of a command descriptor; `define.ts` has the defaults. */
 export interface CommandTraits {
   /** The arguments, such as `key [NX|XX] [EX seconds] member [member ...]`. Every public command has it. */
   readonly syntax: string;
   /** `since`: the version of Redis that introduced it; null for Kvorum's own. Every public command has it. */
   readonly doc: readonly [group: string, since: string | null, summary: string] | undefined;
-  /** One for each key; the last holds for all further keys. Default: `RO access`, or `RW access update` for a write. */
+  /**
+   * Flags for each key; the last entry also applies to further keys. Default: `RO access`, or `RW access
+   * update` for a write.
+   */
   readonly keyFlags: readonly KeyFlags[];
   /** How replies are merged when the keys lie in several shards and each shard does its part alone. */
   readonly acrossShards: "sum" | "array" | undefined;
-  /** How it is done as a transaction when its keys lie in several shards. Every command with several keys has it; `acrossShards` implies one. */
+  /**
+   * Plans the command as a transaction when its keys are in several shards. Every multi-key command has a
+   * plan; `acrossShards` implies one.
+   */
   readonly apart: ((args: Args) => Plan) | undefined;
-  /** The keyspace notification for a key that it changes. One that it removes gets `del`, unless a rule says otherwise. */
+  /** The keyspace notification for a changed key. A removed key gets `del`, unless a rule overrides that. */
   readonly event: KeyEventName | EventRule | undefined;
-  /** Why keyspaces that merge refuse it, or some of its arguments. They also refuse whatever `merging/` does not implement. */
+  /**
+   * Why merging keyspaces reject the command or some of its arguments. They also reject any command that
+   * `merging/` does not implement.
+   */
   readonly cannotMerge: string | ((args: Args) => string | null) | undefined;
-  /** Adds to the arguments, at the Redis port, what replicas must not look up each for itself. They have not been validated. */
+  /**
+   * Runs at the Redis endpoint, before validation, and adds to the arguments whatever replicas must not look
+   * up individually.
+   */
   readonly resolve: ((args: Args, now: number) => Args) | undefined;
   readonly subcommands: ReadonlyMap<string, SubcommandFacts> | undefined;
   /** May answer an array of pairs, which RESP2 shows flat. Its other replies hold no arrays in arrays. */
   readonly pairs: boolean;
-  /** Makes room, or is needed in order to: taken on a nearly full disk. */
+  /** The command frees space, or is needed to free it, so it is accepted on a nearly full disk. */
   readonly frees: boolean;
-  /** Hands out something that must never be handed out twice: not acknowledged by a primary alone. */
+  /**
+   * The command issues something that must never be issued twice, so a primary may not acknowledge it alone.
+   */
   readonly lasting: boolean;
-  /** If it fails, nothing of the transaction that contains it happens. */
+  /** If the command fails, the enclosing transaction is aborted. */
   readonly guard: boolean;
-  /** How it waits, if these arguments ask for that. Only their number has been checked. `newWaiter` makes a name that no other has. */
+  /**
+   * Describes how the command blocks, if these arguments ask for it. Only their count has been checked.
+   * `newWaiter` returns a unique name.
+   */
   readonly blocking: ((args: Args, newWaiter: () => string) => Blocking | null) | undefined;
-  /** It calls a script: the node orders `.script` in its place. */
+  /** Set if the command calls a script; the node proposes `.script` instead. */
   readonly script: ScriptNaming | undefined;
-  /** Whether it reads keys that these arguments do not name. Then it too is ordered as `.script`, which claims the whole shard. */
+  /**
+   * Whether the command reads keys that these arguments do not name. If so, it is also proposed as `.script`,
+   * which claims the whole shard.
+   */
   readonly undeclaredKeys: ((args: Args) => boolean) | undefined;
-  /** Of `.script`, in place of `run`. It may touch any key of its shard, and takes a command number for each command that it calls. */
+  /**
+   * Replaces `run` for `.script`, which may touch any key of its shard and takes a command number for each
+   * command that it calls.
+   */
   readonly task: ScriptTask | undefined;
   /** The typed client may send it. Default: true for public commands. */
   readonly forClients: boolean;
-  /** Changes nothing that a user wrote: left out of the report of lost writes. */
+  /** The command changes no user data, so the report of lost writes omits it. */
   readonly housekeeping: boolean;
-  /** The first version of the protocol between nodes that knows it: refused while a member runs an older one. */
+  /**
+   * The first peer protocol version that supports the command. It is rejected while any member runs an older
+   * one.
+   */
   readonly peerVersion: number;
 }
 
 interface CommandBase extends CommandTraits {
   /** Lower case, as Redis names it, or `family.verb`; internal ones start with a dot. */
   readonly name: string;
-  /** Stands for the name in the log. Never changed, never given to another command: `data/commands/command-ids.test.ts` has the ranges. */
+  /**
+   * Identifies the command in the log. Never changed or reused; `data/commands/command-ids.test.ts` lists the
+   * ranges.
+   */
   readonly id: number;
   /** As in Redis' COMMAND: counts the name; negative means "at least". */
   readonly arity: number;
@@ -111,7 +145,7 @@ interface CommandBase extends CommandTraits {
   keys(args: Args): readonly number[];
   /** Refuses malformed arguments before the command is ordered. Arity has been checked. */
   validate?(args: Args): Failure | null;
-  /** What has to be loaded before `run`. Most commands need nothing and run without leaving their turn. */
+  /** The ranges to load before `run`. Most commands need none and run synchronously. */
   ranges?(records: RecordReader, args: Args, context: CommandContext): readonly RangeRequest[];
 }
 

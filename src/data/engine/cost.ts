@@ -1,9 +1,10 @@
 /**
- * What a command may cost in work, bytes written and reply, and the limits on all three. Every descriptor states its
- * cost, `meter.ts` counts and enforces it, and `data/commands/cost.test.ts` holds every command to it.
+ * The cost model of commands (work, bytes written, reply size) and its limits. Every descriptor declares its
+ * cost, `meter.ts` measures and enforces it, and `data/commands/cost.test.ts` checks every command against
+ * it.
  *
- * The limits and the prices in `meter.ts` decide which writes are refused, so they are part of the log's meaning: they
- * hold from `COSTS_VERSION` on, and changing one needs a new cluster version.
+ * These limits and the prices in `meter.ts` decide which writes are rejected, so they are part of the log's
+ * semantics: they apply from `COSTS_VERSION` on, and changing one needs a new cluster version.
  */
 import { MAX_VALUE_BYTES } from "../../core/sizes.ts";
 
@@ -31,34 +32,44 @@ export interface Cost {
    * - `values`: many stored values or elements; refused beyond `MAX_REPLY_BYTES`.
    */
   readonly reply: "small" | "value" | "values";
-  /** Where only an option asks for a stored value: whether these arguments have it. If not, the reply is small. */
+  /**
+   * For commands that return a stored value only with an option: whether these arguments have it. If not, the
+   * reply is small.
+   */
   readonly asksForValue?: (args: readonly Uint8Array[]) => boolean;
 }
 
-/** The cluster version from which the limits hold for what is in the log. Reads outside the log are always bounded. */
+/**
+ * The cluster version from which the limits apply to log entries. Reads outside the log are always limited.
+ */
 export const COSTS_VERSION = 5;
 
-/** Of a command or a transaction, in steps. A step is one access to a record, or about a microsecond of computing. */
+/**
+ * Work limit of a command or transaction, in steps. A step is one record access, or about a microsecond of
+ * CPU.
+ */
 export const MAX_WORK = 30_000_000;
 
-/** Of what a node computes from operands in several shards, which it does in one piece. */
+/** Work limit for a node's computation on operands from several shards, which cannot pause. */
 export const MAX_UNPAUSED_WORK = 4_000_000;
 
-/** Of the collections that one command loads whole. */
+/** Size limit for the collections that one command loads in full. */
 export const MAX_LOADED_BYTES = 256 * MIB;
 
-/** Of a command or a transaction, with `ELEMENT_BYTES` for each element. */
+/** Reply size limit of a command or transaction, counting `ELEMENT_BYTES` per element. */
 export const MAX_REPLY_BYTES = 256 * MIB;
 export const ELEMENT_BYTES = 32;
 
-/** Of the replies of a transaction together: short elements take far more memory than `ELEMENT_BYTES`. */
+/**
+ * Element limit for all replies of a transaction: short elements take far more memory than `ELEMENT_BYTES`.
+ */
 export const MAX_REPLY_ELEMENTS = 3_000_000;
 
-/** What the commands of a transaction may write beyond their arguments, with `RECORD_BYTES` for each record. */
+/** Limit on what a transaction writes beyond its arguments, counting `RECORD_BYTES` per record. */
 export const MAX_WRITTEN_BYTES = 256 * MIB;
 export const RECORD_BYTES = 64;
 
-/** Of replies and such writes in one log entry, all of which a replica holds in memory at once. */
+/** Limit on the replies and such writes of one log entry, which a replica holds in memory all at once. */
 export const MAX_ENTRY_BYTES = 512 * MIB;
 
 /** Whether a short command may write much. */
@@ -68,7 +79,7 @@ export const amplifiesWrites = ({ written }: Cost): boolean =>
 export const hasSmallReply = ({ reply, asksForValue }: Cost, args: readonly Uint8Array[]): boolean =>
   reply === "small" || asksForValue?.(args) === false;
 
-/** An upper estimate, from the descriptor and the arguments alone, of the bytes that a command adds to its shard. */
+/** Upper bound on the bytes that a command adds to its shard, from the descriptor and arguments alone. */
 export function maxBytesWritten(
   { written }: Cost,
   args: readonly Uint8Array[],

@@ -1,4 +1,7 @@
-/** A command's descriptor: all that is known of it, written where it is implemented. `contract.ts` explains the fields. */
+/**
+ * Builds command descriptors, which hold all metadata next to the implementation. `contract.ts` explains the
+ * fields.
+ */
 import type { RangeRequest, RecordReader, RecordWriter } from "../../core/records.ts";
 import type { Failure, Reply } from "../../core/reply.ts";
 import type { Args, CommandTraits, ReadCommand, WriteCommand } from "./contract.ts";
@@ -8,7 +11,7 @@ import type { ShardContext } from "./shard-state.ts";
 import type { Work } from "./work.ts";
 import { keyByKey } from "../shard/transactions/plans.ts";
 
-/** What tells apart commands that share an implementation. */
+/** The metadata that distinguishes commands which share an implementation. */
 export interface CommandFacts extends Partial<CommandTraits> {
   readonly id: number;
   readonly name: string;
@@ -28,7 +31,10 @@ interface ReadDefinition extends Definition {
 }
 
 interface WriteDefinition extends Definition {
-  /** Which keys are checked not to be protected before `run`, counted as `keyFlags` are. Default: those that it overwrites or removes. */
+  /**
+   * Which keys are checked for protection before `run`, indexed like `keyFlags`. Default: those that the
+   * command overwrites or removes.
+   */
   readonly destroys?: readonly boolean[];
   readonly run: (records: RecordWriter, args: Args, context: ShardContext) => Reply | Work;
 }
@@ -45,7 +51,7 @@ export function writeCommand(definition: WriteDefinition): WriteCommand {
   return complete("write", { ...definition, run: sparingProtectedKeys(run, keys, destroys) }) as WriteCommand;
 }
 
-/** Every field, always in this order: the hot path sees objects of one shape. */
+/** Sets every field in a fixed order, so that the hot path sees objects of one shape. */
 function complete(access: "read" | "write", given: ReadDefinition | WriteDefinition) {
   return {
     access,
@@ -92,7 +98,7 @@ export const allKeys = (args: Args): readonly number[] => (args.length === 1 ? F
 /** Key, value, key, value, … */
 export const everyOtherKey = (args: Args): readonly number[] => every(2, args);
 
-/** Asked for several times on a command's way, and some name a hundred thousand. */
+/** Key positions are requested several times per command, and a command may name 100,000 keys. */
 function every(step: number, { length }: Args): readonly number[] {
   const positions: number[] = [];
   for (let at = 0; at < length; at += step) positions.push(at);

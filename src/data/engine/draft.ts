@@ -1,9 +1,12 @@
-/** One command's changes to the element space of a key. They reach the shard together, or not at all: after a refusal, and in a read. */
+/**
+ * Buffers one command's changes to a key's element space. They are applied atomically, or discarded after a
+ * failure or a read.
+ */
 import { invariant } from "../../core/assert.ts";
 import type { RecordReader, RecordWriter } from "../../core/records.ts";
 import { endsPiece, PIECE } from "./work.ts";
 
-/** A record that may change several times in a command, and is encoded once. */
+/** A record that may change several times in a command and is encoded once. */
 interface Encodable {
   encode(): Uint8Array;
 }
@@ -11,7 +14,9 @@ interface Encodable {
 type Value = Uint8Array | Encodable;
 
 export class Draft {
-  /** Records in the space. Callers say whether a record is new, which spares a look-up on disk for each. */
+  /**
+   * Number of records in the space. Callers say whether a record is new, which saves a disk look-up for each.
+   */
   size: number;
   readonly #records: RecordReader;
   readonly #space: string;

@@ -1,7 +1,4 @@
-/**
- * Collections as a whole: what has to be loaded to read one, and how far that goes. Reading a whole collection is bounded;
- * beyond the bound a client pages through it with SSCAN or HSCAN.
- */
+/** Loads whole collections, up to a size limit. Beyond the limit a client must page with SSCAN or HSCAN. */
 import { binaryBytes } from "../../core/bytes.ts";
 import type { LoadedRange, LoadedRecord, RangeRequest, RecordReader } from "../../core/records.ts";
 import { Failure } from "../../core/reply.ts";

@@ -1,11 +1,11 @@
-/** From "EX 10" and its like to the moment at which a key expires. */
+/** Converts options such as "EX 10" to an absolute expiry time. */
 import type { Failure } from "../../core/reply.ts";
 import { invalidExpireTime, NOT_AN_INTEGER } from "./failures.ts";
 import { clampToSafe, LONG_MAX, LONG_MIN, parseInteger } from "./numbers.ts";
 
 export interface ExpiryUnit {
   readonly seconds: boolean;
-  /** Since 1970, rather than from now on. */
+  /** Whether the time counts from 1970 rather than from now. */
   readonly absolute: boolean;
 }
 
@@ -20,8 +20,8 @@ export const EXPIRY_UNITS = {
 const EASY = 8e12;
 
 /**
- * The expiry time in milliseconds that EXPIRE and its like mean, possibly in the past; times beyond 2^53-1 become that.
- * `now` is the log time. The failure names `command`, as Redis does.
+ * The expiry time in milliseconds for EXPIRE and its variants. It may be in the past, and is clamped to
+ * 2^53-1. `now` is the log time. The failure names `command`, as Redis does.
  */
 export function expireMoment(
   arg: Uint8Array,
@@ -40,7 +40,10 @@ export function expireMoment(
   return clampToSafe(moment);
 }
 
-/** The same for the options of SET and GETEX, which admit no time before 1970 and no negative duration. */
+/**
+ * Like `expireMoment`, for the options of SET and GETEX, which allow no time before 1970 and no negative
+ * duration.
+ */
 export function positiveExpireMoment(
   arg: Uint8Array,
   unit: ExpiryUnit,

@@ -1,4 +1,4 @@
-/** Error replies: with Redis 7.0's own texts, and for the rows of Kvorum's table. Those that never vary are shared. */
+/** Error replies, with Redis 7.0's texts or from Kvorum's error table. Constant replies are shared. */
 import { Failure } from "../../core/reply.ts";
 import { ERRORS, type ErrorCode, hintFor } from "../../core/errors.ts";
 
@@ -45,7 +45,7 @@ export function quoted(word: string): string {
   return untilNul(word).replace(/[\r\n]/g, " ");
 }
 
-/** The same where the word ends the error: Redis trims line breaks there. */
+/** Like `quoted`, for a word at the end of the error, where Redis trims line breaks. */
 export function quotedAtEnd(word: string): string {
   return quoted(untilNul(word).replace(/[\r\n]+$/, ""));
 }
@@ -55,7 +55,7 @@ export function untilNul(word: string): string {
   return end < 0 ? word : word.slice(0, end);
 }
 
-/** Where Redis has a prefix for the same thing, clients know it already. */
+/** Errors with a Redis equivalent use Redis' prefix, which clients already know. */
 const PREFIXES: Partial<Record<ErrorCode, string>> = {
   "bad-request": "ERR",
   "wrong-type": "WRONGTYPE",
@@ -67,7 +67,9 @@ const PREFIXES: Partial<Record<ErrorCode, string>> = {
   "too-large": "ERR",
 };
 
-/** How errors of Kvorum look to a Redis client: an upper-case prefix, the sentence, whether it is definite, and what to do. */
+/**
+ * Formats a Kvorum error for Redis clients: upper-case prefix, message, whether it is definite, and a hint.
+ */
 export function failureReply(code: ErrorCode, detail = "", ownHint?: string): Failure {
   const row = ERRORS[code];
   const text = detail === "" ? row.sentence : detail;
@@ -77,8 +79,8 @@ export function failureReply(code: ErrorCode, detail = "", ownHint?: string): Fa
 }
 
 /**
- * For a refusal that a shard may remember as the reply to a request. Replicas of all versions must store the same
- * bytes, so it ends with the row's hint; `hintOf` replaces that where it is not true.
+ * A failure that a shard may store as the reply to a request. Replicas of all versions must store the same
+ * bytes, so it ends with the error table's hint; `hintOf` replaces the hint where it does not apply.
  */
 export const storedFailure = (code: ErrorCode, detail: string): Failure =>
   failureReply(code, detail, ERRORS[code].hint);

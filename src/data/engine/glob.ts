@@ -1,9 +1,9 @@
 /**
  * Redis' glob patterns (util.c, stringmatchlen): `*`, `?`, `[a-z]`, `[^a]`, `\x`.
  *
- * Stars cut a pattern into parts of fixed length. The first and the last have their places; each other one is searched
- * for behind the one before, by shift-and (Baeza-Yates and Gonnet 1992). Nothing backtracks, so a pattern that
- * `refuseGlobs` admits takes time linear in the text.
+ * Stars split a pattern into fixed-length parts. The first and last are anchored; each other part is searched
+ * for after the previous one, by shift-and (Baeza-Yates and Gonnet 1992). There is no backtracking, so a
+ * pattern that `refuseGlobs` accepts takes time linear in the text.
  */
 import { binaryString } from "../../core/bytes.ts";
 import { Failure } from "../../core/reply.ts";
@@ -11,10 +11,10 @@ import { charge } from "./work.ts";
 
 /** Enough for the longest key with every byte escaped. */
 export const MAX_PATTERN_BYTES = 256 * 1024;
-/** Of all patterns of a command, each with `PATTERN_OVERHEAD_BYTES`. */
+/** Limit on all patterns of a command, counting `PATTERN_OVERHEAD_BYTES` for each. */
 const MAX_TOTAL_BYTES = 4 * 1024 * 1024;
 const PATTERN_OVERHEAD_BYTES = 16;
-/** Of a part between two stars: the search takes a step for each 32 of them, at each byte of the text. */
+/** Limit on a part between two stars: the search takes one step per 32 tokens at each byte of the text. */
 export const MAX_SEARCHED_TOKENS = 512;
 
 const tooLong = (what: string): Failure =>
@@ -56,7 +56,10 @@ export function refuseGlobs(patterns: readonly Uint8Array[]): Failure | null {
   return null;
 }
 
-/** Pattern and texts are binary strings. As in Redis, only the pattern `*` and the empty one match the empty text. */
+/**
+ * Compiles a pattern. Pattern and texts are binary strings. As in Redis, only `*` and the empty pattern match
+ * the empty text.
+ */
 export function compileGlob(pattern: string): (text: string) => boolean {
   if (pattern === "*") return () => true;
   const glob = parse(pattern);
@@ -154,7 +157,10 @@ function parse(pattern: string): Glob {
   return glob;
 }
 
-/** Fills `bits` from the class that starts at `from`; returns where its closing bracket or the last byte is. */
+/**
+ * Fills `bits` from the class that starts at `from`. Returns the index of its closing bracket, or of the last
+ * byte.
+ */
 function readClass(pattern: string, from: number, bits: Int32Array): number {
   const negated = pattern[from] === "^";
   let at = negated ? from + 1 : from;

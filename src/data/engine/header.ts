@@ -1,6 +1,7 @@
 /**
- * The layout of a key's header record and the names of the spaces; data/RECORDS.md is the specification. Headers are read in
- * place: the functions take the record itself, so that a GET parses two bytes and copies nothing.
+ * The layout of a key's header record, and the names of the record spaces (specified in data/RECORDS.md).
+ * Headers are read in place: the functions take the record itself, so a GET parses two bytes and copies
+ * nothing.
  */
 import { binaryBytes } from "../../core/bytes.ts";
 import { allocate } from "./slab.ts";
@@ -15,7 +16,7 @@ export const LOCK = 7;
 export const QUEUE = 9;
 export const LEDGER = 10;
 export const DIRECTORY = 11;
-/** Whatever has a space of its own. */
+/** The types that have their own element space. */
 export type CollectionType =
   | typeof HASH
   | typeof SET
@@ -58,17 +59,17 @@ export function headerType(header: Header): number {
   return header[0]! & TYPE_MASK;
 }
 
-/** By the first byte of a header: a string without an expiry, so that nothing else belongs to the key. */
+/** Whether a header's first byte denotes a string without an expiry, which has no other records. */
 export function isPlainString(firstByte: number): boolean {
   return firstByte === STRING;
 }
 
-/** Its key is a part of the fences that it gives out. */
+/** Whether the key issues fencing tokens. Its name is part of each fence. */
 export function givesFences(header: Header): boolean {
   return headerType(header) === LOCK || headerType(header) === DIRECTORY;
 }
 
-/** As TYPE answers. */
+/** The type's name in the reply of TYPE. */
 export function typeName(header: Header): string {
   return TYPE_NAMES[headerType(header)] ?? "unknown";
 }
@@ -176,7 +177,7 @@ export function keySpaceOf(epoch: number): string {
   return `k${u32(epoch)}`;
 }
 
-/** Of any epoch. */
+/** Whether this is the key space of any epoch. */
 export function isKeySpace(space: string): boolean {
   return space.length === 5 && space.startsWith("k");
 }

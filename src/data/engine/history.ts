@@ -1,7 +1,7 @@
 /**
- * What a shard changed lately, for those who watch it. Not part of the state: it is kept in memory, within bounds, and begins
- * anew when the state was loaded or installed. The revisions are the shard's command numbers, so that one event has the same
- * revision on every replica, and who has seen everything up to a revision can go on at another one.
+ * Recent changes of a shard, for watchers. The history is not replicated state: it is bounded, kept in
+ * memory, and restarts when the state is loaded or installed. Revisions are the shard's command numbers, so
+ * an event has the same revision on every replica and a watcher can resume at another one.
  *
  * ```
  *        start                          revision
@@ -9,17 +9,18 @@
  *          └─ everything after it is here    └─ everything up to it is done
  * ```
  *
- * After a restart the start is the version of the state in the store; what is applied from the log after it is remembered as
- * it was the first time.
+ * After a restart, `start` is the version of the stored state; replaying the log records the later events
+ * again.
  *
- * Every write comes by here, and hardly any is ever watched: so events are bytes in blocks, and objects only for those who
- * read. As objects that live for some thousand writes they cost the garbage collector more than everything else in a write.
+ * Every write passes through here and few are ever watched, so events are stored as bytes in blocks and
+ * decoded only for readers. As objects that survive a few thousand writes, they would cost more in garbage
+ * collection than all the rest of a write.
  */
 import { binaryString } from "../../core/bytes.ts";
 import { bodyOffset, copyOf, type Header, isCollection, readU32, stringValue, writeU32 } from "./header.ts";
 import type { Crossing } from "../../core/crossings.ts";
 
-/** How a key came to be changed, for those who ask for it. */
+/** The cause of a key's change, for watchers that request it. */
 export interface ChangeCause {
   /** The number of the last command that changed it. */
   readonly command: number;
@@ -39,23 +40,23 @@ export type KeyChange =
   | { readonly kind: "delete" | "expire"; readonly key: string; readonly cause?: ChangeCause }
   | { readonly kind: "flush" };
 
-/** What one operation (a command or a transaction) changed, each key once: as it was in the end. */
+/** The changes of one operation (a command or a transaction): the final state of each changed key. */
 export interface ChangeEvent {
   readonly revision: number;
   readonly changes: readonly KeyChange[];
 }
 
-/** Looked at with every event: they may change. */
+/** Size limits of the history. They are read on every event, so they may change. */
 export interface HistoryLimits {
   /** Memory of all events; at most two blocks more. */
   readonly bytes: number;
-  /** Changes in all events. */
+  /** Number of changes in all events. */
   readonly changes: number;
 }
 
 export const DEFAULT_HISTORY_LIMITS: HistoryLimits = { bytes: 4 * 1024 * 1024, changes: 10_000 };
 
-/** A longer value is not remembered: only that the key was set. */
+/** Longer values are not kept; the event only records that the key was set. */
 export const MOST_VALUE_BYTES = 64 * 1024;
 
 /** An event that would take more than this share of the history is remembered without values. */
@@ -79,9 +80,12 @@ const CHANGE_HEADER_BYTES = 14;
 const FLUSH_BYTES = CHANGE_HEADER_BYTES;
 
 /**
+ * A block of encoded events.
+ *
  * ```
- * event   = bytes of all that follows u32 | revision varint | count varint | change × count
- * change  = kind u8 | (not of a flush:) cause varint | key length varint | key | (of setWithHeader:) header length varint | header
+ * event  = bytes of all that follows u32 | revision varint | count varint | change × count
+ * change = kind u8 | (not of a flush:) cause varint | key length varint | key
+ *          | (of setWithHeader:) header length varint | header
  * ```
  */
 interface Block {
@@ -89,34 +93,44 @@ interface Block {
   length: number;
   /** The revision of its last event. */
   last: number;
-  /** In those of its events that are remembered. */
+  /** Number of changes in the block's retained events. */
   changes: number;
 }
 
 export class History {
   readonly #limits: HistoryLimits;
   #blocks: Block[] = [];
-  /** Where the oldest event stands in the first block. */
+  /** Offset of the oldest event in the first block. */
   #head = 0;
   #bytes = 0;
   #changes = 0;
-  /** Of the operation under way, in the order of each key's last change; a header: it was set. */
+  /**
+   * Changes of the current operation, ordered by each key's last change. A header means that the key was set.
+   */
   readonly #pending = new Map<string, Header | "delete" | "expire">();
-  /** Of each pending key: the command that changed it last, twice its number, and 1 more if the key was given a time to live. */
+  /**
+   * For each pending key: twice the number of the command that last changed it, plus 1 if it was given a time
+   * to live.
+   */
   readonly #causes = new Map<string, number>();
-  /** Most operations change one key by setting it: that one needs no map. Never set while `#pending` has anything. */
+  /**
+   * Fast path for operations that set a single key, which need no map. Unused while `#pending` is not empty.
+   */
   #onlyKey = "";
   #onlyHeader: Header | null = null;
   #onlyCause = 0;
-  /** The command that is being done. */
+  /** The id of the running command. */
   command = 0;
   #flushed = false;
-  /** The operation under way has changed more than there is room for: all will be forgotten with it. */
+  /** The current operation changed more than fits, so the whole history will be dropped with it. */
   #overflows = false;
   /** The changes of a script that may yet be undone. */
   #heldBack: [key: string, state: Header | "delete" | "expire", cause: number][] | null = null;
   readonly #crossings: Crossing[] = [];
-  /** The revisions between `after` and `before` were skipped here: whoever holds one has it from another history. */
+  /**
+   * Revisions between `after` and `before` were skipped here; a watcher that has one got it from another
+   * history.
+   */
   readonly #gaps: { readonly after: number; readonly before: number }[] = [];
   #start = 0;
   #revision = 0;
@@ -131,13 +145,16 @@ export class History {
     return this.#start;
   }
 
-  /** From where a watcher at this revision can go on. If that is later, it has to read the state anew. */
+  /**
+   * The revision from which a watcher at this revision can resume. If it is later, the watcher must reread
+   * the state.
+   */
   startFor(revision: number): number {
     const gap = this.#gaps.find(({ after, before }) => after < revision && revision < before);
     return Math.max(this.start, gap?.before ?? 0);
   }
 
-  /** The last operation that is done. */
+  /** The revision of the last completed operation. */
   get revision(): number {
     return this.#revision;
   }
@@ -147,7 +164,7 @@ export class History {
     return this.#bytes;
   }
 
-  /** For a new history: the state is that of `revision`, and nothing is known of what came before. */
+  /** Starts an empty history at `revision`. */
   begin(revision: number): void {
     this.#start = revision;
     this.#revision = revision;
@@ -173,7 +190,7 @@ export class History {
     this.#note(key, kind, this.command * 2);
   }
 
-  /** What is noted from now on counts only if `release` keeps it. */
+  /** Buffers further changes until `release` keeps or drops them. */
   holdBack(): void {
     this.#heldBack = [];
   }
@@ -189,7 +206,7 @@ export class History {
       this.#start = Math.max(this.#start, this.#crossings.shift()!.revision);
   }
 
-  /** The operation under way leaps over the revisions between these two. */
+  /** Records that the current operation skips the revisions between these two. */
   noteGap(after: number, before: number): void {
     if (this.#gaps.push({ after, before }) > MAX_GAPS)
       this.#start = Math.max(this.#start, this.#gaps.shift()!.before);
@@ -281,7 +298,7 @@ export class History {
     this.#flushed = false;
   }
 
-  /** `most`: no less than the event will take. */
+  /** `most` is an upper bound on the event's size. */
   #write(revision: number, withValues: boolean, most: number): void {
     const block = this.#blockWithRoom(most);
     const { bytes } = block;
@@ -324,7 +341,7 @@ export class History {
     return block;
   }
 
-  /** All that writes do about the limits. Returns the memory of a block that is gone. */
+  /** The only limit enforcement on the write path. Returns the buffer of a dropped block. */
   #forgetBlocks(): Uint8Array | undefined {
     let free: Uint8Array | undefined;
     for (let oldest = this.#blocks[0]; oldest !== undefined; oldest = this.#blocks[0]) {
@@ -340,7 +357,7 @@ export class History {
     return free;
   }
 
-  /** Before anybody looks: exactly what the limits allow stays. */
+  /** Trims the history to exactly its limits before a read. */
   #trim(): void {
     while (this.#bytes > this.#limits.bytes || this.#changes > this.#limits.changes) {
       const oldest = this.#blocks[0]!;
@@ -359,8 +376,9 @@ export class History {
   }
 
   /**
-   * Events after `revision`, the oldest first, of at least one and about `bytes` at most; only what changed under `prefix`.
-   * `upTo`: everything up to there is dealt with. Only for revisions from `start` on. `causes`: with what changed the keys.
+   * Returns events after `revision`, oldest first: at least one, up to about `bytes`, and only changes under
+   * `prefix`. `upTo` is the last revision covered. `revision` must not be before `start`. `causes` includes
+   * the cause of each change.
    */
   after(
     revision: number,
@@ -401,7 +419,7 @@ export class History {
   }
 }
 
-/** What the header takes, if its value is to be carried; 0: it is not. */
+/** Size of the header if the event includes its value, otherwise 0. */
 function carriedBytes(state: Header | "delete" | "expire"): number {
   if (typeof state === "string" || isCollection(state)) return 0;
   return state.length - bodyOffset(state) <= MOST_VALUE_BYTES ? state.length : 0;

@@ -1,6 +1,6 @@
 /**
- * Keys: finding, storing and removing them, with the indexes and the counts that go with it. Every command goes
- * through here, so that the invariants of data/RECORDS.md are kept in one place.
+ * Finds, stores and removes keys, and maintains their indexes and counts. All commands go through this
+ * module, so the invariants of data/RECORDS.md are kept in one place.
  */
 import type { RecordReader, RecordWriter } from "../../core/records.ts";
 import type { ExpiryUnit } from "./expiry-time.ts";
@@ -32,7 +32,7 @@ export function findKey(records: RecordReader, context: ShardContext, key: strin
   return header === undefined || context.isDue(expireAt(header)) ? undefined : header;
 }
 
-/** The same for a command that writes: a key that is due is really removed first. */
+/** Like `findKey`, for writes: an expired key is physically removed first. */
 export function findKeyToWrite(
   records: RecordWriter,
   context: ShardContext,
@@ -44,12 +44,12 @@ export function findKeyToWrite(
   return undefined;
 }
 
-/** Stands for any string without an expiry, where nobody asks for its value or version. */
+/** Placeholder for any string without an expiry, when neither its value nor its version is needed. */
 const SOME_STRING: Header = newHeader(STRING, 0, 0, 0);
 
 /**
- * The same for a command that replaces or removes the key, whatever its value is: that is not read if it is a string
- * without an expiry, and `SOME_STRING` is given in its place.
+ * Like `findKeyToWrite`, for commands that replace or remove any value. A string without an expiry is not
+ * read; `SOME_STRING` is returned instead.
  */
 export function findKeyToReplace(
   records: RecordWriter,
@@ -62,8 +62,8 @@ export function findKeyToReplace(
 }
 
 /**
- * The version of a key for WATCH: another one after every change of the key, also after it came and went. Even while the
- * key exists. It may change for no reason while the key does not exist.
+ * The key's version for WATCH. It differs after every change, even if the key was created and removed again.
+ * It is an even number while the key exists, and may change spuriously while the key is absent.
  */
 export function keyVersion(records: RecordReader, context: ShardContext, key: string): number {
   const header = records.get(context.shard.keySpace, key);
@@ -83,7 +83,7 @@ export function removeKey(records: RecordWriter, context: ShardContext, key: str
   forgetKey(records, context, key, header);
 }
 
-/** The same for a key that has expired by `expiryInEffect`, whatever its header says. */
+/** Like `removeKey`, for a key that has expired according to `expiryInEffect`, whatever its header says. */
 export function expireKey(records: RecordWriter, context: ShardContext, key: string, header: Header): void {
   if (isCollection(header)) records.drop(elementSpace(header));
   context.shard.noteRemoval(key);
@@ -92,7 +92,8 @@ export function expireKey(records: RecordWriter, context: ShardContext, key: str
 }
 
 /**
- * When the key expires; 0: never. That is before its header says if its lifetime began in a leap that was taken back.
+ * The key's effective expiry; 0 for none. It is earlier than the header's if the time to live began during a
+ * clock jump that was later rewound.
  */
 export function expiryInEffect(
   records: RecordReader,
@@ -109,7 +110,7 @@ export function expiryInEffect(
   return expiry - (moving?.length ?? 0);
 }
 
-/** Removes the key but leaves the space of its elements: it is empty already, or now belongs to another key. */
+/** Removes the key but not its element space, which is already empty or now belongs to another key. */
 export function forgetKey(records: RecordWriter, context: ShardContext, key: string, header: Header): void {
   const { shard } = context;
   shard.noteRemoval(key);
@@ -117,7 +118,7 @@ export function forgetKey(records: RecordWriter, context: ShardContext, key: str
   forgetKeyQuietly(records, context, key, header);
 }
 
-/** The same without telling watchers, for a key that lives on in another shard. */
+/** Like `forgetKey`, without notifying watchers; for a key that has moved to another shard. */
 export function forgetKeyQuietly(
   records: RecordWriter,
   { shard }: ShardContext,
@@ -148,7 +149,9 @@ export function storeKey(
   context.shard.history.noteSet(key, header, givenIn !== null);
 }
 
-/** The same without telling watchers, for what nobody waits for, such as a renewed lease. */
+/**
+ * Like `storeKey`, without notifying watchers; for changes that no client waits for, such as a lease renewal.
+ */
 export function storeKeyQuietly(
   records: RecordWriter,
   context: ShardContext,
@@ -219,8 +222,8 @@ export function elementSpaceToWrite(context: ShardContext, old: Header | undefin
 const asItIs = (header: Header): Header => header;
 
 /**
- * Ends a change of a collection: it has `count` elements now. Without elements the key is gone, as in Redis. `complete` adds what else
- * its type keeps in the header.
+ * Finishes a change to a collection that now has `count` elements. As in Redis, an empty collection is
+ * removed. `complete` adds type-specific header fields.
  */
 export function storeCollection(
   records: RecordWriter,

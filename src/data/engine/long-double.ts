@@ -1,7 +1,8 @@
 /**
- * The 80-bit floating-point arithmetic of INCRBYFLOAT and HINCRBYFLOAT, done with whole numbers so that it gives the same
- * digits on every replica and the digits of Redis on x86: a 64-bit significand, round half to even, printed as "%.17Lf"
- * without trailing zeros. Exponents reach as far as an x87 long double's; its denormals (below 1e-4932) keep full precision.
+ * 80-bit floating-point arithmetic for INCRBYFLOAT and HINCRBYFLOAT. It uses integers, so every replica
+ * produces the same digits as Redis on x86: a 64-bit significand, round half to even, printed as "%.17Lf"
+ * without trailing zeros. The exponent range is that of an x87 long double; its denormals (below 1e-4932)
+ * keep full precision.
  */
 
 import { binaryString } from "../../core/bytes.ts";

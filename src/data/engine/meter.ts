@@ -1,10 +1,10 @@
 /**
- * Runs commands and counts what they cost (`cost.ts`): it stands between a command and its records, and hears of its
- * computing through `work.ts`. It counts a transaction as a sum, tells when a piece of work is full, and refuses what
- * goes beyond a limit. A command is refused only before its first write, so there is never anything to undo.
+ * Runs commands and measures their cost (`cost.ts`). The meter intercepts record accesses and learns of CPU
+ * work through `work.ts`. It sums a transaction's costs, signals when to pause, and rejects commands that
+ * exceed a limit. Rejection happens only before a command's first write, so no rollback is needed.
  *
- * Everything counted follows from the arguments and the records, never from a cache or a clock, so that all replicas
- * refuse the same commands.
+ * Costs depend only on arguments and records, never on a cache or a clock, so all replicas reject the same
+ * commands.
  */
 import type { LoadedRange, RangeRequest, RecordWriter } from "../../core/records.ts";
 import { Failure, MapReply, type Reply, SetReply } from "../../core/reply.ts";
@@ -77,7 +77,7 @@ const SMALL_VALUE_BYTES = 1024;
 
 const NO_RANGES: readonly RangeRequest[] = [];
 
-/** Thrown through a command that has written nothing. */
+/** Thrown to abort a command that has not written anything yet. */
 class OverLimit extends Error {
   readonly refusal: Failure;
 
@@ -87,7 +87,7 @@ class OverLimit extends Error {
   }
 }
 
-/** What the meter needs of a command. */
+/** The parts of a command that the meter needs. */
 export interface Metered<Context> {
   readonly cost: Cost;
   ranges?(records: RecordWriter, args: Args, context: Context): readonly RangeRequest[];
@@ -99,7 +99,10 @@ interface Loaded {
 }
 
 export class Meter implements RecordWriter, Account {
-  /** The limits hold for this operation: the cluster's version has them, or no other replica has to agree. */
+  /**
+   * Whether the limits apply to this operation: the cluster version has them, or no other replica has to
+   * agree.
+   */
   inForce = false;
   /** Steps of this operation. */
   work = 0;
@@ -113,11 +116,11 @@ export class Meter implements RecordWriter, Account {
   #replyBytes = 0;
   #replyElements = 0;
   #entryBytes = 0;
-  /** The sizes of the values that this entry has rewritten: a value that is written again takes no more memory. */
+  /** Sizes of the values that this log entry has rewritten; rewriting one again takes no more memory. */
   #rewritten: Map<string, number> | null = null;
   #large: { readonly space: string; readonly id: string; readonly value: Uint8Array } | null = null;
 
-  // Of the command that is under way:
+  // State of the running command:
   #written: Cost["written"] = "nothing";
   #mayStop = false;
   #isWorkLimited = false;
@@ -139,7 +142,7 @@ export class Meter implements RecordWriter, Account {
     this.#large = null;
   }
 
-  /** Begins a transaction that was tried and has passed: none of its commands may be refused now. */
+  /** Begins a transaction that passed its trial run, so none of its commands may be rejected now. */
   beginTried(): void {
     this.begin(this.inForce);
     this.#refuses = false;
@@ -163,7 +166,7 @@ export class Meter implements RecordWriter, Account {
     return this.#pieceWork >= PIECE_WORK;
   }
 
-  /** Between two commands. True: the caller pauses, and a new piece begins. */
+  /** Called between commands. If it returns true, the caller pauses and a new piece begins. */
   endsPiece(): boolean {
     if (this.#pieceWork < PIECE_WORK) return false;
     this.#pieceWork = 0;
@@ -239,7 +242,7 @@ export class Meter implements RecordWriter, Account {
 
   *#rest(cost: Cost, work: Work): Work {
     for (;;) {
-      // Some pieces only compute, and tell nothing of it.
+      // Some pieces only compute and do not report their cost.
       this.work += Math.max(0, PIECE - this.#pieceWork);
       this.#pieceWork = 0;
       yield;
@@ -416,7 +419,7 @@ export function sizeOfReply(reply: Reply): number {
   return size.bytes;
 }
 
-/** For what a node computes from the operands of several shards: it cannot pause, so it may cost less. */
+/** Runs a node's computation on operands from several shards. It cannot pause, so its work limit is lower. */
 export function withoutPause<T>(compute: () => T): T | Failure {
   let work = 0;
   const expect = (steps: number): void => {

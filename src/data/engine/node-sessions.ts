@@ -1,11 +1,12 @@
 /**
- * The sessions in which nodes send the writes of clients that have none, so that a node can repeat a write after a
- * failover (data/RECORDS.md, "Sessions of nodes"; the sending side is `node/requests/numbered-writes.ts`).
+ * Sessions in which nodes send the writes of sessionless clients, so that a node can retry a write after a
+ * failover (data/RECORDS.md, "Sessions of nodes"; the sender is `node/requests/numbered-writes.ts`).
  *
- * As with Kafka's idempotent producers, a shard does a node's writes in the order of their numbers, so the last number
- * tells a repetition from a new write. Most writes come this way, so a session is in the meta and costs no record.
+ * As with Kafka's idempotent producers, a shard applies a node's writes in sequence order, so the last number
+ * distinguishes a retry from a new write. Most writes take this path, so a session lives in the meta and
+ * costs no record.
  *
- * The limits here are part of the log's format: replicas that differ in them would answer differently.
+ * These limits are part of the log format: replicas with different limits would reply differently.
  */
 import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
 import type { RecordWriter } from "../../core/records.ts";
@@ -15,11 +16,13 @@ import type { Serial } from "../shard/delivery.ts";
 import { failureReply } from "./failures.ts";
 import { copyOf, u64 } from "./header.ts";
 
-/** Longer replies are not kept: a repetition hears that it was done. */
+/** Longer replies are not stored; a retry only learns that the write was applied. */
 export const MAX_REPLY_BYTES = 1024 * 1024;
-/** Of a session's replies in records. */
+/** Limit on a session's replies stored as records. */
 export const MAX_STORED_BYTES = 8 * 1024 * 1024;
-/** The meta is written with every flush, so replies go into records beyond these sizes: of one, and of a session's. */
+/**
+ * The meta is written on every flush, so replies beyond these sizes (per reply, per session) go into records.
+ */
 const MAX_INLINE_REPLY_BYTES = 4096;
 const MAX_INLINE_BYTES = 64 * 1024;
 /** Replies of a session; more than the default of `limits.maxInFlight`. */
@@ -27,7 +30,10 @@ export const MAX_REPLIES = 131_072;
 /** A delayed write of an earlier process must not displace the session of the running one. */
 const MAX_SESSIONS_PER_NODE = 4;
 const MAX_SESSIONS = 4096;
-/** Log time after which an unused session loses its replies. It keeps its number, so nothing is done twice. */
+/**
+ * Log time after which an idle session drops its replies. It keeps its sequence number, so no write is
+ * applied twice.
+ */
 export const REPLY_LIFETIME_MS = 15 * 60_000;
 const SWEEP_INTERVAL_MS = 60_000;
 
@@ -35,7 +41,7 @@ const SWEEP_INTERVAL_MS = 60_000;
 export const NODE_REPLIES = "a";
 
 const FORGOTTEN = failureReply("reply-forgotten");
-/** Its node sends it again, behind the write that is missing. */
+/** The node resends the write after the missing one. */
 export const OUT_OF_ORDER = failureReply("overwritten", "An earlier write of the same node is missing.");
 
 /** Stands for a reply that is in a record. */
@@ -47,7 +53,10 @@ class Stored {
   }
 }
 
-/** The most frequent replies as they are, others encoded. Undefined: too large, or its node has skipped the number. */
+/**
+ * A stored reply: common ones as is, others encoded. Undefined if too large, or if the node skipped the
+ * number.
+ */
 type Kept = number | null | Status | Uint8Array | Stored | undefined;
 
 const TAG = { none: 0, plain: 1, encoded: 2, stored: 3 } as const;
@@ -68,7 +77,7 @@ class Session {
     this.epoch = epoch;
   }
 
-  /** No write up to this number is done from now on. */
+  /** Writes up to this number are no longer applied. */
   get last(): number {
     return this.#first + this.#replies.length - 1;
   }
@@ -178,7 +187,7 @@ export class NodeSessions {
     return this.#sessions.length;
   }
 
-  /** The reply of a write that is not to be done now; undefined: it is. */
+  /** Returns the reply for a write that must not be applied now, or undefined if it should be applied. */
   recall(records: RecordWriter, serial: Serial): Reply | undefined {
     const session = this.#use(records, serial);
     session.forgetBelow(records, serial.acknowledged);
@@ -186,7 +195,9 @@ export class NodeSessions {
     return serial.after > session.last ? OUT_OF_ORDER : undefined;
   }
 
-  /** The write that `recall` was last asked about has its reply. Refusals are kept too, as they are final. */
+  /**
+   * Stores the reply to the write last passed to `recall`. Failures are stored too, because they are final.
+   */
   remember(records: RecordWriter, serial: Serial, reply: Reply, logTime: number): void {
     const session = this.#sessions.at(-1)!;
     if (serial.sequence <= session.last || serial.after > session.last) return;

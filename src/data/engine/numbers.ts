@@ -1,6 +1,6 @@
 /**
- * 64-bit signed integers. A `number` while it is safe (the rule), a `bigint` beyond 2^53: counting never allocates one
- * before it has to.
+ * A 64-bit signed integer: a `number` while that is safe, a `bigint` beyond 2^53, so that counters rarely
+ * allocate.
  */
 export type Int = number | bigint;
 
@@ -17,8 +17,8 @@ const NINE = 0x39;
 const MINUS = 0x2d;
 
 /**
- * The integer written in `bytes[start..end)`, or undefined. As strict as Redis' string2ll: no plus sign, no spaces, no
- * leading zeros, no minus zero, nothing outside 64 bits.
+ * Parses the integer in `bytes[start..end)`, or returns undefined. As strict as Redis' string2ll: no plus
+ * sign, spaces, leading zeros or minus zero, and nothing outside 64 bits.
  */
 export function parseInteger(bytes: Uint8Array, start = 0, end = bytes.length): Int | undefined {
   const negative = bytes[start] === MINUS;
@@ -54,7 +54,7 @@ export function fitting(value: bigint): Int | undefined {
   return Number.isSafeInteger(small) ? small : value;
 }
 
-/** For counts and offsets: exact within ±(2^53-1), and at that bound beyond it, where every such number is "too many". */
+/** Clamps a count or offset to ±(2^53-1); any value beyond that is "too many" anyway. */
 export function clampToSafe(value: Int): number {
   return Math.min(Math.max(Number(value), -Number.MAX_SAFE_INTEGER), Number.MAX_SAFE_INTEGER);
 }

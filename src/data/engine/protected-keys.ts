@@ -1,6 +1,6 @@
 /**
- * Keeps commands that replace or remove a key of any type away from ledgers, and from directories whose servers still act on their leases.
- * Key flags tell which commands these are.
+ * Stops generic commands from replacing or removing ledgers, and directories whose servers still act on their
+ * leases. Key flags identify these commands.
  */
 import { binaryString } from "../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../core/records.ts";
@@ -16,7 +16,7 @@ type Run = (records: RecordWriter, args: Args, context: ShardContext) => Reply |
 
 export const isDestructive = (flags: KeyFlags): boolean => flags === "OW update" || flags === "RM delete";
 
-/** For hot commands that look at the old header anyway, and ask `whyKeyStays` there. */
+/** For hot commands that read the old header anyway and call `whyKeyStays` themselves. */
 export const CHECKS_ITSELF: readonly boolean[] = [];
 
 /** Null if the key, which has this type, may be replaced or removed. */
@@ -32,13 +32,13 @@ export function whyKeyStays(
     : null;
 }
 
-/** Even a directory without servers: they could join before it is due. */
+/** Even a directory without servers may not expire: servers could join before it does. */
 export function whyNoExpiry(header: Header): Failure | null {
   if (headerType(header) === LEDGER) return LEDGER_STAYS;
   return headerType(header) === DIRECTORY ? DIRECTORY_NEVER_EXPIRES : null;
 }
 
-/** All keys are looked at first, as a command that refuses must have changed nothing. */
+/** Checks all keys first, because a rejected command must not have changed anything. */
 export function sparingProtectedKeys(
   run: Run,
   keys: (args: Args) => readonly number[],

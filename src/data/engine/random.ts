@@ -1,6 +1,6 @@
 /**
- * A small seeded generator (splitmix32). Every replica draws the same numbers for the same operation of the same batch;
- * it need not be unpredictable.
+ * A small seeded generator (splitmix32). Every replica draws the same numbers for the same operation of a
+ * batch; they need not be unpredictable.
  */
 export class SeededRandom {
   #state = 0;

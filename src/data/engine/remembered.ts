@@ -1,8 +1,8 @@
 /**
- * What a shard remembers of operations that must not be done twice (data/RECORDS.md, "Sessions and idempotency keys"). All of it
- * are records, so it moves with snapshots, survives failovers and restarts, and costs no memory.
+ * Deduplication state of a shard (data/RECORDS.md, "Sessions and idempotency keys"). It is stored entirely in
+ * records, so it is part of snapshots, survives failovers and restarts, and takes no memory.
  *
- * The limits here are part of the log's format: replicas that differ in them would answer differently.
+ * These limits are part of the log format: replicas with different limits would reply differently.
  */
 import { ByteReader, ByteWriter, binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { LoadedRange, RangeRequest, RecordReader, RecordWriter } from "../../core/records.ts";
@@ -22,13 +22,13 @@ import { failureReply } from "./failures.ts";
 export const SESSION_LIFETIME_MS = 15 * 60_000;
 /** A session's expiry is moved on in such steps, so that not every operation has to write it. */
 const RENEWAL_STEP_MS = 60_000;
-/** Sessions of a shard; one more ends the one that would expire first. */
+/** Sessions per shard; opening another evicts the one that would expire first. */
 const MOST_SESSIONS = 10_000;
 /** Idempotency keys of a shard; further ones are refused until some have expired. */
 const MOST_IDEMPOTENCY_KEYS = 100_000;
-/** Longer replies are not kept: a repetition hears that it was done. */
+/** Longer replies are not stored; a retry only learns that the operation was applied. */
 export const MOST_REPLY_BYTES = 64 * 1024;
-/** Of each kind, in one `.expire`. */
+/** Sessions, and idempotency keys, that one `.expire` removes. */
 const MOST_DUE = 200;
 
 /** Spaces of data/RECORDS.md. */
@@ -46,7 +46,9 @@ const FORGOTTEN = failureReply("reply-forgotten");
 const MISMATCH = failureReply("idempotency-mismatch");
 const WINDOW_FULL = failureReply("overloaded");
 
-/** The reply of an operation that is not to be done (again); undefined: it is to be done now. */
+/**
+ * Returns the reply for an operation that must not be applied (again), or undefined if it should be applied.
+ */
 export function recall(
   records: RecordWriter,
   shard: ShardState,
@@ -58,7 +60,7 @@ export function recall(
     : recallByKey(records, shard, envelope, digest());
 }
 
-/** The operation has just been done. */
+/** Stores the reply of an operation that was just applied. */
 export function remember(
   records: RecordWriter,
   context: ShardContext,
@@ -81,7 +83,7 @@ export function remember(
   context.noteExpiry(expires);
 }
 
-// Sessions -------------------------------------------------------------------------------------------------------
+// Sessions
 
 /** A session's record: when it expires, and up to where replies are forgotten. */
 interface Session {
@@ -103,14 +105,15 @@ function writeSession(records: RecordWriter, token: number, { expires, acknowled
   records.put(SESSIONS, u64(token), writer.finish());
 }
 
-/** What `openSession` has to know when there is no room for another one. */
+/** The ranges that `openSession` needs when the session limit is reached. */
 export function rangesOfOpening({ sessions }: ShardState): readonly RangeRequest[] {
   return sessions < MOST_SESSIONS ? [] : [{ space: SESSIONS_BY_EXPIRY, from: "", limit: 1 }];
 }
 
 /**
- * The number of the command would be unique in this history only: a client that outlives its cluster would write into
- * somebody else's session, and get that one's replies. So only the upper 21 bits count, and 31 more are drawn.
+ * The command number alone is unique only within this history: a client that outlives its cluster could write
+ * into another client's session and get its replies. So only the upper 21 bits count up, and 31 more are
+ * random.
  */
 function newToken(records: RecordWriter, context: ShardContext): number {
   if (context.clusterVersion < 5) return context.version;
@@ -133,7 +136,7 @@ export function openSession(records: RecordWriter, context: ShardContext): numbe
   return token;
 }
 
-/** Whether there was one. */
+/** Closes the session and returns whether it existed. */
 export function closeSession(records: RecordWriter, { shard }: ShardContext, token: number): boolean {
   const session = readSession(records, token);
   if (session !== undefined) endSession(records, shard, expiryId(session.expires, u64(token)));
@@ -175,7 +178,7 @@ function renew(records: RecordWriter, context: ShardContext, token: number): voi
   writeSession(records, token, { expires, acknowledged: session.acknowledged });
 }
 
-// Idempotency keys -----------------------------------------------------------------------------------------------
+// Idempotency keys
 
 const DIGEST_OFFSET = 8;
 const REPLY_OFFSET = 16;
@@ -212,7 +215,7 @@ export function rememberedReply(
   return { digest: head.slice(DIGEST_OFFSET), reply: decodeKept(remembered, REPLY_OFFSET) };
 }
 
-/** The one that expires last; its id begins with that time. */
+/** Loads the idempotency key that expires last; its id begins with that time. */
 export const LAST_IDEMPOTENCY_KEY: RangeRequest = {
   space: KEYS_BY_EXPIRY,
   from: "",
@@ -226,7 +229,7 @@ function forgetKey(records: RecordWriter, shard: ShardState, id: string): void {
   shard.idempotencyKeys--;
 }
 
-// Expiry ---------------------------------------------------------------------------------------------------------
+// Expiry
 
 /** For `.expire`, and with a limit of 1 for `.next-expiry`. */
 export function rangesOfRemembered(limit: number): readonly [RangeRequest, RangeRequest] {
@@ -262,12 +265,12 @@ function expireRange(range: LoadedRange | undefined, time: number, end: (id: str
   return Number.POSITIVE_INFINITY;
 }
 
-// Replies --------------------------------------------------------------------------------------------------------
+// Replies
 
 const KEPT = 1;
 const NOT_KEPT = 0;
 
-/** Of a reply that is too long, only that there was one. */
+/** Encodes a reply for storage. For an oversized reply, only its existence is recorded. */
 export function encodeKept(head: string, reply: Reply): Uint8Array {
   const writer = new ByteWriter(32);
   writer.u8(KEPT);

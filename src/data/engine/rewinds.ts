@@ -1,12 +1,12 @@
 /**
- * The times at which a shard's log time was set back, and what became of deadlines that were counted from the wrong
- * time (data/RECORDS.md, "Setting the log time back"). The limits here are part of the log's format.
+ * Records when a shard's log time was rewound, and how that affects deadlines computed from the wrong time
+ * (data/RECORDS.md, "Setting the log time back"). These limits are part of the log format.
  */
 import type { ByteReader, ByteWriter } from "../../core/bytes.ts";
 import type { Millis } from "../../core/machine.ts";
 import { readU64, writeU64 } from "./header.ts";
 
-/** A log time that is no further ahead of the leader's clock waits for that clock to catch up. */
+/** A log time at most this far ahead of the leader's clock is not rewound; the clock catches up. */
 export const MAX_LEAD_MS = 5000;
 
 /** A further rewind pushes out the oldest, whose keys then expire by their stored deadlines. */
@@ -15,7 +15,9 @@ const MAX_REWINDS = 4;
 /** The indexes of deadlines: of keys, sessions and idempotency keys. */
 export const DEADLINE_INDEXES = 3;
 
-/** What a record of such an index holds: nothing (it is older than version 5), this, or when its lifetime began. */
+/**
+ * A record in a deadline index holds nothing (before version 5), this marker, or the start of its lifetime.
+ */
 export const FIXED_DEADLINE = Uint8Array.of(0);
 
 export function countedFrom(time: Millis): Uint8Array {
@@ -39,8 +41,9 @@ export class Rewind {
   }
 
   /**
-   * What has passed stays past, and a deadline keeps the time that it had left. One that had more left than the rewind
-   * is long may have been set before the leap, and stays: it comes late by less than it had left.
+   * Maps a time across the rewind: past times stay past, and a deadline keeps its remaining time. A deadline
+   * with more time left than the rewind's length may predate the clock jump and is unchanged; it is then late
+   * by less than it had left.
    */
   setBack(time: Millis): Millis {
     if (time <= this.from) return Math.min(time, this.to);
@@ -48,8 +51,9 @@ export class Rewind {
   }
 
   /**
-   * Whether a deadline comes `length` earlier than is stored. `origin`: its record in the index; one that tells no
-   * beginning stays, as a key that ends early is lost. `reached`: the latest log time since this rewind.
+   * Whether a deadline is `length` earlier than stored. `origin` is its index record; without a start time
+   * the deadline is unchanged, because expiring a key early loses data. `reached` is the latest log time
+   * since this rewind.
    */
   moves(deadline: Millis, origin: Uint8Array, reached: Millis): boolean {
     if (deadline <= this.from || deadline >= this.from + this.length) return false;
@@ -60,14 +64,16 @@ export class Rewind {
   }
 }
 
-/** The latest log time since the rewind at this position: the next one, if there is any, went back from it. */
+/**
+ * The latest log time reached since the rewind at this position. The next rewind, if any, started from it.
+ */
 export const reachedSince = (rewinds: readonly Rewind[], at: number, now: Millis): Millis =>
   rewinds[at + 1]?.from ?? now;
 
 export const withRewind = (rewinds: readonly Rewind[], rewind: Rewind): readonly Rewind[] =>
   [...rewinds, rewind].slice(-MAX_REWINDS);
 
-/** When something happened that is dated `time`, which may be in a leap that was taken back. */
+/** The corrected time of an event dated `time`, which may lie in a rewound clock jump. */
 export function happenedAt(rewinds: readonly Rewind[], time: Millis, now: Millis): Millis {
   const rewind = time <= now ? undefined : rewinds.findLast(({ from }) => time <= from);
   return rewind === undefined ? time : Math.max(0, time - rewind.length);

@@ -1,10 +1,10 @@
 /**
- * Random elements of a collection, for SPOP, SRANDMEMBER, HRANDFIELD and RANDOMKEY.
+ * Samples random elements of a collection, for SPOP, SRANDMEMBER, HRANDFIELD and RANDOMKEY.
  *
- * Up to SMALL elements: exactly uniform. Above that only a window is loaded, of neighbours in byte order from a random
- * place on, and the choice is uniform within it. A place is random bytes, so elements after a wide gap are favoured: where
- * all share a prefix ("user:1", "user:2", …) the window is nearly always the first elements. That is the price of never
- * loading a collection of millions for one member.
+ * Up to SMALL elements the choice is exactly uniform. Above that, only a window of neighbours in byte order
+ * is loaded from a random position, and the choice is uniform within it. The position is random bytes, so
+ * elements after a wide gap are favoured: if all share a prefix ("user:1", "user:2", …), the window is nearly
+ * always the first elements. That is the price of never loading millions of elements to pick one.
  */
 import type { LoadedRange, RangeRequest } from "../../core/records.ts";
 import { charge, expectReply, isPieceFull, mapped, type Work } from "./work.ts";
@@ -45,7 +45,7 @@ export function sampleOf(loaded: readonly LoadedRange[]): readonly Entry[] {
   return [...window.entries, ...start.entries.filter(({ id }) => first === undefined || id < first)];
 }
 
-/** Undefined only from nothing. */
+/** Returns undefined only for an empty list. */
 export function chooseOne<T>(from: readonly T[], random: Random): T | undefined {
   return from[Math.floor(random() * from.length)];
 }
@@ -72,8 +72,8 @@ export function* chooseRepeatedly<T>(from: readonly T[], count: number, random: 
 }
 
 /**
- * The replies for chosen elements, of `bytesOf` each. All are counted before any is made, and an element that was
- * chosen several times is made once.
+ * Builds the replies for the chosen elements, of `bytesOf` each. All are charged before any is built, and an
+ * element chosen several times is built once.
  */
 export function repliesOfChosen<T>(
   chosen: readonly T[],

@@ -1,4 +1,4 @@
-/** What follows the cursor of SCAN and its family. */
+/** Parses the options after the cursor of SCAN and its variants. */
 import type { Failure } from "../../core/reply.ts";
 import { optionName } from "./arguments.ts";
 import type { Args } from "./contract.ts";

@@ -1,6 +1,6 @@
 /**
- * What a shard's machine remembers besides its records. It changes only with applied batches, so that it is the same on
- * every replica; the host stores its bytes together with the applied index (see data/RECORDS.md, "The meta").
+ * The state of a shard's state machine besides its records. It changes only when batches are applied, so it
+ * is equal on all replicas. The host stores it with the applied index (data/RECORDS.md, "The meta").
  */
 import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
 import type { CommandContext } from "./contract.ts";
@@ -16,7 +16,10 @@ import { Prefixes } from "../shard/prefixes/prefixes.ts";
 import { Ownership } from "../shard/ranges/ownership.ts";
 import type { Meter } from "./meter.ts";
 
-/** Format 1 had no removals, format 2 no sessions and idempotency keys. Format 3 has no transactions, and is written while there are none: older nodes read it. Format 5 is for shards whose keys move. */
+/**
+ * Format 1 had no removals, format 2 no sessions or idempotency keys. Format 3 has no transactions, and is
+ * written while there are none so that older nodes can read it. Format 5 is for shards whose keys move.
+ */
 const RANGES_FORMAT = 5;
 /** For shards with sessions of nodes, or with a floor. */
 const SESSIONS_FORMAT = 6;
@@ -41,17 +44,20 @@ export interface Garbage {
 export class ShardState {
   /** Wall-clock milliseconds; goes back only by `.rewind`. */
   logTime = 0;
-  /** Those whose `from` the log time has not reached again, the oldest first. */
+  /** Rewinds whose `from` the log time has not reached again, oldest first. */
   rewinds: readonly Rewind[] = [];
   /**
-   * The time of the batch that is being applied, and whether its version notes how deadlines came about. Not part of
-   * the meta.
+   * The timestamp of the batch being applied, and whether its version records the origin of deadlines. Not
+   * part of the meta.
    */
   stamp = 0;
   notesOrigins = false;
   /** Number of the last command. */
   version = 0;
-  /** Names the shard's present history, whose command numbers are above it (data/shard/new-history.ts); 0 for the first. */
+  /**
+   * Identifies the shard's current history, whose command numbers are above it (data/shard/new-history.ts); 0
+   * for the first.
+   */
   floor = 0;
   /** Headers in the key space, due ones included. */
   keys = 0;
@@ -59,14 +65,14 @@ export class ShardState {
   collections = 0;
   /** Open sessions. */
   sessions = 0;
-  /** Remembered ones. */
+  /** Number of stored idempotency keys. */
   idempotencyKeys = 0;
   readonly nodeSessions = new NodeSessions();
   garbage: Garbage[] = [];
   readonly transactions = new OpenTransactions();
   /** Null: no key has ever moved here or away. */
   ownership: Ownership | null = null;
-  /** Null: it has not taken part in the hand-over of a prefix. */
+  /** Null if the shard has not taken part in the hand-over of a prefix. */
   prefixes: Prefixes | null = null;
   #scratch: ShardState | null = null;
   /** For each class of keys: the number of the command that last removed one of them. */
@@ -84,7 +90,7 @@ export class ShardState {
     this.timeline = timeline;
   }
 
-  /** A copy for commands that are only tried; good until the next one is asked for. */
+  /** A copy for trial runs; valid until the next call. */
   scratch(): ShardState {
     const copy = (this.#scratch ??= new ShardState({ bytes: 0, changes: 0 }, this.timeline));
     copy.logTime = this.logTime;
@@ -102,7 +108,9 @@ export class ShardState {
     return copy;
   }
 
-  /** The command under way takes this number instead of its own. Those in between belong to other histories. */
+  /**
+   * Gives the current command this number instead of its own. The skipped numbers belong to other histories.
+   */
   leapTo(version: number): void {
     this.history.noteGap(this.version - 1, version);
     this.version = version;
@@ -119,8 +127,8 @@ export class ShardState {
   }
 
   /**
-   * The record of a deadline in its index. `start`: the time that it was counted from; null: it was given as a
-   * moment.
+   * Builds the index record of a deadline. `start` is the time it was counted from; null for an absolute
+   * deadline.
    */
   originOf(start: number | null): Uint8Array {
     if (!this.notesOrigins) return NO_ORIGIN;
@@ -138,8 +146,8 @@ export class ShardState {
   }
 
   /**
-   * The number of the last command that removed this key, or one of its class. A key that does not exist has nothing of
-   * its own left to tell that it came and went.
+   * The number of the last command that removed this key or another in its class. An absent key has no record
+   * of its own to show that it once existed.
    */
   lastRemoval(key: string): number {
     return this.#removals[classOf(key)]!;
@@ -173,20 +181,24 @@ function classOf(key: string): number {
   return (hash >>> 0) % REMOVAL_CLASSES;
 }
 
-/** What a command of this folder gets: the contract's context and the shard it runs in. */
+/** The context that commands receive: `CommandContext` plus the shard that they run in. */
 export interface ShardContext extends CommandContext {
   readonly shard: ShardState;
   /** As in `BatchHeader`. */
   readonly clusterVersion: number;
   /** Runs the commands of the operation, and adds up their costs. */
   readonly meter: Meter;
-  /** The keys that it may read without declaring them. Null unless the operation claims its whole shard. */
-  readonly scope: Scope | null;
   /**
-   * The log time, or in a read the caller's later clock, because the log time stands still while nothing is written.
+   * The keys that the command may read without declaring them. Null unless the operation claims its whole
+   * shard.
    */
+  readonly scope: Scope | null;
+  /** The log time or, in a read, the caller's later clock, because log time stands still without writes. */
   readonly clock: number;
-  /** A key with this expiry (0: none) counts as absent. In a read the caller's clock decides, and makes it wait for the log. */
+  /**
+   * Whether a key with this expiry (0: none) counts as absent. In a read the caller's clock decides, and the
+   * read then waits for the log.
+   */
   isDue(expiry: number): boolean;
 }
 

@@ -1,6 +1,6 @@
 /**
- * Memory for the values that a shard keeps for a while. Those that are written in one second are flushed to the store within a few, and
- * forgotten then, so a slab outlives its values only for that long.
+ * Slab allocation for short-lived values of a shard. Values written within one second are flushed to the
+ * store and dropped within a few more, so a slab outlives its values only briefly.
  */
 import { ON_HEAP_BYTES } from "../../core/bytes.ts";
 import { Slabs } from "../../core/slabs.ts";

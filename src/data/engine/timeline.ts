@@ -1,6 +1,6 @@
 /**
- * When the commands of a shard were done, to a second, and of older ones more roughly: OBJECT IDLETIME tells by it how long ago a key was
- * changed. In memory only: of what was done before this state was loaded, it knows that it was no later.
+ * Tracks when a shard's commands were applied, to the second and more coarsely for older ones, for OBJECT
+ * IDLETIME. It is in memory only: for commands before the state was loaded, it has just an upper bound.
  */
 const STEP_MS = 1000;
 const MOST = 512;

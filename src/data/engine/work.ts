@@ -1,11 +1,12 @@
 /**
- * Commands that deal with many elements pause after some of them, so that their node can serve others in between. Nothing else is done
- * to the shard, and no write is seen there, until they are done: their pieces are one step all the same.
+ * Cooperative scheduling for long commands, which pause between pieces of work so that the node can serve
+ * other requests. Until such a command finishes, nothing else is applied to its shard and no write is visible
+ * there, so it is still atomic.
  */
 import type { Reply } from "../../core/reply.ts";
 import type { LoadedRange, RangeRequest } from "../../core/records.ts";
 
-/** The host loads these from the shard's records, as they are now, and goes on with what it found, in that order. */
+/** Asks the host to load these ranges from the current records and resume with the results, in order. */
 export interface LoadStep {
   readonly type: "load";
   readonly requests: readonly RangeRequest[];
@@ -23,7 +24,7 @@ export type Work<T = Reply> = Generator<void, T, unknown>;
 /** Work that may need ranges on its way: they are what a `load` step is answered with. */
 export type Task<T> = Generator<LoadStep | PauseStep, T, readonly LoadedRange[] | undefined>;
 
-/** Without pauses: for what is known to be small. */
+/** Runs work to completion without pausing; for work known to be small. */
 export function atOnce<T>(work: Generator<void, T, unknown>): T {
   for (;;) {
     const { done, value } = work.next();
@@ -31,7 +32,7 @@ export function atOnce<T>(work: Generator<void, T, unknown>): T {
   }
 }
 
-/** What a command has answered, or is still to answer. */
+/** Whether a command returned unfinished work rather than a reply. */
 export function isWork(result: Reply | Work): result is Work {
   return typeof result === "object" && result !== null && "next" in result;
 }
@@ -39,19 +40,19 @@ export function isWork(result: Reply | Work): result is Work {
 /** Elements between two pauses. Each may have to be read from the store: some milliseconds. */
 export const PIECE = 1000;
 
-/** The same for what goes through a string byte by byte. */
+/** Bytes between two pauses, for work that goes through a string byte by byte. */
 export const PIECE_BYTES = 1024 * 1024;
 
 /** Steps (`cost.ts`) after which a piece ends, however few elements it had. */
 export const PIECE_WORK = 4 * PIECE;
 
-/** Reading, copying or writing so many bytes at once. */
+/** Cost in steps of reading, copying or writing this many bytes at once. */
 export const stepsOfBytes = (bytes: number): number => bytes >>> 12;
 
-/** Making a binary string of so many bytes, and looking it up. */
+/** Cost in steps of making a binary string of this length and looking it up. */
 export const stepsOfName = (bytes: number): number => bytes >>> 9;
 
-/** Where the costs of the running command are counted. The last three throw when the command is to be refused. */
+/** Accumulates the costs of the running command. The last three methods throw to reject the command. */
 export interface Account {
   readonly isPieceFull: boolean;
   charge(steps: number): void;
@@ -60,20 +61,20 @@ export interface Account {
 }
 
 /**
- * Set by `meter.ts` for as long as a piece runs. Null in scripts from before `COSTS_VERSION`: they are charged for
- * every pause and access, so commands must make exactly those that they made then.
+ * Set by `meter.ts` while a piece runs. Null in scripts from before `COSTS_VERSION`: they are charged per
+ * pause and access, so commands must make exactly the same ones as they did then.
  */
 export const running: { account: Account | null } = { account: null };
 
 export const isMetered = (): boolean => running.account !== null;
 
-/** The piece has cost enough: the command should pause. */
+/** Whether the current piece has used its budget, so that the command should pause. */
 export const isPieceFull = (): boolean => running.account?.isPieceFull === true;
 
 /** Whether to pause after so many elements. */
 export const endsPiece = (elements: number): boolean => elements % PIECE === 0 || isPieceFull();
 
-/** Counts computing. Accesses to records count by themselves. */
+/** Charges for computation. Record accesses are charged automatically. */
 export const charge = (steps: number): void => running.account?.charge(steps);
 
 /** Refuses the command now if so many further steps would be too many. */
@@ -109,7 +110,10 @@ export function* filtered<T>(items: readonly T[], keep: (item: T) => boolean): G
   return results;
 }
 
-/** A stored value for each item. They may all name the same large one, so the reply is checked as it grows. */
+/**
+ * Looks up a stored value for each item. All may name the same large value, so the reply size is checked as
+ * it grows.
+ */
 export const valuesOf = <T, U extends Reply>(items: readonly T[], find: (item: T) => U): Work<U[]> =>
   mapped(items, (item) => {
     const value = find(item);

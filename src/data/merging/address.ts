@@ -1,9 +1,10 @@
 /**
- * Where an item is: key, kind and part, as one binary string. The items of a key are neighbours, and so are those of one
- * kind below it, so that a whole set or hash is one range.
+ * An item's address: key, kind and part as one binary string. The items of a key are adjacent, as are those
+ * of one kind within it, so a whole set or hash is one range.
  *
  * ```
- * address = key length (LEB128) | key | kind u8 | part          part: the member, the field; nothing for a string
+ * address = key length (LEB128) | key | kind u8 | part
+ * part    = the member or the field; nothing for a string
  * ```
  */
 import { ByteWriter, CodecError, binaryBytes, binaryString } from "../../core/bytes.ts";
@@ -16,10 +17,13 @@ export const MEMBER = 2;
 export const FIELD = 3;
 /** A member of a sorted set: its score, a register and a counter. */
 export const SCORE = 4;
-/** A member of a set that is decided by timestamps, or its tombstone. Last among a key's items, so that no range has to skip tombstones. */
+/**
+ * A member of a last-writer-wins set, or its tombstone. Sorts last among a key's items, so that no range has
+ * to skip tombstones.
+ */
 export const STAMPED = 15;
 
-/** What a key's header counts. A stamped member that is present counts as a member. */
+/** The kinds that a key's header counts. A stamped member that is present counts as a member. */
 export const KINDS = [STRING, MEMBER, FIELD, SCORE] as const;
 export type Kind = (typeof KINDS)[number] | typeof STAMPED;
 export type ElementKind = Exclude<Kind, typeof STRING>;
@@ -43,7 +47,7 @@ export function addressOf(key: string, kind: Kind, part = ""): string {
   return prefixOf(key) + MARKS[kind]! + part;
 }
 
-/** What stands between key and part. */
+/** The kind byte between key and part, as a string. */
 const MARKS = Array.from({ length: STAMPED + 1 }, (_, kind) => String.fromCharCode(kind));
 
 function prefixOf(key: string): string {
@@ -52,13 +56,13 @@ function prefixOf(key: string): string {
   return binaryString(writer.finish()) + key;
 }
 
-/** Where all items of the key are. */
+/** The span of all items of the key. */
 export function spanOfKey(key: string): Span {
   const prefix = prefixOf(key);
   return { from: prefix, to: `${prefix}\xff` };
 }
 
-/** Where the items of this kind under the key are. */
+/** The span of the key's items of this kind. */
 export function spanOfKind(key: string, kind: Kind): Span {
   const prefix = prefixOf(key);
   return { from: prefix + String.fromCharCode(kind), to: prefix + String.fromCharCode(kind + 1) };

@@ -1,7 +1,7 @@
 /**
- * A map of bounded weight that forgets what was not asked for lately. Two halves, as in the cache of records: what is found in the old
- * half moves to the young one, and once that is full the old one is forgotten as a whole. Nothing is forgotten but by `age`, so that who
- * works with what is in it may rely on finding the same again.
+ * A two-generation cache of bounded weight, like the record cache. A hit in the old generation moves the
+ * entry to the young one; when that is full, the old one is dropped as a whole. Only `age` evicts, so callers
+ * can rely on finding an entry again until then.
  */
 export class Ages<Value> {
   readonly #limit: number;
@@ -10,7 +10,7 @@ export class Ages<Value> {
   #weight = 0;
   readonly #weigh: (value: Value) => number;
 
-  /** `limit`: of each half, in what `weigh` counts. */
+  /** `limit` is the weight of each generation, in the unit of `weigh`. */
   constructor(limit: number, weigh: (value: Value) => number) {
     this.#limit = limit;
     this.#weigh = weigh;
@@ -24,7 +24,7 @@ export class Ages<Value> {
     return old;
   }
 
-  /** As `get`, by somebody who will not ask again. */
+  /** Like `get`, but does not promote the entry. */
   peek(id: string): Value | undefined {
     return this.#young.get(id) ?? this.#old.get(id);
   }

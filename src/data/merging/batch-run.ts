@@ -1,4 +1,4 @@
-/** A batch of commands of this replica being done. */
+/** Executes a batch of this replica's commands. */
 import { invariant } from "../../core/assert.ts";
 import type { RangeRequest } from "../../core/records.ts";
 import type { Reply } from "../../core/reply.ts";
@@ -27,7 +27,7 @@ export function* batchSteps(batch: Batch, work: Writing, observer?: BatchObserve
     let isCut = false;
     if (requests.length > 0) {
       yield* work.commit();
-      // An entry of an earlier release has to be replayed with what it loaded then.
+      // An entry from an earlier release must be replayed with the ranges that it loaded then.
       const asked: readonly RangeRequest[] =
         work.clusterVersion >= 4 ? requests : requests.map(({ whole: _whole, ...range }) => range);
       work.loaded = (yield asked) ?? NOTHING;

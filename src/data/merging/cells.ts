@@ -1,9 +1,10 @@
 /**
- * A cell: what a string and the field of a hash are. A register, whose concurrent writes stay beside each other until
- * a write replaces them, and a counter that is added to it. So `SET k 0` and then `INCR k` on two sides come to 2.
+ * A cell represents a string or a hash field: a multi-value register, which keeps concurrent writes until a
+ * write replaces them, plus a counter that is added to it. So `SET k 0` followed by `INCR k` on two replicas
+ * yields 2.
  *
- * Increments never touch the register and a write takes away the subtotals that it has seen; an increment that it had not seen stays,
- * with all that its replica had added before (lattices/resettable-counter.ts).
+ * Increments never touch the register, and a write removes the subtotals that it has seen. An unseen
+ * increment survives, with everything that its replica added before (lattices/resettable-counter.ts).
  */
 import { binaryBytes } from "../../core/bytes.ts";
 import {
@@ -32,7 +33,7 @@ import { replicaId } from "../../core/ids.ts";
 export interface Write {
   readonly stamp: Stamp;
   readonly value: Uint8Array;
-  /** Milliseconds since 1970; 0: never. From then on the whole cell is absent, as far as this write is the one that counts. */
+  /** Milliseconds since 1970; 0: never. If this write wins, the whole cell is absent from then on. */
   readonly expiry: number;
 }
 
@@ -43,7 +44,7 @@ export interface Cell {
 
 const NOTHING = new Uint8Array(0);
 
-/** A value of up to so many bytes is always a copy: who keeps it keeps no larger buffer with it. */
+/** Values up to this size are always copied, so that they do not retain a larger buffer. */
 export const SMALL_BYTES = 64;
 
 const writeCodec: Codec<Write> = {
@@ -60,7 +61,7 @@ const writeCodec: Codec<Write> = {
   },
 };
 
-/** A dot stands for one write, so that two values of one dot are equal; the order is for the law's sake. */
+/** A dot identifies one write, so its values are always equal; the order exists only for the lattice laws. */
 const writes = dotFun(
   chain<Write>(
     "write",
@@ -97,8 +98,9 @@ export const cells: DotStore<Cell> = {
 };
 
 /**
- * A replica always sees its own earlier writes, and replaces them: what it wrote before is gone, though nobody has said so *here*. It can
- * come here late, after a scoped delta has brought the later write alone, and its subtotal would count twice.
+ * Drops a replica's superseded writes. A replica always sees and replaces its own earlier writes, but one of
+ * them can arrive here after a scoped delta has brought only the later write, and its subtotal would then
+ * count twice.
  */
 function withoutReplaced(register: DotFun<Write>, subtotals: DotFun<Subtotal>): Cell {
   return { writes: newestOfEach(register), counts: newestOfEach(subtotals) };
@@ -120,7 +122,7 @@ export function changedCell(cell: Cell, written: Cell, replaced: readonly Dot[])
   );
 }
 
-/** The write that a plain read shows: of concurrent ones that with the greatest stamp. */
+/** The write that a plain read returns: of concurrent writes, the one with the greatest stamp. */
 export function shown(cell: Cell): Write | undefined {
   let best: Write | undefined;
   for (const { value } of cell.writes)
@@ -136,7 +138,9 @@ export function isDue(cell: Cell, now: number): boolean {
   return expiry !== 0 && expiry <= now;
 }
 
-/** What GET shows, whether due or not: undefined for an empty cell. A register that is no integer hides the counter. */
+/**
+ * The value for GET, ignoring expiry; undefined for an empty cell. A non-integer register hides the counter.
+ */
 export function textOf(cell: Cell): Uint8Array | undefined {
   const write = shown(cell);
   if (cell.counts.length === 0) return write?.value;
@@ -151,7 +155,7 @@ export function numberOf(cell: Cell): Amount | undefined {
   return base === undefined ? undefined : sumOf(base, counterValue(cell.counts));
 }
 
-/** Replaces all that is seen. */
+/** A write that replaces everything visible. */
 export function writing(value: Uint8Array, expiry: number, stamp: Stamp): Mutation<Cell> {
   const kept = own(value);
   return (cell, dot) => ({
@@ -171,7 +175,7 @@ export function resolving(value: Uint8Array, stamp: Stamp, seen: (dot: Dot) => b
   });
 }
 
-/** Writes the register anew with another expiry. The counter stays as it is: to fold it in would count it twice. */
+/** Rewrites the register with a new expiry. The counter is unchanged: folding it in would count it twice. */
 export function expiring(expiry: number, stamp: Stamp): Mutation<Cell> {
   return (cell, dot) => ({
     store: {

@@ -1,4 +1,7 @@
-/** Which commands merge, by the names that they have in ordered keyspaces, and why the others do not. */
+/**
+ * The commands that merging keyspaces support, under the same names as in ordered keyspaces, and why others
+ * are rejected.
+ */
 import { Failure } from "../../core/reply.ts";
 import { CANNOT_MERGE } from "../engine/cannot-merge.ts";
 import type { CommandCall } from "../engine/contract.ts";

@@ -1,11 +1,13 @@
 /**
- * A shard of a merging keyspace as its replica sees it: a flat map from *items* to dot stores, under one causal context of the whole shard
- * (Almeida, Shoker, Baquero 2018; one context for many objects: Gonçalves et al. 2017, "DottedDB", without its per-node logs).
+ * The interface of a shard in a merging keyspace: a flat map from *items* to dot stores, under one causal
+ * context for the whole shard (Almeida, Shoker, Baquero 2018; one context for many objects: Gonçalves et al.
+ * 2017, "DottedDB", without its per-node logs).
  *
- * An item is the smallest thing that merges: a register, a key's counter, one member of a set, one field of a hash. Its address is the
- * key, the kind and the part. Every write of an item takes a dot of its own, so that a dot has one address for ever. **Removal leaves nothing
- * behind**: a dot that the context knows and the item does not hold was removed. No tombstone is kept and none has to be collected; a
- * replica that comes back after a year brings dots that everybody knows, and they do not return.
+ * An item is the unit of merging: a register, a key's counter, a set member or a hash field. Its address is
+ * key, kind and part. Every write of an item takes its own dot, so a dot always has one address. **Removal
+ * leaves nothing behind**: a dot that is in the context but not in the item was removed. There are no
+ * tombstones to collect; a replica that returns after a year brings dots that the others already know, so
+ * they are not resurrected.
  */
 import type { OwnDelta, StateAnswer, StateQuery, Summary } from "../../core/merging.ts";
 import type { Hash64 } from "../../core/hash64.ts";
@@ -21,12 +23,12 @@ export interface LoadStep {
   readonly requests: readonly RangeRequest[];
 }
 
-/** What a batch of commands came to. */
+/** The result of a batch of commands. */
 export interface BatchDone {
   readonly type: "done";
   /** One per operation, in order. */
   readonly replies: readonly Reply[];
-  /** Of all operations together; null when nothing changed. */
+  /** The delta of all operations together; null if nothing changed. */
   readonly delta: OwnDelta | null;
 }
 
@@ -34,7 +36,9 @@ export interface BatchRun {
   next(loaded?: readonly LoadedRange[]): LoadStep | PauseStep | BatchDone;
 }
 
-/** `taken`: false when the delta was refused, because more than `maxCloud` events before it would be missing. */
+/**
+ * `taken` is false if the delta was rejected because more than `maxCloud` events before it would be missing.
+ */
 export interface MergeDone {
   readonly type: "done";
   readonly taken: boolean;
@@ -51,12 +55,12 @@ export interface ReadDone {
   readonly trace: Trace | null;
 }
 
-/** A trace as `StateQuery` takes it: what was looked at, and what was seen there, in short. */
+/** A trace in the form that `StateQuery` takes: the items read, and a summary of their contents. */
 export interface Description {
   readonly type: "done";
   readonly what: Uint8Array;
   readonly digest: Hash64;
-  /** Of the items that it stands for. */
+  /** Size of the items that it describes. */
   readonly bytes: number;
 }
 
@@ -74,27 +78,33 @@ export interface QueryRun {
   ): LoadStep | PauseStep | { readonly type: "done"; readonly answer: StateAnswer };
 }
 
-/** Mirrors `ShardMachine`: while a batch or a merge is under way nothing else is asked of it, and reads and queries run between them. */
+/**
+ * Mirrors `ShardMachine`: nothing else is called during a batch or a merge; reads and queries run between
+ * them.
+ */
 export interface MergingShardState {
   readonly summary: Summary;
   /** Keys of the shard, including those that are due but not yet freed. */
   readonly keys: number;
-  /** A batch or a merge is under way. */
+  /** Whether a batch or a merge is running. */
   readonly busy: boolean;
   /** Small; the host stores it with the applied index, in one atomic write with the records. */
   encodeMeta(): Uint8Array;
-  /** What has to be loaded before anything else, and then goes to `open`: the leaves of the tree. */
+  /** The range to load first and pass to `open`: the leaves of the Merkle tree. */
   readonly opening: RangeRequest;
   open(loaded: LoadedRange): void;
   /** Begins a batch of commands of this replica. */
   start(batch: Batch): BatchRun;
-  /** Begins to join a delta. Its first steps throw `CodecError` on anything malformed, before anything has changed. */
+  /**
+   * Begins joining a delta. Malformed input throws `CodecError` in the first steps, before anything has
+   * changed.
+   */
   merge(delta: Uint8Array): MergeRun;
-  /** Takes over the knowledge of a replica that has nothing which this one lacks. */
+  /** Adopts the causal context of a replica that has nothing this one lacks. */
   adopt(context: Uint8Array): void;
   /** `now`: the wall clock; what expires is decided by it. `trace`: the trace is wanted. */
   read(call: CommandCall, now: number, trace: boolean): ReadRun;
-  /** A trace with ranges: before the state changes. */
+  /** Describes a trace that has ranges. Must run before the state changes. */
   describe(trace: Trace): DescriptionRun;
   query(query: StateQuery): QueryRun;
 }

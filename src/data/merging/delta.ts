@@ -1,15 +1,15 @@
 /**
- * What replicas say to each other about items.
+ * The encoding of deltas that replicas exchange.
  *
  * ```
- * event delta  = 1 | context | items                     the events of a batch: exactly these were written or removed
- * scoped delta = 2 | context | scopes | items            all that is within the scopes; the context is all that the sender knows
+ * event delta  = 1 | context | items           a batch's events: exactly these were written or removed
+ * scoped delta = 2 | context | scopes | items  all items in the scopes, and the sender's whole context
  * scopes       = count varint | (space u8 | from | to, "" for the end) × count
- * items        = count varint | (address | store) × count                 addresses ascending
+ * items        = count varint | (address | store) × count     addresses ascending
  * ```
  *
- * What the sender of a scoped delta knows but does not hold *there* was removed. Elsewhere its context says nothing, so that
- * the receiver takes into its own context only the dots that the items hold.
+ * Within the scopes, a dot that the sender knows but does not hold was removed. Outside them its context says
+ * nothing, so the receiver adds only the dots of the received items to its own context.
  */
 import { ByteReader, ByteWriter, CodecError, binaryString } from "../../core/bytes.ts";
 import type { ReplicaId } from "../../core/ids.ts";
@@ -35,7 +35,7 @@ export function storesOf(kind: Kind): DotStore<Store> {
   return (kind === MEMBER ? dotSets : cells) as DotStore<Store>;
 }
 
-/** Of an item's record; empty where there is none. */
+/** Decodes an item's record; an empty store if there is none. */
 export function decodeStore(kind: Kind, record: Uint8Array | undefined): Store {
   const stores = storesOf(kind);
   return record === undefined ? stores.empty : fromBytes(stores, record);
@@ -70,7 +70,7 @@ const writer = new ByteWriter(1024, { slabs: true });
 export const byAddress = (a: Item, b: Item): number =>
   a.address < b.address ? -1 : a.address === b.address ? 0 : 1;
 
-/** Items ascending. */
+/** `items` must be in ascending order. */
 export function* encodeDelta({ context, scopes, items }: Delta): Generator<void, Uint8Array, unknown> {
   writer.u8(scopes === null ? EVENT : SCOPED);
   causalContexts.encode(writer, context);
@@ -79,7 +79,7 @@ export function* encodeDelta({ context, scopes, items }: Delta): Generator<void,
   const pieces: Uint8Array[] = [];
   for (let at = 0; at < items.length; at++) {
     if (at > 0 && at % PIECE === 0) {
-      // Others use the writer meanwhile.
+      // The writer is shared, and others may use it during the pause.
       pieces.push(writer.finish());
       yield;
     }
@@ -125,11 +125,11 @@ export function* decodeDelta(bytes: Uint8Array): Generator<void, Delta, unknown>
   return { context, scopes, items };
 }
 
-/** Where dots were found: each in its context, and at one place only. */
+/** Validates dots: each must be in the delta's context and occur at only one address. */
 class Places {
   readonly #context: CausalContext;
   readonly #seen = new Map<ReplicaId, Set<number>>();
-  /** Most dots are of one replica, and V8 hashes its id outside of compiled code. */
+  /** Cached because most dots belong to one replica, and V8 hashes its id outside of compiled code. */
   #last: { readonly replica: ReplicaId; readonly counters: Set<number> } | null = null;
 
   constructor(context: CausalContext) {

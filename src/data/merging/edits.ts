@@ -1,6 +1,6 @@
 /**
- * From what commands did to items to an event delta. A short delta stays a list of edits until it is sent: gossip sends those of many
- * batches as one, and would otherwise encode each, decode it and encode it again.
+ * Turns item edits into an event delta. A short delta stays a list of edits until it is sent, because gossip
+ * combines many batches into one delta and would otherwise encode, decode and re-encode each.
  */
 import { ByteWriter } from "../../core/bytes.ts";
 import { LONGEST_SHORT_DELTA, type OwnDelta, type ShortDelta } from "../../core/merging.ts";
@@ -37,7 +37,7 @@ export function* deltaOf(
   return short;
 }
 
-/** What `deltaOf` gave, in its order, as one event delta that brings what all of them bring. It takes no pause. */
+/** Joins results of `deltaOf`, in order, into one event delta. Does not pause. */
 export function joinedDeltas(deltas: readonly ShortDelta[]): Uint8Array {
   const edits: Edit[] = [];
   const written: Dot[] = [];
@@ -48,7 +48,7 @@ export function joinedDeltas(deltas: readonly ShortDelta[]): Uint8Array {
   return atOnce(encodeEdits(edits, written));
 }
 
-/** An item of which nothing is left is named all the same: its receiver looks only at those that are. */
+/** Emptied items are listed too, because the receiver examines only listed items. */
 function* encodeEdits(edits: readonly Edit[], written: readonly Dot[]): Generator<void, Uint8Array, unknown> {
   const replaced: Dot[] = [];
   for (const edit of edits) for (const dot of edit.replaced) replaced.push(dot);
@@ -76,7 +76,9 @@ export function edited(before: Store, { store, replaced }: Edit): Store {
 
 const copies = new ByteWriter(1024, { slabs: true });
 
-/** A long value is a view of its command's argument, which belongs to the caller again once that has its answer. */
+/**
+ * Copies a long value: it is a view of the command's argument, which the caller may reuse after the reply.
+ */
 function detached(edit: Edit): Edit {
   const { store } = edit;
   if (!("writes" in store) || store.writes.every(({ value: write }) => write.value.length <= SMALL_BYTES))

@@ -1,6 +1,6 @@
 /**
- * Times to live. An expiry is part of a register's write, so that the write that counts decides; EXPIRE writes the register anew.
- * Sets and hashes have none: what would it mean for an element that the other side adds?
+ * Times to live. An expiry is part of a register's write, so the winning write determines it; EXPIRE rewrites
+ * the register. Sets and hashes cannot expire, because that is undefined for an element added concurrently.
  */
 import { isMonotonic } from "../../core/replications.ts";
 import { Failure, type Reply } from "../../core/reply.ts";

@@ -1,4 +1,4 @@
-/** How many items of each kind a key has: its header, kept decoded while it is worked with. */
+/** A key's header: its item count for each kind, kept decoded while in use. */
 import { ByteReader, ByteWriter } from "../../core/bytes.ts";
 import { FIELD, type Kind, SCORE, STRING } from "./address.ts";
 
@@ -16,9 +16,9 @@ export class Header implements Counts {
   members = 0;
   fields = 0;
   scores = 0;
-  /** It has a record. */
+  /** Whether the header has a record. */
   stored: boolean;
-  /** Its record is to be written. */
+  /** Whether the record needs to be written. */
   changed = false;
 
   /** `bytes`: its record. Throws `CodecError` when that is malformed. */
@@ -52,13 +52,13 @@ export const totalOf = ({ strings, members, fields, scores }: Counts): number =>
 
 const writer = new ByteWriter();
 
-/** Most keys have items of one kind, and few: their headers are alike, and one for all. */
+/** Most keys have a few items of one kind, so their encoded headers are shared. */
 const ALIKE = 128;
 const strings: Uint8Array[] = [];
 const members: Uint8Array[] = [];
 const fields: Uint8Array[] = [];
 
-/** Not to be changed. */
+/** The result may be shared and must not be modified. */
 export function encodeCounts(counts: Counts): Uint8Array {
   const total = totalOf(counts);
   if (total >= ALIKE) return encode(counts);

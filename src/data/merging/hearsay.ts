@@ -1,13 +1,14 @@
 /**
- * What others have said about a part of the shard, and this replica has taken into its items but not into its context.
+ * Scoped causal contexts: other replicas' contexts that hold for only part of the shard. They have been
+ * applied to this replica's items but not joined into its own context.
  *
- * A scoped delta comes with all that its sender knows, of which the receiver may keep only the dots that arrived: outside of the
- * scope the context says nothing. But *within* the scope a dot that the sender knows and that did not come was removed. If its
- * event arrives here later (a delayed rumor), it must not show up until the next adoption. So the scope and the context stay here
- * until the own context has all of it.
+ * A scoped delta carries the sender's whole context, but the receiver may keep only the dots that arrived,
+ * since the context says nothing outside the scope. *Within* the scope, a dot that the sender knows and did
+ * not send was removed. If its event arrives later (a delayed rumor), it must not become visible until the
+ * next adoption. So scope and context are kept here until the replica's own context covers them.
  *
- * Bounded: beyond the bound the oldest is forgotten, and then a late event can be seen for as long as it takes to the next comparison. It
- * is part of the meta, because what a merge does depends on it.
+ * The list is bounded. When the oldest entry is dropped, a late event can be visible until the next
+ * comparison. The list is part of the meta, because merges depend on it.
  */
 import { type ByteReader, type ByteWriter, CodecError } from "../../core/bytes.ts";
 import {
@@ -23,15 +24,15 @@ import { decodeScopes, encodeScopes, type Scope } from "./delta.ts";
 import { indexId } from "./items.ts";
 
 interface Said {
-  /** Sorted, and apart from each other. */
+  /** Sorted and disjoint. */
   readonly scopes: readonly Scope[];
   readonly context: CausalContext;
 }
 
 export const MAX_SAID = 32;
-/** Of all that is remembered together. */
+/** Limit on the scopes of all entries together. */
 export const MAX_SCOPES = 512;
-/** A sender that is itself being filled has a long cloud: then only its vector is remembered. */
+/** A sender that is still catching up has a large dot cloud; then only its version vector is kept. */
 const MAX_CLOUD = 64;
 
 export class Hearsay {
@@ -46,12 +47,17 @@ export class Hearsay {
     return this.#said.reduce((sum, { scopes }) => sum + scopes.length, 0);
   }
 
-  /** Somebody who had the dot's address in scope knows it. If it is not in the own context, it was removed there. */
+  /**
+   * Whether a context whose scope covers the address has the dot. If the own context lacks it, the sender had
+   * removed it.
+   */
   knows(address: string, dot: Dot): boolean {
     return this.#said.some(({ scopes, context }) => knows(context, dot) && covers(scopes, address));
   }
 
-  /** After the join of all that the sender had in `scopes` and at the `points` (addresses). */
+  /**
+   * Records the sender's context after joining everything it had in `scopes` and at the addresses `points`.
+   */
   remember(scopes: readonly Scope[], points: Iterable<string>, sender: CausalContext): void {
     const context = cloudSize(sender) > MAX_CLOUD ? withoutCloud(sender) : sender;
     const ranges = united([...scopes]);
@@ -65,7 +71,7 @@ export class Hearsay {
     while (this.size > MAX_SAID || this.scopes > MAX_SCOPES) this.#said.shift();
   }
 
-  /** The own context grew: what it has needs no witness. */
+  /** Drops the entries that the replica's own context now covers. */
   settle(own: CausalContext): void {
     if (this.size > 0) this.#said = this.#said.filter(({ context }) => !causalContexts.leq(context, own));
   }
@@ -111,7 +117,7 @@ function holds(scopes: readonly Scope[], space: Scope["space"], at: string): boo
 const equal = (a: CausalContext, b: CausalContext): boolean =>
   causalContexts.leq(a, b) && causalContexts.leq(b, a);
 
-/** The newer one says all that the older one said. */
+/** Whether the newer entry subsumes the older one. */
 const replaces = (newer: Said, older: Said): boolean =>
   causalContexts.leq(older.context, newer.context) &&
   older.scopes.every((old) => newer.scopes.some((scope) => encloses(scope, old)));
@@ -121,7 +127,7 @@ const encloses = (outer: Scope, inner: Scope): boolean =>
   outer.from <= inner.from &&
   (outer.to === null || (inner.to !== null && inner.to <= outer.to));
 
-/** The same places in as few scopes as possible. */
+/** Coalesces scopes into as few as possible. */
 function united(scopes: Scope[]): Scope[] {
   const result: Scope[] = [];
   for (const scope of scopes.sort(compareScopes)) {

@@ -1,11 +1,11 @@
 /**
- * The items of a shard in their records, with all that is derived from them: the index by leaves, the tree and its leaves,
- * the keys' headers and the expiry index. Every change of an item goes through `change`, so that the invariants of RECORDS.md are
+ * Stores a shard's items and everything derived from them: the leaf index, the Merkle tree and its leaves,
+ * key headers and the expiry index. Every change goes through `change`, so the invariants of RECORDS.md are
  * kept in one place.
  *
- * What is changed is decoded, and stays so while it is: `commit` writes the records, once for all that an entry has done to an item.
- * It comes at the end of each entry, and before records are loaded in the middle of one. Cells that were changed
- * lately are remembered beyond that, so that a key that is written often is not decoded again.
+ * Changed items stay decoded until `commit` writes each record once. That happens at the end of each log
+ * entry, and before ranges are loaded within one. Recently changed cells stay cached beyond that, so a hot
+ * key is not decoded again.
  */
 import { ByteReader, ByteWriter, binaryBytes } from "../../core/bytes.ts";
 import { hash64, type Hash64 } from "../../core/hash64.ts";
@@ -31,7 +31,7 @@ export const LEAVES = "t";
 export const PRESENT = "p";
 export const TOMBSTONES = "y";
 
-/** Where the elements of a kind are listed by their addresses, without tombstones. */
+/** The space that lists the elements of a kind by address, without tombstones. */
 export const spaceOf = (kind: Kind): string => (kind === STAMPED ? PRESENT : ITEMS);
 
 /** Whether its key's header counts it. */
@@ -40,17 +40,17 @@ const isCounted = (kind: Kind, store: Store): boolean =>
 
 export const canExpire = (kind: Kind): boolean => kind === STRING || kind === STAMPED;
 
-/** One shape for all replicas of Kvorum: they compare their trees. */
+/** All replicas must use the same tree shape, because they compare their trees. */
 const SHAPE = { fanout: 16, depth: 4, seed: 0x6b76_6d74 };
 const HASHES_PER_LEAF = 2 ** 32 / SHAPE.fanout ** SHAPE.depth;
 const NOTHING = new Uint8Array(0);
 const NO_DOTS: readonly Dot[] = [];
 
-/** What a shard remembers of cells decoded, in bytes, roughly; and as much again of headers. */
+/** Approximate size of a shard's cache of decoded cells; the cache of headers has the same size. */
 const REMEMBERED_BYTES = 1 << 20;
 const HELD_BYTES = 400;
 const HEADER_BYTES = 150;
-/** A longer item takes more than `HELD_BYTES` decoded: it is decoded anew each time. */
+/** Longer items take more than `HELD_BYTES` when decoded, so they are not cached. */
 const LONGEST_KEPT = 256;
 
 /** An item that is being changed, or was lately. */
@@ -58,13 +58,15 @@ export interface Held {
   readonly address: string;
   readonly kind: Kind;
   readonly key: string;
-  /** As it is now; null: as the record has it. */
+  /** The current value; null if it is that of the record. */
   store: Store | null;
-  /** Of the record, while `store` is null: what replaces them all need not decode it. */
+  /** The record's dots while `store` is null, so that an overwrite need not decode it. */
   dots: readonly Dot[];
-  /** By its key's header, as it is now. */
+  /** Whether the key's header currently counts the item. */
   counted: boolean;
-  /** Of the record: whether there is one, what the tree has of it, and the expiry under which it is indexed. */
+  /**
+   * State of the record: whether it exists, its hash in the tree, and the expiry under which it is indexed.
+   */
   stored: boolean;
   /** The halves of that hash, signed: so they take no memory of their own. */
   high: number;
@@ -72,9 +74,9 @@ export interface Held {
   expiry: number;
   /** Where its address lies in the order of the tree's leaves; signed too. */
   readonly place: number;
-  /** Of its leaf's record. */
+  /** The id of its leaf's record. */
   readonly leafId: string;
-  /** The record is to be written. */
+  /** Whether the record needs to be written. */
   changed: boolean;
 }
 
@@ -84,7 +86,7 @@ export class Items {
   readonly #meta: Meta;
   readonly #noteExpiry: (at: number) => void;
   readonly #cells: Ages<Held>;
-  /** Until the next commit: a set has too many, and they are short. */
+  /** Set members are cached only until the next commit: they are numerous and short. */
   readonly #members = new Map<string, Held>();
   readonly #headers: Ages<Header>;
   #changed: Held[] = [];
@@ -106,7 +108,7 @@ export class Items {
   /** What has to be loaded for `open`. */
   readonly opening: RangeRequest = { space: LEAVES, from: "", limit: SHAPE.fanout ** SHAPE.depth };
 
-  /** Makes the tree of its stored leaves. */
+  /** Rebuilds the tree from its stored leaves. */
   open({ entries }: LoadedRange): void {
     for (const { id, value } of entries) {
       const leaf = new ByteReader(binaryBytes(id)).u32();
@@ -115,21 +117,21 @@ export class Items {
     }
   }
 
-  /** Nothing is in these leaves: said by the tree, without a look at the index. */
+  /** Whether these leaves are empty, according to the tree; does not read the index. */
   areEmpty(first: number, last: number): boolean {
     for (let leaf = first; leaf <= last; leaf++)
       if (!this.tree.has(this.tree.firstLeaf + leaf, 0, 0)) return false;
     return true;
   }
 
-  /** The record, at rest. */
+  /** The item's committed record. */
   bytes(address: string): Uint8Array | undefined {
     const record = this.#records.get(ITEMS, address);
     charge(1 + stepsOfName(address.length) + stepsOfBytes(record?.length ?? 0));
     return record;
   }
 
-  /** As it is now, for a look. */
+  /** The item's current value, for reading. */
   store(address: string, kind: Kind): Store {
     return this.#lookUp(address, kind)?.store ?? decodeStore(kind, this.bytes(address));
   }
@@ -144,12 +146,12 @@ export class Items {
     return this.#headers.peek(key) ?? new Header(key, this.#records.get(KEYS, key));
   }
 
-  /** As `counts`, and remembers it: somebody is about to change the key. */
+  /** Like `counts`, but caches the header because the key is about to change. */
   countsForChange(key: string): Counts {
     return this.#header(key);
   }
 
-  /** For a change. It is the same until `commit`. */
+  /** Opens an item for a change. Returns the same object until `commit`. */
   hold(address: string, kind: Kind, key: string): Held {
     const known = kind === MEMBER ? this.#members.get(address) : this.#cells.get(address);
     if (known !== undefined) return known;
@@ -177,7 +179,7 @@ export class Items {
     return held;
   }
 
-  /** As it is now. */
+  /** The item's current value. */
   storeOf(held: Held): Store {
     return (held.store ??= decodeStore(held.kind, this.bytes(held.address)));
   }
@@ -314,17 +316,20 @@ export class Items {
 /** What is written goes to the store within seconds, and is forgotten then. */
 const writer = new ByteWriter(256, { slabs: true });
 
-/** A view is one object for the collector, where an array with bytes of its own is three. The store's caches keep copies. */
+/**
+ * A view is one object for the garbage collector, while an array with its own bytes is three. The store's
+ * caches keep copies.
+ */
 const shortRecords = new Slabs(8 << 10);
 
-/** Of the bytes from `start` on. */
+/** Copies the bytes from `start` on. */
 function shortCopy(bytes: Uint8Array, start: number): Uint8Array {
   const record = shortRecords.take(bytes.length - start);
   for (let at = 0; at < record.length; at++) record[at] = bytes[start + at]!;
   return record;
 }
 
-/** It is small, and holds no view of anything larger. */
+/** Whether the store may be cached: it is small and holds no view of a larger buffer. */
 function keepsDecoded(store: Store, length: number): boolean {
   if (length > LONGEST_KEPT) return false;
   return !("writes" in store) || store.writes.every(({ value: { value } }) => value.length <= SMALL_BYTES);
@@ -342,7 +347,7 @@ export function indexId(address: string): string {
 
 export const addressOfIndexId = (id: string): string => id.slice(4);
 
-/** Where the index names the items of a leaf. */
+/** The span of the index that lists the items of these leaves. */
 export function spanOfLeaves(first: number, last: number): Span {
   const end = (last + 1) * HASHES_PER_LEAF;
   return { from: u32(first * HASHES_PER_LEAF), to: end === 2 ** 32 ? null : u32(end) };

@@ -51,7 +51,7 @@ const TYPES = [
 ] as const;
 const NO_TYPE = new Status("none");
 
-/** Of the kinds that a merge may bring together the first. */
+/** If a merge has left several kinds under the key, the first one determines its type. */
 export function typeOf(look: Look, key: string): Status {
   return TYPES.find(([kind]) => look.has(key, kind))?.[1] ?? NO_TYPE;
 }
@@ -71,7 +71,10 @@ function entry(look: Look, args: Args): Reply {
   ];
 }
 
-/** Equal for equal cells on all replicas, and another one after a change, but for an accident once in 2^53. */
+/**
+ * A hash of the cell: equal on all replicas for equal cells, and different after a change, except with
+ * probability 2^-53.
+ */
 function versionOf(bytes: Uint8Array): number {
   const { high, low } = hash64(bytes);
   return (high % 2 ** 21) * 2 ** 32 + low;
@@ -82,7 +85,7 @@ function rangesOfDue(look: Look, limit: number): readonly RangeRequest[] {
   return spaces.map((space) => ({ space, from: "", limit }));
 }
 
-/** What `rangesOfDue` loaded, the soonest first. */
+/** The items that `rangesOfDue` loaded, earliest first. */
 function dueItems({ loaded }: Look): { readonly expiry: number; readonly item: Address }[] {
   return loaded
     .flatMap(({ entries }, range) =>
@@ -95,7 +98,7 @@ function dueItems({ loaded }: Look): { readonly expiry: number; readonly item: A
     .sort((a, b) => a.expiry - b.expiry);
 }
 
-/** Answers when to order the next one, in milliseconds, or -1. */
+/** Returns when to propose the next `.expire`, in milliseconds, or -1. */
 function expire(work: Writing): Reply {
   for (const [i, { expiry, item }] of dueItems(work).entries()) {
     if (expiry > work.now || i === MOST_DUE) return expiry;

@@ -1,4 +1,4 @@
-/** What a command sees of the shard, and what one that writes does to it. */
+/** A command's view of a merging shard: `Look` for reads, `Writing` for writes. */
 import { invariant } from "../../core/assert.ts";
 import { aliasOf, type ReplicaId } from "../../core/ids.ts";
 import type { OwnDelta } from "../../core/merging.ts";
@@ -79,7 +79,7 @@ export class Look {
   now = 0;
   loaded: readonly LoadedRange[] = [];
   trace: Trace | null = null;
-  /** What the keyspace makes of concurrent writes. */
+  /** The keyspace's policy for concurrent writes. */
   readonly conflicts: Conflicts;
   /** The kind of item that members of sets are here. */
   readonly memberKind: typeof MEMBER | typeof STAMPED;
@@ -149,13 +149,13 @@ export class Look {
     return !isDue(this.items.store(addressOf(key, STRING), STRING) as Cell, this.now);
   }
 
-  /** It has members or fields. */
+  /** Whether the key has members or fields. */
   hasElements(key: string): boolean {
     const { members, fields, scores } = this.counts(key);
     return members + fields + scores > 0;
   }
 
-  /** How many there are; a failure when the key holds other kinds only. */
+  /** The number of elements; a failure if the key holds only other kinds. */
   size(key: string, kind: ElementKind): number | Failure {
     const counts = this.counts(key);
     const count = countOf(counts, kind);
@@ -163,7 +163,7 @@ export class Look {
     return this.has(key, ...KINDS) ? WRONG_TYPE : 0;
   }
 
-  /** For a read that asks whether, or how much, there is: all that is below the key, unless it is too much to look at. */
+  /** Traces all items of the key, unless there are too many. For reads of existence or size. */
   traceKey(key: string): void {
     if (totalOf(this.counts(key)) <= MOST_ELEMENTS) this.trace?.span(spanOfKey(key));
   }
@@ -184,14 +184,14 @@ export class Look {
     return total > MOST_ELEMENTS ? TOO_LARGE : requests;
   }
 
-  /** All elements of one kind. */
+  /** The ranges that load all elements of one kind. */
   whole(key: string, kind: ElementKind): readonly RangeRequest[] {
     const size = this.size(key, kind);
     if (size instanceof Failure || size === 0 || size > MOST_ELEMENTS) return [];
     return [{ space: spaceOf(kind), from: spanOfKind(key, kind).from, limit: size, whole: true }];
   }
 
-  /** What `whole` loaded, as the `at`th range. */
+  /** The entries that `whole` loaded, as the `at`th range. */
   wholeEntries(key: string, kind: ElementKind, at = 0): Entries | Failure {
     const size = this.size(key, kind);
     if (size instanceof Failure) return size;
@@ -202,7 +202,7 @@ export class Look {
   }
 }
 
-/** A batch of commands at work: what it wrote and removed. */
+/** A running batch of commands, and the items it has written and removed. */
 export class Writing extends Look {
   maxValueBytes = 0;
   /** See `BatchHeader`. */
@@ -213,7 +213,7 @@ export class Writing extends Look {
   #next = 1;
   /** The last counter of each alias that this batch wrote under. */
   #aliases: Map<ReplicaId, number> | null = null;
-  /** The item that was asked for last: most commands look at one and then change it. */
+  /** Caches the last item accessed: most commands read one and then change it. */
   #last: { readonly key: string; readonly kind: Kind; readonly part: string; readonly held: Held } | null =
     null;
 
@@ -251,7 +251,7 @@ export class Writing extends Look {
     this.#edit(held, store, replaced);
   }
 
-  /** In the place of all that is seen, which is not looked at. */
+  /** Overwrites the cell without reading it. */
   replaceCell(key: string, kind: CellKind, part: string, write: Write): void {
     const held = this.#hold(key, kind, part);
     const dot = this.#nextDot();
@@ -267,7 +267,10 @@ export class Writing extends Look {
     this.items.change(held, store);
   }
 
-  /** Beside the write that was just made. A cell holds one write of each replica, so each sibling is written under an alias. */
+  /**
+   * Adds siblings to the write just made. A cell holds one write per replica, so each sibling is written
+   * under an alias.
+   */
   addSiblings(key: string, kind: CellKind, part: string, siblings: readonly Write[]): void {
     const held = this.#hold(key, kind, part);
     const aliases = (this.#aliases ??= new Map<ReplicaId, number>());
@@ -291,7 +294,7 @@ export class Writing extends Look {
     this.#edit(held, store, replaced);
   }
 
-  /** Removes all that is seen of the item; of a stamped member also what is earlier and not seen yet. */
+  /** Removes the item's observed writes; for a stamped member also earlier ones not yet seen. */
   remove(key: string, kind: Kind, part = ""): void {
     if (kind === STAMPED) {
       this.changeCell(key, kind, part, stampedRemoval(this.stamp(), this.now));
@@ -303,29 +306,29 @@ export class Writing extends Look {
     if (replaced.length > 0) this.#edit(held, stores.empty, replaced);
   }
 
-  /** The same, by the item's address. A tombstone stays as it is. */
+  /** Like `remove`, by the item's address. A tombstone is left unchanged. */
   removeAt(address: string): void {
     const { key, kind, part } = splitAddress(address);
     if (kind !== STAMPED || this.hasMember(key, part)) this.remove(key, kind, part);
   }
 
-  /** Removes an item whose time has come, here only: every replica comes to that by itself. */
+  /** Removes an expired item locally, without an event: every replica does so by itself. */
   forget({ key, kind, part }: Address): void {
     this.items.change(this.#hold(key, kind, part), storesOf(kind).empty);
   }
 
-  /** Writes down what has changed so far: records are about to be loaded. */
+  /** Writes pending changes to the records, before ranges are loaded. */
   commit(): Generator<void, void, unknown> {
     this.#last = null;
     return this.items.commit();
   }
 
-  /** Ends the batch: takes its events into the context, and returns them for the others. */
+  /** Ends the batch: adds its events to the context, and returns them as a delta for other replicas. */
   *finish(): Generator<void, OwnDelta | null, unknown> {
     const delta = this.#edits.length === 0 ? null : yield* deltaOf(this.#edits, this.#written);
     this.#edits = [];
     yield* this.commit();
-    // Not before the records: whoever knows a dot that it does not hold says that it was removed.
+    // Update the context after the records: a dot that is known but not held counts as removed.
     this.meta.context = causalContexts.join(this.meta.context, contextOf(this.#written));
     return delta;
   }

@@ -1,4 +1,4 @@
-/** A delta of another replica being joined: loads what its scopes cover here, and then changes everything at once. */
+/** Joins another replica's delta: loads the local items in its scopes, then applies all changes at once. */
 import {
   type CausalContext,
   causalContexts,
@@ -17,14 +17,14 @@ import type { Meta } from "./meta.ts";
 import type { Steps } from "./steps.ts";
 import { Walk } from "./walk.ts";
 
-/** A new replica is empty nearly everywhere, and should not have to look. */
+/** Lets a new replica, which is almost empty, skip loading. */
 function mayHold(items: Items, scope: Scope): boolean {
   if (scope.space === "items") return true;
   const { first, last } = leavesOfSpan(scope);
   return !items.areEmpty(first, last);
 }
 
-/** Somebody knows all of `dots`, and holds none of them. */
+/** Whether `context` has all of `dots` and `holds` has none of them. */
 function areRemoved(dots: readonly Dot[], holds: readonly Dot[], context: CausalContext): boolean {
   return dots.every((dot) => knows(context, dot) && !includesDot(holds, dot));
 }
@@ -64,7 +64,7 @@ export class DeltaMerge {
     return true;
   }
 
-  /** What is here and was not sent has been removed there, as far as the sender knew it. */
+  /** Local dots that the sender knew but did not send were removed there. */
   #joinScopes(scopes: readonly Scope[], mine: CausalContext): void {
     const { context, items } = this.#delta;
     const mentioned = new Set(items.map(({ address }) => address));
@@ -76,7 +76,7 @@ export class DeltaMerge {
     this.#meta.hearsay.remember(scopes, mentioned, context);
   }
 
-  /** Dots that come here for the first time although somebody who had removed them has already said so. */
+  /** Dots that arrive for the first time although a scoped context already shows them as removed. */
   #removedElsewhere(): readonly Dot[] {
     const { hearsay, context } = this.#meta;
     const removed: Dot[] = [];

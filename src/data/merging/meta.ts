@@ -1,4 +1,4 @@
-/** What a merging shard remembers besides its records; the host stores its bytes together with the applied index. */
+/** The state of a merging shard besides its records. The host stores it together with the applied index. */
 import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
 import type { ReplicaId } from "../../core/ids.ts";
 import {
@@ -19,21 +19,21 @@ import { Hearsay } from "./hearsay.ts";
 
 const FORMAT = 2;
 
-/** Clocks may differ by so much, in milliseconds. A stamp from further ahead takes no clock with it. */
+/** Maximum clock skew. A stamp further ahead than this does not advance the local clock. */
 export const MAX_AHEAD_MS = 60_000;
 
-/** Changes only with entries of the replica's log, so that their repetition gives the same bytes. */
+/** Changes only through entries of the replica's log, so replaying them gives the same bytes. */
 export class Meta {
   readonly hearsay = new Hearsay();
   #context: CausalContext = EMPTY_CONTEXT;
-  /** Of a replica that is being filled it is long, and most entries leave it as it is. */
+  /** Cached because it is large while a replica catches up, and most entries do not change it. */
   #encodedContext: Uint8Array | null = null;
   /** Keys of the shard, due ones included. */
   keys = 0;
   clock: Stamp;
   /**
-   * The greatest stamp of each replica that came with a merge since the last batch. A merge has no time of its own, and which
-   * stamps are to be believed only a time can tell.
+   * The greatest stamp of each replica merged since the last batch. A merge has no timestamp, so stamps can
+   * be checked for plausibility only at the next batch.
    */
   readonly #received = new Map<ReplicaId, Stamp>();
 
@@ -62,7 +62,9 @@ export class Meta {
     if (last === undefined || compareStamps(stamp, last) > 0) this.#received.set(stamp.node, stamp);
   }
 
-  /** Before a batch of this time (milliseconds). What is too far ahead now may be believed later. */
+  /**
+   * Observes received stamps before a batch at `now` (ms). Stamps too far ahead now may be accepted later.
+   */
   observeReceived(now: number): void {
     if (this.#received.size === 0) return;
     for (const [node, stamp] of [...this.#received].sort(([a], [b]) => a - b)) {
@@ -73,8 +75,8 @@ export class Meta {
   }
 
   /**
-   * Before a batch of this time: gives up stamps from a leap of a clock. Otherwise this replica would win every race,
-   * or ignore another one's stamps, for as long as the leap was.
+   * Discards stamps caused by a clock jump, before a batch at `now`. Otherwise this replica would win every
+   * conflict, or ignore another replica's stamps, for the length of the jump.
    */
   forgetLeaps(now: number): void {
     // A believable stamp may have taken the clock `MAX_AHEAD_MS` ahead already.
@@ -123,7 +125,7 @@ export class Meta {
   }
 }
 
-/** Which events the replica with this meta knows, whichever it is. */
+/** The causal context in any replica's encoded meta. */
 export function contextOfMeta(bytes: Uint8Array): CausalContext {
   if (bytes.length === 0) return EMPTY_CONTEXT;
   return Meta.decode(bytes, stamps.decode(new ByteReader(bytes.subarray(1))).node).context;

@@ -1,4 +1,4 @@
-/** Questions to other replicas and of them, against the state as it is. */
+/** Builds state queries for other replicas, and answers theirs from the current state. */
 import { ByteWriter } from "../../core/bytes.ts";
 import { hash64, type Hash64 } from "../../core/hash64.ts";
 import type { StateAnswer, StateQuery } from "../../core/merging.ts";
@@ -21,12 +21,13 @@ function* addressesOf({ points, scopes }: Reading): Steps<readonly string[]> {
   return [...new Set([...points, ...walk.found.map(({ address }) => address)])].sort();
 }
 
-/** What a digest is the hash of: equal if and only if the items are. */
+/** The input of a digest: equal if and only if the items are equal. */
 function* contentOf(
   addresses: readonly string[],
   recordAt: (address: string) => Uint8Array | undefined,
 ): Generator<void, Uint8Array, unknown> {
-  // All are read first: a disk that fails must leave nothing in the common writer, which others also use during a pause.
+  // Read all records first: a disk error must leave nothing in the shared writer, which others also use
+  // during a pause.
   const records = yield* mapped(addresses, (address) => recordAt(address) ?? NOTHING);
   const writer = addresses.length > PIECE ? new ByteWriter() : common;
   yield* inPieces(addresses, (address, at) => {
@@ -78,7 +79,10 @@ export function answering(query: StateQuery, items: Items, meta: Meta): QueryRun
 /** Leaves that are walked as one. */
 const LONGEST_RUN = 64;
 
-/** Leaves with nothing between them are one part of the index: reading many parts takes longer than reading what is in them. */
+/**
+ * Merges leaves with nothing between them into one index range: reading many ranges costs more than reading
+ * their contents.
+ */
 function runsOf(leaves: readonly number[], items: Items): readonly (readonly number[])[] {
   const runs: number[][] = [];
   for (const leaf of leaves.toSorted((a, b) => a - b)) {
@@ -95,7 +99,7 @@ function itemAt(items: Items, address: string): Item {
   return { address, kind, key, store: items.store(address, kind) };
 }
 
-/** What is there now, unless that is what the digest stands for. */
+/** Returns the current items, unless they match the digest. */
 function* readingSteps(
   reading: Reading,
   expected: Hash64 | null,

@@ -1,4 +1,4 @@
-/** A sorted set in order, for one command. Members are stored by name, so all of them are loaded and sorted. */
+/** Orders a sorted set for one command. Members are stored by name, so all of them are loaded and sorted. */
 import { binaryString } from "../../core/bytes.ts";
 import { Failure } from "../../core/reply.ts";
 import { counterValue, fromBytes } from "./lattices/index.ts";
@@ -20,7 +20,7 @@ interface Entry {
   readonly score: number;
 }
 
-/** Of what `look.whole` has loaded. */
+/** Ranks the members that `look.whole` has loaded. */
 export function* rankingOf(look: Look, key: string): Work<Ranking | Failure> {
   const records = look.wholeEntries(key, SCORE);
   if (records instanceof Failure) return records;

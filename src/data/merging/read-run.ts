@@ -1,4 +1,4 @@
-/** A command that reads. Most need neither ranges nor pauses, and are done without a generator. */
+/** Executes a read command. Most need neither ranges nor pauses, and run without a generator. */
 import type { LoadedRange, RecordWriter } from "../../core/records.ts";
 import type { Reply } from "../../core/reply.ts";
 import type { Args } from "../engine/contract.ts";
@@ -27,7 +27,7 @@ export class CommandRead implements ReadRun {
     look: Look,
     trace: Trace | null,
   ) {
-    // A look has its own way to the records, and `Items` charges for it.
+    // A `Look` accesses the records directly, and `Items` charges for that.
     this.#command = {
       cost,
       ranges: () => command.ranges?.(look, args) ?? [],

@@ -1,6 +1,6 @@
 /**
- * What a read looked at: single items, and spans of the space of items. Another replica looks at the same, and tells by a
- * digest whether it sees the same.
+ * A read set: the single items and the spans that a read accessed. Another replica reads the same set, and a
+ * digest shows whether it has the same contents.
  *
  * ```
  * reading = count varint | address × count (ascending) | scopes
@@ -22,7 +22,7 @@ export class Trace implements Reading {
   /** What was at each of the points; empty where nothing was. */
   readonly records: Uint8Array[] = [];
   readonly scopes: Scope[] = [];
-  /** Of the points and their records. */
+  /** Total size of the points and their records. */
   bytes = 0;
 
   point(address: string, record: Uint8Array = NOTHING): void {
@@ -35,7 +35,7 @@ export class Trace implements Reading {
     this.scopes.push({ space: "items", from, to });
   }
 
-  /** What another command has looked at in the same state. */
+  /** Adds the trace of another command that ran on the same state. */
   include({ points, records, scopes }: Trace): void {
     for (let at = 0; at < points.length; at++) this.point(points[at]!, records[at]);
     for (const scope of scopes) this.scopes.push(scope);

@@ -1,8 +1,8 @@
 /**
- * Holds the records of a merging shard against each other: all that is derived from the items has to be that of the items that are there
- * (M3 to M6 of RECORDS.md). What other replicas are compared with is the tree, so an item that is wrong here shows here alone.
+ * Checks that a merging shard's derived records match its items (M3 to M6 of RECORDS.md). Replicas are
+ * compared by their trees, so only this check detects an item that is wrong locally.
  *
- * Nothing is kept of the records but sums of their hashes, so that they may come in any order, and as many as there are.
+ * Only sums of record hashes are kept, so records may come in any order and number.
  */
 import { ByteReader, ByteWriter, binaryBytes, CodecError } from "../../core/bytes.ts";
 import { hash64, type Hash64 } from "../../core/hash64.ts";
@@ -19,7 +19,7 @@ export class RecordCheck {
   items = 0;
   readonly #tree: MerkleTree;
   readonly #writer = new ByteWriter();
-  /** What the items ask for, less what the derived records are: nothing in the end. */
+  /** Hashes expected from the items minus those of the derived records; zero if they match. */
   readonly #leaves = new Balance();
   readonly #index = new Balance();
   readonly #headers = new Balance();
@@ -30,7 +30,7 @@ export class RecordCheck {
     this.#tree = tree;
   }
 
-  /** Is to be shown every record of one moment. */
+  /** Must be called with every record of one snapshot. */
   add(space: string, id: string, value: Uint8Array): void {
     try {
       if (space === ITEMS) this.#addItem(id, value);
@@ -79,7 +79,7 @@ class Balance {
   #high = 0;
   #low = 0;
 
-  /** Twice the same is nothing. */
+  /** Adding the same hash twice cancels it. */
   join({ high, low }: Hash64): void {
     this.#high ^= high;
     this.#low ^= low;

@@ -1,6 +1,7 @@
 /**
- * A cell's register under the keyspace's `conflicts`. With `max` and `min` it is monotonic: its writes are numbers, and a read shows
- * the best of them instead of the latest. Cells are stored and joined alike under all policies.
+ * Applies the keyspace's `conflicts` policy to a cell's register. With `max` and `min` the register is
+ * monotonic: its writes are numbers, and a read returns the best instead of the latest. Storage and joins are
+ * the same under all policies.
  */
 import { binaryBytes } from "../../core/bytes.ts";
 import { isMonotonic } from "../../core/replications.ts";
@@ -35,7 +36,7 @@ export function valueProblem({ conflicts }: Look, value: Uint8Array): Failure | 
   return isMonotonic(conflicts) && !Number.isFinite(Number(parseNumber(value))) ? NUMBERS_ONLY : null;
 }
 
-/** What a read shows. */
+/** The value that a read returns. */
 export function shownValue(look: Policy, cell: Cell | undefined): Uint8Array | null {
   if (cell === undefined) return null;
   if (!isMonotonic(look.conflicts)) return textOf(cell) ?? null;
@@ -64,8 +65,8 @@ export function assigning(work: Writing, value: Uint8Array): Mutation<Cell> {
 }
 
 /**
- * A losing offer is an event too: the number that beats it may be on fewer than W disks, or be deleted concurrently. Each replica
- * writes its own best, never that of another one, which would undo such a deletion.
+ * A losing write is an event too: the number that beats it may be on fewer than W disks, or be deleted
+ * concurrently. Each replica writes only its own best value; writing another's would undo such a deletion.
  */
 function offering(work: Writing, offer: Uint8Array): Mutation<Cell> {
   return ({ writes }, dot) => {

@@ -1,4 +1,7 @@
-/** `.restore` where replicas merge. Old dots would count as removed, so each absent item is written anew, with what a read showed of it. */
+/**
+ * `.restore` for merging keyspaces. Old dots would count as removed, so each absent item is written anew with
+ * the value that a read showed.
+ */
 import { binaryBytes, CodecError } from "../../core/bytes.ts";
 import type { LoadedRecord } from "../../core/records.ts";
 import { Failure } from "../../core/reply.ts";
@@ -29,7 +32,7 @@ const siblingsOf = ({ writes, counts }: Cell): Write[] =>
     .slice(1)
     .map((write) => ({ ...write.value, value: textOf({ writes: [write], counts })! }));
 
-/** Of an element of a piece. Throws `CodecError`. */
+/** Decodes an element of a backup piece. Throws `CodecError`. */
 export function shownItem(policy: Policy, element: LoadedRecord): ShownItem {
   const { kind, part } = splitAddress(`\0${element.id}`);
   if (kind === MEMBER || kind === STAMPED) return { kind: MEMBER, part, value: new Uint8Array(0), expiry: 0 };
@@ -53,7 +56,7 @@ function restoreItem(work: Writing, key: string, item: ShownItem): number {
   return FATE.restored;
 }
 
-/** It may have migrated since the restore began. */
+/** The keyspace may have migrated since the restore began. */
 const ORDERED_KEYS = new Failure(
   "ERR keys of an ordered keyspace cannot be restored into one that merges",
   "contradiction",

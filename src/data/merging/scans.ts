@@ -1,4 +1,6 @@
-/** Walks over keys and elements, step by step, and random choices: ordered keyspaces' own, on this folder's records. */
+/**
+ * Scans and random sampling of keys and elements: the algorithms of ordered keyspaces, on merging records.
+ */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { LoadedRange, RangeRequest } from "../../core/records.ts";
 import { Failure, OK, type Reply } from "../../core/reply.ts";
@@ -163,7 +165,7 @@ export const scanCommands: Readonly<Record<string, MergingCommand>> = {
     },
   },
   srandmember: { access: "read", ranges: rangesOfSample, run: srandmember },
-  /** Removes what is seen; what is written at the same time elsewhere stays. */
+  /** Removes only observed items; concurrent writes on other replicas survive. */
   ".flush": {
     access: "write",
     ranges: rangesOfFlush,

@@ -35,7 +35,7 @@ const difference: Operation = {
     filteredByAll(candidates, [...new Set(keys.slice(1))], (member, key) => !look.hasMember(key, member)),
 };
 
-/** What to load, or why nothing comes of it. All kinds are checked before anything else happens. */
+/** The ranges to load, or a failure. All kinds are checked first. */
 function plan(operation: Operation, look: Look, keys: readonly string[]): readonly string[] | Failure {
   const sizes = new Map<string, number>();
   for (const key of keys) {

@@ -1,4 +1,7 @@
-/** Sets: every member is an item. An addition is an event also where the member is there, so that it wins over a concurrent removal, or with timestamps over an earlier one. */
+/**
+ * Sets: every member is an item. Adding an existing member is an event too, so that it wins over a concurrent
+ * removal or, with timestamps, over an earlier one.
+ */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { Failure, SetReply } from "../../core/reply.ts";
 import { keyArg } from "../engine/arguments.ts";
@@ -45,7 +48,7 @@ function* srem(work: Writing, args: Args): Work {
   yield* inPieces(args.slice(1), (arg) => {
     const member = binaryString(arg);
     if (work.hasMember(key, member)) removed++;
-    // What is too long to be added needs no tombstone.
+    // A member too long to be added needs no tombstone.
     else if (arg.length > work.maxValueBytes) return;
     work.remove(key, work.memberKind, member);
   });

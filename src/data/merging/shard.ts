@@ -1,6 +1,6 @@
 /**
- * The state of a shard of a merging keyspace: runs batches of this replica's commands, joins what other replicas did, answers reads
- * and the questions of other replicas. See contract.ts for the model, and RECORDS.md for what is stored.
+ * The state machine of a merging shard. It runs this replica's batches, joins deltas from other replicas, and
+ * answers reads and state queries. See contract.ts for the model and RECORDS.md for the storage format.
  */
 import { invariant } from "../../core/assert.ts";
 import type { ReplicaId } from "../../core/ids.ts";
@@ -36,11 +36,14 @@ export interface MergingShardOptions {
   readonly replica: ReplicaId;
   /** What `encodeMeta` gave for these records; without it the shard is new and empty. */
   readonly meta?: Uint8Array;
-  /** Concurrent writes are all kept until one that has seen them replaces them; `.siblings` shows them only with `siblings`. */
+  /**
+   * Concurrent writes are always kept until a later write replaces them; `.siblings` shows them only with
+   * `siblings`.
+   */
   readonly conflicts: Conflicts;
   /** How many events may be known beyond a gap, before deltas that add to them are refused. */
   readonly maxCloud?: number;
-  /** What is kept decoded, besides the records; it makes nothing but speed. */
+  /** Size of the cache of decoded records; affects only speed. */
   readonly rememberedBytes?: number;
   /** Called with the time (milliseconds) at which a key expires. */
   readonly noteExpiry?: (at: number) => void;
@@ -83,7 +86,7 @@ export class MergingShard implements MergingShardState {
     };
   }
 
-  /** The life of the replica that this is the state of. */
+  /** The incarnation of the replica that owns this state. */
   get replica(): ReplicaId {
     return this.#meta.clock.node;
   }

@@ -1,9 +1,10 @@
 /**
- * Concurrent writes seen and resolved by the application, in keyspaces made with `conflicts: siblings`. The token says what its reader
- * saw: a write with it replaces that, and stands beside whatever came since at other replicas.
+ * Lets the application see and resolve concurrent writes, in keyspaces with `conflicts: siblings`. A token
+ * records what its reader saw. A write with the token replaces that, and becomes a sibling of anything
+ * written since on other replicas.
  *
- * Of what the reader saw elsewhere only that is replaced which has arrived here; the rest shows up as siblings once it comes. A token that
- * could hide events to come would let a client make writes of others disappear.
+ * Only writes that have already arrived here are replaced; the rest appear as siblings when they arrive. A
+ * token that could cover future events would let a client erase other clients' writes.
  */
 import { Failure, OK, type Reply } from "../../core/reply.ts";
 import { keyArg } from "../engine/arguments.ts";
@@ -69,7 +70,8 @@ function resolve(work: Writing, args: Args): Reply {
   const key = keyArg(args, 0);
   const other = place.kind === STRING ? work.string(key) : work.size(key, FIELD);
   if (other instanceof Failure) return other;
-  // A cell holds one write of each replica. Version 0.1.0 dropped the unseen one, and its log has to replay as it ran.
+  // A cell holds one write per replica. Version 0.1.0 dropped the unseen one, and its log must replay
+  // identically.
   const own = work
     .cell(key, place.kind, place.part)
     ?.writes.find(({ dot }) => dot.replica === work.meta.clock.node);

@@ -1,4 +1,7 @@
-/** Sorted sets: every member is a cell, as a field of a hash is. ZADD writes its register, and ZINCRBY adds to its counter. */
+/**
+ * Sorted sets: every member is a cell, like a hash field. ZADD writes its register, and ZINCRBY adds to its
+ * counter.
+ */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { doubleText } from "../../core/double-text.ts";
 import type { RangeRequest } from "../../core/records.ts";

@@ -1,8 +1,9 @@
 /**
- * Members of sets that are decided by timestamps. Each is a cell whose writes say "present" or "removed", and the latest counts.
+ * Members of last-writer-wins sets. Each is a cell whose writes say "present" or "removed"; the latest wins.
  *
- * A removal has to outlast the earlier additions that are still on their way, so it stays as a tombstone: a write that expires.
- * What it has met by then goes with it, and the causal context keeps that from returning.
+ * A removal must outlast earlier additions that are still in flight, so it stays as a tombstone: a write that
+ * expires. The additions it has met by then are removed with it, and the causal context keeps them from
+ * returning.
  */
 import type { Mutation, Stamp } from "./lattices/index.ts";
 import { type Cell, shown, writing } from "./cells.ts";

@@ -1,4 +1,6 @@
-/** Work on a merging shard that goes on in later turns: written as a generator, seen as a run of steps. */
+/**
+ * Adapts generators to the step interface, for work on a merging shard that spans several event-loop turns.
+ */
 import { invariant } from "../../core/assert.ts";
 import type { LoadedRange, RangeRequest } from "../../core/records.ts";
 import { PAUSE, type PauseStep } from "../engine/work.ts";

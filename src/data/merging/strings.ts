@@ -113,7 +113,7 @@ function add(work: Writing, key: string, by: Int): Reply {
   if (value === undefined) return NOT_AN_INTEGER;
   const sum = addIntegers(value, by);
   if (sum === undefined) return WOULD_OVERFLOW;
-  // What is due is gone for this replica: it may not be added to.
+  // Remove an expired cell first, so that the increment does not add to it.
   if (cell === undefined) work.remove(key, STRING);
   work.changeCell(key, STRING, "", adding(by));
   return sum;

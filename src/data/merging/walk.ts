@@ -5,9 +5,9 @@ import type { Scope } from "./delta.ts";
 import type { Span } from "./address.ts";
 import { addressOfIndexId, INDEX, ITEMS, leavesOfSpan } from "./items.ts";
 
-/** Records that are loaded at once of a scope without an end. */
+/** Records loaded at once from an unbounded scope. */
 const PIECE = 1000;
-/** Of a bucket of the tree, which seldom holds more. */
+/** Records loaded at once from a bucket of the tree, which seldom holds more. */
 const BUCKET = 48;
 /** Scopes with an end that are loaded at once. */
 const SCOPES = 32;
@@ -59,7 +59,7 @@ export class Walk {
     return requests;
   }
 
-  /** What the requests found. After a scope that goes on, those that follow are asked for again. */
+  /** Takes the results of the requests. If a scope is unfinished, those after it are requested again. */
   take(loaded: readonly LoadedRange[]): void {
     for (const range of loaded) if (!this.#takeOne(range) || !this.#wanted()) return;
   }

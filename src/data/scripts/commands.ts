@@ -1,4 +1,6 @@
-/** EVAL and its family, and `.script`, which a node makes of them for the log (`node/requests/scripts.ts`). */
+/**
+ * EVAL and its variants, and `.script`, which a node proposes in their place (`node/requests/scripts.ts`).
+ */
 import { binaryString } from "../../core/bytes.ts";
 import type { RecordWriter } from "../../core/records.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
@@ -23,7 +25,7 @@ import { sha1 } from "./sha1.ts";
 import { hasSource, sourceOf, storeSource } from "./sources.ts";
 import { OperationContext } from "../shard/operation-context.ts";
 
-/** What `.script` answers once it has found the code. */
+/** The reply of `.script` once it has found the code. */
 export type Outcome = readonly [
   reply: Reply,
   isNewSource: boolean,
@@ -85,8 +87,8 @@ const forms = FORMS.map(([name, script, since, summary], i): CommandSpec => {
 export const scriptCommands = (find: FindCommand): readonly CommandSpec[] => [
   ...forms,
   /**
-   * `.script key scope library command argument ...`: the key chooses the shard. `library` is the SHA-1 of a function's library, where
-   * the shard holds only a copy of it.
+   * `.script key scope library command argument ...`: the key selects the shard. `library` is the SHA-1 of a
+   * function's library, if the shard holds only a copy of it.
    */
   writeCommand({
     id: 526,
@@ -157,7 +159,7 @@ function* runScript(
     workspace.discard();
     return [limitFailure(error.limit), isNew, [], execution.logged];
   } finally {
-    // For the sum of a transaction.
+    // Count the script towards the total cost of an enclosing transaction.
     context.meter.charge(workspace.accesses);
   }
 }

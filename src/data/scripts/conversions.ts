@@ -1,4 +1,6 @@
-/** Between replies and Lua values, as in Redis 7.0. Only within a run, whose budget pays for them. */
+/**
+ * Converts between replies and Lua values, as Redis 7.0 does. Use only within a run, whose budget is charged.
+ */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { replyText } from "../../core/double-text.ts";
 import {

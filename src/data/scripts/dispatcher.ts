@@ -1,4 +1,4 @@
-/** What `redis.call` does with its words: finds the command, checks it against the script's scope, and starts it. */
+/** Implements `redis.call`: finds the command, checks it against the script's scope, and starts it. */
 import { binaryBytes } from "../../core/bytes.ts";
 import { Failure, flattened, type Reply } from "../../core/reply.ts";
 import { formatNumber, type Value } from "../lua/index.ts";
@@ -33,7 +33,10 @@ const NO_CHANNEL = new Failure(
   "ERR The user executing the script can't publish to the channel mentioned in the command",
 );
 
-/** Those that Redis 7.0 refuses. Other commands that could wait answer at once, as within MULTI. */
+/**
+ * Blocking commands that Redis 7.0 rejects in scripts. Other blocking commands reply at once, as within
+ * MULTI.
+ */
 const BLOCKING_POPS: ReadonlySet<string> = new Set([
   "blpop",
   "brpop",
@@ -124,7 +127,8 @@ export class Dispatcher implements Server {
     const spec = name.startsWith(".") ? undefined : this.#find(name);
     if (NOT_FOR_SCRIPTS.has(name)) return NOT_ALLOWED;
     if (spec === undefined || spec.peerVersion > SCRIPTS_VERSION) return UNKNOWN;
-    // What the last two need has to be arranged before they are in the log.
+    // `lasting` and `resolve` commands need preparation before they enter the log, which a script cannot
+    // provide.
     if (spec.script !== undefined || spec.lasting || spec.resolve !== undefined) return NOT_ALLOWED;
     if (spec.subcommands === undefined || args.length === 0) return spec;
     const subcommand = spec.subcommands.get(optionName(args[0]!));
@@ -143,7 +147,9 @@ export class Dispatcher implements Server {
   }
 }
 
-/** Of XREAD and XREADGROUP. False also if something malformed comes first: the command tells that. */
+/**
+ * Whether XREAD or XREADGROUP has BLOCK. False if a malformed argument comes first; the command reports that.
+ */
 function hasBlockOption(args: Args): boolean {
   for (let at = 0; at < args.length - 1; at++) {
     const option = optionName(args[at]!);

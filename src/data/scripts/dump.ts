@@ -1,4 +1,4 @@
-/** The payload of FUNCTION DUMP and RESTORE, in the format of Redis 7.0: each library's source behind a marker. */
+/** The payload of FUNCTION DUMP and RESTORE in Redis 7.0's format: each library's source after a marker. */
 import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
 import { Failure } from "../../core/reply.ts";
 import type { Args } from "../engine/contract.ts";

@@ -1,7 +1,8 @@
 /**
- * One execution of a script. Lua code cannot be suspended, and commands can: for a range from the disk, or to let the node serve others.
- * Then the pass through the Lua code is abandoned, the command is finished, and the next pass is given the recorded replies
- * up to there. So each command runs once, and most scripts need one pass.
+ * One execution of a script. A command can suspend, to load a range or to yield to other requests, but Lua
+ * code cannot. In that case the pass through the Lua code is abandoned, the command is finished, and the next
+ * pass replays the recorded replies up to that point. So each command runs once, and most scripts need one
+ * pass.
  */
 import { binaryBytes } from "../../core/bytes.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
@@ -30,7 +31,7 @@ export interface Invocation {
   readonly program: Program<readonly string[] | null | string>;
   /** The SHA-1 of the script, or the name of the function. */
   readonly name: string;
-  /** By one of the `_RO` commands. */
+  /** Whether one of the `_RO` commands started it. */
   readonly readOnly: boolean;
   readonly keys: Args;
   readonly args: Args;
@@ -42,7 +43,7 @@ const MAY_WRITE = new Failure("ERR Can not execute a script with write flag usin
 const MOST_LOG_LINES = 100;
 const STEPS_PER_WORD = 4;
 
-/** Thrown through the Lua code. Not an `Error`, as stack traces are slow. */
+/** Thrown through the Lua code to suspend it. Not an `Error`, as stack traces are slow. */
 class Suspension {
   readonly #task: Task<Reply>;
   readonly #first: LoadStep | PauseStep;
@@ -74,7 +75,7 @@ export class Execution implements Caller {
   readonly #dispatcher: Dispatcher;
   readonly #replies: Reply[] = [];
   #name: string;
-  /** In this pass. */
+  /** Calls made in this pass. */
   #calls = 0;
   #replayedSteps = 0;
 
@@ -165,7 +166,7 @@ export class Execution implements Caller {
   }
 }
 
-/** Also when the reply is replayed, so that waiting does not add to the budget. */
+/** Also charged when the reply is replayed, so that suspending does not add to the budget. */
 function chargeFor(words: readonly Value[]): void {
   let steps = STEPS_PER_WORD * words.length;
   for (const word of words) if (typeof word === "string") steps += word.length >>> 2;

@@ -1,7 +1,8 @@
 /**
- * Lets scripts read small hashes without loading a range. A hash's header has a number for each field (`field-order.ts`), and most hashes
- * use the same few names, so the shard notes which name it last saw for a number. The notes are records: whether a script has to
- * wait counts towards its limits, and must be the same on every replica.
+ * Lets scripts read small hashes without loading a range. A hash's header has a number for each field
+ * (`field-order.ts`), and most hashes use the same few names, so the shard records the last name seen for
+ * each number. These hints are stored as records, because whether a script suspends counts towards its limits
+ * and must be the same on every replica.
  */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { LoadedRange, RecordReader, RecordWriter } from "../../core/records.ts";

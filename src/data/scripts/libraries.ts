@@ -22,7 +22,7 @@ export const TOO_MANY = new Failure(
 export interface Library {
   readonly name: string;
   readonly sha: string;
-  /** Of its source, and the names and descriptions of its functions. */
+  /** Size of its source and of its functions' names and descriptions. */
   readonly bytes: number;
   readonly functions: readonly Omit<Registered, "callback">[];
 }
@@ -41,7 +41,10 @@ export const libraryWith = (records: RecordReader, name: string): Uint8Array | u
 export const librarySource = (records: RecordReader, sha: string): Uint8Array | undefined =>
   records.get(SPACE, `s${sha}`);
 
-/** All or none. `policy` is `append`, `replace` (those of the same name) or `flush` (all others go). Answers their names. */
+/**
+ * Loads all libraries or none, and returns their names. `policy` is `append`, `replace` (libraries of the
+ * same name) or `flush` (removes all others).
+ */
 export function* loadLibraries(
   records: RecordWriter,
   policy: string,
@@ -89,7 +92,7 @@ function inspect(source: Uint8Array, existing: readonly Library[]): Library | Fa
   if (existing.some(({ name }) => name === heading))
     return new Failure(`ERR Library '${heading}' already exists`);
   try {
-    // Each call pays for this again.
+    // Every call repeats this work.
     const budget = { globals: LOADING_GLOBALS, steps: MOST_STEPS / 10, memoryBytes: MOST_MEMORY_BYTES };
     const registered = run(budget, () => functionsOf(chunk));
     if (registered.size === 0) return new Failure("ERR No functions registered");

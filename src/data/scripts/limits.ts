@@ -1,26 +1,26 @@
 /**
- * The bounds of scripts. They count work, not time, so that every replica stops a script at the same place. That makes them part of what
- * a log entry means: changing a bound or a price needs a new cluster version.
+ * Limits of scripts. They count work, not time, so every replica stops a script at the same point. That makes
+ * them part of the log's semantics: changing a limit or a price needs a new cluster version.
  */
 import type { Failure } from "../../core/reply.ts";
 import { failureReply } from "../engine/failures.ts";
 
 const MIB = 1024 * 1024;
 
-/** Scripts know the commands up to this version of the protocol between nodes, whatever else their replica knows. */
+/** Scripts can call commands up to this peer protocol version, even if their replica knows newer ones. */
 export const SCRIPTS_VERSION = 4;
 
 export const MOST_SOURCE_BYTES = 128 * 1024;
-/** Of one pass through the Lua code, which nothing interrupts. */
+/** Step limit for one pass through the Lua code, which cannot be interrupted. */
 export const MOST_STEPS = 5_000_000;
 export const MOST_MEMORY_BYTES = 64 * MIB;
-/** Of all passes together. */
+/** Step limit for all passes together. */
 export const MOST_REPLAYED_STEPS = 10 * MOST_STEPS;
 /** Records that its commands read or write, large ones several times; or their steps, if those are more. */
 export const MOST_ACCESSES = 1_000_000;
-/** After so many, the node serves others. */
+/** A script yields to other requests after this many accesses. */
 export const ACCESSES_PER_TURN = 20_000;
-/** Of the reply, and of all that it publishes. */
+/** Limit on the reply and on all published messages. */
 export const MOST_OUTPUT_BYTES = 16 * MIB;
 export const MOST_REPLY_DEPTH = 100;
 

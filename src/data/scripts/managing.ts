@@ -1,4 +1,4 @@
-/** What SCRIPT and FUNCTION ask of a shard, and how sources get from one shard to another. */
+/** Shard commands behind SCRIPT and FUNCTION, including those that copy sources between shards. */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { RecordReader } from "../../core/records.ts";
 import { Failure, MapReply, OK, type Reply, SetReply, Status } from "../../core/reply.ts";
@@ -52,7 +52,7 @@ export const managingCommands: readonly CommandSpec[] = [
       return binaryBytes(sha);
     },
   }),
-  /** Of a script or a library that another shard has accepted. */
+  /** Stores the source of a script or library that another shard has accepted. */
   writeCommand({
     ...facts(528, ".script-copy", 2),
     cost: { work: "page", written: "arguments", reply: "small" },

@@ -1,4 +1,6 @@
-/** From source text to a chunk: the `#!` line, and a cache whose contents change nothing but speed. */
+/**
+ * Compiles source text to a chunk: parses the `#!` line and caches the result. The cache affects only speed.
+ */
 import { binaryString } from "../../core/bytes.ts";
 import { Failure } from "../../core/reply.ts";
 import { compile, LuaError, type LuaFunction } from "../lua/index.ts";
@@ -19,7 +21,7 @@ export const BAD_NAME =
   "Library names can only contain letters, numbers, or underscores(_) and must be at least one character long";
 
 const CACHED_SOURCE_BYTES = 4 * 1024 * 1024;
-/** What a chunk takes however short it is. */
+/** Fixed memory cost of a chunk. */
 const OVERHEAD_BYTES = 512;
 
 export interface Program<Heading> {

@@ -18,7 +18,7 @@ const STEPS_PER_DIGEST = 150;
 const MOST_LOGGED_BYTES = 1024;
 const WRONG_ARGUMENTS = "ERR wrong number or type of arguments";
 
-/** All that a library sees of it while it is loaded, besides `register_function`. */
+/** The fields of the `redis` table that a library sees while loading, besides `register_function`. */
 export function basicFields(log: Caller["log"]): Record<string, Value> {
   return {
     REDIS_VERSION: "7.0.15",

@@ -1,4 +1,7 @@
-/** Running a library's chunk, which registers its functions. That is done anew for each call: what closures remember is in no snapshot. */
+/**
+ * Runs a library's chunk, which registers its functions. This is repeated for each call, because closure
+ * state is not part of any snapshot.
+ */
 import {
   call,
   charge,
@@ -30,7 +33,7 @@ export const LOADING_GLOBALS = protectGlobals(
   }),
 );
 
-/** Within a run, which is left with the globals of loading. By their names in lower case. */
+/** Returns the functions by lower-case name. Call within a run, which is left with the load-time globals. */
 export function functionsOf(chunk: LuaFunction): ReadonlyMap<string, Registered> {
   registered = new Map();
   try {

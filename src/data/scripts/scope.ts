@@ -1,4 +1,6 @@
-/** What a script may touch. A replica's catalog may be of any age, so these facts come with the log entry. */
+/**
+ * The keys that a script may access. A replica's catalog may be stale, so the scope is part of the log entry.
+ */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { Failure } from "../../core/reply.ts";
 import { hashSlot, shardOfSlot } from "../../core/placement/hash-slot.ts";
@@ -12,20 +14,25 @@ export interface Scope {
   readonly keyspace: string;
   /** For the default keyspace: the names of all others. */
   readonly others: readonly string[];
-  /** The same as the shard's own log has them, since the catalog that gave `others` may have been outdated. */
+  /**
+   * The same information from the shard's own log, since the catalog that gave `others` may have been stale.
+   */
   readonly handedOver?: Pick<Prefixes, "stateOf">;
   readonly shard: number;
   /** 0: the keyspace is placed by range. */
   readonly shards: number;
-  /** There, the only keys that are sure to be in its shard. */
+  /** With range placement, the only keys guaranteed to be in the script's shard. */
   readonly unit?: string;
   readonly maxKeyBytes: number;
   readonly mayPublish: boolean;
-  /** The source of an EVAL is not stored, so that it evicts no other script. Only from cluster version 5 on. */
+  /** The source of an EVAL is not stored, so it evicts no other script. Only from cluster version 5 on. */
   readonly isTransient?: boolean;
 }
 
-/** Leads to the first shard of the default keyspace, the *home*: it has all sources, and runs scripts without keys. */
+/**
+ * Routes to the *home* shard, the first of the default keyspace. It stores all sources and runs keyless
+ * scripts.
+ */
 export const HOME_KEY = new Uint8Array(0);
 
 export function routingKeyOf({ spec, args }: CommandCall): Uint8Array {
@@ -36,7 +43,7 @@ export function routingKeyOf({ spec, args }: CommandCall): Uint8Array {
 export const runsAsScript = (spec: CommandSpec, args: Args): boolean =>
   spec.script !== undefined || spec.undeclaredKeys?.(args) === true;
 
-/** Of the arguments of `.script`: the keys that EVAL, EVALSHA or FCALL declares. */
+/** The keys that EVAL, EVALSHA or FCALL declares, from the arguments of `.script`. */
 export function declaredKeysOf(args: Args): Args {
   const count = Number(binaryString(args[5]!));
   return count > 0 ? args.slice(6, 6 + count) : [];
@@ -54,7 +61,7 @@ export function encodeScope(scope: Scope): Uint8Array {
   return binaryBytes([keyspace, shard, shards, maxKeyBytes, flagsOf(scope), ...others].join(":"));
 }
 
-/** The scripts of a batch mostly have the same. */
+/** Caches the last scope: the scripts of a batch mostly share one. */
 let last: { readonly text: string; readonly scope: Scope } | undefined;
 
 export function decodeScope(bytes: Uint8Array, routingKey: Uint8Array): Scope {

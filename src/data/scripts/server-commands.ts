@@ -1,4 +1,7 @@
-/** Commands that the Redis endpoint answers itself, as scripts get them: from their own shard and the log's time. */
+/**
+ * Script versions of the commands that the Redis endpoint normally answers itself. They use the script's
+ * shard and the log time.
+ */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { RecordWriter } from "../../core/records.ts";
 import { Failure, OK, type Reply, Status } from "../../core/reply.ts";
@@ -68,7 +71,7 @@ export const SERVER_COMMANDS: ReadonlyMap<string, ServerCommand> = new Map(
   }),
 );
 
-/** They exist, but wait, depend on the connection or the node, or reach beyond a shard. */
+/** Commands that scripts may not call: they block, depend on the connection or node, or span shards. */
 export const NOT_FOR_SCRIPTS: ReadonlySet<string> = new Set(
   `blpop brpop blmove brpoplpush bzpopmin bzpopmax
   acl asking auth client cluster command config debug discard exec flushall flushdb function hello info kvorum latency memory multi psubscribe
@@ -83,7 +86,7 @@ function select(_: Server, [index]: Args): Reply {
   return database === 0 ? OK : new Failure("ERR DB index is out of range");
 }
 
-/** No replica knows who will listen. */
+/** A replica cannot know how many subscribers will receive the message. */
 function publishing(channelOf: (name: Uint8Array) => Uint8Array): ServerCommand {
   return {
     arity: 3,
@@ -96,7 +99,10 @@ function publishing(channelOf: (name: Uint8Array) => Uint8Array): ServerCommand 
   };
 }
 
-/** Never the same twice in a shard, although a whole batch has one time: rate limiters use it as the member of a sorted set. */
+/**
+ * TIME never repeats within a shard, although a batch has one timestamp: rate limiters use it as a sorted-set
+ * member.
+ */
 function time({ records, time: now }: Server): Reply {
   const microseconds = tellTime(records, now);
   return [bulk(Math.floor(microseconds / 1e6)), bulk(microseconds % 1e6)];
@@ -127,7 +133,8 @@ function* scan(
   if (from === null) return new Failure("ERR invalid cursor");
   const options = parseScanOptions(rest, key === undefined);
   if (options instanceof Failure) return options;
-  // A script that hands the cursor to its caller, as Bull's removeJobs does, relies on COUNT to keep its work small.
+  // A script that returns the cursor to its caller, as Bull's removeJobs does, relies on COUNT to bound its
+  // work.
   const shortest = key === undefined && server.cursors.size === 0 ? 1 : SHORTEST_STEP;
   const step = [from, bulk(Math.max(options.count, shortest)), options.match ?? EMPTY];
   const page = yield* server.perform(name, key === undefined ? [...step, options.type] : [key, ...step]);

@@ -1,4 +1,4 @@
-/** The scripts that a shard knows, by their SHA-1. When there are too many, the oldest go. */
+/** The script sources stored in a shard, by SHA-1. When there are too many, the oldest are evicted. */
 import { binaryBytes, binaryString, ByteReader, ByteWriter } from "../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../core/records.ts";
 import { OK } from "../../core/reply.ts";
@@ -25,7 +25,7 @@ export const hasSource = (records: RecordReader, sha: string): boolean =>
 export const sourceOf = (records: RecordReader, sha: string): Uint8Array | undefined =>
   records.get(SPACE, `s${sha}`);
 
-/** Whether it is new. */
+/** Stores the source and returns whether it is new. */
 export function storeSource(records: RecordWriter, sha: string, source: Uint8Array): boolean {
   if (hasSource(records, sha)) return false;
   const tally = tallyOf(records);

@@ -1,4 +1,4 @@
-/** What TIME last told a script of the shard. */
+/** Tracks the last value that TIME returned to a script on this shard. */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { RecordWriter } from "../../core/records.ts";
 

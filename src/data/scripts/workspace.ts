@@ -1,4 +1,6 @@
-/** The shard as the commands of one script see it. Their writes are buffered until it ends, and their work is counted. */
+/**
+ * The shard as one script's commands see it. Writes are buffered until the script ends, and work is counted.
+ */
 import { binaryString } from "../../core/bytes.ts";
 import type { LoadedRange, RangeRequest, RecordReader, RecordWriter } from "../../core/records.ts";
 import type { Reply } from "../../core/reply.ts";
@@ -48,7 +50,9 @@ export class Workspace implements RecordWriter {
   readonly #counts: { readonly keys: number; readonly collections: number };
   /** Spaces that were loaded as a whole, as they were before the script. */
   #loaded: Map<string, LoadedRange> | undefined;
-  /** Since `COSTS_VERSION` a command is also charged for what it computes, and has the limits of a command. */
+  /**
+   * Since `COSTS_VERSION`, a command is also charged for computation and is subject to the command limits.
+   */
   readonly #isMetered: boolean;
   #accesses = 0;
   #nextPause = ACCESSES_PER_TURN;
@@ -72,7 +76,10 @@ export class Workspace implements RecordWriter {
     this.#context.shard.history.release(true);
   }
 
-  /** Command numbers stay used. Notes of removals and expiries stay too: they only make somebody look again. */
+  /**
+   * Drops the buffered writes. Command numbers stay used. Removal and expiry notes stay too; they only cause
+   * a recheck.
+   */
   discard(): void {
     Object.assign(this.#context.shard, this.#counts);
     this.#context.shard.history.release(false);

@@ -1,5 +1,5 @@
 /**
- * The state machine of a shard: applies batches in their order and answers reads.
+ * The state machine of a shard: applies batches in order and answers reads.
  *
  * ```
  *            start(batch)                 next() → done
@@ -10,8 +10,8 @@
  *                            waiting for the host to load ranges, or for a later turn
  * ```
  *
- * Most batches go from `start` to done in one call of `next`. While a run is under way the state may be in the middle of a
- * transaction: the host serves no read and takes no meta (both are refused), and starts no other batch.
+ * Most batches finish in one call of `next`. During a run the state may be in the middle of a transaction, so
+ * the host must not read or encode the meta (both are rejected), nor start another batch.
  */
 import { invariant, InvariantError } from "../../core/assert.ts";
 import { binaryString } from "../../core/bytes.ts";
@@ -60,8 +60,8 @@ export type RunStep =
     };
 
 /**
- * A key that the read met has expired by the caller's clock, and not yet by the log. The answer is a matter of the log, so that
- * nobody sees the key again afterwards: the read is to be repeated once the log time has reached `time`.
+ * The read met a key that has expired by the caller's clock but not by the log time. The log must decide, so
+ * that the key cannot reappear later: retry the read once the log time has reached `time`.
  */
 export interface EarlyStep {
   readonly type: "early";
@@ -78,9 +78,9 @@ export type ReadStep =
 export interface ShardMachineOptions {
   /** What `encodeMeta` gave for these records; without it the shard is new and empty. */
   readonly meta?: Uint8Array;
-  /** Called with the time (milliseconds) at which a key expires: by then the leader orders `.expire`. */
+  /** Called with the time (milliseconds) at which a key expires; the leader then proposes `.expire`. */
   readonly noteExpiry?: (at: number) => void;
-  /** How much is remembered for watchers. */
+  /** Size limits of the change history for watchers. */
   readonly history?: HistoryLimits;
 }
 
@@ -123,7 +123,7 @@ export class ShardMachine {
     return this.#state.keys;
   }
 
-  /** What changed lately. It grows in the course of a batch too, with every operation that is done. */
+  /** Recent changes. The history also grows during a batch, after each completed operation. */
   get history(): History {
     return this.#state.history;
   }
@@ -136,7 +136,7 @@ export class ShardMachine {
     return this.#state.transactions;
   }
 
-  /** What has to end before a read that sees all acknowledged writes can be answered. */
+  /** The prepared transactions that must finish before this read can see all acknowledged writes. */
   obstaclesTo(read: Operation, now: number, waited: boolean): readonly Obstacle<AttemptId>[] {
     return obstaclesToRead(this.#records, this.#state, read, now, waited);
   }
@@ -147,12 +147,14 @@ export class ShardMachine {
     return header !== undefined && headerVersion(header) > revisionOf(version);
   }
 
-  /** A batch is under way. */
+  /** Whether a batch is being applied. */
   get busy(): boolean {
     return this.#run !== null;
   }
 
-  /** The host stores this together with the applied index and the records, in one atomic write, and in snapshots. */
+  /**
+   * The host stores the meta in one atomic write with the applied index and the records, and in snapshots.
+   */
   encodeMeta(): Uint8Array {
     invariant(!this.busy, "the meta of a shard was asked for in the middle of a batch");
     return encodeShardState(this.#state);
@@ -169,9 +171,10 @@ export class ShardMachine {
   }
 
   /**
-   * Answers a read from the present state, or asks for ranges; then the host calls again with what it loaded, and holds
-   * batches back in between (or repeats the read from the start). By `now` (wall clock) times to live count down while nothing
-   * is written, and no key is answered that has expired by then: see `EarlyStep`. Zero: the log time alone decides.
+   * Answers a read from the current state, or requests ranges. In that case the host calls again with the
+   * loaded ranges, and applies no batch in between (or restarts the read). `now` is the wall clock: it lets
+   * times to live count down without writes, and hides keys that have expired by then (see `EarlyStep`). If
+   * it is zero, only the log time counts.
    */
   read(call: CommandCall, loaded?: readonly LoadedRange[], now = 0): ReadStep {
     const { spec, args } = call;
@@ -183,7 +186,7 @@ export class ShardMachine {
     if (this.#state.prefixes?.servesRead(call) === false) return { type: "done", reply: NOT_HERE };
     const context = this.#reading;
     context.beginRead(now);
-    // Such a read alone can neither pause nor reach a limit.
+    // A constant-cost read without ranges can neither pause nor reach a limit.
     if (spec.cost.work === "constant" && spec.ranges === undefined) {
       const result = spec.run(this.#records, args, context);
       return answered(isWork(result) ? atOnce(result) : result, context);
@@ -275,7 +278,7 @@ export class BatchRun {
     context.meter.end();
   }
 
-  /** Goes on until a pause, until ranges have to be loaded, or to the end. `loaded` answers the last `load` step, and only that. */
+  /** Runs until a pause, a range load, or the end. Pass `loaded` only in response to a `load` step. */
   next(loaded?: readonly LoadedRange[]): RunStep {
     invariant(!this.#done, "a finished batch was continued");
     invariant(
@@ -299,7 +302,7 @@ export class BatchRun {
     return { type: "done", replies: this.#replies };
   }
 
-  /** Does the operation to its end (null), or up to what has to come before. */
+  /** Runs the operation to its end (null), or to the next load or pause. */
   #advance(operation: Operation): LoadStep | PauseStep | null {
     if (this.#task !== null) return this.#goOn(operation, this.#task);
     const atStart =
@@ -318,7 +321,7 @@ export class BatchRun {
     if (atStart) {
       meter.begin((this.#batch.clusterVersion ?? 1) >= COSTS_VERSION);
       if (meter.isEntryFull && meter.inForce && mayBeLarge(operation)) {
-        // That is not remembered, so the same request can come again.
+        // This failure is not stored, so the request can be retried.
         this.#replies.push(ENTRY_FULL);
         return null;
       }
@@ -363,7 +366,10 @@ export class BatchRun {
     return null;
   }
 
-  /** True: a prepared transaction holds one of its keys. That is not remembered, so the same request can come again. */
+  /**
+   * Rejects the operation if a prepared transaction holds one of its keys. The failure is not stored, so the
+   * request can be retried.
+   */
   #refuseHeld(operation: Operation): boolean {
     const obstacle = obstacleTo(this.#records, this.#state, claimOf(operation), 0);
     if (obstacle !== null) this.#replies.push(failureReply("contended", heldSentence(obstacle.key)));
@@ -406,7 +412,9 @@ export class BatchRun {
     return null;
   }
 
-  /** True: it was done before, or may not be done any more, and has its reply. */
+  /**
+   * Deduplicates the operation. True if it already ran, or may no longer run, and its reply has been added.
+   */
   #answerFromMemory(operation: Operation): boolean {
     const reply =
       operation.serial === undefined

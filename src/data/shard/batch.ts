@@ -1,18 +1,20 @@
 /**
- * The payload of a log entry: what many clients asked a shard for in one turn.
+ * The payload of a log entry: the operations that clients sent to a shard in one event-loop turn.
  *
  * ```
  * format u8 | time f64 (ms) | seed u32 | maxValueBytes f64 | count u32 | operation × count
- * operation    = id varint (16 and above) | arguments                            a command
- *              | 0 | watched | calls                                             a transaction
- *              | 1 | envelope | operation           not more than once (delivery.ts); the operation has no envelope of its own
- *              | 2 or 3 | watched | calls                                        an atomic transaction, a rehearsal
- *              | 4 | step | transaction (0 or 2)                                 of two-phase commit (transactions/steps.ts)
- *              | 5 | serial | operation             numbered by a node (data/engine/node-sessions.ts); likewise without an envelope
- * arguments    = count varint | (length varint | bytes) × count
- * watched      = count varint | (key length varint | key | version varint) × count
- * calls        = count varint | (id varint | arguments) × count
+ * operation = id varint (16 and above) | arguments   a command
+ *           | 0 | watched | calls                    a transaction
+ *           | 1 | envelope | operation               at most once (delivery.ts)
+ *           | 2 or 3 | watched | calls               an atomic transaction, a rehearsal
+ *           | 4 | step | transaction (0 or 2)        two-phase commit (transactions/steps.ts)
+ *           | 5 | serial | operation                 numbered by a node (data/engine/node-sessions.ts)
+ * arguments = count varint | (length varint | bytes) × count
+ * watched   = count varint | (key length varint | key | version varint) × count
+ * calls     = count varint | (id varint | arguments) × count
  * ```
+ *
+ * The operation inside 1 and 5 has no envelope of its own.
  */
 import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
 import { commandById } from "../commands/commands.ts";
@@ -43,7 +45,7 @@ const COUNT_OFFSET = 21;
 const HEADER_BYTES = 25;
 const HEADER = new Uint8Array(HEADER_BYTES);
 
-/** What the proposer fixes for a whole batch. */
+/** The inputs that the proposer fixes for a whole batch. */
 export interface BatchHeader {
   /** The proposer's wall clock, whole milliseconds. */
   readonly time: number;
@@ -51,22 +53,22 @@ export interface BatchHeader {
   readonly seed: number;
   readonly maxValueBytes: number;
   /**
-   * The version of the protocol between nodes that all members had committed to; 1 if absent. Commands must write and answer
-   * exactly what nodes of that version do, as those may apply the batch too.
+   * The peer protocol version that all members had committed to; 1 if absent. Commands must write and reply
+   * exactly as nodes of that version do, since those may apply the batch too.
    */
   readonly clusterVersion?: number;
 }
 
-/** All of a command that is written: who only sends one need not know what it does. */
+/** The encoded parts of a command. A sender does not need its implementation. */
 export interface NumberedCall {
   readonly spec: { readonly id: number };
   readonly args: readonly Uint8Array[];
 }
 
 /**
- * Without one a transaction is as in Redis: a command that is refused leaves the others done, unless one of them is a guard.
- * `atomic`: the first refusal undoes everything and is the reply; a watched key that has changed is a `conflict`, and one that was absent
- * only has to be absent. `rehearsal`: answers the same, and keeps nothing.
+ * Without a mode, a transaction behaves as in Redis: a failed command does not undo the others, unless one of
+ * them is a guard. `atomic`: the first failure undoes everything and is the reply; a changed watched key is a
+ * `conflict`, and one that was absent only has to be absent. `rehearsal`: a dry run with the same replies.
  */
 export type TransactionMode = "atomic" | "rehearsal";
 
@@ -75,13 +77,13 @@ export type Operation<Call extends NumberedCall = CommandCall> = (
   | {
       readonly kind: "transaction";
       readonly mode?: TransactionMode;
-      /** It is one shard's part of a transaction over several. Only nodes send these. */
+      /** Set if this is one shard's part of a cross-shard transaction. Only nodes send these. */
       readonly step?: Step;
       readonly watched: readonly WatchedKey[];
       readonly calls: readonly Call[];
     }
 ) & {
-  /** Not to be done more than once. Absent: as often as it is ordered. */
+  /** Requests at-most-once execution. Without it, the operation runs each time it appears in the log. */
   readonly envelope?: Envelope;
   /** In place of an envelope, from cluster version 5 on. */
   readonly serial?: Serial | undefined;
@@ -89,7 +91,7 @@ export type Operation<Call extends NumberedCall = CommandCall> = (
 
 export type Transaction = Extract<Operation, { readonly kind: "transaction" }>;
 
-/** What an operation does, one after the other. */
+/** The calls of an operation, in order. */
 export const callsOf = (operation: Operation): readonly CommandCall[] =>
   operation.kind === "transaction" ? operation.calls : [operation];
 
@@ -121,7 +123,10 @@ export interface Batch extends BatchHeader {
   readonly operations: readonly Operation[];
 }
 
-/** Collects operations straight into their encoded form; large arguments are copied by `finish`, with which it starts over. */
+/**
+ * Encodes operations as they are added. Large arguments are copied only by `finish`, which also resets the
+ * builder.
+ */
 export class BatchBuilder {
   /** The batches of a shard leave the log in the order in which they came. */
   readonly #writer = new ByteWriter(256, { slabs: true, refers: true });
@@ -195,9 +200,9 @@ export function writeCall(writer: ByteWriter, { spec, args }: NumberedCall): voi
 }
 
 /**
- * The arguments are views of `bytes`. `known`: the operations that `bytes` were made of, by whoever made them; they need not
- * be decoded again. Throws `CodecError` on anything malformed, and on a command that this version does not know: skipping it
- * would let replicas differ.
+ * Decodes a batch; arguments are views of `bytes`. The proposer can pass the original operations as `known`
+ * to avoid decoding them again. Throws `CodecError` on malformed input and on unknown commands: skipping one
+ * would let replicas diverge.
  */
 export function decodeBatch(bytes: Uint8Array, known: readonly Operation[] | null = null): Batch {
   const reader = new ByteReader(bytes);

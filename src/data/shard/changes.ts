@@ -1,4 +1,4 @@
-/** `.changes`: what a replica remembers of its shard's changes, for watchers at nodes that hold no replica of it. */
+/** `.changes` reads a shard's change history, for watchers on nodes that have no replica of the shard. */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import { NOT_AN_INTEGER } from "../engine/failures.ts";
@@ -16,7 +16,9 @@ export const CHANGES_PAGE_BYTES = 64 * 1024;
 
 const KINDS = ["set", "delete", "expire", "flush"] as const;
 
-/** `.changes revision prefix`. For -1, and for a revision that is not reached here, it answers the present one. */
+/**
+ * `.changes revision prefix`. For -1, or a revision not yet reached here, it returns the current revision.
+ */
 export const changesCommand: CommandSpec = readCommand({
   id: 30,
   name: ".changes",
@@ -29,7 +31,7 @@ export const changesCommand: CommandSpec = readCommand({
     const after = parseInteger(args[0]!);
     if (after === undefined) return NOT_AN_INTEGER;
     if (after < 0) return [history.start, history.revision, []];
-    // Before the start there may have been events: the asker sees by the start that it missed them.
+    // Events before the start may be lost; the caller detects that from the returned start.
     const start = history.startFor(Number(after));
     if (after < start) return [start, after, []];
     if (after > history.revision) return [start, history.revision, []];
@@ -63,7 +65,7 @@ export interface ChangesPage {
   readonly crossings: readonly Crossing[];
 }
 
-/** What `.changes` answered. */
+/** Decodes the reply of `.changes`. */
 export function changesOf(reply: Reply): ChangesPage | Failure {
   if (reply instanceof Failure) return reply;
   const [start, upTo, events, ...rest] = reply as readonly [

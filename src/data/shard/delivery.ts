@@ -1,20 +1,24 @@
 /**
- * How often an operation may be done: the envelope that a client puts around it.
+ * At-most-once delivery: the envelope that a client puts around an operation.
  *
- * A **session** (Ongaro's thesis, section 6.3; RIFL, Lee et al. 2015) is opened at a shard and numbers its operations. The
- * shard does a number at most once and answers a repetition with the reply that it remembers, until the client
- * has acknowledged it. An **idempotency key** does the same for callers without a session, for a limited time.
- * A write without an envelope gets a **serial** from the node at which it enters, which then repeats it.
+ * A **session** (Ongaro's thesis, section 6.3; RIFL, Lee et al. 2015) is opened at a shard and numbers its
+ * operations. The shard applies each number at most once, and answers retries with the stored reply until the
+ * client acknowledges it. An **idempotency key** does the same for callers without a session, for a limited
+ * time. A write without an envelope gets a **serial** from the node that receives it, which can then retry
+ * it.
  */
 import { type ByteReader, type ByteWriter, CodecError } from "../../core/bytes.ts";
 
 export interface SessionEnvelope {
   readonly kind: "session";
-  /** What `.session-open` answered. */
+  /** The token that `.session-open` returned. */
   readonly token: number;
   /** From 1 on; one number for one operation, however often it is sent. */
   readonly sequence: number;
-  /** The client has its answers to all numbers below: the shard forgets them, and does none of them any more. */
+  /**
+   * The client has the replies to all lower numbers; the shard drops them and no longer applies those
+   * numbers.
+   */
   readonly acknowledged: number;
 }
 
@@ -27,14 +31,17 @@ export interface IdempotencyEnvelope {
 
 export type Envelope = SessionEnvelope | IdempotencyEnvelope;
 
-/** A write's place in the session of a node at one shard (`data/engine/node-sessions.ts`). Only nodes send these. */
+/**
+ * A write's position in a node's session at one shard (`data/engine/node-sessions.ts`). Only nodes send
+ * these.
+ */
 export interface Serial {
   readonly node: number;
   /** Tells the node's processes apart; below 2^32. */
   readonly epoch: number;
   /** From 1 on; one number for one write, however often it is sent. */
   readonly sequence: number;
-  /** It may be done only after this write. The node has given up or finished those in between. */
+  /** The write may be applied only after this one. The node has finished or abandoned those in between. */
   readonly after: number;
   /** The node waits for no number below. */
   readonly acknowledged: number;
@@ -102,7 +109,7 @@ export function decodeSerial(reader: ByteReader): Serial {
   };
 }
 
-/** Null, or why no shard would take it. */
+/** Returns why the envelope is invalid, or null. */
 export function envelopeProblem(envelope: Envelope): string | null {
   if (envelope.kind === "session") {
     const { token, sequence, acknowledged } = envelope;

@@ -1,11 +1,14 @@
-/** Tells apart the requests that callers send under one idempotency key: by mistake, not with intent. */
+/** Fingerprints requests to detect accidental, not malicious, reuse of an idempotency key. */
 import type { Operation } from "./batch.ts";
 import type { CommandCall } from "../engine/contract.ts";
 
 const FNV_OFFSETS = [0x811c9dc5, 0x050c5d1f] as const;
 const FNV_PRIME = 0x01000193;
 
-/** Eight bytes as a binary string: FNV-1a twice, from two offsets. Lengths count, so that arguments cannot run together. */
+/**
+ * Eight bytes as a binary string: FNV-1a twice, from two offsets. Lengths are hashed too, to keep arguments
+ * apart.
+ */
 export function digestOf(operation: Operation): string {
   return FNV_OFFSETS.map((offset) => {
     let hash: number = offset;

@@ -1,6 +1,6 @@
 /**
- * How the records of due and flushed keys are freed (data/RECORDS.md, "How things are freed"), and the commands that only nodes
- * themselves send about that.
+ * Frees the records of expired and flushed keys (data/RECORDS.md, "How things are freed"), with the internal
+ * commands for that.
  */
 import type { LoadedRange, RangeRequest, RecordReader, RecordWriter } from "../../core/records.ts";
 import { OK, type Reply } from "../../core/reply.ts";
@@ -24,10 +24,13 @@ import type { Garbage, ShardContext, ShardState } from "../engine/shard-state.ts
 
 /** Due keys that one `.expire` removes. */
 const MOST_DUE = 200;
-/** Headers of a flushed epoch that one `.expire` walks over, and the keys that a flush deals with by itself. */
+/**
+ * Headers of a flushed epoch that one `.expire` sweeps; also the number of keys that a flush handles by
+ * itself.
+ */
 const MOST_SWEPT = 1000;
 
-/** A key that a transaction holds, or that is moving, stays as it is, and is looked at again after this time. */
+/** Retry delay for an expired key that a transaction holds or that is being moved. */
 const HELD_RETRY_MS = 50;
 
 const NOTHING_DUE = -1;
@@ -54,7 +57,9 @@ const rangesOfDeadlines = (shard: ShardState, limit: number): readonly RangeRequ
   ...rangesOfRemembered(limit),
 ];
 
-/** Answers when to order the next one, in milliseconds (at or before the log time: at once), or -1. */
+/**
+ * Returns when to propose the next `.expire`, in milliseconds (at or before the log time: at once), or -1.
+ */
 function expire(records: RecordWriter, _args: Args, context: ShardContext): Reply {
   const { loaded, shard } = context;
   const [due, sessions, keys] = loaded;
@@ -75,7 +80,10 @@ function expire(records: RecordWriter, _args: Args, context: ShardContext): Repl
 const isHeld = ({ ownership, transactions }: ShardState, key: string): boolean =>
   ownership?.isInTransit(key) === true || transactions.holds.holderOf(key) !== undefined;
 
-/** Ends what got its lifetime in the leap that the rewind at this position took back. Answers when to look again. */
+/**
+ * Expires entries whose lifetime began in the clock jump undone by the rewind at this position. Returns when
+ * to check again.
+ */
 function expireMoved(records: RecordWriter, context: ShardContext, at: number): number {
   const { shard, time } = context;
   const rewind = shard.rewinds[at]!;
@@ -181,7 +189,7 @@ export function rangesOfNextExpiry(
   return rangesOfDeadlines(shard, 1);
 }
 
-/** Of what `rangesOfNextExpiry` has loaded; infinity: there is none. */
+/** The earliest deadline that `rangesOfNextExpiry` loaded; infinity if there is none. */
 export function firstDeadline(loaded: readonly LoadedRange[]): number {
   const firsts = loaded.flatMap(({ entries }) => entries.slice(0, 1));
   return Math.min(...firsts.map(({ id }) => splitExpiryId(id).expiry));

@@ -1,4 +1,4 @@
-/** Which operations a node with a nearly full disk still takes: those that make room, or take none. */
+/** Decides which operations a node accepts on a nearly full disk: those that free space or need none. */
 import type { Operation } from "./batch.ts";
 
 export function freesSpace(operation: Operation): boolean {

@@ -1,3 +1,4 @@
+/** Builds calls of internal commands. */
 import { commandNamed } from "../commands/commands.ts";
 import type { Args, CommandCall } from "../engine/contract.ts";
 

@@ -1,10 +1,13 @@
-/** `.new-history floor`: the shard goes on above all numbers that another history may have handed out. */
+/** `.new-history floor` moves the command number above any that another history may have issued. */
 import { HISTORY_LEAP } from "../../core/recovery-leap.ts";
 import type { CommandSpec } from "../engine/contract.ts";
 import { noKeys, writeCommand } from "../engine/define.ts";
 import { numberArg } from "./ranges/define.ts";
 
-/** The catalog names the floor (src/node/catalog/numbers.ts). Only the first command with it has an effect. */
+/**
+ * The catalog chooses the floor (src/node/catalog/numbers.ts). Only the first command with a floor has an
+ * effect.
+ */
 export const newHistoryCommand: CommandSpec = writeCommand({
   id: 770,
   name: ".new-history",

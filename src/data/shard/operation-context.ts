@@ -1,4 +1,4 @@
-/** What a command sees besides records and arguments. */
+/** The context of a command: its inputs besides records and arguments. */
 import type { LoadedRange } from "../../core/records.ts";
 import type { BatchHeader } from "./batch.ts";
 import { SeededRandom } from "../engine/random.ts";
@@ -19,7 +19,7 @@ export class OperationContext implements ShardContext {
   readonly meter: Meter;
   time = 0;
   clock = 0;
-  /** The latest expiry among the keys met that `clock` has reached and the log time has not; 0: there is none. */
+  /** The latest expiry, among the keys read, that `clock` has reached but the log time has not; 0 if none. */
   early = 0;
   version = 0;
   maxValueBytes = 0;

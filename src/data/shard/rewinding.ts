@@ -1,5 +1,6 @@
 /**
- * `.rewind`: sets a log time that is far ahead back to the leader's clock (data/RECORDS.md, "Setting the log time back").
+ * `.rewind` sets a log time that is far ahead back to the leader's clock (data/RECORDS.md, "Setting the log
+ * time back").
  */
 import type { RangeRequest, RecordReader, RecordWriter } from "../../core/records.ts";
 import { Failure } from "../../core/reply.ts";
@@ -15,7 +16,7 @@ import { forgetToldTime } from "../scripts/told-time.ts";
 import type { ShardContext } from "../engine/shard-state.ts";
 import type { Work } from "../engine/work.ts";
 
-/** Of each type with leases. Those of further keys run to their stored ends. */
+/** Keys rewound for each type with leases. Leases of further keys run until their stored deadlines. */
 const MAX_KEYS = 1_000_000;
 
 function ranges(records: RecordReader, args: Args, context: ShardContext): readonly RangeRequest[] {
@@ -32,7 +33,7 @@ function* run(records: RecordWriter, _args: Args, context: ShardContext): Work {
   // Prepared writes and keys on their way to another shard carry the present time with them.
   const isMoving = (shard.ownership?.phase ?? "idle") !== "idle" || shard.prefixes?.isCopying === true;
   const isBusy = shard.transactions.prepared.size > 0 || isMoving;
-  // What is due and not yet freed would come back.
+  // Keys that have expired but are not yet freed would reappear.
   if (time - shard.stamp <= MAX_LEAD_MS || isBusy || firstDeadline(loaded.slice(0, DEADLINE_INDEXES)) <= time)
     return 0;
   const cursors = Array.from({ length: DEADLINE_INDEXES }, () => u64(time));

@@ -1,4 +1,4 @@
-/** What nodes and doors ask a shard about itself. */
+/** Internal commands with which nodes and endpoints query a shard. */
 import { binaryBytes } from "../../core/bytes.ts";
 import { Failure } from "../../core/reply.ts";
 import { changesCommand } from "./changes.ts";
@@ -10,7 +10,7 @@ import { splitExpiryId, stringValue, typeName } from "../engine/header.ts";
 import { expiryInEffect, findKey, isString, keyVersion } from "../engine/keys.ts";
 import { closeSession, openSession, rangesOfOpening } from "../engine/remembered.ts";
 
-/** More are due at a time only for moments: `.expire` frees them as fast as it can. */
+/** More keys are expired at once only briefly: `.expire` frees them as fast as it can. */
 const MOST_DUE_COUNTED = 1000;
 
 export const shardCommands: readonly CommandSpec[] = [
@@ -26,7 +26,10 @@ export const shardCommands: readonly CommandSpec[] = [
     forClients: true,
     run: (records, args, context) => keyVersion(records, context, keyArg(args, 0)),
   }),
-  /** For GET with an entity tag: [type, version, milliseconds to live or -1, value or null], all of one moment; null without the key. */
+  /**
+   * For GET with an entity tag: an atomic [type, version, milliseconds to live or -1, value or null]; null if
+   * the key is absent.
+   */
   readCommand({
     id: 29,
     name: ".entry",
@@ -47,7 +50,10 @@ export const shardCommands: readonly CommandSpec[] = [
       ];
     },
   }),
-  /** Keys that are due and not yet freed do not count, as far as they were loaded. Keys that have moved count where they were created. */
+  /**
+   * Excludes expired keys that are not yet freed, as far as they were loaded. Moved keys count in the shard
+   * that created them.
+   */
   readCommand({
     id: 18,
     name: ".dbsize",

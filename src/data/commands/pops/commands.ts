@@ -1,4 +1,6 @@
-/** Descriptors of the pops in `forms.ts`, and of `.in-turn`, which is sent in the place of one that waits (SPEC.md). */
+/**
+ * Descriptors of the pop commands in `forms.ts`, and of `.in-turn`, which replaces a blocking pop (SPEC.md).
+ */
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import type { Millis } from "../../../core/machine.ts";
 import type { RecordWriter } from "../../../core/records.ts";
@@ -17,7 +19,7 @@ import { atOnce, carryOut, inTurn } from "./plans.ts";
 import type { Pop } from "./pop.ts";
 import { notYetOf, type TurnReply } from "./turns.ts";
 
-/** Each attempt writes a place at every key. */
+/** Bounded because each attempt writes a wait-queue entry for every key. */
 const MOST_KEYS = 1000;
 
 const MOVES: ReadonlySet<string> = new Set(["blmove", "brpoplpush"]);
@@ -32,7 +34,7 @@ function timeoutOf({ timeoutAt }: Form, args: Args): Millis | Failure {
   const seconds = parseDouble(args.at(timeoutAt)!);
   if (seconds === undefined) return NO_TIMEOUT;
   const timeout = Math.ceil(seconds * 1000);
-  // Redis 7.0 overflows, and says the same.
+  // Redis 7.0 overflows here and returns the same error.
   return timeout < 0 || timeout >= 2 ** 63 ? NEGATIVE_TIMEOUT : timeout || Infinity;
 }
 
@@ -62,7 +64,7 @@ function blockingOf(form: Form, args: Args, newWaiter: () => string): Blocking |
   };
 }
 
-/** Of `.in-turn waiter command [argument ...]`. */
+/** Finds the pop form in the arguments of `.in-turn waiter command [argument ...]`. */
 function formIn(args: Args): Form | undefined {
   const named = binaryString(args[1]!);
   return FORMS.find(({ name, arity }) => name === named && admitsArguments(arity, args.length - 2));

@@ -1,4 +1,4 @@
-/** The commands that pop from the first of several keys, or wait: how each is written. */
+/** Syntax of the blocking and non-blocking commands that pop from the first non-empty of several keys. */
 import type { Failure } from "../../../core/reply.ts";
 import { countedKeys } from "../../engine/collection-commands.ts";
 import type { Args } from "../../engine/contract.ts";
@@ -12,7 +12,7 @@ export interface Form extends CommandFacts {
   readonly keys: (args: Args) => readonly number[];
   /** `apart`: its keys lie in several shards. */
   readonly parse: (args: Args, apart: boolean) => Pop | Failure;
-  /** The first argument or the last; null: it never waits. */
+  /** Position of the timeout: the first or the last argument. Null for non-blocking commands. */
   readonly timeoutAt: 0 | -1 | null;
 }
 

@@ -10,7 +10,9 @@ import { openSortedSet } from "../../types/sorted-set/sorted-set.ts";
 import { answering } from "../../shard/transactions/plans.ts";
 import { Line, SINGLE_FILE_MS } from "./line.ts";
 
-/** What `.turn` answers: there is no element for this waiter; there is, but others go first; it may take. */
+/**
+ * Replies of `.turn`: no element for this waiter; an element, but other waiters go first; the waiter may pop.
+ */
 export const TURN = { none: 0, soon: 1, now: 2 } as const;
 
 function open(records: RecordReader, [named, , key]: Args, context: ShardContext) {
@@ -34,7 +36,7 @@ export const lineCommands: readonly CommandSpec[] = [
     cost: { work: "constant", written: "nothing", reply: "small" },
     run(records, args, context) {
       const { line, size, wrongType } = open(records, args, context);
-      // As in Redis, whoever waits already is not disturbed by a value of another type.
+      // As in Redis, a client that is already blocked ignores a value of another type.
       if (wrongType !== null && !line.has(args[1]!)) return wrongType;
       const ahead = line.aheadOf(args[1]!);
       if (ahead >= size) return TURN.none;
@@ -50,7 +52,7 @@ export const lineCommands: readonly CommandSpec[] = [
       const { line, size } = open(records, args, context);
       const rank = yield* line.join(args[1]!, context.version, size > 0);
       yield* line.save(records);
-      // Those ahead may leave or be dead, which changes no key and so wakes nobody.
+      // Poll again: waiters ahead may leave or die, which changes no key and so triggers no wake-up.
       return [rank, size > 0 ? SINGLE_FILE_MS : -1];
     },
   }),

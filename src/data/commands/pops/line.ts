@@ -1,6 +1,6 @@
 /**
- * Who waits for the elements of a key, or for a transaction's turn at it, in order (SPEC.md). It is kept beside the
- * key, which need not exist.
+ * The FIFO wait queue of a key, for blocking pops and for transactions that take turns (SPEC.md). It is
+ * stored separately from the key, which need not exist.
  */
 import { binaryBytes, binaryString, ByteReader, ByteWriter } from "../../../core/bytes.ts";
 import type { LoadedRange, RangeRequest, RecordReader, RecordWriter } from "../../../core/records.ts";
@@ -13,9 +13,9 @@ import { OWNER_LENGTH, PLACE_LEASE_MS } from "./turns.ts";
 import type { Span } from "../../../core/placement/spans.ts";
 
 const SPACE = "w";
-/** For so long after elements have come, waiters take strictly one after the other. */
+/** For this long after elements arrive, waiters are served strictly in order. */
 export const SINGLE_FILE_MS = 100;
-/** The first waiter has so long to come for its element. */
+/** Time that the first waiter has to collect its element. */
 const GRACE_MS = 2000;
 
 /** Records are named by the first letter. */
@@ -39,10 +39,10 @@ function decodePair(bytes: Uint8Array): Pair {
 const rankKey = (rank: number): Uint8Array => binaryBytes(u64(rank));
 const ownerOf = (waiter: Uint8Array): string => binaryString(waiter.subarray(0, OWNER_LENGTH));
 
-/** Waiters of further lines lose their places when their keys move, and take new ones. */
+/** Wait queues beyond this limit are not migrated with their keys; their waiters enqueue again. */
 const MOST_LINES = 10_000;
 
-/** One record for each line of these keys; its id is for `Line.named`. */
+/** One record for each wait queue of these keys; pass its id to `Line.named`. */
 export const linesWithin = ({ from, to }: Span): RangeRequest[] =>
   LINE_KINDS.map((kind) => `t${kind[0]}`).map((start) => ({
     space: SPACE,
@@ -54,7 +54,7 @@ export const linesWithin = ({ from, to }: Span): RangeRequest[] =>
 export const hasLine = (records: RecordReader, kind: LineKind, key: string): boolean =>
   records.firstByte(SPACE, `t${kind[0]}${key}`) >= 0;
 
-/** Good for one command. */
+/** The wait queue of one key. An instance is valid for one command. */
 export class Line {
   readonly #draft: Draft;
   /** From rank to waiter. */
@@ -63,7 +63,10 @@ export class Line {
   readonly #places: Tree;
   readonly #timesId: string;
   readonly #now: number;
-  /** Since when waiters have been turned away while there are elements, and since when for the one who is first now; 0: not. */
+  /**
+   * When waiters were first turned away although elements exist: overall, and for the current first waiter. 0
+   * if they were not.
+   */
   #stockedAt = 0;
   #calledAt = 0;
 
@@ -81,7 +84,7 @@ export class Line {
     if (now > 0 && this.#calledAt > now + MAX_LEAD_MS) this.#calledAt = now;
   }
 
-  /** For moving it to another shard. */
+  /** Opens a wait queue by its id, to move it to another shard. */
   static named(records: RecordReader, id: string): Line {
     const kind = LINE_KINDS.find(([letter]) => letter === id[1])!;
     return new Line(records, kind, binaryBytes(id.slice(2)), 0);
@@ -94,7 +97,7 @@ export class Line {
     });
   }
 
-  /** Saves it with these places and no others. */
+  /** Replaces all entries of the wait queue and saves it. */
   *replace(records: RecordWriter, places: LoadedRange["entries"]): Work<void> {
     yield* inPieces(this.places(), ({ id }) => this.#remove(binaryBytes(id)));
     yield* inPieces(places, ({ id, value }) => {
@@ -108,7 +111,7 @@ export class Line {
     return this.#stockedAt === 0 || this.#now < this.#stockedAt + SINGLE_FILE_MS;
   }
 
-  /** For how long the first waiter has been free to go on. */
+  /** How long the first waiter has been free to proceed. */
   get firstCalledForMs(): number {
     return this.#calledAt === 0 ? 0 : Math.max(0, this.#now - this.#calledAt);
   }
@@ -117,13 +120,13 @@ export class Line {
     return this.#placeOf(waiter) !== undefined;
   }
 
-  /** Everybody is ahead of a newcomer. */
+  /** Number of waiters ahead of this one; all of them if it is not queued. */
   aheadOf(waiter: Uint8Array): number {
     const place = this.#placeOf(waiter);
     return place === undefined ? this.#order.size : this.#order.rank(rankKey(place[0]));
   }
 
-  /** Takes the last place, or renews the one that it has. Answers its rank. */
+  /** Enqueues the waiter, or renews its entry. Returns its rank. */
   *join(waiter: Uint8Array, version: number, stocked: boolean): Work<number> {
     const rank = this.#placeOf(waiter)?.[0] ?? version;
     if (rank === version) this.#order.set(rankKey(rank), waiter);
@@ -159,7 +162,7 @@ export class Line {
     return place && decodePair(place);
   }
 
-  /** The first waiter has not come. Its process is taken for dead, unless it is the one that asks. */
+  /** Skips a first waiter that missed its turn. Its process is presumed dead, unless it is the asker's. */
   *#passOver(asker: Uint8Array): Work<void> {
     if (this.aheadOf(asker) === 0) return;
     const owner = ownerOf(this.#first);

@@ -1,4 +1,4 @@
-/** A pop is a plan, whether its keys lie in one shard or in several. */
+/** Expresses pops as plans, whether their keys are in one shard or in several. */
 import { binaryBytes } from "../../../core/bytes.ts";
 import type { RecordWriter } from "../../../core/records.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
@@ -10,7 +10,7 @@ import { TURN } from "./line-commands.ts";
 import type { Pop } from "./pop.ts";
 import type { TurnReply } from "./turns.ts";
 
-/** Takes what is there, whoever waits. */
+/** Pops what is available, ignoring waiters. */
 export const atOnce = (pop: Pop): Plan => ({
   asks: [...pop.sources.map((key): Words => [pop.kind === "list" ? "llen" : "zcard", key]), ...pop.asks],
   acts(answers) {
@@ -20,7 +20,7 @@ export const atOnce = (pop: Pop): Plan => ({
   },
 });
 
-/** Takes and leaves all its lines, or else stands in all of them. */
+/** Pops and leaves all wait queues, or else joins all of them. */
 export function inTurn(pop: Pop, waiter: Uint8Array): Plan {
   const kind = binaryBytes(pop.kind);
   const atEach = (step: string): Words[] => pop.sources.map((key) => [step, kind, waiter, key]);
@@ -31,7 +31,7 @@ export function inTurn(pop: Pop, waiter: Uint8Array): Plan {
       if (answers[at] instanceof Failure) return answering(answers[at]);
       if (answers[at] !== TURN.now) return { commands: atEach(".line-join"), reply: placeOf };
       const taking = pop.take(pop.sources[at]!, answers.slice(pop.sources.length));
-      // Without commands it is refused, for its destination.
+      // No commands means that the pop was rejected because of its destination.
       if (taking.commands.length === 0) return taking;
       return {
         commands: [...taking.commands, ...atEach(".line-leave")],
@@ -46,7 +46,7 @@ function placeOf(replies: readonly Reply[]): TurnReply {
   return [places[0]![0], places.find(([, retryAfter]) => retryAfter >= 0)?.[1] ?? -1];
 }
 
-/** In one shard. Only the first of the plan's writes can be refused, so there is nothing to undo. */
+/** Executes a plan within one shard. Only its first write can fail, so no rollback is needed. */
 export function* carryOut(
   plan: Plan,
   named: (name: string) => CommandSpec,

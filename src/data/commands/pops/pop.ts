@@ -1,4 +1,4 @@
-/** What it means to take from the first of several lists or sorted sets, in terms of the commands on one. */
+/** Defines multi-key pops on lists and sorted sets in terms of single-key commands. */
 import { binaryBytes } from "../../../core/bytes.ts";
 import { Failure, NULL_ARRAY, type Reply } from "../../../core/reply.ts";
 import { countArg, optionName } from "../../engine/arguments.ts";
@@ -15,12 +15,12 @@ type End = "left" | "right" | "min" | "max";
 export interface Pop {
   readonly kind: Kind;
   readonly sources: Args;
-  /** The reply if all are empty, where it does not wait. */
+  /** The reply of a non-blocking pop when all keys are empty. */
   readonly nothing: Reply;
-  /** What else has to be known before `take`. */
+  /** Additional reads that `take` needs. */
   readonly asks: readonly Words[];
   take(source: Uint8Array, answers: readonly Reply[]): Acts;
-  /** Undoes what this reply stands for. */
+  /** The call that undoes the pop with this reply. */
   putBack(reply: Reply): NamedCall | null;
 }
 

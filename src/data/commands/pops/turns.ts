@@ -1,11 +1,11 @@
-/** What waiters have to know of `.in-turn`, at nodes and in typed clients. */
+/** The parts of `.in-turn` that waiters need, shared by nodes and typed clients. */
 import type { NotYet } from "../../../core/key-waits.ts";
 import type { Reply } from "../../../core/reply.ts";
 
-/** A place that is not renewed for so long is given up. */
+/** A wait-queue entry expires unless it is renewed within this time. */
 export const PLACE_LEASE_MS = 60_000;
 
-/** The pop's own reply, or else a place in line and the milliseconds until it is worth asking again (-1: after a change). */
+/** The pop's reply, or the waiter's rank and the retry delay in milliseconds (-1: retry after a change). */
 export type TurnReply = readonly [taken: Reply] | readonly [rank: number, retryAfter: number];
 
 export function notYetOf(reply: Reply): NotYet | null {
@@ -14,7 +14,7 @@ export function notYetOf(reply: Reply): NotYet | null {
   return { rank: turn[0], retryAfter: turn[1] < 0 ? null : turn[1], refreshAfter: PLACE_LEASE_MS / 3 };
 }
 
-/** A waiter's name starts with so many characters that stand for its process. */
+/** Length of the prefix of a waiter's name that identifies its process. */
 export const OWNER_LENGTH = 10;
 
 /** Makes the names of one process' waiters. */

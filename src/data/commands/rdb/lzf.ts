@@ -1,4 +1,7 @@
-/** Expands Lehmann's LZF: `000 length:5` before literal bytes, or `length:3 distance:5 [length:8] distance:8` to repeat earlier ones. */
+/**
+ * Decompresses Lehmann's LZF: `000 length:5` precedes literal bytes, and `length:3 distance:5 [length:8]
+ * distance:8` repeats earlier ones.
+ */
 import { ByteReader } from "../../../core/bytes.ts";
 import { check } from "./value.ts";
 import { charge } from "../../engine/work.ts";

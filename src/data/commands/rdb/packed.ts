@@ -1,4 +1,4 @@
-/** The ways in which Redis packs small collections into one string. Integers come out as their digits. */
+/** Redis' compact encodings of small collections. Integers are decoded to their decimal digits. */
 import { binaryBytes, ByteReader, ByteWriter } from "../../../core/bytes.ts";
 import { check, type Input } from "./value.ts";
 
@@ -48,7 +48,7 @@ function listpackElement(input: ByteReader, code: number): Uint8Array {
   return code === 0xf0 ? input.raw(unsigned(input, 4)) : integerText(input, [2, 3, 4, 8][code - 0xf1]);
 }
 
-/** An entry ends with its size, which takes another byte from each of these on. */
+/** An entry ends with its size, which takes one more byte at each of these thresholds. */
 const BACK_LENGTH_STEPS = [0, 128, 16_383, 2_097_151, 268_435_455];
 
 export const listpack: Unpack = (bytes) =>

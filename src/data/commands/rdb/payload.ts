@@ -2,9 +2,9 @@
 import type { ByteWriter } from "../../../core/bytes.ts";
 import { charge, PIECE_BYTES, type Work } from "../../engine/work.ts";
 
-/** Redis 7.0's. */
+/** The RDB version of Redis 7.0. */
 const WRITTEN_VERSION = 10;
-/** Later versions only add types, and those that are unknown are refused one by one. */
+/** Later RDB versions only add types, and unknown types are rejected individually. */
 export const NEWEST_VERSION = 12;
 export const CRC_BYTES = 8;
 const TRAILER_BYTES = 2 + CRC_BYTES;

@@ -55,7 +55,7 @@ export const COLLECTIONS: Readonly<Record<number, Encoding>> = {
   20: ["set", packed(listpack)],
 };
 
-/** Of Redis 5.0, 7.0 and 7.2. */
+/** Type bytes of streams in Redis 5.0, 7.0 and 7.2. */
 export const STREAMS = [15, 19, 21];
 
 export const UNSUPPORTED: readonly (readonly [what: string, typeBytes: readonly number[]])[] = [
@@ -79,7 +79,10 @@ function* gather(reader: RdbReader, layout: Layout, width: number): Work<Uint8Ar
   return strings;
 }
 
-/** In a dump the value follows its type byte; in a file its key stands between them. The result may hold views of the input. */
+/**
+ * Reads a value. In a dump it follows its type byte; in an RDB file the key is between them. The result may
+ * hold views of the input.
+ */
 export function* readValue(typeByte: number, input: ByteReader, bounds: Bounds): Work<Value> {
   const reader = new RdbReader(input, bounds);
   if (typeByte === 0) return { type: "string", bytes: reader.string() };

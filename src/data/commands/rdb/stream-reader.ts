@@ -1,7 +1,8 @@
 /**
- * A stream is its nodes, a summary and its groups. A node is a base id and a listpack:
+ * Reads an RDB stream: its nodes, a summary and its groups. A node is a base id and a listpack:
  *
- *   live | deleted | n | n shared field names | 0 | entries: flags | time, sequence less the base's | values, or n and pairs | size
+ *   live | deleted | n | n shared field names | 0 | entries
+ *   entry = flags | time, sequence less the base's | values, or n and pairs | size
  */
 import { binaryString } from "../../../core/bytes.ts";
 import { clampToSafe, parseInteger } from "../../engine/numbers.ts";
@@ -33,7 +34,9 @@ export class StreamReader {
     return yield* this.rest(0);
   }
 
-  /** What follows the nodes. `taken`: how many the caller has removed from `entries`. */
+  /**
+   * Reads what follows the nodes. `taken` is the number of entries that the caller removed from `entries`.
+   */
   *rest(taken: number): Work<StreamValue> {
     const reader = this.#reader;
     const { entries } = this;
@@ -61,7 +64,10 @@ export class StreamReader {
     };
   }
 
-  /** Besides its fields, there is a step for an entry and for each node, so more steps than elements are allowed. */
+  /**
+   * Each entry and each node costs a step in addition to the fields, so the step limit exceeds the element
+   * limit.
+   */
   *#step(): Work<void> {
     const most = this.#reader.bounds.elements;
     if (++this.#steps > 3 * most) throw new UnsupportedValue(`more than ${most} elements`);

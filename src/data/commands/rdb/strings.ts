@@ -1,13 +1,13 @@
-/** Lengths and strings, of which all values are made. */
+/** RDB encoding of lengths and strings, the building blocks of all values. */
 import type { ByteWriter } from "../../../core/bytes.ts";
 import { expand } from "./lzf.ts";
 import { integerText } from "./packed.ts";
 import { check, type Input, UnsupportedValue } from "./value.ts";
 
-/** Of one value. */
+/** Size limits for one value. */
 export interface Bounds {
   readonly elements: number;
-  /** Of its strings, once they are expanded. */
+  /** Total size of the value's strings after decompression. */
   readonly bytes: number;
 }
 

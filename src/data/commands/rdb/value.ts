@@ -9,7 +9,7 @@ export type Value = PlainValue | StreamValue;
 
 export type PlainValue =
   | { readonly type: "string"; readonly bytes: Uint8Array }
-  /** Of a hash: field, value, field, value, … */
+  /** For a hash: field, value, field, value, … */
   | { readonly type: "list" | "set" | "hash"; readonly elements: readonly Uint8Array[] }
   | { readonly type: "zset"; readonly entries: readonly Scored[] };
 

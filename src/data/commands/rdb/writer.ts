@@ -14,7 +14,7 @@ const TYPE_BYTES: Readonly<Record<Value["type"], number>> = {
   stream: 19,
 };
 
-/** With its type byte. */
+/** Writes the value, including its type byte. */
 export function* writeValue(output: ByteWriter, value: Value): Work<void> {
   output.u8(TYPE_BYTES[value.type]);
   if (value.type === "string") {

@@ -1,4 +1,4 @@
-/** A place in a tree, as the path to it from the root. Good until the tree is changed. */
+/** A position in a tree, as the path from the root. Valid until the tree changes. */
 import type { Page } from "./page.ts";
 import type { Pages } from "./pages.ts";
 
@@ -25,7 +25,10 @@ export class Cursor {
     return this.page.countBefore(this.index) + (this.above?.rank ?? 0);
   }
 
-  /** Without its first `skip` bytes. Keys and values stay good when the tree changes, and must not be written to. */
+  /**
+   * The key without its first `skip` bytes. Keys and values stay valid when the tree changes, and must not be
+   * modified.
+   */
   key(skip = 0): Uint8Array {
     return this.#pages.key(this.page, this.index, skip);
   }

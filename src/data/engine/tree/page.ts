@@ -43,7 +43,7 @@ function writeU16(bytes: Uint8Array, at: number, value: number): void {
   bytes[at + 1] = value;
 }
 
-/** Orders `length` bytes from `from` on against `other`. */
+/** Compares `length` bytes at `from` with `other`. */
 export function compareBytes(bytes: Uint8Array, from: number, length: number, other: Uint8Array): number {
   const common = Math.min(length, other.length);
   for (let i = 0; i < common; i++) {
@@ -61,7 +61,7 @@ export class Page {
   size: number;
   /** The record, or a copy with room to spare. */
   bytes: Uint8Array;
-  /** The draft will write it. */
+  /** Whether the draft will write this page. */
   pending = false;
   #copied = false;
 
@@ -81,7 +81,7 @@ export class Page {
     return this.start(this.size);
   }
 
-  /** Of the root: the last number that a record of the tree was given. */
+  /** In the root page: the last record number allocated in the tree. */
   get lastNumber(): number {
     return readU48(this.bytes, LAST_NUMBER_AT);
   }
@@ -109,12 +109,12 @@ export class Page {
     return start + ENTRY_HEAD + this.bytes[start + 1]!;
   }
 
-  /** The record of a key that is outside. */
+  /** The record number of a key stored out of line. */
   keyNumber(index: number): number {
     return readU48(this.bytes, this.keyEnd(index) - NUMBER_BYTES);
   }
 
-  /** The record of a value that is outside, or of a branch's child. */
+  /** The record number of a value stored out of line, or of a branch's child. */
   valueNumber(index: number): number {
     return readU48(this.bytes, this.start(index + 1) - NUMBER_BYTES);
   }

@@ -1,4 +1,4 @@
-/** The records of one tree as a command sees them: its pages, and the keys and values that are too long for a page. */
+/** One command's view of a tree's records: its pages, and the keys and values too long to store inline. */
 import { invariant } from "../../../core/assert.ts";
 import { type Draft, numberedId } from "../draft.ts";
 import { copyOf } from "../header.ts";
@@ -17,7 +17,7 @@ import {
 const ROOT = 0;
 
 export class Pages {
-  /** Of an empty tree it is an empty leaf, and no record. */
+  /** For an empty tree, an empty leaf that has no record. */
   root: Page;
   readonly #draft: Draft;
   readonly #name: string;

@@ -1,6 +1,7 @@
 /**
- * A counted B+ tree whose pages are records (RECORDS.md): entries are found by key or by rank in O(log n) point look-ups. A tree is
- * either sorted, and filled by `set`, or a sequence without keys, and filled by `insertAt`. Keys and values are copied.
+ * A counted B+ tree whose pages are records (RECORDS.md). It finds entries by key or rank in O(log n) point
+ * look-ups. A tree is either sorted and filled by `set`, or a keyless sequence filled by `insertAt`. Keys and
+ * values are copied.
  *
  * Changes go to a `Draft`. A command opens each tree once.
  */
@@ -241,7 +242,7 @@ function linkTo(child: Page): Uint8Array {
   return link;
 }
 
-/** The shortest beginning of `key` that is after `previous`. */
+/** The shortest prefix of `key` that sorts after `previous`. */
 function shortestAfter(previous: Uint8Array, key: Uint8Array): Uint8Array {
   let same = 0;
   while (same < previous.length && previous[same] === key[same]) same++;

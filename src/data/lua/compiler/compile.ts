@@ -1,3 +1,4 @@
+/** Compiles Lua source to a JavaScript function, and checks the generated code before it is evaluated. */
 import { pow } from "../numbers/elementary.ts";
 import { all, apply, callee, enter, extend, first, tailCall } from "../runtime/calls.ts";
 import {
@@ -24,7 +25,7 @@ import { ChunkWriter } from "./writer.ts";
 
 const MAX_SOURCE_BYTES = 256 * 1024;
 
-/** All that generated code can reach. */
+/** The only bindings that generated code can access. */
 const RUNTIME = {
   ...ARITHMETIC,
   all,
@@ -58,7 +59,7 @@ const WORDS = [
   ..."break else false for function if let return true typeof undefined var Infinity".split(" "),
   ..."K S F V globals push words number [rutb]\\d+".split(" "),
 ];
-/** A second line of defence: a word, a string or a character that the compiler never writes. */
+/** A second line of defence: matches any word, string or character that the compiler never emits. */
 const FOREIGN = new RegExp(
   `\\b(?!(?:${WORDS.join("|")})\\b)[A-Za-z_]|(?<!"number)"(?!number")|[^\\w "(){}[\\].,;:?!=<>&+*/-]`,
 );

@@ -3,7 +3,7 @@ import type { Origin } from "../runtime/state.ts";
 import type { Binary, Call, Expression, Field, FunctionBody, Index } from "./syntax.ts";
 import { type FunctionWriter, GLOBALS, nameOf, NIL, type Operand } from "./writer.ts";
 
-/** Single values, and perhaps an array of more. */
+/** A list of single values, optionally followed by an array of more. */
 export interface List {
   readonly fixed: readonly string[];
   readonly rest: string | undefined;

@@ -1,3 +1,4 @@
+/** Splits Lua 5.1 source into tokens. */
 import { isDigit, parseNumber } from "../numbers/text.ts";
 import { LuaError } from "../runtime/state.ts";
 

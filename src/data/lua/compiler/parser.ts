@@ -202,7 +202,7 @@ export class Parser {
     return this.#list(() => this.#expression());
   }
 
-  /** An expression whose operators bind more tightly than `floor`. */
+  /** Parses an expression whose operators bind more tightly than `floor`. */
   #expression(floor = 0): Expression {
     this.#descend();
     const tokens = this.#tokens;

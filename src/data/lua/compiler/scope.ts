@@ -1,3 +1,4 @@
+/** Resolves variable names while a chunk is parsed. */
 import type { Lexer } from "./lexer.ts";
 import type { Target, Variable } from "./syntax.ts";
 

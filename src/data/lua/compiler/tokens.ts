@@ -1,3 +1,4 @@
+/** The token stream that the parser reads. */
 import { Lexer, type Token } from "./lexer.ts";
 
 /** The parser's place among the tokens, with one of look-ahead. */

@@ -1,8 +1,9 @@
 /**
- * Collects the JavaScript of a chunk. Nothing that the script's author wrote goes into it: strings are `K[n]`, variables
- * are numbered, and numbers are printed from their values.
+ * Collects the JavaScript for a chunk. No text from the script is emitted: strings are `K[n]`, variables are
+ * numbered, and numbers are printed from their values.
  *
- *   K  strings    S  sites    F  the frame    V  varargs    r0  local    u0  captured local    t0  temporary    b0  label
+ *   K   strings    S   sites             F   the frame    V   varargs
+ *   r0  local      u0  captured local    t0  temporary    b0  label
  */
 import { LuaError, type Origin, type Site } from "../runtime/state.ts";
 import { SHORT_STRING } from "../runtime/table.ts";
@@ -11,7 +12,7 @@ import type { Constant, Variable } from "./syntax.ts";
 /** JavaScript without effects that may be repeated: a name or a constant. */
 export interface Operand {
   readonly code: string;
-  /** What is known of it. `===` compares any of these quickly. */
+  /** The operand's type, if known. `===` compares any of these quickly. */
   readonly type?: "number" | "boolean" | "nil" | "short string";
   readonly origin?: Origin | undefined;
 }

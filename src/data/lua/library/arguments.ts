@@ -35,12 +35,12 @@ export function checkNumber(args: Arguments, i: number): number {
   return toNumber(args[i]) ?? badType(args, i, "number");
 }
 
-/** As C's `long`. */
+/** Reads an argument as C's `long`. */
 export function checkLong(args: Arguments, i: number, otherwise?: number): number {
   return otherwise !== undefined && args[i] === undefined ? otherwise : toLong(checkNumber(args, i));
 }
 
-/** As C's `int`. */
+/** Reads an argument as C's `int`. */
 export function checkInt(args: Arguments, i: number, otherwise?: number): number {
   return checkLong(args, i, otherwise) | 0;
 }

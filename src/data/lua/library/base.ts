@@ -1,3 +1,4 @@
+/** Lua's base library. */
 import { compile } from "../compiler/compile.ts";
 import { skipSpace } from "../numbers/text.ts";
 import { call, extend } from "../runtime/calls.ts";
@@ -104,7 +105,7 @@ function pcall(...args: Value[]): Results {
   const target = checkAny(args, 0);
   const outcome = attempt(() => call(target, args.slice(1)));
   if (!(outcome instanceof LuaError)) return extend([true], outcome);
-  // Redis 7 raises the errors of commands as tables, and its pcall gives scripts the text that they used to get.
+  // Redis 7 raises command errors as tables, but its pcall still gives scripts the error text.
   const text = isTable(outcome.value) ? lookUp(outcome.value, "err") : undefined;
   return [false, typeof text === "string" || typeof text === "number" ? text : outcome.value];
 }

@@ -45,7 +45,7 @@ function numberText(x: number, { encodeInvalid, precision }: Settings): string {
   return Number.isNaN(x) ? "nan" : formatNumber(x);
 }
 
-/** 0 for what is written as an object. */
+/** The table's length as a JSON array; 0 if it is encoded as an object. */
 function arrayLength(table: LuaTable, pairs: readonly Value[], settings: Settings): number {
   let length = 0;
   for (let i = 0; i < pairs.length; i += 2) {

@@ -1,3 +1,4 @@
+/** Builds the read-only table of globals from the libraries. */
 import { fail } from "../runtime/state.ts";
 import { LuaTable, type Value } from "../runtime/table.ts";
 import { isTable, STRING_METATABLE, toText } from "../runtime/values.ts";

@@ -1,4 +1,7 @@
-/** `cjson.decode`, with its messages. Unlike `JSON.parse` it reads bytes, and takes what `strtod` takes as a number. */
+/**
+ * `cjson.decode`, with its error messages. Unlike `JSON.parse`, it reads bytes and accepts any number that
+ * `strtod` does.
+ */
 import { isDigit, scanNumber } from "../numbers/text.ts";
 import { charge, checkStack, fail } from "../runtime/state.ts";
 import { LuaTable, type Value } from "../runtime/table.ts";
@@ -46,7 +49,10 @@ export class JsonDecoder {
   readonly #maxDepth: number;
   readonly #isLenient: boolean;
   #at = 0;
-  /** Where the last token starts, and its value if it is a scalar. A token is its name in messages, or what is wrong. */
+  /**
+   * Start of the last token, and its value if it is a scalar. A token is represented by its name in messages,
+   * or by an error text.
+   */
   #start = 0;
   #scalar: Value;
 

@@ -1,3 +1,4 @@
+/** Lua's `math` library. */
 import { frexp, isNegative, ldexp } from "../numbers/binary.ts";
 import {
   acos,

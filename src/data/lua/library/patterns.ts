@@ -1,6 +1,6 @@
 /**
- * Lua's patterns (manual, section 5.4.1). A pattern is a sequence without alternatives, so it is parsed into items, and
- * matched with an explicit stack of the repetitions that could take another length.
+ * Lua's patterns (manual, section 5.4.1). A pattern has no alternatives, so it is parsed into a sequence of
+ * items and matched with an explicit backtracking stack of repetitions.
  */
 import { allocate, charge, fail, perRun } from "../runtime/state.ts";
 import type { Value } from "../runtime/table.ts";
@@ -107,7 +107,7 @@ export class Matcher {
   readonly #pattern: Pattern;
   /** Start and end of each capture. */
   readonly #bounds: number[] = [];
-  /** Three numbers for each repetition: its item, the earliest place where it may end, and where it ends now. */
+  /** Three numbers per repetition: its item, its earliest possible end, and its current end. */
   readonly #choices: number[] = [];
   #top = 0;
 
@@ -165,7 +165,7 @@ export class Matcher {
     this.#choices[this.#top++] = end;
   }
 
-  /** Gives the latest repetition that has another length that length. */
+  /** Retries the latest repetition that can take another length. */
   #backtrack(): boolean {
     const choices = this.#choices;
     for (; this.#top > 0; this.#top -= 3) {

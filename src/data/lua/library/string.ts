@@ -1,3 +1,4 @@
+/** Lua's `string` library. */
 import { call } from "../runtime/calls.ts";
 import { lookUp } from "../runtime/operators.ts";
 import { allocate, charge, fail, MAX_RESULTS, STRING_BYTES } from "../runtime/state.ts";

@@ -1,3 +1,4 @@
+/** Lua's `table` library. */
 import { call, enter } from "../runtime/calls.ts";
 import { less } from "../runtime/operators.ts";
 import { charge, fail, ROOT } from "../runtime/state.ts";
@@ -7,8 +8,8 @@ import { checkFunction, checkInt, checkTable, type Library, optionalString } fro
 import { TextBuilder } from "./text.ts";
 
 /**
- * Quicksort around the median of three. It is not stable, and makes the comparisons that Lua makes, so that equal elements
- * end up where they do in Redis.
+ * Median-of-three quicksort. It is not stable, and makes the same comparisons as Lua, so equal elements end
+ * up where they do in Redis.
  */
 function quicksort(table: LuaTable, precedes: (a: Value, b: Value) => boolean): void {
   const swap = (i: number, j: number): void => {

@@ -58,7 +58,7 @@ export function integerBytes(integer: number, size: number): string {
   return bytes;
 }
 
-/** Of at most 8 bytes. */
+/** Reads an integer of at most 8 bytes. */
 export function readInteger(bytes: string, at: number, size: number, signed: boolean): number {
   if (size > 4)
     return readInteger(bytes, at, size - 4, signed) * TWO_32 + readInteger(bytes, at + size - 4, 4, false);

@@ -1,7 +1,7 @@
 /**
- * Elementary functions that give the same bits everywhere. Those of `Math` differ between versions of V8 and between
- * processors, so they serve only where ECMAScript fixes the result: zeros, infinities, NaN. The rest is summed as a series
- * in 128-bit fixed point, and rounded at the end.
+ * Elementary functions with bit-identical results everywhere. `Math` differs between V8 versions and
+ * processors, so it is used only where ECMAScript fixes the result: zeros, infinities, NaN. Other results are
+ * summed as series in 128-bit fixed point and rounded at the end.
  */
 import { charge } from "../runtime/state.ts";
 import { decompose, frexp, isNegative, ldexp } from "./binary.ts";

@@ -47,7 +47,7 @@ export function parseNumber(text: string): number | undefined {
   return end === text.length || text[end] === "\0" ? found[0] : undefined;
 }
 
-/** Whether `x * 10^places` lies halfway between two integers. C then rounds to the even one, JavaScript up. */
+/** Whether `x * 10^places` is halfway between two integers. C then rounds to even, JavaScript rounds up. */
 function isTie(x: number, places: number): boolean {
   if (ldexp(x, places + 1) % 2 !== 1) return false;
   return places >= 0 || decompose(x)[0] % 5n ** BigInt(-places) === 0n;

@@ -1,4 +1,7 @@
-/** Calls. A Lua function is a JavaScript function, and every use of the JavaScript stack is counted beforehand. */
+/**
+ * Function calls. A Lua function is a JavaScript function, and all JavaScript stack use is accounted for in
+ * advance.
+ */
 import { allocate, charge, checkStack, type Frame, ROOT, type Site, STACK_WORDS, vm } from "./state.ts";
 import type { LuaFunction, Results, Value } from "./table.ts";
 import { failOnType, metamethod } from "./values.ts";
@@ -17,7 +20,7 @@ export function locate(frame: Frame, at: number): void {
   vm.frame = frame;
 }
 
-/** What to call for a value at a site. */
+/** Resolves the function to call for a value at a site. */
 export function callee(frame: Frame, at: number, value: Value): LuaFunction {
   locate(frame, at);
   return typeof value === "function" ? value : throughMetamethod(value);

@@ -1,7 +1,9 @@
-/** The run in progress: its budget, its stack and its errors. Runs are synchronous, so there is one at a time. */
+/**
+ * State of the current run: budget, stack and errors. Runs are synchronous, so there is only one at a time.
+ */
 import type { LuaTable, Value } from "./table.ts";
 
-/** What an error message calls a value, as in "local 'x'". */
+/** How an error message names a value, as in "local 'x'". */
 export interface Origin {
   readonly kind: "local" | "upvalue" | "global" | "field" | "method";
   readonly name: string;
@@ -27,7 +29,10 @@ export interface Frame {
   at: number;
 }
 
-/** Less than half of Node's stack: the rest is for the host, and for V8 compiling a function at its first call. */
+/**
+ * Less than half of Node's stack; the rest is for the host, and for V8 to compile a function on its first
+ * call.
+ */
 export const STACK_WORDS = 56_000;
 /** Lua's own bound on the results of a library function. */
 export const MAX_RESULTS = 8000;
@@ -42,7 +47,7 @@ export const ROOT: Frame = { parent: undefined, words: 0, sites: [], at: 0 };
 export interface RunOptions {
   readonly globals: LuaTable;
   readonly steps: number;
-  /** All that the run allocates counts, garbage too. */
+  /** All allocations of the run count, including garbage. */
   readonly memoryBytes: number;
   readonly seed?: number;
 }

@@ -1,8 +1,9 @@
+/** Lua values and tables. */
 import { allocate, charge, LuaError, type Site, SLOT_BYTES } from "./state.ts";
 
 /** Strings have one character for each byte; `null` is `cjson.null`. */
 export type Value = undefined | null | boolean | number | string | LuaTable | LuaFunction;
-/** One result, or any number of them. Whoever receives an array must not change it. */
+/** One result, or an array of results that the receiver must not modify. */
 export type Results = Value | readonly Value[];
 export type LuaFunction = (...args: Value[]) => Results;
 
@@ -57,7 +58,7 @@ export class LuaTable {
     return at < 0 ? undefined : this.entries[at + 1];
   }
 
-  /** Like `get` for a short string. Looks first where the same site last found it, which changes no charge. */
+  /** Like `get` for a short string, with an inline cache per site. The cache does not affect the charge. */
   getField(name: string, site: Site): Value {
     const { entries } = this;
     if (site.lastFound < entries.length && entries[site.lastFound] === name)

@@ -5,7 +5,7 @@ import { LuaTable, type Value } from "./table.ts";
 
 export const NOTHING: readonly Value[] = [];
 
-/** The string library fills it in. */
+/** Filled in by the string library. */
 export const STRING_METATABLE = new LuaTable();
 
 export function typeOf(value: Value): string {

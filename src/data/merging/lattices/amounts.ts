@@ -1,13 +1,16 @@
-/** What a replica adds to a counter, and how it is written. */
+/** Counter amounts and their encoding. */
 import { type ByteReader, type ByteWriter, CodecError } from "../../../core/bytes.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { Codec, Lattice } from "./lattice.ts";
 import { chain } from "./pointwise.ts";
 
-/** A whole number of any size: a `number` if that is safe, and only then. V8 converts between the two outside of compiled code. */
+/**
+ * An integer of any size: a `number` if and only if that is safe. V8 converts between the two outside of
+ * compiled code.
+ */
 export type Amount = number | bigint;
 
-/** What one replica may add in all: far above Redis' 64 bits, and few enough bytes for a bound on the state. */
+/** Limit on one replica's total: far above Redis' 64 bits, yet small enough to bound the state. */
 export const MAX_ADDED = 2n ** 126n;
 
 /** Bytes of seven bits each that a safe number fits into, whatever they are. */

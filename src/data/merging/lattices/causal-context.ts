@@ -1,9 +1,10 @@
 /**
- * Which events a state knows (Almeida et al. 2018, causal contexts). A **dot** names one event: the n-th of a replica. The
- * context is a version vector, for all events up to the n-th, and a **cloud** of dots that came before their
- * predecessors. Once deltas have arrived without a gap the cloud is empty and the context has one number a replica.
+ * Causal contexts (Almeida et al. 2018): the events that a state has seen. A **dot** names the n-th event of
+ * a replica. A context is a version vector, covering all events up to the n-th, plus a **cloud** of dots that
+ * arrived before their predecessors. Once there are no gaps, the cloud is empty and the context has one
+ * number per replica.
  *
- * A replica that forgot its own events would name two events alike: ids are never reused (`ReplicaId`).
+ * A replica that forgot its own events would reuse dots, so ids are never reused (`ReplicaId`).
  */
 import { type ByteReader, type ByteWriter, CodecError } from "../../../core/bytes.ts";
 import type { ReplicaId } from "../../../core/ids.ts";
@@ -16,16 +17,16 @@ export interface Dot {
   readonly counter: number;
 }
 
-/** What is known of one replica's events: at least one. */
+/** The known events of one replica; at least one. */
 interface Events {
   readonly replica: ReplicaId;
-  /** Its place in the vector: all events up to this one. */
+  /** The version vector entry: all events up to this one are known. */
   readonly upTo: number;
-  /** Its part of the cloud: ascending, above `upTo` and not next to it. */
+  /** The replica's part of the cloud: ascending, above `upTo` and not adjacent to it. */
   readonly beyond: readonly number[];
 }
 
-/** Ascending by replica. Not a `Map`: ids are beyond V8's small integers, and it hashes those outside of compiled code. */
+/** Sorted by replica. Not a `Map`: ids exceed V8's small integers, which makes hashing them slow. */
 export type CausalContext = readonly Events[];
 
 export const EMPTY_CONTEXT: CausalContext = [];
@@ -54,7 +55,7 @@ function eventsOf(context: CausalContext, replica: ReplicaId): Events | undefine
   return undefined;
 }
 
-/** A replica that is being filled page by page has a long cloud. */
+/** The cloud is large while a replica is catching up page by page. */
 function has({ upTo, beyond }: Events, counter: number): boolean {
   if (counter <= upTo) return true;
   let from = 0;
@@ -153,12 +154,16 @@ function compact(
 function contains(larger: CausalContext, smaller: CausalContext): boolean {
   return smaller.every(({ replica, upTo, beyond }) => {
     const events = eventsOf(larger, replica);
-    // The larger context is compact, so that a run of events from the first on lies in its vector or not at all.
+    // The larger context is compact, so a run of events from the first one is either in its vector or not
+    // covered.
     return events !== undefined && upTo <= events.upTo && beyond.every((counter) => has(events, counter));
   });
 }
 
-/** The vector, then the cloud; each a count and its replicas ascending. The cloud's dots as distances: of many, most take one byte. */
+/**
+ * Writes the vector, then the cloud; each as a count and its replicas in ascending order. Cloud dots are
+ * delta-encoded, so in a large cloud most take one byte.
+ */
 function encodeContext(writer: ByteWriter, context: CausalContext): void {
   const vector = context.filter(({ upTo }) => upTo > 0);
   writer.varint(vector.length);

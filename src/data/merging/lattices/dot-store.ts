@@ -1,7 +1,8 @@
 /**
- * Data whose parts carry the dots of the events that wrote them (Almeida et al. 2018, causal delta-CRDTs). Together with a causal
- * context they form a lattice in which **removal leaves nothing behind**: a dot that the context knows and the store does
- * not hold has been removed, so an old state cannot bring it back and no tombstone is needed.
+ * Dot stores: data tagged with the dots of the events that wrote it (Almeida et al. 2018, causal
+ * delta-CRDTs). With a causal context they form a lattice in which **removal leaves nothing behind**: a dot
+ * in the context but not in the store has been removed, so an old state cannot resurrect it and no tombstone
+ * is needed.
  */
 import { CodecError } from "../../../core/bytes.ts";
 import { type CausalContext, compareDots, type Dot, knows } from "./causal-context.ts";
@@ -29,7 +30,10 @@ export type DotFun<V> = readonly Written<V>[];
 
 const NONE: readonly never[] = [];
 
-/** `push` for a list that is being made. Most have one element or none, and the first `push` would make room for 17. */
+/**
+ * `push` for a list under construction. Most lists have at most one element, and the first `push` would
+ * allocate room for 17.
+ */
 export function appended<T>(list: readonly T[], element: T): readonly T[] {
   if (list.length === 0) return [element];
   (list as T[]).push(element);
@@ -89,8 +93,8 @@ export function dotFun<V>(values: Lattice<V>): DotStore<DotFun<V>> {
 export const dotSets = dotFun(unit);
 
 /**
- * The store after a change that was made on it: without what the change replaces, with what it writes under a new dot. It is what
- * the join with the change's delta comes to, without contexts.
+ * Applies a local change: removes the replaced dots and adds the written value under a new dot. Equivalent to
+ * joining the change's delta, but needs no contexts.
  */
 export function changed<V>(
   store: DotFun<V>,
@@ -101,7 +105,7 @@ export function changed<V>(
   for (const one of store) if (!includesDot(replaced, one.dot)) kept = appended(kept, one);
   if (kept.length === 0) return written;
   if (written.length === 0) return kept;
-  // Sorted by insertion: `sort` takes long to begin, and there are two or three.
+  // Insertion sort: `sort` has a high start-up cost, and there are only two or three elements.
   const all = kept as Written<V>[];
   for (const one of written) {
     let at = all.length;

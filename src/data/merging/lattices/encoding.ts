@@ -1,6 +1,6 @@
 /**
- * The parts that lattices are written with. There is one way to write a state, and no other way is read: a number in
- * more bytes than it needs or keys out of order are malformed, so that equal states have equal bytes and equal digests.
+ * Codecs from which lattice encodings are built. Encodings are canonical: over-long numbers and unordered
+ * keys are rejected as malformed, so equal states have equal bytes and digests.
  */
 import { type ByteReader, binaryString, CodecError } from "../../../core/bytes.ts";
 import { type ReplicaId, replicaId } from "../../../core/ids.ts";

@@ -1,9 +1,10 @@
 /**
  * Hybrid logical clocks (Kulkarni, Demirbas, Madappa, Avva, Leone 2014, "Logical physical clocks", figure 5).
  *
- * Guarantee: a stamp is above every stamp that its node made or received before, though the machine's clock stand still
- * or jump back; and its `wall` is never ahead of the fastest machine's clock among them (by a millisecond for every
- * 65,536 stamps within one). Size bounded: 48 bits of milliseconds, 16 of counter, the node.
+ * A stamp exceeds every stamp that its node made or received before, even if the physical clock stalls or
+ * jumps back. Its `wall` is never ahead of the fastest physical clock among the nodes, except by a
+ * millisecond for every 65,536 stamps within one. Its size is bounded: 48 bits of milliseconds, 16 of
+ * counter, and the node.
  */
 import { CodecError } from "../../../core/bytes.ts";
 import { invariant } from "../../../core/assert.ts";
@@ -11,7 +12,7 @@ import type { ReplicaId } from "../../../core/ids.ts";
 import { counts, replicas } from "./encoding.ts";
 import type { Codec } from "./lattice.ts";
 
-/** When, and where: unique, since a node makes each stamp once. */
+/** A timestamp with its node. It is unique, since a node never makes the same stamp twice. */
 export interface Stamp {
   /** The paper's l: the greatest physical time known, in milliseconds since 1970. */
   readonly wall: number;
@@ -28,19 +29,19 @@ export function compareStamps(left: Stamp, right: Stamp): number {
   return left.wall - right.wall || left.logical - right.logical || left.node - right.node;
 }
 
-/** A clock that has seen nothing. After a restart, `observe` the greatest stamp that was stored before using it. */
+/** A new clock. After a restart, `observe` the greatest stored stamp before using it. */
 export function clockOf(node: ReplicaId): Stamp {
   return { wall: 0, logical: 0, node };
 }
 
-/** The stamp of a local or sending event, which is also the clock after it. `now`: the machine's clock, in ms. */
+/** Returns the stamp of a local or send event, which is also the new clock. `now` is physical time in ms. */
 export function tick(clock: Stamp, now: number): Stamp {
   return later(clock.wall, clock.logical, now, clock.node);
 }
 
 /**
- * The clock after a stamp was received; above both. Whoever receives from strangers asks `stampProblem` first: one
- * stamp from far ahead would take every clock with it.
+ * Advances the clock past a received stamp. Check untrusted stamps with `stampProblem` first: one stamp far
+ * in the future would drag every clock with it.
  */
 export function observe(clock: Stamp, received: Stamp, now: number): Stamp {
   const logical =
@@ -52,7 +53,7 @@ export function observe(clock: Stamp, received: Stamp, now: number): Stamp {
   return later(Math.max(clock.wall, received.wall), logical, now, clock.node);
 }
 
-/** Null, or why a received stamp is not to be believed: further ahead of this machine than clocks may differ. */
+/** Returns why a received stamp is implausible (further ahead than the allowed clock skew), or null. */
 export function stampProblem(received: Stamp, now: number, maxAheadMs: number): string | null {
   const ahead = received.wall - now;
   return ahead > maxAheadMs

@@ -1,4 +1,7 @@
-/** Lattices: data that replicas change on their own and merge without a conflict. `lattice.ts` says what they promise. */
+/**
+ * Lattices: data that replicas change independently and merge without conflicts. `lattice.ts` states their
+ * laws.
+ */
 export * from "./amounts.ts";
 export * from "./causal-context.ts";
 export * from "./dot-store.ts";

@@ -1,14 +1,18 @@
 /**
- * Join semilattices: states that merge without a conflict, whatever the order and however often (Shapiro, Preguiça,
- * Baquero, Zawirski 2011, INRIA RR-7506, section 2.3).
+ * Join semilattices: states that merge without conflicts, in any order and any number of times (Shapiro,
+ * Preguiça, Baquero, Zawirski 2011, INRIA RR-7506, section 2.3).
  *
- * All types here are **delta-state** (Almeida, Shoker, Baquero 2018, "Delta state replicated data types"): a mutator
- * returns a delta, itself a small state of the same lattice, and `join(state, delta)` is the state after the operation.
- * A delta may be lost, doubled, delayed and reordered; joined deltas are a delta again. States are immutable.
+ * All types here are **delta-state** (Almeida, Shoker, Baquero 2018, "Delta state replicated data types"): a
+ * mutator returns a delta, itself a small state of the same lattice, and `join(state, delta)` is the state
+ * after the operation. Deltas may be lost, duplicated, delayed and reordered; a join of deltas is a delta.
+ * States are immutable.
  */
 import { ByteReader, ByteWriter } from "../../../core/bytes.ts";
 
-/** How a value is written and read. Reading takes exactly what writing makes, and throws `CodecError` for anything else. */
+/**
+ * Encodes and decodes a value. Decoding accepts exactly what encoding produces, and otherwise throws
+ * `CodecError`.
+ */
 export interface Codec<T> {
   encode(writer: ByteWriter, value: T): void;
   decode(reader: ByteReader): T;
@@ -23,7 +27,7 @@ export interface Lattice<State> extends Codec<State> {
   join(left: State, right: State): State;
   /** Equal states have equal bytes, and only they. */
   equals(left: State, right: State): boolean;
-  /** The lattice's order: whether `right` knows all that `left` knows; the same as `equals(join(left, right), right)`. */
+  /** The lattice's order: whether `right` includes `left`. The same as `equals(join(left, right), right)`. */
   leq(left: State, right: State): boolean;
 }
 

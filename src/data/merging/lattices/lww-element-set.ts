@@ -1,9 +1,9 @@
 /**
- * The set whose elements have timestamps (RR-7506, section 3.3.3): of each element the last operation counts, addition or
- * removal, in whatever order they arrive and however often. This repairs the lecture's likes, where f(x) = S ∪ {x} and
- * g(x) = S \ {x} are idempotent but do not commute. Of two operations with one stamp the addition wins.
+ * The last-writer-wins element set (RR-7506, section 3.3.3): for each element the latest addition or removal
+ * wins, regardless of arrival order and duplicates. This solves the problem that f(x) = S ∪ {x} and g(x) = S
+ * \ {x} are idempotent but do not commute. On equal stamps the addition wins.
  *
- * A removed element stays, as a stamp; use the observed-remove set where that matters.
+ * A removed element remains as a stamp; use the observed-remove set where that matters.
  */
 import { booleans, texts } from "./encoding.ts";
 import { compareStamps, type Stamp, stamps } from "./hybrid-logical-clock.ts";

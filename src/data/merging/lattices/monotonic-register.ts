@@ -1,4 +1,7 @@
-/** Registers that keep the greatest, or the least, number ever written. Null: nothing was written. 9 bytes at most. */
+/**
+ * Registers that keep the greatest, or the least, number ever written; null if there is none. At most 9
+ * bytes.
+ */
 import { CodecError } from "../../../core/bytes.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import { nullable } from "./encoding.ts";
@@ -7,7 +10,7 @@ import { chain } from "./pointwise.ts";
 
 export type Extremum = number | null;
 
-/** One zero, and nothing that is not a number: these have no place in an order. */
+/** Excludes minus zero and NaN, which have no place in a total order. */
 const numbers: Codec<number> = {
   encode: (writer, value) => writer.f64(value),
   decode(reader) {

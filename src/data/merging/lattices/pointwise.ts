@@ -35,7 +35,7 @@ export function chain<T>(
 /** A lattice, or an order with joins that lacks a bottom. */
 export type Joinable<V> = Omit<Lattice<V>, "bottom" | "equals">;
 
-/** Maps that join key by key. A key that is absent lies below every value of it, the values' bottom included. */
+/** Maps that join key by key. An absent key is below every value, including the values' bottom. */
 export function pointwise<K extends string | number, V>(
   name: string,
   keys: Codec<K>,

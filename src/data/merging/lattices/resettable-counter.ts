@@ -1,8 +1,8 @@
 /**
- * A counter that can be removed, and starts again at zero (the causal counter of the authors' library
- * delta-enabled-crdts; the embedded counter of Riak's maps). Each replica replaces its own subtotal under a new dot. A removal takes
- * away the subtotals that it has seen. An addition concurrent with the removal wins, and brings its replica's own
- * subtotal with it: nothing is ever counted twice, but what that replica had added before comes back too.
+ * A counter that can be removed and then restarts at zero (the causal counter of the library
+ * delta-enabled-crdts; the embedded counter of Riak's maps). Each replica replaces its own subtotal under a
+ * new dot. A removal drops the subtotals that it has seen. A concurrent addition wins and restores its
+ * replica's whole subtotal: nothing is counted twice, but that replica's earlier additions come back.
  */
 import { addAmounts, type Amount, greatestAmount, negated, sumOf } from "./amounts.ts";
 import type { Dot } from "./causal-context.ts";

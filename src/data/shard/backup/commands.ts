@@ -1,4 +1,4 @@
-/** What backup and restore ask of a shard (src/server/backup/SPEC.md). */
+/** Shard commands for backup and restore (src/server/backup/SPEC.md). */
 import { binaryBytes, binaryString, CodecError } from "../../../core/bytes.ts";
 import type { RecordWriter } from "../../../core/records.ts";
 import { Failure } from "../../../core/reply.ts";
@@ -99,14 +99,17 @@ function* restore(records: RecordWriter, args: Args, context: ShardContext): Wor
   const floor = numberArg(args, 0);
   const { shard } = context;
   if (floor > shard.version) {
-    // An empty shard begins anew, so also the numbers that it has used may be held by watchers of the source.
+    // An empty shard starts over, so watchers of the source may also hold the numbers that it has used.
     if (shard.keys === 0) shard.history.noteGap(-1, floor);
     shard.leapTo(floor);
   }
   return yield* store(records, pieces, context, { token: keyArg(args, 1), skipsTokens: floor > 0 });
 }
 
-/** Adds the absent keys among the pieces, which follow two other arguments. Answers the fate of each piece. */
+/**
+ * Restores the absent keys among the pieces, which follow two other arguments. Returns the outcome for each
+ * piece.
+ */
 export function* restorePieces(
   records: RecordWriter,
   args: Args,
@@ -148,7 +151,10 @@ export const backupCommands: readonly CommandSpec[] = [
     peerVersion: BACKUP_VERSION,
     run: (_records, _args, { shard }) => [shard.version, shard.transactions.prepared.size],
   }),
-  /** `floor token [key piece ...]` raises the command number to `floor`, and adds the keys that are absent. It is first sent without keys. */
+  /**
+   * `floor token [key piece ...]` raises the command number to `floor` and restores absent keys. It is first
+   * sent without keys.
+   */
   writeCommand({
     id: 721,
     name: ".restore",

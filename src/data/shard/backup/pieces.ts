@@ -1,7 +1,9 @@
 /**
- * A key as it travels to a backup and back: one piece, or several for a large collection.
+ * The backup encoding of a key: one piece, or several for a large collection.
  *
- *     piece = follows | count varint | (id | value) × count | is last u8 | header, if it is       each with its length
+ *   piece = follows | count varint | (id | value) × count | is last u8 | header, if it is the last
+ *
+ * Byte strings are length-prefixed.
  */
 import { binaryBytes, ByteReader, ByteWriter, CodecError } from "../../../core/bytes.ts";
 import { hash64 } from "../../../core/hash64.ts";
@@ -13,7 +15,10 @@ import { readList } from "../transactions/steps.ts";
 
 export interface Piece {
   readonly key: string;
-  /** `linkTo` the piece before it; empty for the first. Not a position, which one new element would change in all later pieces. */
+  /**
+   * The `linkTo` of the previous piece; empty for the first. Not a position, which one new element would
+   * change in all later pieces.
+   */
   readonly follows: string;
   /** The records of a collection. Where replicas merge: the key's items, by kind and part. */
   readonly elements: readonly LoadedRecord[];
@@ -57,7 +62,10 @@ export function piecesOf<T>(args: Args, check: (piece: Piece) => T): T[] | Failu
   return pieces;
 }
 
-/** What `.restore` answers for each piece. `broken`: the pieces before it are missing, so its key has to be sent again. */
+/**
+ * The reply of `.restore` for each piece. `broken`: earlier pieces are missing, so the key must be sent
+ * again.
+ */
 export const FATE = { staged: 0, restored: 1, kept: 2, expired: 3, broken: 4 } as const;
 
 export function bytesOfPiece(piece: Piece): Uint8Array {

@@ -1,5 +1,5 @@
 /**
- * Runs the commands of ordered keyspaces on the content of one key, as on a shard that has no other.
+ * Runs the commands of ordered keyspaces on the content of one key, as if it were a shard with only that key.
  *
  * ```
  * content = nothing | header length varint | header (RECORDS.md; empty: the key is absent) | receipts
@@ -22,7 +22,7 @@ import { Meter } from "../../engine/meter.ts";
 /** Counts the sessions of a shard. No client can name it: their keys begin with the keyspace's name. */
 export const SESSIONS_KEY = "";
 
-/** Of the content of `SESSIONS_KEY`; any read of that key answers it. */
+/** The last session token, from the content of `SESSIONS_KEY`; any read of that key returns it. */
 export const lastToken = (content: Content | undefined): number =>
   content === undefined || content.bytes.length === 0 ? 0 : content.version;
 
@@ -58,7 +58,7 @@ class OneKey implements RecordWriter {
   }
 }
 
-/** The receipts have dealt with its envelope. */
+/** Strips the envelope, which the receipts have already handled. */
 function bare(operation: Operation): Operation {
   if (operation.envelope === undefined) return operation;
   const { envelope: _envelope, ...rest } = operation;
@@ -76,7 +76,7 @@ export interface InterpreterHost {
   maxValueBytes(): number;
   /** Versions begin above it, in a keyspace that has the name of a dropped one. Default 0. */
   floor?(): number;
-  /** Answers what `run` does, or refuses an operation that is quarantined or throws. */
+  /** Returns the result of `run`, or a failure if the operation is quarantined or throws. */
   guard(operation: Operation, run: () => Reply): Reply;
 }
 
@@ -84,7 +84,7 @@ export class KeyInterpreter implements Interpreter<Operation, Reply> {
   /** The highest version that this process has met. */
   highestVersion = 0;
   readonly #state = new ShardState({ bytes: 0, changes: 0 });
-  /** Only the proposer runs a command, so the limits hold whatever version the others have. */
+  /** Only the proposer runs a command, so the limits apply regardless of the other nodes' versions. */
   readonly #context = new OperationContext(this.#state, ignore, new Meter({ outsideLog: true }));
   readonly #host: InterpreterHost;
 
@@ -120,7 +120,8 @@ export class KeyInterpreter implements Interpreter<Operation, Reply> {
     const each = (run: (operation: Operation) => Reply): readonly Reply[] =>
       operations.map((operation) => this.#host.guard(operation, () => run(operation)));
     if (content.due > wall && operations.every((operation) => this.isRead(operation))) {
-      // The version of an absence is decided like a change. The floor alone differs between nodes, and rises with other keys.
+      // The version of an absent key needs consensus, like a change: the floor alone differs between nodes
+      // and rises with other keys.
       const mustDecide =
         records.header === undefined && operations.some((operation) => hasCall(operation, ".version"));
       const results = each((operation) => this.#perform(records, operation));
@@ -146,7 +147,7 @@ export class KeyInterpreter implements Interpreter<Operation, Reply> {
       maxValueBytes: this.#host.maxValueBytes(),
       operations: [operation],
     };
-    // What throws half way changes nothing.
+    // Work on a draft, so that an exception changes nothing.
     const draft = new OneKey(records.header);
     const run = new BatchRun(draft, state, this.#context, batch, undefined, ignore);
     let step = run.next();

@@ -1,7 +1,7 @@
 /**
- * What one key remembers of writes that must not be done twice (delivery.ts). It is part of the key's content, as nothing else changes
- * atomically with the key. A session that is dropped raises `floor`, and from then on counts as expired here: no clock decides whether
- * a write of a session is done again.
+ * Deduplication state of one key (delivery.ts). It is part of the key's content, since nothing else changes
+ * atomically with the key. Dropping a session raises `floor`, after which the session counts as expired here;
+ * so no clock decides whether a session's write is applied twice.
  */
 import { binaryString, type ByteReader, type ByteWriter } from "../../../core/bytes.ts";
 import { NEVER } from "../../../core/per-key.ts";
@@ -16,7 +16,7 @@ import { decodeKept, encodeKept } from "../../engine/remembered.ts";
 export const SESSION_IDLE_MS = 60_000;
 /** So many stay however idle they are, while the key exists. */
 const KEPT_SESSIONS = 8;
-/** Of sessions, and of idempotency keys: all of them travel with every change. */
+/** Limit on sessions, and on idempotency keys: all of them are replicated with every change. */
 export const MOST_RECEIPTS = 1000;
 const MOST_BYTES = 1024 * 1024;
 
@@ -42,7 +42,7 @@ export class Receipts {
   /** By token, the least recently used first. */
   readonly #sessions = new Map<number, Session>();
   readonly #keyed = new Map<string, Keyed>();
-  /** Of replies. */
+  /** Total size of the stored replies. */
   #bytes = 0;
 
   /** Reads what `write` wrote. */
@@ -95,7 +95,10 @@ export class Receipts {
       : this.#byKey(envelope, digestOf(operation), wall, run);
   }
 
-  /** Drops what need not be kept, and returns when all the rest can go that will. */
+  /**
+   * Drops receipts that are no longer needed. Returns the time by which all others that can expire may be
+   * dropped.
+   */
   tidy(wall: number, keyExists: boolean): number {
     let last = 0;
     for (const [key, { expires, reply }] of this.#keyed) {

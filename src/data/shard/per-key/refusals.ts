@@ -1,4 +1,4 @@
-/** What a keyspace refuses whose replicas agree on each key by itself, and why. */
+/** Operations that keyspaces with per-key consensus reject, and why. */
 import { binaryString } from "../../../core/bytes.ts";
 import { Failure } from "../../../core/reply.ts";
 import { optionName } from "../../engine/arguments.ts";
@@ -7,7 +7,7 @@ import type { CommandCall, CommandSpec } from "../../engine/contract.ts";
 
 const GROUPS: ReadonlySet<string | undefined> = new Set(["string", "bitmap", "hyperloglog"]);
 
-/** Those for keys of any type. */
+/** Commands that work on keys of any type. */
 const GENERIC: ReadonlySet<string> = new Set(
   `del unlink exists touch type object dump copy rename renamenx .version .entry .header .restore
   expire pexpire expireat pexpireat ttl pttl expiretime pexpiretime persist`.split(/\s+/),
@@ -43,7 +43,7 @@ const noCollections = ({ name }: CommandSpec): Failure =>
     "every change sends the key's whole value, so it holds only strings and counters; use a raft keyspace",
   );
 
-/** It makes and needs no collection. */
+/** Whether the call neither creates nor needs a collection. */
 export const isForStrings = ({ spec, args }: CommandCall): boolean =>
   spec.name === "restore"
     ? args[2]![0] === DUMPED_STRING

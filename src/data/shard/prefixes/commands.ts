@@ -1,4 +1,4 @@
-/** The commands by which a prefix changes its keyspace (SPEC.md). Only nodes send them. */
+/** Internal commands that hand a key prefix over to another keyspace (SPEC.md). */
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import type { LoadedRecord, RangeRequest, RecordReader, RecordWriter } from "../../../core/records.ts";
 import { type Failure, OK, type Reply } from "../../../core/reply.ts";
@@ -32,7 +32,7 @@ import {
   type PrefixState,
 } from "./prefixes.ts";
 
-/** Of one page, which has at least one record however large that is. */
+/** Size limit of a page. A page has at least one record, however large. */
 export const PAGE_BYTES = 1024 * 1024;
 const PAGE_RECORDS = 8 * PIECE;
 
@@ -51,7 +51,7 @@ const STEP = {
   frees: true,
 } as const;
 
-/** What a shard says of one prefix as it takes an assignment. Flags are 0 or 1. */
+/** A shard's status for one prefix, returned when it accepts an assignment. Flags are 0 or 1. */
 export type Standing = readonly [
   /** A prepared transaction holds a key with the prefix, and may still write it. */
   isHeld: number,
@@ -92,7 +92,7 @@ function assign(_records: RecordWriter, args: Args, context: ShardContext): Stan
   ];
 }
 
-/** The headers with this prefix, then the lines of those who wait to pop from its keys. */
+/** The ranges of the headers with this prefix, then of the wait queues of its keys. */
 function recordsOf(name: string, { shard }: ShardContext, limit: number): readonly RangeRequest[] {
   const span = spanOfKeyspace(name);
   return [{ space: shard.keySpace, ...span }, ...linesWithin(span)].map((range) => ({ ...range, limit }));
@@ -152,7 +152,10 @@ const collectionsOf = (records: RecordReader, args: Args, context: ShardContext)
     return header !== undefined && isCollection(header) ? header : undefined;
   });
 
-/** `key from [key from ...]` answers a page for the first collections, as many as fit; null for one that is gone. */
+/**
+ * `key from [key from ...]` returns a page for as many collections as fit; null for one that no longer
+ * exists.
+ */
 const elements = readCommand({
   ...LOOK,
   id: 744,
@@ -213,7 +216,7 @@ function peek(find: (name: string) => CommandSpec | undefined): CommandSpec {
   });
 }
 
-/** Without telling watchers, as the key lives on in its keyspace. */
+/** Does not notify watchers, as the key still exists in its keyspace. */
 function discard(records: RecordWriter, context: ShardContext, key: string, header: Header): void {
   if (isCollection(header)) records.drop(elementSpace(header));
   forgetKeyQuietly(records, context, key, header);
@@ -240,8 +243,8 @@ function* remove(records: RecordWriter, args: Args, context: ShardContext): Work
 }
 
 /**
- * `step floor [key piece ...]` is `.restore` until the step is adopted, and then answers null. Without a floor, keys
- * keep their versions.
+ * `step floor [key piece ...]` acts as `.restore` until the step is adopted, and then returns null. Without a
+ * floor, keys keep their versions.
  */
 function importKeys(records: RecordWriter, args: Args, context: ShardContext): Reply | Work {
   const [step, floor] = [numberArg(args, 0), numberArg(args, 1)];
@@ -250,7 +253,10 @@ function importKeys(records: RecordWriter, args: Args, context: ShardContext): R
   return restorePieces(records, args, context, { token: `handover ${step}`, keepsVersions: floor === 0 });
 }
 
-/** `step version time` ends the imports up to this step, and goes on above the source's command number and log time. */
+/**
+ * `step version time` ends the imports up to this step, and advances past the source's command number and log
+ * time.
+ */
 function adopt(_records: RecordWriter, args: Args, { shard }: ShardContext): Reply {
   const step = numberArg(args, 0);
   if (step <= (shard.prefixes?.version ?? 0)) return OK;

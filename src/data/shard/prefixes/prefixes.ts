@@ -1,4 +1,7 @@
-/** The prefixes that a shard does not serve, because other keyspaces have them (SPEC.md). Part of its meta. */
+/**
+ * The prefixes that a shard does not serve because other keyspaces own them (SPEC.md). Part of the shard's
+ * meta.
+ */
 import { binaryString, ByteWriter, type ByteReader, CodecError } from "../../../core/bytes.ts";
 import type { Operation } from "../batch.ts";
 import type { CommandCall } from "../../engine/contract.ts";
@@ -38,7 +41,7 @@ export function prefixOf(key: Uint8Array): string | null {
 }
 
 export class Prefixes {
-  /** Of the catalog that the states come from. */
+  /** The version of the catalog that the states come from. */
   readonly version: number;
   /** By the name of the keyspace. */
   readonly states: ReadonlyMap<string, PrefixState>;
@@ -68,13 +71,16 @@ export class Prefixes {
     return colon < 0 ? undefined : this.states.get(key.slice(0, colon));
   }
 
-  /** Of a read outside the log. */
+  /** Whether the shard serves this read outside the log. */
   servesRead({ spec, args }: CommandCall): boolean {
     for (const at of spec.keys(args)) if ((this.stateOf(args[at]!) ?? "frozen") !== "frozen") return false;
     return true;
   }
 
-  /** Of an operation in the log. What it only reads counts too, as a transaction would hold it. */
+  /**
+   * Whether the shard accepts this logged operation. Keys that it only reads count too, as a transaction
+   * would hold them.
+   */
   admits(operation: Operation): boolean {
     if (operation.kind === "command") return this.#admitsCall(operation);
     const { reads, writes } = namedKeys(operation);

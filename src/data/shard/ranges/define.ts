@@ -1,4 +1,4 @@
-/** What the commands of moves share. Only nodes send them, and their first argument is the number of the step. */
+/** Shared parts of the internal commands that move key ranges. Their first argument is the step number. */
 import type { Span } from "../../../core/placement/spans.ts";
 import { keyArg } from "../../engine/arguments.ts";
 import type { Args } from "../../engine/contract.ts";
@@ -9,10 +9,10 @@ import { Ownership, type Phase } from "./ownership.ts";
 export const RANGES_VERSION = 4;
 
 export const LOOK = { keys: noKeys, peerVersion: RANGES_VERSION } as const;
-/** `frees`: a slice that is frozen has to get through, also on a nearly full disk. */
+/** `frees`: a frozen slice must finish its move, even on a nearly full disk. */
 export const STEP = { ...LOOK, lasting: true, housekeeping: true, frees: true } as const;
 
-/** What is no number counts as 0, a step that is always over. */
+/** A non-numeric argument counts as 0, a step that is always over. */
 export function numberArg(args: Args, at: number): number {
   const number = Number(keyArg(args, at));
   return Number.isSafeInteger(number) && number > 0 ? number : 0;

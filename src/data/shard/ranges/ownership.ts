@@ -16,7 +16,7 @@ export const ALL_KEYS: Span = { from: "", to: "\xff" };
 export const NO_KEYS: Span = { from: "", to: "" };
 
 export class Ownership {
-  /** Null until keys first come or go: whatever it is asked for. */
+  /** Null until keys first move in or out; until then the shard serves any key. */
   owned: readonly Span[] | null = null;
   step = 0;
   phase: Phase = "idle";
@@ -43,7 +43,10 @@ export class Ownership {
     return this.phase !== "idle" && includes(this.slice, key);
   }
 
-  /** Of an operation in the log. What it only reads counts too, as a transaction would hold it. */
+  /**
+   * Whether the shard accepts this logged operation. Keys that it only reads count too, as a transaction
+   * would hold them.
+   */
   admits({ reads, writes }: Claim): boolean {
     const isOpen = (key: string): boolean => this.owns(key) && !this.isInTransit(key);
     return reads.every(isOpen) && writes.every(isOpen);

@@ -13,7 +13,10 @@ export interface Scan extends Span {
   readonly type: string;
 }
 
-/** Where the span of the next page begins, or in reverse where it ends; null at the end. A value is null unless it is a string's. */
+/**
+ * `next` is where the next page begins (in reverse: ends); null at the end. Values are null for keys that are
+ * not strings.
+ */
 export type ScanPage = readonly [next: Uint8Array | null, keys: Args, values: readonly (Uint8Array | null)[]];
 
 export const scanArgs = ({ from, to, limit, reverse, values, type }: Scan): Args =>

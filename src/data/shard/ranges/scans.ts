@@ -63,7 +63,7 @@ const scan = readCommand({
   },
 });
 
-/** Of each key: the bytes of its header, and how many other records it has. */
+/** For each key: the size of its header, and the number of its other records. */
 export type Sizes = readonly [
   more: number,
   expiring: number,
@@ -72,7 +72,9 @@ export type Sizes = readonly [
   records: readonly number[],
 ];
 
-/** `from to limit`: the last keys of the span, downwards. Only estimates follow from it, so any shard answers. */
+/**
+ * `from to limit`: sizes of the span's last keys, descending. They feed only estimates, so any shard answers.
+ */
 const sizes = readCommand({
   ...LOOK,
   id: 610,

@@ -1,4 +1,4 @@
-/** The commands by which a slice changes its owner (SPEC.md). Null answers one whose step is over. */
+/** Commands that transfer ownership of a slice (SPEC.md). A command whose step is over returns null. */
 import { binaryBytes } from "../../../core/bytes.ts";
 import { groupId } from "../../../core/ids.ts";
 import { OK } from "../../../core/reply.ts";
@@ -68,7 +68,7 @@ export const stepCommands: readonly CommandSpec[] = [
       ownership.owned = joined(ownership.owned ?? [], ownership.slice);
       ownership.phase = "idle";
       shard.version = Math.max(shard.version, follows.revision + 1);
-      // Beyond it, so that TIME tells a script nothing twice.
+      // Advance past the source's time, so that TIME never repeats in a script.
       shard.logTime = Math.max(shard.logTime, numberArg(args, 3) + 1);
       // Keys may have come and gone at the source while somebody watched them.
       shard.noteRemovalOfAll();

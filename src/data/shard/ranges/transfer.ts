@@ -1,6 +1,6 @@
 /**
- * The records of a frozen slice on their way: the headers of its keys, the elements of its collections, and the places of those who wait
- * to pop. An export answers null once the slice is released.
+ * Exports and imports the records of a frozen slice: key headers, collection elements, and the wait queues of
+ * blocking pops. An export returns null once the slice is released.
  */
 import { binaryBytes, ByteReader, ByteWriter, CodecError } from "../../../core/bytes.ts";
 import type { LoadedRange, RangeRequest, RecordWriter } from "../../../core/records.ts";
@@ -24,7 +24,7 @@ type Entries = LoadedRange["entries"];
 
 const MOST_RECORDS = 8 * PIECE;
 
-/** What a part holds. Its owner is nothing, the collection's key, or the line's id. */
+/** The kinds of part. A part's owner is nothing, the collection's key, or the wait queue's id. */
 const PART = { headers: 0, elements: 1, places: 2 } as const;
 
 /** (kind u8 | owner | count varint | (id | value) × count) to its end, each with its length. */
@@ -36,7 +36,10 @@ class Parcel {
     this.#room = bytes;
   }
 
-  /** As many as fit; the first of all does. Answers them, and the id to go on from if some are left. */
+  /**
+   * Adds as many entries as fit, at least one in an empty parcel. Returns them, and the id to resume from if
+   * some are left.
+   */
   add(kind: number, owner: string, { entries, more }: LoadedRange): [taken: Entries, next: string | null] {
     const writer = this.#writer;
     const left = entries.findIndex(({ id, value }, i) => {

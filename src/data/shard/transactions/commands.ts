@@ -1,4 +1,4 @@
-/** Commands that only transactions need: a read with its key's version, and a key's way from one shard to another. */
+/** Commands used only by transactions: versioned reads, and moving a key between shards. */
 import { binaryString, ByteReader, ByteWriter, CodecError } from "../../../core/bytes.ts";
 import type { LoadedRange, RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Failure, OK } from "../../../core/reply.ts";
@@ -35,8 +35,8 @@ const NO_PART = new Failure("ERR that is no part of a command");
 const TOO_LARGE_TO_MOVE = new Failure("ERR the collection is too large to be brought to another shard");
 
 /**
- * `.versioned key command [argument ...]` answers the key's version and the command's reply; and a third element
- * while transactions take turns at the key.
+ * `.versioned key command [argument ...]` returns the key's version and the command's reply, plus a third
+ * element while transactions take turns at the key.
  */
 export function versionedCommand(find: (name: string) => CommandSpec | undefined): CommandSpec {
   const inner = ([key, name, ...rest]: Args): { spec: ReadCommand; args: Args } | Failure => {
@@ -73,7 +73,10 @@ export function versionedCommand(find: (name: string) => CommandSpec | undefined
   return versioned;
 }
 
-/** `.part key whole command [argument ...]` does a write as part of the command `whole`, after which keyspace notifications name it. */
+/**
+ * `.part key whole command [argument ...]` runs a write as part of the command `whole`, which keyspace
+ * notifications then name.
+ */
 export function partCommand(find: (name: string) => CommandSpec | undefined): CommandSpec {
   const inner = ([key, ...words]: Args): { whole: CommandSpec; spec: CommandSpec; args: Args } | null => {
     const [whole, spec] = words.slice(0, 2).map((name) => find(binaryString(name)));

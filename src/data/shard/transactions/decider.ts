@@ -1,4 +1,4 @@
-/** The shard whose log says whether a transaction has committed (SPEC.md). */
+/** The decider in two-phase commit: the shard whose log records whether a transaction committed (SPEC.md). */
 import type { Reply } from "../../../core/reply.ts";
 import type { Transaction } from "../batch.ts";
 import { decodeKept, encodeKept, recall, remember } from "../../engine/remembered.ts";

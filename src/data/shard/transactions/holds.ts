@@ -1,4 +1,4 @@
-/** Which keys are held by whom, and what that keeps others from. */
+/** Tracks which transactions hold which keys, and finds conflicts with other claims. */
 import { binaryString } from "../../../core/bytes.ts";
 import { textOfKey } from "../../engine/failures.ts";
 import type { Operation } from "../batch.ts";
@@ -7,7 +7,7 @@ import type { CommandCall } from "../../engine/contract.ts";
 
 export const NO_CLAIM: Claim = { reads: [], writes: [] };
 
-/** Of a flush, which writes every key, and of a script, which may. */
+/** The claim of a flush, which writes every key, and of a script, which may. */
 const EVERYTHING: Claim = { reads: [], writes: [] };
 
 /** The keys that have to be free for the operation. */
@@ -22,7 +22,7 @@ const takesShard = ({ spec }: CommandCall): boolean =>
   spec.name === ".rewind" ||
   spec.task !== undefined;
 
-/** Those that it names, and does not hold already. */
+/** The keys that the operation names and does not already hold. */
 export function namedKeys(operation: Operation): Claim {
   const reads: string[] = [];
   const writes: string[] = [];
@@ -66,7 +66,7 @@ export class Holds<Holder> {
     for (const key of claim.writes) enter(this.#writers, key, holder);
   }
 
-  /** Whether it held anything. */
+  /** Releases the holder's keys and returns whether it had any. */
   delete(holder: Holder): boolean {
     const claim = this.#claims.get(holder);
     if (claim === undefined) return false;
@@ -77,7 +77,7 @@ export class Holds<Holder> {
     return true;
   }
 
-  /** One of them. */
+  /** Any one holder of the key. */
   holderOf(key: string): Holder | undefined {
     return first(this.#writers.get(key) ?? this.#readers.get(key));
   }

@@ -1,4 +1,4 @@
-/** What a shard has prepared and not finished, for operators. */
+/** Lists a shard's in-doubt transactions (prepared but not finished), for operators. */
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import type { GroupId } from "../../../core/ids.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
@@ -10,7 +10,7 @@ import type { ShardContext } from "../../engine/shard-state.ts";
 import type { Prepared } from "./open.ts";
 import type { AttemptId } from "./steps.ts";
 
-/** Of the keys that a part holds, and of each of these. */
+/** How many held keys are listed for a part, and how many bytes of each. */
 export const SHOWN = { keys: 10, keyBytes: 256 };
 
 export interface PreparedPart {

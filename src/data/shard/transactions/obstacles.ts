@@ -1,4 +1,4 @@
-/** What prepared transactions keep other operations of their shard from. */
+/** Finds the prepared transactions that block other operations on their shard. */
 import type { RecordReader } from "../../../core/records.ts";
 import type { Operation } from "../batch.ts";
 import { expireAt } from "../../engine/header.ts";
@@ -15,7 +15,7 @@ export function obstacleTo(
   return shard.transactions.holds.obstacleTo(claim) ?? dueAndHeld(records, shard, claim, now);
 }
 
-/** Time stands still for a held key: its expiry is a write, and nobody may see it before the holder has ended. */
+/** A held key does not expire: expiry is a write, and must not be visible before the holder has finished. */
 function dueAndHeld(
   records: RecordReader,
   { transactions, keySpace, logTime }: ShardState,
@@ -33,8 +33,9 @@ function dueAndHeld(
 }
 
 /**
- * The transactions that a read has to wait for, as they may have been acknowledged. Once it `waited`, those that came later do not matter to
- * a read of one key, which so cannot starve; a read of several keys could see what followed them.
+ * The transactions that a read must wait for, because they may have been acknowledged. Once it has `waited`,
+ * a single-key read ignores later transactions and so cannot starve; a multi-key read cannot, as it could see
+ * what followed them.
  */
 export function obstaclesToRead(
   records: RecordReader,
@@ -45,7 +46,8 @@ export function obstaclesToRead(
 ): readonly Obstacle<AttemptId>[] {
   const claim = claimOf(read);
   if (claim === NO_CLAIM) {
-    // The listing of prepared parts must not wait for them to end. A hand-over has waited for those of its prefix.
+    // Listing prepared parts must not wait for them to finish. A hand-over has already waited for those of
+    // its prefix.
     const name = read.kind === "command" ? read.spec.name : "";
     if (waited || name === ".prepared" || name.startsWith(".prefix-")) return [];
     return [...shard.transactions.prepared].flatMap(

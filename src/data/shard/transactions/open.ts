@@ -1,6 +1,6 @@
 /**
- * The transactions over several shards that a shard has prepared and not finished, or decided and not forgotten. Each is a record; the meta
- * lists them, so that what they hold is known again without loading a range.
+ * The cross-shard transactions that a shard has prepared but not finished, or decided but not forgotten. Each
+ * is a record; the meta lists them, so their held keys can be recovered without loading a range.
  */
 import { ByteReader, ByteWriter, CodecError } from "../../../core/bytes.ts";
 import { type GroupId, groupId } from "../../../core/ids.ts";
@@ -26,13 +26,13 @@ export interface Prepared {
   readonly decider: GroupId;
   readonly patience: Millis;
   readonly claim: Claim;
-  /** What to do when it commits, as `participant.ts` has encoded it. */
+  /** The writes to apply on commit, as `participant.ts` encoded them. */
   readonly intent: Uint8Array;
 }
 
 export interface Committed {
   readonly participants: readonly GroupId[];
-  /** Of the decider's own calls, encoded: for a coordinator that has missed them. */
+  /** Encoded replies of the decider's own calls, for a coordinator that missed them. */
   readonly replies: Uint8Array;
 }
 
@@ -57,7 +57,7 @@ export class OpenTransactions {
     return this.#prepared.size + this.#committed.size;
   }
 
-  /** There is nothing for the meta to keep. */
+  /** Whether the meta has nothing to store. */
   get isBlank(): boolean {
     return this.size === 0 && this.floor === 0 && this.forgottenUpTo === 0;
   }

@@ -1,4 +1,6 @@
-/** A shard that prepares its part of a transaction, and later does it or drops it (SPEC.md). */
+/**
+ * A participant in two-phase commit: prepares its part of a transaction, then applies or drops it (SPEC.md).
+ */
 import { ByteReader, ByteWriter } from "../../../core/bytes.ts";
 import { Failure } from "../../../core/reply.ts";
 import { type BatchHeader, readCall, type Transaction, writeCall } from "../batch.ts";

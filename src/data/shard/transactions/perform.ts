@@ -1,4 +1,7 @@
-/** The commands of a transaction at one shard, done or only tried. Under the same conditions both give the same replies. */
+/**
+ * Executes a transaction's commands on one shard, for real or as a trial. Under the same conditions both give
+ * the same replies.
+ */
 import { binaryString } from "../../../core/bytes.ts";
 import type { LoadedRange, RangeRequest, RecordWriter } from "../../../core/records.ts";
 import { Failure, NULL_ARRAY, type Reply } from "../../../core/reply.ts";
@@ -14,7 +17,7 @@ import { TrialRecords } from "./trial-records.ts";
 export interface Site {
   readonly records: RecordWriter;
   readonly context: ShardContext;
-  /** Of the batch that is being applied, with the shard's log time. */
+  /** The header of the batch being applied, with the shard's log time. */
   readonly conditions: BatchHeader;
 }
 
@@ -26,7 +29,7 @@ export interface VersionedCall extends CommandCall {
 export const numbered = ({ context: { shard } }: Site, calls: readonly CommandCall[]): VersionedCall[] =>
   calls.map(({ spec, args }) => ({ spec, args, version: ++shard.version }));
 
-/** The first refusal undoes all of it. */
+/** Whether the first failure rolls back the whole transaction. */
 export const isAllOrNothing = ({ mode, calls }: Transaction): boolean =>
   mode !== undefined || calls.some(({ spec }) => spec.guard);
 
@@ -53,7 +56,10 @@ interface Manner {
   readonly keeps: boolean;
   /** The first refusal is the result. */
   readonly stops: boolean;
-  /** So is a refusal for its cost: when the transaction is done later, nothing is refused for that any more. */
+  /**
+   * A cost-limit failure is the result too, because the limits are not enforced when the transaction runs
+   * later.
+   */
   readonly isPrepared?: true;
 }
 
@@ -69,7 +75,8 @@ export function* perform(
     ? new OperationContext(site.context.shard, (at) => site.context.noteExpiry(at), meter)
     : new OperationContext(site.context.shard.scratch(), () => undefined, meter);
   const replies: Reply[] = [];
-  // The commands of a script take further numbers, and those behind it need higher ones. No prepared transaction has a script.
+  // A script's commands take further numbers, so later calls need higher ones. Prepared transactions have no
+  // scripts.
   let isBehindScript = false;
   for (const { spec, args, version } of calls) {
     if (replies.length > 0 && (meter.endsPiece() || replies.length % PIECE === 0)) yield PAUSE;
@@ -119,7 +126,8 @@ export function* performWhole(site: Site, transaction: Transaction): Task<Reply>
   const calls = numbered(site, transaction.calls);
   const stops = isAllOrNothing(transaction);
   if (transaction.mode === "rehearsal") return yield* perform(site, calls, { keeps: false, stops });
-  // A refused command changes nothing itself: only a script, or a write before the last command, could have to be undone.
+  // A failed command changes nothing itself; only a script, or a write before the last command, may need a
+  // rollback.
   if (
     stops &&
     calls.some(({ spec }, i) => spec.access === "write" && (i < calls.length - 1 || spec.task !== undefined))

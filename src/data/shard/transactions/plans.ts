@@ -1,4 +1,6 @@
-/** How a command whose keys lie in several shards is taken apart into commands of one key each. All of them are one transaction. */
+/**
+ * Splits a command whose keys are in several shards into single-key commands, which run as one transaction.
+ */
 import { Failure, OK, type Reply } from "../../../core/reply.ts";
 import type { Args } from "../../engine/contract.ts";
 

@@ -1,4 +1,4 @@
-/** The steps of two-phase commit, as they stand in logs, and what shards answer. SPEC.md has the protocol. */
+/** The log encoding of two-phase commit steps, and the shards' replies. SPEC.md describes the protocol. */
 import { unreachable } from "../../../core/assert.ts";
 import { type ByteReader, type ByteWriter, CodecError } from "../../../core/bytes.ts";
 import { type GroupId, groupId, type NodeId, nodeId } from "../../../core/ids.ts";
@@ -7,7 +7,7 @@ import { decodeReply, encodeReply } from "../../../core/reply-codec.ts";
 import type { Reply } from "../../../core/reply.ts";
 import { decodeEnvelope, encodeEnvelope, type Envelope } from "../delivery.ts";
 
-/** Names one attempt to commit: its stamp, the node that coordinates it, and that node's life. */
+/** Identifies one commit attempt: its stamp, the coordinating node, and that node's incarnation. */
 export type AttemptId = `${number}.${number}.${number}`;
 
 export const attemptId = (stamp: number, node: NodeId, life: number): AttemptId => `${stamp}.${node}.${life}`;
@@ -20,19 +20,25 @@ export interface Claim {
   readonly writes: readonly string[];
 }
 
-/** What the decider remembers for a client that may repeat its request. */
+/** The data that the decider stores for a client that may retry its request. */
 export interface Receipt {
   readonly envelope: Envelope;
-  /** Of the whole transaction. */
+  /** The digest of the whole transaction. */
   readonly digest: string;
   /** The client's reply; with `places` an array that lacks the replies of the decider's own calls there. */
   readonly reply: Reply;
   readonly places: readonly number[];
 }
 
-/** Each comes with the watched keys and calls of its operation. `waits`: for held keys; otherwise it is refused at once. */
+/**
+ * Each step comes with the watched keys and calls of its operation. With `waits` it waits for held keys;
+ * otherwise it is rejected at once.
+ */
 export type Step =
-  /** Tries the calls, and holds their keys and those of `later`. After `patience` its coordinator counts as gone. */
+  /**
+   * Tries the calls, and holds their keys and those of `later`. The coordinator is presumed dead after the
+   * timeout `patience`.
+   */
   | {
       readonly type: "prepare";
       readonly id: AttemptId;
@@ -53,7 +59,7 @@ export type Step =
     }
   /** A participant's refusal becomes the request's one reply, unless it has one. */
   | { readonly type: "refuse"; readonly receipt: Receipt }
-  /** Asks the decider; what is not committed by then never will be. */
+  /** Asks the decider for the outcome; an attempt that has not committed by then never will. */
   | { readonly type: "inquire"; readonly id: AttemptId }
   | { readonly type: "finish"; readonly id: AttemptId; readonly commit: boolean }
   /** All participants have finished. `orphaned`: their coordinators may not know the outcome. */

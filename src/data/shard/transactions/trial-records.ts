@@ -1,4 +1,4 @@
-/** Records for trying commands: they see their own changes, and the shard sees none. */
+/** A record overlay for trial runs: commands see their own changes, and the shard sees none. */
 import type { LoadedRange, RangeRequest, RecordReader, RecordWriter } from "../../../core/records.ts";
 import { PAUSE, PIECE, type Task } from "../../engine/work.ts";
 
@@ -51,7 +51,7 @@ export class TrialRecords implements RecordWriter {
     for (const space of this.#dropped) records.drop(space);
   }
 
-  /** What has to be loaded from the shard for this range: more, as some of it may be deleted here. */
+  /** The range to load from the shard. It is wider, because some records may be deleted in the overlay. */
   widen(request: RangeRequest): RangeRequest {
     return { ...request, limit: request.limit + (this.#changes.get(request.space)?.size ?? 0) };
   }

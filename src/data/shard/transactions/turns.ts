@@ -1,6 +1,6 @@
 /**
- * Turns at a contended key (SPEC.md): transactions that have met a conflict there run one after the other. A turn
- * holds no key and refuses nothing, so safety never depends on it.
+ * Turn-taking at a contended key (SPEC.md): transactions that hit a conflict there run one after another. A
+ * turn holds no key and rejects nothing, so safety never depends on it.
  */
 import { OK } from "../../../core/reply.ts";
 import type { CommandSpec } from "../../engine/contract.ts";

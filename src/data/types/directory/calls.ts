@@ -1,4 +1,7 @@
-/** The commands of directories as their callers need them: arguments from options, and values from replies. Only the commands check them. */
+/**
+ * Caller-side helpers for directory commands: they build arguments from options and decode replies. Only the
+ * commands validate.
+ */
 import type { Reply } from "../../../core/reply.ts";
 import type { CommandName } from "../../../api/command-ids.ts";
 import { bytesOf, type Optional, whole, withOptions, type Word } from "../queue/calls.ts";

@@ -77,7 +77,10 @@ const write = <Request>(definition: Definition<Request>): CommandSpec =>
       }),
   });
 
-/** An `overview` leaves out servers whose lease is over by the reader's clock, though the log may not say so yet. */
+/**
+ * An `overview` omits servers whose lease has expired by the reader's clock, even if the log does not say so
+ * yet.
+ */
 const read = <Request>(definition: Definition<Request> & { readonly overview?: true }): CommandSpec =>
   readCommand({
     ...common(definition),
@@ -155,7 +158,7 @@ const ofServers: readonly CommandSpec[] = [
     syntax: "key lease [SEEN cursor] [LOAD load] [DRAIN] [HOT count [token fraction ...]]",
     summary: "Extend a server's lease, confirm its orders and report its load",
     arity: -3,
-    // A full disk should not depose every owner.
+    // A full disk must not make every owner lose its lease.
     frees: true,
     parse: parseRenewal,
     run(directory, { lease, seen = 0, load, hot, drain }) {

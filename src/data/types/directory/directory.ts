@@ -1,4 +1,4 @@
-/** One directory, as one command sees it. Nothing is written before `save`: a command that refuses leaves no trace. */
+/** One command's view of a directory. Nothing is written before `save`, so a failed command has no effect. */
 import { binaryBytes } from "../../../core/bytes.ts";
 import type { Millis } from "../../../core/machine.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
@@ -13,7 +13,10 @@ import { Tree } from "../../engine/tree/tree.ts";
 import { DEFAULT_SETTINGS, KEPT_CHANGES } from "./limits.ts";
 import { type Entry, Index, type Root, type Server, Table, type Tenure } from "./records.ts";
 
-/** No command takes more serial numbers, so a directory that is deleted and made again begins above all that it gave out. */
+/**
+ * No command takes more serial numbers, so a directory that is deleted and recreated starts above all that it
+ * issued.
+ */
 export const SERIALS_PER_COMMAND = 4096;
 
 const MAX_FIRST_SERIAL = 2 ** 52;
@@ -45,9 +48,9 @@ export class Directory {
   readonly tenures: Table<number, Tenure>;
   readonly entries: Table<string, Entry>;
   readonly owned: Index;
-  /** Those that their server has not confirmed. */
+  /** Orders that their server has not confirmed. */
   readonly orders: Index;
-  /** Those that have not been obeyed. */
+  /** Recalls that have not been carried out. */
   readonly recalls: Index;
   /** One entry for each of the latest versions: a key, or nothing where the servers changed. */
   readonly changes: Tree;
@@ -55,7 +58,7 @@ export class Directory {
   readonly #header: Header | undefined;
   readonly #roots: Table<"", Root>;
   #up: readonly Server[] | undefined;
-  /** Watchers are told: not of renewals and reports. */
+  /** Whether to notify watchers; renewals and reports do not. */
   #news = false;
 
   constructor(records: RecordReader, context: ShardContext, key: string, now = context.time) {
@@ -89,7 +92,9 @@ export class Directory {
     this.#roots.add("", Object.assign(this.root, newRoot(first)));
   }
 
-  /** After commands were lost: goes on above all that they can have given out, and makes every cache start over. */
+  /**
+   * After commands were lost: skips every number that they could have issued, and resets all client caches.
+   */
   skipAhead(): void {
     this.#skipTo(this.context.version * SERIALS_PER_COMMAND);
   }
@@ -112,12 +117,12 @@ export class Directory {
       : undefined;
   }
 
-  /** All whose lease runs, the oldest first. */
+  /** All servers with a live lease, oldest first. */
   members(): Server[] {
     return this.root.leases.flatMap((lease) => this.leased(lease) ?? []);
   }
 
-  /** Those that take keys. */
+  /** The servers that accept keys. */
   up(): readonly Server[] {
     return (this.#up ??= this.members().filter(({ status }) => status === "up"));
   }

@@ -2,13 +2,16 @@
 export const MOST_SERVERS = 1000;
 export const MOST_KEYS = 10_000_000;
 export const MOST_KEY_BYTES = 1024;
-/** Of names, URLs and zones. */
+/** Size limit of names, URLs and zones. */
 export const MOST_NAME_BYTES = 256;
-/** Of a shared key. */
+/** Owners of a shared key. */
 export const MOST_OWNERS = 8;
 /** Keys in one command or reply; also the handovers that a drain or a rebalancing has under way. */
 export const BATCH = 256;
-/** Drains and rebalancings hold back while a server has more unconfirmed orders: nobody serves the keys that wait there. */
+/**
+ * Drains and rebalancings pause while a server has more unconfirmed orders, because the keys in them are not
+ * being served.
+ */
 export const MOST_BACKLOG = 2 * BATCH;
 /** A batch ends once it carries so much state. */
 export const BATCH_BYTES = 1024 * 1024;
@@ -23,8 +26,8 @@ export const DEFAULT_TTL_MS = 5000;
 export const DEFAULT_HANDOVER_MS = 5000;
 
 /**
- * Only a server that is `up` gets keys; the others hand theirs over. `shunned`: clients cannot reach it. `replaced`: another process has joined
- * under its name.
+ * Only an `up` server gets keys; the others hand theirs over. `shunned`: clients cannot reach it. `replaced`:
+ * another process has joined under its name.
  */
 export const SERVER_STATUSES = ["up", "draining", "shunned", "replaced"] as const;
 export type ServerStatus = (typeof SERVER_STATUSES)[number];

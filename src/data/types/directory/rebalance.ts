@@ -1,4 +1,7 @@
-/** Evens out load by weight. The whole plan is made from one set of figures: reported load lags behind moves, and would overshoot. */
+/**
+ * Balances load by weight. The whole plan uses one snapshot of the loads, because reports lag behind moves
+ * and replanning would overshoot.
+ */
 import type { Directory } from "./directory.ts";
 import { BATCH, MOST_BACKLOG } from "./limits.ts";
 import type { Server, Tenure, Transfer } from "./records.ts";
@@ -27,7 +30,7 @@ const isMovable = ({ owners, recall }: Tenure): boolean => owners === 1 && recal
 export const moving = ({ root, recalls }: Directory): number =>
   recalls.size + sum(root.transfers.map(({ count }) => count));
 
-/** Where no server reports a load, each key counts 1. */
+/** If no server reports a load, each key counts 1. */
 function standings(directory: Directory): Standing[] {
   const up = directory.up();
   const reported = up.some(({ load }) => load > 0);
@@ -48,7 +51,7 @@ function standings(directory: Directory): Standing[] {
 
 const fullestFirst = (all: readonly Standing[]): Standing[] => all.toSorted((a, b) => b.surplus - a.surplus);
 
-/** They shift the most load for the least churn. */
+/** Hot keys shift the most load for the least churn. */
 function moveHotKeys(directory: Directory, all: readonly Standing[], budget: number): number {
   let moved = 0;
   let to = fullestFirst(all).at(-1)!;
@@ -85,7 +88,10 @@ function coldTransfers(all: readonly Standing[]): Transfer[] {
   return transfers;
 }
 
-/** Answers how many keys are to move: none while others are moving, which the figures do not show yet. */
+/**
+ * Plans moves and returns their number. Plans none while keys are moving, since the loads do not reflect
+ * those yet.
+ */
 export function rebalance(directory: Directory, most?: number): number {
   const { root } = directory;
   if (moving(directory) > 0) return 0;

@@ -6,7 +6,7 @@ import type { Draft } from "../../engine/draft.ts";
 import { Tree } from "../../engine/tree/tree.ts";
 import type { DirectorySettings, ServerStatus, Total } from "./limits.ts";
 
-/** What is left of a rebalancing between two servers. */
+/** The remaining part of a rebalancing between two servers. */
 export interface Transfer {
   readonly from: number;
   readonly to: number;
@@ -18,15 +18,15 @@ export interface Transfer {
 export interface Root {
   /** The last number given to a lease, a token or an order. */
   serial: number;
-  /** Counts what makes a cache stale. */
+  /** Incremented by every change that makes caches stale. */
   version: number;
   /** The version at which the list of servers last changed. */
   serversVersion: number;
   /** The leases that have not been ended. */
   leases: number[];
-  /** Ended leases whose tenures are still to be cleared. */
+  /** Ended leases whose ownerships have yet to be cleared. */
   ended: number[];
-  /** No lease or shunning ends before. */
+  /** Lower bound on the end of any lease or shunning. */
   due: Millis;
   keys: number;
   transfers: Transfer[];
@@ -76,7 +76,7 @@ export interface Server extends Registration {
   ended?: "reassign" | "forget";
 }
 
-/** In place of a lease: the tenure only keeps a state until there is a server. */
+/** Pseudo-lease of an ownership that only keeps a state until a server is available. */
 export const PARKED = 0;
 
 /** One server's ownership of one key. */
@@ -87,14 +87,14 @@ export interface Tenure {
   /** How many owners the key was to have when this was granted; 1: it is exclusive. */
   readonly owners: number;
   hasState?: boolean;
-  /** The owner has been told to release it, for the server with the lease `to` if that is given. */
+  /** The owner has been told to release the key, for the server with the lease `to` if that is given. */
   recall?: { readonly order: number; readonly at: Millis; to: number | undefined };
 }
 
 export interface Entry {
   tokens: number[];
   owners: number;
-  /** Owners in a row that could not take it up. */
+  /** Consecutive owners that failed to acquire the key. */
   failures: number;
 }
 
@@ -125,13 +125,13 @@ export class Table<Id extends string | number, Row> {
     return row;
   }
 
-  /** There must be none with this id. */
+  /** A row with this id must not exist. */
   add(id: Id, row: Row): Row {
     this.#slots.set(id, { stored: this.#slots.get(id)?.stored, row });
     return row;
   }
 
-  /** It must have been read. */
+  /** The row must have been read. */
   delete(id: Id): void {
     this.#slots.get(id)!.row = undefined;
   }

@@ -1,9 +1,12 @@
-/** What the commands of directories answer. Each object is a map with the same field names, for Redis clients, typed clients and HTTP alike. */
+/**
+ * Replies of directory commands. Each object is a map with the same field names for Redis clients, typed
+ * clients and HTTP.
+ */
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import { Double, MapReply, type Reply } from "../../../core/reply.ts";
 import type { DirectorySettings, ServerStatus, Total } from "./limits.ts";
 
-/** Every JavaScript host has one; the portable part compiles without the types of any. */
+/** Every JavaScript host provides it, but portable code compiles without host types. */
 declare const TextDecoder: new (
   encoding: string,
   options: { readonly ignoreBOM: boolean },
@@ -14,13 +17,13 @@ interface Endpoint {
   readonly url: string;
   /** Empty if it has none. */
   readonly zone: string;
-  /** Another one each time the server joins. */
+  /** A new number each time the server joins. */
   readonly lease: number;
 }
 
 /** A server as the owner of one key. Plain data. */
 export interface Owner extends Endpoint {
-  /** The fencing token, and the version of the look-up: each owner of a key has a higher one than all before it. */
+  /** The fencing token, and the version of the look-up. It increases with each owner of a key. */
   readonly token: number;
   /** The key has several owners, which only read. */
   readonly shared: boolean;
@@ -93,7 +96,7 @@ export interface Orders {
 export interface ServerInfo extends DirectoryServer {
   readonly keys: number;
   readonly load: number;
-  /** Milliseconds that are left of its lease. */
+  /** Milliseconds left of the server's lease. */
   readonly ttl: number;
   /** The weight of the reports against it. */
   readonly suspicion: number;

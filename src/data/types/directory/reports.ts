@@ -1,17 +1,18 @@
-/** Weighs what clients say about servers that they cannot reach. */
+/** Weighs clients' reports of unreachable servers. */
 import type { Directory } from "./directory.ts";
 import type { Report, Server } from "./records.ts";
 import { setStatus } from "./servers.ts";
 
-/** For each server; the latest are kept. */
+/** Reports kept per server; the oldest are dropped. */
 const MOST_REPORTS = 32;
 
 const recent = ({ now, root }: Directory, { reports }: Server): Report[] =>
   reports.filter(({ at }) => at + root.settings.shunFor > now);
 
 /**
- * The weight of the reports against each server. A client that blames n servers counts 1/n against each, since the fault is probably its own.
- * Clients of one zone share their network, so all but the weightiest count half.
+ * The weight of the reports against each server. A client that blames n servers counts 1/n against each,
+ * since the fault is probably its own. Clients in one zone share a network, so all but the heaviest count
+ * half.
  */
 export function suspicions(directory: Directory): (server: Server) => number {
   const blamed = new Map<string, number>();

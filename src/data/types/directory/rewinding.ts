@@ -1,4 +1,4 @@
-/** The times of a directory go back with its shard's log time. */
+/** Rewinds a directory's times together with its shard's log time. */
 import type { RecordWriter } from "../../../core/records.ts";
 import type { Rewind } from "../../engine/rewinds.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";

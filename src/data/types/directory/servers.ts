@@ -1,4 +1,4 @@
-/** The life of a server's lease. */
+/** The lifecycle of a server's lease. */
 import { binaryBytes } from "../../../core/bytes.ts";
 import { hash64 } from "../../../core/hash64.ts";
 import type { Millis } from "../../../core/machine.ts";
@@ -73,13 +73,19 @@ function owesSince(directory: Directory, { lease, status, keys, progressAt }: Se
   return Math.min(recalled, status !== "up" && keys > 0 ? progressAt : NEVER);
 }
 
-/** A server that sits on a key gets no more time, or its renewals would stall the move for ever. What was promised is never taken back. */
+/**
+ * Renews a lease, unless the server is overdue in releasing a key: its renewals would stall the move for
+ * ever. A granted lease is never shortened.
+ */
 export function renew(directory: Directory, server: Server): void {
   const from = Math.min(directory.now, owesSince(directory, server) + server.handover);
   server.expiry = Math.max(server.expiry, from + server.ttl);
 }
 
-/** The server has its orders up to `cursor`. Those that are not cleared here go with a later renewal, or with their tenure. */
+/**
+ * Confirms the server's orders up to `cursor`. Any not cleared here are cleared by a later renewal, or with
+ * their ownership.
+ */
 export function confirm(directory: Directory, server: Server, cursor: number): void {
   if (cursor > server.latest) refuse(`${cursor} is not a cursor of this lease`);
   server.seen = Math.max(server.seen, cursor);

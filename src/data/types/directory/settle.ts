@@ -1,4 +1,7 @@
-/** What time brings about. There are no timers: every write does a bounded part of it, and reads say when one is needed. */
+/**
+ * Time-driven changes of a directory. There are no timers: every write does a bounded part of the work, and
+ * reads report when a write is needed.
+ */
 import type { Millis } from "../../../core/machine.ts";
 import { type Directory, NEVER } from "./directory.ts";
 import { BATCH, BATCH_BYTES, LONGEST_MS } from "./limits.ts";
@@ -30,7 +33,7 @@ export function expire(directory: Directory): void {
   root.due = nextDue(directory);
 }
 
-/** A lease whose tenures can be cleared. */
+/** A lease whose ownerships can be cleared. */
 function orphaned(directory: Directory): number | undefined {
   const { root, owned } = directory;
   return root.ended[0] ?? (owned.count(PARKED) > 0 && directory.up().length > 0 ? PARKED : undefined);
@@ -56,7 +59,10 @@ export function advance(directory: Directory): void {
   advanceTransfers(directory);
 }
 
-/** Milliseconds until a write may have something to settle. By the reader's clock, as log time stands still while nothing is written. */
+/**
+ * Milliseconds until a write may have work to do. Uses the reader's clock, because log time stands still
+ * without writes.
+ */
 export function dueIn(directory: Directory): Millis {
   if (orphaned(directory) !== undefined) return 0;
   const clock = Math.floor(directory.context.clock);

@@ -1,4 +1,7 @@
-/** How keys get and change their owners. A tenure ends in two ways only: its owner releases it, or its owner's lease has ended. */
+/**
+ * Assigns and transfers keys. An ownership ends in only two ways: the owner releases it, or the owner's lease
+ * ends.
+ */
 import { binaryBytes } from "../../../core/bytes.ts";
 import { Failure } from "../../../core/reply.ts";
 import { rendezvousWinner } from "../../../core/placement/rendezvous.ts";
@@ -8,12 +11,15 @@ import type { Directory } from "./directory.ts";
 import { MOST_KEYS } from "./limits.ts";
 import { type Entry, PARKED, type Server, type Tenure } from "./records.ts";
 
-/** A key that so many owners in a row could not take up is forgotten, so that a bad state does not go round for ever. */
+/**
+ * A key is dropped after this many consecutive owners failed to acquire it, so that a bad state does not
+ * circulate for ever.
+ */
 const MOST_FAILURES = 3;
 
 interface Succession {
   readonly state?: Uint8Array | undefined;
-  /** The lease that gets the key if it can, and the one that gets it only if no other can. */
+  /** The preferred lease for the key, and the one that gets it only if no other can. */
   readonly to?: number | undefined;
   readonly from?: number;
 }
@@ -101,7 +107,7 @@ function fill(directory: Directory, key: string, { state, to, from }: Succession
   forgetIfUnowned(directory, key);
 }
 
-/** Clears a tenure that is parked, or whose lease has ended. */
+/** Clears an ownership that is parked, or whose lease has ended. */
 export function vacate(directory: Directory, tenure: Tenure): void {
   const server = directory.servers.find(tenure.lease);
   // A server that has confirmed a state may have changed it since.

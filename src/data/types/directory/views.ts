@@ -1,4 +1,4 @@
-/** What servers, clients and operators read of a directory. */
+/** Read views of a directory, for servers, clients and operators. */
 import { binaryString } from "../../../core/bytes.ts";
 import { Failure, OK, type Reply } from "../../../core/reply.ts";
 import type { Directory } from "./directory.ts";

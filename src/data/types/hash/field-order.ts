@@ -1,9 +1,11 @@
 /**
- * Small hashes answer their fields in the order in which they came, as in Redis. The header keeps it behind the number of fields: four bytes
- * for each, a hash of its name, which is a string of all that was ever added and not removed since. Larger hashes keep nothing, and answer in byte order.
+ * Small hashes return their fields in insertion order, as in Redis. The header stores the order after the
+ * field count: a four-byte hash of the name of each field that was added and not removed since. Larger hashes
+ * store no order and use byte order.
  *
- * Scripts see the order, so it must be the same on all replicas. It is therefore not kept for fields that were added before all nodes were
- * upgraded: those come first, in byte order. Two names with the same four bytes may change places.
+ * Scripts see the order, so it must be equal on all replicas. It is therefore not kept for fields added
+ * before all nodes were upgraded; those come first, in byte order. Two names with the same hash may swap
+ * places.
  */
 import type { LoadedRange } from "../../../core/records.ts";
 import { bodyOffset, elementCount, type Header, readU32, writeU32 } from "../../engine/header.ts";
@@ -49,7 +51,10 @@ export function withFields(header: Header, added: readonly string[], removed: re
   return changed;
 }
 
-/** Scratch for `inOrder`: an open-addressed table from a name's hash to its place, counted from 1. A Map takes five times as long. */
+/**
+ * Scratch table for `inOrder`: open addressing from a name's hash to its 1-based position. A Map takes five
+ * times as long.
+ */
 const places = new Uint8Array(4 * MOST_ORDERED_FIELDS);
 const slotOf = (hash: number): number => hash & (places.length - 1);
 

@@ -62,7 +62,7 @@ function ledgerRead<Request>(
   });
 }
 
-/** `lasting`: to whoever holds its receipt, an entry that a failover loses is one that was removed. */
+/** `lasting`: to the holder of a receipt, an entry lost in a failover looks as if it had been removed. */
 function ledgerWrite<Request>(
   definition: Definition<Request>,
   run: (records: RecordWriter, context: ShardContext, key: string, request: Request) => Reply,
@@ -111,7 +111,7 @@ const entryReply = ({ index, time, previous, hashes, data }: StoredEntry): Reply
   data,
 ];
 
-/** Ends before a damaged entry, so that whoever reads on meets the error at that very index. */
+/** A page ends before a damaged entry, so that the next read reports the error at exactly that index. */
 function page(ledger: Ledger, from: number, to: number): Reply[] {
   const entries: Reply[] = [];
   try {

@@ -1,4 +1,7 @@
-/** What is hashed, byte for byte. docs/LEDGER.md publishes it, and receipts depend on it for ever. */
+/**
+ * The exact input of ledger hashes. docs/LEDGER.md publishes it and receipts depend on it, so it must never
+ * change.
+ */
 import { binaryString } from "../../../core/bytes.ts";
 import { writeU64 } from "../../engine/header.ts";
 import { sha256 } from "./sha256.ts";
@@ -17,7 +20,7 @@ const DATA_AT = PREVIOUS_AT + HASH_BYTES;
 const scratch = /* @__PURE__ */ new Uint8Array(4096);
 const pair = /* @__PURE__ */ new Uint8Array(1 + 2 * HASH_BYTES);
 
-/** The link of the chain, and also the leaf of the tree: SHA-256 of 0x00, index, time, previous hash and data. */
+/** The chain link, which is also the tree leaf: SHA-256 of 0x00, index, time, previous hash and data. */
 export function entryHash(index: number, time: number, previous: Hash, data: Uint8Array): Hash {
   const length = DATA_AT + data.length;
   const input = length <= scratch.length ? scratch.subarray(0, length) : new Uint8Array(length);

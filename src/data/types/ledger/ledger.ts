@@ -52,7 +52,7 @@ function hashesIn(bytes: Uint8Array, from: number, to: number): Hash[] {
 const sameHashes = (a: readonly Hash[], b: readonly Hash[]): boolean =>
   a.length === b.length && a.every((hash, i) => sameBytes(hash, b[i]!));
 
-/** What this replica holds of an entry is not what was appended. */
+/** Thrown when this replica's copy of an entry differs from what was appended. */
 export class Damage extends Error {
   readonly index: number;
 
@@ -137,7 +137,9 @@ export class Ledger {
     return previous;
   }
 
-  /** Recomputes chain and tree from `from` on, relying on what is stored before it. Returns where it stopped. */
+  /**
+   * Recomputes chain and tree from `from` on, trusting what is stored before it. Returns where it stopped.
+   */
   *check(from: number, count: number): Work<number> {
     const peaks = peaksOf(this.stored, 0, from);
     let last = from === 0 ? NO_HASH : this.stored(0, from);

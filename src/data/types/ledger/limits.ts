@@ -1,7 +1,7 @@
-/** Each keeps a command within some milliseconds. */
+/** Limits of ledgers. Each keeps a command within a few milliseconds. */
 
 export const MOST_ENTRY_BYTES = 1024 * 1024;
-/** Of one append, and of one page. */
+/** Entries per append, and per page. */
 export const MOST_ENTRIES = 1000;
 export const MOST_APPEND_BYTES = 4 * MOST_ENTRY_BYTES;
 /** A page ends with the entry that reaches this. */

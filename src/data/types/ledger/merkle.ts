@@ -1,10 +1,13 @@
 /**
- * The Merkle tree of RFC 6962, section 2.1, and its proofs. A subtree is named by its leaves, `start` to `end` (exclusive). Sizes go up
- * to 2^53, so there are no bit operations on them.
+ * The Merkle tree of RFC 6962, section 2.1, and its proofs. A subtree is named by its leaves, `start` to
+ * `end` (exclusive). Sizes go up to 2^53, so bit operations cannot be used on them.
  */
 import { emptyRoot, type Hash, nodeHash, sameBytes } from "./hashes.ts";
 
-/** The hash of the perfect subtree of 2^level leaves that ends before the leaf `end`. It never changes, so it is stored. */
+/**
+ * The hash of the perfect subtree of 2^level leaves that ends before leaf `end`. It never changes, so it is
+ * stored.
+ */
 export type PerfectHashes = (level: number, end: number) => Hash;
 
 /** Where the right child begins: the left one has the largest power of two that leaves something over. */
@@ -28,7 +31,10 @@ export function peaksOf(stored: PerfectHashes, start: number, end: number): Hash
 export const rootOf = (peaks: readonly Hash[]): Hash =>
   peaks.length === 0 ? emptyRoot() : peaks.reduceRight((right, left) => nodeHash(left, right));
 
-/** Adds a leaf to the peaks of a tree of `size` leaves. Returns the perfect subtrees that it completes, by level. */
+/**
+ * Adds a leaf to the peaks of a tree of `size` leaves. Returns the perfect subtrees that it completes, by
+ * level.
+ */
 export function addLeaf(peaks: Hash[], size: number, leaf: Hash): Hash[] {
   const completed = [leaf];
   for (let rest = size; rest % 2 === 1; rest = (rest - 1) / 2)

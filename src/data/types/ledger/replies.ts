@@ -1,4 +1,4 @@
-/** The replies of ledger commands as values. One of the wrong shape gives values that `verify.ts` refuses. */
+/** Decodes the replies of ledger commands. A malformed reply yields values that `verify.ts` rejects. */
 import { binaryString } from "../../../core/bytes.ts";
 import type { MapReply, Reply } from "../../../core/reply.ts";
 import type { LedgerHead, RawEntry } from "./verify.ts";
@@ -9,7 +9,7 @@ const bytes = (reply: Reply | undefined): Uint8Array =>
   reply instanceof Uint8Array ? reply : new Uint8Array(0);
 const text = (reply: Reply | undefined): string => binaryString(bytes(reply));
 
-/** Of the last entry of an append. */
+/** Describes the last entry of an append. */
 export interface Appended {
   readonly index: number;
   readonly hash: string;

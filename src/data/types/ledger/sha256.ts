@@ -1,4 +1,7 @@
-/** SHA-256 (FIPS 180-4) for commands and web pages. WebCrypto is asynchronous, and pages without TLS do not have it. */
+/**
+ * SHA-256 (FIPS 180-4) for commands and web pages. WebCrypto is asynchronous, and unavailable on pages
+ * without TLS.
+ */
 import { binaryBytes } from "../../../core/bytes.ts";
 
 interface Host {
@@ -23,7 +26,10 @@ const schedule = /* @__PURE__ */ new Int32Array(64);
 
 const nativeHash = /* @__PURE__ */ (() => (globalThis as Host).process?.getBuiltinModule?.("crypto")?.hash)();
 
-/** Node's where there is one, by way of a string: allocating its Buffer costs more than hashing an entry. */
+/**
+ * Uses Node's implementation if available, via a string: allocating its Buffer costs more than hashing an
+ * entry.
+ */
 export const sha256 = (bytes: Uint8Array): Uint8Array =>
   nativeHash === undefined ? portableSha256(bytes) : binaryBytes(nativeHash("sha256", bytes, "latin1"));
 

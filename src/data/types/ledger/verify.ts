@@ -1,4 +1,4 @@
-/** Checks of what a server or a file says about a ledger. Nothing about the input is trusted, its types included. */
+/** Verifies ledger data from a server or a file. The input is untrusted, including its types. */
 import { entryHash, type Hash, hex, isHex, NO_HASH, sameBytes, unhex } from "./hashes.ts";
 import { addLeaf, provesConsistency, provesInclusion, rootOf, type Tree } from "./merkle.ts";
 
@@ -83,7 +83,10 @@ export function findMisfit(
   return { index: from, problem: `the proof for ${which} does not lead to the head` };
 }
 
-/** Whether `proof` shows that `later` has all entries of `earlier`, unchanged (RFC 6962, 2.1.2). Needs no server. */
+/**
+ * Whether `proof` shows that `later` has all entries of `earlier`, unchanged (RFC 6962, 2.1.2). Needs no
+ * server.
+ */
 export function verifyConsistency(
   earlier: LedgerHead,
   later: LedgerHead,

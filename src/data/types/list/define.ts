@@ -1,3 +1,4 @@
+/** Descriptor helpers for list commands. */
 import { because } from "../../engine/cannot-merge.ts";
 import { commandsOn } from "../../engine/collection-commands.ts";
 import { openList } from "./list.ts";

@@ -13,10 +13,10 @@ import { endsPiece } from "../../engine/work.ts";
 
 export type End = "left" | "right";
 
-/** Of one reply, as for other collections. */
+/** Size limit of one reply, as for other collections. */
 const MOST_BYTES = 64 * 1024 * 1024;
 
-/** Good for one command. Nothing reaches the shard before `save`. */
+/** One command's view of a list. Nothing is written before `save`. */
 export class List {
   readonly elements: Tree;
   readonly #key: string;
@@ -88,7 +88,7 @@ export class List {
   }
 }
 
-/** Without the key it is empty. */
+/** A missing key is an empty list. */
 export function openList(records: RecordReader, context: ShardContext, key: Uint8Array): List | Failure {
   const name = binaryString(key);
   const header = findCollection(records, context, name, LIST);

@@ -43,7 +43,7 @@ function tokenOrLocked({ held, token, holder, holderToken, holders }: Standing):
   return new Failure(`LOCKED The lock is ${by}.`, "locked");
 }
 
-/** An owner has one claim: asking again renews it, so a request can be repeated after any failure. */
+/** An owner has one claim, and asking again renews it, so a request can be retried after any failure. */
 function claim(lock: Lock, asked: Claiming, time: number, waits: boolean): Standing | Failure {
   const { owner, ttl, permits = 1, value } = asked;
   let own = lock.claimOf(owner);
@@ -129,7 +129,7 @@ interface LockDefinition<Parsed> extends CommandFacts {
   readonly run: (lock: Lock, parsed: Parsed, context: ShardContext) => Reply;
 }
 
-/** What all have in common; `around` runs the command on its lock. */
+/** The descriptor fields common to all lock commands; `around` runs the command on its lock. */
 function described<Parsed, Records extends RecordReader>(
   { parse, run, ...facts }: LockDefinition<Parsed>,
   around: (lock: Lock, run: () => Reply, records: Records) => Reply,
@@ -158,7 +158,7 @@ const lockRead = <Parsed>(definition: LockDefinition<Parsed>): ReadCommand =>
 const lockWrite = <Parsed>(definition: LockDefinition<Parsed>): CommandSpec =>
   writeCommand({
     cost: { work: "page", written: "arguments", reply: "value" },
-    // Any of them may grant the lock to the next in line.
+    // Any lock write may grant the lock to the next waiter.
     lasting: true,
     event: "g lock",
     ...described(definition, (lock, run, records: RecordWriter) => {
@@ -169,7 +169,7 @@ const lockWrite = <Parsed>(definition: LockDefinition<Parsed>): CommandSpec =>
     }),
   });
 
-/** A fence is a key and a token, whoever gave it out. */
+/** A fence is a key and a token, whether a lock or a directory issued it. */
 const orOfDirectory = (check: ReadCommand): ReadCommand => ({
   ...check,
   run(records, args, context: ShardContext) {
@@ -201,7 +201,7 @@ export const lockCommands: readonly CommandSpec[] = [
     syntax: "key token milliseconds [VALUE value]",
     doc: ["lock", null, "Start the lease of a lock anew"],
     arity: -4,
-    // It takes no more room, and a full disk should not depose every leader.
+    // A renewal needs no extra space, and a full disk must not make every holder lose its lease.
     frees: true,
     parse: parseRenewal,
     run(lock, { token, ttl, value }) {
@@ -260,7 +260,9 @@ export const lockCommands: readonly CommandSpec[] = [
       return standing instanceof Failure ? standing : standingReply(standing);
     },
   }),
-  /** `key owner`: gives up the lock or the place in the line, also for an owner who never learnt its token. */
+  /**
+   * `key owner`: gives up the lock or the place in the wait queue, even if the owner never learnt its token.
+   */
   lockWrite({
     id: 423,
     name: ".lock-leave",

@@ -10,7 +10,10 @@ export const MOST_LOCK_VALUE_BYTES = 8 * 1024;
 export const SHORTEST_LEASE_MS = 100;
 export const LONGEST_LEASE_MS = 7 * 86_400_000;
 
-/** How long a waiter keeps its place without asking again: through a failover, but not for the hours that its lease may have. */
+/**
+ * How long a waiter keeps its place without retrying: long enough for a failover, but not the hours that its
+ * lease may last.
+ */
 export const placeLease = (ttl: Millis): Millis => Math.min(15_000, Math.max(2_000, ttl));
 
 /** A renewal may fail, and another one still be in time. */

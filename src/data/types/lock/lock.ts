@@ -1,15 +1,17 @@
 /**
- * One lock, as one command sees it: a doubly linked list of claims in the order of their arrival, whose front holds the lock.
+ * One command's view of a lock: a doubly linked list of claims in arrival order, with the holders at the
+ * front.
  *
  * ```
  *   first ─▶ holder ◀─▶ holder ◀─▶ waiter ◀─▶ waiter ◀─▶ waiter ◀─ last
  *                                    ▲ firstWaiter
  * ```
  *
- * One rule makes mutexes, read/write locks and semaphores: the first waiter is admitted if nobody holds the lock, or if the holders
- * asked for the same number of permits and one is left. Nobody overtakes, so writers do not starve and tokens only grow.
+ * One rule covers mutexes, read/write locks and semaphores: the first waiter is admitted if the lock is free,
+ * or if the holders asked for the same number of permits and one is left. Claims never overtake, so writers
+ * do not starve and tokens only grow.
  *
- * Nothing is written before `save`: a command that fails leaves no trace.
+ * Nothing is written before `save`, so a failed command has no effect.
  */
 import { binaryString } from "../../../core/bytes.ts";
 import type { Millis } from "../../../core/machine.ts";
@@ -39,7 +41,10 @@ import {
   type Root,
 } from "./records.ts";
 
-/** Waiters that each command checks: more than it can add, so that dead ones do not pile up behind a living one. */
+/**
+ * Waiters that each command checks for expiry: more than it can add, so dead ones do not pile up behind a
+ * live one.
+ */
 const SWEPT = 2;
 
 export class Lock {
@@ -53,7 +58,7 @@ export class Lock {
   readonly #claims = new Map<number, Claim | undefined>();
   readonly #changed = new Set<Claim>();
   readonly #removed: Claim[] = [];
-  /** Watchers are told: not of renewals, nor of waiters who come and go. */
+  /** Whether to notify watchers; renewals and changes among the waiters do not. */
   #news = false;
 
   static open(records: RecordReader, context: ShardContext, key: string): Lock | Failure {
@@ -80,7 +85,7 @@ export class Lock {
     return claim !== undefined && claim.granted > 0 && !this.#hasLapsed(claim) ? claim : undefined;
   }
 
-  /** Those whose lease runs, the oldest first. */
+  /** The holders with a live lease, oldest first. */
   *holders(): Generator<Claim, undefined> {
     for (const claim of this.#granted()) if (!this.#hasLapsed(claim)) yield claim;
   }
@@ -131,7 +136,7 @@ export class Lock {
   /** Its lease ends `ttl` from now. */
   extend(claim: Claim, ttl: Millis): void {
     const expiry = this.#context.time + ttl;
-    // Whoever waits for the end of the longer lease would come back too late.
+    // A shortened lease must wake the waiters, or they would sleep until the old expiry.
     if (claim.granted > 0 && expiry < claim.expiry) this.#news = true;
     claim.expiry = expiry;
     this.#changed.add(claim);

@@ -13,7 +13,10 @@ import {
 
 /** A holder or a waiter. Neighbours are given by their tokens; 0: there is none. */
 export interface Claim {
-  /** The version of the command that made the claim. Claims are granted in this order, so it is the fencing token. */
+  /**
+   * The version of the command that made the claim. Claims are granted in this order, so it is the fencing
+   * token.
+   */
   readonly token: number;
   readonly owner: string;
   /** How many may hold the lock together with equal claims. */
@@ -32,9 +35,9 @@ const ROOT_FIELDS = [
   "firstWaiter",
   "holders",
   "waiters",
-  // No holder's lease ends before.
+  // Lower bound on the end of any holder's lease.
   "due",
-  // No claim's lease ends after: the expiry of the key.
+  // Upper bound on the end of any claim's lease; the key's expiry.
   "until",
   // The waiter that is checked for a lapsed lease next.
   "swept",

@@ -1,11 +1,11 @@
-/** What lock commands answer, for those who read it: the node that waits, HTTP and the typed client. */
+/** Replies of lock commands, and their decoding for the waiting node, HTTP and the typed client. */
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import type { NotYet } from "../../../core/key-waits.ts";
 import type { Millis } from "../../../core/machine.ts";
 import { MapReply, type Reply } from "../../../core/reply.ts";
 import { placeLease, renewalPeriod } from "./limits.ts";
 
-/** Where a claim stands: the reply of `.lock-claim`. */
+/** The status of a claim: the reply of `.lock-claim`. */
 export type Standing = {
   /** 0: it was not granted, and does not wait. */
   readonly token: number;
@@ -13,7 +13,7 @@ export type Standing = {
   /** Until the first holder's lease may end. */
   readonly dueIn: Millis;
   readonly holders: number;
-  /** Of the oldest holder. */
+  /** The owner name of the oldest holder. */
   readonly holder: Uint8Array;
   readonly holderToken: number;
 };
@@ -50,7 +50,7 @@ type HolderFields = {
   readonly owner: Uint8Array;
   readonly token: number;
   readonly permits: number;
-  /** What is left of its lease. */
+  /** Remaining time of the lease. */
   readonly ttl: Millis;
   readonly value: Uint8Array;
 };
@@ -83,7 +83,10 @@ export function infoOf(reply: Reply): LockFields {
   };
 }
 
-/** For an observer who knows the state `known`; null: there is news. A lease ends without a change of the key. */
+/**
+ * When an observer that knows the state `known` should ask again; null if the state has changed. A lease ends
+ * without a change of the key.
+ */
 export function observeAgain({ state, holders }: LockFields, known: string): NotYet | null {
   if (binaryString(state) !== known) return null;
   return { retryAfter: Math.max(SOONEST_RETRY_MS, Math.min(...holders.map(({ ttl }) => ttl))) };

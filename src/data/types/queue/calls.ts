@@ -1,6 +1,6 @@
 /**
- * The commands of queues as their callers need them: arguments from options, and values from replies. Only the commands check what they are
- * given. Durations are milliseconds.
+ * Caller-side helpers for queue commands: they build arguments from options and decode replies. Only the
+ * commands validate. Durations are milliseconds.
  */
 import { binaryBytes } from "../../../core/bytes.ts";
 import { KvorumError } from "../../../core/errors.ts";
@@ -23,7 +23,7 @@ import {
 } from "./replies.ts";
 import { offsetsOf } from "./zones.ts";
 
-/** Every JavaScript host has one; the portable part compiles without the types of any. */
+/** Every JavaScript host provides it, but portable code compiles without host types. */
 declare const TextEncoder: new () => { encode(text: string): Uint8Array };
 
 /** The key, within its keyspace, of the queue that a typed client has under the keyspace's name. */
@@ -43,7 +43,10 @@ export interface JobSettings {
   readonly group?: string | undefined;
   /** After so many attempts that failed or lost their lease, the job is a dead letter. Default 10. */
   readonly attempts?: number | undefined;
-  /** Milliseconds before the second attempt; doubled for each further one, plus up to a quarter of jitter. Default 1000. */
+  /**
+   * Milliseconds before the second attempt; doubled for each further one, plus up to 25% of jitter. Default
+   * 1000.
+   */
   readonly backoff?: number | undefined;
   /** Where the doubling ends. Default: an hour. */
   readonly maxBackoff?: number | undefined;
@@ -52,9 +55,12 @@ export interface JobSettings {
 }
 
 export interface JobOptions<Data> extends JobSettings {
-  /** While the queue knows a job with this id, another one is a duplicate and is not added. 1 to 256 bytes. */
+  /** Deduplicates: while the queue knows a job with this id, another one is not added. 1 to 256 bytes. */
   readonly id?: string | undefined;
-  /** A job with this id that has never started gets the new data, and the new time if one is given. Any other gives way to a new job. */
+  /**
+   * If the job with this id has never started, it gets the new data, and the new time if one is given.
+   * Otherwise a new job takes over the id.
+   */
   readonly replace?: boolean | undefined;
   /** Milliseconds before it may start. */
   readonly delay?: number | undefined;
@@ -64,7 +70,7 @@ export interface JobOptions<Data> extends JobSettings {
   readonly children?: readonly NewJob<Data>[] | undefined;
   /** The id of an unfinished job that gets this one as another child. */
   readonly parent?: string | undefined;
-  /** Of a child: if it dies, its parent runs without it. */
+  /** For a child job: if it dies, its parent runs without it. */
   readonly optional?: boolean | undefined;
 }
 

@@ -1,6 +1,6 @@
 /**
- * Cron expressions: `[second] minute hour day month weekday`. Replicas compute the next time themselves, so this is part of the log's
- * format, and a time zone is a table of offsets that came with the schedule.
+ * Cron expressions: `[second] minute hour day month weekday`. Each replica computes the next time itself, so
+ * this is part of the log format, and a time zone is a table of offsets sent with the schedule.
  */
 import { refuse, shown } from "../../engine/argument-reader.ts";
 
@@ -109,8 +109,9 @@ export function parseOffsets(table: string): Period[] {
 }
 
 /**
- * The first time after `after`; infinity: never. Where clocks change, a schedule for certain hours runs once: a time that is skipped at the
- * change, and one that is repeated the first time. A schedule for every hour keeps its pace.
+ * The first time after `after`; infinity: never. Across a clock change, a schedule for specific hours runs
+ * once: a skipped time runs at the change, and a repeated time at its first occurrence. An hourly schedule
+ * keeps its pace.
  */
 export function nextTime(cron: Cron, periods: readonly Period[], after: number): number {
   for (const [i, { from, offset }] of periods.entries()) {

@@ -1,4 +1,7 @@
-/** What the commands of queues share: arguments are parsed, the queue is opened, and it is saved unless the command refuses. */
+/**
+ * Descriptor helpers for queue commands. They parse the arguments, open the queue, and save it unless the
+ * command fails.
+ */
 import type { RecordReader } from "../../../core/records.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import { failureOrNull, keyArg } from "../../engine/arguments.ts";
@@ -15,7 +18,10 @@ import { MOST_AT_ONCE } from "./limits.ts";
 import { Queue } from "./queue.ts";
 import { failureOf, orFailure, parsed, refuse, type Words } from "../../engine/argument-reader.ts";
 
-/** Of each kind, by every write. Commands for many jobs settle as many more, so that settling keeps pace with them. */
+/**
+ * Due jobs of each kind that every write settles. Commands on many jobs settle that many more, so settling
+ * keeps up.
+ */
 const ALWAYS_SETTLED = 16;
 
 interface Definition<Request, Result> extends CommandFacts {
@@ -48,7 +54,7 @@ export function open(records: RecordReader, context: ShardContext, key: string, 
   return header instanceof Failure ? refuse(header) : new Queue(records, context, header, now);
 }
 
-/** A `quiet` one brings about nothing that anybody waits for, and wakes them only if it finds a job dead. */
+/** A `quiet` write changes nothing that clients wait for, and wakes them only if it finds a dead job. */
 export function queueWrite<Request>(
   definition: Definition<Request, Reply | Work> & { readonly quiet?: true },
 ): CommandSpec {
@@ -76,8 +82,9 @@ export function queueWrite<Request>(
 }
 
 /**
- * An `overview` settles leases and delays by the reader's clock, on a draft that is thrown away, because log time stands still while nothing is
- * written. Other reads go by the log alone: a job that they call dead is not completed afterwards.
+ * An `overview` settles leases and delays by the reader's clock on a discarded draft, because log time stands
+ * still without writes. Other reads use only the log time, so a job that they report as dead cannot complete
+ * later.
  */
 export function queueRead<Request>(
   definition: Definition<Request, Reply> & { readonly overview?: true },

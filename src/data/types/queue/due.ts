@@ -1,12 +1,15 @@
 /**
- * What time does to a queue. Nothing runs in the background: each command first settles a bounded part of what is due, and a job that it
- * names is settled whatever the bound.
+ * Time-driven changes of a queue. Nothing runs in the background: each command first settles a bounded number
+ * of due jobs, and always settles a job that it names.
  */
 import type { Job } from "./job.ts";
 import { expire, reconsider, remove } from "./lifecycle.ts";
 import type { Queue } from "./queue.ts";
 
-/** Idle workers come back for completed jobs that are overdue by this much, so that they sweep many at a time. */
+/**
+ * Idle workers return for completed jobs only when these are overdue by this much, so that they sweep many at
+ * once.
+ */
 const SWEEP_DELAY_MS = 10_000;
 
 /** Up to `budget` jobs of each kind. */

@@ -1,8 +1,10 @@
-/** The record of a job: all but its data and its result, which may be large and are written once. */
+/** The record of a job, without its data and result, which may be large and are written once. */
 import { ByteReader, ByteWriter } from "../../../core/bytes.ts";
 import { JOB_STATES, type JobState, TOP_PRIORITY } from "./limits.ts";
 
-/** What a job is given when it is added, and a schedule gives to each of its jobs. Texts are binary strings; empty: none. */
+/**
+ * Settings of a job, given when it is added or by its schedule. Texts are binary strings; empty means none.
+ */
 export interface Settings {
   readonly priority: number;
   readonly group: string;
@@ -12,7 +14,7 @@ export interface Settings {
   readonly keep: number;
 }
 
-/** Serves every record of queues in turn; it is empty between two. */
+/** Shared by all queue records; empty between uses. */
 export const writer = new ByteWriter(4096, { slabs: true });
 
 export function writeSettings(settings: Settings): void {
@@ -73,7 +75,7 @@ export class Job {
   endsAt = 0;
   /** Attempts that were started and not given back. */
   attempt = 0;
-  /** Of its latest lease. */
+  /** The token of the job's latest lease. */
   token = 0;
   hasExpired = false;
   hasResult = false;

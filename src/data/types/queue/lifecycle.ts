@@ -1,5 +1,5 @@
 /**
- * The life of a job. It is in the tree of its state, and in no other.
+ * The lifecycle of a job. A job is in exactly one tree, that of its state.
  *
  * ```
  *          its children are done,
@@ -10,7 +10,7 @@
  *            └─────────── retry ─────────────────────────────── dead ◀──┘ without attempts left
  * ```
  *
- * A job passes at once through a state that has nothing to hold it.
+ * A job passes straight through any state whose condition does not apply.
  */
 import { SeededRandom } from "../../engine/random.ts";
 import { copyOf } from "../../engine/header.ts";
@@ -20,7 +20,7 @@ import { childId, dataId, groupId, type Queue, resultId } from "./queue.ts";
 
 const LEASE_ENDED = "The lease ended: the worker died, stalled or was cut off.";
 
-/** It is in no state until it is placed. */
+/** Creates a job. It has no state until `place` is called. */
 export function create(queue: Queue, name: string, settings: Settings, data: Uint8Array): Job {
   const job = new Job(++queue.totals.added, name, settings, queue.now);
   queue.create(job);
@@ -28,7 +28,7 @@ export function create(queue: Queue, name: string, settings: Settings, data: Uin
   return job;
 }
 
-/** Takes it out of its state: before any change to what its rank is made of. */
+/** Removes the job from its state's tree. Call before changing anything that its rank depends on. */
 export function lift(queue: Queue, job: Job): void {
   queue.trees[job.state].remove(job.rank, job.number);
 }
@@ -49,13 +49,13 @@ export function place(queue: Queue, job: Job): void {
   else enter(queue, job, job.dueAt > queue.now ? "delayed" : "waiting");
 }
 
-/** A rewind that has ended may have come from a clock that was behind: the job keeps to the time that it had before. */
+/** Restores the old due time if the rewind that moved the job has ended: a slow clock may have caused it. */
 function confirmMove({ context }: Queue, job: Job): void {
   job.isMoved = false;
   if (!context.shard.rewinds.some(({ length }) => length === job.endsAt - job.dueAt)) job.dueAt = job.endsAt;
 }
 
-/** What held it, or did not, has changed. */
+/** Re-places a job after the conditions that block it have changed. */
 export function reconsider(queue: Queue, job: Job): void {
   lift(queue, job);
   place(queue, job);
@@ -103,8 +103,9 @@ export function fail(queue: Queue, job: Job, error: string, delayMs = backoffOf(
 }
 
 /**
- * The first time, the job is handed out again at once. Afterwards it backs off: the jitter parts a job that kills its workers from those that
- * only ran beside it, and would else die with it.
+ * Handles an expired lease. The first time, the job is redelivered at once. After that it backs off: the
+ * jitter separates a job that crashes its workers from jobs that merely ran beside it and would otherwise die
+ * with it.
  */
 export function expire(queue: Queue, job: Job): void {
   queue.totals.expired++;
@@ -127,7 +128,10 @@ function endAttempt(queue: Queue, job: Job, error: string, at: number, dueAt: nu
   enter(queue, job, "dead");
 }
 
-/** Doubles with each attempt, plus up to a quarter. The jitter belongs to the attempt, so a read foresees what a write will do. */
+/**
+ * Doubles with each attempt, plus up to 25% of jitter. The jitter is fixed per attempt, so a read predicts
+ * what a write will do.
+ */
 function backoffOf({ salt }: Queue, { settings, number, attempt }: Job): number {
   const random = new SeededRandom();
   random.reseed((salt + number) >>> 0, attempt);
@@ -144,7 +148,7 @@ export function revive(queue: Queue, job: Job): void {
   place(queue, job);
 }
 
-/** From any state. Its children run on. Answers how much work that was, in jobs. */
+/** Removes a job in any state; its children keep running. Returns the work done, in jobs. */
 export function remove(queue: Queue, job: Job): number {
   lift(queue, job);
   leaveGroup(queue, job);

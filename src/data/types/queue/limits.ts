@@ -1,4 +1,7 @@
-/** Bounds, defaults and words of queues. They are part of the log's format: replicas that differ in them would answer differently. */
+/**
+ * Limits, defaults and state names of queues. They are part of the log format: replicas with different ones
+ * would reply differently.
+ */
 
 export const JOB_STATES = ["waiting", "delayed", "blocked", "active", "completed", "dead"] as const;
 export type JobState = (typeof JOB_STATES)[number];
@@ -21,17 +24,17 @@ export const DEFAULT_KEEP_MS = 300_000;
 
 /** Priorities go from minus this to this. */
 export const TOP_PRIORITY = 100;
-/** Ten years: of delays, backoffs, retention and periods. */
+/** Ten years: the limit for delays, backoffs, retention and periods. */
 export const LONGEST_MS = 3650 * 86_400_000;
 export const LONGEST_LEASE_MS = 86_400_000;
 /** The year 2200, which leaves room for the priority in a rank. */
 export const LATEST_TIME = 7_258_118_400_000;
-/** Of attempts, and of what a queue's limits allow. */
+/** Upper bound for attempts and for a queue's configured limits. */
 export const MOST_COUNTED = 1_000_000;
 
-/** Of ids, groups and schedules. */
+/** Size limit of ids, group names and schedule names. */
 export const MOST_NAME_BYTES = 256;
-/** Of a job's progress and of its error, which are rewritten with its state. */
+/** Size limit of a job's progress and error, which are rewritten with its state. */
 export const MOST_NOTE_BYTES = 2048;
 /** Jobs that one command adds, and children of one job. */
 export const MOST_ADDED = 10_000;

@@ -1,4 +1,4 @@
-/** The commands of those who look after a queue. */
+/** Administrative commands for queues. */
 import { OK, type Reply } from "../../../core/reply.ts";
 import type { CommandSpec } from "../../engine/contract.ts";
 import { noWords, queueWrite } from "./define.ts";

@@ -9,7 +9,7 @@ const LEAF = 16;
 const BRANCH = 24;
 const TWO_32 = 0x1_0000_0000;
 
-/** Most copies of a page are garbage a moment later, so they do not share their memory with values that stay. */
+/** Most page copies are short-lived, so they do not share slabs with long-lived values. */
 const slabs = new Slabs(16 * 1024);
 
 export class Page {

@@ -1,4 +1,7 @@
-/** A queue as one command sees it: its records (RECORDS.md), decoded on demand. The rules are in `lifecycle.ts`. */
+/**
+ * One command's view of a queue: its records (RECORDS.md), decoded on demand. The rules are in
+ * `lifecycle.ts`.
+ */
 import { invariant } from "../../../core/assert.ts";
 import { ByteReader, CodecError } from "../../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
@@ -23,7 +26,7 @@ const nameId = (name: string): string => `i${name}`;
 export class Queue {
   readonly draft: Draft;
   readonly context: ShardContext;
-  /** What is due is decided by it. */
+  /** The time that decides which jobs are due. */
   readonly now: number;
   readonly trees: Readonly<Record<JobState, Tree>>;
   /** When jobs were started, as far back as the rate limit looks. */

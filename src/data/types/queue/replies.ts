@@ -1,9 +1,9 @@
-/** What the commands of queues answer, as values. None of these is given a failure. Times are milliseconds since 1970. */
+/** Decodes the replies of queue commands, which must not be failures. Times are milliseconds since 1970. */
 import { binaryString } from "../../../core/bytes.ts";
 import type { MapReply, Reply, Status } from "../../../core/reply.ts";
 import { type ChildState, JOB_STATES, type JobState, type Total, TOTALS } from "./limits.ts";
 
-/** Every JavaScript host has one; the portable part compiles without the types of any. */
+/** Every JavaScript host provides it, but portable code compiles without host types. */
 declare const TextDecoder: new (
   encoding: string,
   options: { readonly ignoreBOM: boolean },
@@ -27,7 +27,7 @@ function fieldsOf(reply: Reply): (name: string) => Reply {
 
 export interface Enqueued {
   readonly id: string;
-  /** `duplicate`: the queue knows this id, and nothing was changed. `replaced`: the job with this id has the new data. */
+  /** `duplicate`: the id exists, and nothing changed. `replaced`: the job with this id got the new data. */
   readonly outcome: "added" | "duplicate" | "replaced";
 }
 
@@ -41,7 +41,7 @@ export function enqueuedOf(reply: Reply): Enqueued[] {
 
 export interface TakenJob {
   readonly id: string;
-  /** `token-number`: the token grows from each lease of a job to the next, and `@number` is an id of the job. */
+  /** `token-number`: the token grows with each lease of a job, and `@number` is an id of the job. */
   readonly receipt: string;
   readonly data: Uint8Array;
   /** From 1 to `attempts`. */
@@ -206,7 +206,7 @@ export const schedulesOf = (reply: Reply): ScheduleInfo[] =>
       nextAt: field("next-at") as number,
     }));
 
-/** Of a command that does a bounded part of a task. */
+/** The result of a command that does a bounded part of a task. */
 export interface Round {
   readonly done: number;
   readonly left: number;

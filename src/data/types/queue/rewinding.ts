@@ -1,4 +1,7 @@
-/** The times of a queue go back with its shard's log time. When a job was added stays: its idempotency key holds it. */
+/**
+ * Rewinds a queue's times together with its shard's log time. A job's creation time is unchanged, because its
+ * idempotency key contains it.
+ */
 import type { RecordWriter } from "../../../core/records.ts";
 import type { Rewind } from "../../engine/rewinds.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
@@ -64,7 +67,8 @@ function rewindJob(queue: Queue, job: Job, rewind: Rewind): void {
   const isDue = job.dueAt <= rewind.from;
   const moves = isDue || (!job.isMoved && isCountedInLeap(job, rewind));
   const dueAt = moves ? rewind.setBack(job.dueAt) : job.dueAt;
-  // All that a log entry writes is in memory at once, and most delayed and blocked jobs are older than the leap.
+  // Skip unchanged jobs: a log entry's writes are all in memory at once, and most delayed and blocked jobs
+  // predate the clock jump.
   if (endsAt === job.endsAt && dueAt === job.dueAt) return;
   lift(queue, job);
   job.endsAt = endsAt;
@@ -77,9 +81,10 @@ function rewindJob(queue: Queue, job: Job, rewind: Rewind): void {
 }
 
 function isCountedInLeap({ token, addedAt, dueAt, given }: Job, rewind: Rewind): boolean {
-  // One that has been started waits for a backoff, or the delay of its release.
+  // A job that has started is waiting for a backoff, or for the delay of its release.
   if (token !== 0) return true;
-  // Older versions did not note whether it was given a moment, which would lie just behind the leap only by chance.
+  // Older versions did not record whether the time was absolute; an absolute time would lie just after the
+  // jump only by chance.
   const hasDelay = given === "unknown" ? dueAt < rewind.from + rewind.length / 10 : given === "delay";
   return addedAt > rewind.to && hasDelay;
 }

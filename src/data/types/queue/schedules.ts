@@ -1,4 +1,4 @@
-/** Schedules add a job whenever their time has come. Takes do that for them, so no process has to be the scheduler. */
+/** Schedules add a job whenever they are due. Takes fire them, so no process has to act as the scheduler. */
 import { binaryBytes, binaryString, ByteReader } from "../../../core/bytes.ts";
 import type { Reply } from "../../../core/reply.ts";
 import { optionName } from "../../engine/arguments.ts";
@@ -18,7 +18,7 @@ import { BEFORE_ALL } from "./tree.ts";
 import { refuse, shown, type Words } from "../../engine/argument-reader.ts";
 import { offsetsOf } from "./zones.ts";
 
-/** By one take. */
+/** Schedules fired by one take. */
 const MOST_FIRED = 32;
 const MOST_OFFSETS_BYTES = 4096;
 
@@ -71,7 +71,10 @@ function timeAfter({ cron, every, offsets, nextAt }: Schedule, now: number): num
   return nextTime(parseCron(cron), parseOffsets(offsets === "" ? "0" : offsets), now);
 }
 
-/** Jobs do not pile up: all the times that were missed make one, and a time makes none while the job before has never been started. */
+/**
+ * Fires due schedules. Jobs do not pile up: all missed runs add one job, and none is added while the previous
+ * job has never started.
+ */
 export function fireSchedules(queue: Queue): void {
   const { schedules, draft, now } = queue;
   for (let left = MOST_FIRED; left > 0 && schedules.least <= now; left--) {
@@ -90,9 +93,7 @@ export function fireSchedules(queue: Queue): void {
   }
 }
 
-/**
- * The log time is set back to the queue's: a run that is due stays so, and the others come when they would from now.
- */
+/** Rewinds schedules to the queue's time: a due run stays due, and the others are recomputed from now. */
 export function rewindSchedules(queue: Queue, rewind: Rewind): void {
   const { schedules, draft, now } = queue;
   for (const { rank, number } of schedules.after(BEFORE_ALL, MOST_SCHEDULES)) {
@@ -142,7 +143,7 @@ function parse(words: Words): Request {
   return { schedule, data };
 }
 
-/** Whoever names a zone without its offsets gets those that the node knows at which the command comes in. */
+/** For a zone named without offsets, the receiving node adds those from its own time zone database. */
 function withOffsets(args: Args, now: number): Args {
   const placeOf = (option: string): number =>
     args.findLastIndex((arg, at) => at >= 3 && at % 2 === 1 && optionName(arg) === option);
@@ -151,7 +152,7 @@ function withOffsets(args: Args, now: number): Args {
   return offsets === null ? args : [...args, binaryBytes("offsets"), binaryBytes(offsets)];
 }
 
-/** Answers what it was. */
+/** Removes the schedule and returns it. */
 function unschedule(queue: Queue, name: string): Schedule | undefined {
   const number = queue.pointer(nameId(name));
   if (number === 0) return undefined;

@@ -1,7 +1,8 @@
 /**
- * An ordered set of (rank, number) as a B+ tree whose pages are records. The store has an order of its own, but loading a range stalls the
- * shard, and at the head of a queue it crawls over the tombstones of all that was taken before; a tree needs point look-ups only.
- * Pages are freed when they are empty and never merged, since entries mostly leave from the front.
+ * An ordered set of (rank, number), as a B+ tree whose pages are records. The store is ordered too, but
+ * loading a range stalls the shard and, at the head of a queue, scans the tombstones of all taken jobs; a
+ * tree needs only point look-ups. Pages are freed when empty and never merged, since entries mostly leave
+ * from the front.
  */
 import { invariant } from "../../../core/assert.ts";
 import type { ByteReader, ByteWriter } from "../../../core/bytes.ts";
@@ -44,7 +45,7 @@ export class Tree {
     writer.f64(this.least);
   }
 
-  /** The lowest rank, or infinity. It is in the summary, so that no page is read to see that nothing is due. */
+  /** The lowest rank, or infinity. It is kept in the summary, so checking for due jobs reads no page. */
   get least(): number {
     if (this.#least === UNKNOWN) this.#least = this.size === 0 ? Infinity : this.#firstLeaf().rankAt(0);
     return this.#least;

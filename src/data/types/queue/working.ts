@@ -1,4 +1,7 @@
-/** The commands of workers. A take hands out a receipt with each job, which stands for the lease in all the others. */
+/**
+ * Commands for workers. A take returns a receipt with each job, which identifies the lease in the other
+ * commands.
+ */
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import { Failure, OK, type Reply, Status } from "../../../core/reply.ts";
 import type { Blocking } from "../../engine/blocking.ts";
@@ -14,7 +17,7 @@ import { takenOf } from "./replies.ts";
 import { fireSchedules } from "./schedules.ts";
 import { refuse, type Words } from "../../engine/argument-reader.ts";
 
-/** By a take, besides as many as it asks for. */
+/** Jobs that a take settles in addition to the number it asks for. */
 const SETTLED_BY_TAKE = 128;
 /** More than a job needs in a reply besides its data, id and group. */
 const JOB_OVERHEAD_BYTES = 128;
@@ -40,10 +43,11 @@ function parseTake(words: Words): Take {
 function take(queue: Queue, { count, lease }: Take): Reply {
   fireSchedules(queue);
   settle(queue, SETTLED_BY_TAKE + count);
-  // The version outlives a queue that is deleted, and the queue's own count a move to another shard.
+  // The version survives deletion of the queue, and the queue's own counter survives a move to another shard.
   const token = Math.max(queue.lastToken + 1, queue.context.version);
   const jobs: Reply[] = [];
-  // A session repeats only replies that it can remember; the jobs of a lost one would have to wait for their leases.
+  // Keep the reply small enough for a session to store; the jobs of a lost reply would have to wait for their
+  // leases to expire.
   let room = MOST_REPLY_BYTES;
   while (jobs.length < count && nextStart(queue) <= queue.now) {
     const job = queue.job(queue.trees.waiting.first);

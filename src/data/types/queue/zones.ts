@@ -1,6 +1,6 @@
 /**
- * Turns the name of a time zone into the table of offsets that a schedule carries. This asks the time zone database of the process, which
- * differs between machines: it is for whoever sends a schedule, never for a replica that applies one.
+ * Converts a time zone name into the offset table that a schedule carries. This uses the process's time zone
+ * database, which differs between machines, so only senders may call it, never a replica applying the log.
  */
 
 const MINUTE_MS = 60_000;
@@ -11,7 +11,10 @@ const STEP = 6 * 24 * 60;
 /** By canonical name, so there are a few hundred at most. A table takes some 10 ms to make. */
 const tables = new Map<string, { readonly year: number; readonly table: string }>();
 
-/** As `OFFSETS` takes it, for thirty years from the start of the year of `now`; null: there is no such zone. */
+/**
+ * The offsets in the format of `OFFSETS`, for thirty years from the start of the year of `now`; null for an
+ * unknown zone.
+ */
 export function offsetsOf(timeZone: string, now: number): string | null {
   let format: Intl.DateTimeFormat;
   try {

@@ -1,6 +1,6 @@
 /**
- * Intersections, unions and differences. As little as possible is loaded: an intersection loads its smallest set and a
- * difference its first one, and they look the members up in the others.
+ * Set intersection, union and difference. To load as little as possible, an intersection loads only its
+ * smallest set and a difference its first, and they look up those members in the others.
  */
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import type { RangeRequest, RecordReader, RecordWriter } from "../../../core/records.ts";
@@ -41,7 +41,7 @@ interface Operation {
   needs(sets: Operands): readonly Header[];
   /** Members in byte order, given what `needs` asked for. */
   combine(records: RecordReader, sets: Operands, loaded: readonly (readonly string[])[]): Members;
-  /** The same of sets that are all at hand, in byte order. */
+  /** Like `combine`, for sets that are all in memory, in byte order. */
   of(sets: readonly (readonly string[])[]): readonly string[];
 }
 
@@ -119,8 +119,8 @@ const difference: Operation = {
 };
 
 /**
- * All types are checked before anything else happens, also behind a missing key. Under the limits a key that is
- * named again gets the same header object: whether the records give that depends on their caches.
+ * Checks all types first, even after a missing key. Under the cost limits a repeated key gets the same header
+ * object; otherwise that would depend on the record cache.
  */
 function findOperands(records: RecordReader, context: ShardContext, keys: Args): Operands | Failure {
   const sets: (Header | undefined)[] = [];

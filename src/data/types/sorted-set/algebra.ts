@@ -1,4 +1,7 @@
-/** ZUNION, ZINTER and ZDIFF, which list, store or count. As in Redis, a key of the wrong type is reported before a bad option. */
+/**
+ * ZUNION, ZINTER and ZDIFF, with their storing and counting forms. As in Redis, a wrong type is reported
+ * before a bad option.
+ */
 import type { RecordReader } from "../../../core/records.ts";
 import { Failure } from "../../../core/reply.ts";
 import { countArg, offsetArg, optionName } from "../../engine/arguments.ts";

@@ -1,4 +1,6 @@
-/** The arguments of ZADD and of ranges, refused with Redis' words and in its order. Nothing here looks at records. */
+/**
+ * Parses the arguments of ZADD and of ranges, with Redis' errors in Redis' order. Does not access records.
+ */
 import { Failure } from "../../../core/reply.ts";
 import { offsetArg, optionName } from "../../engine/arguments.ts";
 import type { Args } from "../../engine/contract.ts";

@@ -36,7 +36,10 @@ function* draw(set: SortedSet, count: number, context: ShardContext): Work<Score
   return drawn.result;
 }
 
-/** As `.hscan`. Members come in byte order, so that a changed score hides none; a set of one page comes at once. */
+/**
+ * Like `.hscan`. Members come in byte order, so a score change hides none; a single-page set is returned at
+ * once.
+ */
 function* scan(records: RecordReader, args: Args, context: ShardContext): Work {
   const set = openSortedSet(records, context, args[0]!);
   if (set instanceof Failure) return set;

@@ -1,4 +1,7 @@
-/** Union, intersection and difference. Scores are added from the smallest operand to the largest, which gives Redis' rounding. */
+/**
+ * Union, intersection and difference. Scores are summed from the smallest operand to the largest, to match
+ * Redis' rounding.
+ */
 import { binaryString } from "../../../core/bytes.ts";
 import { Failure } from "../../../core/reply.ts";
 import {

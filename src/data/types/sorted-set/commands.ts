@@ -1,3 +1,4 @@
+/** All commands of sorted sets. */
 import type { CommandSpec } from "../../engine/contract.ts";
 import { algebraCommands } from "./algebra.ts";
 import { browsingCommands } from "./browsing.ts";

@@ -1,3 +1,4 @@
+/** Descriptor helpers for sorted-set commands. */
 import { commandsOn } from "../../engine/collection-commands.ts";
 import { openSortedSet } from "./sorted-set.ts";
 

@@ -1,4 +1,7 @@
-/** What unions, intersections and differences work on: sorted sets, sets (all scores are 1), and what another shard has sent. */
+/**
+ * Operands of unions, intersections and differences: sorted sets, sets (all scores are 1), and entries sent
+ * by another shard.
+ */
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import type { RangeRequest, RecordReader } from "../../../core/records.ts";
 import { Failure } from "../../../core/reply.ts";

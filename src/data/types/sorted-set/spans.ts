@@ -1,4 +1,4 @@
-/** Every range comes down to a span of ranks. */
+/** Converts ranges of scores and members to spans of ranks. */
 import type { LexValue, Query, Range } from "./arguments.ts";
 
 export interface Ranked {

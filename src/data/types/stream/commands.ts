@@ -1,3 +1,4 @@
+/** All commands of streams. */
 import type { CommandSpec } from "../../engine/contract.ts";
 import { addingCommands } from "./adding.ts";
 import { entryCommands } from "./entries.ts";

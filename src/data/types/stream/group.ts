@@ -1,4 +1,4 @@
-/** A consumer group: how far it has read, its consumers, and the entries that they have not acknowledged (RECORDS.md). */
+/** A consumer group: its read position, its consumers, and their unacknowledged entries (RECORDS.md). */
 import { ByteReader, ByteWriter, ON_HEAP_BYTES } from "../../../core/bytes.ts";
 import { numberedId } from "../../engine/draft.ts";
 import { EMPTY } from "../../engine/keys.ts";
@@ -37,7 +37,7 @@ export class Group {
   entriesRead: number | null = null;
   readonly #number: number;
 
-  /** Without a record it is a new one. */
+  /** Without a record, the group is new. */
   constructor(stream: Stream, name: Uint8Array, record?: Uint8Array) {
     this.stream = stream;
     this.name = name;
@@ -135,7 +135,7 @@ export class Group {
     return record && this.#decodeDelivery(id, record);
   }
 
-  /** One that was made during a leap of the log time has to become idle all the same. */
+  /** A delivery made during a rewound clock jump must still become idle. */
   #decodeDelivery(id: Id, record: Uint8Array): Delivery {
     const delivery = decodeDelivery(id, record);
     const { shard, time } = this.stream.command.context;
@@ -154,7 +154,7 @@ export class Group {
     });
   }
 
-  /** Takes the entry from whoever had it. */
+  /** Assigns the entry to the consumer, taking it from any previous one. */
   deliver(id: Id, to: Consumer, time: number, count: number): void {
     this.#disown(id);
     const key = encodeId(id);

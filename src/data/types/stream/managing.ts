@@ -135,7 +135,8 @@ export const managingCommands: readonly CommandSpec[] = [
     forClients: true,
     run: ensure,
   }),
-  // Each is also a command of its own, with its notification and with the key first, as the typed client sends it.
+  // Each subcommand is also a command of its own, with its notification and the key first, as the typed
+  // client sends it.
   ...Object.entries(SUBCOMMANDS).map(([word, { id, arity, run }]) =>
     streamWrite({
       id,

@@ -1,6 +1,7 @@
 /**
- * XREAD and XREADGROUP. They wait by repeating `.xread` and `.xreadgroup`, which, when they find nothing, answer the ids to go on from:
- * so `$` is fixed by the first attempt, and nothing is missed between two of them, whoever leads the shard by then.
+ * XREAD and XREADGROUP. They block by repeating `.xread` and `.xreadgroup`, which return the ids to resume
+ * from when they find nothing. So the first attempt fixes `$`, and no entry is missed between attempts, even
+ * across a leader change.
  */
 import { binaryString } from "../../../core/bytes.ts";
 import { Failure, NestedMap, NULL_ARRAY, type Reply } from "../../../core/reply.ts";

@@ -1,4 +1,4 @@
-/** A command on streams may give up at any depth: its changes are only a draft until it ends. */
+/** Lets a stream command fail at any depth by throwing; its changes are only a draft until it ends. */
 import { binaryString } from "../../../core/bytes.ts";
 import { Failure } from "../../../core/reply.ts";
 import { NOT_AN_INTEGER, quoted } from "../../engine/failures.ts";

@@ -1,4 +1,4 @@
-/** Going through the trees of a stream. */
+/** Iterates over the trees of a stream. */
 import type { Cursor } from "../../engine/tree/cursor.ts";
 import type { Tree } from "../../engine/tree/tree.ts";
 import { endsPiece, type Work } from "../../engine/work.ts";

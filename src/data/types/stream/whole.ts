@@ -1,4 +1,7 @@
-/** A stream with its groups as one value, for DUMP and RESTORE. Both functions may `refuse`, before they change anything. */
+/**
+ * Converts a stream and its groups to and from one value, for DUMP and RESTORE. Both functions may `refuse`,
+ * but only before they change anything.
+ */
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import { type Header, newCollectionHeader, STREAM } from "../../engine/header.ts";
 import { findKeyToReplace, storeKey } from "../../engine/keys.ts";

@@ -21,7 +21,7 @@ export function parseOffset(arg: Uint8Array): number | Failure {
   return offset instanceof Failure || offset < 0 ? BAD_OFFSET : offset;
 }
 
-/** Whether the offset is too large depends on the keyspace's limit, and Redis looks at that before it reads the bit. */
+/** The offset limit depends on the keyspace, and Redis checks it before parsing the bit. */
 function validateOffset(args: Args): Failure | null {
   return failureOrNull(parseOffset(args[1]!));
 }

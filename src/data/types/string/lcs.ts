@@ -1,4 +1,4 @@
-/** LCS: the longest common subsequence of two strings, by the usual dynamic programming over a table of lengths. */
+/** LCS: the longest common subsequence of two strings, by dynamic programming over a table of lengths. */
 import { binaryString } from "../../../core/bytes.ts";
 import type { RecordReader } from "../../../core/records.ts";
 import { Failure, MapReply, type Reply } from "../../../core/reply.ts";

@@ -9,7 +9,7 @@ import { findKey, isString } from "../../engine/keys.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import type { Acts, Plan } from "../../shard/transactions/plans.ts";
 
-/** What GET answers. */
+/** A reply of GET. */
 export type Operand = Uint8Array | null | Failure;
 
 export function findString(records: RecordReader, context: ShardContext, key: Uint8Array): Operand {

@@ -14,8 +14,8 @@ import type { ShardContext } from "../../engine/shard-state.ts";
 const OFFSET_OUT_OF_RANGE = new Failure("ERR offset is out of range");
 
 /**
- * A header with the value of `old` (or nothing) stretched by zero bytes to at least `length`, to be filled in by the
- * caller and stored. The expiry stays.
+ * Returns a header with the value of `old` (if any) zero-padded to at least `length`, for the caller to fill
+ * in and store. The expiry is kept.
  */
 export function stretchedString(old: Header | undefined, length: number, context: ShardContext): Header {
   if (old === undefined) return newHeader(STRING, context.version, 0, length);

@@ -1,4 +1,4 @@
-/** Places, units and searches, refused with Redis' words and in its order. */
+/** Parses coordinates, units and searches, with Redis' errors in Redis' order. */
 import { fixedText } from "../../../../core/double-text.ts";
 import { Failure } from "../../../../core/reply.ts";
 import { offsetArg, optionName } from "../../../engine/arguments.ts";
@@ -56,7 +56,10 @@ function parseShape(words: Args): Shape | Failure {
 
 export interface SearchForm {
   readonly name: string;
-  /** How many words after the key give the centre, before a radius: a member, or a place. 0: options give both. */
+  /**
+   * Number of arguments after the key that give the centre, before a radius: a member or coordinates. 0 if
+   * options give both.
+   */
   readonly centreWords: 0 | 1 | 2;
   readonly mayStore: boolean;
 }

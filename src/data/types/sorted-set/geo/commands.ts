@@ -1,4 +1,4 @@
-/** Geo indexes are sorted sets whose scores are places. */
+/** Geo commands. A geo index is a sorted set whose scores encode coordinates. */
 import { binaryBytes, binaryString } from "../../../../core/bytes.ts";
 import { fixedText } from "../../../../core/double-text.ts";
 import type { RecordReader } from "../../../../core/records.ts";

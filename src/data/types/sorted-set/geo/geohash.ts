@@ -1,4 +1,7 @@
-/** A place as a score: its column and row in a grid of 2^26 by 2^26, with their bits interleaved. A cell of a coarser grid is a range of scores. */
+/**
+ * Encodes coordinates as a score: column and row in a 2^26 by 2^26 grid, with their bits interleaved. A cell
+ * of a coarser grid is a range of scores.
+ */
 import type { Point } from "./sphere.ts";
 
 export const MAX_LONGITUDE = 180;

@@ -1,6 +1,6 @@
 /**
- * Distances on Redis' sphere. `Math.sin` and its kin may differ between versions of Node, and a search can store its result; so
- * they are computed here by series, from operations that IEEE 754 defines exactly.
+ * Distances on Redis' sphere. `Math.sin` and similar functions may differ between Node versions, and a search
+ * can store its result, so they are computed by series from operations that IEEE 754 defines exactly.
  */
 export interface Point {
   readonly longitude: number;

@@ -1,4 +1,7 @@
-/** HyperLogLog (Flajolet and others, 2007) with the hash and parameters of Redis, so that its sketches and ours can be merged. */
+/**
+ * HyperLogLog (Flajolet et al. 2007) with Redis' hash and parameters, so that its sketches and ours can be
+ * merged.
+ */
 
 const INDEX_BITS = 14;
 const RANK_BITS = 64 - INDEX_BITS;
@@ -34,8 +37,8 @@ export function observe(element: Uint8Array): Observation {
 }
 
 /**
- * Ertl, "New cardinality estimation algorithms for HyperLogLog sketches" (2017), algorithm 6. It needs only operations that IEEE 754
- * rounds exactly, so all replicas agree.
+ * Ertl, "New cardinality estimation algorithms for HyperLogLog sketches" (2017), algorithm 6. It uses only
+ * operations that IEEE 754 rounds exactly, so all replicas agree.
  */
 export function estimate(registers: Uint8Array): number {
   const histogram = new Uint32Array(64);

@@ -1,9 +1,11 @@
 /**
- * A sketch as Redis keeps it in a string:
+ * Redis' string encoding of a sketch:
  *
- *   "HYLL" | 0 dense, 1 sparse | 3 unused bytes | cached count: 64 bits, little-endian, stale if the highest is set | registers
+ *   "HYLL" | 0 dense, 1 sparse | 3 unused bytes | cached count | registers
  *
- * Dense: 6 bits each, lowest first. Sparse: runs, each number less one: `00 length:6` or `01 length:14` of zeros, `1 rank:5 length:2`.
+ * The cached count has 64 bits, little-endian, and is stale if the highest bit is set. Dense registers have 6
+ * bits each, lowest first. Sparse registers are runs, with each number stored minus one: `00 length:6` or `01
+ * length:14` for zeros, and `1 rank:5 length:2`.
  */
 import { binaryBytes, ByteWriter } from "../../../../core/bytes.ts";
 import { Failure } from "../../../../core/reply.ts";
@@ -24,7 +26,7 @@ const DENSE_BYTES = HEAD_BYTES + (REGISTERS * 6) / 8;
 const MOST_SPARSE_BYTES = 3000;
 const HIGHEST_SPARSE_RANK = 32;
 
-/** Of one pass over the registers. */
+/** Cost in steps of one pass over the registers. */
 export const SKETCH_STEPS = 32;
 
 export const isDense = (sketch: Uint8Array): boolean => sketch[ENCODING_AT] === DENSE;
