@@ -1,4 +1,6 @@
-/** What a node offers to its doors (RESP, HTTP, the command line) and to the simulator's clients. */
+/**
+ * The interface that a node offers to its endpoints (RESP, HTTP, the command line) and to simulated clients.
+ */
 import type { MeterTotals } from "./report/meter.ts";
 import type { Site } from "../core/mesh.ts";
 import type { ErrorCode } from "../core/errors.ts";
@@ -34,61 +36,70 @@ import type { Position } from "../protocols/broadcast/messages.ts";
 export interface CallOptions {
   /** Milliseconds until the caller gets `timeout`. Default: the node's `requestTimeout`. */
   readonly timeout?: Millis;
-  /** For reads. Default: linearizable in ordered keyspaces; merging ones have a way of their own, and refuse to be asked for that. */
+  /**
+   * For reads. Default: linearizable in ordered keyspaces. Merging keyspaces have their own read semantics,
+   * and refuse an explicit request for linearizability.
+   */
   readonly consistency?: Consistency;
-  /** For other reads than linearizable ones: what the caller has seen in replies, to read its own writes and never go back. */
+  /**
+   * For non-linearizable reads: the positions the caller has seen, for read-your-writes and monotonic reads.
+   */
   readonly atLeast?: Seen;
   /**
-   * In place of `atLeast`, for a connection: the node notes there what replies show, and its sequential reads see that.
-   * Default: positions that all callers of this node share who give neither.
+   * Replaces `atLeast` for a connection: the node records the positions of replies here, and sequential reads
+   * wait for them. Default: positions shared by all callers of this node that pass neither.
    */
   readonly positions?: SeenPositions | undefined;
-  /** For stale reads: milliseconds. They see everything that was acknowledged so long before the node took them. */
+  /** For stale reads, in milliseconds: the read sees all writes acknowledged this long before it arrived. */
   readonly maxStaleness?: Millis;
   /**
-   * On a quorum keyspace: how many replicas a write has to be on before it is acknowledged (its W), or how many a read asks (its R), from
-   * 1 to the number of its replicas. Default: what the keyspace says.
+   * On a quorum keyspace: how many replicas a write has to be on before it is acknowledged (its W), or how
+   * many a read asks (its R), from 1 to the number of its replicas. Default: what the keyspace says.
    */
   readonly quorum?: number;
   /**
-   * For writes, where that can be chosen: on which replicas this one has to be before it is acknowledged. Default: what the keyspace says. It also waits for
-   * the writes that its shard was given before it.
+   * For writes, where that can be chosen: on which replicas this one has to be before it is acknowledged.
+   * Default: what the keyspace says. It also waits for the writes that its shard was given before it.
    */
   readonly ack?: Ack;
   /**
-   * For writes: not to be done more than once, however often it is sent, and so tried again here until the deadline also
-   * where an attempt may have been done. A session's operations lie in one shard, or are decided by it: that of its token.
+   * For writes: deduplicates the write however often it is sent, so the node retries until the deadline even
+   * after an unknown outcome. A session's operations lie in, or are decided by, the shard of its token.
    */
   readonly envelope?: Envelope;
-  /** For `executeOn`: monitoring asks, which is left out of throughput and latency. */
+  /** For `executeOn`: a monitoring request, excluded from throughput and latency metrics. */
   readonly unmetered?: boolean;
   /** The caller's span, in the W3C format. Ignored if it is malformed, or tracing is off. */
   readonly traceparent?: string | undefined;
   /** For scripts: their caller may publish. Default: true. */
   readonly mayPublish?: boolean;
   /**
-   * For scripts: the shard that keeps the sources of their caller. Null: the caller may not write where the script
-   * runs, so its source is not stored. Default: the first shard of `default`.
+   * For scripts: the shard that keeps the sources of their caller. Null: the caller may not write where the
+   * script runs, so its source is not stored. Default: the first shard of `default`.
    */
   readonly scriptHome?: GroupId | null;
   /** For transactions. Default: as EXEC. */
   readonly mode?: TransactionMode;
-  /** For transactions: which of their shards decides, and remembers the envelope. Default: that of the first queue, else the last one. Where keys move, also for commands: the shard that the caller takes for theirs. */
+  /**
+   * For transactions: which of their shards decides, and remembers the envelope. Default: that of the first
+   * queue, else the last one. Where keys move, also for commands: the shard that the caller takes for theirs.
+   */
   readonly decider?: GroupId;
 }
 
 export interface BlockOptions extends CallOptions {
-  /** Asked before each attempt: a caller may lose its role while it waits. */
+  /** Checked before each attempt, because a caller may lose its role while it waits. */
   readonly refusal?: () => Failure | null;
 }
 
-/** `seen`: the reply shows all of that of its shard; null where it is not known, as in failures. */
+/** `seen`: the state of its shard that the reply reflects; null if unknown, as in failures. */
 export type ReplyCallback = (reply: Reply, seen: Seen | null) => void;
 
 /**
- * Which nodes hold a shard. `spread`: those that hold least when it is made, and it stays there. `ring` (consistent hashing) and
- * `rendezvous`: what hashes say of the nodes there are, so that one that joins takes over about its share by itself.
- * With these, a hash assigns keys to shards. `range` places shards as `spread` does, and assigns ranges of neighbouring keys to them.
+ * How shards are placed on nodes. `spread`: on the least loaded nodes at creation, where they stay. `ring`
+ * (consistent hashing) and `rendezvous`: by hashes over the current nodes, so a joining node automatically
+ * takes over about its share. These three assign keys to shards by hash. `range` places shards like `spread`,
+ * and assigns contiguous key ranges to them.
  */
 export const PLACEMENTS = ["spread", "ring", "rendezvous", "range"] as const;
 
@@ -104,20 +115,23 @@ export interface KeyspaceLimits {
 
 export interface KeyspaceSpec extends ReplicationChoice {
   readonly name: string;
-  /** Of each shard; the N of a quorum. */
+  /** Replicas per shard; the N of a quorum. */
   readonly replicas: number;
   readonly shards: number;
   readonly limits: KeyspaceLimits;
   readonly placement: Placement;
   /** Only with placement `range`. */
   readonly layout?: Layout;
-  /** The one under way, or else the last one. */
+  /** The migration in progress, or else the last one. */
   readonly migration?: Migration;
   /** The protocols that it has migrated from. */
   readonly formerly?: readonly ReplicationChoice["replication"][];
 }
 
-/** A keyspace that is to be created: the catalog has defaults for what is left out, and refuses what contradicts itself. */
+/**
+ * A keyspace that is to be created: the catalog has defaults for what is left out, and refuses what
+ * contradicts itself.
+ */
 export interface KeyspaceDeclaration extends Partial<
   Pick<KeyspaceSpec, "replication" | "replicas" | "shards" | "conflicts" | "placement" | "answer" | "order">
 > {
@@ -142,7 +156,7 @@ export interface ShardInfo {
 export interface InSyncInfo<Node = NodeId> {
   /** The members of the last established view. */
   readonly replicas: readonly Node[];
-  /** Among any so many of these, one has every write that has to survive. */
+  /** Any subset of this size includes a replica with every write that must survive. */
   readonly enough: number;
   /** With fewer replicas the shard takes no writes. */
   readonly minimum: number;
@@ -165,40 +179,47 @@ export interface NodeInfo extends Site {
   readonly peer: string;
   /** Where cluster-aware Redis clients connect; absent: it has no port for them. */
   readonly cluster?: string;
-  /** Whether the node that says so reaches it, by a connection or over other nodes. */
+  /** Whether the reporting node reaches it, directly or through other nodes. */
   readonly up: boolean;
-  /** What the node that says so holds of it by peer-to-peer membership; null: that is switched off, or says nothing yet. */
+  /**
+   * Its state in the reporting node's peer-to-peer membership; null if that is disabled or has no state yet.
+   */
   readonly membership: MemberState | null;
 }
 
-/** `left` is a member's own word: it has been stopped. `dead` is the others' judgement, `suspect` what comes before it. */
+/** `left`: the member announced that it stopped. `suspect`, then `dead`: the verdict of other members. */
 export type MemberState = "alive" | "suspect" | "dead" | "left";
 
-/** What one member holds of another, or of itself. */
+/** One member's view of another member, or of itself. */
 export interface MemberInfo {
   readonly id: NodeId;
   readonly name: string;
   readonly peer: string;
   readonly state: MemberState;
-  /** Raised by the member alone, when it answers what is wrongly said of it. */
+  /** Incremented only by the member itself, to refute a false claim about it. */
   readonly incarnation: number;
-  /** How long the node that says so has held it to be in this state. */
+  /** How long the reporting node has seen it in this state. */
   readonly milliseconds: number;
   /** Of a suspected member: who suspected it first, as far as is known. */
   readonly suspectedBy: NodeId | null;
 }
 
-/** What one node holds of all members of the cluster; others may hold something else for a moment. */
+/** One node's view of all cluster members; other nodes may briefly disagree. */
 export interface MembershipInfo {
-  /** False: peer-to-peer membership is switched off, or this node belongs to no cluster yet. Then there are no members. */
+  /**
+   * False: peer-to-peer membership is switched off, or this node belongs to no cluster yet. Then there are no
+   * members.
+   */
   readonly enabled: boolean;
-  /** The node that says so. */
+  /** The reporting node. */
   readonly name: string;
-  /** Lifeguard's local health multiplier: by how much this node stretches its own timeouts, as it distrusts itself. 1: well. */
+  /**
+   * Lifeguard's local health multiplier: scales this node's timeouts when it may be slow itself. 1: healthy.
+   */
   readonly localHealth: number;
   /** Since this node's start. */
   readonly counters: MembershipCounters;
-  /** Those of the catalog, by id. */
+  /** The catalog's members, ordered by id. */
   readonly members: readonly MemberInfo[];
 }
 
@@ -211,7 +232,7 @@ export interface MembershipCounters {
   readonly relayedProbes: number;
   /** Suspicions of others that they refuted. */
   readonly falseSuspicions: number;
-  /** False words about this node that it refuted under a higher incarnation. */
+  /** False claims about this node that it refuted with a higher incarnation. */
   readonly refutations: number;
   readonly messages: number;
   readonly bytes: number;
@@ -226,12 +247,12 @@ export interface ReplicaStatus extends ReplicaDescription {
   readonly failed: string | null;
 }
 
-/** Why a node cannot do now what clients will ask of it. */
+/** The reason why a node cannot serve clients right now. */
 export interface Obstacle {
   readonly problem:
     | "starting"
     | "stopping"
-    /** What is stored here is damaged, and heals as soon as the others have all of it. */
+    /** Local data is damaged, and is repaired as soon as the other nodes have all of it. */
     | "damaged"
     | "disk-failed"
     | "disk-full"
@@ -254,11 +275,11 @@ export interface NodeStatus {
   readonly cluster: string | null;
   readonly id: NodeId | null;
   readonly name: string;
-  /** Null: it can serve. */
+  /** Null if the node can serve. */
   readonly obstacle: Obstacle | null;
   /** What it is waiting for to be ready, and since how many milliseconds; null when it waits for nothing. */
   readonly waiting: { readonly reason: string; readonly milliseconds: number } | null;
-  /** There is no obstacle. */
+  /** Nothing keeps the node from serving. */
   readonly ready: boolean;
   readonly uptimeMilliseconds: number;
   readonly nodes: readonly NodeInfo[];
@@ -293,33 +314,33 @@ export interface HandoverStatus {
   readonly phase: string;
   /** Of keys with its prefix. */
   readonly takesWrites: boolean;
-  /** Only at the node that does the work: how many keys this attempt has been through. */
+  /** Only on the node doing the work: the number of keys this attempt has processed. */
   readonly keys?: number;
 }
 
-/** Why the leader of a shard sits where it sits, as it sees that itself. Rates are requests a second, a read counting half. */
+/** A shard leader's own account of its placement. Rates are requests per second; a read counts half. */
 export interface LeadershipInfo {
   readonly group: GroupId;
-  /** Who says so. */
+  /** The reporting leader. */
   readonly leader: NodeId;
   /** False: `placement.leadersFollowWrites` is off there, and only the preference counts. */
   readonly follows: boolean;
-  /** Who leads where requests do not matter; null: nobody in particular. */
+  /** The leader when request origins do not matter; null if there is no preference. */
   readonly preferred: NodeId | null;
-  /** Who should lead as things are: the leader itself, unless the leadership is about to move. */
+  /** The node that should lead now: the current leader, unless a transfer is imminent. */
   readonly wanted: NodeId;
   readonly reason: SeatReason;
-  /** Who would be wanted if it were not busy or unfit. */
+  /** The node that would be wanted if it were not busy or unfit. */
   readonly ideal: NodeId;
   readonly rate: number;
   /** Through which nodes the requests come, the most first. Shares add up to 1. */
   readonly origins: readonly { readonly node: NodeId; readonly rate: number; readonly share: number }[];
-  /** What a request would cost on average, by who leads; empty where there are too few requests. */
+  /** The mean request cost for each candidate leader; empty if there are too few requests. */
   readonly costs: readonly { readonly node: NodeId; readonly cost: number }[];
   readonly leadsForMilliseconds: Millis;
-  /** So long the decision has been the same. */
+  /** How long the decision has been unchanged. */
   readonly decidedForMilliseconds: Millis;
-  /** So long the leadership will not follow requests elsewhere, or, while it lingers, not move at all. */
+  /** Remaining cooldown: the leadership will not follow requests or, while it lingers, move at all. */
   readonly restsForMilliseconds: Millis;
   /** Until it moves, if nothing changes; null: it stays. */
   readonly movesInMilliseconds: Millis | null;
@@ -353,7 +374,7 @@ export type AdminRequest =
   | { readonly type: "transfer-leader"; readonly group: GroupId; readonly to: string }
   /** Ends what a shard has prepared of a transaction, as its decider says. */
   | { readonly type: "transaction-settle"; readonly group: GroupId; readonly id: string }
-  /** Compares the replicas of one shard; whoever turns out to be wrong heals. */
+  /** Compares the replicas of one shard; a replica found to be wrong is repaired. */
   | { readonly type: "verify"; readonly group: GroupId };
 
 /** How the replicas of one shard compare. */
@@ -363,7 +384,10 @@ export interface Verification {
   readonly equal: boolean;
   readonly replicas: readonly {
     readonly node: string;
-    /** `wrong`: the others agree on something else. `differs`: nobody can tell who is right. `unknown`: it was not compared, see `detail`. */
+    /**
+     * `wrong`: the others agree on something else. `differs`: no majority shows which is right. `unknown`:
+     * not compared, see `detail`.
+     */
     readonly state: "equal" | "wrong" | "differs" | "unknown";
     readonly records: number | null;
     readonly detail: string | null;
@@ -389,12 +413,17 @@ export interface WatchedCause {
   readonly expires: boolean;
 }
 
-/** Keys as they are inside: those of a keyspace other than the default one begin with its name and a colon. */
+/**
+ * Keys are in internal form: outside the default keyspace they begin with the keyspace's name and a colon.
+ */
 export type WatchedChange =
   | {
       readonly kind: "set";
       readonly key: Uint8Array;
-      /** Of a register or counter, while it has at most 64 KiB; null: to be read, if it is wanted. Not to be changed. */
+      /**
+       * The value of a register or counter of at most 64 KiB; if null, read it separately. Must not be
+       * modified.
+       */
       readonly value: Uint8Array | null;
       readonly cause?: WatchedCause;
     }
@@ -403,7 +432,10 @@ export type WatchedChange =
 
 /** What one operation changed, each key once. */
 export interface WatchEvent extends Pick<Crossing, "follows"> {
-  /** The same on every replica, and growing; with gaps. A key's version is at most twice the revision that changed it last. */
+  /**
+   * The same on every replica, and growing; with gaps. A key's version is at most twice the revision that
+   * changed it last.
+   */
   readonly revision: number;
   readonly changes: readonly WatchedChange[];
 }
@@ -411,46 +443,55 @@ export interface WatchEvent extends Pick<Crossing, "follows"> {
 export interface WatchOptions {
   /** Everything up to this revision is known: events begin after it. Default: the present one. */
   readonly from?: number;
-  /** Only keys that begin with it, as they are inside. A flush concerns them all. */
+  /** Only keys with this prefix, in internal form. A flush matches every prefix. */
   readonly prefix?: Uint8Array;
-  /** With the cause of each change, as far as the replica here tells it; others do not. */
+  /** Include the cause of each change. Only events from the local replica have one. */
   readonly causes?: boolean;
-  /** With an event, which has no changes, whenever keys leave the shard or arrive. */
+  /** Emit an event without changes whenever keys move out of or into the shard. */
   readonly crossings?: boolean;
 }
 
 export interface WatchListener {
   /** Once, before all events: they begin after this revision. */
   onStart(revision: number): void;
-  /** In order, without a gap or a duplicate. Everything up to `upTo` is told then, also where nothing matched. */
+  /** Events in order, without gaps or duplicates. Covers all revisions up to `upTo`, even if none matched. */
   onEvents(events: readonly WatchEvent[], upTo: number): void;
   /**
-   * The last call. `compacted`: events were missed, because the listener was away or paused for too long; read the present
-   * state and go on from `resumeFrom`. After every other error, `resumeFrom` is what was told last; null: nothing was.
+   * The last call. `compacted`: events were missed, because the listener was away or paused for too long;
+   * read the current state and continue from `resumeFrom`. After any other error, `resumeFrom` is the last
+   * revision delivered, or null if there was none.
    */
   onEnd(error: ErrorCode, detail: string, resumeFrom: number | null): void;
 }
 
 /** None of these calls the listener back in the same turn. */
 export interface WatchHandle {
-  /** Nothing is told, and nothing buffered, until `resume`; what is forgotten in between ends the watch as `compacted`. */
+  /**
+   * Stops delivery, without buffering, until `resume`. If needed history is dropped meanwhile, the watch ends
+   * as `compacted`.
+   */
   pause(): void;
   resume(): void;
   /** The listener is not called any more. */
   close(): void;
 }
 
-/** Hears messages. None of these calls may throw. */
+/** Receives channel messages. None of these calls may throw. */
 export interface ChannelListener {
-  /** `pattern`: what it was heard by; null: by name. Not to be changed. Notifications have no `position`. */
+  /**
+   * `pattern`: the pattern that matched; null if subscribed by name. Do not modify the bytes. Notifications
+   * have no `position`.
+   */
   onMessage(channel: Uint8Array, message: Uint8Array, pattern: Uint8Array | null, position?: Position): void;
-  /** Messages of this guarantee, a reliable one, may have been missed: this node was cut off from the others. */
+  /**
+   * Messages of this guarantee, a reliable one, may have been missed: this node was cut off from the others.
+   */
   onInterrupted(guarantee: string): void;
 }
 
-/** Who listens at one node. Names are binary strings. */
+/** The subscribers at one node. Names are binary strings. */
 export interface NodeListeners {
-  /** Null: this node, which does not know yet who it is. */
+  /** Null for this node while it has no id yet. */
   readonly node: NodeId | null;
   /** Channels that somebody listens to by name. To be read at once, and only once. */
   readonly channels: Iterable<string>;
@@ -459,7 +500,7 @@ export interface NodeListeners {
   listenersOf(channel: string): number;
 }
 
-/** How many listeners will hear it, at all nodes that can be reached (as far as is known now), or why nobody ever will. */
+/** The number of receivers on all reachable nodes (as currently known), or why the publish failed. */
 export type PublishOutcome = number | Failure;
 
 export interface ChannelsInfo {
@@ -474,7 +515,7 @@ export interface ChannelsInfo {
   readonly counters: {
     readonly published: number;
     readonly delivered: number;
-    /** Will not be delivered at this node: best effort gave up, or nobody has them any more. */
+    /** Messages that this node will never deliver: best effort gave up, or no node has them any more. */
     readonly lost: number;
     readonly refused: number;
     /** How often this node was out of a reliable group. */
@@ -484,18 +525,20 @@ export interface ChannelsInfo {
     readonly guarantee: string;
     readonly order: string;
     readonly reliability: string;
-    /** This node publishes and hears. */
+    /** This node publishes and receives. */
     readonly joined: boolean;
     /** Messages in the hold-back queue. */
     readonly heldBack: number;
-    /** What else the machine tells, the queue included. */
+    /** Further state of the broadcast machine, including the queue. */
     readonly detail: PlainData;
   }[];
 }
 
 /** Publish/subscribe. The channel's name chooses the guarantee: docs/CHANNELS.md. */
 export interface Channels {
-  /** `done` once it is on its way to all nodes, also in this turn. The bytes must stay unchanged until then. */
+  /**
+   * `done` once it is on its way to all nodes, also in this turn. The bytes must stay unchanged until then.
+   */
   publish(channel: Uint8Array, message: Uint8Array, done: (outcome: PublishOutcome) => void): void;
   /** The same, and tells the position of a message that a reliable channel has accepted. */
   publishNumbered(
@@ -503,39 +546,46 @@ export interface Channels {
     message: Uint8Array,
     done: (outcome: PublishOutcome, position: Position | null) => void,
   ): void;
-  /** Whether all nodes deliver what is published now in this reliable channel after the messages at these positions. */
+  /**
+   * Whether all nodes deliver what is published now in this reliable channel after the messages at these
+   * positions.
+   */
   follows(channel: Uint8Array, positions: readonly Position[]): boolean;
   /**
-   * Calls back once this node hears what others publish under the guarantee of this channel, or pattern; at once if it does already. Null:
-   * it does.
+   * Calls back once this node receives what others publish under the guarantee of this channel or pattern; at
+   * once if it already does. A null failure means success.
    */
   join(channel: Uint8Array, done: (failure: Failure | null) => void, count?: number): void;
-  /** What is published from now on, at this node, or at others once this node has joined. */
+  /** Receives messages published from now on at this node, and at others once this node has joined. */
   subscribe(channel: Uint8Array, listener: ChannelListener): void;
   unsubscribe(channel: Uint8Array, listener: ChannelListener): void;
   /** By a pattern in the manner of Redis: `*`, `?`, `[a-z]`. */
   subscribePattern(pattern: Uint8Array, listener: ChannelListener): void;
   unsubscribePattern(pattern: Uint8Array, listener: ChannelListener): void;
-  /** Has those at this node hear a message, and nobody else. */
+  /** Delivers a message to this node's subscribers only. */
   tellHere(channel: Uint8Array, message: Uint8Array): void;
-  /** Tells those at this node who may listen to channels with this prefix that messages of this kind are missing. */
+  /** Notifies local subscribers that may match this channel prefix that messages of this kind were missed. */
   interruptHere(prefix: string, kind: string): void;
-  /** Who listens at this node, then at the others: those that answer within a quarter of a second. To be read in the turn of `done`. */
+  /**
+   * Lists the subscribers of this node, then of the nodes that answer within 250 ms. Valid only during the
+   * turn of `done`.
+   */
   listeners(done: (listeners: readonly NodeListeners[]) => void): void;
   describe(): ChannelsInfo;
 }
 
 export interface KvorumNode {
   /**
-   * Runs a command wherever its keys live, and calls back exactly once, in a later turn or in this one. Errors are
-   * `Failure` replies. The arguments must stay unchanged until then. Arity and `validate` are checked here.
+   * Runs a command wherever its keys live, and calls back exactly once, in a later turn or in this one.
+   * Errors are `Failure` replies. The arguments must stay unchanged until then. Arity and `validate` are
+   * checked here.
    */
   execute(call: CommandCall, options: CallOptions, done: ReplyCallback): void;
   /** The same on one shard, for commands without a key (scans, counts). */
   executeOn(group: GroupId, call: CommandCall, options: CallOptions, done: ReplyCallback): void;
   /**
-   * All commands in one atomic step, over any shards of ordered keyspaces. Answers an array of replies, or NULL_ARRAY when a
-   * watched key has another version by then.
+   * All commands in one atomic step, over any shards of ordered keyspaces. Answers an array of replies, or
+   * NULL_ARRAY when a watched key has another version by then.
    */
   transaction(
     calls: readonly CommandCall[],
@@ -544,58 +594,70 @@ export interface KvorumNode {
     done: ReplyCallback,
   ): void;
   /**
-   * Like `execute`, but a command that asks to wait (`data/engine/blocking.ts`) does so, also through failovers; `timeout` bounds each
-   * attempt. Returns the function that ends the wait when the caller has left. Calls back exactly once, also then.
+   * Like `execute`, but a command that asks to wait (`data/engine/blocking.ts`) does so, also through
+   * failovers; `timeout` bounds each attempt. Returns the function that ends the wait when the caller has
+   * left. Calls back exactly once, also then.
    */
   block(call: CommandCall, options: BlockOptions, done: (reply: Reply) => void): () => void;
   /** The group of a key's shard; null while there are no keyspaces. */
   groupOfKey(key: Uint8Array): GroupId | null;
   /**
-   * Tells the committed changes of one shard as the replica here applies them, or, without one here, another node's. Goes on
-   * through failovers, and ends with `no-leader` within seconds where this node is cut off from the shard.
-   * `from` may come from any node; one of another history ends it as `compacted`.
+   * Streams one shard's committed changes as the local replica applies them, or from another node if there is
+   * no local replica. Survives failovers, and ends with `no-leader` within seconds if this node is cut off
+   * from the shard. `from` may come from any node; a revision of another history ends the watch as
+   * `compacted`.
    */
   watch(group: GroupId, options: WatchOptions, listener: WatchListener): WatchHandle;
-  /** Tells watchers now what they would hear at the end of the turn. Not to be called from a callback of the node. */
+  /**
+   * Delivers pending watch events now, not at the end of the turn. Must not be called from a node callback.
+   */
   tellWatchers(): void;
   /** Every shard of every keyspace, in a stable order; the catalog's present state. */
   shards(): readonly ShardInfo[];
-  /** Who leads the group, as far as this node knows. */
+  /** The group's leader, as far as this node knows. */
   leaderOf(group: GroupId): NodeId | null;
   /**
-   * The node that a caller should ask in place of this one for what the group's leader has to do: one that can be reached. Null: ask
-   * here, where it is forwarded if it has to be. Whoever follows what nodes answer is never sent in a circle: `Router.redirect`.
+   * A reachable node to which a caller should send requests for the group's leader. Null: ask this node,
+   * which forwards if necessary. Redirects never form a cycle: see `Router.redirect`.
    */
   redirect(group: GroupId): NodeId | null;
   keyspaces(): readonly KeyspaceInfo[];
   /** The name of the keyspace that a key belongs to; null while there are none. */
   keyspaceOfKey(key: Uint8Array): string | null;
-  /** What that keyspace is; null while there are none. */
+  /** The specification of a key's keyspace; null while there are no keyspaces. */
   keyspaceSpec(key: Uint8Array): KeyspaceSpec | null;
-  /** As this node's catalog has them: the same array until it changes. With verifiers: for those who check passwords only. */
+  /**
+   * The users in this node's catalog; the same array until they change. Includes verifiers, so use it only to
+   * check passwords.
+   */
   users(): readonly CatalogUser[];
   /**
-   * How long the quorum operations that this node coordinated lately took, split into legs; null for other keyspaces, and until
-   * there are enough of them.
+   * How long the quorum operations that this node coordinated lately took, split into legs; null for other
+   * keyspaces, and until there are enough of them.
    */
   measuredLegs(keyspace: string): MeasuredLegs | null;
   /**
-   * Why the leaders of these shards sit where they sit, asked of the leaders themselves. Without those who do not say it within a second, and
-   * without shards that have no leader or merge. Calls back exactly once.
+   * Asks the leaders of these shards why they are placed where they are. Omits leaders that do not answer
+   * within a second, and shards that merge or have no leader. Calls back exactly once.
    */
   leaderships(groups: readonly GroupId[], done: (leaderships: readonly LeadershipInfo[]) => void): void;
-  /** How long writes to these shards were on one disk alone after they were acknowledged, asked of their primaries. As `leaderships`. */
+  /**
+   * How long writes to these shards were on one disk alone after they were acknowledged, asked of their
+   * primaries. As `leaderships`.
+   */
   timesAlone(groups: readonly GroupId[], done: (times: readonly TimeAlone[]) => void): void;
-  /** The time that the node goes by, in whole milliseconds since 1970. */
+  /** The node's wall-clock time, in whole milliseconds since 1970. */
   wall(): number;
   status(): NodeStatus;
   /** The members of the cluster, as in `status`. */
   nodes(): readonly NodeInfo[];
-  /** Who is alive, as far as this node knows. Who belongs to the cluster at all is the catalog's to say. */
+  /** The liveness of members, as far as this node knows. The catalog alone defines who is a member. */
   members(): MembershipInfo;
   /** Publish/subscribe. */
   readonly channels: Channels;
-  /** Writes that this node had acknowledged as a primary, alone, before another one took over without them. */
+  /**
+   * Writes that this node had acknowledged as a primary, alone, before another one took over without them.
+   */
   readonly lost: LostFiles;
   /** Null while the data directory is not open. */
   readonly backup: BackupAccess | null;

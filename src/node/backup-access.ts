@@ -17,7 +17,7 @@ export interface ShardSnapshot {
   release(): void;
 }
 
-/** Of `ShardRecords`. */
+/** A subset of `ShardRecords`. */
 export interface ReplicaRecords {
   readonly meta: Uint8Array;
   readonly isAtRest: boolean;
@@ -28,7 +28,7 @@ export interface ReplicaRecords {
 export interface BackupAccess {
   readonly catalog: Catalog;
   readonly pause: Pick<WritePause, "begin" | "end">;
-  /** Of the replica here. */
+  /** Takes a snapshot of the local replica. */
   snapshot(group: GroupId, done: Done<ShardSnapshot>): void;
   /** Null: there is no working replica here. */
   records(group: GroupId): ReplicaRecords | null;

@@ -1,4 +1,7 @@
-/** How a node reaches the engine that stores its `external` keyspaces (src/server/etcd). They have no replicas: every node asks the engine itself. */
+/**
+ * How a node reaches the engine that stores its `external` keyspaces (src/server/etcd). They have no
+ * replicas: every node asks the engine itself.
+ */
 import type { GroupId } from "../core/ids.ts";
 import type { History } from "../data/engine/history.ts";
 import type { Sentry } from "./replication/hosting/sentry.ts";
@@ -7,7 +10,7 @@ import type { ExternalStatus } from "./api.ts";
 import type { RoutingTable } from "./requests/routing-table.ts";
 
 export interface ExternalHost {
-  /** The time that the node goes by, in whole milliseconds since 1970. */
+  /** The node's wall-clock time, in whole milliseconds since 1970. */
   wall(): number;
   table(): RoutingTable;
   sentry(group: GroupId): Sentry;

@@ -1,8 +1,8 @@
 /**
  * How a node starts, starts anew after damage, and stops.
  *
- * Start: directory -> peers can call -> identity (found or join a cluster) -> log and store recovered -> replicas ->
- * catalog current -> ready. Each step says what it waits for.
+ * Start: directory -> peers can call -> identity (found or join a cluster) -> log and store recovered ->
+ * replicas -> catalog current -> ready. Each step says what it waits for.
  */
 import { InvariantError } from "../core/assert.ts";
 import { CodecError } from "../core/bytes.ts";
@@ -32,7 +32,7 @@ const SWEEP_REPLICAS_MS = 1000;
 const REOPEN_WHILE_LOW_MS = 15_000;
 const CURRENT_RETRY_MS = 100;
 
-/** What a node has for as long as it exists. */
+/** The parts that exist for as long as the node does. */
 interface LastingParts extends Pick<
   RunningHost,
   | "world"
@@ -128,7 +128,7 @@ export class Lifecycle {
     });
   }
 
-  // Starting -----------------------------------------------------------------------------------------------------
+  // Starting ------------------------------------------------------------------------------------------------
 
   #waitFor(reason: string): void {
     if (this.#state.waiting?.reason === reason) return;
@@ -187,7 +187,10 @@ export class Lifecycle {
     );
   }
 
-  /** Below the reserve too, or deletions would never reach the store. But not often, as it may fail again at once. */
+  /**
+   * Below the reserve too, or deletions would never reach the store. But not often, as it may fail again at
+   * once.
+   */
   #mayReopen({ space, sizes }: Running): boolean {
     if (!space.isLow) return true;
     const hasRested = this.#world.clock.now() - this.#reopenedAt > REOPEN_WHILE_LOW_MS;
@@ -262,7 +265,7 @@ export class Lifecycle {
         this.#checkReady();
       };
       const hasUsers = this.#state.table.catalog.users.length > 0;
-      // Were everything else gone from the directory later, this tells.
+      // Record that the node has served, so that a later loss of the directory's other contents is detected.
       if (this.#state.identity.served === true) serve();
       else this.#note({ served: true, ...(hasUsers && { hasUsers }) }, serve);
     });
@@ -310,7 +313,7 @@ export class Lifecycle {
     return this.#ready && !this.#state.closing;
   }
 
-  // What happens -------------------------------------------------------------------------------------------------
+  // What happens --------------------------------------------------------------------------------------------
 
   #onCatalog(catalog: Catalog): void {
     this.#state.table = new RoutingTable(catalog);
@@ -321,7 +324,7 @@ export class Lifecycle {
     peers.update();
     running.quarantine.follow(catalog);
     controller.hurry();
-    // Each state in its turn: a view that is passed over would be missed.
+    // Deliver every catalog state in order, so that no view is skipped.
     if (catalog.channels.epoch > 0)
       this.#world.clock.defer(() => this.#parts.channels.follow(catalog.channels));
     if (!this.#state.catalogCurrent) return;
@@ -331,7 +334,7 @@ export class Lifecycle {
       const { catalog } = this.#state.table;
       this.#announcer.noteUsers();
       replicas.follow(catalog);
-      // After them: with a new lease they answer, and have to know in which view.
+      // After the replicas: a new lease lets them answer, so they must know their view first.
       views.follow(catalog);
       router.retryParked();
       this.#parts.requests.ranges.retry();
@@ -369,7 +372,10 @@ export class Lifecycle {
     this.#state.running?.onPeerDown(peer);
   }
 
-  /** Two processes that vote and acknowledge as one node would break what the protocols promise: this one has to go. */
+  /**
+   * Another process runs as this node. Two that vote and acknowledge under one id break safety, so this one
+   * stops.
+   */
   onSupplanted(peer: NodeId): void {
     const by = this.#state.table.catalog.nodes.find(({ id }) => id === peer)?.name ?? `node ${peer}`;
     this.#parts.onFatal(
@@ -380,7 +386,10 @@ export class Lifecycle {
     );
   }
 
-  /** Ends everything that uses the data directory. The doors stay open, and say what is waited for. */
+  /**
+   * Stops everything that uses the data directory. The endpoints stay open and report what the node waits
+   * for.
+   */
   #stopServing(done: () => void): void {
     const running = this.#state.running;
     if (running === null) {
@@ -397,7 +406,7 @@ export class Lifecycle {
     });
   }
 
-  /** Everything that should be here is: what was damaged is not needed any more. */
+  /** Removes the damaged contents once all replicas that belong here are restored. */
   #finishHealing({ identity: { node: self }, replicas }: Running): void {
     if (!this.#ready || this.#state.identity.damaged === undefined) return;
     const { groups, systemVoters } = this.#state.table.catalog;
@@ -439,7 +448,7 @@ export class Lifecycle {
     clock.setTimer(untilNextPeriod(SWEEP_REPLICAS_MS, clock.wall()), () => this.#sweep(running));
   }
 
-  // Ending -------------------------------------------------------------------------------------------------------
+  // Ending --------------------------------------------------------------------------------------------------
 
   close(done: () => void): void {
     if (this.#state.closing) {

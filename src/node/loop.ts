@@ -1,7 +1,7 @@
 /**
- * One iteration of a node's event loop. Whatever sockets and timers bring is stepped as it comes; at the end everything that
- * can be batched is: one proposal per group, one append to the log, one write per peer. Holding proposals back for larger batches
- * gained nothing.
+ * One iteration (turn) of a node's event loop. Socket and timer events are stepped as they arrive; the end of
+ * the turn batches the output: one proposal per group, one log append, one write per peer. Delaying proposals
+ * for larger batches gained nothing.
  */
 import type { Clock, Transport } from "../core/world.ts";
 import type { Persister } from "./replication/hosting/persister.ts";
@@ -36,7 +36,7 @@ export class TurnLoop {
     this.#clock.defer(() => this.#end());
   }
 
-  /** Work that nobody else brings anything to: a turn of its own, which ends at once, unless one is under way. */
+  /** Runs standalone work in a turn of its own that ends at once, unless a turn is already in progress. */
   turn(work: () => void): void {
     if (this.#scheduled) {
       work();

@@ -1,4 +1,4 @@
-/** What changes as a node starts, heals and stops. `Lifecycle` writes it; all others only read. */
+/** The state that changes as a node starts, heals and stops. `Lifecycle` writes it; all others only read. */
 import type { Identity } from "./cluster/formation.ts";
 import type { RoutingTable } from "./requests/routing-table.ts";
 import type { Running } from "./running.ts";
@@ -7,7 +7,7 @@ export interface NodeState {
   identity: Identity;
   /** Null: the node does not serve from its directory. */
   running: Running | null;
-  /** Of the newest catalog that is known here. */
+  /** The routing table of the newest locally known catalog. */
   table: RoutingTable;
   /** The catalog holds everything from before the start of this process. */
   catalogCurrent: boolean;

@@ -1,4 +1,6 @@
-/** A node as its callers see it: one data directory, one identity, the replicas it holds, and the way to everybody else's. */
+/**
+ * The node as its callers see it: one data directory, one identity, its replicas, and routing to all others.
+ */
 import { invariant } from "../core/assert.ts";
 import type { GroupId, NodeId } from "../core/ids.ts";
 import type { TimeAlone } from "../core/ordered.ts";
@@ -152,8 +154,9 @@ export class Node implements KvorumNode {
   }
 
   /**
-   * Starts a node over its data directory. `done` comes as soon as it listens; `whenReady` says when it serves. `onFatal`:
-   * what the directory holds cannot be served from (corruption, a failing disk); the node will never be ready.
+   * Starts a node over its data directory. `done` comes as soon as it listens; `whenReady` says when it
+   * serves. `onFatal`: what the directory holds cannot be served from (corruption, a failing disk); the node
+   * will never be ready.
    */
   static start(
     world: World,
@@ -204,7 +207,7 @@ export class Node implements KvorumNode {
     this.#lifecycle.close(done);
   }
 
-  // Requests -----------------------------------------------------------------------------------------------------
+  // Requests ------------------------------------------------------------------------------------------------
 
   execute(call: CommandCall, options: CallOptions, done: ReplyCallback): void {
     this.#prefixes.execute(call, options, done);
@@ -268,7 +271,7 @@ export class Node implements KvorumNode {
     else running.administration.execute(request, done);
   }
 
-  // Telling ------------------------------------------------------------------------------------------------------
+  // Telling -------------------------------------------------------------------------------------------------
 
   /** The group of a key's shard; null while there are no keyspaces. */
   groupOfKey(key: Uint8Array): GroupId | null {
@@ -365,7 +368,7 @@ export class Node implements KvorumNode {
     return this.#report.takeVitals();
   }
 
-  /** Those of `metrics` that count no replicas: cheap. */
+  /** The cheap subset of `metrics`, which does not iterate over replicas. */
   gauges(): Readonly<Record<string, number>> {
     return this.#report.gauges();
   }

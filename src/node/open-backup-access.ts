@@ -1,4 +1,7 @@
-/** Apart from its interface, whose declaration is published and must not draw in the node's insides. */
+/**
+ * Implements backup access. Kept apart from its interface, whose published declaration must not import the
+ * node's internals.
+ */
 import { DiskError } from "../core/world.ts";
 import type { BackupAccess } from "./backup-access.ts";
 import type { Catalog } from "./catalog/state.ts";

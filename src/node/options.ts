@@ -1,4 +1,6 @@
-/** What a node is started with. Times in milliseconds, sizes in bytes; every limit has a name and a default. */
+/**
+ * A node's startup options. Times are in milliseconds, sizes in bytes; every limit has a name and a default.
+ */
 import type { Tracer } from "./requests/tracer.ts";
 import type { GroupId, NodeId } from "../core/ids.ts";
 import type { LogIndex, Millis } from "../core/machine.ts";
@@ -14,24 +16,33 @@ import type { InitialMember } from "./cluster/formation.ts";
 import type { MergingTuning, RaftTimings } from "./replication/replica.ts";
 import type { BlackBox, QuarantineOptions } from "./quarantine/black-box.ts";
 
-/** Peer-to-peer membership; the same on every node of a cluster. The rest of SWIM's options is not to be chosen. */
+/**
+ * Peer-to-peer membership; the same on every node of a cluster. The rest of SWIM's options is not to be
+ * chosen.
+ */
 export interface MembershipOptions extends Pick<
   SwimOptions,
   "period" | "directTimeout" | "helpers" | "suspicionFactor"
 > {
-  /** False: this node neither probes nor answers probes, and others that do hold it dead. */
+  /** False: this node neither probes nor answers probes, so nodes that do probe consider it dead. */
   readonly enabled: boolean;
 }
 
 export interface PlacementOptions {
-  /** The leadership of a shard moves to the node through which most of its requests come; false: it stays with the preferred node. */
+  /**
+   * The leadership of a shard moves to the node through which most of its requests come; false: it stays with
+   * the preferred node.
+   */
   readonly leadersFollowWrites: boolean;
-  /** When it does. Not to be chosen by users. */
+  /** The rules for moving leaderships. Not configurable by users. */
   readonly rules: SeatRules;
 }
 
 export interface IntegrityOptions {
-  /** A node whose data are damaged gives them up and gets them back from the others; false: it refuses to serve, and says why. */
+  /**
+   * A node whose data are damaged gives them up and gets them back from the others; false: it refuses to
+   * serve, and says why.
+   */
   readonly heal: boolean;
   /** How often the replicas of a shard are compared, if it was written to; 0: only by request. */
   readonly compareEvery: Millis;
@@ -46,7 +57,10 @@ export interface NodeLimits {
   readonly maxInFlight: number;
   /** Applied state that has not reached the store yet; beyond it, writes are refused as overloaded. */
   readonly maxOverlayBytes: number;
-  /** Memory that tells of keys in the store what kind they are: 16 to 32 bytes a key. Of others, writing reads the record. */
+  /**
+   * Memory for the index of stored keys' kinds, at 16 to 32 bytes a key. Writing an unindexed key reads its
+   * record.
+   */
   readonly recordIndexBytes: number;
   /** Records of the store that are also kept in memory. */
   readonly recordCacheBytes: number;
@@ -54,7 +68,10 @@ export interface NodeLimits {
   readonly maxUnsyncedBytes: number;
   /** Size of a group's log at which entries that every replica has are dropped. */
   readonly compactAtBytes: number;
-  /** Size of a group's log at which also entries that a lagging replica still lacks are dropped: it gets a snapshot. */
+  /**
+   * Size of a group's log at which also entries that a lagging replica still lacks are dropped: it gets a
+   * snapshot.
+   */
   readonly compactForcedAtBytes: number;
   /** Size of the node's whole log at which the oldest segments are freed. */
   readonly logRetainBytes: number;
@@ -64,13 +81,15 @@ export interface NodeLimits {
   readonly snapshotChunkBytes: number;
   /** Memory of one shard's changes that watchers can go back to. */
   readonly watchHistoryBytes: number;
-  /** How many changes that are at most. */
+  /** The maximum number of changes in that history. */
   readonly watchHistoryChanges: number;
   /** Memory of all shards' changes: with many replicas here, each remembers less. */
   readonly watchTotalBytes: number;
   /** Shards of which this node holds a replica; a keyspace that would bring more is refused. */
   readonly maxShards: number;
-  /** Shards being watched at this node, each watcher counted; beyond it, new ones are refused as overloaded. */
+  /**
+   * Shards being watched at this node, each watcher counted; beyond it, new ones are refused as overloaded.
+   */
   readonly maxWatches: number;
   /** Channels and patterns that clients listen to at this node, for each client. */
   readonly maxSubscriptions: number;
@@ -93,7 +112,7 @@ export interface NodeOptions {
   readonly limits: NodeLimits;
   /** Shards of the keyspace that a new cluster starts with. Default: 1. */
   readonly defaultShards?: number;
-  /** What else it chooses. Default: as any keyspace. */
+  /** The other options of that keyspace. Default: as for any keyspace. */
   readonly defaultKeyspace?: Omit<KeyspaceDeclaration, "name" | "shards">;
   readonly merging?: MergingTuning;
   /** Without it, keyspaces in etcd are refused. */
@@ -102,16 +121,21 @@ export interface NodeOptions {
   readonly needsUsers?: boolean;
   /** The longest delay of the event loop lately, in milliseconds; for the status. */
   readonly loopLag: () => number;
-  /** A clock that is further off, in milliseconds, is not believed. Default 1000; raised where tests set clocks. */
+  /**
+   * A clock that is further off, in milliseconds, is not believed. Default 1000; raised where tests set
+   * clocks.
+   */
   readonly maxClockSkew?: number;
   /** Bytes in the data directory; null while unknown. */
   readonly diskUsed?: () => number | null;
   /** Bytes of its volume; null while unknown. */
   readonly diskSize?: () => number | null;
-  /** Storage has stopped for good, and a new process might get it back. The node goes on forwarding requests. */
+  /**
+   * Storage has stopped for good, and a new process might get it back. The node goes on forwarding requests.
+   */
   readonly onStorageStopped?: (error: Error) => void;
   readonly tracer?: Tracer | undefined;
-  /** Is told what the replicas do, for the checkers of a simulation. Absent in production. */
+  /** Receives replica events, for the checkers of a simulation. Absent in production. */
   readonly observe?: (event: ReplicaEvent) => void;
 }
 

@@ -1,9 +1,9 @@
 /**
- * The replicas of this node: which there should be by the catalog, opened from what the log and the store have of them.
+ * Manages this node's replicas: opens those that the catalog assigns to it, from the log and the store.
  *
- * A restarted node first sees an old state of its catalog. Until it knows that it has caught up, it only runs replicas of
- * which it has records; it neither founds nor deletes any: both would forget votes, or writes. The merging ones of them serve
- * at once, which is what they are for: it may take long until a majority is there to say what is current.
+ * A restarted node first sees an old catalog. Until it knows that it has caught up, it only runs replicas for
+ * which it has records, and neither bootstraps nor deletes any: either could lose votes or writes. Merging
+ * replicas serve at once, since they are meant to be available while no majority can confirm the catalog.
  */
 import { type GroupId, type NodeId, SYSTEM_GROUP, writeId } from "../core/ids.ts";
 import type { GroupMembers } from "../core/merging.ts";
@@ -22,16 +22,18 @@ import type { OpeningHost, Replica } from "./replication/replica.ts";
 /** A checkpoint without content: the group was deleted here. */
 const DELETED = new Uint8Array(0);
 const RETRY_FULL_MS = 500;
-/** Replicas that are opened in one turn: the node goes on serving while a keyspace of a thousand shards comes. */
+/**
+ * Replicas that are opened in one turn: the node goes on serving while a keyspace of a thousand shards comes.
+ */
 const OPENED_AT_ONCE = 50;
 
-/** Of each group: enough for the first words of its founders. */
+/** Per group: enough for the first messages of its founders. */
 const MOST_EARLY_MESSAGES = 32;
 
 export interface ReplicaSetHost extends OpeningHost {
-  /** Before it starts. */
+  /** Called before the replica starts. */
   onOpened(replica: Replica): void;
-  /** It is gone from here; what it has counted still counts. */
+  /** The replica was deleted here; its counters remain part of the totals. */
   onDeleted(replica: Replica): void;
   onDamaged(problem: DiskError): void;
   /** The founding members, on a node that is one of them. */
@@ -52,7 +54,10 @@ export class ReplicaSet {
   readonly #logger: Logger;
   /** To be opened in the next turns. */
   readonly #unopened = new Set<GroupId>();
-  /** Messages of an era that is about to begin here: their repetition would lengthen the pause. */
+  /**
+   * Messages of a protocol generation that is about to begin here; waiting for a resend would lengthen the
+   * pause.
+   */
   readonly #early = new Map<GroupId, (() => void)[]>();
   #closed = false;
 
@@ -74,7 +79,7 @@ export class ReplicaSet {
     return replica?.kind === "ordered" ? replica : undefined;
   }
 
-  /** A replica hears only those of its own era. */
+  /** A replica only receives messages of its own protocol generation. */
   deliver(from: NodeId, group: GroupId, era: number, message: Uint8Array): void {
     const replica = this.#forMessage(group, message);
     if (replica?.kind !== "ordered" || replica.era === era) replica?.onMessage(from, message);
@@ -86,7 +91,10 @@ export class ReplicaSet {
     }
   }
 
-  /** The replica that a message of its group's protocol is for. A hint for another node makes this one stand in for it. */
+  /**
+   * The replica that a message of its group's protocol is for. A hint for another node makes this one stand
+   * in for it.
+   */
   #forMessage(group: GroupId, message: Uint8Array): Replica | null {
     const replica = this.#replicas.get(group);
     if (replica !== undefined) return replica;
@@ -117,8 +125,8 @@ export class ReplicaSet {
   }
 
   /**
-   * The others that the log has records of, where also the catalog that was found, which may be an old one, has this node as
-   * their holder. A holder never retires, so that nothing ends here by the word of an old catalog.
+   * Opens the other groups with log records, if the recovered (possibly old) catalog also lists this node as
+   * their holder. A holder never retires, so an old catalog cannot cause a deletion.
    */
   openKnown(catalog: Catalog): void {
     const { self } = this.#host;
@@ -155,7 +163,10 @@ export class ReplicaSet {
     for (const group of this.#recovered.groups()) if (!wanted.has(group)) this.#forget(group, true);
   }
 
-  /** Whose members the catalog names: a replica that stands in, or was one, goes on until it has nothing left that the holders lack. */
+  /**
+   * For groups whose members the catalog names: a current or former stand-in runs until the holders have all
+   * its data.
+   */
   #handsOver(group: GroupId, { replication }: CatalogKeyspace): boolean {
     if (promisesOf(replication).perKey === true) return false;
     if (PROTOCOLS[replication].format.standsAlone || this.#retired.has(group)) return false;
@@ -170,7 +181,10 @@ export class ReplicaSet {
     });
   }
 
-  /** A replica that takes writes for the holders of a quorum keyspace, none of which can be reached; null where that is not wanted. */
+  /**
+   * A replica that takes writes for the holders of a quorum keyspace, none of which can be reached; null
+   * where that is not wanted.
+   */
   standIn(id: GroupId): MergingReplica | null {
     const catalog = this.#catalog;
     const group = catalog?.groups.find((candidate) => candidate.id === id);
@@ -181,12 +195,12 @@ export class ReplicaSet {
     return replica?.kind === "merging" && replica.failure === null ? replica : null;
   }
 
-  /** What it has is worth nothing: it begins anew, with what the others have. */
+  /** Discards the replica's state and starts over from the other replicas. */
   renew(group: GroupId): void {
     if (!this.#closed && this.#replicas.has(group)) this.#delete(group, false);
   }
 
-  /** Has handed over all that it had: nobody needs it any more. */
+  /** The replica has handed off all its data and is no longer needed. */
   onRetired(replica: MergingReplica): void {
     const group = this.#catalog?.groups.find((candidate) => candidate.id === replica.group);
     this.#retired.add(replica.group);
@@ -210,7 +224,10 @@ export class ReplicaSet {
     return this.#open(PROTOCOLS[keyspace.replication], group.id, founders, { keyspace, members }, era);
   }
 
-  /** What is here is of an earlier era. A founder keeps its state and begins a new log behind it; anybody else begins anew. */
+  /**
+   * The local replica is of an earlier protocol generation. A founder keeps its state and starts a new log
+   * after it; any other replica starts from scratch.
+   */
   #enterEra(
     { id: group, founders, era }: CatalogGroup,
     shard: NonNullable<Opening["shard"]>,
@@ -277,8 +294,8 @@ export class ReplicaSet {
   }
 
   /**
-   * The log says first, durably, that the replica is gone; then its state is freed. A dropped group's number is never used
-   * again; a group that only moved elsewhere may come back, and then starts from nothing.
+   * The log says first, durably, that the replica is gone; then its state is freed. A dropped group's number
+   * is never used again; a group that only moved elsewhere may come back, and then starts from nothing.
    */
   #delete(group: GroupId, dropped: boolean): void {
     const replica = this.#replicas.get(group)!;
@@ -331,11 +348,11 @@ export class ReplicaSet {
 
 const eraOf = ({ era }: CatalogGroup): number => era?.number ?? 0;
 
-/** Founded the group, and still has what it founded it with. */
+/** Whether this node founded the group and has kept its replica since. */
 const isFounder = (group: CatalogGroup, self: NodeId): boolean =>
   group.era === undefined && group.founders.includes(self) && !group.departed.includes(self);
 
-/** Who may stand in: every other node, each shard beginning elsewhere so that they share the work. */
+/** Every other node may stand in; each shard starts at a different one, to spread the load. */
 function membersOf(
   { nodes }: Catalog,
   { id, replicas, view, acceptors, numbers }: CatalogGroup,

@@ -1,6 +1,6 @@
 /**
- * A node that has its identity and its storage: the parts that serve, connected in `wiring/`. What outlives them (the identity, the
- * transport, requests that wait) is the node's own, and handed in.
+ * A node with an identity and open storage: the parts that serve, connected in `wiring/`. Whatever outlives
+ * them (the identity, the transport, waiting requests) belongs to the node and is passed in.
  */
 import type { ErrorCode } from "../core/errors.ts";
 import { type GroupId, type NodeId, SYSTEM_GROUP } from "../core/ids.ts";
@@ -89,15 +89,15 @@ export interface RunningHost {
   /** The same as `world.clock`. */
   readonly clusterClock: ClusterClock;
   readonly counters: { leaderChanges: number; framesDropped: number; writesLost: number };
-  /** Of the newest catalog that is known here. */
+  /** The routing table of the newest locally known catalog. */
   table(): RoutingTable;
   onCatalog(catalog: Catalog): void;
   storageFailed(error: DiskError): void;
   /** One replica here is wrong, and has stopped. */
   foundWrong(problem: DiskError): void;
-  /** Replicas of the group differ, and nobody can tell which is right; null: not any more. */
+  /** The group's replicas differ and there is no telling which is right; null: resolved. */
   onDoubt(group: GroupId, problem: string | null): void;
-  /** A replica is gone from here; what it has counted still counts. */
+  /** A replica was deleted here; its counters remain part of the totals. */
   onDeleted(replica: Replica): void;
 }
 
@@ -131,7 +131,7 @@ export class Running {
   readonly external: ExternalEngine;
   readonly host: RunningHost;
   readonly elections: Elections;
-  /** Tells this life of the node from others. */
+  /** Distinguishes this incarnation of the node from others. */
   readonly epoch: number;
   #stopped = false;
 
@@ -201,7 +201,7 @@ export class Running {
     this.controller.start();
   }
 
-  // What the parts share -----------------------------------------------------------------------------------------
+  // What the parts share ------------------------------------------------------------------------------------
 
   get isStopped(): boolean {
     return this.#stopped;
@@ -212,7 +212,7 @@ export class Running {
     return this.host.transport.send(to, frame);
   }
 
-  /** What a member speaks at the moment; 0: it cannot be reached. */
+  /** A member's current peer protocol version; 0 if it is unreachable. */
   versionOf(node: NodeId): number {
     return node === this.identity.node ? Infinity : this.host.transport.versionOf(node);
   }
@@ -221,7 +221,7 @@ export class Running {
     return node === this.identity.node || this.host.transport.isUp(node);
   }
 
-  /** How late this node and those around it run. */
+  /** The event-loop lag of this node and its peers. */
   lateness(): number {
     return this.host.loads.lateness(this.host.world.clock.now());
   }
@@ -231,9 +231,9 @@ export class Running {
     return group === undefined ? `group ${id}` : `${group.keyspace}/${group.shard}`;
   }
 
-  // What happens -------------------------------------------------------------------------------------------------
+  // What happens --------------------------------------------------------------------------------------------
 
-  /** Throws `CodecError` on a malformed one. */
+  /** Throws `CodecError` on a malformed frame. */
   onFrame(from: NodeId, bytes: Uint8Array): void {
     const frame: PeerFrame = decodePeerFrame(bytes);
     switch (frame.kind) {
@@ -298,7 +298,10 @@ export class Running {
     this.loop.schedule();
   }
 
-  /** A linearizable read of the system group: once it is served, this node's catalog holds everything from before it. */
+  /**
+   * A linearizable read of the system group: once it is served, this node's catalog holds everything from
+   * before it.
+   */
   readCatalog(done: (isCurrent: boolean) => void): void {
     const { world, options, requests } = this.host;
     const deadline = world.clock.now() + options.requestTimeout;
@@ -330,7 +333,10 @@ export class Running {
     return null;
   }
 
-  /** The state is durable up to there. The log keeps what a lagging replica may still need, until it is too much. */
+  /**
+   * The state is durable up to `appliedIndex`. The log keeps entries that a lagging replica may need, up to a
+   * limit.
+   */
   compact(group: GroupId, appliedIndex: LogIndex): void {
     const replica = this.replicas.get(group);
     if (replica === undefined || replica.machine.logBytes < this.sizes.compactAtBytes) return;
@@ -360,7 +366,7 @@ export class Running {
     return latest;
   }
 
-  /** Tells the others how late this node runs. */
+  /** Reports this node's event-loop lag to its peers. */
   tellLoad(inTrouble: boolean): void {
     const { loads, table } = this.host;
     const lag = loads.report(inTrouble);

@@ -1,6 +1,6 @@
 /**
- * A shard's state machine behind the node's `Applier`, and the leader's duties: to free what expires, and to keep the
- * log time near the clock.
+ * Adapts a shard's state machine to the node's `Applier`, and performs the leader's duties: freeing expired
+ * keys, and keeping the log time close to the clock.
  */
 import { InvariantError } from "../core/assert.ts";
 import type { LogIndex, Millis } from "../core/machine.ts";
@@ -34,9 +34,9 @@ export interface ShardApplierHost {
   readonly sentry: Sentry;
   /** A batch was applied, or the state replaced: watchers may have something to hear. */
   onChanges(): void;
-  /** This replica leads, and has to see to it that they end. */
+  /** This replica leads, and must ensure that the open transactions end. */
   onOpenTransactions(): void;
-  /** Orders a command of the node's own; null: it was not done here. */
+  /** Proposes an internal command; null: it was not executed here. */
   propose(call: CommandCall, done: (reply: Reply | null) => void): void;
 }
 
@@ -174,11 +174,12 @@ export class ShardApplier implements Applier {
     this.#host.onChanges();
   }
 
-  /** This replica leads from now on: it orders what expires. */
+  /** This replica has become leader, and proposes expiry from now on. */
   onLead(): void {
     this.#mindTransactions();
     this.followClock();
-    // In the middle of a batch that waits for the disk nothing may be read; ordering `.expire` later finds out as well.
+    // In the middle of a batch that waits for the disk nothing may be read; ordering `.expire` later finds
+    // out as well.
     if (this.#machine.busy) {
       this.#noteExpiry(this.#host.clock.wall() + RETRY_MS);
       return;
@@ -192,7 +193,8 @@ export class ShardApplier implements Applier {
     if (step.type === "done") answer(step.replies[0]!);
     if (step.type !== "load") return;
     this.#records.load(step.requests, (error, loaded) => {
-      // A failing disk is reported by the records themselves; a busy machine has noted whatever expires since.
+      // A failing disk is reported by the records themselves; a busy machine has noted whatever expires
+      // since.
       if (error !== null || this.#machine.busy) {
         this.#noteExpiry(this.#host.clock.wall() + RETRY_MS);
         return;
@@ -229,7 +231,9 @@ export class ShardApplier implements Applier {
     this.#due = Number.POSITIVE_INFINITY;
   }
 
-  /** A new leader may apply a leap only after it has taken over, and should take it back before clients write. */
+  /**
+   * A new leader may apply a leap only after it has taken over, and should take it back before clients write.
+   */
   #checkLeap(): void {
     this.#plausibleUpTo = this.#host.clock.wall() + MAX_LEAD_MS;
     if (this.logTime > this.#plausibleUpTo && this.#host.isLeader())
@@ -262,7 +266,7 @@ export class ShardApplier implements Applier {
     });
   }
 
-  /** Orders what brings the log time to the clock's, unless that is under way from `time` on. */
+  /** Proposes the command that advances the log time to the clock, unless one from `time` on is in flight. */
   #expire(time: Millis): void {
     if ((this.#expiring > 0 && time <= this.#orderedAt) || !this.#host.isLeader()) return;
     this.#expiring++;

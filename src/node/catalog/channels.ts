@@ -1,17 +1,21 @@
 /**
- * Who takes part in publish/subscribe: the source of the views of group broadcast (rules B1, B2 and B4 of
- * src/protocols/broadcast/SPEC.md). All nodes apply the same commands in the same order, so one epoch is one view everywhere.
+ * Publish/subscribe membership: the source of the views of group broadcast (rules B1, B2 and B4 of
+ * src/protocols/broadcast/SPEC.md). All nodes apply the same commands in the same order, so an epoch denotes
+ * the same view everywhere.
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { Catalog } from "./state.ts";
 
 export interface ChannelMember {
   readonly node: NodeId;
-  /** Names the process: drawn at its start, below 2^32. What it knew is gone with it. */
+  /** The incarnation of the process: random, below 2^32. Its broadcast state does not survive a restart. */
   readonly life: number;
   /** The epoch in which this process first took part. */
   readonly joined: number;
-  /** It has been in the group of the reliable guarantees without interruption since this epoch; null: it is out of it. */
+  /**
+   * It has been in the group of the reliable guarantees without interruption since this epoch; null: it is
+   * out of it.
+   */
   readonly since: number | null;
 }
 
@@ -22,7 +26,7 @@ export interface ChannelMembership {
 }
 
 export type ChannelCommand =
-  /** Proposed by the process itself: it takes part from now on. One that took part under another life is gone. */
+  /** Proposed by the joining process. Replaces any earlier incarnation of the same node. */
   | { readonly type: "channel-join"; readonly node: NodeId; readonly life: number }
   /** Proposed by the system group's leader about a member that is dead, or by one that has missed views. */
   | { readonly type: "channel-leave"; readonly node: NodeId; readonly since: number };
@@ -45,7 +49,7 @@ export function changeChannels(channels: ChannelMembership, command: ChannelComm
   return { epoch, members: [...others, { ...known, since: epoch }] };
 }
 
-/** Who is no node of the cluster any more takes no part. */
+/** Removes channel members that are no longer nodes of the cluster. */
 export function withMembersOnly(catalog: Catalog): Catalog {
   const { epoch, members } = catalog.channels;
   const staying = members.filter((member) => catalog.nodes.some(({ id }) => id === member.node));

@@ -1,6 +1,6 @@
 /**
- * The commands of the catalog, applied by every replica of the system group in the same order. Each is a pure function of
- * the catalog: it returns the next one, or a refusal that changes nothing.
+ * The commands of the catalog, applied by every replica of the system group in the same order. Each is a pure
+ * function of the catalog: it returns the next one, or a refusal that changes nothing.
  */
 import { unreachable } from "../../core/assert.ts";
 import type { ErrorCode } from "../../core/errors.ts";
@@ -91,7 +91,7 @@ export type CatalogCommand =
   | NumberReport
   /** Proposed by a group's leader: its configuration now has exactly these voters and no learners. */
   | { readonly type: "group-settled"; readonly group: GroupId; readonly replicas: readonly NodeId[] }
-  /** Proposed by a replica of a merging shard: it has what the others have, or has handed over all that it had. */
+  /** Proposed by a replica of a merging shard once it has caught up, or has handed off all its data. */
   | {
       readonly type: "group-held";
       readonly group: GroupId;
@@ -99,7 +99,10 @@ export type CatalogCommand =
       readonly held: boolean;
     };
 
-/** `handover`: the version of the catalog that has the hand-over which the command has begun, or has to wait for. */
+/**
+ * `handover`: the version of the catalog that has the hand-over which the command has begun, or has to wait
+ * for.
+ */
 export type CatalogResult =
   | { readonly ok: true; readonly detail: string; readonly node?: NodeId; readonly handover?: number }
   | { readonly ok: false; readonly code: ErrorCode; readonly message: string; readonly handover?: number };
@@ -244,8 +247,9 @@ function foundCluster(catalog: Catalog, nodes: readonly CatalogNode[]): CatalogC
 }
 
 /**
- * A node without an identity asks for one. The same instance gets the same answer again (the first may have been lost). A
- * known name with another instance has lost its data: it gets a new id and takes the old one's place everywhere.
+ * A node without an identity asks for one. The same instance gets the same answer again (the first may have
+ * been lost). A known name with another instance has lost its data: it gets a new id and takes the old one's
+ * place everywhere.
  */
 function joinNode(catalog: Catalog, name: string, instance: string, addresses: NodeAddresses): CatalogChange {
   const same = catalog.nodes.find((node) => node.instance === instance);
@@ -365,7 +369,8 @@ export function createKeyspace(catalog: Catalog, wanted: KeyspaceDeclaration): C
   const nodes = storingNodes(catalog);
   const spec = keyspaceSpec(wanted, nodes.length, clusterVersion(catalog));
   if ("code" in spec) return refuse(catalog, spec.code, spec.message);
-  // A leader of an older version logs this unchecked and then refuses it: so must every replica of the catalog.
+  // A leader of an older version logs this unchecked and then refuses it: so must every replica of the
+  // catalog.
   const awaited = awaitedVersion(catalog, spec);
   if (awaited !== null)
     return refuse(catalog, "upgrade-pending", `${awaited.what} needs all nodes upgraded.`);
@@ -404,7 +409,7 @@ export function createKeyspace(catalog: Catalog, wanted: KeyspaceDeclaration): C
 const SHARED_FATE =
   "; there are fewer zones than replicas, so some replicas of a shard are lost together with a zone";
 
-/** No bound where nobody says where the nodes stand. */
+/** Unbounded if no node declares a zone. */
 function zoneCount(nodes: readonly CatalogNode[]): number {
   const named = nodes.some(({ zone }) => zone !== undefined);
   return named ? new Set(nodes.map(({ zone }) => zone)).size : Number.POSITIVE_INFINITY;
@@ -523,7 +528,7 @@ function promoteReplica(catalog: Catalog, command: Promotion): CatalogChange {
   );
 }
 
-/** Every node that hears a testimony files it: only the first changes the catalog. */
+/** Every node that receives a report files it; only the first copy changes the catalog. */
 function changeQuarantine(catalog: Catalog, command: QuarantineCommand): CatalogChange {
   const change = changeDocket(catalog, command);
   if ("code" in change) return refuse(catalog, change.code, change.message);

@@ -1,4 +1,7 @@
-/** The catalog's part in handing a prefix over between `default` and a keyspace (src/data/shard/prefixes/SPEC.md). */
+/**
+ * The catalog's part in handing a prefix over between `default` and a keyspace
+ * (src/data/shard/prefixes/SPEC.md).
+ */
 import { unreachable } from "../../core/assert.ts";
 import type { ErrorCode } from "../../core/errors.ts";
 import type { LogIndex, Millis } from "../../core/machine.ts";
@@ -27,7 +30,7 @@ export interface Handover {
   readonly phase: HandoverPhase;
   /** How often copying has begun. */
   readonly attempts: number;
-  /** Of a creation: what was asked for, and what that comes to. */
+  /** For a creation: the declaration, and the specification derived from it. */
   readonly declared?: KeyspaceDeclaration;
   readonly spec?: KeyspaceSpec;
   /** While purging: how many keys were copied. */
@@ -44,11 +47,11 @@ export type HandoverOutcome =
 export interface Handovers {
   /** At most one for each name. */
   readonly open: readonly Handover[];
-  /** Of the latest that have one to tell, for the node that waits. */
+  /** The latest outcomes that carry a result, for the node that waits for them. */
   readonly outcomes: readonly (HandoverOutcome & { readonly id: number })[];
 }
 
-/** Of a group that began with keys of `default`. */
+/** Recorded for a group that began with keys of `default`. */
 export interface TakenOver {
   /** A replica has all of them from this entry on. */
   readonly index: LogIndex;
@@ -102,7 +105,9 @@ export const handoverOf = (catalog: Catalog, name: string): Handover | undefined
 const keyspaceOf = ({ keyspaces }: Catalog, name: string): CatalogKeyspace | undefined =>
   keyspaces.find((keyspace) => keyspace.name === name);
 
-/** Otherwise keyspaces come and go in one change: some node is too old, or `default` has no log. */
+/**
+ * False if some node is too old or `default` has no log: keyspaces are then created and dropped in one step.
+ */
 export function ordersHandovers(catalog: Catalog): boolean {
   const home = keyspaceOf(catalog, DEFAULT_KEYSPACE);
   return (
@@ -119,7 +124,7 @@ const STATES: Readonly<Record<Exclude<HandoverPhase, "settling">, PrefixState>> 
   dropping: "closed",
 };
 
-/** What the shards of `default` are to be told, by name. */
+/** The prefix states that the shards of `default` must be given, by name. */
 export function prefixStates(catalog: Catalog): ReadonlyMap<string, PrefixState> {
   const states = new Map<string, PrefixState>();
   for (const { name } of catalog.keyspaces)
@@ -142,7 +147,9 @@ const refused = (catalog: Catalog, code: ErrorCode, message: string): CatalogCha
   result: { ok: false, code, message },
 });
 
-/** The version after `before`, with the keyspaces of `changed` and this hand-over in the place of the name's. */
+/**
+ * The version after `before`, with the keyspaces of `changed`, and this hand-over replacing any of that name.
+ */
 function next(
   before: Catalog,
   changed: Catalog,
@@ -300,8 +307,9 @@ function promoted(catalog: Catalog, { name, spec }: Handover, takenOver: readonl
 }
 
 /**
- * For a recovery, in which catalog and shards may be of different moments. Creations are called off, and nothing is
- * purged: what `default` still has of a keyspace counts as hidden. Its shards are then told their prefixes anew.
+ * For a recovery, in which catalog and shards may be of different moments. Creations are called off, and
+ * nothing is purged: what `default` still has of a keyspace counts as hidden. Its shards are then told their
+ * prefixes anew.
  */
 export function withHandoversCalledOff(catalog: Catalog): Catalog {
   if (catalog.handovers === undefined) return catalog;

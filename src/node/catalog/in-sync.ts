@@ -1,10 +1,13 @@
-/** Keeps the views in the catalog in step with how many replicas their keyspaces ask for (V7 of src/core/views.ts). */
+/**
+ * Keeps the views in the catalog in step with how many replicas their keyspaces ask for (V7 of
+ * src/core/views.ts).
+ */
 import type { ErrorCode } from "../../core/errors.ts";
 import { IN_SYNC_VERSION, minInSyncOf, quorumOf } from "../../core/in-sync.ts";
 import { type Catalog, type CatalogGroup, type CatalogKeyspace, clusterVersion } from "./state.ts";
 import { enoughOf, type GroupView, preservedAck, viewAnew } from "./views.ts";
 
-/** `after`, with a new view for each group whose minimum or quorum has changed, whatever command has changed it. */
+/** Returns `after` with a new view for each group whose minimum or quorum has changed, by any command. */
 export function withQuorums(before: Catalog, after: Catalog): Catalog {
   if (!after.groups.some(({ view }) => view !== undefined) || clusterVersion(after) < IN_SYNC_VERSION)
     return after;

@@ -1,4 +1,4 @@
-/** From what somebody declares of a keyspace to what it is: defaults, and everything that contradicts itself. */
+/** Turns a keyspace declaration into its specification: applies defaults and rejects contradictions. */
 import { IN_SYNC_VERSION, majorityOf, waitsForAll } from "../../core/in-sync.ts";
 import type { Ack } from "../../core/machine.ts";
 import {
@@ -137,7 +137,7 @@ export function withMinInSync<Spec extends KeyspaceSpec>(
 export const keptMinInSync = ({ minInSync }: ReplicationChoice): number | undefined =>
   typeof minInSync === "number" ? minInSync : undefined;
 
-/** What is wrong with them; null: nothing. */
+/** Returns what is wrong with the limits, or null if they are valid. */
 export function checkLimits(
   limits: KeyspaceLimits,
   { placement, replication }: Pick<KeyspaceSpec, "placement" | "replication">,

@@ -1,6 +1,6 @@
 /**
- * All nodes apply the same commands to the catalog, and have to come to the same result: a node of an older version would refuse a keyspace whose
- * protocol it does not know, and have another catalog from then on.
+ * Version checks for catalog commands. All replicas must reach the same result, but an older node would
+ * refuse a keyspace whose protocol it does not know, and its catalog would diverge.
  */
 import type { NodeId } from "../../core/ids.ts";
 import { IN_SYNC_VERSION, waitsForAll } from "../../core/in-sync.ts";
@@ -10,7 +10,10 @@ import { laggards } from "../cluster/upgrade.ts";
 import type { CatalogCommand } from "./commands.ts";
 import { type Catalog, clusterVersion } from "./state.ts";
 
-/** Which nodes may not know the keyspace's protocol, and what to do; null: all do. `versionOf`: 0 for a node that cannot be reached. */
+/**
+ * Which nodes may not know the keyspace's protocol, and what to do; null: all do. `versionOf`: 0 for a node
+ * that cannot be reached.
+ */
 export function unknownTo(
   catalog: Catalog,
   { replication = "raft" }: KeyspaceDeclaration,
@@ -36,7 +39,7 @@ export function awaitsMinInSync(catalog: Catalog, command: CatalogCommand): bool
   return minInSync !== undefined && !(minInSync === 1 && goesOnAlone);
 }
 
-/** Which choice of the keyspace needs a version that all nodes have yet to commit to; null: none. */
+/** The keyspace option that needs a version to which not all nodes have committed; null if there is none. */
 export function awaitedVersion(
   catalog: Catalog,
   { conflicts, placement, replication = "raft" }: KeyspaceDeclaration,

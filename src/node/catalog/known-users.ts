@@ -1,10 +1,13 @@
-/** What a node knows of the users. The catalog of a node that starts, joins or heals is empty, which does not mean that there are none. */
+/**
+ * Tracks how much a node knows about the users. The catalog of a starting, joining or healing node is empty,
+ * which does not mean that there are no users.
+ */
 import { type Catalog, EMPTY_CATALOG } from "./state.ts";
 import type { CatalogUser } from "./users.ts";
 
 /**
- * `unknown`: not even whether there are any. `expected`: there are some, still to be loaded.
- * `stored`: as they were when the node last served, which has to do while there is no majority. `current`: confirmed by one.
+ * `unknown`: not even whether users exist. `expected`: some exist, but are not loaded yet. `stored`: as of
+ * when the node last served, used while there is no majority. `current`: confirmed by a majority.
  */
 export type UsersKnowledge = "unknown" | "expected" | "stored" | "current";
 

@@ -1,4 +1,7 @@
-/** The catalog's part of a migration: it collects what nodes report, and decides what becomes of a seal (../migration/SPEC.md). */
+/**
+ * The catalog's part of a migration: it collects what nodes report, and decides what becomes of a seal
+ * (../migration/SPEC.md).
+ */
 import type { ErrorCode } from "../../core/errors.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { LogIndex, Millis } from "../../core/machine.ts";
@@ -17,7 +20,7 @@ import { firstView, preservedAck } from "./views.ts";
 import { withShadow } from "./shadow.ts";
 
 export const MIGRATION_VERSION = 4;
-/** Each one pauses the keyspace. */
+/** Bounded, because each attempt pauses the keyspace. */
 const MAX_ATTEMPTS = 5;
 
 export type MigrationTarget = Pick<
@@ -31,7 +34,7 @@ export type MigrationRequest =
   | { readonly type: "migration-start"; readonly name: string; readonly to: MigrationTarget }
   | { readonly type: "migration-cancel"; readonly name: string };
 
-/** A replica stands before the seal, and its state is durable up to `base`. */
+/** A replica has stopped just before the seal, and its state is durable up to `base`. */
 export interface Sealed {
   readonly group: GroupId;
   readonly base: LogIndex;

@@ -1,10 +1,11 @@
 /**
  * Command numbers are handed out as versions, watch positions and fencing tokens, so no number may serve two
- * histories of a shard. The catalog knows roughly how far each shard has counted. When a new history begins, it gives
- * the shard a floor safely above that, to which the shard leaps before its next command (`.new-history`).
+ * histories of a shard. The catalog knows roughly how far each shard has counted. When a new history begins,
+ * it gives the shard a floor safely above that, to which the shard leaps before its next command
+ * (`.new-history`).
  *
- * A new history begins with a view that may lack acknowledged writes, and with a keyspace that takes the name of a
- * dropped one. Both are recognized here by comparing catalogs, whichever command made the change.
+ * A new history begins with a view that may lack acknowledged writes, and with a keyspace that takes the name
+ * of a dropped one. Both are recognized here by comparing catalogs, whichever command made the change.
  */
 import { HISTORY_LEAP } from "../../core/recovery-leap.ts";
 import type { GroupId } from "../../core/ids.ts";

@@ -1,4 +1,4 @@
-/** Which nodes hold which shard: pure functions of the nodes and of what they hold already. */
+/** Replica placement: pure functions of the nodes and of the shards they already hold. */
 import { ByteWriter } from "../../core/bytes.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import { rendezvousOrder } from "../../core/placement/rendezvous.ts";
@@ -33,7 +33,7 @@ export function placer(
   return (group) => chosen(nodes, order(group), count);
 }
 
-/** The least loaded nodes, of different zones where there are several; counts them. */
+/** Picks the least loaded nodes, from different zones where possible, and adds to their load. */
 function spread(nodes: readonly Located[], loads: Load[], count: number): readonly NodeId[] {
   const order = [...loads]
     .sort((a, b) => a.replicas - b.replicas || a.leaders - b.leaders || a.node - b.node)
@@ -45,7 +45,7 @@ function spread(nodes: readonly Located[], loads: Load[], count: number): readon
   ).replicas;
 }
 
-/** Who takes the place of a node that leaves: the least loaded, of a zone that has no replica yet if there is such a node. */
+/** Picks the replacement for a leaving node: the least loaded, preferably in a zone without a replica yet. */
 export function substituteFor(
   nodes: readonly Located[],
   loads: readonly Load[],
@@ -58,11 +58,14 @@ export function substituteFor(
   return substitute(elsewhere, holders) ?? substitute(loads, holders);
 }
 
-/** Who votes in the system group: of different zones, so that it survives the loss of any; those who vote already, if it makes no difference. */
+/**
+ * Picks the system group's voters from different zones, so that it survives the loss of any one. Current
+ * voters win ties.
+ */
 export function systemVoters(nodes: readonly Located[], present: readonly NodeId[]): readonly NodeId[] {
   const voting = present.flatMap((id) => nodes.filter((node) => node.id === id));
   const others = nodes.filter(({ id }) => !present.includes(id));
-  // Nodes that do not say where they stand, stand alone here: as far as anybody knows, each can be lost without the others.
+  // Here a node without a zone counts as its own zone: as far as is known, it fails independently.
   const located = [...voting, ...others].map(({ id, zone = "" }) => ({
     node: id,
     zone: zone === "" ? `node ${id}` : zone,
@@ -71,8 +74,8 @@ export function systemVoters(nodes: readonly Located[], present: readonly NodeId
 }
 
 /**
- * The groups after a change of the nodes: those of hashed keyspaces are where the hashes say, as far as nodes are not leaving. About 1/n
- * of the replicas move to the nth node, none between two others.
+ * The groups after a change of the nodes: those of hashed keyspaces are where the hashes say, as far as nodes
+ * are not leaving. About 1/n of the replicas move to the nth node, none between two others.
  */
 export function rehashed(
   { keyspaces, nodes }: Pick<Catalog, "keyspaces" | "nodes">,
@@ -119,8 +122,8 @@ export function respread(
 }
 
 /**
- * A recovered cluster begins as one node. A node that joins it takes the replicas that are missing, and those that had to share a zone
- * for want of another.
+ * A recovered cluster begins as one node. A node that joins it takes the replicas that are missing, and those
+ * that had to share a zone for want of another.
  */
 export function regrown(catalog: Catalog, joined: CatalogNode): readonly CatalogGroup[] {
   if (catalog.predecessors === undefined || joined.mesh === "proxy") return catalog.groups;
@@ -178,12 +181,12 @@ function chosen(nodes: readonly Located[], order: readonly NodeId[], count: numb
   return chooseReplicas(located, count, { kind: "spread" });
 }
 
-/** Nodes that do not say where they stand, stand together. */
+/** Here all nodes without a zone count as one zone. */
 const zonesOf = (nodes: readonly Located[]): ReadonlyMap<NodeId, string> =>
   new Map(nodes.map(({ id, zone = "" }) => [id, zone]));
 
 type ByHash = Exclude<Placement, "spread" | "range">;
 
-/** Its shards move by themselves when nodes come and go. */
+/** Whether shards with this placement move automatically when nodes join and leave. */
 export const followsNodes = (placement: Placement): placement is ByHash =>
   placement !== "spread" && placement !== "range";

@@ -1,9 +1,11 @@
 /**
- * The catalog's part in quarantine: the cases, and what becomes of a quarantined write that is in a log already.
+ * The catalog's part in quarantine: the cases, and the fate of a quarantined write that is already in a log.
  *
- * Q1. A replica that has pledged for a hold does not apply its entry before the ruling, also after a restart.
- * Q2. `skip` is ruled only when every replica has pledged, and is final. So no state shows the write, or all do.
- * Q3. Unless an operator asks, every pledge must be `untouched`. So no acknowledged write is dropped.
+ * - Q1. A replica that has pledged for a hold does not apply its entry before the ruling, even after a
+ *   restart.
+ * - Q2. `skip` is ruled only when every replica has pledged, and is final. So either no state shows the
+ *   write, or all do.
+ * - Q3. Unless an operator asks, every pledge must be `untouched`. So no acknowledged write is dropped.
  */
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/machine.ts";
@@ -17,19 +19,19 @@ export interface LoggedWrite {
   readonly index: LogIndex;
   /** The batch's time and seed: an index alone may be used again after a primary has lost writes. */
   readonly stamp: string;
-  /** In merging keyspaces each replica has a log of its own: whose it is. */
+  /** The node whose log it is: in merging keyspaces each replica has its own. */
   readonly owner: NodeId | null;
   readonly fingerprint: Fingerprint;
 }
 
 export interface Pledge {
   readonly node: NodeId;
-  /** It knows that none of its processes has ever completed the entry. */
+  /** The replica knows that none of its processes has ever completed the entry. */
   readonly untouched: boolean;
 }
 
 export interface Hold extends LoggedWrite {
-  /** Grows when the write kills again after the ruling `run`. */
+  /** Incremented when the write crashes a process again after the ruling `run`. */
   readonly round: number;
   /** The replicas when it was opened: one that has left since may have acknowledged the write. */
   readonly replicas: readonly NodeId[];
@@ -47,10 +49,10 @@ export interface Docket {
 
 export const EMPTY_DOCKET: Docket = { version: 0, cases: [], holds: [] };
 
-/** Beyond so many, only an operator has writes skipped. */
+/** Beyond this many holds, writes are skipped only on an operator's request. */
 const MOST_HOLDS = 1000;
 
-/** What a node has seen. Any node may file it, any number of times. */
+/** A node's report of what it observed. Any node may file it, any number of times. */
 export type Testimony =
   | Finding
   | {
@@ -97,7 +99,7 @@ export const awaitedBy = (catalog: Catalog, hold: Hold): readonly string[] =>
     .filter((id) => !hold.pledges.some(({ node }) => node === id))
     .map((id) => catalog.nodes.find((node) => node.id === id)?.name ?? `node ${id}`);
 
-/** The same docket if the testimony is no news. */
+/** Returns the same docket if the report contains nothing new. */
 export function withTestimony(catalog: Catalog, docket: Docket, testimony: Testimony): Docket {
   if (!("write" in testimony)) {
     const cases = withFinding(docket.cases, testimony);

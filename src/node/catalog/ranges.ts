@@ -1,4 +1,7 @@
-/** How the catalog's commands change the layout of a keyspace that is placed by range (src/data/shard/ranges/SPEC.md). */
+/**
+ * How the catalog's commands change the layout of a keyspace that is placed by range
+ * (src/data/shard/ranges/SPEC.md).
+ */
 import { unreachable } from "../../core/assert.ts";
 import type { ErrorCode } from "../../core/errors.ts";
 import { textOfKey } from "../../data/engine/failures.ts";
@@ -19,7 +22,7 @@ export const isRanged = (keyspace: CatalogKeyspace | undefined): keyspace is Ran
 export const notRanged = (name: string): string =>
   `The keys of "${name}" are spread by hash, in no order: this needs a keyspace created with placement range.`;
 
-/** What operators ask for, and the balancer. `key`: a binary string, without the keyspace's prefix. */
+/** Requests from operators and the balancer. `key`: a binary string, without the keyspace's prefix. */
 export type RangeRequest = { readonly name: string; readonly key: string; readonly automatic?: true } & (
   | { readonly type: "range-split"; readonly shard?: number }
   /** The key's range and the one before it. */
@@ -142,7 +145,7 @@ function emptiest({ ranges, arrivals }: Layout): number {
   return counts.indexOf(Math.min(...counts));
 }
 
-/** The smaller one goes to the other. */
+/** Merges two ranges by moving the smaller to the other's shard. */
 function merge({ name, layout }: RangedKeyspace, index: number, { automatic }: RangeRequest): Change {
   const [lower, upper] = [layout.ranges[index - 1], layout.ranges[index]!];
   if (lower === undefined)

@@ -1,12 +1,15 @@
 /**
- * How many shards a node holds. Asked before a keyspace is created, and not while the catalog is applied: there all nodes have to
- * come to the same result, whatever their options and versions are.
+ * Enforces the limit of shards per node. Checked before a keyspace is proposed, not when the command is
+ * applied, because applying must give the same result on all nodes whatever their options and versions.
  */
 import { applyCatalogCommand, type CatalogCommand, createKeyspace, currentLoads } from "./commands.ts";
 import type { Catalog } from "./state.ts";
 import { plural } from "../../core/plural.ts";
 
-/** Why the keyspace or shadow that the command creates would be too much for a node; null: it is not. Keyspaces that exist go on, however many shards they have. */
+/**
+ * Why the keyspace or shadow that the command creates would be too much for a node; null: it is not.
+ * Keyspaces that exist go on, however many shards they have.
+ */
 export function lackOfRoom(catalog: Catalog, command: CatalogCommand, maxShards: number): string | null {
   // The command itself only begins the hand-over of the prefix.
   const { catalog: after } =

@@ -1,4 +1,7 @@
-/** Replicas that merge have another state format, so a migration to them fills a hidden keyspace, whose groups then replace the old ones. */
+/**
+ * Replicas that merge have another state format, so a migration to them fills a hidden keyspace, whose groups
+ * then replace the old ones.
+ */
 import { groupId } from "../../core/ids.ts";
 import { isUnderWay } from "../../core/migration.ts";
 import { isMerging } from "../../core/replications.ts";

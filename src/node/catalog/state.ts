@@ -1,4 +1,7 @@
-/** The catalog: who the nodes are, which keyspaces there are, and which nodes should hold each shard. The state of the system group. */
+/**
+ * The catalog, which is the state of the system group: the nodes, the keyspaces, and the placement of each
+ * shard.
+ */
 import { parseStored } from "../../core/formats.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import { MESH_SINCE, type Site } from "../../core/mesh.ts";
@@ -12,16 +15,20 @@ import type { CatalogUser } from "./users.ts";
 import type { GroupView } from "./views.ts";
 import type { Docket } from "./quarantine.ts";
 
-/** How to reach a node. The RESP and HTTP doors are told to clients (empty: that door is closed), `peer` is for nodes. */
+/**
+ * A node's addresses. The RESP and HTTP endpoints are advertised to clients (empty: disabled); `peer` is for
+ * nodes.
+ */
 export interface NodeAddresses extends Site {
   readonly peer: Address;
   readonly resp: string;
   readonly http: string;
-  /** The door for cluster-aware Redis clients; absent: that one is closed. */
+  /** The endpoint for cluster-aware Redis clients; absent if disabled. */
   readonly cluster?: string;
   /**
-   * The version of the nodes' protocol to which it has committed (`cluster/upgrade.ts`). It stands among the addresses because older
-   * versions copy these into their catalog as they are. A node that is started without one, as simulated ones are, takes all for its equals.
+   * The peer protocol version to which the node has committed (`cluster/upgrade.ts`). Kept among the
+   * addresses because older versions copy these into their catalog verbatim. A node started without one, as
+   * simulated nodes are, assumes that all nodes have its version.
    */
   readonly peerVersion?: number;
 }
@@ -39,23 +46,41 @@ export interface CatalogGroup {
   readonly id: GroupId;
   readonly keyspace: string;
   readonly shard: number;
-  /** The replicas it was founded with: they start with this configuration, everybody else learns one. Changes only with the era. */
+  /**
+   * The initial replicas: they bootstrap with this configuration, and all others learn theirs. Changes only
+   * with the protocol generation.
+   */
   readonly founders: readonly NodeId[];
-  /** Who held it once and was replaced. A founder in here has forgotten its votes: if it returns, it learns like others. */
+  /**
+   * Former replicas that were replaced. A founder listed here has lost its votes, so it can only return as a
+   * learner.
+   */
   readonly departed: readonly NodeId[];
-  /** Who should hold it. The group's leader brings its configuration there. The first is the preferred leader. */
+  /**
+   * The desired replicas, towards which the leader changes the configuration. The first is the preferred
+   * leader.
+   */
   readonly replicas: readonly NodeId[];
-  /** The configuration that the group's leader last reported as reached. A node in neither list deletes its replica. */
+  /**
+   * The configuration that the group's leader last reported as reached. A node in neither list deletes its
+   * replica.
+   */
   readonly settled: readonly NodeId[];
-  /** Only where the protocol does not elect: who is who, as far as the system group has decided. */
+  /** Only for protocols without elections: the roles of the replicas, as decided by the system group. */
   readonly view?: GroupView;
   /** Only where each key is agreed on by itself: they follow `replicas`, and `settled` follows them. */
   readonly acceptors?: Acceptors;
-  /** Only after a migration: its protocol began in that version of the catalog, from the state at `base`, led by the first founder. */
+  /**
+   * The protocol generation, set by a migration: it began in this catalog version, from the state at `base`,
+   * led by the first founder.
+   */
   readonly era?: { readonly number: number; readonly base: number };
-  /** While a migration seals: who stands before the seal, the leader first. */
+  /** While a migration seals: the replicas that have stopped before the seal, the leader first. */
   readonly sealed?: { readonly base: number; readonly by: readonly NodeId[] };
-  /** What the copier's replica of its shadow has: its causal context; while sealing, its Merkle root before that. */
+  /**
+   * The progress of the copier's shadow replica: its causal context, preceded while sealing by its Merkle
+   * root.
+   */
   readonly copied?: string;
   /** The ordered group whose shadow it was. */
   readonly replaces?: GroupId;
@@ -75,7 +100,7 @@ export interface Predecessor {
   readonly cluster: string;
   /** When it was replaced, by the wall clock. */
   readonly at: number;
-  /** Where its nodes were. */
+  /** The addresses of its nodes. */
   readonly peers: readonly Address[];
 }
 
@@ -87,11 +112,11 @@ export interface Catalog {
   readonly nodes: readonly CatalogNode[];
   readonly keyspaces: readonly CatalogKeyspace[];
   readonly groups: readonly CatalogGroup[];
-  /** Who should vote in the system group; every other node follows it as a learner. */
+  /** The desired voters of the system group; every other node follows it as a learner. */
   readonly systemVoters: readonly NodeId[];
-  /** None: nobody has to log in. */
+  /** If empty, no login is required. */
   readonly users: readonly CatalogUser[];
-  /** Who takes part in publish/subscribe. */
+  /** The members of publish/subscribe. */
   readonly channels: ChannelMembership;
   /** Absent until a keyspace is dropped. */
   readonly dropped?: DroppedNumbers;
@@ -103,17 +128,18 @@ export interface Catalog {
   readonly predecessors?: readonly Predecessor[];
 }
 
-/** Versions before 4 did not say. */
+/** Versions before 4 did not record this. */
 export const committedVersion = ({ peerVersion = 1 }: Pick<NodeAddresses, "peerVersion">): number =>
   peerVersion;
 
-/** What every member understands, now and from now on. */
+/** The peer protocol version that every member understands, now and in future. */
 export const clusterVersion = ({ nodes }: Pick<Catalog, "nodes">): number =>
   nodes.length === 0 ? 1 : Math.min(...nodes.map(committedVersion));
 
 /**
- * Without those that only pass requests on. A node that becomes a proxy while it has replicas is not one of those, so that a mistaken
- * option never costs a copy. Older versions know no proxies, and all replicas of the catalog have to place alike.
+ * Filters out nodes that only forward requests. A node that becomes a proxy while it has replicas is kept, so
+ * that a mistaken option never costs a copy. Older versions know no proxies, and all replicas of the catalog
+ * must compute the same placement.
  */
 export function withoutProxies({ nodes, groups }: Pick<Catalog, "nodes" | "groups">): readonly CatalogNode[] {
   if (clusterVersion({ nodes }) < MESH_SINCE) return nodes;
@@ -127,13 +153,15 @@ export function withoutProxies({ nodes, groups }: Pick<Catalog, "nodes" | "group
 export const storingNodes = (catalog: Pick<Catalog, "nodes" | "groups">): readonly CatalogNode[] =>
   withoutProxies(catalog).filter(({ leaving }) => !leaving);
 
-/** At most this many nodes vote in the system group: more would slow its commits without surviving more that matters. */
+/**
+ * The maximum number of voters in the system group: more would slow commits for little extra fault tolerance.
+ */
 export const MAX_SYSTEM_VOTERS = 5;
 
 export const DEFAULT_KEYSPACE = "default";
-/** One: any keys of a command or a transaction are together, as in a single Redis. */
+/** One shard, so that all keys of a command or transaction are together, as in a single Redis. */
 export const SHARDS_OF_DEFAULT_KEYSPACE = 1;
-/** Of a keyspace that somebody creates. */
+/** The default for keyspaces that users create. */
 export const DEFAULT_SHARDS = 8;
 export const DEFAULT_REPLICAS = 3;
 export const DEFAULT_LIMITS = { maxKeyBytes: 64 * 1024, maxValueBytes: 16 * 1024 * 1024 } as const;
@@ -155,13 +183,16 @@ const FORMAT = 1;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
-/** Without channels as long as nobody has used them. */
+/** Omits the channel membership until channels are first used. */
 export function encodeCatalog(catalog: Catalog): Uint8Array {
   const { channels, ...rest } = catalog;
   return encoder.encode(JSON.stringify(channels.epoch === 0 ? rest : catalog));
 }
 
-/** A catalog that an earlier version wrote lacks what came later: no users, no channels, and keyspaces that knew one protocol only. */
+/**
+ * A catalog that an earlier version wrote lacks what came later: no users, no channels, and keyspaces that
+ * knew one protocol only.
+ */
 export function decodeCatalog(bytes: Uint8Array): Catalog {
   const stored = parseStored<Partial<Catalog>>(decoder.decode(bytes), "the catalog", FORMAT);
   return {

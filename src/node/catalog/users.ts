@@ -1,11 +1,14 @@
 /**
- * The users of a cluster, in its catalog. A password never gets this far: the door that took it hands over a *verifier*,
- * from which the password cannot be computed but against which it can be checked.
+ * The cluster's users, as stored in the catalog. Passwords never get this far: the endpoint that receives one
+ * passes on a *verifier*, against which it can be checked but from which it cannot be recovered.
  */
 import type { ErrorCode } from "../../core/errors.ts";
 import type { Catalog } from "./state.ts";
 
-/** Each includes those before it. `admin` of every keyspace (`*`) is admin of the cluster: nodes, users, leaderships. */
+/**
+ * Each includes those before it. `admin` of every keyspace (`*`) is admin of the cluster: nodes, users,
+ * leaderships.
+ */
 export const ROLES = ["read", "write", "admin"] as const;
 
 export type Role = (typeof ROLES)[number];
@@ -21,7 +24,7 @@ export interface CatalogUser {
   /** `scrypt$N$r$p$salt$key`, salt and key in base64url. */
   readonly verifier: string;
   readonly grants: readonly Grant[];
-  /** The catalog's version when the verifier was set: who logged in with another one is logged out. */
+  /** The catalog version at which the verifier was set. Logins made with another one become invalid. */
   readonly credential: number;
 }
 
@@ -32,7 +35,9 @@ export interface UserSet {
   readonly verifier?: string;
   /** Without them, an existing user keeps the grants. */
   readonly grants?: readonly Grant[];
-  /** Only while there are no users: how the first one is made without a login, whatever a node believes meanwhile. */
+  /**
+   * Succeeds only while there are no users. Creates the first one without a login, even via an outdated node.
+   */
   readonly first?: true;
 }
 
@@ -107,7 +112,7 @@ function checkGrants(grants: readonly Grant[]): string | null {
   return `"${wrong.role} ${wrong.keyspace}" is not a grant: a role (${ROLES.join(", ")}) and a keyspace's name, in which * and ? stand for others.`;
 }
 
-/** Once there are users, somebody must be able to administer them; and no users at all would mean an open door. */
+/** Once there are users, an admin must remain; and removing all users would turn authentication off. */
 function withoutAdmin(users: readonly CatalogUser[]): Change | null {
   const admin = users.some(({ grants }) =>
     grants.some(({ keyspace, role }) => keyspace === EVERY_KEYSPACE && role === "admin"),

@@ -1,4 +1,7 @@
-/** The views of groups whose protocol does not elect (src/core/views.ts): all nodes apply the same changes in the same order, so one epoch is one view. */
+/**
+ * The views of groups whose protocol has no elections (src/core/views.ts). All nodes apply the same changes
+ * in the same order, so an epoch denotes the same view everywhere.
+ */
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Ack } from "../../core/machine.ts";
 import type { ReplicationChoice } from "../../core/replications.ts";
@@ -7,13 +10,15 @@ import { majorityIn, type View } from "../../core/views.ts";
 export interface GroupView extends View {
   /** The members of the last view that was established: this one, or the one from which it was made. */
   readonly basis: readonly NodeId[];
-  /** Among so many of these there is one that has everything that was acknowledged in that view. */
+  /** Any subset of the basis of this size includes a member with all writes acknowledged in that view. */
   readonly enough: number;
-  /** How many replicas the shard is configured to have. Absent, like `minimum` and `quorum`, before version 5. */
+  /**
+   * How many replicas the shard is configured to have. Absent, like `minimum` and `quorum`, before version 5.
+   */
   readonly replicas?: number;
-  /** It is not established with fewer members. */
+  /** The view cannot be established with fewer members. */
   readonly minimum?: number;
-  /** No view can be made of the replicas that are there, which are these. */
+  /** Set when the available replicas cannot form a view; lists those replicas. */
   readonly halted?: readonly NodeId[];
 }
 
@@ -24,16 +29,24 @@ export const isShort = ({ halted, recruits, members, minimum = 1 }: GroupView): 
 export const isSame = (a: readonly NodeId[], b: readonly NodeId[]): boolean =>
   a.length === b.length && a.every((node, at) => node === b[at]);
 
-/** Every majority of the view has one in common with any so many of them. Where a write waits for all, or only for the primary, one is enough. */
+/**
+ * The number of members that intersects every majority of the view. One is enough if writes wait for all
+ * members, or only for the primary.
+ */
 export const enoughOf = (view: Pick<View, "members" | "quorum">, ack: Ack | undefined): number =>
   ack === "majority" ? view.members.length - majorityIn(view) + 1 : 1;
 
-/** What the views of a keyspace have to preserve. Behind front ends that is always what a majority has: locks and transactions ask for one. */
+/**
+ * What the views of a keyspace have to preserve. Behind front ends that is always what a majority has: locks
+ * and transactions ask for one.
+ */
 export const preservedAck = ({ ack, answer }: ReplicationChoice): Ack | undefined =>
   answer === undefined ? ack : "majority";
 
 export type ViewCommand =
-  /** Proposed by the system group's leader: each is the next one of its group. Others have been overtaken, and change nothing. */
+  /**
+   * Proposed by the system group's leader: the next view of each group. Superseded proposals change nothing.
+   */
   | {
       readonly type: "views-next";
       /** `basis`, from version 5 on: the one that the view was made from. */
@@ -71,7 +84,10 @@ export const firstView = (members: readonly NodeId[], ack: Ack | undefined): Gro
   enough: enoughOf({ members }, ack),
 });
 
-/** What writes wait for has changed: from now on they do so in a view of its own, in which everybody has what was acknowledged before. */
+/**
+ * Starts a new view after the acknowledgement rule has changed, so that all members first get every write
+ * acknowledged under the old rule.
+ */
 export const viewAnew = (view: GroupView): GroupView => ({
   ...view,
   epoch: view.epoch + 1,
@@ -110,7 +126,10 @@ export function changeView(
   return { ...viewAnew(present), members: [...members, node], learners: others };
 }
 
-/** The present view may have been established since `next` was made: who is not in it may lack what was acknowledged. */
+/**
+ * The current view may have been established since `next` was made, so non-members may lack acknowledged
+ * writes.
+ */
 function followsFrom(
   { basis, enough }: GroupView,
   next: View,

@@ -1,4 +1,4 @@
-/** Channels of a node that is alone, in real time: for tests of the doors. */
+/** Channels of a node that is alone, in real time: for tests of the endpoints. */
 import { nodeId } from "../../core/ids.ts";
 import { changeChannels, NO_CHANNEL_MEMBERS } from "../catalog/channels.ts";
 import { NodeClock } from "../../io/world/node-clock.ts";

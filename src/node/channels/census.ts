@@ -1,11 +1,12 @@
 /**
- * Who listens at the other nodes, for PUBSUB and for what PUBLISH answers.
+ * Tracks the subscribers at other nodes, for PUBSUB and for the reply of PUBLISH.
  *
- *   n1 -> n2   ask 7          n2 tells n1 everything, if n1 has not got it, and from now on every change
- *   n2 -> n1   tell … (7)     the names that changed, and how many listen to each now; everything from before question 7 is told by then
+ *   n1 -> n2   ask 7        n2 sends all subscriptions, unless n1 has them, and from now on every change
+ *   n2 -> n1   tell … (7)   the names that changed and their counts; covers all from before question 7
  *
- * Frames between two nodes keep their order while the connection lasts, so nothing is repeated or numbered. When it breaks, both forget, and the
- * next question begins anew. Whoever never asks costs the others nothing.
+ * Frames between two nodes stay in order while the connection lasts, so nothing is retransmitted or numbered.
+ * When it breaks, both sides drop their state, and the next question starts over. A node that never asks
+ * costs the others nothing.
  */
 import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
 import type { NodeId } from "../../core/ids.ts";
@@ -26,10 +27,10 @@ export interface CensusHost {
 const ASK = 0;
 const TELL = 1;
 
-/** Nobody waits longer for a node that does not answer, such as one that is stopped or of an older version. */
+/** The maximum wait for a node that does not answer, such as a stopped or older one. */
 const PATIENCE_MS = 250;
 const RETRY_MS = 1000;
-/** Names in one message, and told in one turn: a client with many subscriptions that leaves holds up nobody. */
+/** Names per message and turn, so that the disconnect of a client with many subscriptions blocks nothing. */
 const NAMES_PER_TURN = 2000;
 
 interface Pattern {
@@ -37,7 +38,7 @@ interface Pattern {
   count: number;
 }
 
-/** What another node has told. */
+/** The subscriptions that another node has reported. */
 class Told {
   readonly channels = new Map<string, number>();
   readonly patterns = new Map<string, Pattern>();
@@ -61,7 +62,7 @@ class Told {
   }
 }
 
-/** Another node that has asked, and what it has still to be told. */
+/** Another node that has asked, and the updates still to be sent to it. */
 interface Listener {
   /** The first message tells it to forget what it has. */
   reset: boolean;
@@ -82,7 +83,7 @@ export class Census {
   readonly #told = new Map<NodeId, Told>();
   readonly #listeners = new Map<NodeId, Listener>();
   readonly #questions = new Map<number, Question>();
-  /** Those that did not answer in time: a publisher does not wait for them again. */
+  /** Nodes that did not answer in time; publishers do not wait for them again. */
   readonly #late = new Set<NodeId>();
   /** For the answers to one question, asked by the first of them. */
   readonly #waiting: (() => void)[] = [];
@@ -116,8 +117,9 @@ export class Census {
   }
 
   /**
-   * The same, at once where every node has told what it has, though its latest changes may be on their way. Who asks while others wait,
-   * waits with them: their node may have answered somebody else's question by now, and the earlier publisher is answered first.
+   * Like `ask`, but immediate if every node has already reported, though its latest changes may be in flight.
+   * A caller queues behind others that are waiting, even if their node has answered another question by now,
+   * so that the earlier publisher is answered first.
    */
   askOnce(done: () => void): void {
     const isKnown = (peer: NodeId): boolean =>
@@ -132,7 +134,7 @@ export class Census {
     });
   }
 
-  /** How many at other nodes would hear a message in this channel. */
+  /** The number of subscribers at other nodes that would receive a message in this channel. */
   receivers(channel: string): number {
     let sum = 0;
     for (const told of this.#told.values()) sum += told.receivers(channel);
@@ -213,7 +215,10 @@ export class Census {
     else this.#host.clock.setTimer(delay, tell);
   }
 
-  /** One turn's part of what there is to tell. False: a message was dropped, and everything has to be told again. */
+  /**
+   * One turn's part of what there is to tell. False: a message was dropped, and everything has to be told
+   * again.
+   */
   #tell(to: NodeId, listener: Listener): boolean {
     if (!isOpen(listener)) return true;
     const { subscriptions } = this.#host;
@@ -248,7 +253,7 @@ export class Census {
   #onTell(from: NodeId, reader: ByteReader): void {
     const isReset = reader.u8() === 1;
     const told = isReset ? new Told() : this.#told.get(from);
-    // What belongs to a connection that broke is of no use.
+    // Ignore data from a connection that has broken.
     if (told === undefined) return;
     const answered = Array.from({ length: reader.varint() }, () => reader.varint());
     while (reader.remaining > 0) told.set(reader.u8() === 1, reader.binary(), reader.varint());

@@ -1,11 +1,12 @@
 /**
- * Publish/subscribe over the cluster: hosts a group of broadcast for each guarantee, and tells the listeners at this node.
- * docs/CHANNELS.md says what is promised.
+ * Cluster-wide publish/subscribe: hosts one broadcast group per guarantee, and delivers to local subscribers.
+ * See docs/CHANNELS.md for the guarantees.
  *
- * Views come from the catalog, which every node applies in the same order (`catalog/channels.ts`). A node takes part from when somebody
- * publishes or subscribes anywhere; until then nothing is sent, nor written. Reliable groups go on without a member that is dead: the
- * system group's leader takes it out. It comes back by itself, as a new member, and its listeners are told that they may have missed
- * something. Best effort needs no agreement on who is alive, so it takes nobody out.
+ * Views come from the catalog, which every node applies in the same order (`catalog/channels.ts`). A node
+ * joins once a client publishes or subscribes anywhere; until then nothing is sent or written. The system
+ * group's leader removes dead members from reliable groups. A removed node rejoins by itself as a new member,
+ * and its subscribers are told that they may have missed messages. Best effort needs no agreement on
+ * liveness, so it removes nobody.
  */
 import { binaryString, ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
 import type { NodeId } from "../../core/ids.ts";
@@ -30,25 +31,25 @@ import { ChannelRumors } from "./rumors.ts";
 import { Subscriptions } from "./subscriptions.ts";
 import { refuseLongChannel } from "../../data/commands/shard-channels.ts";
 
-/** What there is once the node knows who it is. */
+/** The dependencies that are available once the node has its identity. */
 export interface ChannelsProcess {
   readonly self: NodeId;
-  /** Names this process: drawn at its start, below 2^32. */
+  /** The incarnation of this process: random, below 2^32. */
   readonly life: number;
   /** Other members of the cluster. */
   others(): readonly NodeId[];
   /** To be sent this turn; may be lost. False: it surely is. */
   send(to: NodeId, frame: Uint8Array): boolean;
-  /** Has the command ordered by the system group, if it can be reached. */
+  /** Proposes the command to the system group, if it is reachable. */
   change(command: ChannelCommand, done: () => void): void;
-  /** This node leads the system group: it takes out who is dead. */
+  /** Whether this node leads the system group, and so removes dead members. */
   decides(): boolean;
   isUp(node: NodeId): boolean;
   /** 0: it cannot be reached. */
   versionOf(node: NodeId): number;
   /** The version that all nodes have committed to. */
   clusterVersion(): number;
-  /** What membership from peer to peer holds; null: it says nothing. */
+  /** The verdict of peer-to-peer membership; null if it has none. */
   isDead(node: NodeId): boolean | null;
 }
 
@@ -56,7 +57,7 @@ export interface ChannelsHost {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** Milliseconds that a caller waits at most for this node to take part. */
+  /** The maximum time, in milliseconds, that a caller waits for this node to join. */
   readonly patience: number;
   /** Subscriptions at this node; more are refused. */
   readonly limit: number;
@@ -71,14 +72,14 @@ interface Joining {
 const NOT_JOINED =
   "This node is not in the channels' group: the system group has no leader, or a member that does not answer has still to be taken out.";
 
-/** Where frames name the guarantee of a message: it is one about who listens. */
+/** The guarantee code of frames that carry subscription counts. */
 const CENSUS = 255;
 /** An older node never answers, and whoever asked would wait for it. */
 const CENSUS_VERSION = 4;
 
-/** Where frames name the guarantee of a message: it is one of rumor mongering. */
+/** The guarantee code of frames that carry rumors. */
 export const RUMORS = 254;
-/** Older nodes hang up on rumors. To them `rumor:` channels are ordinary ones, and so they are here until then. */
+/** Older nodes disconnect on rumors, so below this version `rumor:` channels work as ordinary ones. */
 const RUMORS_VERSION = 5;
 
 const SWEEP_MS = 1000;
@@ -96,7 +97,7 @@ export class Channels implements ChannelsApi {
   #process: ChannelsProcess | null = null;
   #rumors: ChannelRumors | null = null;
   #membership: ChannelMembership = NO_CHANNEL_MEMBERS;
-  /** A membership of this process during which it has missed a view: it is given up. */
+  /** A membership in which this process missed a view, and which it therefore abandons. */
   #renounced: number | null = null;
   #wanted = false;
   #changing = false;
@@ -114,7 +115,7 @@ export class Channels implements ChannelsApi {
     });
   }
 
-  /** Also anew, when the node has become another one: whoever listens here goes on hearing. */
+  /** Also called again after the node's identity has changed; local subscriptions are kept. */
   start(process: ChannelsProcess): void {
     for (const group of this.#groups.values()) group.close();
     this.#groups.clear();
@@ -156,7 +157,10 @@ export class Channels implements ChannelsApi {
     if (this.#wanted) this.#take();
   }
 
-  /** To be called with every state of the catalog, in their order, and not from within the step that applied it. */
+  /**
+   * To be called with every state of the catalog, in their order, and not from within the step that applied
+   * it.
+   */
   follow(membership: ChannelMembership): void {
     const before = this.#membership;
     if (this.#closed || this.#process === null || membership.epoch <= before.epoch) return;
@@ -374,7 +378,7 @@ export class Channels implements ChannelsApi {
     };
   }
 
-  /** Takes part from now on, and keeps to it. */
+  /** Joins publish/subscribe, and stays a member from now on. */
   #take(): void {
     this.#wanted = true;
     if (this.#process === null || this.#closed) return;
@@ -387,7 +391,7 @@ export class Channels implements ChannelsApi {
     this.#propose();
   }
 
-  /** One change at a time: what else there is to change, the next sweep sees. */
+  /** Proposes one change at a time; the next sweep finds any others. */
   #propose(): void {
     const command = this.#nextChange();
     if (command === null || this.#changing) return;

@@ -1,5 +1,6 @@
 /**
- * Hosts the broadcast machine of one guarantee: its timer, its messages, and what has to wait until this process is in the group.
+ * Hosts the broadcast machine of one guarantee: its timer, its messages, and what has to wait until this
+ * process is in the group.
  *
  *   publish ──▶ (waits until the machine takes it) ──▶ machine ──▶ deliver
  *   message ──▶ (waits for its view, if it is of a later one) ──▶ machine
@@ -26,17 +27,17 @@ export interface GroupHost {
   readonly clock: Clock;
   readonly random: Random;
   readonly self: NodeId;
-  /** Milliseconds that a publication waits at most for this process to be a member. */
+  /** The maximum time, in milliseconds, that a publication waits for this process to become a member. */
   readonly patience: number;
   send(to: NodeId, message: Uint8Array): void;
   /** Takes the place of `send` for publications: it is called once for each, and brings it to all members. */
   readonly spread?: (message: Uint8Array) => void;
   deliver(payload: Uint8Array, position: Position): void;
-  /** So many messages will not be delivered here. */
+  /** Reports the number of messages that will never be delivered here. */
   lost(count: number): void;
-  /** It takes part from now on. */
+  /** This process has joined the group. */
   joined(): void;
-  /** This process was out of the group: whoever listens here may have missed messages. */
+  /** This process was out of the group, so local subscribers may have missed messages. */
   interrupted(): void;
 }
 
@@ -122,7 +123,7 @@ export class ChannelGroup {
     this.#work();
   }
 
-  /** It takes part: whoever listens here hears what is published from now on. */
+  /** Whether this process is a member, so that local subscribers receive what is published from now on. */
   get joined(): boolean {
     return this.#machine.joined;
   }
@@ -131,7 +132,7 @@ export class ChannelGroup {
     return this.#machine.follows(positions);
   }
 
-  /** What came and is not delivered yet: the hold-back queue. */
+  /** The number of messages received but not yet delivered: the hold-back queue. */
   get heldBack(): number {
     return this.#machine.heldBack().length;
   }
@@ -155,7 +156,7 @@ export class ChannelGroup {
       this.#take({ type: "message", from, message });
       return;
     }
-    // The machine would not know its sender yet. Dropped is as if the network had lost it.
+    // The machine would not know the sender yet. Dropping the message is equivalent to network loss.
     if (this.#early.length >= MAX_EARLY || this.#earlyBytes + bytes > MAX_EARLY_BYTES) return;
     this.#early.push({ from, message, bytes });
     this.#earlyBytes += bytes;

@@ -1,14 +1,15 @@
 /**
- * The guarantees that a channel can have. The channel's name chooses: up to its first colon, if that is the name of one; otherwise it is
- * what Redis promises. All channels of one guarantee share one group of broadcast, so their order holds across channels.
+ * The guarantees that a channel can have. The channel's name chooses: up to its first colon, if that is the
+ * name of one; otherwise it is what Redis promises. All channels of one guarantee share one group of
+ * broadcast, so their order holds across channels.
  */
 import { type BroadcastOptions, DEFAULT_BROADCAST_OPTIONS } from "../../protocols/broadcast/index.ts";
 
 export const GUARANTEES = ["plain", "fifo", "causal", "total", "rumor"] as const;
 
 /**
- * `plain`: best effort, in each publisher's order. `rumor`: the same, carried by rumors. The others are reliable, in
- * the order that they name.
+ * `plain`: best effort, in each publisher's order. `rumor`: the same, carried by rumors. The others are
+ * reliable, in the order that they name.
  */
 export type Guarantee = (typeof GUARANTEES)[number];
 
@@ -27,8 +28,8 @@ export const isBestEffort = (guarantee: Guarantee): guarantee is "plain" | "rumo
   guarantee === "plain" || guarantee === "rumor";
 
 /**
- * What a reliable group keeps is bounded by messages times bytes for each publisher: 1,024 of 64 KiB. Best effort keeps only what waits for
- * an earlier message.
+ * What a reliable group keeps is bounded by messages times bytes for each publisher: 1,024 of 64 KiB. Best
+ * effort keeps only what waits for an earlier message.
  */
 export const optionsOf = (guarantee: Guarantee): Omit<BroadcastOptions, "id"> =>
   isBestEffort(guarantee)

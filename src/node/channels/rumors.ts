@@ -1,10 +1,10 @@
 /**
- * Carries the messages of `rumor:` channels from node to node by rumor mongering, in place of one send to each node.
+ * Carries the messages of `rumor:` channels between nodes by rumor mongering, instead of one send per node.
  *
- *   broadcast machine ──▶ spread ──▶ RumorMonger ··· other nodes ··· RumorMonger ──▶ hear ──▶ broadcast machine
+ *   broadcast machine ─▶ spread ─▶ RumorMonger ··· other nodes ··· RumorMonger ─▶ hear ─▶ broadcast machine
  *
- * A rumor may arrive late, out of order or twice. Its payload is a message of best-effort broadcast, whose machine
- * restores the publisher's order, drops repetitions and counts gaps.
+ * A rumor may arrive late, out of order or twice. Its payload is a message of best-effort broadcast, whose
+ * machine restores the publisher's order, drops duplicates and counts gaps.
  */
 import { unreachable } from "../../core/assert.ts";
 import { ByteReader, ByteWriter } from "../../core/bytes.ts";
@@ -25,7 +25,7 @@ export interface RumorsHost {
   readonly clock: Clock;
   readonly random: Random;
   readonly self: NodeId;
-  /** Tells this process from earlier ones of the node. */
+  /** Distinguishes this process from earlier ones of the node. */
   readonly incarnation: number;
   /** The other nodes that can be reached now. */
   peers(): readonly NodeId[];
@@ -47,9 +47,12 @@ const OPTIONS: Omit<RumorOptions, "id"> = {
   maxMessageBytes: 1 << 20,
 };
 
-/** A node gets each rumor several times, which is too costly for larger messages. Times `maxInfective`: 16 MiB. */
+/**
+ * A node gets each rumor several times, which is too costly for larger messages. Times `maxInfective`: 16
+ * MiB.
+ */
 const MAX_RUMOR_BYTES = 16 << 10;
-/** With more of its own, a burst would crowd rumors out before anybody has heard them. */
+/** With more local rumors, a burst would evict some before any peer has received them. */
 const MAX_OWN_RUMORS = 256;
 
 export class ChannelRumors {
@@ -57,7 +60,7 @@ export class ChannelRumors {
   readonly #machine: RumorMonger;
   /** This node's messages that are being spread, oldest first. */
   readonly #own = new Set<RumorId>();
-  /** Those of them that have not been sent directly. */
+  /** The subset of those messages that has not been sent directly. */
   readonly #unsent = new Map<RumorId, Uint8Array>();
   #count = 0;
   #timer: TimerHandle | null = null;
@@ -97,7 +100,10 @@ export class ChannelRumors {
     this.#timer?.cancel();
   }
 
-  /** Earlier messages go first: overtaken by a burst, they would be given up in the receivers' hold-back queues. */
+  /**
+   * Earlier messages go first: overtaken by a burst, they would be given up in the receivers' hold-back
+   * queues.
+   */
   #sendDirectly(message: Uint8Array): void {
     const messages = [...this.#unsent.values(), message];
     this.#unsent.clear();

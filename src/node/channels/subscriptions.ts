@@ -1,4 +1,4 @@
-/** Who at this node listens to which channels. */
+/** The channel and pattern subscriptions of this node's clients. */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { compileChannelPattern } from "../../data/commands/shard-channels.ts";
 import type { Position } from "../../protocols/broadcast/index.ts";
@@ -10,7 +10,7 @@ interface Pattern {
   readonly listeners: Set<ChannelListener>;
 }
 
-/** One listener as it is: most channels of those who have many have no other. */
+/** A single listener is stored without a set: the usual case for clients with many channels. */
 type Listeners = ChannelListener | Set<ChannelListener>;
 
 const sizeOf = (listeners: Listeners | undefined): number =>
@@ -66,7 +66,10 @@ export class Subscriptions {
     if (known.listeners.size === 0) this.#patterns.delete(name);
   }
 
-  /** Whoever listens under several names hears it once for each, as in Redis: first by channel, then by pattern. */
+  /**
+   * A listener gets the message once per matching subscription, as in Redis: first by channel, then by
+   * pattern.
+   */
   deliver(channel: Uint8Array, message: Uint8Array, position?: Position): void {
     const name = binaryString(channel);
     for (const listener of allOf(this.#channels.get(name)))
@@ -77,7 +80,7 @@ export class Subscriptions {
     }
   }
 
-  /** How many would hear a message in this channel. */
+  /** The number of subscriptions that match this channel. */
   receivers(name: string): number {
     let count = sizeOf(this.#channels.get(name));
     for (const { matches, listeners } of this.#patterns.values()) if (matches(name)) count += listeners.size;
@@ -93,7 +96,7 @@ export class Subscriptions {
     return this.#patterns.get(name)?.listeners.size ?? 0;
   }
 
-  /** Those that somebody listens to by name. */
+  /** The channels with at least one subscription by name. */
   get channelNames(): Iterable<string> {
     return this.#channels.keys();
   }
@@ -110,7 +113,7 @@ export class Subscriptions {
     return this.#channels.size;
   }
 
-  /** Those who listen to a channel with this prefix, or by a pattern whose fixed beginning allows for one. */
+  /** The listeners of channels with this prefix, and of patterns whose literal prefix may match one. */
   listenersUnder(prefix: string): ReadonlySet<ChannelListener> {
     const named = [...this.#channels].filter(([name]) => name.startsWith(prefix));
     const patterned = [...this.#patterns].filter(([pattern]) => {
@@ -123,7 +126,7 @@ export class Subscriptions {
     ]);
   }
 
-  /** Everybody, with each name that they listen to; null: a pattern. */
+  /** Every listener, with each name it subscribes to; null for a pattern. */
   everybody(): readonly { readonly listener: ChannelListener; readonly channel: Uint8Array | null }[] {
     const named = [...this.#channels].flatMap(([name, listeners]) =>
       [...allOf(listeners)].map((listener) => ({ listener, channel: binaryBytes(name) })),

@@ -1,4 +1,4 @@
-/** Changes of the catalog and transfers of leadership, decided where they have to be: here, or at the leader's node. */
+/** Routes catalog changes and leadership transfers to the node that decides them: this one, or the leader. */
 import type { ErrorCode } from "../../core/errors.ts";
 import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
 import { IN_SYNC_VERSION } from "../../core/in-sync.ts";
@@ -46,7 +46,7 @@ export interface AdministrationHost {
   readCatalog(done: (isCurrent: boolean) => void): void;
   replica(group: GroupId): OrderedReplica | undefined;
   isUp(node: NodeId): boolean;
-  /** Of the protocol between nodes; 0 for one that cannot be reached. */
+  /** The node's peer protocol version; 0 if it is unreachable. */
   versionOf(node: NodeId): number;
   /** A node holds at most so many shards; asked where the system group is led. */
   readonly maxShards: number;
@@ -54,7 +54,7 @@ export interface AdministrationHost {
   readonly hasEngine: boolean;
   /** Null: this node does not lead the group. */
   leadership(group: GroupId): LeadershipInfo | null;
-  /** Of the protocol between nodes, as this node is built. */
+  /** The peer protocol version of this build. */
   readonly ownVersion: number;
   askShard(group: GroupId, call: CommandCall, done: (reply: Reply) => void): void;
   onTraffic(report: TrafficReport): void;
@@ -63,7 +63,7 @@ export interface AdministrationHost {
   send(to: NodeId, frame: Uint8Array): boolean;
 }
 
-/** What travels between nodes. */
+/** The requests that are sent between nodes. */
 type Remote =
   | { readonly type: "change"; readonly command: CatalogCommand }
   | { readonly type: "transfer"; readonly group: GroupId; readonly to: NodeId }
@@ -76,13 +76,13 @@ type Remote =
   /** How long writes to those of these that the node leads were on its disk alone, likewise. */
   | { readonly type: "times-alone"; readonly groups: readonly GroupId[] };
 
-/** What leaders say of the groups that they lead. */
+/** The information that leaders report about their groups. */
 interface Told {
   readonly leaderships: LeadershipInfo;
   readonly "times-alone": TimeAlone;
 }
 
-/** What a group's leader decides. */
+/** The requests that a group's leader decides. */
 type Decided = Exclude<
   Remote,
   { readonly type: "await-keyspace" | "inquiry" | "leaderships" | "times-alone" }
@@ -98,7 +98,7 @@ const RETRY_MS = 50;
 /** How long the change of a keyspace waits for the nodes that are up to hear of it. */
 const NOTICE_MS = 2000;
 const NOTICE_POLL_MS = 5;
-/** Whoever asks why leaders sit where they sit does not wait for nodes that are stopped. */
+/** The timeout for leader placement queries, so that stopped nodes do not hold them up. */
 const LEADERSHIPS_MS = 1000;
 const INQUIRY_MS = 1500;
 /** An older node would take an inquiry for a change of the catalog. */
@@ -118,7 +118,7 @@ export class Administration {
   readonly #host: AdministrationHost;
   readonly #questions: Questions<Asked>;
   readonly #seen = new SeenRequests();
-  /** Who is asked when nobody knows the leader. */
+  /** Selects the node to ask when the leader is unknown. */
   #turn = 0;
   #closed = false;
 
@@ -219,9 +219,10 @@ export class Administration {
   }
 
   /**
-   * Nobody is told that a keyspace exists before all nodes that are up know it, so that it can be used at any of them.
-   * Until all nodes are upgraded, this is also all that keeps a node whose catalog lags from acknowledging writes into
-   * the default keyspace: it has had the time to hear that it must refuse these keys.
+   * Waits until all live nodes know the keyspace, so that it is usable everywhere once its creation is
+   * acknowledged. Until all nodes are upgraded, this is also the only thing that keeps a node with a lagging
+   * catalog from acknowledging writes into the default keyspace: it has had time to learn that it must refuse
+   * these keys.
    */
   #untilKnown(name: string, exists: boolean, done: () => void): void {
     const { catalog } = this.#host.table();
@@ -250,7 +251,7 @@ export class Administration {
     look();
   }
 
-  /** Those that answer in time; every node that holds one of the groups is asked, and says what it leads. */
+  /** Asks every node that holds one of the groups about those it leads. Late answers are omitted. */
   leaderships(groups: readonly GroupId[], done: (leaderships: readonly LeadershipInfo[]) => void): void {
     this.#collect("leaderships", groups, (all) => done([...all].sort((a, b) => a.group - b.group)));
   }
@@ -312,14 +313,17 @@ export class Administration {
 
   /** A report that is lost makes a load seem lower for some seconds. */
   reportTraffic(report: TrafficReport): void {
-    // Without waking the system group: a follower that woke beside a sleeping leader would stand for election.
+    // Do not wake the system group: a follower that woke beside a quiesced leader would start an election.
     const leader = this.#host.replica(SYSTEM_GROUP)?.leader ?? null;
     if (leader === this.#host.self) this.#host.onTraffic(report);
     else if (leader !== null && !this.#closed)
       this.#ask(leader, { type: "range-traffic", report }, TIMEOUT_MS, () => undefined);
   }
 
-  /** Finds the group's leader until the deadline. After a request has left, its loss is reported, not repeated. */
+  /**
+   * Finds the group's leader until the deadline. After a request has left, its loss is reported, not
+   * repeated.
+   */
   #route(group: GroupId, remote: Decided, done: (result: CatalogResult) => void): void {
     const deadline = this.#host.clock.now() + TIMEOUT_MS;
     const attempt = (): void => {

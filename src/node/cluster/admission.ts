@@ -5,7 +5,7 @@ import type { Running } from "../running.ts";
 import type { TellHoldings, JoinDecision } from "./formation.ts";
 import { holdingsFor } from "./spare.ts";
 
-/** Whether a node may join: under the name of one that runs it may not. */
+/** Decides whether a node may join. The name of a running node is refused. */
 export function decideJoin(
   running: Running,
   ...[{ name, instance, addresses }, answer]: Parameters<JoinDecision>
@@ -28,7 +28,7 @@ export function decideJoin(
   });
 }
 
-/** Not before a linearizable read: what this node says of the shards there are has to be true. */
+/** Answers only after a linearizable read, because the list of shards must be current. */
 export function tellHoldings(
   state: Readonly<NodeState>,
   isDamaged: boolean,

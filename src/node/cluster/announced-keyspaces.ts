@@ -1,7 +1,7 @@
 /**
- * Keyspaces that have been created, and that this node's catalog still lacks. Their keys would go to the default keyspace, where nobody finds
- * them again, and their creator does not wait long for a node that lags: so it refuses them.
- * Only until all nodes are upgraded: from then on the log of the default keyspace refuses them.
+ * Keyspaces that were created but are not yet in this node's catalog. Their keys would go to the default
+ * keyspace and be hidden there, and the creator waits only briefly for a lagging node, so the node refuses
+ * these keys. Needed only until all nodes are upgraded; then the default keyspace's log refuses them.
  */
 import type { Failure } from "../../core/reply.ts";
 import type { Operation } from "../../data/shard/batch.ts";

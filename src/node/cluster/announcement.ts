@@ -1,9 +1,13 @@
+/** Decides what a node has to tell the catalog about its own addresses and version. */
 import { committedVersion, type NodeAddresses } from "../catalog/state.ts";
 
 const placesOf = ({ peer, resp, http, cluster, zone, mesh }: NodeAddresses): string =>
   JSON.stringify({ peer, resp, http, cluster, zone, mesh });
 
-/** What a node has to tell the catalog about itself; null: nothing is new. Its version is the one it has committed to, not the one it runs. */
+/**
+ * The update that the catalog needs about this node, or null if nothing changed. The version is the one it
+ * has committed to, not the one it runs.
+ */
 export function announcement(
   known: NodeAddresses,
   { peerVersion: _running, ...places }: NodeAddresses,

@@ -1,4 +1,7 @@
-/** Keeps a node's identity and the catalog in step: its addresses, the version it has committed to, and whether there are users. */
+/**
+ * Keeps a node's identity and the catalog in step: its addresses, the version it has committed to, and
+ * whether there are users.
+ */
 import { committedVersion } from "../catalog/state.ts";
 import type { NodeState } from "../node-state.ts";
 import type { Running } from "../running.ts";
@@ -29,7 +32,7 @@ export class Announcer {
     return catalogCurrent && !closing && !isHealing && !this.#isNoting;
   }
 
-  /** Once and for good: the last administrator cannot be deleted. */
+  /** Recorded permanently, since the last administrator cannot be deleted. */
   noteUsers(): void {
     const { identity, table } = this.#state;
     if (identity.hasUsers === true || table.catalog.users.length === 0 || !this.#mayNote) return;
@@ -55,7 +58,7 @@ export class Announcer {
     });
   }
 
-  /** This node has other addresses, or another version, than the catalog knows: tell everybody. */
+  /** Updates the catalog if it has outdated addresses or an outdated version for this node. */
   announceAddresses(running: Running): void {
     const { node } = running.identity;
     const known = this.#state.table.catalog.nodes.find((candidate) => candidate.id === node);

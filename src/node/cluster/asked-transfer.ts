@@ -4,10 +4,10 @@ import { isCaughtUp } from "../replication/log/heir.ts";
 import type { OrderedReplica } from "../replication/log/ordered-replica.ts";
 import type { CatalogResult } from "../catalog/commands.ts";
 
-/** The group takes no writes during an attempt, so there are few, and only for a node that may have been slow just then. */
+/** Few attempts, since the group takes no writes during one; retries only cover a briefly slow target. */
 const MOST_ATTEMPTS = 3;
 
-/** `not-leader`: whoever leads in a moment is to be asked. */
+/** On `not-leader`, the caller should retry at the next leader. */
 export function transferAsAsked(
   replica: OrderedReplica,
   to: NodeId,

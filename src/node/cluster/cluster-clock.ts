@@ -1,23 +1,23 @@
 /**
- * The wall clock that everything in a node goes by: its machine's, as long as that can be believed.
+ * The node's wall clock: the machine's clock, as long as that is trustworthy.
  *
- * - The true time is what the clocks of a majority of the system group's voters agree on. A node whose own clock is far
- *   from it takes their median.
- * - A step is not followed at once: time goes on by the monotonic clock until the majority has kept to the new time for
- *   some seconds. So a clock that is wrong for a moment changes nothing, also on a single node.
+ * - The true time is what the clocks of a majority of the system group's voters agree on. A node whose own
+ *   clock is far from it uses their median.
+ * - A clock step is not followed at once: time advances by the monotonic clock until the majority has kept
+ *   the new time for some seconds. A briefly wrong clock thus changes nothing, even on a single node.
  * - Time for which the machine was suspended has really passed, and counts at once.
- * - Without such a majority, time goes on by the monotonic clock.
+ * - Without such a majority, time advances by the monotonic clock.
  *
- * Clocks are kept as offsets from this process's monotonic clock, so a reading stays good while time passes.
+ * Clocks are stored as offsets from this process's monotonic clock, so a reading stays valid as time passes.
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Clock, Logger, TimerHandle } from "../../core/world.ts";
 
-/** Clocks that differ by no more agree. */
+/** Clocks within this distance of each other agree. */
 export const MAX_SKEW_MS = 1000;
 
-/** How long a step must last to be followed. One forward is held longer: what it expires cannot be brought back. */
+/** How long a step must last to be followed. Forward steps wait longer, since expiry cannot be undone. */
 const HOLD_FORWARD_MS = 10_000;
 const HOLD_BACKWARD_MS = 3000;
 
@@ -31,10 +31,10 @@ export type ClockMessage =
   | { readonly type: "ask"; readonly sent: Millis }
   | {
       readonly type: "tell";
-      /** From the question. */
+      /** Echoed from the question. */
       readonly sent: Millis;
       readonly machine: Millis;
-      /** The time that the sender goes by; null: nobody has confirmed it yet. */
+      /** The time that the sender uses; null while it is unconfirmed. */
       readonly used: Millis | null;
     };
 
@@ -43,7 +43,7 @@ export interface ClockPeers {
   members(): readonly NodeId[];
   /** The members whose clocks count. */
   voters(): readonly NodeId[];
-  /** Of the protocol between nodes; 0: it cannot be reached. */
+  /** The node's peer protocol version; 0 if it is unreachable. */
   versionOf(node: NodeId): number;
   send(to: NodeId, message: ClockMessage): void;
   /** The latest log time of the shards here. */
@@ -62,13 +62,15 @@ export class ClusterClock implements Clock {
   readonly #maxSkew: Millis;
   readonly #readings = new Map<NodeId, Reading>();
   #peers: ClockPeers | null = null;
-  /** Of the time in use. */
+  /** The offset of the time in use. */
   #offset: Millis;
-  /** Of the time in use before the last step; going back to it needs no waiting. */
+  /** The offset before the last step; returning to it needs no waiting. */
   #formerOffset: Millis | null = null;
   /** A step that the majority has made, and since when. */
   #step: { readonly offset: Millis; readonly since: Millis } | null = null;
-  /** Of this machine's clock when it was last looked at, and of the median that the majority last agreed on. */
+  /**
+   * The offsets of the machine's clock when last read, and of the median that the majority last agreed on.
+   */
   #ownOffset: Millis;
   #median: Millis | null = null;
   /** `Clock.suspended` at the last step of the machine's clock. */
@@ -115,7 +117,7 @@ export class ClusterClock implements Clock {
     return this.#isConfirmed;
   }
 
-  /** It is such a guess, and the others have not had long to correct it. */
+  /** The time is still the initial guess, and the other nodes have had little time to correct it. */
   get awaitsConfirmation(): boolean {
     return !this.#isConfirmed && this.now() - this.#joinedAt < HOLD_FORWARD_MS;
   }
@@ -126,13 +128,14 @@ export class ClusterClock implements Clock {
   }
 
   /**
-   * How far the machine's clock is ahead of the time in use, or of the others' where it is in use; negative: behind.
+   * How far the machine's clock is ahead of the time in use, or of the others' where it is in use; negative:
+   * behind.
    */
   get skew(): Millis {
     const own = this.#machineOffset();
     if (!this.#agree(own, this.#offset)) return own - this.#offset;
     if (this.#median !== null) return own - this.#median;
-    // Where no majority says who is right, each of those who differ is in doubt.
+    // Without a majority, every clock that differs is suspect.
     const differences = [...this.#readings.values()].map(({ machine }) => own - machine);
     return differences.reduce((most, each) => (Math.abs(each) > Math.abs(most) ? each : most), 0);
   }
@@ -197,7 +200,10 @@ export class ClusterClock implements Clock {
     return this.#machine.wall() - this.#machine.now();
   }
 
-  /** A step may also mean that the monotonic clock stood still, in a suspended machine: then all readings are off. */
+  /**
+   * A step may also mean that the monotonic clock stood still, in a suspended machine: then all readings are
+   * off.
+   */
   #lookAtMachine(): void {
     const own = this.#machineOffset();
     if (!this.#agree(own, this.#ownOffset)) {
@@ -246,7 +252,7 @@ export class ClusterClock implements Clock {
     return 2 * most.length > voters.length ? most[most.length >> 1]! : null;
   }
 
-  /** A process that has just started has no time of its own to keep to. */
+  /** Picks the initial time: a process that has just started has no earlier time to continue from. */
   #begin(peers: ClockPeers, own: Millis, agreed: Millis | null, vouched: readonly Millis[]): void {
     const known = vouched.find((used) => this.#agree(used, agreed ?? own)) ?? vouched[0] ?? agreed;
     this.#isConfirmed = known !== null;
@@ -254,7 +260,8 @@ export class ClusterClock implements Clock {
       this.#offset = known;
       return;
     }
-    // The earliest clock expires nothing too soon. One that is before what the log has seen is the less likely.
+    // The earliest clock expires nothing too soon. One that is before what the log has seen is the less
+    // likely.
     const clocks = [own, ...[...this.#readings.values()].map(({ machine }) => machine)].sort((a, b) => a - b);
     const logged = peers.logTime() - this.now() - this.#maxSkew;
     this.#offset = clocks.find((offset) => offset >= logged) ?? clocks[0]!;

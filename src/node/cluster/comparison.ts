@@ -1,24 +1,27 @@
 /**
- * Whether the replicas of a shard hold the same.
+ * Checks that the replicas of a shard hold the same data.
  *
- * Ordered shards. The leader orders an entry that changes nothing, and tells every replica its index before the entry itself leaves. Each takes a
- * snapshot when it has applied exactly so much. Once all have one they make digests of them, in the background, and the leader compares:
+ * Ordered shards. The leader proposes a no-op entry, and sends its index to every replica ahead of the entry
+ * itself. Each replica takes a snapshot at exactly that applied index. Once all have one, they compute
+ * digests in the background, and the leader compares them:
  *
  *   take (index) --> taken --> digest --> digested --> end (verdict)
  *        ^             |
  *        '-- again ----'   a replica was busy writing at that moment
  *
- * What differs from a majority is wrong, and its node heals. Without a majority nobody can tell: nothing is thrown away, and all say so.
+ * A replica that differs from a majority is wrong, and its node heals. Without a majority nothing is
+ * discarded, and all replicas report the mismatch.
  *
- * A leader also notices when a replica lacks what it had acknowledged: its directory is an older copy, or its disk lost what it had confirmed.
- * That one is told, and heals as well: it may have forgotten votes, too.
+ * A leader also notices when a replica lacks entries that it had acknowledged: its directory is an older
+ * copy, or its disk lost synced data. That replica is told and heals too, since it may also have lost votes.
  *
- * Merging shards. Each replica holds its records against each other, its Merkle tree among them; then the trees' roots are compared, until writes under way have
- * arrived everywhere.
+ * Merging shards. Each replica cross-checks its records, including its Merkle tree; then the roots are
+ * compared repeatedly, until in-flight writes have arrived everywhere.
  *
- * Shards that agree on each key. Each replica checks its records against their checksums; then keys on which they differ are decided again.
+ * Shards with per-key consensus. Each replica verifies its records' checksums; then keys that differ are
+ * decided again.
  *
- * Nodes of earlier versions drop these frames, and count as silent.
+ * Older nodes drop these frames, and count as silent.
  */
 import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
 import type { LogIndex, Millis } from "../../core/machine.ts";
@@ -45,11 +48,11 @@ export interface ComparisonHost {
   /** False: the frame was dropped, and surely not sent. */
   send(to: NodeId, frame: Uint8Array): boolean;
   nameOf(node: NodeId): string;
-  /** Of a shard: `users/3`. */
+  /** A shard's display name, such as `users/3`. */
   titleOf(group: GroupId): string;
   /** The replica here is wrong: it must not serve any longer. */
   onWrong(replica: Replica, problem: DiskError): void;
-  /** Replicas differ, and nobody knows which of them is right; null: they are equal again. */
+  /** Replicas differ and there is no telling which is right; null: they are equal again. */
   onDoubt(group: GroupId, problem: string | null): void;
 }
 
@@ -65,12 +68,12 @@ type Question =
   | { readonly type: "verify"; readonly group: GroupId }
   | { readonly type: "forgotten"; readonly group: GroupId; readonly index: LogIndex };
 
-/** What fits the question is set. */
+/** Only the fields relevant to the question are set. */
 interface Answer {
   readonly version?: string;
   /** Why there is nothing to compare. */
   readonly problem?: string;
-  /** It would work at another moment. */
+  /** A retry may succeed. */
   readonly again?: boolean;
   readonly digest?: string;
   readonly records?: number;
@@ -88,30 +91,30 @@ interface Asked {
 
 type Answers = ReadonlyMap<NodeId, Answer>;
 
-/** What each node calls its snapshot: the id of the question for which it was taken. */
+/** Each node's snapshot id: the id of the question for which it was taken. */
 type Snapshots = ReadonlyMap<NodeId, string>;
 
 /** A snapshot of a replica here, which its leader has asked for. */
 interface Held {
   readonly group: GroupId;
   handle: SnapshotHandle | null;
-  /** Until it is given up, unless its digest is asked for. */
+  /** Releases the snapshot unless its digest is requested in time. */
   readonly patience: TimerHandle;
 }
 
 const TAKE_MS = 5000;
 const ROOT_MS = 2000;
-/** Nobody waits for the answer. */
+/** The timeout of messages that need no answer. */
 const TELL_MS = 0;
-/** Whoever has a snapshot and is not asked for its digest for so long gives it up. */
+/** A replica releases its snapshot if the digest is not requested within this time. */
 const HOLD_MS = 30_000;
-/** Moments at which replicas are asked to be at the same entry, before one that is busy each time is left out. */
+/** Attempts to snapshot all replicas at the same entry, before one that is always busy is left out. */
 const MOST_ATTEMPTS = 10;
 const ATTEMPT_MS = 150;
-/** Writes under way have so long to come to all replicas that merge. */
+/** Bounds the wait for in-flight writes to reach all merging replicas. */
 const ROOT_ATTEMPTS = 40;
 
-/** Another one after every change. */
+/** A fingerprint that differs after every change of the replica. */
 function stateOf(replica: Replica): string {
   if (replica.kind !== "merging") return String(replica.appliedIndex);
   const { high, low } = replica.state.summary.tree.root;
@@ -130,7 +133,7 @@ export class Comparisons {
   readonly #host: ComparisonHost;
   readonly #questions: Questions<Asked>;
   readonly #held = new Map<string, Held>();
-  /** Of each shard that this node compares by itself: when it did last, and in what state it was equal. */
+  /** For each shard that this node compares periodically: when it last did, and the state found equal. */
   readonly #compared = new Map<GroupId, { readonly at: Millis; readonly state: string | null }>();
   /** For each comparison under way, what tells its caller that there will be no result. */
   readonly #aborts = new Set<() => void>();
@@ -160,8 +163,8 @@ export class Comparisons {
   }
 
   /**
-   * To be called now and then: compares one shard after the other, of those that this node leads, or holds first, and that have changed since
-   * they were found equal.
+   * Called periodically. Compares, one at a time, the shards that this node leads or is the first holder of,
+   * and that have changed since they were last found equal.
    */
   tend(replicas: Iterable<Replica>, every: Millis, share: number): void {
     const { clock, self } = this.#host;
@@ -179,7 +182,8 @@ export class Comparisons {
       this.#tending = true;
       this.verify(replica.group, self, share, ({ equal }) => {
         this.#tending = false;
-        // What was written meanwhile is compared next time; the entry that the comparison itself ordered changes nothing.
+        // What was written meanwhile is compared next time; the entry that the comparison itself ordered
+        // changes nothing.
         this.#compared.set(replica.group, { at: clock.now(), state: equal ? stateOf(replica) : null });
       });
       return;
@@ -188,7 +192,8 @@ export class Comparisons {
   }
 
   /**
-   * Compares the replicas of a shard, through the node that leads it, or through one that holds it: `through`. `share`: of the time of each node's event loop.
+   * Compares the replicas of a shard, through the node that leads it, or through one that holds it:
+   * `through`. `share`: of the time of each node's event loop.
    */
   verify(group: GroupId, through: NodeId, share: number, done: (result: Verification) => void): void {
     const end = (result: Verification): void => {
@@ -234,7 +239,7 @@ export class Comparisons {
     } else this.#onAnswer(message.id, message.answer);
   }
 
-  // Asking -------------------------------------------------------------------------------------------------------
+  // Asking --------------------------------------------------------------------------------------------------
 
   #compareOrdered(
     replica: OrderedReplica,
@@ -363,7 +368,7 @@ export class Comparisons {
     });
   }
 
-  /** Null: it has what can be compared with what is here. */
+  /** Returns null if the answer is comparable with the local replica. */
   #problemOf(answer: Answer | undefined): string | null {
     if (answer === undefined) return "it did not answer";
     if (answer.problem !== undefined) return answer.problem;
@@ -398,8 +403,8 @@ export class Comparisons {
   }
 
   /**
-   * Asks each of them, also this node, before it returns; those that do not answer in time, or are down, are missing in `done`, which comes
-   * later. Returns the questions' ids.
+   * Sends the question to each node, including this one, before returning. `done` is called later, without
+   * the nodes that are down or answer late. Returns the questions' ids.
    */
   #gather(
     nodes: readonly NodeId[],
@@ -435,7 +440,7 @@ export class Comparisons {
     this.#questions.answered(epoch!, number!)?.answer(answer);
   }
 
-  // Answering ----------------------------------------------------------------------------------------------------
+  // Answering -----------------------------------------------------------------------------------------------
 
   #onQuestion(asker: NodeId, id: string, question: Question, reply: (answer: Answer) => void): void {
     switch (question.type) {

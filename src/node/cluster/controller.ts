@@ -1,7 +1,8 @@
 /**
- * Brings what is to what the catalog says should be. Every leader does so for its own group, so there is no controller to
- * fail over: replicas are added as learners, caught up, and take their place by joint consensus (where there are views, those do that); leaderships
- * go to where they should be (leaderships.ts); the system group's leader creates what a cluster starts with and forgets nodes that left.
+ * Reconciles the cluster with the catalog. Every leader does so for its own group, so there is no controller
+ * to fail over. Replicas are added as learners, caught up, and promoted by joint consensus (or by a view
+ * change, in groups with views). Leaderships are moved to their desired nodes (leaderships.ts). The system
+ * group's leader bootstraps a new cluster and forgets nodes that have left.
  */
 import type { KeyspaceDeclaration } from "../api.ts";
 import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
@@ -24,7 +25,7 @@ export interface ControllerHost {
   /** Null on a node that joined later. */
   readonly founders: readonly CatalogNode[] | null;
   catalog(): Catalog;
-  /** By its number, in the same catalog. */
+  /** Looks a group up by id in the same catalog. */
   group(id: GroupId): CatalogGroup | undefined;
   replicas(): Iterable<Replica>;
   isUp(node: NodeId): boolean;
@@ -32,15 +33,15 @@ export interface ControllerHost {
   readonly defaultKeyspace: Omit<KeyspaceDeclaration, "name">;
   /** Nothing can be written here for now. */
   diskFull(): boolean;
-  /** Through the system group, wherever it is led. `done` hears whether it was accepted. */
+  /** Proposes a command to the system group's leader. `done` is told whether it was accepted. */
   change(command: CatalogCommand, done: (ok: boolean) => void): void;
 }
 
 const INTERVAL_MS = 250;
-/** While all groups sleep and the catalog stays as it is. */
+/** The interval while all groups are quiesced and the catalog is unchanged. */
 const IDLE_INTERVAL_MS = 2000;
 const GIVE_AWAY_RETRY_MS = 5000;
-/** Groups that sleep are looked at in turn, so many each time: of a thousand, each once a minute. */
+/** Quiesced groups are checked round-robin, this many at a time: of a thousand, each once a minute. */
 const SLEEPERS_EACH_TIME = 32;
 
 interface Desired {
@@ -56,10 +57,10 @@ export class Controller {
   readonly #gaveAwayAt = new Map<GroupId, Millis>();
   readonly #proposing = new Set<string>();
   #stopped = false;
-  /** What the last look at all groups was based on: while that stays, little changes for those that sleep. */
+  /** The inputs of the last full pass. While they are unchanged, quiesced groups need little attention. */
   #seen: { readonly catalog: Catalog; readonly diskFull: boolean } | null = null;
   #nextSleeper = 0;
-  /** Nothing was awake at the last look. */
+  /** All groups were quiesced at the last pass. */
   #isIdle = false;
   #timer: TimerHandle | null = null;
 
@@ -72,7 +73,7 @@ export class Controller {
     this.#schedule(INTERVAL_MS);
   }
 
-  /** The catalog has changed: that does not wait until an idle node looks again. */
+  /** Called when the catalog changes, so that an idle node does not wait for its next pass. */
   hurry(): void {
     if (!this.#isIdle) return;
     this.#isIdle = false;
@@ -188,7 +189,7 @@ export class Controller {
     this.#proposeOnce({ type: "group-settled", group: group.id, replicas: group.replicas });
   }
 
-  /** A new holder of a merging shard has what the others have: from now on it counts. */
+  /** Reports that a new holder of a merging shard has caught up, and counts from now on. */
   #reportHeld(id: GroupId): void {
     const { self } = this.#host;
     const group = this.#host.group(id);
@@ -208,7 +209,10 @@ export class Controller {
       this.#proposeOnce({ type: "group-held", group: id, node: self, held: false });
   }
 
-  /** Where views say who is a member: this node is not wanted any more, and those who are have come. It goes once it is not the first one. */
+  /**
+   * For groups with views: this node is no longer wanted, and all wanted live nodes have joined. It leaves
+   * once it is not the first member.
+   */
   #makesWay(replica: OrderedReplica): boolean {
     const { self, isUp } = this.#host;
     const wanted = this.#host.group(replica.group)?.replicas ?? [self];
@@ -219,7 +223,7 @@ export class Controller {
     return true;
   }
 
-  /** Null: nobody can take over, or it has been tried lately. */
+  /** Picks the transferee; null if no replica can take over, or a transfer was tried recently. */
   #heirOf(replica: OrderedReplica, isFit: (node: NodeId) => boolean): NodeId | null {
     const now = this.#host.clock.now();
     const last = this.#gaveAwayAt.get(replica.group);
@@ -229,7 +233,10 @@ export class Controller {
     return heir;
   }
 
-  /** A leader that cannot write hands over to one that can; it gets the leadership back once it has caught up again. */
+  /**
+   * A leader that cannot write hands over to one that can; it gets the leadership back once it has caught up
+   * again.
+   */
   #giveAway(replica: OrderedReplica): void {
     const heir = this.#heirOf(replica, () => true);
     if (heir === null) return;

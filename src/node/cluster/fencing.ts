@@ -1,6 +1,7 @@
 /**
- * Stops the nodes of a cluster that `kvorum recover` has replaced. They cannot harm the new one, whose id they lack, but a majority of them
- * would serve its clients again. So new nodes tell every old node that connects to them, and look for the others where they were.
+ * Fences the nodes of a cluster that `kvorum recover` has replaced. They cannot harm the new cluster, whose
+ * id they lack, but a majority of them would serve clients again. So new nodes notify every old node that
+ * connects, and probe the others at their old addresses.
  */
 import type { Address, Transport, World } from "../../core/world.ts";
 import { FencedError, writeFence } from "../../io/storage/fence.ts";
@@ -21,7 +22,7 @@ export interface FencingHost {
   onFatal(error: Error): void;
 }
 
-/** After so long, old addresses are probably somebody else's. */
+/** After this long, the old addresses probably belong to something else. */
 const SEARCH_MS = 7 * 24 * 3_600_000;
 const CALL_TIMEOUT_MS = 2000;
 
@@ -62,7 +63,7 @@ export class Fencing {
 
   #tell(cluster: string, address: Address): void {
     const call: FenceCall = { type: "fence", cluster, successor: this.#host.cluster()! };
-    // As a rule nobody is there; a node that is gets the next call.
+    // Usually nothing listens there; a node that does gets the next call.
     this.#host.transport.call(
       address,
       new TextEncoder().encode(JSON.stringify(call)),

@@ -1,18 +1,19 @@
 /**
- * How a node gets its identity: by founding a cluster with others, or by joining one. Once written, an identity never
- * changes; a directory without one has never taken part in anything.
+ * Gives a node its identity, by founding a cluster with others or by joining one. Once written, an identity
+ * never changes; a directory without one has never taken part in anything.
  *
- * Founding. All nodes are started with the same `initial` list, in any order. The first of its names is the founder: once
- * **every** other has answered that it is empty too, it writes down the cluster's id, everybody's node id and which data
- * directory (instance) each id belongs to; then it hands the ids out. It can do so again after a crash, and so can those who
- * have theirs; nobody hands one id to two directories. No node founds a cluster while some other cannot be asked, or has
- * another list, so two clusters cannot arise from one list.
- * A founder that is alone on its list may have founded a cluster before it lost its directory, and others have joined it: they
- * look for it, so it listens for a moment before it founds anything, and goes back to them if they know it.
+ * Founding. All nodes are started with the same `initial` list, in any order. The first of its names is the
+ * founder. Once **every** other node has answered that it is empty too, the founder persists the cluster id,
+ * all node ids, and the data directory (instance) that each id belongs to; then it hands out the ids. It can
+ * do so again after a crash, as can nodes that have theirs; an id is never given to two directories. No node
+ * founds a cluster while another is unreachable or has a different list, so one list cannot yield two
+ * clusters. A founder that is alone on its list may have founded a cluster, since joined by others, before
+ * losing its directory. Those nodes keep dialing it, so it listens briefly before founding, and rejoins them
+ * if they know it.
  *
- * Joining. Everybody else asks a member, and the system group decides. A node that lost its directory comes this way too:
- * its old id had voted and acknowledged, so it gets a new one, which takes the old one's place shard by shard. So does one whose directory
- * is damaged (`healing.ts`); it never founds anything.
+ * Joining. Every other node asks a member, and the system group decides. A node that lost its directory also
+ * joins this way: its old id had voted and acknowledged, so it gets a new id, which replaces the old one
+ * shard by shard. So does a node whose directory is damaged (`healing.ts`); it never founds a cluster.
  */
 import type { NodeId } from "../../core/ids.ts";
 import { nodeId } from "../../core/ids.ts";
@@ -25,14 +26,14 @@ import type { Holdings, HoldingsHeard } from "./spare.ts";
 
 export interface HealingTime {
   readonly begun: Millis;
-  /** Null: everything is not back yet. */
+  /** Null while the data is not fully restored. */
   readonly ended: Millis | null;
 }
 
-/** What a data directory knows about itself. Stored as one file. */
+/** The identity of a data directory. Stored as one file. */
 export interface Identity {
   readonly name: string;
-  /** Drawn at the first start; tells this directory from every other one. */
+  /** Chosen at random on the first start; unique to this directory. */
   readonly instance: string;
   readonly cluster: string | null;
   readonly node: NodeId | null;
@@ -40,17 +41,23 @@ export interface Identity {
   readonly members: readonly CatalogNode[];
   /** The cluster was founded with these members: the system group starts with them. */
   readonly founding: boolean;
-  /** The node has served from this directory: since then there is something in the log, or in the state store. Absent in those of Kvorum 0.1.0. */
+  /**
+   * The node has served from this directory, so the log or the state store is not empty. Absent in
+   * directories of Kvorum 0.1.0.
+   */
   readonly served?: true;
   /** The cluster has users: a login is required even before the catalog is read. */
   readonly hasUsers?: true;
   /** The version to which the directory is committed (`upgrade.ts`). */
   readonly peerVersion?: number;
-  /** What was here before was damaged, and is kept until everything is back from the others; `moved`: to `folder`. */
+  /**
+   * The previous contents were damaged, and are kept until all data is restored from peers; `moved`: to
+   * `folder`.
+   */
   readonly damaged?: { readonly problem: string; readonly folder: string; readonly moved: boolean };
-  /** When it was damaged and got everything from the others, in wall-clock time; the latest last. */
+  /** The wall-clock times of past repairs from peers, the latest last. */
   readonly healings?: readonly HealingTime[];
-  /** Why nothing else is known of this directory than who should own it. Never stored. */
+  /** Why the identity could not be read, leaving only the owner's name. Never stored. */
   readonly unreadable?: DiskError;
 }
 
@@ -79,7 +86,9 @@ type Call =
   | { readonly type: "probe" }
   | { readonly type: "members" }
   | FenceCall
-  /** What do you have of the shards that this node has replicas of? `node` null: it only knows its name. */
+  /**
+   * Asks what the receiver holds of the sender's shards. `node` is null if the sender only knows its name.
+   */
   | { readonly type: "holdings"; readonly name: string; readonly node: number | null }
   | { readonly type: "assign"; readonly name: string; readonly instance: string }
   | {
@@ -106,10 +115,10 @@ type Membership = {
   readonly founding: boolean;
 };
 
-/** The members by the catalog of whoever answers. */
+/** The members according to the responder's catalog. */
 export interface KnownMembers {
   readonly cluster: string;
-  /** Of that catalog: the higher, the newer. */
+  /** The version of that catalog; higher is newer. */
   readonly version: number;
   readonly members: readonly CatalogNode[];
 }
@@ -132,13 +141,15 @@ export type JoinDecision = (
   answer: (result: Membership | Refused) => void,
 ) => void;
 
-/** Whoever says so belongs to a cluster that was not founded with the directory that asks. */
+/** The responder belongs to a cluster that was not founded with the asking directory. */
 const MUST_JOIN = "must join";
 /** Longer than a member waits between two attempts to reach another. */
 const LISTEN_MS = 1500;
 const ASK_INTERVAL_MS = 200;
 const ASK_TIMEOUT_MS = 2000;
-/** The other members are asked only when the founder has not founded anything, or not answered, for this long. */
+/**
+ * The other members are asked only when the founder has not founded anything, or not answered, for this long.
+ */
 const FOUNDER_PATIENCE_MS = 5000;
 
 export interface FormationHost {
@@ -163,9 +174,9 @@ export class Formation {
   readonly #failures = new Map<string, string>();
   #founderIdleSince: number | null = null;
   readonly #startedAt: number;
-  /** Who looks here for which member of its cluster. */
+  /** The member that another node expects at this address, and that node's address. */
   #sought: { readonly member: PeerIdentity; readonly by: Address } | null = null;
-  /** Clusters that look here for somebody else. */
+  /** Clusters that expect a different node at this address. */
   readonly #strangers = new Set<string>();
   #tellHoldings: TellHoldings | null = null;
   #closed = false;
@@ -183,7 +194,7 @@ export class Formation {
     this.#done = done;
   }
 
-  /** Also anew: the identity is another one then, and nothing can be asked of this node until it is ready again. */
+  /** Also called again with a new identity; the node then answers no questions until it is ready again. */
   start(identity: Identity): void {
     this.#identity = identity;
     this.#decideJoin = null;
@@ -207,12 +218,15 @@ export class Formation {
     this.#tellMembers = tell;
   }
 
-  /** From now on the node can tell what it has. */
+  /** From now on the node can report its replicas. */
   set tellHoldings(tell: TellHoldings) {
     this.#tellHoldings = tell;
   }
 
-  /** Asks all members what they have of the shards that this node has replicas of. `known`: where some of them are. */
+  /**
+   * Asks all members what they have of the shards that this node has replicas of. `known`: where some of them
+   * are.
+   */
   askHoldings(known: readonly Address[], heard: (heard: HoldingsHeard) => void): void {
     askEach<Address, KnownMembers | Refused>(
       known,
@@ -246,8 +260,9 @@ export class Formation {
   }
 
   /**
-   * Asks everybody at these addresses who the members are. For a node that was away while others came: it takes no
-   * connection from nodes it does not know, and if one of those leads, nobody it knows can tell it by the log.
+   * Asks the nodes at these addresses for the member list. Needed by a node that was down while others
+   * joined: it rejects connections from unknown nodes, so if one of those leads, it cannot learn of them from
+   * the log.
    */
   askMembers(addresses: readonly Address[], heard: (known: KnownMembers) => void): void {
     for (const address of addresses) {
@@ -257,7 +272,7 @@ export class Formation {
     }
   }
 
-  /** Somebody looks here for a member of its cluster: perhaps for this node, as it was before it lost its directory. */
+  /** Another node expects a member of its cluster here: perhaps this node, before it lost its directory. */
   onSought(member: PeerIdentity, by: Address): void {
     if (isEstablished(this.#identity)) this.#host.fencing.onSought(member.cluster, by);
     else if (!this.#strangers.has(member.cluster)) this.#sought = { member, by };
@@ -277,7 +292,8 @@ export class Formation {
         respond({
           name: identity.name,
           instance: identity.instance,
-          // A directory that cannot be read belonged to a cluster, and one that was damaged goes back to it: nobody founds another one meanwhile.
+          // An unreadable directory belonged to a cluster, and a damaged one rejoins it, so no other cluster
+          // may be founded meanwhile.
           formed:
             isEstablished(identity) || identity.unreadable !== undefined || identity.damaged !== undefined,
           addresses: this.#options.addresses,
@@ -308,7 +324,7 @@ export class Formation {
     }
   }
 
-  /** Hands out what the founder wrote down when it founded the cluster: to that directory, and to no other. */
+  /** Hands out the id that the founder recorded for this directory, and only to this directory. */
   #assign(name: string, instance: string): Membership | Refused {
     const identity = this.#identity;
     if (!isEstablished(identity)) return { ok: false, reason: "not formed" };
@@ -325,7 +341,7 @@ export class Formation {
     };
   }
 
-  // Asking -------------------------------------------------------------------------------------------------------
+  // Asking --------------------------------------------------------------------------------------------------
 
   #attempt(): void {
     if (this.#closed) return;
@@ -341,7 +357,10 @@ export class Formation {
     else this.#tryAssign(founder, again);
   }
 
-  /** The founder: ask everybody. Somebody belongs to a cluster: enter it. All are empty: found it. Else wait. */
+  /**
+   * The founder asks all nodes. If one belongs to a cluster, enter it; if all are empty, found one; else
+   * wait.
+   */
   #tryFound(again: () => void): void {
     const others = this.#options.initial.filter((member) => member.name !== this.#options.name);
     if (this.#sought !== null) {
@@ -458,7 +477,10 @@ export class Formation {
     });
   }
 
-  /** Perhaps the cluster was founded with this directory, and the founder could not say so any more. Otherwise it has to join. */
+  /**
+   * Perhaps the cluster was founded with this directory, and the founder could not say so any more. Otherwise
+   * it has to join.
+   */
   #tryEnter(members: readonly Address[], again: () => void, noneBelongs = again): void {
     const { name, instance } = this.#identity;
     const belonging: Address[] = [];
@@ -542,7 +564,7 @@ export class Formation {
 
 const namesOf = (members: readonly InitialMember[]): readonly string[] =>
   members.map(({ name }) => name).toSorted();
-/** Everybody who may know this node's cluster, without the node itself. */
+/** All addresses that may know this node's cluster, except its own. */
 export function othersOf(
   { name, members }: Identity,
   { initial, join }: Pick<FormationOptions, "initial" | "join">,
@@ -564,7 +586,7 @@ function parse(bytes: Uint8Array): unknown {
   try {
     return JSON.parse(new TextDecoder().decode(bytes));
   } catch {
-    // Whoever answered does not speak our protocol; that is the same as no answer.
+    // A peer that does not speak our protocol counts as not answering.
     return null;
   }
 }

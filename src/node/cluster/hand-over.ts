@@ -1,4 +1,4 @@
-/** A node that closes gives its leaderships away first, so that clients see no gap. */
+/** Transfers a closing node's leaderships away first, so that clients see no outage. */
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Clock } from "../../core/world.ts";
@@ -7,10 +7,13 @@ import type { Replica } from "../replication/replica.ts";
 import { leaveViews } from "../views/stepping-down.ts";
 import type { Views } from "../views/views.ts";
 
-/** It closes without them being taken then. */
+/** After this long the node closes even if transfers are unfinished. */
 const PATIENCE: Millis = 1000;
 
-/** Leaderships go to whoever can take them; where there are views, the others go on without this node. `done` comes when all that has happened, or is given up. */
+/**
+ * Transfers each leadership to a replica that can take it, and leaves all views. Calls `done` when that has
+ * finished or timed out.
+ */
 export function handOverEverything(
   replicas: readonly Replica[],
   views: Views,
@@ -18,7 +21,7 @@ export function handOverEverything(
   clock: Clock,
   done: () => void,
 ): void {
-  // Views first: the leader of the system group makes them, and gives no leases any more while it hands over.
+  // Views first: the system group's leader makes them, and grants no leases during its own transfer.
   leaveViews(
     replicas,
     views,
@@ -27,7 +30,7 @@ export function handOverEverything(
   );
 }
 
-/** Calls back once: when it is called itself, or after a while. */
+/** Wraps `done` so that it runs once: when the result is called, or on timeout. */
 function inTime(clock: Clock, done: () => void): () => void {
   let over = false;
   const finish = (): void => {

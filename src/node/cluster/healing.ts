@@ -1,16 +1,18 @@
 /**
- * A damaged data directory heals by being given up: the node joins again under its name, with a new id, which takes the old one's place in
- * every group. That is right for every kind of damage, also of votes, and for every protocol.
+ * Repairs a damaged data directory by abandoning it: the node rejoins under its name with a new id, which
+ * replaces the old one in every group. This is safe for every kind of damage, including lost votes, and for
+ * every protocol.
  *
- *   damaged --(the others have enough whole replicas)--> identity.json names an empty directory --> log, state: moved aside
- *      |  ^                                                                                              |
- *      '--' not now: asked again, nothing is touched              moved contents are removed <-- whole <-- joins
+ *   damaged --(the others have enough intact replicas)--> identity.json names an empty directory
+ *     |  ^                                                     |
+ *     '--' not yet: ask again, touch nothing                   v
+ *         moved contents are removed <-- whole <-- joins <-- log and state are moved aside
  *
- * A directory that is damaged again and again has a bad disk, or the machine bad memory. It is given up again, but the others send everything
- * for at most a quarter of the time.
+ * Repeated damage indicates a bad disk or bad memory. The directory is abandoned again, but the other nodes
+ * spend at most a quarter of the time resending data.
  *
- * A crash anywhere goes on from where it was: before the identity is replaced nothing has changed, and afterwards the old contents are never
- * opened again.
+ * The procedure resumes after a crash at any point: before the identity is replaced nothing has changed, and
+ * afterwards the old contents are never opened again.
  */
 import type { Millis } from "../../core/machine.ts";
 import type { Address, Clock, Disk, DiskError, Logger, Random } from "../../core/world.ts";
@@ -37,15 +39,15 @@ const ASK_INTERVAL_MS = 1000;
 const FOLDER = "damaged";
 const CONTENTS = ["log", "state"] as const;
 const REMEMBERED_MS: Millis = 7 * 24 * 3600 * 1000;
-/** From so many on, within that time, it is no accident. */
+/** This many repairs within that time indicate a persistent fault. */
 const MANY = 3;
-/** Times that the last healing took. */
+/** The pause before the next repair, as a multiple of the last one's duration. */
 const REST = 3;
 
 const recent = ({ healings = [] }: Identity, now: Millis): readonly HealingTime[] =>
   healings.filter(({ begun }) => now - begun < REMEMBERED_MS);
 
-/** That a directory is damaged again and again, in words; null while it is not. */
+/** Describes repeated damage to a directory; null if there is none. */
 export function describeRelapses(identity: Identity, now: Millis): string | null {
   const times = recent(identity, now).length;
   return times < MANY
@@ -53,7 +55,7 @@ export function describeRelapses(identity: Identity, now: Millis): string | null
     : `damaged ${times} times within a week: replace its disk, or else the machine's memory`;
 }
 
-/** Until when the others are spared. */
+/** The time until which the next repair is delayed, to limit the load on other nodes. */
 function restsUntil(identity: Identity, now: Millis): Millis {
   const healings = recent(identity, now);
   const { begun, ended } = healings.at(-1) ?? { begun: now, ended: now };
@@ -74,8 +76,8 @@ export class Healing {
   }
 
   /**
-   * Asks `others` until the cluster can do without what is here, and gives it up then: `done` with an empty directory's identity. `refused`:
-   * that will never be.
+   * Polls `others` until the cluster can do without the local data, then abandons it and calls `done` with an
+   * empty directory's identity. `refused`: that will never be possible.
    */
   begin(
     identity: Identity,
@@ -147,7 +149,10 @@ export class Healing {
     });
   }
 
-  /** Moves the contents aside that belonged to the identity before this one. To be done before anything is opened. */
+  /**
+   * Moves the contents aside that belonged to the identity before this one. To be done before anything is
+   * opened.
+   */
   setAside(identity: Identity, done: (empty: Identity) => void): void {
     const { damaged } = identity;
     if (damaged === undefined || damaged.moved) {
@@ -172,14 +177,14 @@ export class Healing {
     next(CONTENTS);
   }
 
-  /** Everything is back: the damaged contents are not needed any more. */
+  /** Removes the damaged contents once all data is restored. */
   finish(identity: Identity, done: () => void): void {
     if (this.#finishing) return;
     this.#finishing = true;
     this.#host.disk.removeFolder(FOLDER, (error) => {
       if (this.#closed) return;
       if (error !== null) {
-        // They only take room. The next start tries again.
+        // The old contents only waste space. The next start tries again.
         this.#host.logger.warn({ problem: error.message }, "could not remove the damaged files");
         return;
       }

@@ -1,4 +1,7 @@
-/** The identity file of a data directory, with what this layer adds to it: the members known when it was written. */
+/**
+ * The identity file of a data directory, with what this layer adds to it: the members known when it was
+ * written.
+ */
 import { DiskError, type Disk, type Done, type Random } from "../../core/world.ts";
 import { checkIdentity, readIdentity, writeIdentity } from "../../io/storage/identity.ts";
 import type { CatalogNode } from "../catalog/state.ts";
@@ -7,8 +10,9 @@ import { type Identity, isEstablished } from "./formation.ts";
 const PATH = "identity.json";
 
 /**
- * The directory's identity; a new one, durable when done, if it was never used. One that is damaged or lost comes back as `unreadable`,
- * with nothing but the name. Errors: another node's directory, a newer format, a failing disk.
+ * The directory's identity; a new one, durable when done, if it was never used. One that is damaged or lost
+ * comes back as `unreadable`, with nothing but the name. Errors: another node's directory, a newer format, a
+ * failing disk.
  */
 export function loadIdentity(disk: Disk, name: string, random: Random, done: Done<Identity>): void {
   const unreadable = (error: DiskError): void =>
@@ -68,7 +72,10 @@ export function loadIdentity(disk: Disk, name: string, random: Random, done: Don
   });
 }
 
-/** A file that shows that the directory was used: log and state store are made only once the node belongs to a cluster. */
+/**
+ * A file that shows that the directory was used: log and state store are made only once the node belongs to a
+ * cluster.
+ */
 function findContents(disk: Disk, done: Done<string | null>, folders = ["log", "state"]): void {
   const [folder, ...rest] = folders;
   if (folder === undefined) {
@@ -86,7 +93,7 @@ export function saveIdentity(disk: Disk, identity: Identity, done: Done): void {
   writeIdentity(disk, { ...identity }, done);
 }
 
-/** Of a directory that has never taken part in anything. */
+/** The identity of a directory that has never been used. */
 export function emptyIdentity(name: string, random: Random): Identity {
   const instance = [...random.bytes(16)].map((byte) => byte.toString(16).padStart(2, "0")).join("");
   return { name, instance, cluster: null, node: null, members: [], founding: false };

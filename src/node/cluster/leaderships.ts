@@ -1,6 +1,6 @@
 /**
- * The leaderships of this node: for each shard that it leads, whether it should go on, and to whom it is handed over otherwise. Which node
- * that is, and when, is decided in src/core/placement; here is what that needs to know, and the hand-over.
+ * Decides, for each shard that this node leads, whether to keep the leadership or transfer it. The policy is
+ * in src/core/placement; this file gathers its inputs and performs the transfer.
  */
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Clock, Logger } from "../../core/world.ts";
@@ -21,7 +21,7 @@ export interface LeadershipsHost {
   /** The node has far more to do than this one. */
   isBusy(node: NodeId): boolean;
   readonly distance: Distance;
-  /** No crowd of elections, and an event loop that keeps up: each hand-over is one more election. */
+  /** Few elections are running and the event loop keeps up. Each transfer adds an election. */
   isCalm(): boolean;
   /** There is a replica of the group here. */
   holds(group: GroupId): boolean;
@@ -36,7 +36,7 @@ interface Seat {
   decision: SeatDecision | null;
 }
 
-/** In each round: what nobody asks can wait for its turn. */
+/** Transfers to preferred nodes per round; shards without requests can wait. */
 const MOST_TO_PREFERRED = 5;
 
 const NOTHING: ReadonlyMap<NodeId, number> = new Map();
@@ -44,9 +44,11 @@ const NOTHING: ReadonlyMap<NodeId, number> = new Map();
 export class Leaderships {
   readonly #host: LeadershipsHost;
   readonly #seats = new Map<GroupId, Seat>();
-  /** One hand-over of a shard in use in each round: each takes the time of an election, in which its shard answers nobody. */
+  /**
+   * At most one transfer of an active shard per round: the shard is unavailable for the time of an election.
+   */
   #mayFollow = true;
-  /** So many more to preferred nodes in this round. */
+  /** The transfers to preferred nodes that remain in this round. */
   #toPreferred = MOST_TO_PREFERRED;
   readonly moves: Record<MoveReason, number> = { requests: 0, preferred: 0, "disk-full": 0 };
 
@@ -70,7 +72,10 @@ export class Leaderships {
     held.seat.vacate();
   }
 
-  /** Once in each round, while this node leads the group and can serve. `mayMove`: nothing else changes in the group just now. */
+  /**
+   * Once in each round, while this node leads the group and can serve. `mayMove`: nothing else changes in the
+   * group just now.
+   */
   tend(replica: OrderedReplica, preferred: NodeId | null, mayMove: boolean): void {
     const { clock, follow, rules, self, distance } = this.#host;
     const now = clock.now();
@@ -161,7 +166,7 @@ export class Leaderships {
   }
 }
 
-/** Times from now on: the clocks of other nodes say something else. */
+/** Reports relative times, because the clocks of other nodes differ. */
 function describe(
   group: GroupId,
   preferred: NodeId | null,

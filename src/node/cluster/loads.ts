@@ -1,35 +1,37 @@
 /**
- * Which nodes have far more to do than this one. A node whose event loop has been late for a while says so to the others, once a second, and
- * gets no more leaderships than it has; a node that keeps up says nothing.
+ * Tracks which nodes are much busier than this one. A node whose event loop has lagged for a while reports
+ * that once a second, and is given no further leaderships; a node that keeps up sends nothing.
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 
-/** From then on a node tells how late its event loop runs. A single pause, for the garbage or for a disk, is no overload. */
+/** The event-loop lag from which a node reports. A single GC or disk pause is not overload. */
 const LATE_MS = 100;
 const REPORTS_OF_OVERLOAD = 3;
-/** So many times later than here: where all nodes share a busy machine, none is worse than the others. */
+/**
+ * A busy node lags this many times more than this one: on a shared busy machine, none is worse than the
+ * others.
+ */
 const FAR_ABOVE = 4;
-/** Without a report for so long it is no longer late. */
+/** A node that has not reported for this long no longer counts as lagging. */
 const FORGOTTEN_MS = 2500;
 
 /**
- * What a node that is late for the first time counts for at most: it may have been stopped for a minute, or its machine suspended, and
- * keeps up again.
+ * Caps the lag of a first report: the node may have been stopped or suspended for a minute, and be fine now.
  */
 const MOST_OF_A_STALL_MS = 250;
 
 interface Heard {
   readonly at: Millis;
   readonly lag: Millis;
-  /** In a row. */
+  /** The number of consecutive reports. */
   readonly reports: number;
 }
 
 export class Loads {
   readonly #heard = new Map<NodeId, Heard>();
   readonly #lag: () => Millis;
-  /** In a row, in which this node was late. */
+  /** The number of consecutive reports in which this node lagged. */
   #reports = 0;
 
   /** `lag`: how late the event loop of this node runs. */
@@ -38,8 +40,8 @@ export class Loads {
   }
 
   /**
-   * What the others should hear from this node, once a second; null: nothing. With a full disk it calls itself late, as it should lead nothing
-   * either.
+   * The lag to report to other nodes once a second, or null. A node with a full disk reports lag too, since
+   * it should not lead either.
    */
   report(isFull = false): Millis | null {
     const lag = this.#lateness();
@@ -57,7 +59,7 @@ export class Loads {
     return heard !== null && heard.reports >= REPORTS_OF_OVERLOAD && heard.lag >= FAR_ABOVE * this.#lag();
   }
 
-  /** How much longer than usual each step of an election takes, by this node or the one that is latest as far as this one has heard. */
+  /** The extra delay of each election step: the worst lag known, of this node or another. */
   lateness(now: Millis): Millis {
     let latest = counted(this.#lateness(), this.#reports);
     for (const { at, lag, reports } of this.#heard.values())

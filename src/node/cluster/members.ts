@@ -1,6 +1,6 @@
 /**
- * Hosts SWIM: who of the cluster's members is alive, known from peer to peer. The catalog alone decides who is a member; what is
- * held here decides nothing, and is there for people and tools, whom every node can tell about all the others.
+ * Hosts SWIM, the peer-to-peer failure detector. The catalog alone defines membership; the states here are
+ * informational, so that any node can tell operators and tools about all the others.
  */
 import { unreachable } from "../../core/assert.ts";
 import { CodecError } from "../../core/bytes.ts";
@@ -72,7 +72,7 @@ export class Members {
     );
   }
 
-  /** Who belongs, from now on. Begins to probe when first called. */
+  /** Sets the member list. The first call starts probing. */
   follow(members: readonly Member[]): void {
     this.#members = members;
     this.#step({ type: "roster", roster: new Map(members.map(({ id, peer }) => [id, peer])) });
@@ -85,7 +85,10 @@ export class Members {
     this.#step({ type: "message", message });
   }
 
-  /** Tells others that this node is about to stop, and falls silent. What was to be sent is handed to `send` by then. */
+  /**
+   * Tells others that this node is about to stop, and falls silent. What was to be sent is handed to `send`
+   * by then.
+   */
   close(): void {
     this.#step({ type: "leave" });
     this.#closed = true;
@@ -127,7 +130,7 @@ export class Members {
     for (const effect of this.#swim.step(this.#host.clock.now(), input)) this.#run(effect);
   }
 
-  /** What is set in every period fires together with what else this process does now and then. */
+  /** Periodic timers are aligned with the process's other periodic work. */
   #delayOf(timer: SwimTimer, min: Millis, max: Millis): Millis {
     const { clock, random, options } = this.#host;
     switch (timer) {
@@ -145,7 +148,7 @@ export class Members {
   #run(effect: SwimEffect): void {
     switch (effect.type) {
       case "send": {
-        // Somebody who is no member asks by other means.
+        // Non-members are not contacted this way.
         if (effect.id === null) return;
         const frame = encodeMembershipFrame(encodeSwimMessage(effect.message));
         this.#counters.messages++;
@@ -207,7 +210,7 @@ export class Members {
   }
 }
 
-/** What a node says that has no membership from peer to peer. */
+/** The answer of a node without peer-to-peer membership. */
 export const noMembership = (name: string): MembershipInfo => ({
   enabled: false,
   name,

@@ -1,7 +1,8 @@
 /**
- * Whom a node takes for its peers, and where they may be: the members in its catalog, or what others told when that is newer.
- * After a restart elsewhere the addresses in there are old. Until the catalog has the new ones, those that this node was
- * started with and those that others tell are tried as well; whoever is found there still has to prove who it is.
+ * A node's peers and their candidate addresses: the members in its catalog, or a newer list learned from
+ * other nodes. The catalog's addresses are stale after nodes restart elsewhere. Until it has the new ones,
+ * the configured addresses and those reported by others are tried too; a node found there must still prove
+ * its identity.
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { Address, Peer } from "../../core/world.ts";
@@ -20,15 +21,15 @@ export interface PeerBookHost {
   onMembers(members: readonly CatalogNode[]): void;
 }
 
-/** Of what others tell about one node. */
+/** The maximum number of reported addresses kept per node. */
 const MOST_HEARD = 4;
 
 export class PeerBook {
   readonly #host: PeerBookHost;
   #peersKey = "";
-  /** What others told about the members, when it is newer than the catalog here. */
+  /** The member list learned from other nodes, if it is newer than the local catalog. */
   #heard: KnownMembers | null = null;
-  /** Where others say that members are; the latest first. */
+  /** Member addresses reported by other nodes, the latest first. */
   readonly #seen = new Map<NodeId, readonly Address[]>();
 
   constructor(host: PeerBookHost) {
@@ -59,7 +60,10 @@ export class PeerBook {
     transport.setPeers(peers);
   }
 
-  /** The system group has had no leader for a while: perhaps one leads it whom this node does not know, or not where it is. */
+  /**
+   * Called when the system group has had no known leader for a while: the leader, or its address, may be
+   * unknown here.
+   */
   askWhoIsThere(): void {
     const { identity, formation, options } = this.#host;
     const others = this.#known().filter(({ id }) => id !== identity.node);
@@ -80,7 +84,7 @@ export class PeerBook {
     });
   }
 
-  /** What this node tells those who ask: the members where they are, as far as it is connected to them. */
+  /** The member list to report to others, with the actual addresses of connected members. */
   tell(): KnownMembers {
     const { identity, options, transport } = this.#host;
     const members = this.#known().map((member) => {

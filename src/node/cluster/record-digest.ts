@@ -1,12 +1,12 @@
-/** What the replicas of an ordered shard have in common after the same entry of the log: their records, in 128 bits. */
+/** A 128-bit digest of an ordered shard's records, equal on all replicas at the same applied index. */
 import { ByteWriter } from "../../core/bytes.ts";
 import { murmur128 } from "../../core/hash64.ts";
 
 const SEED = 0x6b76_6463;
 
 /**
- * The XOR of all records' hashes, so that their order does not matter (Bellare and Micciancio 1997). The shard's meta is left out: another
- * version of Kvorum may write the same in another way.
+ * The XOR of all records' hashes, so that their order does not matter (Bellare and Micciancio 1997). The
+ * shard's meta is left out: another version of Kvorum may write the same in another way.
  */
 export class RecordDigest {
   records = 0;

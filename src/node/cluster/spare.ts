@@ -1,6 +1,7 @@
 /**
- * Whether a cluster can do without what one node has stored: every shard that it has a replica of needs enough whole ones elsewhere. Each
- * member says what it has itself (`holdingsFor`); the damaged node draws the conclusion (`obstacle`).
+ * Decides whether a cluster can do without one node's data: each of its shards needs enough intact replicas
+ * elsewhere. Each member reports what it holds (`holdingsFor`); the damaged node draws the conclusion
+ * (`obstacle`).
  */
 import { promisesOf } from "../../core/replications.ts";
 import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
@@ -14,20 +15,23 @@ import { plural } from "../../core/plural.ts";
 interface Holding {
   readonly group: GroupId;
   readonly keyspace: string;
-  /** This member has a whole replica, which counts: it votes, or holds what the others hold. */
+  /** This member has an intact replica that counts: it votes, or has caught up with the other holders. */
   readonly whole: boolean;
-  /** Of each of these sets a majority is needed, as far as this member's whole replica knows. Null: one holder is enough. */
+  /**
+   * Of each of these sets a majority is needed, as far as this member's whole replica knows. Null: one holder
+   * is enough.
+   */
   readonly voters: readonly (readonly NodeId[])[] | null;
 }
 
 export interface Holdings {
   readonly ok: true;
-  /** Who says so. */
+  /** The reporting node. */
   readonly node: NodeId;
   readonly holdings: readonly Holding[];
 }
 
-/** What the other members said when they were asked what they have. */
+/** The other members' answers about what they hold. */
 export interface HoldingsHeard {
   readonly answers: readonly Holdings[];
   /** Why the others said nothing, by their addresses. */

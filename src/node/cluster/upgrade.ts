@@ -1,12 +1,15 @@
 /**
- * Rolling upgrades. A replica that meets an unknown command in its log takes itself for damaged, so what is new in a version is
- * refused until every member has *committed* to that version:
+ * Rolling upgrades. A replica that meets an unknown command in its log takes itself for damaged, so what is
+ * new in a version is refused until every member has *committed* to that version:
  *
- * 1. A node commits once it sees that all members run the version; until then it can go back. A new directory is committed at once.
- * 2. It writes that into its identity, after which older versions refuse the directory, and only then tells the catalog.
+ * 1. A node commits once it sees that all members run the version; until then it can go back. A new directory
+ *   is committed at once.
+ * 2. It writes that into its identity, after which older versions refuse the directory, and only then tells
+ *   the catalog.
  * 3. The catalog lets nobody join who is older than all members are (`clusterVersion`).
  *
- * So the cluster's version never falls, holds for members that are down, and an outdated catalog only errs towards refusing.
+ * So the cluster's version never falls, holds for members that are down, and an outdated catalog only errs
+ * towards refusing.
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { Failure } from "../../core/reply.ts";
@@ -14,14 +17,14 @@ import { callsOf, type Operation } from "../../data/shard/batch.ts";
 import { type Catalog, type CatalogNode, committedVersion } from "../catalog/state.ts";
 import { failureReply } from "../../data/engine/failures.ts";
 
-/** What a node speaks at the moment; 0: it cannot be reached. */
+/** A node's current peer protocol version; 0 if it is unreachable. */
 type VersionOf = (node: NodeId) => number;
 
 /** The members that are not known to run `version`. */
 export const laggards = ({ nodes }: Catalog, version: number, versionOf: VersionOf): readonly CatalogNode[] =>
   nodes.filter((node) => committedVersion(node) < version && versionOf(node.id) < version);
 
-/** Something that not every version understands. */
+/** A feature, and the version that it requires. */
 interface Novelty {
   readonly version: number;
   /** The subject of a sentence. */
@@ -36,7 +39,7 @@ const ACROSS_SHARDS: Novelty = {
 };
 const WITH_MODE: Novelty = { version: 4, what: "An all-or-nothing transaction", code: "upgrade-pending" };
 
-/** What of the operation, done in so many shards, is newer than `version`. */
+/** The feature of this operation, run on that many shards, that requires more than `version`. */
 export function noveltyOf(operation: Operation, shards: number, version: number): Novelty | null {
   const spec = callsOf(operation).find((call) => call.spec.peerVersion > version)?.spec;
   if (spec !== undefined) {
@@ -60,7 +63,7 @@ export function whyNotYet(
     versionOf(id) === 0 ? `${name} is down and may run an older version` : `${name} runs an older version`,
   );
   if (reasons.length > 0) return [code, `${what} needs all nodes upgraded: ${reasons.join(", ")}.`];
-  // A matter of moments, so an error after which clients try again.
+  // This lasts only moments, so return an error that clients retry.
   const names = catalog.nodes.filter((node) => committedVersion(node) < version).map(({ name }) => name);
   return ["no-leader", `${what} has to wait for ${names.join(", ")} to complete the upgrade.`];
 }

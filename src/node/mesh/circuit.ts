@@ -1,11 +1,12 @@
 /**
- * What a connection gives, between two nodes that have none: frames arrive once and in order, or the circuit breaks and says so. Relays
- * keep no state, so the loss of one costs time and nothing else.
+ * A virtual connection between two nodes without a direct one: frames arrive once and in order, or the
+ * circuit reports that it broke. Relays keep no state, so losing one only costs time.
  *
- * Each end has a random id. A frame is sent only once the other end's id is known, and taken only by that end. So a frame that is sent
- * again never reaches a restarted node, which would not know that it has executed it. What is not acknowledged is sent again (go-back-N).
+ * Each end has a random id. A frame is sent only once the other end's id is known, and accepted only by that
+ * end, so a retransmission never reaches a restarted node, which would not know that it had executed it.
+ * Unacknowledged frames are retransmitted (go-back-N).
  *
- *   new ──the other end names this one──▶ open ──another end speaks for the peer, or no answer──▶ new, under another id
+ *   new ──the peer names this end──▶ open ──another end speaks for the peer, or no answer──▶ new (new id)
  */
 import type { Millis } from "../../core/machine.ts";
 import type { Clock, Random, TimerHandle } from "../../core/world.ts";
@@ -19,15 +20,15 @@ export interface CircuitHost {
   deliver(frame: Uint8Array): void;
   /** Frames may have been lost, in either direction. */
   onBroken(): void;
-  /** It is `silent` no longer. */
+  /** The peer is no longer `silent`. */
   onAnswer(): void;
 }
 
-/** Waits before each repetition, and the last one before giving up. */
+/** The timeout before each retransmission; the last is the one before giving up. */
 const PATIENCE_MS = [250, 500, 1000, 2000] as const;
-/** More patience for large frames, which each relay receives whole before it passes them on. */
+/** Extends the timeout for large frames, which each relay receives whole before forwarding. */
 const SLOWEST_BYTES_PER_MS = 10_000;
-/** An acknowledgement waits so long for a frame to travel with. */
+/** How long an acknowledgement waits for a frame to piggyback on. */
 const ACK_DELAY_MS = 20;
 const DETOUR_MS = 10_000;
 const MAX_UNACKNOWLEDGED_BYTES = 64 * 1024 * 1024;
@@ -74,7 +75,7 @@ export class Circuit {
   send(frame: Uint8Array): boolean {
     const isFirst = this.#unacknowledged.length === 0;
     if (!isFirst && this.#bytes + frame.length > MAX_UNACKNOWLEDGED_BYTES) return false;
-    // Only now can the way change without one frame overtaking another.
+    // Only now can the route change without reordering frames.
     if (isFirst && this.#host.clock.now() >= this.#detourUntil) this.#detour = 0;
     this.#unacknowledged.push(frame);
     this.#bytes += frame.length;

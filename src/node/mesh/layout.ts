@@ -1,4 +1,6 @@
-/** Whom a node connects to, and to whom it hands a frame for any other: a function of the catalog. */
+/**
+ * The mesh topology, derived from the catalog: a node's direct connections, and its next hop to all others.
+ */
 import type { NodeId } from "../../core/ids.ts";
 import { MESH_SINCE } from "../../core/mesh.ts";
 import { type Fingers, fingersOf, resolve } from "../../core/placement/fingers.ts";
@@ -8,11 +10,14 @@ import { type Catalog, committedVersion } from "../catalog/state.ts";
 export class Layout {
   /** All nodes with `mesh: subset`. */
   readonly members: ReadonlySet<NodeId>;
-  /** The voters of the system group. Any of them may lead it and send the catalog to all, so they are connected to all. */
+  /**
+   * The voters of the system group. Any of them may lead it and send the catalog to all, so they are
+   * connected to all.
+   */
   readonly hubs: readonly NodeId[];
   readonly isHub: boolean;
   readonly isMember: boolean;
-  /** Those with a replica of a shard that this node has too. */
+  /** The nodes that share a shard with this one. */
   readonly partners = new Set<NodeId>();
   readonly #positions = new Map<NodeId, number>();
   readonly #fingers: Fingers | null = null;

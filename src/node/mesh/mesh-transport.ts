@@ -1,8 +1,10 @@
 /**
- * A transport that reaches every node while it is connected to few (docs/MESH.md). The rest of the node cannot tell, so requests keep their
- * guarantees. Between nodes that do not both have `mesh: subset` it adds nothing.
+ * A transport that reaches every node while it is connected to few (docs/MESH.md). The rest of the node
+ * cannot tell, so requests keep their guarantees. Between nodes that do not both have `mesh: subset` it adds
+ * nothing.
  *
- * A connection stands while either side needs it: the other one dials back. So nodes need not agree on the catalog.
+ * A connection stands while either side needs it: the other one dials back. So nodes need not agree on the
+ * catalog.
  */
 import { CodecError } from "../../core/bytes.ts";
 import { type NodeId, nodeId } from "../../core/ids.ts";
@@ -27,9 +29,9 @@ import { Witnesses } from "./witnesses.ts";
 type MeshWorld = Pick<World, "clock" | "random" | "log" | "network">;
 
 const TICK_MS = 1000;
-/** A hub tells of all connections that change within this time at once. */
+/** A hub batches the connection changes within this time into one report. */
 const TESTIFY_AFTER_MS = 10;
-/** And again now and then, as a full queue drops frames. */
+/** The report is also repeated periodically, since a full queue drops frames. */
 const TICKS_PER_TESTIMONY = 5;
 /** Far above log2 of any cluster; ends a loop between nodes whose catalogs differ. */
 const MAX_RELAYS = 32;
@@ -46,9 +48,12 @@ export class MeshTransport implements Transport {
   #layout = new Layout(EMPTY_CATALOG, NOBODY);
   #peers: ReadonlyMap<NodeId, Peer> = new Map();
   readonly #linked = new Set<NodeId>();
-  /** As the handlers were last told. */
+  /** The peers last reported to the handlers as up. */
   readonly #up = new Set<NodeId>();
-  /** Partners whose connection broke. They are down whatever hubs say: elections must not wait for hearsay. */
+  /**
+   * Partners whose connection broke. They count as down whatever hubs report, so that elections need not
+   * wait.
+   */
   readonly #lost = new Set<NodeId>();
   readonly #circuits = new Map<NodeId, Circuit>();
   readonly #witnesses = new Witnesses();
@@ -145,7 +150,8 @@ export class MeshTransport implements Transport {
   send(to: NodeId, frame: Bytes): boolean {
     if (!this.#layout.isMember || !this.#layout.members.has(to)) return this.#links.send(to, frame);
     if (!this.isUp(to)) return false;
-    // Also to neighbours: connections come and go with the catalog, and requests must keep their order meanwhile.
+    // Also to neighbours: connections come and go with the catalog, and requests must keep their order
+    // meanwhile.
     if (!toleratesLoss(frame instanceof Pieces ? frame.parts[0]! : frame))
       return this.#circuitTo(to).send(joined(frame));
     if (this.#linked.has(to)) return this.#links.send(to, frame);
@@ -250,7 +256,7 @@ export class MeshTransport implements Transport {
     return circuit;
   }
 
-  // Who is up
+  // Peer liveness
 
   #onLinkUp(peer: NodeId): void {
     this.#linked.add(peer);

@@ -1,4 +1,4 @@
-/** What the nodes of a subset mesh send each other: one kind of the frames between nodes. */
+/** The packets of a subset mesh, carried as one kind of peer frame. */
 import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
 import { type NodeId, nodeId } from "../../core/ids.ts";
 import { MESH_FRAME } from "../requests/frames.ts";
@@ -26,10 +26,10 @@ export interface Routed {
   readonly frame: Uint8Array;
 }
 
-/** What a voter of the system group, which is connected to all, knows of them. */
+/** A liveness report from a hub: a voter of the system group, which is connected to all nodes. */
 export interface Testimony {
   readonly type: "testimony";
-  /** The lowest that those speak who are up. */
+  /** The lowest peer protocol version among the nodes that are up. */
   readonly version: number;
   readonly down: readonly NodeId[];
 }

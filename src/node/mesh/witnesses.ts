@@ -1,13 +1,13 @@
-/** What hubs say of the nodes that this one has no connection to. A node is down if no hub reaches it. */
+/** Combines the hubs' reports on nodes without a direct connection. A node is down if no hub reaches it. */
 import type { NodeId } from "../../core/ids.ts";
 import { MESH_SINCE } from "../../core/mesh.ts";
 import type { Testimony } from "./packet.ts";
 
 export class Witnesses {
-  /** What all nodes on the ring speak at least. */
+  /** The minimum peer protocol version of the nodes on the ring. */
   version = MESH_SINCE;
   readonly #heard = new Map<NodeId, Testimony>();
-  /** Null: no hub has spoken yet. */
+  /** Null until a hub has reported. */
   #down: ReadonlySet<NodeId> | null = null;
 
   vouchFor(node: NodeId): boolean {
@@ -22,7 +22,9 @@ export class Witnesses {
     this.#heard.delete(hub);
   }
 
-  /** Goes by these hubs from now on; without a word from any, the last verdict stands. True: the verdict has changed. */
+  /**
+   * Uses these hubs' reports from now on; without any, the last verdict stands. Returns whether it changed.
+   */
   weigh(hubs: readonly NodeId[]): boolean {
     const heard = hubs.flatMap((hub) => this.#heard.get(hub) ?? []);
     if (heard.length === 0) return false;

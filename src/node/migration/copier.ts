@@ -1,4 +1,7 @@
-/** Keeps a shard's shadow up to date from the replica on the same node: all keys once, and again those that its history names (SPEC.md). */
+/**
+ * Keeps a shard's shadow up to date from the replica on the same node: all keys once, and again those that
+ * its history names (SPEC.md).
+ */
 import { binaryBytes } from "../../core/bytes.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { Clock } from "../../core/world.ts";

@@ -1,4 +1,7 @@
-/** Makes keys of a merging shard equal to those of an ordered one, by ordinary commands. A key that changes meanwhile has to be copied again. */
+/**
+ * Makes keys of a merging shard equal to those of an ordered one, by ordinary commands. A key that changes
+ * meanwhile has to be copied again.
+ */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { doubleText } from "../../core/double-text.ts";
 import { Double, Failure, type Reply } from "../../core/reply.ts";
@@ -14,7 +17,7 @@ export interface Question {
   readonly call: CommandCall;
 }
 
-/** Yields what it asks at one time, and is resumed with the replies. */
+/** Yields a batch of commands, and is resumed with their replies. */
 export type Job<T = void> = Generator<readonly Question[], T, readonly Reply[]>;
 
 type Words = readonly (Uint8Array | string | number)[];
@@ -47,7 +50,7 @@ const COLLECTIONS: Readonly<Record<string, Commands>> = {
   zset: { scan: ".zscan", find: "zmscore", add: "zadd", remove: "zrem" },
 };
 
-/** Says why, as the predicate of a sentence about the key. */
+/** The message completes a sentence whose subject is the key. */
 class Unmergeable extends Error {}
 
 function* ask<T extends Reply>(side: Side, name: string, ...words: Words): Job<T> {
@@ -142,7 +145,10 @@ function* replace(name: "del" | "set", key: Uint8Array, ...words: Words): Job<un
   }
 }
 
-/** Goes through the elements of one side: removes what only the target has, or writes what differs at the source. */
+/**
+ * Goes through the elements of one side: removes what only the target has, or writes what differs at the
+ * source.
+ */
 function* reconcile(side: Side, key: Uint8Array, type: string): Job {
   const { scan, find, add, remove } = COLLECTIONS[type]!;
   const width = type === "set" ? 1 : 2;

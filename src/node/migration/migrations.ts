@@ -1,4 +1,7 @@
-/** A node's part in the migrations that its catalog shows (SPEC.md). It keeps nothing durable, and costs nothing while there is none. */
+/**
+ * A node's part in the migrations that its catalog shows (SPEC.md). It keeps nothing durable, and costs
+ * nothing while there is none.
+ */
 import type { GroupId } from "../../core/ids.ts";
 import { isUnderWay } from "../../core/migration.ts";
 import type { TimerHandle } from "../../core/world.ts";
@@ -6,10 +9,13 @@ import type { RoutingTable } from "../requests/routing-table.ts";
 import { type MigrationHost, Participant } from "./participant.ts";
 
 const TICK_MS = 50;
-/** Nobody tells when a shadow is complete. */
+/** Polled, because no event signals that a shadow is complete. */
 const SEALING_TICK_MS = 4;
 
-/** Whether a replica of that era may go past the seal of that step. An outdated catalog only errs towards waiting. */
+/**
+ * Whether a replica of that protocol generation may pass the seal of that step. An outdated catalog only errs
+ * towards waiting.
+ */
 export function isSealLifted(table: RoutingTable, group: GroupId, era: number, step: number): boolean {
   const isOver = (table.keyspaceOfGroup(group)?.migration?.step ?? 0) > step;
   return isOver && (table.group(group)?.era?.number ?? 0) === era;

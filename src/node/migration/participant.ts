@@ -20,7 +20,7 @@ export interface MigrationHost extends ShadowsHost {
 
 /** How long the keyspace may stand still before an attempt is given up. */
 const patienceOf = (attempt: number, shards: number): Millis => 500 * attempt + 5 * shards;
-/** It serves for so long between attempts, times the number of those that failed. */
+/** The keyspace serves for this long between attempts, times the number of failed attempts. */
 const BACKOFF_MS = 1000;
 /** A pause that has not ended by then is an outage, and not reported. */
 const MEASURE_MS = 10_000;
@@ -33,7 +33,7 @@ export class Participant {
   #progress = { at: -Infinity, keys: 0 };
   #step = 0;
   #since: Millis = 0;
-  /** What is reported in this step, or about to be. */
+  /** The findings that were, or are about to be, reported in this step. */
   #told = new Set<Finding["is"]>();
   /** The seals that were proposed here: when first, and in which term last. */
   readonly #seals = new Map<GroupId, { readonly at: Millis; readonly term: number }>();
@@ -77,7 +77,7 @@ export class Participant {
     return this.#host.clock.now() - this.#since;
   }
 
-  /** Undefined also while it is of an earlier era. */
+  /** Also undefined while the replica is of an earlier protocol generation. */
   #replicaOf({ id, era }: CatalogGroup): OrderedReplica | undefined {
     const replica = this.#host.replica(id);
     return replica?.kind === "ordered" && replica.era === (era?.number ?? 0) ? replica : undefined;
@@ -87,7 +87,7 @@ export class Participant {
     if (isMerging(to.replication) && !this.#copy(own, null)) return;
     if (this.#elapsed < BACKOFF_MS * (attempt - 1) || !holdersOf(all).every(this.#host.isUp)) return;
     if (this.#told.has("ready") || !own.every((group) => this.#isFit(group))) return;
-    // A follower that asks is not spared, and so gets the seal at once.
+    // A follower that sends requests is not deferred, and so gets the seal at once.
     for (const group of own)
       if (group.view === undefined) this.#replicaOf(group)!.askLeadership(() => undefined);
     // Flushed now, so that little is left to flush within the pause.
@@ -180,7 +180,9 @@ export class Participant {
     return replica !== undefined && (replica.isLeader ? replica.isReady : !replica.isWaiting);
   }
 
-  /** Once these groups are flushed. After a failure a later look finds the same, and reports it again. */
+  /**
+   * Reports once these groups are flushed. After a failure, a later pass finds the same and reports it again.
+   */
   #report(finding: Finding, flushed: readonly CatalogGroup[]): void {
     const host = this.#host;
     const told = this.#told;

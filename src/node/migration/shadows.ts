@@ -1,4 +1,7 @@
-/** A node's replicas of a keyspace's shadow (SPEC.md). The first holder of each shard copies; the others wait until they have what it has. */
+/**
+ * A node's replicas of a keyspace's shadow (SPEC.md). The first holder of each shard copies; the others wait
+ * until they have what it has.
+ */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Replica } from "../replication/replica.ts";
@@ -16,7 +19,7 @@ export interface ShadowsHost extends CopierHost {
   replica(group: GroupId): Replica | undefined;
 }
 
-/** Of one node. Each adds a page of keys to a turn of the event loop, for which clients wait. */
+/** The limit per node: each scan adds a page of keys to an event-loop turn, which delays clients. */
 const MOST_SCANNING = 2;
 
 const rootOf = ({ state }: MergingReplica): string =>
@@ -60,7 +63,7 @@ export class Shadows {
       copier.tend();
       if (copier.isScanning) scanning++;
       if (copier.problem !== null) return { is: "impossible", reason: copier.problem };
-      // The others go by what it has reported, and would seal.
+      // The other holders rely on the copier's report, and would seal.
       if (copier.isScanning && (seal !== null || group.copied !== undefined))
         return { is: "stuck", reason: "a copy had to begin again" };
       if (target.state.busy) continue;

@@ -1,4 +1,4 @@
-/** How the work on a hand-over asks shards: many questions at once, repeated where that is safe. */
+/** Sends a hand-over's commands to shards: many at once, with retries where those are safe. */
 import { binaryBytes } from "../../core/bytes.ts";
 import { ERRORS, type ErrorCode, mayPass } from "../../core/errors.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
@@ -39,7 +39,7 @@ export interface Asking {
   readonly limit?: Millis;
   /** Writes that nothing fences: one with an unknown outcome may still take effect, and ends the attempt. */
   readonly unfenced?: boolean;
-  /** A refusal that will not pass is an answer like any other. */
+  /** A permanent refusal is returned like any other answer. */
   readonly refusable?: boolean;
   readonly options?: CallOptions;
 }

@@ -1,4 +1,7 @@
-/** Asks the catalog to create or drop a keyspace, or to take keys over, and waits for the end of the hand-over. */
+/**
+ * Asks the catalog to create or drop a keyspace, or to take keys over, and waits for the end of the
+ * hand-over.
+ */
 import type { Clock } from "../../core/world.ts";
 import type { CatalogResult } from "../catalog/commands.ts";
 import { handoverInTheWay, handoverOf, type HandoverRequest } from "../catalog/handovers.ts";
@@ -15,9 +18,11 @@ export interface AwaitingHost {
 
 const FIRST_POLL_MS = 1;
 const LAST_POLL_MS = 50;
-/** A node that waits so long checks that it still hears of the catalog. */
+/** After waiting this long, a node checks that it still receives catalog updates. */
 const CHECK_MS = 5000;
-/** The outcome is known while the shards of `default` are told: one that is down delays the answer no longer. */
+/**
+ * The outcome is known while the shards of `default` are told: one that is down delays the answer no longer.
+ */
 const SETTLE_MS = 1000;
 
 const LOST_TRACK: CatalogResult = {
@@ -26,7 +31,7 @@ const LOST_TRACK: CatalogResult = {
   message: "This node has lost track of the change, which goes on without it (kvorum keyspace list).",
 };
 
-/** One that meets another hand-over of the same prefix waits for that, and is then decided. */
+/** A request that meets another hand-over of the same prefix waits for it to end, and is decided then. */
 export function requestHandover(
   host: AwaitingHost,
   request: HandoverRequest,

@@ -51,7 +51,7 @@ export function findHidden(
   scan(0, null);
 }
 
-/** Of the node's keyspaces, leaving out those that are taking their keys over. */
+/** Finds the hidden keys of the node's keyspaces, except those that are taking their keys over. */
 export function hiddenKeysAt(
   node: Pick<KvorumNode, "executeOn" | "keyspaces" | "backup">,
   options: CallOptions,

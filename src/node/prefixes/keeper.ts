@@ -11,14 +11,14 @@ export interface HandoverKeeperHost extends HandoverHost, Omit<ErrandHost, "chan
   decides(): boolean;
 }
 
-/** Requests wait for one that is shorter, and do not fail. */
+/** During a shorter hand-over, requests wait instead of failing. */
 const LASTING_MS = 1000;
 
 export class HandoverKeeper {
   readonly #host: HandoverKeeperHost;
   /** By their ids. */
   readonly #busy = new Set<number>();
-  /** Of those that this node works on: how many keys it has been through. */
+  /** The number of keys processed, for each hand-over that this node works on. */
   readonly #keys = new Map<number, number>();
   /** When this node learned of each open one, also if it does not lead. */
   #knownSince: ReadonlyMap<number, Millis> = new Map();

@@ -1,4 +1,7 @@
-/** What the keeper does in each phase of a hand-over (src/data/shard/prefixes/SPEC.md). Safe beside another keeper. */
+/**
+ * What the keeper does in each phase of a hand-over (src/data/shard/prefixes/SPEC.md). Safe beside another
+ * keeper.
+ */
 import type { GroupId } from "../../core/ids.ts";
 import { isExternal, promisesOf } from "../../core/replications.ts";
 import { indexOf } from "../../core/seen.ts";
@@ -31,7 +34,7 @@ const MAX_EXAMPLES = 3;
 /** The catalog is at another step, or did not confirm this one. */
 class Superseded extends Error {}
 
-/** What the shards of `default` say of a prefix, taken together. */
+/** The combined state of a prefix across the shards of `default`. */
 interface Found {
   readonly hasRecords: boolean;
   readonly hasRemoved: boolean;
@@ -40,7 +43,7 @@ interface Found {
   readonly rememberedUntil: number;
 }
 
-/** How many of some keys there are, with a sentence on the first. */
+/** A count of keys, with a sentence about the first. */
 class Tally {
   count = 0;
   readonly #examples: string[] = [];
@@ -57,7 +60,7 @@ class Tally {
 
 export const keysText = (count: number): string => plural(count, "key");
 
-/** Ends after one phase or several, or early: whoever calls it looks at the catalog again. */
+/** Runs one or more phases, or ends early; the caller then rereads the catalog. */
 export function* advance(host: HandoverHost, name: string, onKeys: (keys: number) => void): Errand {
   // Only now, a turn after the keeper has looked: a former keeper's step may have been applied since.
   const handover = handoverOf(host.table().catalog, name);
@@ -137,7 +140,7 @@ class Run {
     yield* this.#enter({ to: "attempt" });
   }
 
-  /** Tells all shards of `default` what the catalog says of all prefixes. */
+  /** Sends the catalog's prefix states to all shards of `default`. */
   *#assign(): Errand<readonly Standing[]> {
     const { catalog } = this.#host.table();
     if (handoverOf(catalog, this.#name)?.step !== this.#handover.step) throw new Superseded();
@@ -146,7 +149,7 @@ class Run {
     return (yield* askAll<Standing>(this.#host, questions)).map(({ reply }) => reply);
   }
 
-  /** The same, until the keys with this prefix stand still. */
+  /** Repeats the assignment until the keys with this prefix no longer change. */
   *#stopWrites(): Errand<Found> {
     const deadline = this.#host.clock.now() + STALL_LIMIT_MS;
     for (; this.#host.clock.now() < deadline; yield* rest(HELD_POLL_MS)) {

@@ -1,6 +1,6 @@
 /**
- * Requests whose prefix changes its keyspace (src/data/shard/prefixes/SPEC.md). A shard refuses keys that are no longer its
- * own; the request then waits here for a catalog that says where they are.
+ * Requests whose prefix changes its keyspace (src/data/shard/prefixes/SPEC.md). A shard refuses keys that are
+ * no longer its own; the request then waits here for a catalog that says where they are.
  */
 import { binaryBytes } from "../../core/bytes.ts";
 import type { GroupId } from "../../core/ids.ts";
@@ -45,7 +45,7 @@ interface Routed {
   readonly isWrite: boolean;
   readonly options: CallOptions;
   readonly done: ReplyCallback;
-  /** By which its caller has checked it. */
+  /** The routing table against which the caller checked the request. */
   readonly table: RoutingTable;
   readonly sequence: number;
   readonly deadline: Millis;
@@ -65,7 +65,7 @@ interface Flight {
 
 /** A newer catalog ends the wait sooner. */
 const RETRY_MS = 25;
-/** So long writes to a new keyspace wait for earlier ones, which `default` has yet to refuse. */
+/** How long writes to a new keyspace wait for earlier ones that `default` has yet to refuse. */
 const EARLIER_WRITES_MS = 250;
 
 const HANDING_OVER = failureReply(
@@ -90,7 +90,7 @@ export class PrefixRouting {
   #waiting = 0;
   #sequence = 0;
   #hasTimer = false;
-  /** What follows is derived from it. */
+  /** The fields below are derived from this table. */
   #table: RoutingTable;
   /** Prefixes without a keyspace, which `default` refuses or is about to. */
   #closed: ReadonlySet<string> = new Set();
@@ -253,7 +253,7 @@ export class PrefixRouting {
     else routed.done(refusal, null);
   }
 
-  /** What the caller has settled by the table of then may not hold by the present one. */
+  /** The caller's checks against the old routing table may not hold under the current one. */
   #whyNotAgain({ work, options, table: then }: Routed): Failure | null {
     const table = this.#table;
     // A node that repairs itself begins with an empty catalog, and refuses requests until that is current.
@@ -324,7 +324,10 @@ export class PrefixRouting {
   }
 }
 
-/** Endpoints check roles by keyspace, so a request may follow its key only if that check holds for the new one too. */
+/**
+ * Endpoints check roles by keyspace, so a request may follow its key only if that check holds for the new one
+ * too.
+ */
 function keepRights(users: readonly CatalogUser[], keyspace: string): boolean {
   return users.every(({ grants }) => {
     const rankIn = (name: string): number =>

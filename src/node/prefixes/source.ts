@@ -49,8 +49,8 @@ export function* eachPage(
 }
 
 /**
- * The keys of a page in the pieces of a backup, in batches of about a megabyte. A batch has at most one piece of a
- * key, so that it can be sent twice. A collection that expires meanwhile gets no last piece.
+ * The keys of a page in the pieces of a backup, in batches of about a megabyte. A batch has at most one piece
+ * of a key, so that it can be sent twice. A collection that expires meanwhile gets no last piece.
  */
 export function* eachBatch(
   host: HandoverHost,

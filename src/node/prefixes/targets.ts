@@ -28,7 +28,7 @@ import {
 import { eachBatch, type Page } from "./source.ts";
 import { yielding } from "./yielding.ts";
 
-/** What became of the keys of a page. Those that have expired meanwhile are in none of these. */
+/** The outcome for the keys of a page. Keys that expired meanwhile are in none of the fields. */
 export interface Stored {
   readonly taken: string[];
   /** The keyspace has a key of this name, and keeps it. */
@@ -48,7 +48,7 @@ export interface Destination {
 }
 
 const MERGING_TYPES: readonly string[] = ["string", "hash", "set", "zset"];
-/** Where each key takes requests of its own. */
+/** The batch size where each key needs its own requests. */
 const KEYS_AT_A_TIME = 250;
 const SPREAD_POLL_MS = 20;
 
@@ -65,7 +65,7 @@ export function whyUnfit(
 }
 
 export class Target {
-  /** Those that were sent a collection in several pieces, which may have stayed incomplete. */
+  /** The groups that were sent a collection in several pieces, which may have stayed incomplete. */
   readonly staged = new Set<GroupId>();
   readonly #host: HandoverHost;
   readonly #to: Destination;
@@ -99,7 +99,9 @@ export class Target {
     return stored;
   }
 
-  /** A replica that merges acknowledges alone: waits until a majority, and all that are up, have the copies. */
+  /**
+   * A replica that merges acknowledges alone: waits until a majority, and all that are up, have the copies.
+   */
   *secure(): Errand {
     const host = this.#host;
     for (const [group, context] of this.#written) {
@@ -191,7 +193,7 @@ export class Target {
       keys = keys.filter((_, i) => found[i]!.reply === 0);
     }
     const { keyspace, isNew } = this.#to;
-    /** Those that a client has written since. */
+    /** The keys that a client has written since. */
     const overtaken = new Set<string>();
     const job = copyKeys(keys.map((key) => binaryBytes(key)));
     let step = job.next();
@@ -216,7 +218,8 @@ export class Target {
         const asked = step.value[i]!;
         if (call.spec.name === ".restore" && Array.isArray(reply) && reply[0] === FATE.kept)
           overtaken.add(binaryString(asked.call.args[0]!));
-        // `copyKeys` would take it for a key that has changed, and leave half of it out. STRLEN only guesses sizes.
+        // `copyKeys` would take it for a key that has changed, and leave half of it out. STRLEN only guesses
+        // sizes.
         if (asked.side === "source" && reply instanceof Failure && asked.call.spec.name !== "strlen")
           throw new Stalled("contradiction", `${titleOf(host, group)}: ${reply.message}`);
       }

@@ -1,6 +1,6 @@
 /**
- * Writes of hidden keys into a merging keyspace that clients use. No replica knows all writes there, so a copy must
- * remove nothing, and lose against every write that it has not seen.
+ * Writes of hidden keys into a merging keyspace that clients use. No replica knows all writes there, so a
+ * copy must remove nothing, and lose against every write that it has not seen.
  */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { replicaId } from "../../core/ids.ts";

@@ -1,4 +1,7 @@
-/** Measures the ranges of one keyspace, and asks the catalog for the splits, merges and moves that `core/placement/ranges.ts` decides on. */
+/**
+ * Measures the ranges of one keyspace, and asks the catalog for the splits, merges and moves that
+ * `core/placement/ranges.ts` decides on.
+ */
 import type { Millis } from "../../core/machine.ts";
 import type { Clock } from "../../core/world.ts";
 import { type KeyRange, type RangeFigures, spanOfRange } from "../../core/placement/layout.ts";
@@ -17,10 +20,16 @@ import { LOAD_WINDOW_MS, RecentTraffic, type TrafficReport } from "./traffic.ts"
 const MERGE_SHARE = 0.25;
 /** A new range is not merged for so long: its load may only pause. */
 const MERGE_AFTER_MS = 60_000;
-/** Ranges that cannot have outgrown their limit are measured for at most a fiftieth of the time, and one a second. */
+/**
+ * Ranges that cannot have outgrown their limit are measured for at most a fiftieth of the time, and one a
+ * second.
+ */
 const REST_FACTOR = 50;
 const SHORTEST_REST_MS = 1000;
-/** Without writes, a range is measured this often: its keys may expire, or a report of writes may have been lost. */
+/**
+ * Without writes, a range is measured this often: its keys may expire, or a report of writes may have been
+ * lost.
+ */
 const EXPIRING_MS = 60_000;
 const UNWRITTEN_MS = 3_600_000;
 /** The catalog hears of a load that has changed by this share. */
@@ -41,7 +50,7 @@ export class Balancer {
   #known: readonly Known[] = [];
   #restUntil: Millis = 0;
   #toldAt: Millis = -Infinity;
-  /** What was asked for lately, and when: a move that is given up would be wanted again at once. */
+  /** Recent requests and their times: an abandoned move would otherwise be requested again at once. */
   readonly #asked = new Map<string, Millis>();
 
   constructor(clock: Clock) {

@@ -1,4 +1,7 @@
-/** Background work of many round trips, written as a generator: there are no promises below the server. */
+/**
+ * Background tasks of many round trips, written as generators because the layers below the server use no
+ * promises.
+ */
 import { binaryBytes } from "../../core/bytes.ts";
 import type { GroupId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
@@ -18,7 +21,7 @@ export interface ErrandHost {
   change(command: RangeCommand, done: (result: CatalogResult) => void): void;
 }
 
-/** Yields what it waits for. */
+/** A background task, which yields the operations that it waits for. */
 export type Errand<T = void> = Generator<(host: ErrandHost, resume: () => void) => void, T, void>;
 
 type Word = Uint8Array | string | number;
@@ -26,7 +29,7 @@ type Word = Uint8Array | string | number;
 const FIRST_RETRY_MS = 5;
 const LAST_RETRY_MS = 250;
 
-/** It is dropped wherever it stands once it is not wanted any more. `ended` is called in either case. */
+/** Runs a task, abandoning it at any point once it is no longer wanted. `ended` is called in either case. */
 export function runErrand(
   host: ErrandHost,
   errand: Errand,
@@ -56,7 +59,7 @@ export function* rest(time: Millis): Errand {
   yield ({ clock }, resume) => void clock.setTimer(time, resume);
 }
 
-/** After a failure it only rests: the next errand follows from the layout as it is then. */
+/** After a failure this only pauses: the next task is derived from the layout at that time. */
 export function* change(command: RangeCommand): Errand {
   const { ok } = yield* awaited<CatalogResult>((host, done) => host.change(command, done));
   if (!ok) yield* rest(LAST_RETRY_MS);

@@ -1,4 +1,7 @@
-/** The background work for keyspaces that are placed by range. Every node reports its traffic; the leader of the system group does the rest. */
+/**
+ * The background work for keyspaces that are placed by range. Every node reports its traffic; the leader of
+ * the system group does the rest.
+ */
 import type { GroupId } from "../../core/ids.ts";
 import type { Layout } from "../../core/placement/layout.ts";
 import { isRanged, type RangedKeyspace } from "../catalog/ranges.ts";
@@ -13,7 +16,7 @@ export interface KeeperHost extends ErrandHost {
   /** This node leads the system group. */
   decides(): boolean;
   isStopped(): boolean;
-  /** Brings what was sampled here to the node that decides. */
+  /** Sends the local traffic samples to the deciding node. */
   reportTraffic(): void;
 }
 

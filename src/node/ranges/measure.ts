@@ -1,4 +1,7 @@
-/** How large keys and ranges are. Shards keep no such figures, as every write would pay for them: headers are read, and collections sampled. */
+/**
+ * Estimates the sizes of keys and ranges by reading headers and sampling collections. Shards keep no such
+ * figures, since every write would pay for them.
+ */
 import { binaryString } from "../../core/bytes.ts";
 import type { GroupId } from "../../core/ids.ts";
 import type { Sizes } from "../../data/shard/ranges/scans.ts";
@@ -6,7 +9,10 @@ import { type Span, unitOf } from "../../core/placement/spans.ts";
 import { type Errand, insist, rest } from "./errand.ts";
 
 const PAGE_KEYS = 1000;
-/** Of a page: those with most records. The others are taken to be like the last of these. */
+/**
+ * The collections sampled per page: those with most records. The rest are assumed to be like the last of
+ * these.
+ */
 const SAMPLED_COLLECTIONS = 4;
 /** Between two pages, during each of which the shard applies nothing. */
 const PAGE_REST_MS = 10;
@@ -23,7 +29,7 @@ interface SizedKey {
 }
 
 interface SizedPage {
-  /** Downwards. */
+  /** In descending order. */
   readonly keys: readonly SizedKey[];
   readonly more: boolean;
   readonly expires: boolean;

@@ -1,4 +1,7 @@
-/** One step of a keyspace's layout: a slice of a move, or a flush (src/data/shard/ranges/SPEC.md). Safe at any time, also beside another mover. */
+/**
+ * One step of a keyspace's layout: a slice of a move, or a flush (src/data/shard/ranges/SPEC.md). Safe at any
+ * time, also beside another mover.
+ */
 import { binaryString } from "../../core/bytes.ts";
 import type { GroupId } from "../../core/ids.ts";
 import { Failure } from "../../core/reply.ts";
@@ -26,7 +29,7 @@ interface Passage {
   readonly bytes: number;
 }
 
-/** Ends early if something fails or another mover is ahead: whoever calls it looks at the layout again. */
+/** Ends early on a failure or if another mover is ahead; the caller then rereads the layout. */
 export function* takeStep({ name, groups, limits, layout }: RangedKeyspace): Errand {
   const { step, move, flushes } = layout;
   const present = { name, group: groups[0]!, step };
@@ -80,7 +83,9 @@ function* lastSlice({ source, bytes }: Passage, span: Span): Errand<Span> {
   return { from: unitOf(keys.at(beyond < 0 ? -1 : beyond - 1)!.key), to: span.to };
 }
 
-/** Afterwards the target has all of it: an export is refused only after another mover has copied everything. */
+/**
+ * Afterwards the target has all of it: an export is refused only after another mover has copied everything.
+ */
 function* copy({ step, source, target, bytes }: Passage, slice: Span): Errand {
   const store = (...parcels: Args): Errand<unknown> =>
     insist(target, ".range-import", step, slice.from, slice.to, ...parcels);

@@ -1,6 +1,6 @@
 /**
- * Requests with keys that may move (src/data/shard/ranges/SPEC.md). A shard refuses what it does not own; then the request waits here for a newer
- * layout, so that no client ever has to know where a key is.
+ * Requests with keys that may move (src/data/shard/ranges/SPEC.md). A shard refuses what it does not own;
+ * then the request waits here for a newer layout, so that no client ever has to know where a key is.
  */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { mayPass } from "../../core/errors.ts";
@@ -84,7 +84,7 @@ export class RangeRouting {
       const table = host.table();
       const parts = keys.length > 1 ? splitByShard(table, call) : null;
       if (parts !== null && !(parts instanceof Failure) && parts.length > 1) {
-        // Each part by itself: one that is done must not be repeated with one that is refused.
+        // Retry each part separately: a completed part must not be repeated along with a refused one.
         const ask = (part: Part, next: (reply: Reply) => void): void =>
           this.#execute(part.call, options, next);
         onEach(parts, ask, (replies) => answered(mergeReplies(call, parts, replies), null));
@@ -116,7 +116,8 @@ export class RangeRouting {
       let decider =
         named !== undefined && (isRight || envelope !== undefined) ? named : deciderOf(table, calls, groups);
       if (envelope?.kind === "idempotency") decider = homeOf(table, decider, keys);
-      // A position in another shard's log is of no use to a typed client. None at all tells it that its layout is old.
+      // A position in another shard's log is of no use to a typed client. None at all tells it that its
+      // layout is old.
       host.transaction(calls, watched, { ...options, decider }, (reply, seen) =>
         answered(reply, !isRight ? null : decider === named ? seen : 0),
       );
@@ -194,7 +195,7 @@ export class RangeRouting {
     this.#setTimer();
   }
 
-  /** Until the layout may be another one. */
+  /** Parks a request until the layout may have changed. */
   park(again: () => void): void {
     this.#parked.push(again);
     this.#setTimer();
@@ -230,7 +231,10 @@ export class RangeRouting {
   }
 }
 
-/** The same for every copy of a request, wherever its keys are by then: the groups of a keyspace have adjacent numbers, so it is always the same keyspace that decides. */
+/**
+ * The same for every copy of a request, wherever its keys are by then: the groups of a keyspace have adjacent
+ * numbers, so it is always the same keyspace that decides.
+ */
 function homeOf(table: RoutingTable, decider: GroupId, keys: readonly Uint8Array[]): GroupId {
   const keyspace = table.keyspaceOfGroup(decider);
   if (!isRanged(keyspace)) return decider;

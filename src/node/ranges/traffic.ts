@@ -1,4 +1,4 @@
-/** What clients ask of a keyspace: each node samples it, and the balancer adds up the samples of all. */
+/** Request traffic per keyspace: each node samples it, and the balancer adds up all samples. */
 import type { Millis } from "../../core/machine.ts";
 import { rangeOf } from "../../core/placement/ranges.ts";
 import { includes, type Span, unitOf } from "../../core/placement/spans.ts";
@@ -40,7 +40,7 @@ export class TrafficSampler {
     tally.written.set(from, (tally.written.get(from) ?? 0) + writtenBytes);
   }
 
-  /** Since the last time. */
+  /** Returns the samples since the last call. */
   take(): TrafficReport[] {
     const reports = [...this.#tallies].map(([keyspace, tally]) => ({
       keyspace,
@@ -81,7 +81,10 @@ export class RecentTraffic {
     return counts.map((count) => Math.round((count * 1000) / LOAD_WINDOW_MS));
   }
 
-  /** The key that halves the load. Null where no split would help: one unit has nearly all of it, or it wanders, as that of appends does. */
+  /**
+   * The key that halves the load. Null where no split would help: one unit has nearly all of it, or it
+   * wanders, as that of appends does.
+   */
   middle(span: Span, now: Millis): string | null {
     const samples = this.#since(now - LOAD_WINDOW_MS).filter(({ unit }) => includes(span, unit));
     samples.sort((a, b) => (a.unit < b.unit ? -1 : Number(a.unit > b.unit)));

@@ -1,6 +1,7 @@
 /**
- * Commands without a key, in a keyspace that is placed by range. Whoever walked it shard by shard would miss keys that move. So its first
- * shard stands for all of it, and the others seem empty: SCAN, DBSIZE, FLUSHALL and their kin in every client need to know nothing of ranges.
+ * Keyless commands in a keyspace that is placed by range. A client that walked it shard by shard would miss
+ * keys that move, so the first shard represents the whole keyspace and the others appear empty. SCAN, DBSIZE,
+ * FLUSHALL and the like then work in clients that know nothing of ranges.
  */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { GroupId } from "../../core/ids.ts";
@@ -91,8 +92,9 @@ export class WholeKeyspace {
   }
 
   /**
-   * By shard: where a watch may begin. No slice may have arrived by then that has not left by then, or the watcher would get an old change of a
-   * key without the newer ones. A second round shows that none has left during the first.
+   * By shard: where a watch may begin. No slice may have arrived by then that has not left by then, or the
+   * watcher would get an old change of a key without the newer ones. A second round shows that none has left
+   * during the first.
    */
   #revisions({ groups }: RangedKeyspace, call: CommandCall, given: CallOptions, done: Done): void {
     this.#routing.persist(

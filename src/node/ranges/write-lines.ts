@@ -1,6 +1,7 @@
 /**
- * Keeps the writes of one unit in the order of their arrival while its keys move: one that the old shard refuses must not be overtaken by
- * a later one that goes to the new shard. So writes go together only to a shard that has just taken one of them, and otherwise one by one.
+ * Keeps the writes of one unit in the order of their arrival while its keys move: one that the old shard
+ * refuses must not be overtaken by a later one that goes to the new shard. So writes go together only to a
+ * shard that has just taken one of them, and otherwise one by one.
  */
 import type { GroupId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
@@ -14,7 +15,7 @@ export interface LinedWrite {
 
 interface Line {
   readonly unit: string;
-  /** All that have no answer yet, in order, and those of them that are not on their way. */
+  /** All unanswered writes in order, and the subset that is not in flight. */
   readonly writes: Set<LinedWrite>;
   unsent: LinedWrite[];
   flying: number;

@@ -16,13 +16,15 @@ export type Outage =
   | "held-write"
   | "no-etcd";
 
-/** The names of the nodes that answered. One that is connected and gave no report may be older, or just busy. */
+/**
+ * The names of the nodes that answered. One that is connected and gave no report may be older, or just busy.
+ */
 export const presentNodes = ({ nodes }: ClusterView): ReadonlySet<string> =>
   new Set(
     nodes.filter(({ status, problem }) => status !== null || problem === null).map(({ info }) => info.name),
   );
 
-/** By group; shards that can be served are absent. */
+/** The outages by group; shards that can be served are absent. */
 export function outagesOf(view: ClusterView): ReadonlyMap<number, Outage> {
   const present = presentNodes(view);
   const held = new Set<number>(view.quarantine.held.map(({ group }) => group));
@@ -89,6 +91,6 @@ function outageOf(shard: ShardView, links: Links, hasLeases: boolean): Outage | 
   if (shard.inSync?.takesWrites === false) return "too-few-in-sync";
   // Without a term no replica has reported, and nothing is known about a leader.
   if (!promises.leader || shard.term === null) return null;
-  // A sleeping leader does not know that it has lost its followers.
+  // A quiesced leader does not know that it has lost its followers.
   return shard.leader !== null && reachesEnough(shard.leader) ? null : "no-leader";
 }

@@ -1,6 +1,6 @@
 /**
- * Which events have one cause. Nodes do not record why a leader changed, so this is inferred from the nodes that an
- * event concerns and from its time.
+ * Groups events by their common cause. Nodes do not record why a leader changed, so the cause is inferred
+ * from an event's time and the nodes that it concerns.
  */
 import { unreachable } from "../../core/assert.ts";
 import type { Millis } from "../../core/machine.ts";
@@ -11,7 +11,7 @@ export interface Cause extends Pick<Observation, "at" | "tone" | "text"> {
   readonly id: string;
 }
 
-/** What one or more nodes saw. */
+/** An event as observed by one or more nodes. */
 export interface Sighting extends Omit<Observation, "by" | "shards"> {
   readonly observers: ReadonlySet<string>;
 }
@@ -55,7 +55,7 @@ interface Incident {
   readonly effects: Sighting[];
 }
 
-/** Takes the oldest first. What stands alone is missing in the result. */
+/** Expects the oldest sighting first. Events without a shared cause are absent from the result. */
 export function causesOf(sightings: readonly Sighting[]): Map<Sighting, Cause> {
   const mirrored = mirroredOf(sightings);
   const incidents = incidentsOf(sightings.filter((each) => !mirrored.has(each)));
@@ -82,8 +82,9 @@ export function causesOf(sightings: readonly Sighting[]): Map<Sighting, Cause> {
 }
 
 /**
- * A node that is cut off or paused reports that it lost the others, though nothing happened to them. Of two reports
- * that blame each other, the one with more observers names the node at fault. Returns that node for the other report.
+ * A node that is cut off or paused reports that it lost the others, though nothing happened to them. Of two
+ * reports that blame each other, the one with more observers names the node at fault. Returns that node for
+ * the other report.
  */
 function mirroredOf(sightings: readonly Sighting[]): Map<Sighting, string> {
   const contacts = sightings.filter(({ kind, about }) => kind === "contact" && about !== undefined);
@@ -96,7 +97,9 @@ function mirroredOf(sightings: readonly Sighting[]): Map<Sighting, string> {
   for (const loss of losses) {
     const { node } = loss.about!;
     const end = endOf(loss);
-    /** Both ends of a link lose it at about the same time. Nodes that restart in turn are never away together. */
+    /**
+     * Both ends of a link lose it at about the same time. Nodes that restart in turn are never away together.
+     */
     const isOtherEnd = (report: Sighting): boolean => {
       const { at, about } = report;
       const other = losses.findLast((each) => each.at <= at && each.about!.node === about!.node);
@@ -162,7 +165,7 @@ function explain(effect: Sighting, incidents: readonly Incident[], absent?: stri
         effect.at >= each.at - (isPlanned(each) ? HANDOVER_MS : BEFORE_MS) &&
         effect.at <= each.at + within,
     );
-    // One that is under way explains it better than one that is noticed later.
+    // Prefer an incident in progress to one that is noticed later.
     return (
       fitting.findLast(({ at, until }) => at <= effect.at && effect.at <= until) ??
       fitting.find(({ at }) => at > effect.at) ??

@@ -1,4 +1,4 @@
-/** The state of a whole cluster, put together from what each node says about itself. */
+/** The state of a whole cluster, assembled from each node's own status. */
 import { promisesOf, type QuorumSpec, type Replication } from "../../core/replications.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { InSyncInfo, NodeInfo, NodeStatus, ReplicaStatus, ShardInfo } from "../api.ts";
@@ -7,7 +7,7 @@ import { NO_QUARANTINE, type QuarantineInfo } from "../quarantine/describe.ts";
 
 export interface NodeView {
   readonly info: NodeInfo;
-  /** What the node itself says; null when it does not answer. */
+  /** The node's own status; null if it does not answer. */
   readonly status: NodeStatus | null;
   /** Why it cannot be reached. */
   readonly problem: string | null;
@@ -21,7 +21,10 @@ export interface ReplicaView {
   /** Entries behind the leader; null when the leader does not say. */
   readonly lag: number | null;
   readonly failed: string | null;
-  /** How long ago it last completed anti-entropy with another holder; null: never in this process, or it does not merge. */
+  /**
+   * How long ago it last completed anti-entropy with another holder; null: never in this process, or it does
+   * not merge.
+   */
   readonly exchanged: number | null;
 }
 
@@ -40,8 +43,8 @@ export interface ShardView {
   readonly term: number | null;
   readonly commitIndex: number | null;
   /**
-   * Of replicas that merge: those that answered have the same Merkle root. They were not asked at the same moment: writes in
-   * between make them differ. Null where there is nothing to compare.
+   * For merging replicas: whether those that answered have the same Merkle root. They are not asked at the
+   * same moment, so concurrent writes make roots differ. Null if there is nothing to compare.
    */
   readonly equal: boolean | null;
   readonly replicas: readonly ReplicaView[];
@@ -179,7 +182,9 @@ function shardViews(seen: NodeStatus, nodes: readonly NodeView[]): ShardView[] {
   ];
 }
 
-/** A candidate that was cut off keeps its later term, which deposes nobody while a majority follows a leader. */
+/**
+ * A candidate that was cut off keeps its later term, which deposes nobody while a majority follows a leader.
+ */
 function newestOf(replicas: readonly ReplicaStatus[], replication: Replication): ReplicaStatus | null {
   const [newest = null] = replicas.toSorted((a, b) => b.term - a.term);
   if (newest?.leader !== null || promisesOf(replication).views) return newest;

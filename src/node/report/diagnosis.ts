@@ -1,4 +1,7 @@
-/** What is wrong with a cluster, and what to do about it. Needs only what the nodes that answer say, and so no majority. */
+/**
+ * Diagnoses a cluster's problems and gives advice. Uses only the statuses of the nodes that answer, so it
+ * needs no majority.
+ */
 import { SYSTEM_GROUP } from "../../core/ids.ts";
 import { isExternal } from "../../core/replications.ts";
 import { MAX_LEAD_MS } from "../../data/engine/rewinds.ts";
@@ -12,7 +15,7 @@ import { alike, listOf, sentence, shardsOf } from "./phrases.ts";
 import { plural } from "../../core/plural.ts";
 
 export interface Problem {
-  /** For programs. */
+  /** A machine-readable identifier. */
   readonly code: string;
   /** `critical`: something cannot be read or written. */
   readonly severity: "critical" | "warning";
@@ -43,7 +46,7 @@ export const warning = (...words: Parameters<typeof critical>): Problem => ({
   severity: "warning",
 });
 
-/** `ignored`: codes of warnings. `further`: what the caller has found out by other means. */
+/** `ignored`: codes of warnings to omit. `further`: problems that the caller found by other means. */
 export function diagnose(
   view: ClusterView,
   {

@@ -1,4 +1,4 @@
-/** Why the leader of a shard sits where it sits, in a sentence or two. */
+/** Explains the placement of a shard's leader in a sentence or two. */
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { KeyspaceInfo, LeadershipInfo } from "../api.ts";
@@ -10,7 +10,7 @@ export interface ExplainedLeader {
   /** By name; null: nobody leads, as far as is known here. */
   readonly leader: string | null;
   readonly text: string;
-  /** What the leader says of itself; null: it could not be asked. */
+  /** The leader's own account; null if it could not be asked. */
   readonly leadership: LeadershipInfo | null;
 }
 

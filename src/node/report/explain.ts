@@ -1,6 +1,6 @@
 /**
- * What a keyspace promises, for those who choose one: in sentences, and as numbers. It follows from the declaration alone, but
- * for the staleness of a quorum, which is estimated from what was measured.
+ * Explains a keyspace's guarantees, in sentences and as numbers. They follow from the declaration alone,
+ * except for the staleness of a quorum, which is estimated from measurements.
  */
 import {
   type Conflicts,
@@ -20,7 +20,10 @@ import { ETCD_EXPLANATION, ETCD_REFUSES } from "./explain-etcd.ts";
 import { explainRanges, RANGES_REFUSE } from "./explain-ranges.ts";
 import { plural } from "../../core/plural.ts";
 
-/** Milliseconds that each leg of a quorum's operations took, from its coordinator to one replica or back: recent samples. */
+/**
+ * Milliseconds that each leg of a quorum's operations took, from its coordinator to one replica or back:
+ * recent samples.
+ */
 export interface MeasuredLegs {
   /** One list for each of the other replicas, the quickest first. */
   readonly write: readonly (readonly Millis[])[];
@@ -36,25 +39,30 @@ export interface Explanation {
   readonly ranges?: { readonly text: string };
   readonly keyspace: string;
   readonly replication: Replication;
-  /** Ordered: all replicas apply the same commands in one order. Merging: each takes writes, and they are joined. Per key: each key has an order of its own. External: another engine stores it. */
+  /**
+   * Ordered: all replicas apply the same commands in one order. Merging: each takes writes, and they are
+   * joined. Per key: each key has an order of its own. External: another engine stores it.
+   */
   readonly kind: "ordered" | "merging" | "per-key" | "external";
   readonly summary: string;
   readonly replicas: number;
-  /** `replicas`: so many have a write on disk when it is acknowledged. */
+  /** `replicas`: the number that have a write on disk when it is acknowledged. */
   readonly acknowledged: { readonly replicas: number; readonly text: string };
-  /** `replicas`: the strongest read rests on so many. */
+  /** `replicas`: the number that the strongest read relies on. */
   readonly reads: {
     readonly replicas: number;
-    /** What a caller may ask for. A merging keyspace has but its own way of reading, which promises no freshness. */
+    /**
+     * The levels that a caller may request. A merging keyspace has only its own, which promises no freshness.
+     */
     readonly consistency: readonly Consistency[];
     readonly text: string;
   };
   readonly survives: {
-    /** Writes go on while so many replicas of a shard cannot be reached, without anybody who stands in for them. */
+    /** The number of unreachable replicas of a shard that writes tolerate, without stand-ins. */
     readonly writes: number;
     /** The same for the strongest reads. */
     readonly reads: number;
-    /** So many disks may be lost for good right after the acknowledgement, whichever they are. */
+    /** The number of disks, chosen arbitrarily, that may be lost for good right after the acknowledgement. */
     readonly lostDisks: number;
     readonly text: string;
   };
@@ -67,7 +75,10 @@ export interface Explanation {
   };
   readonly conflicts: { readonly policy: Conflicts | null; readonly text: string };
   readonly refused: readonly Refused[];
-  /** What is lost with a single node though it was acknowledged, where the keyspace allows that; otherwise null. Milliseconds, of the worst shard. */
+  /**
+   * The window of acknowledged writes that the loss of one node can lose, in milliseconds, for the worst
+   * shard; null unless the keyspace allows such loss.
+   */
   readonly risk: { readonly measured: TimeAlone | null; readonly text: string } | null;
   /** Null where no read is stale without having asked for it: in an ordered keyspace. */
   readonly staleness: { readonly estimate: Staleness | null; readonly text: string } | null;
@@ -93,13 +104,13 @@ export interface Staleness {
   readonly freshAtOnce: number;
   /** How long after its acknowledgement a write is seen by this share of the reads; 0: at once. */
   readonly freshAfter: readonly { readonly share: number; readonly milliseconds: Millis }[];
-  /** What 99.9% of the operations do not exceed. */
+  /** The 99.9th percentile. */
   readonly readLatency: Millis;
   readonly writeLatency: Millis;
   readonly trials: number;
 }
 
-/** `measured`: null, or without a sample of each leg: nothing is known of the staleness, and that is what is said. */
+/** If `measured` is null or lacks a sample of some leg, the staleness is reported as unknown. */
 export function explainKeyspace(spec: KeyspaceSpec, measured: MeasuredLegs | null): Explanation {
   const { name: keyspace, replication, replicas } = spec;
   const particular = EXPLANATIONS[replication](spec, measured);
@@ -128,7 +139,10 @@ export function explainKeyspace(spec: KeyspaceSpec, measured: MeasuredLegs | nul
       };
 }
 
-/** What a failure of one replica costs a keyspace whose writes need not be anywhere else, as measured. Null for others. */
+/**
+ * What a failure of one replica costs a keyspace whose writes need not be anywhere else, as measured. Null
+ * for others.
+ */
 export function explainRisk({ ack, answer }: KeyspaceSpec, times: readonly TimeAlone[]): Explanation["risk"] {
   if (ack !== "primary" && answer !== "first") return null;
   const who =
@@ -148,7 +162,7 @@ export function explainRisk({ ack, answer }: KeyspaceSpec, times: readonly TimeA
   };
 }
 
-/** What follows from the protocol, beside what all of its kind have in common. */
+/** The parts of an explanation that are specific to a protocol, not common to its kind. */
 type Particular = Omit<
   Explanation,
   "keyspace" | "replication" | "replicas" | "refused" | "kind" | "conflicts" | "risk"

@@ -1,6 +1,6 @@
 /**
- * Latencies in logarithmic buckets, eight to a doubling, from 4 µs to 67 s. Unlike percentiles, histograms can be added over time and
- * over nodes. Nodes send them to each other, so the bounds must not change.
+ * Latencies in logarithmic buckets, eight to a doubling, from 4 µs to 67 s. Unlike percentiles, histograms
+ * can be added over time and over nodes. Nodes send them to each other, so the bounds must not change.
  */
 import type { Millis } from "../../core/machine.ts";
 

@@ -1,4 +1,4 @@
-/** What health says of shards under views that lack replicas. */
+/** Health findings and advice for shards with views that lack replicas. */
 import type { ClusterView, ShardView } from "./cluster-view.ts";
 import { alike, listOf, shardsOf } from "./phrases.ts";
 import type { Outage } from "./availability.ts";

@@ -1,4 +1,7 @@
-/** Asking a node what only it knows, such as its metrics. No group is involved, so this needs no majority and wakes nobody. */
+/**
+ * Queries a node for local information, such as its metrics. No group is involved, so this needs no majority
+ * and wakes no quiesced group.
+ */
 import type { NodeId } from "../../core/ids.ts";
 
 /** Questions and answers travel as JSON. */

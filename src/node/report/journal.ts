@@ -1,4 +1,4 @@
-/** What one node has seen happen: the differences between its successive statuses. */
+/** One node's event journal, derived from the differences between its successive statuses. */
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { KeyspaceInfo, NodeStatus, ReplicaStatus } from "../api.ts";
@@ -34,12 +34,15 @@ interface Change {
 }
 
 export interface Observation extends Change {
-  /** By the observer's wall clock; later for each later look. */
+  /** By the observer's wall clock; increases with each observation. */
   readonly at: Millis;
   readonly by: string;
 }
 
-/** The latest of `events`. Changes of leader leave room, so that a large failover does not push out its own cause. */
+/**
+ * The latest of `events`. Changes of leader leave room, so that a large failover does not push out its own
+ * cause.
+ */
 export function latestEvents<T extends Pick<Change, "kind">>(events: readonly T[]): T[] {
   const leaders = events.filter(({ kind }) => kind === "leader");
   const excess = Math.min(events.length - MAX_EVENTS, leaders.length - MAX_LEADER_EVENTS);
@@ -62,7 +65,7 @@ export class Journal {
   /** Returns whether something has happened. */
   look(wall: Millis, now: NodeStatus): boolean {
     const before = this.#before;
-    // Until it is ready a node replays its log, and what changes then is no news.
+    // Until it is ready a node replays its log, so its changes are not new events.
     if (before === null && !now.ready) return false;
     const changes: Change[] =
       before === null
@@ -171,7 +174,7 @@ const ofKeyspace = (keyspace: string, what: string): Change => ({
 });
 
 function* keyspaceChanges(before: NodeStatus, now: NodeStatus): Iterable<Change> {
-  // Names come back; groups do not.
+  // Identify a keyspace by its groups: names are reused, group ids are not.
   const identity = ({ shardList }: KeyspaceInfo): unknown => shardList[0]?.group;
   for (const { name } of without(before.keyspaces, now.keyspaces, identity))
     yield ofKeyspace(name, "was dropped");

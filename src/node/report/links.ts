@@ -1,4 +1,7 @@
-/** Who reaches whom, by what the nodes report. A node that answers an operator may still be cut off from its peers. */
+/**
+ * The reachability between nodes, from their reports. A node that answers an operator may still be cut off
+ * from its peers.
+ */
 import { SYSTEM_GROUP } from "../../core/ids.ts";
 import type { ClusterView, ShardView } from "./cluster-view.ts";
 
@@ -7,7 +10,7 @@ const filtered = (names: ReadonlySet<string>, keeps: (name: string) => boolean):
 
 export class Links {
   readonly #present: ReadonlySet<string>;
-  /** By the nodes that gave a report: those that they do not reach. */
+  /** For each node that reported: the nodes that it cannot reach. */
   readonly #unreached = new Map<string, ReadonlySet<string>>();
   readonly #systemLeader: string | null;
 
@@ -20,7 +23,10 @@ export class Links {
     this.#systemLeader = shards.find(({ group }) => group === SYSTEM_GROUP)?.leader ?? null;
   }
 
-  /** Without the nodes whose report lacks their replica of the shard: they are starting, or have lost their disk. */
+  /**
+   * Without the nodes whose report lacks their replica of the shard: they are starting, or have lost their
+   * disk.
+   */
   presentFor({ replicas }: ShardView): ReadonlySet<string> {
     const lacking = replicas.filter(({ node, role }) => role === "unreachable" && this.#unreached.has(node));
     if (lacking.length === 0) return this.#present;

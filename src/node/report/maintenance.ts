@@ -1,4 +1,7 @@
-/** May a node be stopped, and is it back? Unlike a diagnosis, these count only on replicas that are known to be up to date. */
+/**
+ * Checks whether a node may be stopped, and whether it has caught up again. Unlike a diagnosis, these checks
+ * count only replicas that are known to be up to date.
+ */
 import { SYSTEM_GROUP } from "../../core/ids.ts";
 import { promisesOf } from "../../core/replications.ts";
 import { shortageOf } from "./availability.ts";

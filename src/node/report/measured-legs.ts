@@ -1,13 +1,15 @@
 /**
- * From what a coordinator has measured to the legs that the staleness of a quorum is estimated from (protocols/quorum/staleness.ts).
+ * Derives, from a coordinator's measurements, the legs from which the staleness of a quorum is estimated
+ * (protocols/quorum/staleness.ts).
  *
- * A coordinator sees round trips and not their halves. So it is assumed, and no more than that:
- *  - a read's question and its answer take the same time: R = S = half of its round trip;
- *  - an acknowledgement takes half of the fastest read's round trip to that peer, as it waits for nothing but the network, and the
- *    rest of a write's round trip is its way there, with the sync: W = round trip - A, and never less than 0. Without such a read
- *    A = 0. A replica then counts as later than it is, and reads as staler, rather than the other way round. What was held back for a
- *    replica that is spared is part of W;
- *  - the coordinator itself has the write after its own sync, and asks itself in no time.
+ * A coordinator sees round trips, not their halves. The only assumptions are:
+ *
+ * - a read's request and response take the same time: R = S = half of its round trip;
+ * - an acknowledgement takes half of the fastest read's round trip to that peer, as it waits only for the
+ *   network. The rest of a write's round trip is the way there, including the sync: W = round trip - A, and
+ *   at least 0. Without such a read A = 0, which errs towards a later replica and staler reads. The time for
+ *   which a write is held back from a deferred replica is part of W;
+ * - the coordinator itself has the write after its own sync, and reads from itself in no time.
  */
 import type { Millis } from "../../core/machine.ts";
 import type { OperationTimes, RoundTrip } from "../../core/merging.ts";

@@ -6,13 +6,13 @@ import type { Clock } from "../../core/world.ts";
 import type { ReplyCallback } from "../api.ts";
 import { BUCKETS, bucketOf, type Histogram, histogramOf } from "./histogram.ts";
 
-/** Since the reading before. */
+/** The counts since the previous reading. */
 export interface MeterReading {
   readonly reads: number;
   readonly writes: number;
   /** Definite errors of the cluster. */
   readonly refused: number;
-  /** Indefinite ones. */
+  /** Indefinite errors. */
   readonly unknown: number;
   /** Errors of commands, such as a wrong type. */
   readonly invalid: number;
@@ -59,15 +59,15 @@ export interface MeterTotals {
 const TIMED_PER_STRIDE = 512;
 
 /**
- * Timing every request would cost each a closure and a look at the clock. So the first 512 after a reading are timed, then 512 that
- * count for two, 512 that count for four, and so on.
+ * Timing every request would cost each a closure and a look at the clock. So the first 512 after a reading
+ * are timed, then 512 that count for two, 512 that count for four, and so on.
  */
 class Stopwatch {
   #count = 0;
   readonly #clock: Pick<Clock, "now">;
   readonly #buckets = Array.from({ length: BUCKETS }, () => 0);
   readonly #totals = { started: 0, counts: DURATION_BOUNDS.map(() => 0), sum: 0 };
-  /** Which request is timed next: none before the first reading. */
+  /** The number of the next request to time; none is timed before the first reading. */
   #next = 0;
   #timed = 0;
   /** A generator of its own, since drawing from the world's would change simulated histories. */
@@ -122,7 +122,7 @@ export class Meter {
     this.#writes = new Stopwatch(clock);
   }
 
-  /** Returns what is to be called in place of `done`. */
+  /** Returns the callback to use in place of `done`. */
   start(access: "read" | "write", done: ReplyCallback): ReplyCallback {
     return (access === "read" ? this.#reads : this.#writes).start(done);
   }

@@ -1,4 +1,4 @@
-/** What a node counts, put together when somebody asks: its own numbers, and those of its replicas. */
+/** Assembles a node's metrics on demand: its own and those of its replicas. */
 import type { NodeId } from "../../core/ids.ts";
 import type { MergingCounts } from "../../core/merging.ts";
 import type { PaxosCounts } from "../../protocols/paxos/site.ts";
@@ -15,13 +15,13 @@ interface MetricsParts {
   readonly gauges: Readonly<Record<string, number>>;
   readonly membership: MembershipInfo;
   readonly replicas: readonly Replica[];
-  /** Of the leaderless replicas that this node has deleted: a counter never goes back. */
+  /** The totals of deleted leaderless replicas, kept so that counters never decrease. */
   readonly gone: LeaderlessTotals;
 }
 
 type Counted = keyof MergingCounts | keyof PaxosCounts | "behind";
 
-/** Of replicas without a leader: the sums of what they have counted. */
+/** The summed counters of leaderless replicas. */
 export class LeaderlessTotals {
   readonly #sums = new Map<Counted, number>();
 

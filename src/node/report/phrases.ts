@@ -17,7 +17,7 @@ export function shardsOf(keyspace: string, shards: readonly number[]): string {
 
 export const sentence = (text: string): string => (text.endsWith(".") ? text : `${text}.`);
 
-/** What has the same key can be said in one sentence. No group is empty. */
+/** Groups items by key, so that each group can be described in one sentence. No group is empty. */
 export function alike<T>(items: readonly T[], keyOf: (item: T) => string): (readonly [T, ...T[]])[] {
   const groups = new Map<string, [T, ...T[]]>();
   for (const item of items) {

@@ -1,4 +1,4 @@
-/** Whether a node can do what clients will ask of it now, and if not, why: for load balancers and orchestrators. */
+/** Readiness for load balancers and orchestrators: whether a node can serve clients now, and if not, why. */
 import { SYSTEM_GROUP } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Obstacle } from "../api.ts";
@@ -8,8 +8,8 @@ import { plural } from "../../core/plural.ts";
 type Found = Pick<Obstacle, "problem" | "reason">;
 
 /**
- * How long a node without leaders is still taken for ready. Elections are over within a second, also on a busy machine within
- * two: if they counted, each of them would take all nodes out of a load balancer at once.
+ * How long a node without leaders still counts as ready. Elections take under a second, or two on a busy
+ * machine; if they counted, each would take all nodes out of a load balancer at once.
  */
 const ELECTION_PATIENCE_MS = 5000;
 
@@ -17,7 +17,7 @@ export class Readiness {
   #found: Found | null = null;
   #since: Millis = 0;
 
-  /** To be called every now and then, and whenever somebody asks. */
+  /** Call periodically, and on every readiness query. */
   look(now: Millis, found: Found | null): Obstacle | null {
     if (found?.problem !== this.#found?.problem) this.#since = now;
     this.#found = found;
@@ -28,8 +28,8 @@ export class Readiness {
 }
 
 /**
- * What is missing without a majority. One shard that has lost its replicas is no reason to send all clients away, since no other
- * node could serve it either; the system group, or most shards, are.
+ * What is missing without a majority. One shard that has lost its replicas is no reason to send all clients
+ * away, since no other node could serve it either; the system group, or most shards, are.
  */
 export function missingLeaders(replicas: Iterable<Replica>): Found | null {
   let shards = 0;

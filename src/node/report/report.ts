@@ -1,4 +1,4 @@
-/** What a node tells about itself: its state, what keeps it from serving, who the others are, what it has counted. */
+/** A node's reports about itself: its status, what keeps it from serving, its peers, and its metrics. */
 import { type GroupId, nodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { World } from "../../core/world.ts";
@@ -28,7 +28,7 @@ import { missingLeaders, Readiness } from "./readiness.ts";
 import { describeKeyspaces, describeNodes, describeShards, describeStatus, inSyncGauges } from "./status.ts";
 import type { MeterReading } from "./meter.ts";
 
-/** How the node is at the moment. */
+/** The node's current condition. */
 export interface Condition {
   readonly identity: Identity;
   /** Null: it does not serve from its directory. */
@@ -74,7 +74,7 @@ function describeClock(running: Running): NonNullable<NodeStatus["clock"]> {
 
 export class Report {
   readonly counters = { leaderChanges: 0, framesDropped: 0, writesLost: 0 };
-  /** Of the replicas that this node has deleted. */
+  /** The totals of the replicas that this node has deleted. */
   readonly gone = new LeaderlessTotals();
   readonly #host: ReportHost;
   readonly #startedAt: Millis;
@@ -95,13 +95,16 @@ export class Report {
     }
   }
 
-  /** What keeps the node from serving; null: nothing. To be asked every now and then, as it depends on how long that lasts. */
+  /**
+   * What keeps the node from serving, or null. Call periodically: the result depends on how long a problem
+   * lasts.
+   */
   obstacle(): Obstacle | null {
     const { running, table, waiting, storageProblem, isDamaged, needsRoom, isClosing } =
       this.#host.condition();
     const now = this.#host.world.clock.now();
     if (isClosing) return { problem: "stopping", reason: "the node to shut down", milliseconds: 0 };
-    // A node also starts with little room left: only what it can write nothing without keeps it from that.
+    // A node starts even with little disk space; it is held up only if it cannot write at all.
     const isHeldUp = storageProblem !== null || needsRoom || running?.persister.full === true;
     if (waiting !== null && (!isHeldUp || isDamaged)) {
       const { reason, since } = waiting;
@@ -262,7 +265,7 @@ export class Report {
     };
   }
 
-  /** Those of `metrics` that count no replicas: cheap. */
+  /** The cheap subset of `metrics`, which does not iterate over replicas. */
   gauges(): Readonly<Record<string, number>> {
     const { identity, running, storageProblem } = this.#host.condition();
     const { channels, requests, watches } = this.#host;

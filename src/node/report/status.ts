@@ -1,4 +1,4 @@
-/** What a node tells about itself and its cluster. */
+/** Builds the parts of a node's status that describe itself and its cluster. */
 import { promisesOf } from "../../core/replications.ts";
 import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
 import { majorityOf } from "../../core/in-sync.ts";
@@ -130,7 +130,7 @@ function waitingFor(obstacle: Obstacle | null): NodeStatus["waiting"] {
   return { reason, milliseconds };
 }
 
-/** Of these it can be said that the node waits for something. */
+/** Transient problems, which are reported as something that the node waits for. */
 const PASSING: ReadonlySet<Obstacle["problem"]> = new Set(["starting", "damaged", "no-leader", "no-users"]);
 
 function describeReplica(replica: Replica, shard: CatalogGroup | undefined): ReplicaStatus {

@@ -1,13 +1,15 @@
-/** The journals of several nodes as one story: what more than one of them saw is told once. */
+/**
+ * Merges the journals of several nodes into one timeline, listing an event once however many nodes saw it.
+ */
 import { type Cause, causesOf, type Sighting } from "./causes.ts";
 import { latestEvents, type Observation } from "./journal.ts";
 import { listOf, shardsOf } from "./phrases.ts";
 
 export interface ClusterEvent extends Pick<Observation, "at" | "kind" | "tone" | "text"> {
   readonly keyspace: string | null;
-  /** How many it concerns. */
+  /** The number of shards that the event concerns. */
   readonly shards: number;
-  /** Null: it stands alone. */
+  /** Null if the event shares its cause with no other. */
   readonly cause: Cause | null;
 }
 

@@ -1,6 +1,7 @@
 /**
- * Responses on their way back to the nodes that asked: one frame per peer and turn. The asker learns nothing of a frame that the transport
- * refuses, because its queue is full or only the other direction is connected yet, so such frames are offered again.
+ * Batches responses to forwarded requests: one frame per peer and turn. The transport may refuse a frame,
+ * because its queue is full or only the other direction is connected yet. The requester would never learn of
+ * that, so refused frames are retried.
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
@@ -38,7 +39,7 @@ export class Answers {
   add(to: NodeId, epoch: number, response: ForwardedResponse): void {
     let builder = this.#gathered.get(to);
     if (builder === undefined || builder.epoch !== epoch) {
-      // What is gathered for a former life of the peer interests nobody any more.
+      // Discard responses collected for an earlier incarnation of the peer.
       builder = new ResponseFrameBuilder(epoch);
       this.#gathered.set(to, builder);
     }

@@ -16,7 +16,7 @@ import { rangedShards } from "../../core/placement/layout.ts";
 
 type Host = SessionHost & Pick<KvorumNode, "watch" | "keyspaces">;
 
-/** For so long after the end of a wait the node still tries to learn what an attempt took, or to give it back. */
+/** How long after a wait ends the node still tries to learn what an attempt took, or to return it. */
 const OVERTIME_MS = 30_000;
 
 const NO_ENVELOPE = failureReply(
@@ -76,7 +76,9 @@ export class BlockedCalls {
     let attempt = blocking.attempt === undefined ? call : callOf(blocking.attempt);
     // A read of a replica that lags behind the watch would lose a wake-up.
     const { refusal, consistency: _consistency, maxStaleness: _maxStaleness, ...options } = given;
-    /** The shard's last reply, and what has failed since; an unknown outcome is not hidden by a definite one. */
+    /**
+     * The shard's last reply, and what has failed since; an unknown outcome is not hidden by a definite one.
+     */
     let last: Reply | undefined;
     let failure: Failure | null = null;
     let attempts = 0;
@@ -93,7 +95,8 @@ export class BlockedCalls {
     };
 
     const ended = (end: WaitEnd): void => {
-      // A keyspace without one order has refused the session or the line: let it say what it has against the command.
+      // An unordered keyspace refused the session or the wait queue: send the plain command to get its own
+      // error.
       if (!blocking.repeatable && failure?.code === "contradiction") {
         this.#node.execute(call, options, done);
         return;
@@ -110,12 +113,14 @@ export class BlockedCalls {
       else reply = answer();
       if (undo === null) done(reply);
       else if (cutOff !== null && !won) {
-        // The caller can go to another node at once. If its place cannot be given up from here, it ends with its lease.
+        // Answer now, so that the caller can try another node. A place that cannot be released expires with
+        // its lease.
         done(reply);
         send(callOf(undo), false, () => undefined);
       } else
         send(callOf(undo), won, (undone) => {
-          // Places and locks end with their leases. An element that could not go back is better off with a caller who may still listen.
+          // Places and locks expire with their leases. An element that could not be put back is better
+          // delivered to a caller that may still be listening.
           if (!won || blocking.repeatable || !(undone instanceof Failure)) done(reply);
           else done(isDefinite(undone) ? answer() : undone);
         });

@@ -1,6 +1,7 @@
 /**
- * One request of the typed client, in the form in which nodes forward requests to each other. It carries what RESP commands
- * cannot: the shard it is meant for, its deadline, the consistency of a read, the envelope of a session.
+ * One request of the typed client, in the form in which nodes forward requests to each other. It carries what
+ * RESP commands cannot: the shard it is meant for, its deadline, the consistency of a read, the envelope of a
+ * session.
  */
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Failure } from "../../core/reply.ts";
@@ -13,10 +14,10 @@ import { isAllOrNothing } from "../../data/shard/transactions/perform.ts";
 
 export type ClientRequest<Call extends NumberedCall = CommandCall> = Omit<ForwardedRequest<Call>, "id">;
 
-/** Longer deadlines than a client's are nobody's. */
+/** Caps the timeout that a client may request. */
 const LONGEST_TIMEOUT_MS = 600_000;
 
-/** Calls back exactly once, possibly before this returns. Whether the client may do so is its door's to ask before. */
+/** Calls back exactly once, possibly before returning. The endpoint must have checked authorization. */
 export function runClientRequest(node: KvorumNode, request: ClientRequest, done: ReplyCallback): void {
   const { group, operation, timeout, consistency, atLeast, maxStaleness, quorum, ack } = request;
   const refusal = refuseArity(request) ?? refuse(node, request);
@@ -44,13 +45,16 @@ export function runClientRequest(node: KvorumNode, request: ClientRequest, done:
 }
 
 /**
- * Whom the client had better ask next time: the leader. A node that holds no replica of the shard may know none, and names a replica that
- * has just done something; a client that was not told would stay with it. Null: nobody is known.
+ * The node that the client should ask next time: the leader, or null if none is known. A node without a
+ * replica of the shard may know no leader, and then names a replica that has just served a request; otherwise
+ * the client would keep using this node.
  */
 export const nextToAsk = (node: KvorumNode, group: GroupId): NodeId | null =>
   node.leaderOf(group) ?? node.redirect(group);
 
-/** Comes before all else: the keys of such a command cannot be told, and no replica could read it from its log. */
+/**
+ * Checked first: with a wrong arity the keys cannot be determined, and no replica could decode the log entry.
+ */
 export function refuseArity({ operation }: ClientRequest): Failure | null {
   const wrong = callOfWrongArity(operation);
   return wrong === undefined ? null : wrongArity(wrong.spec.name);
@@ -79,7 +83,7 @@ function refuse(node: KvorumNode, { group, operation, write }: ClientRequest): F
     node.groupOfKey(key) !== group && !mayHaveMoved(node, key, group);
   // Of a transaction the group only decides; a batch lies there whole.
   const maySpan = operation.kind === "transaction" && isAllOrNothing(operation);
-  // Without a key the group is all there is to go by; that of the catalog takes no commands of clients.
+  // Without a key only the group can be checked; the system group takes no client commands.
   const isWrong =
     keys.length === 0
       ? !node.shards().some((shard) => shard.group === group)
@@ -87,7 +91,8 @@ function refuse(node: KvorumNode, { group, operation, write }: ClientRequest): F
         ? keys.every(isElsewhere)
         : keys.some(isElsewhere);
   if (!isWrong) return null;
-  // By an old catalog, keys of a newer keyspace lie elsewhere: a client that believed it would give up its session.
+  // An old catalog misroutes keys of a newer keyspace, and a client that believed it would abandon its
+  // session.
   const { obstacle } = node.status();
   return obstacle?.problem === "starting" || obstacle?.problem === "damaged"
     ? failureReply("no-leader", `The node is not ready: ${obstacle.reason}.`)

@@ -1,6 +1,6 @@
 /**
- * From a command to requests: checks it, finds the shard of its keys, and takes a command whose keys lie in several shards
- * apart where its replies can be put together again.
+ * Turns a command into requests: validates it, finds the shards of its keys, and splits a multi-shard command
+ * if the replies of its parts can be merged.
  */
 import { ACKS, isMerging, promisesOf } from "../../core/replications.ts";
 import { KvorumError } from "../../core/errors.ts";
@@ -72,8 +72,8 @@ function refuseAck(
 }
 
 /**
- * What a write waits for that must not be lost with its primary. Tokens of sessions and locks are numbers of commands, which would be given
- * out again; other shards rely on a step of a transaction.
+ * The acknowledgement level for a write that must survive the loss of its primary. Session and lock tokens
+ * are command numbers, which would be issued again; and other shards rely on a transaction's steps.
  */
 export function lastingAck(
   keyspace: CatalogKeyspace | undefined,
@@ -87,7 +87,7 @@ export function lastingAck(
   return keyspace.ack === "majority" && asked !== "all" ? "majority" : "all";
 }
 
-/** What a command, or how it is asked for, contradicts of the promise of its keyspaces. */
+/** Refuses a command, or call options, that contradict the guarantees of its keyspaces. */
 export function refuseContradiction(
   table: RoutingTable,
   parts: readonly Pick<Part, "group" | "call">[],
@@ -108,7 +108,7 @@ export function refuseContradiction(
     }
     const unacknowledged = refuseAck(keyspace, call.spec.access, options);
     if (unacknowledged !== null) return unacknowledged;
-    // What else such a keyspace refuses, its replica says.
+    // Any other refusal by such a keyspace comes from its replica.
     if (parts.length > 1 && table.isPerKey(group)) return SEVERAL_KEYS;
     const refusal = isMerging(replication) ? refuseMerging(keyspace, call, options) : null;
     if (refusal !== null) return refusal;
@@ -130,7 +130,7 @@ function refuseMerging(keyspace: CatalogKeyspace, call: CommandCall, options: Ca
   return refusalOf(call);
 }
 
-/** The group of a command that names one key, which is what most do, and cannot be refused; null: it needs a closer look. */
+/** Fast path: the group of a single-key command that cannot be refused; null if it needs the full check. */
 export function groupOfOneKey(table: RoutingTable, call: CommandCall, options: CallOptions): GroupId | null {
   if (options.quorum !== undefined || options.ack !== undefined) return null;
   const keys = call.spec.keys(call.args);
@@ -142,7 +142,10 @@ export function groupOfOneKey(table: RoutingTable, call: CommandCall, options: C
   return refuseTooLarge(keyspace, call, keys) === null ? table.groupOfKey(keyspace, key) : null;
 }
 
-/** The parts of a command, one per shard; or the refusal. Null: it has to be one step, and so takes a transaction. */
+/**
+ * The parts of a command, one per shard; or the refusal. Null: it has to be one step, and so takes a
+ * transaction.
+ */
 export function splitByShard(table: RoutingTable, call: CommandCall): readonly Part[] | Failure | null {
   const keys = call.spec.keys(call.args);
   if (keys.length === 0) return failureReply("bad-request", `'${call.spec.name}' names no key.`);
@@ -204,7 +207,10 @@ const tooMuch = (bytes: number): Failure =>
     "Send them in several commands.",
   );
 
-/** Puts the replies of all parts together, as the command would have answered in one shard. The first error wins. */
+/**
+ * Puts the replies of all parts together, as the command would have answered in one shard. The first error
+ * wins.
+ */
 export function mergeReplies(call: CommandCall, parts: readonly Part[], replies: readonly Reply[]): Reply {
   const failure = replies.find((reply) => reply instanceof Failure);
   if (failure !== undefined) return failure;
@@ -277,7 +283,10 @@ function byKeyspace(
   return positions;
 }
 
-/** The same for every copy of a request, as its envelope is remembered there. Keys of the decider are not held, and everybody wants a queue's. */
+/**
+ * Picks the deciding shard, the same for every copy of a request because the envelope is remembered there.
+ * Queues are preferred: the decider's keys are not held, and a queue's keys are contended.
+ */
 export function deciderOf(
   table: RoutingTable,
   calls: readonly CommandCall[],

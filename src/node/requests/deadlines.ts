@@ -1,6 +1,6 @@
 /**
- * Settles requests whose time is up, without a timer for each: requests of one timeout are due in the order they came. While
- * there are none, nothing ticks.
+ * Expires requests without a timer for each: requests with the same timeout are due in arrival order. No
+ * timer runs while there are no requests.
  */
 import type { Millis } from "../../core/machine.ts";
 import type { Clock } from "../../core/world.ts";
@@ -9,7 +9,10 @@ import type { Request } from "../replication/request.ts";
 const SWEEP_INTERVAL_MS = 25;
 const MOST_IDLE_QUEUES = 4;
 
-/** In the order they came. A ring of a power of two: they come and go all the time, and about as many as last time. */
+/**
+ * Requests in arrival order. A power-of-two ring buffer, since turnover is constant and the size fairly
+ * stable.
+ */
 class Queue {
   #ring: (Request | undefined)[] = Array.from({ length: 64 });
   #head = 0;
@@ -58,7 +61,7 @@ export class Deadlines {
     this.#state = "stopped";
   }
 
-  /** Nothing waits any longer: the node closes. */
+  /** Expires all requests, because the node is closing. */
   expireAll(): void {
     for (const queue of this.#queues.values()) {
       for (let next = queue.first; next !== undefined; next = queue.first) {
@@ -69,7 +72,10 @@ export class Deadlines {
     this.#queues.clear();
   }
 
-  /** `timeout` is what the request's deadline was made of. Those that differ by less than a tick share a queue. */
+  /**
+   * `timeout` is what the request's deadline was made of. Those that differ by less than a tick share a
+   * queue.
+   */
   watch(request: Request, timeout: Millis): void {
     const ticks = Math.ceil(timeout / SWEEP_INTERVAL_MS);
     let queue = this.#queues.get(ticks);
@@ -109,7 +115,7 @@ export class Deadlines {
         }
         queue.shift();
       }
-      // Those in use stay; with another timeout for each request there would be more and more of them.
+      // Drop only idle queues, which would pile up if every request had a different timeout.
       if (queue.first === undefined && this.#queues.size > MOST_IDLE_QUEUES) this.#queues.delete(ticks);
     }
   }

@@ -1,19 +1,21 @@
 /**
- * What nodes say to each other, inside the transport's frames. One byte says which kind:
- *   protocol   a message of a group's protocol machine; after a migration with its era
- *   requests   operations forwarded to where they are decided, all that one turn has for that peer
- *   responses  their outcomes, likewise
- *   admin, admin-result   catalog requests, as JSON: rare, and easier to read in a capture
- *   membership what members tell each other about who is alive: a message of src/protocols/swim
- *   channel    publish/subscribe: a message of src/protocols/broadcast, and which guarantee it is of
- *   load       how late the event loop of the sender runs
- *   clock      what the clocks show (cluster/cluster-clock.ts), as JSON; from version 5 on
- *   comparison whether replicas hold the same (cluster/comparison.ts), as JSON
- *   quarantine requests that harm processes (quarantine/messages.ts), as JSON
- *   lease      who may serve in the views of groups (views/leases.ts), as JSON
+ * The encoding of messages between nodes, inside the transport's frames. The first byte gives the kind:
  *
- * Requests and their outcomes carry the asking process' epoch, a number drawn at its start: a restarted node counts its
- * requests anew, and must not take a late outcome of its former life for that of a new request.
+ *   protocol     a message of a group's protocol machine; after a migration, with its protocol generation
+ *   requests     operations forwarded to where they are decided: all of one turn for that peer
+ *   responses    their outcomes, likewise
+ *   admin, admin-result   catalog requests, as JSON: rare, and easier to read in a capture
+ *   membership   failure detection: a message of src/protocols/swim
+ *   channel      publish/subscribe: a message of src/protocols/broadcast, and its guarantee
+ *   load         the sender's event-loop lag
+ *   clock        clock readings (cluster/cluster-clock.ts), as JSON; from version 5 on
+ *   comparison   replica comparison (cluster/comparison.ts), as JSON
+ *   quarantine   requests that harm processes (quarantine/messages.ts), as JSON
+ *   lease        leases for serving in the views of groups (views/leases.ts), as JSON
+ *
+ * Requests and outcomes carry the requester's epoch, a random number chosen at process start. A restarted
+ * node numbers its requests anew, and must not mistake a late outcome for an earlier incarnation for a new
+ * one.
  */
 import { ACKS, type Consistency } from "../../core/replications.ts";
 import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
@@ -52,7 +54,7 @@ const KIND = {
 /** Taken apart by src/node/mesh, before the node sees it. */
 export const MESH_FRAME = 20;
 
-/** Its senders repeat what matters, and do not mind the order. */
+/** Whether the frame's senders retransmit what matters and tolerate reordering. */
 export const toleratesLoss = (frame: Uint8Array): boolean =>
   frame[0] === KIND.protocol ||
   frame[0] === KIND.protocolOfEra ||
@@ -60,7 +62,7 @@ export const toleratesLoss = (frame: Uint8Array): boolean =>
   frame[0] === KIND.load ||
   frame[0] === KIND.clock ||
   frame[0] === KIND.room ||
-  // Last words cannot wait for a handshake.
+  // A crashing process's last message cannot wait for a handshake.
   frame[0] === KIND.quarantine ||
   frame[0] === KIND.lease;
 
@@ -79,9 +81,9 @@ export interface ForwardedRequest<Call extends NumberedCall = CommandCall> {
   readonly atLeast: Seen;
   /** For stale reads, in milliseconds; null: without a bound. */
   readonly maxStaleness: Millis | null;
-  /** On merging keyspaces; null: what the keyspace says. */
+  /** For merging keyspaces; null: the keyspace's default. */
   readonly quorum: number | null;
-  /** Of writes, where it can be chosen; null: what the keyspace says. */
+  /** For writes, where it can be chosen; null: the keyspace's default. */
   readonly ack: Ack | null;
   /** Milliseconds that are left of its deadline. */
   readonly timeout: number;
@@ -91,7 +93,7 @@ export interface ForwardedRequest<Call extends NumberedCall = CommandCall> {
 }
 
 export type ForwardedOutcome =
-  /** The reply shows all of what is `seen`. */
+  /** `seen` is the state that the reply reflects. */
   | { readonly ok: true; readonly reply: Reply; readonly seen: Seen }
   | {
       readonly ok: false;
@@ -123,7 +125,7 @@ export type PeerFrame =
   | { readonly kind: "room"; readonly report: RoomReport }
   | { readonly kind: "comparison" | "lease" | "quarantine"; readonly message: unknown };
 
-/** What stands before a message of the group in its frame. */
+/** The header that precedes a message of the group in its frame. */
 export function protocolFrameStart(group: GroupId, era = 0): Uint8Array {
   const w = new ByteWriter(16);
   w.u8(era === 0 ? KIND.protocol : KIND.protocolOfEra);
@@ -177,15 +179,18 @@ export function encodeJsonFrame(
 
 const isWarning = (frame: Uint8Array): boolean => frame[0] === KIND.quarantine;
 
-/** A victim's last words leave behind the message that commits its killer, and have to be heard before it. */
+/**
+ * A crashing node sends its warning after the message that commits the fatal entry; it must be handled first.
+ */
 export const warningsFirst = (frames: readonly Uint8Array[]): readonly Uint8Array[] =>
   frames.some(isWarning)
     ? [...frames.filter(isWarning), ...frames.filter((frame) => !isWarning(frame))]
     : frames;
 
 /**
- * Also how the typed client sends one to a node. Its flags: 1 for a write | consistency * 2 | ack * 8. Nodes of versions that do not know an `ack`
- * are never sent one, as a keyspace in which it can be chosen needs nodes that do.
+ * Also how the typed client sends one to a node. Its flags: 1 for a write | consistency * 2 | ack * 8. Nodes
+ * of versions that do not know an `ack` are never sent one, as a keyspace in which it can be chosen needs
+ * nodes that do.
  */
 export function encodeRequest(writer: ByteWriter, request: ForwardedRequest<NumberedCall>): void {
   writer.varint(request.id);

@@ -1,6 +1,6 @@
 /**
- * Numbers the writes that enter at this node without a session, shard by shard, so that the router can repeat them
- * after any failure: the shard does each number once, and in order (`data/engine/node-sessions.ts`).
+ * Numbers the writes that enter at this node without a session, shard by shard, so that the router can repeat
+ * them after any failure: the shard does each number once, and in order (`data/engine/node-sessions.ts`).
  *
  * ```
  *            a write is to be repeated, or the leader changes
@@ -9,15 +9,17 @@
  *      └── all attempts are answered, or the rest is taken back ────┘
  * ```
  *
- * The router then sends all open writes in their order. Draining keeps a handover free of second copies, and keeps new
- * writes from being refused behind those that are still to be repeated.
+ * The router then sends all open writes in their order. Draining keeps a handover free of second copies, and
+ * keeps new writes from being refused behind those that are still to be repeated.
  */
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Clock, TimerHandle } from "../../core/world.ts";
 import { withSerial } from "../../data/shard/batch.ts";
 import type { Request } from "../replication/request.ts";
 
-/** Attempts are taken back when none was answered for this long: their leader is paused, cut off or deposed. */
+/**
+ * Attempts are taken back when none was answered for this long: their leader is paused, cut off or deposed.
+ */
 const DRAIN_TIMEOUT_MS = 250;
 /** Settled requests are dropped from the front in steps of at least this many. */
 const MIN_DROPPED = 64;
@@ -25,9 +27,9 @@ const MIN_DROPPED = 64;
 export interface NumberedWritesHost {
   readonly clock: Clock;
   readonly self: NodeId;
-  /** Tells this router's numbers from those of the node's earlier ones. */
+  /** Distinguishes this router's numbers from those of the node's earlier routers. */
   readonly epoch: number;
-  /** These may have been done, and are to be sent again. */
+  /** Resends requests that may already have been executed. */
   repeat(group: GroupId, requests: readonly Request[]): void;
 }
 
@@ -49,7 +51,7 @@ export class NumberedWrites {
   readonly #epoch: number;
   /** Never forgotten: a number must not be given out twice. */
   readonly #sessions = new Map<GroupId, Session>();
-  /** Those that drain and hold a write back. */
+  /** The sessions that are draining and hold back a write. */
   readonly #awaited = new Set<Session>();
 
   constructor(host: NumberedWritesHost) {

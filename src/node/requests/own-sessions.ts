@@ -1,4 +1,7 @@
-/** The node's own sessions (`data/shard/delivery.ts`), in which it can repeat a write until it knows the outcome. */
+/**
+ * The node's own sessions (`data/shard/delivery.ts`), in which it can repeat a write until it knows the
+ * outcome.
+ */
 import { ERRORS, mayPass } from "../../core/errors.ts";
 import type { GroupId } from "../../core/ids.ts";
 import { SOON } from "../../core/key-waits.ts";
@@ -31,7 +34,7 @@ interface Write {
 
 export const isDefinite = ({ code }: Failure): boolean => code === null || ERRORS[code].definite;
 
-/** Says nothing about the command: the shard was not reached, had no time for it, or did not answer. */
+/** Whether the failure is unrelated to the command: the shard was unreachable, overloaded, or silent. */
 const isPassing = (reply: Reply): boolean =>
   reply instanceof Failure &&
   reply.code !== null &&
@@ -95,7 +98,7 @@ export class OwnSessions {
     send();
   }
 
-  /** One whose window is full is left to those who use it, and expires. */
+  /** A session whose window is full is left to its current writes, and then expires. */
   #sessionAt(group: GroupId): Session {
     const known = this.#sessions.get(group);
     if (known !== undefined && known.next < lowestOpen(known) + SESSION_WINDOW) return known;

@@ -1,13 +1,15 @@
 /**
- * What this node has asked others and has no answer to yet. Each question goes to one node, has a number, and ends once:
+ * Tracks this node's outstanding requests to peers. Each question goes to one node, has a number, and ends
+ * once:
  *
  *   add ──▶ asked ──answered──▶ over
  *             ├─── its connection ends ──▶ "lost"      ┐
- *             ├─── its time is over ─────▶ "late"      ├ whoever asked hears why there is no answer
+ *             ├─── it times out ─────────▶ "late"      ├ the caller is told why there is no answer
  *             └─── this node closes ─────▶ "closing"   ┘
  *
- * Numbers are those of one life of the process: with them travels its epoch, drawn at its start, so that nobody takes a late answer to a former
- * life's question for that to a new one. What was asked for may have been done whenever there is no answer; who asks knows whether to repeat it.
+ * Numbers are unique within one incarnation of the process. They travel with its random epoch, so that a late
+ * answer to an earlier incarnation is not mistaken for a new one. An unanswered request may have been
+ * executed; the caller decides whether to retry.
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
@@ -21,7 +23,7 @@ export class Questions<Question extends { readonly to: NodeId }> {
   readonly #epoch: number;
   readonly #unanswered: (question: Question, why: Silence) => void;
   readonly #open = new PendingMap<number, Question>();
-  /** Of those that do not wait for ever. */
+  /** The timers of the questions that have a timeout. */
   readonly #timers = new Map<number, TimerHandle>();
   #last = 0;
 
@@ -39,7 +41,7 @@ export class Questions<Question extends { readonly to: NodeId }> {
     return this.#open.get(id);
   }
 
-  /** Returns the question's number. Without `patience` whoever asks minds the time. */
+  /** Returns the question's number. Without `patience` the caller handles timeouts itself. */
   add(question: Question, patience: Millis = Infinity): number {
     const id = ++this.#last;
     this.#open.set(id, question);
@@ -51,12 +53,12 @@ export class Questions<Question extends { readonly to: NodeId }> {
     return id;
   }
 
-  /** The question that this answers; it is over. Undefined: nobody waits for it any more. */
+  /** Ends and returns the question that this answers; undefined if it is no longer awaited. */
   answered(epoch: number, id: number): Question | undefined {
     return epoch === this.#epoch ? this.take(id) : undefined;
   }
 
-  /** The question is over, without a word to it: it never left, or its answer interests nobody any more. */
+  /** Ends the question without notifying its caller: it was never sent, or its answer is no longer needed. */
   take(id: number): Question | undefined {
     const question = this.#open.get(id);
     if (question === undefined) return undefined;
@@ -86,7 +88,7 @@ export class Questions<Question extends { readonly to: NodeId }> {
   }
 }
 
-/** Asks each of them, and gives the answers once nobody is missing any more; `answer(null)`: there will be none. */
+/** Asks each target, and calls back with the answers once all are in. `answer(null)`: none will come. */
 export function askEach<Whom, Answer>(
   all: readonly Whom[],
   ask: (one: Whom, answer: (answer: Answer | null) => void) => void,

@@ -1,6 +1,6 @@
 /**
- * What doors and the node itself ask for: checked, split by shards, given a deadline, brought to the router, and answered once. All of a
- * request's way through this node begins and ends here.
+ * The entry point for requests from endpoints and from the node itself. Each is validated, split by shard,
+ * given a deadline, passed to the router, and answered exactly once.
  */
 import { binaryBytes } from "../../core/bytes.ts";
 import type { GroupId } from "../../core/ids.ts";
@@ -63,11 +63,17 @@ export interface RequestsHost {
   /** Null: the node has no storage yet. */
   router(): Router | null;
   quarantine(): Quarantine | undefined;
-  /** What is stored here is damaged, and nobody else has it: why, and what to do. Null otherwise. */
+  /** If local data is damaged and no other node has it: the reason and the remedy. Otherwise null. */
   lost(): string | null;
-  /** Null: every member understands the operation, done in so many shards, and this one knows its keyspaces. Only while there is a router. */
+  /**
+   * Refuses an operation on that many shards unless every member understands it and this node knows its
+   * keyspaces. Call only while there is a router.
+   */
   refuseNovelty(operation: Operation, shards: number): Failure | null;
-  /** A shard has refused its part of a command, which was split by `table`: its keys have changed their keyspace. */
+  /**
+   * A shard has refused its part of a command, which was split by `table`: its keys have changed their
+   * keyspace.
+   */
   retryPart(call: CommandCall, options: CallOptions, table: RoutingTable, done: ReplyCallback): void;
   random(): number;
   /** Only while there is a router. */
@@ -78,7 +84,7 @@ export interface RequestsHost {
 
 interface Manner {
   readonly leaderOnly?: boolean;
-  /** Of the node's own work: it does not count as a request in flight. */
+  /** Internal work, which does not count as a request in flight. */
   readonly isStep?: boolean;
 }
 
@@ -94,9 +100,9 @@ export class Requests {
   readonly shards: Shards;
   readonly ranges: RangeRouting;
   readonly #whole: WholeKeyspace;
-  /** Of callers that keep no positions of their own, such as HTTP clients. */
+  /** Shared by callers that keep no positions of their own, such as HTTP clients. */
   readonly #sharedPositions = new SeenPositions(Infinity);
-  /** A transaction or a scan of ranges is one, however many steps it takes. */
+  /** A transaction or a scan of ranges counts once, however many steps it takes. */
   inFlight = 0;
   /** Since the start. */
   readonly counters = { commands: 0, failures: 0, overloaded: 0 };
@@ -125,7 +131,9 @@ export class Requests {
     this.shards = this.#shardsFor({});
   }
 
-  /** The steps are part of the caller's trace, and its sequential reads wait for the parts that they prepare. */
+  /**
+   * The steps are part of the caller's trace, and its sequential reads wait for the parts that they prepare.
+   */
   #shardsFor({ traceparent, positions }: CallOptions): Shards {
     const host = this.#host;
     return {
@@ -170,7 +178,7 @@ export class Requests {
     }
   }
 
-  /** Apart, as its closures would cost every command a context. */
+  /** A separate method, since its closures would make every command allocate a context. */
   #routeParts(call: CommandCall, options: CallOptions, done: ReplyCallback): void {
     const parts = splitByShard(this.#host.table(), call);
     if (parts instanceof Failure) {
@@ -247,7 +255,10 @@ export class Requests {
     } else this.#submit(group, { kind: "command", ...call }, call.spec.access === "write", options, done);
   }
 
-  /** For the node's own work on ranges. It is taken also when clients' requests are too many, as they may be waiting for it. */
+  /**
+   * For the node's own work on ranges. It is taken also when clients' requests are too many, as they may be
+   * waiting for it.
+   */
   askShard(group: GroupId, call: CommandCall, options: CallOptions, done: ReplyCallback): void {
     const refusal = this.#host.closing() ? failureReply("closing") : this.#refuseUnlessCurrent([]);
     if (refusal !== null) done(refusal, null);
@@ -271,7 +282,10 @@ export class Requests {
     else this.#transaction(calls, watched, options, done);
   }
 
-  /** Once more, as long as it was refused for keys that nobody has touched. In an envelope the shard remembers the refusal. */
+  /**
+   * Retries a transaction that was refused although its watched keys are unchanged. With an envelope, the
+   * shard remembers the refusal.
+   */
   #transaction(
     calls: readonly CommandCall[],
     watched: readonly WatchedKey[],
@@ -342,7 +356,7 @@ export class Requests {
     else this.pause.wait(() => (this.#host.router() === null ? end(failureReply("closing"), null) : begin()));
   }
 
-  /** In this turn or a later one. What a lagging replica remembers is as true as what the leader does. */
+  /** Calls back in this turn or a later one. A lagging replica's history is as valid as the leader's. */
   askForChanges(group: GroupId, after: number, prefix: Uint8Array, done: ReplyCallback): void {
     const refusal = this.#refuse() ?? this.#refuseUnlessCurrent([]);
     if (refusal !== null) {
@@ -356,7 +370,9 @@ export class Requests {
     this.#submit(group, operation, false, { consistency: "stale" }, done, { leaderOnly: true });
   }
 
-  /** `.changes` without events, linearizable: no replica of the present history has been beyond its revision. */
+  /**
+   * `.changes` without events, linearizable: no replica of the present history has been beyond its revision.
+   */
   askForPresent(group: GroupId, done: ReplyCallback): void {
     const refusal = this.#refuse();
     const call = internalCall(".changes", binaryBytes("-1"), binaryBytes(""));
@@ -370,7 +386,7 @@ export class Requests {
     return this.#refuse() ?? this.#refuseUnlessCurrent([]) ?? (keyspaces.length === 0 ? NO_KEYSPACES : null);
   }
 
-  /** Its arguments; where a command has code of its own for that, under the eyes of quarantine. */
+  /** Validates the arguments. A command's own validation code runs under quarantine's supervision. */
   check(call: CommandCall): Failure | null {
     const quarantine = call.spec.validate === undefined ? undefined : this.#host.quarantine();
     return quarantine === undefined ? refuseMalformed(call) : quarantine.check(call);
@@ -378,7 +394,7 @@ export class Requests {
 
   #refuse(): Failure | null {
     if (this.#host.closing()) return failureReply("closing");
-    // No leader will ever come: nobody has to wait for one.
+    // No leader will ever be elected, so fail without waiting.
     const lost = this.#host.lost();
     if (lost !== null) return failureReply("no-leader", lost);
     if (this.#host.router() === null) return this.#starting();
@@ -393,8 +409,8 @@ export class Requests {
   }
 
   /**
-   * Until the catalog is current, only shards of named keyspaces that merge are served. By an old catalog a key of a newer keyspace
-   * would be one of the default keyspace; its own name it has for good.
+   * Until the catalog is current, only shards of named merging keyspaces are served. An old catalog would
+   * route a newer keyspace's key to the default keyspace, whereas a named keyspace keeps its keys.
    */
   #refuseUnlessCurrent(parts: readonly { readonly group: GroupId }[]): Failure | null {
     if (this.#host.catalogCurrent()) return null;
@@ -497,7 +513,9 @@ export class Requests {
     request.trace = this.#tracer?.follow(request, traceparent, this.#host.table()) ?? null;
   }
 
-  /** A write that the node itself needs (expiry), at this replica only and without another attempt elsewhere. */
+  /**
+   * A write that the node itself needs (expiry), at this replica only and without another attempt elsewhere.
+   */
   internalWrite(
     replica: Exclude<Replica, { readonly kind: "per-key" }>,
     wanted: Pick<RequestSpec, "group" | "operation" | "quorum">,

@@ -1,7 +1,7 @@
 /**
- * Brings every request to the replica that decides it, here or on another node, and tries again where that is safe: after
- * every **definite** failure that another leader may not share, until the deadline. Reads, writes in an envelope and
- * numbered writes are also repeated when their outcome is unknown.
+ * Routes every request to the replica that decides it, local or remote, and retries where that is safe: after
+ * each **definite** failure that another leader may not share, until the deadline. Reads, writes in an
+ * envelope and numbered writes are also retried after an unknown outcome.
  */
 import { ERRORS, type ErrorCode, mayPass } from "../../core/errors.ts";
 import { type Operation, opensSession, withSerial } from "../../data/shard/batch.ts";
@@ -41,14 +41,17 @@ export interface RouterHost {
   replica(group: GroupId): Replica | undefined;
   /** The group's keyspace merges. */
   merges(group: GroupId): boolean;
-  /** What stores the group in place of replicas. */
+  /** The external engine that stores the group in place of replicas. */
   engine(group: GroupId): ExternalEngine | null;
   /** After a migration to a protocol that merges: the new group of an old one, and the other way round. */
   successorOf(group: GroupId): GroupId | undefined;
   predecessorOf(group: GroupId): GroupId | undefined;
-  /** A replica that takes writes here for holders that cannot be reached; null where the keyspace does not allow it. */
+  /**
+   * A replica that takes writes here for holders that cannot be reached; null where the keyspace does not
+   * allow it.
+   */
   standIn(group: GroupId): Replica | null;
-  /** Nodes that should hold the group, for those who do not. */
+  /** The nodes that should hold the group; used by nodes without a replica. */
   holders(group: GroupId): readonly NodeId[];
   /** Those of them in this node's zone, if any replica can answer the request. */
   nearby(request: Request): readonly NodeId[];
@@ -62,7 +65,7 @@ export interface RouterHost {
   /** Null: the group has the replicas that it needs to take writes, as far as is known here. */
   shortage(group: GroupId): Shortage | null;
   scheduleFlush(): void;
-  /** Goes on with another node's trace, if this one traces. */
+  /** Continues another node's trace, if tracing is enabled here. */
   trace(request: Request, traceparent: string): void;
   /** All nodes understand a `traceparent`. */
   takesTraces(): boolean;
@@ -86,7 +89,7 @@ interface Forward {
 interface Lane {
   readonly peer: NodeId;
   open: number;
-  /** Since then later writes wait, as the group is led elsewhere now. */
+  /** When later writes began to wait because the group's leader changed. */
   blockedAt: Millis | null;
 }
 
@@ -103,7 +106,10 @@ const RETRIED_IF_REPEATABLE: ReadonlySet<ErrorCode> = new Set(["unknown", "stora
 
 const RETRY_INTERVAL_MS = 20;
 
-/** So long a write waits for earlier ones that went to a former leader: long enough for one that answers, not for one that is lost. */
+/**
+ * How long a write waits for earlier ones sent to a former leader: enough for a live leader to answer,
+ * without waiting out a dead one.
+ */
 const PATIENCE_OF_WRITES_MS = 250;
 
 export class Router {
@@ -113,9 +119,12 @@ export class Router {
   readonly #answers: Answers;
   readonly #numbered: NumberedWrites;
   readonly #seen = new SeenRequests();
-  /** Who leads a group of which this node has no replica, as the last refusal said or the last write showed. */
+  /** Leader hints for groups without a local replica, from the last refusal or the last write. */
   readonly #hints = new Map<GroupId, NodeId>();
-  /** Who has done what was forwarded last for a group of which this node has no replica, until a redirect has named it. */
+  /**
+   * For groups without a local replica: the node that served the last forwarded request, until a redirect
+   * names it.
+   */
   readonly #served = new Map<GroupId, NodeId>();
   #parked: Request[] = [];
   /** Groups with parked writes: later writes wait behind them. */
@@ -141,7 +150,7 @@ export class Router {
     });
     this.#forwards = new Questions<Forward>(host.clock, host.epoch, (forward) => {
       this.#leaveLane(forward);
-      // What was sent there may have been done: writes are indefinite now, reads are simply asked again.
+      // Requests sent there may have been executed: writes become indefinite, reads are simply retried.
       forward.request.fail(forward.request.exposed ? "unknown" : "not-leader");
     });
   }
@@ -154,19 +163,20 @@ export class Router {
     return this.#forwards.size;
   }
 
-  /** As far as this node knows: by its replica, else by what others have answered. */
+  /** The leader according to the local replica, or else to other nodes' answers. */
   leaderOf(group: GroupId): NodeId | null {
     const replica = this.#host.replica(group);
     return replica === undefined ? (this.#hints.get(group) ?? null) : replica.leader;
   }
 
   /**
-   * Whom a caller should ask in place of this node; null: this node.
+   * The node that a caller should ask in place of this one; null: this node.
    *
-   * Who follows redirects never goes in a circle. A replica names the leader of its present term, and that one has taken the term before
-   * anybody could hear of it: if it leads no more when it is asked, it can only name the leader of a later term. So each step of the way
-   * has an election of its own. What a node without a replica has heard may be older than what the others know, in either direction; it
-   * names a node only after that one has done something for the group, and then has to see it do the next thing before it names it again.
+   * Redirects never form a cycle. A replica names the leader of its current term, which entered that term
+   * before any other node could learn of it; if it no longer leads when asked, it can only name the leader of
+   * a later term. So each hop corresponds to an election. A node without a replica may have stale information
+   * in either direction. It therefore names a node only after that node has served a request of the group,
+   * and names it again only after it has served another.
    */
   redirect(group: GroupId): NodeId | null {
     const replica = this.#host.replica(group);
@@ -296,7 +306,7 @@ export class Router {
       return;
     }
     if (request.elsewhere) {
-      // There is nobody else: what is here has to do.
+      // No other holder is available, so use the local replica.
       request.elsewhere = false;
       this.submit(request);
       return;
@@ -307,7 +317,10 @@ export class Router {
     else this.#park(request);
   }
 
-  /** A holder that can be reached: another one for each request, so that they share the work, and one that is not ready is left again. */
+  /**
+   * Picks a reachable holder, rotating per request to spread the load and to move on from one that is not
+   * ready.
+   */
   #otherHolder(group: GroupId): NodeId | null {
     const others = this.#host
       .holders(group)
@@ -329,8 +342,8 @@ export class Router {
   }
 
   /**
-   * The leadership has moved while writes were on their way: what the former leader refuses of them has to come before this one. Parks it
-   * until they are answered.
+   * If the leader changed while writes were in flight, those that the former leader refuses must precede this
+   * one. Parks the request until they are answered.
    */
   #waitsForEarlier(request: Request, to: NodeId, group = request.group): boolean {
     const lane = this.#lanes.get(group);
@@ -442,7 +455,10 @@ export class Router {
     });
   }
 
-  /** In the order in which they were first submitted: a client's later write must not overtake its earlier one. */
+  /**
+   * In the order in which they were first submitted: a client's later write must not overtake its earlier
+   * one.
+   */
   retryParked(): void {
     if (this.#parked.length === 0) return;
     const parked = this.#parked.sort((a, b) => a.sequence - b.sequence);
@@ -454,7 +470,7 @@ export class Router {
     }
   }
 
-  /** What the former leader does not answer soon is sent to the new one. */
+  /** Writes that the former leader does not answer soon are resent to the new one. */
   onLeaderChange(group: GroupId): void {
     this.#numbered.drain(group);
     this.retryParked();
@@ -508,7 +524,7 @@ export class Router {
   #learn({ request: { group, write }, to }: Forward): void {
     if (this.#host.replica(group) !== undefined) return;
     this.#served.set(group, to);
-    // A read is also answered by those who follow.
+    // Only a write identifies the leader: followers answer reads too.
     if (write && !this.#host.merges(group)) this.#hints.set(group, to);
   }
 
@@ -518,7 +534,7 @@ export class Router {
     for (const asked of requests) {
       const { id, write, timeout } = asked;
       if (!this.#seen.isNew(from, epoch, id)) continue;
-      // Field by field: what a rest pattern leaves costs microseconds, in V8, for each request.
+      // Copied field by field: an object made by a rest pattern costs V8 microseconds per request.
       const wanted: Required<RequestSpec> = {
         group: asked.group,
         operation: asked.operation,
@@ -574,7 +590,7 @@ function isRetried({ write, operation, isNumbered, doubtful }: Request, error: E
   return (!write || isNumbered || operation.envelope !== undefined) && RETRIED_IF_REPEATABLE.has(error);
 }
 
-/** A reply that does not fit into a frame cannot be told; what was done stays done. */
+/** A reply too large for a frame cannot be returned, but the operation remains executed. */
 function outcomeOf(reply: Reply, write: boolean, seen: Seen): ForwardedOutcome {
   const bytes = replyBytes(reply);
   if (bytes <= MAX_OPERATION_BYTES) return { ok: true, reply, seen };

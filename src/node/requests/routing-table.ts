@@ -1,4 +1,4 @@
-/** Which keyspace and group a key belongs to, derived from the catalog once per change. */
+/** Maps keys to keyspaces and groups. Derived from the catalog once per change. */
 import { isExternal, isMerging, promisesOf } from "../../core/replications.ts";
 import { binaryString } from "../../core/bytes.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
@@ -73,7 +73,7 @@ export class RoutingTable {
     return this.#merging.size > 0 && this.#merging.has(id);
   }
 
-  /** The same, of a keyspace that its keys name: no other one can take them over. */
+  /** Like `merges`, for a keyspace that its keys name, so that no other keyspace can take them over. */
   mergesByName(id: GroupId): boolean {
     return this.merges(id) && this.#groups.get(id)?.keyspace !== DEFAULT_KEYSPACE;
   }
@@ -115,7 +115,9 @@ export class RoutingTable {
     return this.#groups.get(id)?.acceptors !== undefined;
   }
 
-  /** The keyspace whose name stands before the first `:` where there is such a keyspace, else the default one. */
+  /**
+   * The keyspace whose name stands before the first `:` where there is such a keyspace, else the default one.
+   */
   keyspaceOfKey(key: Uint8Array): CatalogKeyspace | undefined {
     if (this.#keyspaces.size > 1) {
       const colon = key.indexOf(COLON);

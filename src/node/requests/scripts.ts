@@ -1,7 +1,8 @@
 /**
- * A script's way through the node that was asked: it gets its scope, its shard gets the code, and what it published is sent once it has committed.
- * The *home* shard has all scripts and libraries; any other gets a copy when it first needs one.
- * The scripts of a user who may not write there have another home (`CallOptions.scriptHome`).
+ * Handles a script on the node that received it: computes its scope, supplies its shard with the code, and
+ * sends what it published once it has committed. The *home* shard has all scripts and libraries; any other
+ * gets a copy on first use. Scripts of a user who may not write there have another home
+ * (`CallOptions.scriptHome`).
  */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { GroupId } from "../../core/ids.ts";
@@ -178,7 +179,9 @@ export class Scripts {
       );
   }
 
-  /** Sees to it that the shard has the code, if there is any; where keys move, every shard that they may be in by then. */
+  /**
+   * Ensures that the shard has the code, if any; where keys move, so does every shard that they may move to.
+   */
   #supply(group: GroupId, call: CommandCall, options: CallOptions, done: Resolved): void {
     const keyspace = this.#host.table().keyspaceOfGroup(group);
     const groups = isRanged(keyspace) ? keyspace.groups : [group];

@@ -1,11 +1,15 @@
 /**
- * How far a client has seen each shard's log, in replies to its reads and writes. Its `sequential` reads wait for that
- * position, so it reads its own writes and never goes back. The typed client keeps positions itself (`atLeast`).
+ * How far a client has seen each shard's log, in replies to its reads and writes. Its `sequential` reads wait
+ * for that position, so it reads its own writes and never goes back. The typed client keeps positions itself
+ * (`atLeast`).
  */
 import type { GroupId } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/machine.ts";
 
-/** Bounds the memory of a connection. For further shards it uses the positions that the node's other callers share. */
+/**
+ * Bounds the memory of a connection. For further shards it uses the positions that the node's other callers
+ * share.
+ */
 const MAX_SHARDS_OF_CONNECTION = 128;
 
 export class SeenPositions {
@@ -29,8 +33,9 @@ export class SeenPositions {
   }
 
   /**
-   * A reply has shown the log up to `index`, for a request that asked for `wanted`. An index below that means that the
-   * shard has lost the end of its log, as `ack: primary` allows: later reads must not wait for the lost position.
+   * A reply has shown the log up to `index`, for a request that asked for `wanted`. An index below that means
+   * that the shard has lost the end of its log, as `ack: primary` allows: later reads must not wait for the
+   * lost position.
    */
   note(group: GroupId, index: LogIndex, wanted: LogIndex): void {
     const known = this.of(group);

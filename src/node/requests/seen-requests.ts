@@ -1,15 +1,15 @@
 /**
- * Forwarded requests are done at most once, also if the network brings a frame twice: a second `SET` after somebody else's
- * would bring an old value back. Remembers the numbers of each sender's latest requests; what is older than all of them is
- * taken for a repetition.
+ * Deduplicates forwarded requests, in case the network delivers a frame twice: a repeated `SET` after another
+ * client's would restore an old value. Remembers the numbers of each sender's latest requests; anything older
+ * than all of them counts as a duplicate.
  */
 import type { NodeId } from "../../core/ids.ts";
 
-/** Requests of one sender that are remembered; further apart than these, frames do not overtake each other. */
+/** The number of requests remembered per sender; frames are never reordered further than this. */
 const WINDOW = 16_384;
 
 interface Seen {
-  /** The sender's life: its numbers start anew with each. */
+  /** The sender's incarnation; its numbers restart with each. */
   readonly epoch: number;
   highest: number;
   readonly ids: Set<number>;
@@ -17,7 +17,10 @@ interface Seen {
 
 export class SeenRequests {
   readonly #peers = new Map<NodeId, Seen>();
-  /** Lives that ended: whatever of them still comes is late. One per peer is enough, as a newer one has been heard of. */
+  /**
+   * Ended incarnations, whose remaining requests are late. One per peer is enough, as a newer one has been
+   * seen.
+   */
   readonly #ended = new Map<NodeId, number>();
 
   /** True the first time. */

@@ -5,9 +5,12 @@ import type { CallOptions, ReplyCallback } from "../api.ts";
 import type { RoutingTable } from "./routing-table.ts";
 
 export interface Tracer {
-  /** Of spans, since the start. */
+  /** Span counts since the start. */
   readonly counters: { readonly exported: number; readonly dropped: number };
-  /** A command or a transaction comes in. Returns what to go on with: the options have a `traceparent` only if it is sampled. */
+  /**
+   * Called when a command or transaction arrives. Returns what to continue with; the options have a
+   * `traceparent` only if the call is sampled.
+   */
   enter(
     work: CommandCall | readonly CommandCall[],
     options: CallOptions,

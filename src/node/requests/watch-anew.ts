@@ -1,7 +1,7 @@
 /**
- * Whether a transaction was refused for nothing. What a shard knows of an absent key is when one of its class was last removed
- * (src/data/RECORDS.md, "The meta"): FLUSHALL, or the end of another key, looks like a change of it. The leader's history of changes
- * tells them apart, as far as it reaches.
+ * Detects spurious WATCH conflicts. For an absent key, a shard only knows when a key of its class was last
+ * removed (src/data/RECORDS.md, "The meta"), so FLUSHALL or the removal of another key looks like a change.
+ * The leader's change history tells them apart, as far back as it reaches.
  */
 import { binaryString } from "../../core/bytes.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
@@ -16,7 +16,7 @@ export interface Shard {
   changes(after: number, prefix: Uint8Array, done: (reply: Reply) => void): void;
 }
 
-/** Calls back with the keys as they are to be watched from now on, or null: one of them has changed, or nobody knows. */
+/** Calls back with the keys as they must be watched from now on, or null if one has changed or may have. */
 export function watchAnew(
   shard: Shard,
   watched: readonly WatchedKey[],
@@ -48,7 +48,7 @@ export function watchAnew(
   next();
 }
 
-/** True also where nobody knows. */
+/** Also true if it cannot be determined. */
 function wasSet(shard: Shard, key: Uint8Array, after: number, done: (set: boolean) => void): void {
   const name = binaryString(key);
   shard.changes(after, key, (reply) => {

@@ -1,12 +1,13 @@
 /**
- * Those who watch shards at this node. A watcher is a place in a shard's history: nothing is buffered for it, so that a slow
- * one costs nothing and a paused one falls behind until the history has forgotten its place (`compacted`).
+ * The watches on shards at this node. A watcher is only a position in a shard's history. Nothing is buffered
+ * for it, so a slow one costs nothing, and a paused one falls behind until its position is compacted away
+ * (`compacted`).
  *
- * The history is that of the replica here. Without one, or when this one has forgotten (a restart empties it), the leader or
- * another replica is asked for its changes again and again, so that a watch also goes on while replicas move.
+ * The history is the local replica's. If there is none, or it no longer reaches back (a restart empties it),
+ * the leader or another replica is polled, so a watch also continues while replicas move.
  *
- * A watch never goes silent: where the replica here is cut off, or nobody answers, it ends with `no-leader`.
- * A position of another history ends it as `compacted`: one that the shard has leapt over, or one that it has not reached.
+ * A watch never goes silent: if the local replica is cut off or no replica answers, it ends with `no-leader`.
+ * A position of another history (one that the shard has skipped, or not reached) ends it as `compacted`.
  */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { cutOffDetail } from "../../core/cut-off.ts";
@@ -24,7 +25,7 @@ import { MERGES_NOW } from "../../core/migration.ts";
 export interface WatchesHost {
   readonly clock: Clock;
   readonly limit: number;
-  /** Why nobody can watch here now, or null. */
+  /** Why watches are refused now, or null. */
   refuses(): { readonly error: ErrorCode; readonly detail: string } | null;
   /** False: the group is not (or no longer) in the catalog. */
   exists(group: GroupId): boolean;
@@ -32,21 +33,26 @@ export interface WatchesHost {
   isReplaced?(group: GroupId): boolean;
   /** Why the keys with this prefix are not in the group any more, or null. */
   handedOver?(group: GroupId, prefix: string): { readonly error: ErrorCode; readonly detail: string } | null;
-  /** Of a replica here that has a state and works. */
+  /** The history of a working local replica that has state. */
   history(group: GroupId): History | null;
   /** Why the replica here may not hear of changes; null also where there is none. */
   cutOff(group: GroupId): string | null;
   /** `.changes` without events, linearizable. */
   askPresent(group: GroupId, done: (reply: Reply) => void): void;
-  /** `.changes` at the leader, or at whatever other replica answers; `after` -1 asks for the present revision. */
+  /**
+   * `.changes` at the leader, or at whatever other replica answers; `after` -1 asks for the present revision.
+   */
   ask(group: GroupId, after: number, prefix: Uint8Array, done: (reply: Reply) => void): void;
 }
 
 /** How soon a replica elsewhere is asked again, and how soon a moved or dropped shard is noticed. */
 const TICK_MS = 50;
-/** Questions to other replicas under way at a time. */
+/** The maximum number of concurrent requests to other replicas. */
 const MOST_ASKED = 64;
-/** A watch outlasts an election, also on a busy machine. Counted in ticks, so a pause of this process is no silence. */
+/**
+ * A watch outlasts an election, also on a busy machine. Counted in ticks, so a pause of this process is no
+ * silence.
+ */
 const MAX_SILENT_TICKS = 3000 / TICK_MS;
 /** For so long after a watch was ended for it, new watches at a replica that is still cut off do not wait. */
 const KNOWN_CUT_OFF_MS = 5000;
@@ -57,7 +63,7 @@ interface Watcher {
   readonly causes: boolean;
   readonly crossings: boolean;
   readonly listener: WatchListener;
-  /** Everything up to there has been told; null until the start is known. */
+  /** All events up to this revision were delivered; null until the start is known. */
   at: number | null;
   started: boolean;
   paused: boolean;
@@ -141,7 +147,7 @@ export class Watches {
       this.#end(watcher, "closing", "", watcher.at);
   }
 
-  /** In a later turn: what was applied is then finished, and nobody is called back from within a call. */
+  /** Deliver in a later turn, when applying has finished, so that no listener is called reentrantly. */
   #schedule(watcher: Watcher): void {
     this.#due.add(watcher);
     if (!this.#scheduled) {
@@ -162,7 +168,7 @@ export class Watches {
     for (const watcher of due) this.#deliver(watcher);
   }
 
-  /** Only while somebody watches. */
+  /** Runs only while there are watchers. */
   #tick(): void {
     this.#ticking = false;
     const now = this.#host.clock.now();
@@ -210,7 +216,7 @@ export class Watches {
       this.#ask(watcher);
       return;
     }
-    // The present of a replica that is cut off may be long past.
+    // The latest revision of a replica that is cut off may be long outdated.
     if (!watcher.started && this.#host.cutOff(watcher.group) !== null) return;
     watcher.at ??= history.revision;
     if (!this.#isPlausible(watcher, history.revision)) return;
@@ -258,7 +264,7 @@ export class Watches {
       this.#host.clock.defer(() => this.#askNext());
       watcher.asking = false;
       const page = changesOf(reply);
-      // A failure passes: the next tick asks again.
+      // Failures are transient: the next tick asks again.
       if (page instanceof Failure) return;
       watcher.unanswered = false;
       watcher.silentTicks = 0;
@@ -326,7 +332,7 @@ export class Watches {
   }
 }
 
-/** The replica here does not know any more what comes next for it; another one may. */
+/** Whether the local replica has dropped the watcher's next events; another replica may still have them. */
 const isForgotten = (history: History, { at }: Watcher): boolean => at !== null && at < history.startFor(at);
 
 function outside({ revision, changes }: ChangeEvent): WatchEvent {

@@ -1,6 +1,7 @@
 /**
- * In Redis a push serves its waiters before anything else runs. Here they pop a moment later, so a read of their keys at their node lets
- * them go first: otherwise RPUSH followed by LLEN would count an element that is already being taken.
+ * In Redis a push serves its waiters before anything else runs. Here they pop a moment later, so a read of
+ * their keys at their node lets them go first: otherwise RPUSH followed by LLEN would count an element that
+ * is already being taken.
  */
 import { binaryString } from "../../core/bytes.ts";
 import type { Clock } from "../../core/world.ts";
@@ -15,7 +16,7 @@ const LONGEST_ROUND_MS = 50;
 
 export class WokenPops {
   readonly #clock: Clock;
-  /** By key: the reads behind its latest attempt. */
+  /** For each key: the reads queued behind its latest attempt. */
   readonly #behind = new Map<string, Set<() => void>>();
 
   constructor(clock: Clock) {
@@ -43,7 +44,7 @@ export class WokenPops {
     const resume = (): void => {
       timer.cancel();
       reads.delete(resume);
-      // After the watches, which wake those who wait for a move's destination.
+      // Runs after the watches, which wake the waiters on a move's destination.
       this.#clock.setTimer(0, () => this.after(call, run, rounds - 1));
     };
     const timer = this.#clock.setTimer(LONGEST_ROUND_MS, resume);

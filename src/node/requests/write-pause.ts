@@ -1,4 +1,7 @@
-/** Holds back the writes that enter at this node while a backup takes its cut. No cut relies on it: it only lets one succeed under load. */
+/**
+ * Holds back the writes that enter at this node while a backup takes its cut. No cut relies on it: it only
+ * lets one succeed under load.
+ */
 import type { GroupId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Clock, TimerHandle } from "../../core/world.ts";

@@ -1,6 +1,6 @@
 /**
- * A file that only takes up room. Other programs do not respect a node's reserve, and deleting needs some room before
- * it frees any. So the node removes this file when the volume is too full to delete.
+ * A file that only occupies disk space. Other programs ignore a node's reserve, and deleting needs some space
+ * before it frees any, so the node removes this file when the volume is too full to delete.
  */
 import type { Clock, Disk, DiskError, Logger } from "../../core/world.ts";
 import type { Millis } from "../../core/machine.ts";
@@ -33,7 +33,7 @@ export class Ballast {
     this.bytes = bytes;
   }
 
-  /** Makes the file unless it is there. To be called again and again while there is room for it. */
+  /** Creates the file if it is missing. Call repeatedly while there is space for it. */
   keep(): void {
     if (this.#state === "present" || this.#state === "changing") return;
     if (this.#clock.now() - this.#failedAt < RETRY_MS) return;
@@ -57,7 +57,7 @@ export class Ballast {
     });
   }
 
-  /** To be called again and again while the room is needed. */
+  /** Removes the file. Call repeatedly while the space is needed. */
   release(): void {
     if (this.#state === "absent" || this.#state === "changing") return;
     this.#state = "changing";

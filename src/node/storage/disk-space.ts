@@ -1,16 +1,16 @@
 /**
- * Watches the room on the volume, so that a disk never gets so full that nothing can be deleted: deleting takes room first, in the log and in
- * the state store. Below the reserve only operations that make room are taken.
+ * Monitors the volume's free space, so that the disk never gets too full to delete: deleting first takes
+ * space in the log and the state store. Below the reserve, only operations that free space are accepted.
  */
 import type { Millis } from "../../core/machine.ts";
 import { untilNextPeriod } from "../../core/periods.ts";
 import type { Clock, Disk, Logger } from "../../core/world.ts";
 import type { Ballast } from "./ballast.ts";
 
-/** Far from the reserve it is looked at seldom. */
+/** The polling interval while free space is far above the reserve. */
 const SELDOM: Millis = 2000;
 const OFTEN: Millis = 100;
-/** What gives room back takes some itself, so it is not asked for all the time. */
+/** Reclaiming space takes some space itself, so it is rate-limited. */
 const RELIEF: Millis = 1000;
 /** With plenty of room, the ballast is not worth slowing down a start, or a node that lives only briefly. */
 const BALLAST_AFTER: Millis = 60_000;
@@ -19,7 +19,7 @@ export interface SpaceHost {
   readonly ballast: Pick<Ballast, "bytes" | "keep" | "release">;
   /** Bytes that only deletions may use. */
   reserve(): number;
-  /** Gives back room that is taken for nothing. Called again and again while the disk is low. */
+  /** Reclaims wasted space. Called repeatedly while the disk is low. */
   relieve(): void;
   /** Bytes that log and store have taken since they were opened. */
   written(): number;
@@ -78,7 +78,7 @@ export class DiskSpace {
       this.#free = error === null ? free : null;
       this.#writtenAtLook = written;
       const reserve = this.#host.reserve();
-      // A disk that does not tell is found out by writing.
+      // If the disk does not report its free space, a failing write will reveal it.
       const isLow = error === null && free < reserve;
       if (isLow !== this.#isLow) this.#tell(isLow, free, reserve);
       this.#isLow = isLow;

@@ -1,9 +1,10 @@
 /**
- * What this node had acknowledged as a primary, and another one took over without: kept in its data directory until somebody has dealt with it.
+ * Stores writes that this node acknowledged as a primary and that its successor lacks. They stay in the data
+ * directory until an operator has dealt with them.
  *
  * ```
  * lost/group-3-from-120.jsonl         writes to group 3, the first of them at index 120
- * lost/done/group-3-from-120.jsonl    somebody has said that they are dealt with
+ * lost/done/group-3-from-120.jsonl    marked as dealt with
  * ```
  */
 import { type GroupId, groupId } from "../../core/ids.ts";
@@ -26,7 +27,7 @@ export class LostFiles {
     this.#disk = disk;
   }
 
-  /** `from`: of the first write. Answers the file's path within the data directory. */
+  /** `from`: the index of the first write. Returns the file's path within the data directory. */
   keep(group: GroupId, from: LogIndex, text: string, done: Done<string>): void {
     const path = `${FOLDER}/group-${group}-from-${from}.jsonl`;
     this.#disk.replace(path, new TextEncoder().encode(text), (error) =>
@@ -34,7 +35,7 @@ export class LostFiles {
     );
   }
 
-  /** Those that nobody has dealt with. */
+  /** Lists the files that have not been dealt with. */
   list(done: Done<readonly LostFile[]>): void {
     this.#disk.list(FOLDER, (error, names) => {
       if (error !== null) {
@@ -55,7 +56,7 @@ export class LostFiles {
     else done(missing(file));
   }
 
-  /** They are dealt with. */
+  /** Marks the file's writes as dealt with. */
   settle(file: string, done: Done): void {
     this.list((error, files) => {
       if (error !== null) done(error);

@@ -1,4 +1,7 @@
-/** The durable side of a node, from its directory: the store, the log with what it holds, and the states of the shards. */
+/**
+ * Opens a node's durable state from its directory: the store, the log with its contents, and the shard
+ * states.
+ */
 import { type GroupId, SYSTEM_GROUP } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/machine.ts";
 import { DiskError, type Done, type Store, type World } from "../../core/world.ts";
@@ -30,7 +33,7 @@ export interface StorageHost {
   /** The log is over its size, and these groups keep its oldest segments. */
   onPressure(groups: readonly GroupId[]): void;
   onFlushed(group: GroupId, index: LogIndex): void;
-  /** While it opens, or later. */
+  /** Called on a failure during opening, or later. */
   onFailed(error: DiskError): void;
 }
 
@@ -40,7 +43,7 @@ export function openStorage(host: StorageHost, done: (storage: OpenStorage) => v
   const { clock, disk, random } = host.world;
   const fatal = (error: DiskError | null): void =>
     host.onFailed(error ?? new DiskError("io", "", "no result"));
-  /** Nothing stays open, so that what is damaged can be moved aside. */
+  /** Leave nothing open, so that damaged files can be moved aside. */
   const closing = (store: Store, log: WriteAheadLog | null, error: DiskError | null): void =>
     store.close(() => (log === null ? fatal(error) : log.close(() => fatal(error))));
   const recovered = new RecoveredLog();
@@ -113,7 +116,10 @@ export function openStorage(host: StorageHost, done: (storage: OpenStorage) => v
   });
 }
 
-/** The shards that have a replica in the directory of that identity, by the catalog that its store has: it may be an old one. */
+/**
+ * The shards that have a replica in the directory of that identity, by the catalog that its store has: it may
+ * be an old one.
+ */
 function heldBy(instance: string, state: StateStore): GroupId[] | DiskError {
   let catalog: Catalog;
   try {

@@ -1,6 +1,6 @@
 /**
- * The room on the disks of other nodes. A follower cannot refuse what its leader has ordered, so a node that is near
- * its reserve tells the others, and they admit no writes that would fill the disks which a shard needs.
+ * Tracks the free disk space of other nodes. A follower cannot refuse its leader's entries, so a node near
+ * its reserve tells the others, and they admit no writes that would fill the disks that a shard needs.
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
@@ -43,7 +43,7 @@ export class PeerRoom {
     return this.#heard.size === 0;
   }
 
-  /** What the others should hear of this node now; null: nothing. */
+  /** The report to send to the other nodes now, or null. */
   report(room: number, isOverloaded: boolean): RoomReport | null {
     const [at, bytes, told] = [this.#clock.now(), Math.max(0, Math.floor(room)), this.#told];
     const isNews =
@@ -65,11 +65,12 @@ export class PeerRoom {
       if (this.#clock.now() - at > FORGOTTEN_MS) this.#heard.delete(node);
   }
 
-  /** Infinite for a node that has told nothing. */
+  /** The node's free space above its reserve; infinite if it has not reported. */
   of(node: NodeId): number {
     const heard = this.#heard.get(node);
     if (heard === undefined) return Infinity;
-    // The node may not have applied yet what this one had when the report came, so count from the report before.
+    // The node may not have applied yet what this one had when the report came, so count from the report
+    // before.
     return heard.bytes === 0 ? -1 : heard.bytes - Math.max(0, this.#written() - heard.writtenBefore);
   }
 

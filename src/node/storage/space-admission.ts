@@ -1,9 +1,11 @@
 /**
- * Admits a write only if there is disk space for it, besides all that was admitted before and is not stored yet.
+ * Admits a write only if there is disk space for it, besides all that was admitted before and is not stored
+ * yet.
  *
- * A short command such as COPY may write a lot, and how much shows only when it is applied. Until then it reserves an
- * estimate. A write that does not fit beside the reservations waits for them to end, and so do the later writes of its
- * shard. So pipelines get slower towards the reserve, and end there, with one write beyond it at most.
+ * A short command such as COPY may write a lot, and how much shows only when it is applied. Until then it
+ * reserves an estimate. A write that does not fit beside the reservations waits for them to end, and so do
+ * the later writes of its shard. So pipelines get slower towards the reserve, and end there, with one write
+ * beyond it at most.
  */
 import type { GroupId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
@@ -22,7 +24,7 @@ export interface SpaceAdmissionHost {
   othersRoom(group: GroupId, amplifies: boolean): number;
   /** Bytes that this node has applied so far. */
   applied(): number;
-  /** Much is on its way to the store, and will take less room there than is kept free for it. */
+  /** Much data is being flushed to the store, where it will take less space than is reserved for it. */
   isFlushing(): boolean;
   /** Routes a write that has waited. */
   submit(request: Request): void;
@@ -34,7 +36,7 @@ const SMALL_BYTES = 16 * 1024;
 const COPIES = 2;
 /** However little such commands have written lately, the next one may write a large value. */
 const MIN_ESTIMATE_BYTES = 8 * 1024 * 1024;
-/** After so long without such commands, what they wrote says nothing about the next ones. */
+/** After this long without such commands, their past sizes no longer predict the next ones. */
 const ESTIMATE_LIFETIME_MS = 1000;
 const RETRY_MS = 20;
 /** A write stops waiting before its deadline, whose error would be indefinite at another node. */
@@ -49,7 +51,9 @@ export class SpaceAdmission {
   readonly #queues = new Map<GroupId, Request[]>();
   #dequeued: Request | null = null;
   #reserved = 0;
-  /** What one amplifying command is expected to write: the limit at first, then less while they write little. */
+  /**
+   * What one amplifying command is expected to write: the limit at first, then less while they write little.
+   */
   #estimate = MAX_WRITTEN_BYTES;
   #estimatedAt: Millis = -Infinity;
   #isDrainDeferred = false;

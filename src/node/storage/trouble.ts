@@ -1,4 +1,7 @@
-/** What is wrong with the data directory of a node, and what is done about it: it waits for room, has the directory healed, or says why neither helps. */
+/**
+ * Handles faults of a node's data directory: waits for space, has the directory healed, or reports why
+ * neither helps.
+ */
 import type { Millis } from "../../core/machine.ts";
 import type { Clock, Logger } from "../../core/world.ts";
 import { DiskError } from "../../core/world.ts";
@@ -16,7 +19,7 @@ const DESCRIPTORS_TIMEOUT_MS = 30_000;
 const NOBODY_ELSE =
   "No other node has this data: restore the directory from a backup, or start with an empty one to go on without it.";
 
-/** Who the others are stands in the file that cannot be read. */
+/** The member list is in the file that cannot be read. */
 const NOBODY_KNOWN =
   "If its cluster has other nodes, start it with join and the address of one. " +
   "If not, restore the directory from a backup, or start with an empty one to go on without it.";
@@ -30,14 +33,14 @@ export interface TroubleHost {
   /** Null: the directory is not open. */
   replicas(): Iterable<Replica> | null;
   isClosing(): boolean;
-  /** Null: for nothing that will ever come. */
+  /** Null: the node waits for nothing that will ever come. */
   waitFor(reason: string | null): void;
   /** Joins again with a directory that is empty now. */
   startAnew(empty: Identity): void;
   /** Closes log and store, if they are open. */
   closeStorage(done: () => void): void;
   openStorage(): void;
-  /** What the directory holds cannot be served from: the node will never be ready. */
+  /** The directory's contents are unusable: the node will never be ready. */
   onFatal(error: Error): void;
 }
 
@@ -56,17 +59,17 @@ export class Trouble {
     this.#host = host;
   }
 
-  /** In words; null: the directory is well, as far as anybody knows. */
+  /** A description of the fault; null if none is known. */
   get problem(): string | null {
     return this.#problem;
   }
 
-  /** What is here is damaged, and the others are asked whether they can do without it. */
+  /** Local data is damaged, and the other nodes are being asked whether they can do without it. */
   get isDamaged(): boolean {
     return this.#isDamaged;
   }
 
-  /** What is here is damaged, and nobody else has it: why nothing can be answered, and what to do. */
+  /** If local data is damaged and no other node has it: the reason and the remedy. */
   get lost(): string | null {
     return this.#lost;
   }
@@ -132,8 +135,9 @@ export class Trouble {
   }
 
   /**
-   * The disk failed for good, or holds damaged data: every replica here stops and says so; the node goes on as a way to the others. What is
-   * damaged is healed, if it can be. `instance`: of the directory that the failure is of, which may have been given up meanwhile.
+   * The disk has failed permanently or holds damaged data. Every local replica stops and reports it, while
+   * the node keeps forwarding requests. Damage is healed if possible. `instance`: the directory that failed,
+   * which may have been abandoned since.
    */
   failed(error: DiskError, instance = this.#host.identity().instance): void {
     if (instance !== this.#host.identity().instance) return;

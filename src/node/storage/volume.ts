@@ -1,4 +1,4 @@
-/** On a small volume the log and what is kept free take a share of it, so that most of it holds data. */
+/** Scales the log and the reserve down on a small volume, so that most of it holds data. */
 import { STATE_LIMITS, type StateLimits } from "../../io/storage/state/state-store.ts";
 import type { NodeLimits } from "../options.ts";
 
@@ -15,7 +15,10 @@ const MIB = 1024 * 1024;
 /** LevelDB rewrites its first level as a whole, which has 10 MiB on any volume. */
 const FIRST_LEVEL = 12 * MIB;
 
-/** The usual sizes fit from 1 GiB on, and from 4 GiB on what is kept of a shard's log for replicas that lag behind. */
+/**
+ * The usual sizes fit from 1 GiB on, and from 4 GiB on what is kept of a shard's log for replicas that lag
+ * behind.
+ */
 export function fitToVolume(
   limits: Pick<NodeLimits, Fitted | "maxOverlayBytes">,
   volumeBytes: number,
@@ -34,6 +37,9 @@ export function fitToVolume(
   };
 }
 
-/** Below this only deletions are taken. The log's next segments are in it, and twice what waits for the state store. */
+/**
+ * Below this only deletions are taken. The log's next segments are in it, and twice what waits for the state
+ * store.
+ */
 export const reserveOf = (sizes: StorageSizes, overlayBytes: number): number =>
   sizes.reserveBytes + sizes.deletionBytes + 2 * (sizes.logSegmentBytes + overlayBytes);

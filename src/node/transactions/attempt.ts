@@ -57,7 +57,7 @@ export type Ending =
       readonly participants: readonly GroupId[];
     }
   | { readonly type: "answered"; readonly reply: Reply; readonly seen: Seen | null }
-  /** It had no effect, and another one may succeed, with a stamp above `floor`. */
+  /** The attempt had no effect, and another may succeed with a stamp above `floor`. */
   | { readonly type: "again"; readonly why: Failure; readonly floor: number };
 
 /** Each round tries all earlier writes again. */
@@ -89,7 +89,7 @@ export class Attempt {
   readonly #end: (ending: Ending) => void;
   readonly #rounds: Rounds;
   readonly #parts: ReadonlyMap<GroupId, Part>;
-  /** Who was asked to prepare. */
+  /** The groups that were asked to prepare. */
   readonly #participants: GroupId[] = [];
   /** The decider's calls, where it does them as it decides, and prepares nothing. */
   #own: Hand | null = null;
@@ -215,7 +215,7 @@ export class Attempt {
         return;
       }
       const inquired: StepCallback = (outcome, index) => {
-        // What is prepared stays so, until its shards have found out for themselves.
+        // Prepared parts stay prepared until their shards learn the outcome themselves.
         if (outcome instanceof Failure) this.#answer(answer, null);
         else if (outcome[0] === VERDICT.forgotten) this.#onDecided([VERDICT.answered, answer], null);
         else this.#onDecided(outcome, index);
@@ -240,7 +240,7 @@ export class Attempt {
     }
   }
 
-  /** What refuses a repeated request may be the effect of its first copy: only the decider knows. */
+  /** A repeated request may be refused because of its first copy's effect; only the decider knows. */
   #refuse(refusal: Reply): void {
     this.#abort();
     const receipt = this.#receipt(refusal, []);
@@ -275,7 +275,10 @@ export class Attempt {
     finishAt(this.#shards, this.#participants, this.#id, false);
   }
 
-  /** A guard makes every part atomic, and a changed key a conflict there; who has not asked for that mode hears what EXEC answers. */
+  /**
+   * A guard makes every part atomic, and turns a changed key into a conflict. A caller that did not request
+   * that mode gets the reply of EXEC.
+   */
   #answer(reply: Reply, seen: Seen | null): void {
     const isChanged = isChangedKey(reply);
     const isExec = this.#commit.transaction.mode === undefined;

@@ -1,15 +1,18 @@
-/** Commits the transactions over several shards that come in at this node. It keeps nothing that must outlive the process. */
+/** Coordinates the multi-shard transactions that arrive at this node. It keeps no durable state. */
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import { type AttemptId, attemptId } from "../../data/shard/transactions/steps.ts";
 import type { ReplyCallback } from "../api.ts";
 import { Attempt, type Commit, type Tactics } from "./attempt.ts";
 import { finishAt, insist, type Shards } from "./shards.ts";
 
-/** So long participants wait for a coordinator that seems to be up; twice as long after each attempt that was given up. */
+/**
+ * How long participants wait for a coordinator that seems to be up; doubled after an attempt that took
+ * longer.
+ */
 export const PATIENCE_MS = 2000;
 const LONGEST_PATIENCE_MS = 32_000;
 const RETRY_MS = 20;
-/** Decisions that are finished within so long are forgotten by one step. */
+/** Decisions finished within this interval are forgotten in one step. */
 const FORGET_MS = 100;
 
 export class Coordinator {
@@ -72,7 +75,7 @@ export class Coordinator {
     if (ids.push(id) > 1) return;
     this.#shards.clock.setTimer(FORGET_MS, () => {
       this.#finished.delete(decider);
-      // What the decider does not hear, its recovery finds out.
+      // If the decider misses this, its recovery finds out.
       insist(this.#shards, decider, { type: "forget", ids, orphaned: false }, () => undefined);
     });
   }

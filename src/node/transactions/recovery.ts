@@ -1,4 +1,7 @@
-/** Finishes, at the shards that this node leads, what coordinators have left behind. Safe at any time, also beside a living coordinator. */
+/**
+ * Finishes the transactions that coordinators left open at the shards that this node leads. Safe at any time,
+ * even while the coordinator is alive.
+ */
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import { Failure } from "../../core/reply.ts";
@@ -14,7 +17,7 @@ export interface RecoveryHost {
 }
 
 const TICK_MS = 50;
-/** A decision holds nobody up, and its coordinator may still ask for it. */
+/** A decision blocks nothing, and its coordinator may still ask for it. */
 const KEEP_DECISION_MS = 5 * PATIENCE_MS;
 
 interface Sighting {

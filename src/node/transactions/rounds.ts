@@ -1,6 +1,7 @@
 /**
- * The commands of a transaction, dealt out to shards. That takes one round, unless a command has keys in several shards and must look at
- * some before it writes others: its writes come a round later, and so do later commands on its keys.
+ * Distributes a transaction's commands to shards. That takes one round, unless a multi-shard command must
+ * read some keys before it writes others: its writes then come a round later, as do later commands on its
+ * keys.
  */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { GroupId } from "../../core/ids.ts";
@@ -27,7 +28,7 @@ const partOf = ({ spec }: CommandCall, [name, key, ...rest]: Words): Words => [
   ...rest,
 ];
 
-/** What one shard gets in a round; `replies` are to be filled in. */
+/** One shard's calls in a round; `replies` is filled in later. */
 export interface Hand {
   readonly calls: CommandCall[];
   /** For each call, which of the transaction's commands it belongs to. */
@@ -117,7 +118,10 @@ export class Rounds {
     return refusal;
   }
 
-  /** Takes in the replies of the last round. A failure: one part of a command was refused, so the others must not be done. */
+  /**
+   * Takes in the replies of the last round. A failure: one part of a command was refused, so the others must
+   * not be done.
+   */
   collect(): Failure | undefined {
     for (const collect of this.#collectors.splice(0)) {
       const refusal = collect();

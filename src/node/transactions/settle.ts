@@ -1,4 +1,7 @@
-/** Recovery on an operator's request, without its patience. The outcome is the decider's: nobody can force one. */
+/**
+ * Runs recovery on an operator's request, without the usual grace period. The decider determines the outcome;
+ * it cannot be forced.
+ */
 import { binaryBytes } from "../../core/bytes.ts";
 import type { GroupId } from "../../core/ids.ts";
 import { Failure } from "../../core/reply.ts";

@@ -1,4 +1,4 @@
-/** How coordinators, and those who take over from them, talk to shards. */
+/** How coordinators and recovery send transaction steps to shards. */
 import type { GroupId } from "../../core/ids.ts";
 import type { Ack, Millis } from "../../core/machine.ts";
 import { Failure } from "../../core/reply.ts";
@@ -11,7 +11,9 @@ export type StepCallback = (answer: Verdict | Failure, seen: Seen | null) => voi
 
 export interface Shards {
   readonly clock: Clock;
-  /** It is applied at most once, and answered when no failover can undo it, or later if `ack` asks for more. */
+  /**
+   * The step is applied at most once, and answered when no failover can undo it, or later if `ack` requires.
+   */
   send(group: GroupId, step: Transaction, deadline: Millis, ack: Ack | undefined, done: StepCallback): void;
   /** Its keyspace was dropped. */
   isGone(group: GroupId): boolean;
@@ -19,10 +21,10 @@ export interface Shards {
 }
 
 const RETRY_MS = 20;
-/** So long a step is repeated that no client waits for; then it is left to recovery. */
+/** How long a step that no client waits for is retried before it is left to recovery. */
 const INSIST_MS = 5000;
 
-/** For steps that can be repeated without harm. A failure is the last one. */
+/** Retries an idempotent step. If it gives up, the reply is the last failure. */
 export function insist(
   shards: Shards,
   group: GroupId,

@@ -1,23 +1,27 @@
 /**
- * Leases of nodes: who holds one may answer clients in the views that it belongs to (V5 of src/core/views.ts). They are parts of the lease that
- * the system group's leader has itself, so that none outlives it: whoever leads after it finds all leases over.
+ * Node leases: a node that holds one may answer clients in the views that it belongs to (V5 of
+ * src/core/views.ts). Each is a sub-lease of the system group leader's own lease and cannot outlast it, so
+ * the next leader finds all leases expired.
  *
- *   node ──renew──▶ system leader: am I still the leader, and until when?     node: until then, counted from when it asked
- *        ◀─lease──
+ *   node ──renew──▶ system leader: am I still the leader, and until when?
+ *        ◀─lease──  valid until then, counted from when the node asked
  */
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Complaint } from "./links.ts";
 
-/** Whom a node cannot replicate with (V8). Sent from version 5 on, and only if there is anybody. */
+/** The peers with which a node cannot replicate (V8). Sent from version 5 on, and only if there are any. */
 export interface Troubles {
   /** Nodes with which it shares a group, and to which it has no connection. */
   readonly unreachable: readonly NodeId[];
-  /** Members for which its replica of the group has long waited in vain. */
+  /** Members from which its replica of the group has long seen no progress. */
   readonly stalled: readonly { readonly group: GroupId; readonly node: NodeId }[];
 }
 
-/** A first member gives its place up: in this view of the group, and in earlier ones, it answers nobody any more. `to` should be the next one. */
+/**
+ * A first member steps down: it no longer answers in this or any earlier view of the group. `to` should
+ * succeed it.
+ */
 export interface Resignation {
   readonly group: GroupId;
   readonly epoch: number;
@@ -26,8 +30,9 @@ export interface Resignation {
 
 export type LeaseMessage =
   /**
-   * `id`: the sender's own. What follows holds from now on, and is said again in each renewal. `failed`: groups whose replica there has stopped for good,
-   * and answers nobody. `stops`: this process answers nobody any more, in no group. `idle`: nobody has asked anything here for a while.
+   * `id` is chosen by the sender. The other fields hold from now on, and are repeated in each renewal.
+   * `failed`: groups whose replica there has stopped for good. `stops`: this process no longer answers in any
+   * group. `idle`: the node has had no requests for a while.
    */
   | {
       readonly type: "renew";
@@ -39,8 +44,9 @@ export type LeaseMessage =
       readonly troubles?: Troubles;
     }
   /**
-   * `left`: for so many milliseconds from when the renewal was sent. `without`: groups in which the node is not wanted any more. `version`: of the
-   * catalog, whose views the node has to know before it may answer in one. `sleeps`: all are idle, and it need not ask again before somebody asks it.
+   * `left`: the lease's duration in milliseconds, from when the renewal was sent. `without`: groups in which
+   * the node is no longer wanted. `version`: the catalog version whose views the node must know before it may
+   * answer. `sleeps`: all nodes are idle, so it need not renew until it gets a request.
    */
   | {
       readonly type: "lease";
@@ -50,13 +56,13 @@ export type LeaseMessage =
       readonly without: readonly GroupId[];
       readonly sleeps: boolean;
     }
-  /** Somebody is not idle any more: who does not renew its lease from now on is gone. */
+  /** Some node is no longer idle: from now on, a node that does not renew its lease counts as gone. */
   | { readonly type: "wake" };
 
 export type Renewal = Extract<LeaseMessage, { readonly type: "renew" }>;
 export type Lease = Extract<LeaseMessage, { readonly type: "lease" }>;
 
-/** By how much the clocks of two nodes may differ in their rate. */
+/** The maximum difference between the clock rates of two nodes. */
 const MAX_DRIFT = 0.05;
 /** Renewals without an answer that are remembered. */
 const MOST_ASKED = 16;
@@ -66,11 +72,11 @@ export class HeldLease {
   #until: Millis = -Infinity;
   #without: ReadonlySet<GroupId> = new Set();
   #lastId = 0;
-  /** Of the renewals that were answered: what an earlier one says is overtaken. */
+  /** The newest renewal that was answered; answers to earlier ones are obsolete. */
   #newest = 0;
   /** When each renewal was sent. */
   readonly #asked = new Map<number, Millis>();
-  /** Words that were given, and are kept until there is a later view. */
+  /** Resignations, kept until there is a later view. */
   readonly #resigned = new Map<GroupId, Resignation>();
   #stops = false;
 
@@ -84,12 +90,15 @@ export class HeldLease {
     this.#resigned.set(resignation.group, resignation);
   }
 
-  /** For good: only the next process has a lease again. */
+  /** Permanent: only the next process gets a lease again. */
   stop(): void {
     this.#stops = true;
   }
 
-  /** `epochOf`: of the views that the replicas here know by now; undefined: the group is gone. Returns the groups in which a word is fulfilled. */
+  /**
+   * `epochOf`: the epoch of the view that the local replica knows; undefined if the group is gone. Returns
+   * the groups whose resignation is now complete.
+   */
   enterViews(epochOf: (group: GroupId) => number | undefined): readonly GroupId[] {
     const entered = [...this.#resigned.values()]
       .filter(({ group, epoch }) => (epochOf(group) ?? Infinity) > epoch)
@@ -105,7 +114,7 @@ export class HeldLease {
     return { type: "renew", id, failed, resigned: [...this.#resigned.values()], stops: this.#stops, idle };
   }
 
-  /** False: it says nothing new. */
+  /** Returns false if the lease is obsolete. */
   onLease({ id, left, without }: Lease): boolean {
     const asked = this.#asked.get(id);
     this.#asked.delete(id);
@@ -119,28 +128,31 @@ export class HeldLease {
   }
 }
 
-/** What the system group's leader knows of the leases that it has given, and of who has asked for one. */
+/** The system group leader's record of the leases that it has granted, and of the nodes that asked. */
 export class GivenLeases {
   readonly #patience: Millis;
   readonly #since: Millis;
   readonly #until = new Map<NodeId, Millis>();
   readonly #heard = new Map<NodeId, Millis>();
-  /** What each node has said last. */
+  /** Each node's latest renewal. */
   readonly #said = new Map<NodeId, Renewal>();
   /** By node and group: the view from which it was first left out since it last asked for a lease. */
   readonly #leftOutOf = new Map<NodeId, Map<GroupId, number>>();
-  /** They need not ask. */
+  /** Quiesced nodes, which need not renew. */
   readonly #sleeping = new Set<NodeId>();
-  /** Until when a node may still answer in a group in which it is not wanted: by the last lease that did not leave it out. */
+  /**
+   * Until when a node may still answer in a group in which it is not wanted: by the last lease that did not
+   * leave it out.
+   */
   readonly #releases = new Map<NodeId, Map<GroupId, Millis>>();
 
-  /** `patience`: so long nobody is taken for gone who can be reached and does not ask. */
+  /** `patience`: how long a reachable node may go without renewing before it counts as gone. */
   constructor(now: Millis, patience: Millis) {
     this.#since = now;
     this.#patience = patience;
   }
 
-  /** True: the node has given something up. */
+  /** Returns true if the node has given something up. */
   onRenewal(node: NodeId, renewal: Renewal): boolean {
     this.#said.set(node, renewal);
     this.#leftOutOf.delete(node);
@@ -153,7 +165,7 @@ export class GivenLeases {
     if (!epochs.has(group)) this.#leftOutOf.set(node, epochs.set(group, epoch));
   }
 
-  /** It was left out of a view before this one, and has not asked for a lease since. */
+  /** Whether the node was left out of an earlier view, and has not asked for a lease since. */
   isUnheard(node: NodeId, group: GroupId, epoch: number): boolean {
     return (this.#leftOutOf.get(node)?.get(group) ?? epoch) < epoch;
   }
@@ -162,7 +174,7 @@ export class GivenLeases {
     return this.#said.has(node);
   }
 
-  /** Of the latest renewal of each node. */
+  /** The complaints in each node's latest renewal. */
   complaints(): readonly Complaint[] {
     return [...this.#said].flatMap(([from, { troubles }]) =>
       troubles === undefined
@@ -182,7 +194,7 @@ export class GivenLeases {
     this.#sleeping.add(node);
   }
 
-  /** Those who slept have to ask again, from `now` on. */
+  /** Quiesced nodes must renew again, from `now` on. */
   awaken(now: Millis): readonly NodeId[] {
     const nodes = [...this.#sleeping];
     this.#sleeping.clear();
@@ -190,7 +202,7 @@ export class GivenLeases {
     return nodes;
   }
 
-  /** Their silence counts from `now`: they have had no reason to ask before, or have asked in vain. */
+  /** Counts these nodes' silence from `now`: they had no reason to renew before, or were refused. */
   expect(nodes: readonly NodeId[], now: Millis): void {
     for (const node of nodes) this.#heard.set(node, now);
   }
@@ -199,7 +211,7 @@ export class GivenLeases {
     return this.#said.get(node)?.failed.includes(group) === true;
   }
 
-  /** To whom the node gives its place in this view; null: it does not. */
+  /** The node to which `node` transfers its place in this view, or null. */
   heirOf(node: NodeId, group: GroupId, epoch: number): NodeId | null {
     const resigned = this.#said.get(node)?.resigned ?? [];
     return resigned.find((each) => each.group === group && each.epoch === epoch)?.to ?? null;
@@ -219,7 +231,9 @@ export class GivenLeases {
     return until !== undefined && now > until;
   }
 
-  /** It has no lease, and cannot be reached, or does not ask for one; or it has said that it stops. */
+  /**
+   * A node is gone if it has no lease and is unreachable or not renewing, or if it announced that it stops.
+   */
   isGone(node: NodeId, now: Millis, isUp: boolean): boolean {
     if (this.#said.get(node)?.stops === true) return true;
     if (now <= (this.#until.get(node) ?? -Infinity)) return false;

@@ -1,8 +1,13 @@
-/** What the system group's leader makes of the nodes' complaints about each other (V8 of src/core/views.ts). */
+/**
+ * Derives the state of links from the nodes' complaints, at the system group's leader (V8 of
+ * src/core/views.ts).
+ */
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 
-/** `from` has no connection to `to`; with a `group`: its replica has long waited for the one at `to` in vain. */
+/**
+ * `from` has no connection to `to`; with a `group`: its replica has long waited for the one at `to` in vain.
+ */
 export interface Complaint {
   readonly from: NodeId;
   readonly to: NodeId;
@@ -11,7 +16,10 @@ export interface Complaint {
 
 /** A node that has just started may be connected to the leader a moment before it is to the others. */
 const BROKEN_AFTER_MS = 1000;
-/** How long a link has to work before views rely on it again. It doubles while the link breaks again and again. */
+/**
+ * How long a link has to work before views rely on it again. It doubles while the link breaks again and
+ * again.
+ */
 const MIN_PROBATION_MS = 1000;
 const MAX_PROBATION_MS = 16_000;
 const FORGET_AFTER_MS = 60_000;
@@ -38,12 +46,12 @@ export class Links {
     this.#now = now;
   }
 
-  /** At the last review, a node that was there complained of another that was. */
+  /** Whether, at the last review, a live node complained about another live node. */
   get areTroubled(): boolean {
     return this.#areTroubled;
   }
 
-  /** `complaints`: all that stand now. A node that is gone breaks no link, but its pause mends none either. */
+  /** `complaints`: all current ones. While a node is gone, its links neither break nor recover. */
   review(now: Millis, complaints: readonly Complaint[], isThere: (node: NodeId) => boolean): void {
     this.#now = now;
     this.#areTroubled = false;

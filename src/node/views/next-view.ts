@@ -4,25 +4,27 @@ import type { View } from "../../core/views.ts";
 import { type GroupView, isSame } from "../catalog/views.ts";
 
 export interface ViewFacts {
-  /** Who should hold the group, by the catalog. */
+  /** The group's desired replicas, from the catalog. */
   readonly wanted: readonly NodeId[];
-  /** It cannot be reached, and holds no lease: it answers nobody. */
+  /** The node is unreachable and holds no lease, so it answers no requests. */
   isGone(node: NodeId): boolean;
-  /** It holds no lease for this group any more, as it is not wanted there. */
+  /** The node no longer holds a lease for this group, as it is not wanted there. */
   isReleased(node: NodeId): boolean;
   /** Neither is gone, but they cannot replicate to each other. */
   isBroken(a: NodeId, b: NodeId): boolean;
   /** Neither has complained of the other for a while. */
   isSound(a: NodeId, b: NodeId): boolean;
-  /** It has joined again without reaching the system group's leader, and would do so after every view. */
+  /** The node has rejoined without reaching the system group's leader, and would do so after every view. */
   hasRejoinedUnheard(node: NodeId): boolean;
-  /** To whom the first member gives its place, in which it answers nobody any more; null: it keeps it. */
+  /**
+   * The node to which the first member, which has stopped answering, transfers its place; null if it stays.
+   */
   readonly heir: NodeId | null;
 }
 
 /**
- * Null: the present one is right. `halt`: no view can be made of the replicas that are there. Whoever proposes the view
- * has to wait until the members that it leaves out have no lease (V4).
+ * Null: the current view stands. `halt`: the available replicas cannot form a view. The proposer must wait
+ * until the members that the view leaves out have no lease (V4).
  */
 export function nextView(present: GroupView, facts: ViewFacts): View | "halt" | null {
   const { wanted, isGone, isBroken, isSound, heir } = facts;
@@ -40,7 +42,8 @@ export function nextView(present: GroupView, facts: ViewFacts): View | "halt" | 
   );
   const isUnchanged =
     isSame(members, present.members) && isSame(learners, present.learners) && isSame(barred, wereBarred);
-  // Who has given its place up answers again in a later view only, also where nobody else can take it.
+  // A member that resigned answers again only in a later view, so make one even if no other can take its
+  // place.
   if (heir === null && isUnchanged) return null;
   const recruits = members.filter((node) => !present.basis.includes(node));
   return {
@@ -53,7 +56,7 @@ export function nextView(present: GroupView, facts: ViewFacts): View | "halt" | 
   };
 }
 
-/** Its members are there and reach each other, and no other view would have fewer recruits to wait for. */
+/** Whether its members are live and connected, and no other view would have fewer recruits to wait for. */
 function mayBeEstablished(
   { members, basis, recruits = [], minimum = 1 }: GroupView,
   chosen: readonly NodeId[] | null,
@@ -69,10 +72,10 @@ function chooseMembers(present: GroupView, facts: ViewFacts): readonly NodeId[] 
   const { wanted, isGone, isReleased } = facts;
   const { basis, members } = present;
   const living = basis.filter((node) => !isGone(node));
-  // Who is not wanted any more goes once somebody else is there in its place.
+  // An unwanted member leaves once its replacement has joined.
   const isReplaced = wanted.every((node) => living.includes(node) || isGone(node));
   const staying = living.filter((node) => wanted.includes(node) || !isReplaced || !isReleased(node));
-  // Those that are being brought up to date already come first.
+  // Replicas that are already catching up come first.
   const others = wanted
     .filter((node) => !basis.includes(node) && !isGone(node))
     .sort((a, b) => Number(members.includes(b)) - Number(members.includes(a)));

@@ -1,6 +1,6 @@
 /**
- * How a node gives up what it is in a view, so that clients see no gap: it takes no new requests, answers those that it has, and says then that it answers
- * nobody any more. Nobody has to wait for its lease.
+ * Gives up a node's roles in views without an outage: it stops taking requests, answers those in flight, and
+ * then announces that it no longer answers. The other members need not wait for its lease to expire.
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
@@ -9,7 +9,10 @@ import type { AdminOutcome, OrderedReplica } from "../replication/log/ordered-re
 import type { Replica } from "../replication/replica.ts";
 import type { Views } from "./views.ts";
 
-/** So long writes may be under way; then the replica goes on as it was, or, if its node stops, the views are left all the same. */
+/**
+ * The maximum wait for writes in flight. The replica then resumes or, if its node is stopping, leaves its
+ * views anyway.
+ */
 const PATIENCE_MS: Millis = 250;
 
 /** Another member becomes the first one. */
@@ -51,7 +54,8 @@ export function leaveViews(replicas: Iterable<Replica>, views: Views, clock: Clo
   for (const replica of own) {
     drain(replica, clock, () => {
       if (--open > 0) return;
-      // From now on it is to the others as if it were gone: who is still heard as a learner would be waited for.
+      // Close the replicas, so that the node looks gone: the others would wait for a learner that still
+      // answers.
       for (const each of own) each.close("closing");
       views.stop(done);
     });

@@ -1,7 +1,8 @@
 /**
- * Keeps the views of groups whose protocol does not elect (src/core/views.ts). Each node that takes part in one renews its lease; the leader of
- * the system group gives leases, and makes the next view of a group when one of its members is gone, two cannot replicate to each other,
- * another one is wanted, or the first one gives its place up.
+ * Maintains the views of groups whose protocol has no elections (src/core/views.ts). Each node in such a
+ * group renews its lease. The system group's leader grants leases, and makes a group's next view when a
+ * member is gone, two members cannot replicate to each other, another replica is wanted, or the first member
+ * resigns.
  */
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
@@ -26,9 +27,12 @@ export interface ViewsHost {
   readonly logger: Logger;
   readonly self: NodeId;
   catalog(): Catalog;
-  /** Who leads the system group, as far as this node knows. */
+  /** The system group's leader, as far as this node knows. */
   systemLeader(): NodeId | null;
-  /** Until when nobody else can lead the system group; null: this node does not lead it, or is not sure. */
+  /**
+   * The time until which no other node can lead the system group; null if this node does not lead or is
+   * unsure.
+   */
   askLeadership(done: (until: Millis | null) => void): void;
   /** Groups whose replica at this node has stopped for good. */
   failed(): readonly GroupId[];
@@ -40,9 +44,9 @@ export interface ViewsHost {
   onLease(): void;
 }
 
-/** Several fit into a lease, so that one that is lost does no harm. */
+/** Several renewals fit into a lease, so that losing one does no harm. */
 const RENEW_MS = 75;
-/** After so long without a request for any group with views nobody renews a lease, as Raft's groups sleep. */
+/** After this long without requests to any group with views, lease renewal stops, as Raft groups quiesce. */
 const SLEEP_AFTER_MS = 2000;
 /** As long as the longest lease. */
 const PATIENCE_MS = 300;
@@ -69,26 +73,29 @@ export class Views {
   #isAsking = false;
   /** Nodes that this process has been connected to: others may only just be starting. */
   readonly #known = new Set<NodeId>();
-  /** Of a newer catalog than this node has. */
+  /** A lease that refers to a newer catalog than this node has. */
   #early: Lease | null = null;
   /** The version of the catalog whose views the replicas here know. */
   #followed = -1;
-  /** The founders of eras up to this one were given time to ask for a lease. */
+  /** The founders of protocol generations up to this one were given time to ask for a lease. */
   #newestEra = 0;
   #proposing = false;
-  /** Somebody gave something up meanwhile. */
+  /** A node gave something up in the meantime. */
   #isWaited = false;
   /** Members whom the views that are being made leave out: with a lease they would go on in the old ones. */
   readonly #leftOut = new Set<NodeId>();
   /** Those of them that have asked for a lease meanwhile. */
   readonly #askedInVain = new Set<NodeId>();
-  /** First members who lose their place in them: they get no lease for that group, as their next process would not know of it. */
+  /**
+   * First members that lose their place in those views. They get no lease for that group, since their next
+   * process would not know of the demotion.
+   */
   readonly #demoted = new Map<GroupId, NodeId>();
-  /** Who wants to know what became of the places that this node has given up. */
+  /** Callbacks that wait for the outcome of this node's resignations. */
   readonly #resigning = new Map<GroupId, (moved: boolean) => void>();
   #stopped: (() => void) | null = null;
   #timer: TimerHandle | null = null;
-  /** Somebody wanted to know of the lease since the last renewal. */
+  /** The lease was queried since the last renewal. */
   #isAsked = true;
   #askedAt: Millis = 0;
   #closed = false;
@@ -128,12 +135,12 @@ export class Views {
     return this.#held.untilFor(group);
   }
 
-  /** Something has happened: leases are renewed again, and it is seen who does not. */
+  /** Resumes lease renewals, so that nodes which fail to renew are detected. */
   wake(): void {
     if (this.#timer === null) this.#tick();
   }
 
-  /** The others should know at once, and nobody sleeps. */
+  /** Renews at once, so that the other nodes learn of a change and none stays quiesced. */
   #renewNow(): void {
     this.#isAsked = true;
     if (this.#timer === null) this.#tick();
@@ -141,8 +148,8 @@ export class Views {
   }
 
   /**
-   * This node, the first member of the group's view, answers nobody there any more, and `to` should be the first one of the next view. `done` comes when
-   * there is a next view: true if this node is not its first member.
+   * Resigns this node as the first member of the group's view, proposing `to` as its successor. `done` is
+   * called when there is a next view, with true if this node is not its first member.
    */
   resign(group: GroupId, to: NodeId, done: (moved: boolean) => void): void {
     const view = this.#viewOf(group);
@@ -156,7 +163,10 @@ export class Views {
     this.#renewNow();
   }
 
-  /** This node answers nobody any more. `done` comes when no view has it as a member for whom others can go on. */
+  /**
+   * Stops answering in all groups. `done` is called once this node has left every view that can go on without
+   * it.
+   */
   stop(done: () => void): void {
     this.#stopped = done;
     this.#held.stop();
@@ -168,7 +178,7 @@ export class Views {
     return this.#host.catalog().groups.find(({ id }) => id === group)?.view;
   }
 
-  /** The replicas here know the present views: what this node waited for may have come. */
+  /** The local replicas know the current views, so pending resignations may be complete. */
   #enterViews(): void {
     const { self, isUp, onLease } = this.#host;
     const entered = this.#held.enterViews((group) => this.#viewOf(group)?.epoch);
@@ -236,7 +246,7 @@ export class Views {
       this.#given = null;
       this.#asking.clear();
       this.#evicted = new Map();
-      // Who leads next knows what became of them before it gives a lease.
+      // The next leader learns their outcome before it grants a lease.
       this.#forgetChanged();
     }
   }
@@ -244,7 +254,7 @@ export class Views {
   #renew(): void {
     const { clock, self, catalog, failed, systemLeader } = this.#host;
     const leader = systemLeader();
-    // Also who only learns: the next view may need it.
+    // Learners renew too: the next view may need them.
     if (leader === null || !viewed(catalog()).some((group) => takesPart(self, group))) return;
     const renewal = this.#held.renew(clock.now(), failed(), this.#isIdle);
     const troubles = this.#troubles();
@@ -267,7 +277,10 @@ export class Views {
     else this.#host.send(to, message);
   }
 
-  /** The system group has another leader, or its leader can serve now: whatever lease there was is a part of a lease that is over. */
+  /**
+   * The system group has a new leader, or its leader can serve now. Any earlier lease derives from an expired
+   * one.
+   */
   onSystemLeader(): void {
     if (this.#closed || viewed(this.#host.catalog()).length === 0) return;
     this.#renewNow();
@@ -316,7 +329,7 @@ export class Views {
     });
   }
 
-  /** Nobody is asked for anything, and there is no view to be made soon. */
+  /** Whether all nodes are idle and no view change is pending. */
   #maySleep(groups: readonly CatalogGroup[], given: GivenLeases): boolean {
     const { isUp } = this.#host;
     if (this.#links.areTroubled) return false;
@@ -331,7 +344,10 @@ export class Views {
     );
   }
 
-  /** This member is not wanted, and everybody who is has come. The first one hands its place over before it goes. */
+  /**
+   * This member is not wanted, and everybody who is has come. The first one hands its place over before it
+   * goes.
+   */
   #isReplaced(node: NodeId, { members, minimum = 0 }: GroupView, wanted: readonly NodeId[]): boolean {
     if (members.indexOf(node) <= 0 || wanted.includes(node)) return false;
     if (wanted.filter((each) => members.includes(each)).length < minimum) return false;
@@ -354,7 +370,7 @@ export class Views {
   #reviewLinks(given: GivenLeases, now: Millis): void {
     const isThere = (node: NodeId): boolean => given.hasAsked(node) && !this.#isGone(given, node, now);
     this.#links.review(now, given.complaints(), isThere);
-    // The complaint of a node that sleeps may be outdated, and it would not hear that it loses a lease.
+    // A quiesced node's complaint may be outdated, and it would not learn that it loses a lease.
     if (this.#links.areTroubled) this.#awaken(given, now);
   }
 
@@ -387,7 +403,7 @@ export class Views {
     return groups.some((group) => takesPart(self, group)) && this.#isGone(given, self, now);
   }
 
-  /** What can be proposed now. Notes the members whose leases have to end first. */
+  /** Returns the views that can be proposed now, and notes the members whose leases must expire first. */
   #plan(
     groups: readonly CatalogGroup[],
     given: GivenLeases,
@@ -402,7 +418,7 @@ export class Views {
       const isGone = (node: NodeId): boolean =>
         this.#isGone(given, node, now) ||
         given.hasFailed(node, group) ||
-        // It was gone for the leader before us, and has no lease of ours.
+        // The node was gone for the previous leader, and has no lease from this one.
         (halted?.includes(node) === false && !given.hasAsked(node));
       const isReleased = (node: NodeId): boolean => given.isReleased(node, group, now);
       const view = nextView(each.view!, {
@@ -448,7 +464,8 @@ export class Views {
       this.#proposing = false;
       // Otherwise the change may still be made.
       if (!ok) return;
-      // Nodes ask as often as views are made: one could be left out anew, for silence, during each of its renewals.
+      // Nodes ask as often as views are made: one could be left out anew, for silence, during each of its
+      // renewals.
       given.expect([...this.#askedInVain], clock.now());
       this.#forgetChanged();
       const isWaited = this.#isWaited && !this.#closed && this.#given !== null;
@@ -464,14 +481,17 @@ export class Views {
   }
 }
 
-/** Also who is only wanted: a halted group makes no view that has it as a learner, and may need it as a recruit. */
+/**
+ * Includes nodes that are only wanted: a halted group makes no view with them as learners, but may need them
+ * as recruits.
+ */
 const takesPart = (node: NodeId, { view, replicas }: CatalogGroup): boolean =>
   replicas.includes(node) ||
   view!.members.includes(node) ||
   view!.learners.includes(node) ||
   view!.basis.includes(node);
 
-/** Of whom its next view can be made. */
+/** The nodes from which the group's next view can be made. */
 const candidatesOf = ({ view, replicas }: CatalogGroup): readonly NodeId[] => [
   ...new Set([...view!.basis, ...replicas]),
 ];

@@ -1,4 +1,7 @@
-/** Connects the parts that carry clients' requests and move their data. Parts refer to each other lazily: some do not exist yet. */
+/**
+ * Connects the parts that carry clients' requests and move their data. Parts refer to each other lazily: some
+ * do not exist yet.
+ */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { type GroupId, SYSTEM_GROUP } from "../../core/ids.ts";
 import { committedVersion } from "../catalog/state.ts";

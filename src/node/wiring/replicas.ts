@@ -1,4 +1,4 @@
-/** What replicas get from their node, and what the node does about the events they report. */
+/** Connects replicas to their node: the services that they get, and the handling of their events. */
 import { CodecError } from "../../core/bytes.ts";
 import { type GroupId, SYSTEM_GROUP } from "../../core/ids.ts";
 import type { Committed } from "../../core/machine.ts";
@@ -29,7 +29,7 @@ import type { NodeLimits } from "../options.ts";
 const REPORT_RETRY_MS = 100;
 const SHADOW_EXPIRY_MS = 1000;
 
-/** How soon lost writes are kept again when the disk was full. */
+/** The retry interval for storing lost writes when the disk is full. */
 const KEEP_RETRY_MS = 5000;
 
 export function replicaSetHost(running: Running): ReplicaSetHost {
@@ -91,7 +91,8 @@ export function replicaSetHost(running: Running): ReplicaSetHost {
     onFailed: (replica, error) => {
       logger.error({ group: replica.group, problem: error.message }, "a replica stopped itself");
       running.views.wake();
-      // It cannot read what it has stored. Should that be no damage but a defect, the others stop as well, and nothing is given up.
+      // The replica cannot decode what it stored. If that is a bug and not damage, the other replicas stop
+      // too, and no data is discarded.
       if (!(error instanceof CodecError)) return;
       const problem = `${running.titleOf(replica.group)}: ${error.message}`;
       running.host.foundWrong(new DiskError("corrupt", "state", problem));
@@ -177,7 +178,7 @@ function onLeaderChange(running: Running, replica: OrderedReplica): void {
   if (replica.isReady && replica.applier instanceof ShardApplier) replica.applier.onLead();
 }
 
-/** A primary has acknowledged what others did not have yet. People may want to do it again. */
+/** A primary acknowledged writes that its successor lacks. Keep them, since users may want to redo them. */
 function onDiverged(
   running: Running,
   { group }: OrderedReplica,
@@ -191,7 +192,7 @@ function onDiverged(
   const [first] = entries;
   const { writes, text } = describeLost(entries);
   if (first === undefined || writes === 0) {
-    // They were told before this process started, or there are none.
+    // The lost writes were reported before this process started, or there are none.
     renew();
     return;
   }
@@ -232,7 +233,9 @@ function onViewReport(running: Running, { group }: OrderedReplica, report: ViewR
   tell();
 }
 
-/** Wall-clock time that a small correction of the clock does not set back. A step that the node follows does. */
+/**
+ * Wall-clock time that a small correction of the clock does not set back. A step that the node follows does.
+ */
 function steadyWallTime(clock: Clock): () => number {
   let last = 0;
   return () => {

@@ -1,4 +1,7 @@
-/** Connects requests and watches, which exist before the storage is open and outlive it, to whatever runs at the moment. */
+/**
+ * Connects requests and watches, which exist before the storage is open and outlive it, to whatever runs at
+ * the moment.
+ */
 import type { ErrorCode } from "../../core/errors.ts";
 import type { GroupId } from "../../core/ids.ts";
 import type { World } from "../../core/world.ts";

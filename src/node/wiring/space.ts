@@ -1,4 +1,7 @@
-/** Connects the parts that keep disks from filling up. Parts refer to each other lazily: some do not exist yet. */
+/**
+ * Connects the parts that keep disks from filling up. Parts refer to each other lazily: some do not exist
+ * yet.
+ */
 import type { GroupId } from "../../core/ids.ts";
 import { majorityOf, waitsForAll } from "../../core/in-sync.ts";
 import { encodeRoomFrame } from "../requests/frames.ts";
@@ -34,7 +37,7 @@ function tellRoom(running: Running): void {
   const { space, state, persister, peerRoom, identity } = running;
   const table = running.host.table();
   if (table.clusterVersion < 5) return;
-  // With a full log it takes no more entries, so its memory stops growing.
+  // With a full log the node takes no more entries, so its memory stops growing.
   const report = peerRoom.report(space.room, space.isLow && state.overloaded && !persister.full);
   if (report === null) return;
   for (const { id } of table.catalog.nodes)
@@ -57,14 +60,18 @@ export function createSpaceAdmission(running: Running): SpaceAdmission {
   });
 }
 
-/** Deletions are acknowledged by the same replicas as other writes, so enough of these must keep their reserve. */
+/**
+ * Deletions are acknowledged by the same replicas as other writes, so enough of these must keep their
+ * reserve.
+ */
 function othersRoom(running: Running, group: GroupId, amplifies: boolean): number {
   const { peerRoom, identity } = running;
   const voters = running.replicas.ordered(group)?.configuration.voters;
   const keyspace = running.host.table().keyspaceOfGroup(group);
   if (voters === undefined || keyspace === undefined) return Infinity;
   const others = voters.filter((node) => node !== identity.node && running.isUp(node));
-  // A replica that the shard can do without still applies everything. Other writes fill its log, which stops it.
+  // A replica that the shard can do without still applies everything. Other writes fill its log, which stops
+  // it.
   if (amplifies && others.some((node) => peerRoom.isOverloaded(node))) return -1;
   if (keyspace.ack === "primary") return Infinity;
   const needed = waitsForAll(keyspace)
