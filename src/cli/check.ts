@@ -29,7 +29,7 @@ export interface CheckReport {
   readonly exitCode: number;
 }
 
-/** The command; its action sets the exit code of the process: 0 ok, 1 violated, 2 bad input or usage, 3 undecided. */
+/** The `check` command. Exit codes: 0 ok, 1 violated, 2 bad input or usage, 3 undecided. */
 export function checkCommand({ stdout, stderr }: Pick<CliContext, "stdout" | "stderr"> = process): Command {
   return new Command("check")
     .description("Check a recorded history of operations against a model.")
@@ -54,7 +54,7 @@ export function checkCommand({ stdout, stderr }: Pick<CliContext, "stdout" | "st
     });
 }
 
-/** Reads the file, or standard input for `-`, and checks it. Never throws for what is wrong with the input. */
+/** Reads the file, or standard input for `-`, and checks it. Never throws on invalid input. */
 export async function runCheck(file: string, options: CheckOptions): Promise<CheckReport> {
   const name = file === "-" ? "standard input" : file;
   let content: string;

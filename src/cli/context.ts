@@ -1,4 +1,4 @@
-/** What the command line touches of its process. Tests hand in their own. */
+/** The process facilities that the CLI uses. Tests supply their own. */
 import type { Readable } from "node:stream";
 import type { ServerLogger } from "../server/logger.ts";
 import type { LogLevel } from "../server/log-levels.ts";

@@ -1,6 +1,6 @@
 /**
- * What listens where a node was expected. People name another of its ports, forget TLS, or use it where there is none; the errors of
- * sockets tell neither.
+ * Diagnoses what is listening at an address where a node was expected. Users name the wrong port, omit TLS,
+ * or use it on a plain port, and socket errors reveal none of these.
  */
 import { connect, isIP, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
@@ -60,7 +60,7 @@ function answerOf(socket: Socket, opened: "connect" | "secureConnect"): Promise<
   });
 }
 
-/** Whatever its certificate: nothing is said on this connection. */
+/** Accepts any certificate, since no data is sent on this connection. */
 function speaksTls({ host, port }: Address): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connectTls({ host, port, rejectUnauthorized: false });
@@ -70,13 +70,13 @@ function speaksTls({ host, port }: Address): Promise<boolean> {
     };
     socket.setTimeout(PROBE_TIMEOUT_MS, () => done(false));
     socket.once("secureConnect", () => done(true));
-    // A peer port ends the handshake of whoever has no certificate.
+    // A peer port aborts the handshake of a client without a certificate.
     socket.on("error", (error) => done(/alert/.test(error.message)));
     socket.once("close", () => done(false));
   });
 }
 
-/** A node of Kvorum has answered that it cannot do this yet. Another one may. */
+/** A Kvorum node answered that it cannot do this yet. Another node may be able to. */
 export class NotReady extends Error {
   override readonly name = "NotReady";
 }
@@ -86,7 +86,7 @@ export interface Finding {
   readonly door: Door;
   /** Completes "no node answers at X (…)". */
   readonly why: string;
-  /** Nobody is there, as far as can be told. */
+  /** Nothing appears to be listening. */
   readonly absent: boolean;
   /** It is a node, and the address is right. */
   readonly notReady?: true;

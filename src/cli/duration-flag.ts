@@ -1,3 +1,4 @@
+/** Parses flags that take a duration. */
 import { ambiguity, parseDuration } from "../server/notation.ts";
 import { usage } from "./failure.ts";
 

@@ -3,8 +3,8 @@
 export type Environment = Readonly<Record<string, string | undefined>>;
 
 /**
- * Empty is not given, as Compose makes variables that nobody has set. White space and quotes around a value are those of an .env file that
- * was not read by a shell.
+ * Reads a variable. Empty counts as unset, since Compose defines unset variables as empty. Surrounding white
+ * space and quotes, left by an .env file that no shell parsed, are stripped.
  */
 export function variable(env: Environment, name: string): string | undefined {
   const value = env[name]?.trim().replace(/^(["'])(.*)\1$/s, "$2");
@@ -12,8 +12,9 @@ export function variable(env: Environment, name: string): string | undefined {
 }
 
 /**
- * For a Service named `kvorum`, or `kvorum-http`, Kubernetes sets `KVORUM_SERVICE_HOST`, `KVORUM_HTTP_PORT=tcp://10.0.0.5:7411` and more
- * in every pod beside it. They are not meant for us, whatever they are called.
+ * For a Service named `kvorum` or `kvorum-http`, Kubernetes sets `KVORUM_SERVICE_HOST`,
+ * `KVORUM_HTTP_PORT=tcp://10.0.0.5:7411` and more in every neighbouring pod. Despite their names, these are
+ * not our options.
  */
 export function isServiceVariable(name: string, value: string): boolean {
   return (

@@ -1,4 +1,4 @@
-/** How a command ends. */
+/** Exit codes and errors of CLI commands. */
 
 /** Exit codes, documented in `kvorum --help`. */
 export const EXIT = {
@@ -13,7 +13,9 @@ export const EXIT = {
   unavailable: 4,
 } as const;
 
-/** An error for people: one line says what is wrong, one says what to do. Advice that may not be true is left empty. */
+/**
+ * A user-facing error: one line says what is wrong, one what to do. Advice that may be wrong is left empty.
+ */
 export class CliError extends Error {
   override readonly name = "CliError";
   readonly advice: string;

@@ -9,7 +9,7 @@ import { type Progress, withProgress } from "./text/progress.ts";
 
 const POLL_MS = 1_000;
 
-/** Returns what the node says, and shows meanwhile how far the keys of `name` have come. */
+/** Returns the node's answer, and meanwhile shows the progress of moving the keys of `name`. */
 export function handOver(
   context: CliContext,
   url: string,

@@ -1,4 +1,4 @@
-/** What every command has in common: how it is made, and how its help looks. */
+/** Helpers for defining commands and formatting their help. */
 import { type Command, Option } from "commander";
 
 export const URL_OPTION: [string, string] = [
@@ -32,7 +32,10 @@ export function addHelp(target: Command, examples: Examples, notes = ""): void {
   target.addHelpText("after", `\nExamples:\n${lines.join("\n")}${notes === "" ? "" : `\n\n${notes}`}`);
 }
 
-/** Gives `parent` its help. Returns what adds a subcommand that asks a node, with the examples that concern it. */
+/**
+ * Adds help to `parent`. Returns a function that adds a subcommand that talks to a node, with its relevant
+ * examples.
+ */
 export function subcommands(
   parent: Command,
   examples: Examples,

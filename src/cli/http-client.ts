@@ -1,4 +1,4 @@
-/** Asks nodes over HTTP, for the commands that look at a cluster or administer it. */
+/** The HTTP client of the commands that inspect or administer a cluster. */
 import type { AdminResult, MembershipInfo, NodeStatus, Verification } from "../node/api.ts";
 import type { GroupId } from "../core/ids.ts";
 import type { Grant } from "../node/catalog/users.ts";
@@ -42,7 +42,7 @@ export function nodeUrls(flag: string | undefined, env: Environment): string[] {
   return targetsOf(named).map((target) => urlOfHost(formatAddress(target)));
 }
 
-/** Of a node whose address the cluster tells us. */
+/** The URL of a node at an address that the cluster reported. */
 export const urlOfHost = (host: string): string => `${remote().encrypted ? "https" : "http"}://${host}`;
 
 /** The first node that answers. Throws when none does, and says why for each. */
@@ -54,7 +54,7 @@ export async function reachNode(urls: readonly string[]): Promise<Reached> {
     } catch (error) {
       if (error instanceof CliError) throw error;
       const address = addressOf(url);
-      // Without a code of the system it is what an answer over HTTP said.
+      // An error without a system code came from an HTTP response.
       const answered =
         codeOf(error) === undefined && !(error instanceof Error && error.name === "TimeoutError");
       let finding: Finding =
@@ -73,7 +73,7 @@ export async function reachNode(urls: readonly string[]): Promise<Reached> {
   throw noNodeAnswers(findings, "--url");
 }
 
-/** Through the HTTP port of the node whose port for Redis clients this is. */
+/** Reaches a node over HTTP, given its RESP address. */
 async function reachBeside(resp: Address): Promise<Reached> {
   const elsewhere = (why: string) =>
     new CliError(
@@ -91,7 +91,7 @@ async function reachBeside(resp: Address): Promise<Reached> {
     if (error instanceof CliError || error instanceof NotReady) throw error;
     throw elsewhere(`its node's HTTP port, ${http}, does not answer (${whyUnreachable(error)})`);
   });
-  // Behind forwarded ports, the address that a node gives itself may lead to another cluster.
+  // Behind forwarded ports, a node's advertised address may lead to another cluster.
   if (status.cluster !== own.cluster)
     throw elsewhere(`${http}, which its node names, is not of that cluster`);
   return { url, status };
@@ -161,7 +161,7 @@ export async function settleLost(url: string, file: string): Promise<void> {
   await answerOf(await requestJson("DELETE", lostPath(url, file), timeout()));
 }
 
-/** Who is not let in is told so at once: another node would say the same. */
+/** Fails at once if access is refused, since another node would refuse it too. */
 async function answerOf(answer: HttpAnswer): Promise<HttpAnswer> {
   if (answer.ok) return answer;
   const message = errorText(answer.body) ?? `HTTP status ${answer.status}`;
@@ -198,7 +198,9 @@ async function carryOut(url: string, request: AdminInput, timeoutMs: number): Pr
   return { ok: true, detail: "done", ...(answer as Partial<Done>) };
 }
 
-/** An estimate for showing progress: undefined if the node is too old to tell, or cannot now, which stops no work. */
+/**
+ * Estimates the key count for a progress bar. Returns undefined if the node is too old or cannot tell now.
+ */
 export async function countKeys(url: string, keyspace: string): Promise<number | undefined> {
   const path = `/v1/keyspaces/${encodeURIComponent(keyspace)}/size`;
   const answer = await requestJson("GET", url + path, STATUS_TIMEOUT_MS).catch(() => null);
@@ -214,7 +216,7 @@ export async function lookUp(url: string, path: string): Promise<unknown> {
   return bodyOf(answer, "");
 }
 
-/** `witness`: the command that shows whether it was made. */
+/** `witness`: a command that shows whether the change was made. */
 export async function change(
   url: string,
   path: string,
@@ -236,7 +238,7 @@ export async function change(
   return bodyOf(answer, " (it may have been done all the same)");
 }
 
-/** `doubt` follows an error that is not definite. */
+/** `doubt` is appended to an error whose outcome is unknown. */
 function bodyOf(answer: HttpAnswer, doubt: string): unknown {
   if (answer.ok) return answer.body;
   const { error } = answer.body as { error?: { message?: string; hint?: string; definite?: boolean } };

@@ -1,6 +1,6 @@
 /**
- * Who the command line is to the nodes, and how it knows them: the options of every command that talks to a cluster.
- * A password never stands on the command line, where other users of the machine could read it.
+ * The credential and TLS options of every command that talks to a cluster. A password is never taken from the
+ * command line, where other users of the machine could read it.
  */
 import { createInterface } from "node:readline/promises";
 import { Writable } from "node:stream";
@@ -48,7 +48,7 @@ export const REMOTE_VARIABLES: readonly string[] = [
 
 const ANONYMOUS: Remote = { login: null, encrypted: false, ca: null };
 
-/** Of the command that this process carries out. */
+/** The settings of the command that this process runs. */
 let current: Remote = ANONYMOUS;
 
 export const remote = (): Remote => current;
@@ -100,7 +100,7 @@ export async function resolveRemote(command: Command, context: CliContext): Prom
   if (kind !== undefined && (named?.source === "--url" || named?.source === "--address"))
     command.setOptionValue(kind, named.text);
   const inAddress = named === null ? null : loginOf(named);
-  // A flag goes before a variable, and the variable for the user before the one for the address.
+  // A flag takes precedence over a variable, and the user variable over the address variable.
   const inFlag = named?.source.startsWith("--") === true ? inAddress?.user : undefined;
   const user = flags.user ?? inFlag ?? variable(env, "KVORUM_USER") ?? inAddress?.user ?? "";
   // The nodes of `kvorum dev` are not encrypted, whatever the variable says for others.
@@ -116,7 +116,7 @@ export async function resolveRemote(command: Command, context: CliContext): Prom
 
 async function passwordOf(user: string, flags: RemoteFlags, context: CliContext): Promise<string> {
   const { env } = context;
-  // As it is: quotes and spaces may belong to it.
+  // Not trimmed: quotes and spaces may be part of the password.
   const fromEnv = env["KVORUM_PASSWORD"] ?? "";
   const file = flags.passwordFile ?? variable(env, "KVORUM_PASSWORD_FILE") ?? "";
   if (file === "-") return readLine(context);

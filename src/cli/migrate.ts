@@ -1,4 +1,7 @@
-/** `kvorum keyspace alter --replication`: starts a migration and follows it. The cluster goes on without this process. */
+/**
+ * `kvorum keyspace alter --replication`: starts a migration and follows it. The migration continues if this
+ * process exits.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Amount } from "../core/amount.ts";
 import { isUnderWay } from "../core/migration.ts";
@@ -11,7 +14,7 @@ import { migrationText } from "./text/migration.ts";
 import { type Progress, withProgress } from "./text/progress.ts";
 
 const POLL_MS = 100;
-/** For the pause, which a node that has crashed never reports. */
+/** Limits the wait for the pause duration, which a crashed node never reports. */
 const MOST_POLLS_WHEN_DONE = 30;
 
 export async function migrate(

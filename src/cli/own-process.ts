@@ -1,4 +1,4 @@
-/** Settings of the whole process, for one that is a node and nothing else. `createNode` leaves them to its host. */
+/** Process-wide settings for a process that only runs a node. `createNode` leaves these to its host. */
 import type { ServerOptions } from "../server/options.ts";
 import { memoryShare } from "../server/options/memory.ts";
 import { optimiseEarly } from "../io/world/early-optimising.ts";

@@ -8,7 +8,7 @@ type Stream = NodeJS.WriteStream & { readonly fd: number };
 export function standardOutput(stream: Stream, stderr: Output): Output {
   let mustBeRead = false;
   const output = outputOf(stream, (error) => {
-    // `kvorum status | head`: whoever reads has enough, which is no error.
+    // As in `kvorum status | head`: the reader has seen enough, which is not an error.
     if (error.code === "EPIPE" && !mustBeRead) process.exit();
     stderr.write(`error: the output is incomplete (${error.message})\n`);
     process.exit(EXIT.failed);
@@ -16,7 +16,7 @@ export function standardOutput(stream: Stream, stderr: Output): Output {
   return Object.assign(output, { mustBeRead: () => void (mustBeRead = true) });
 }
 
-/** When nobody reads the messages any more, the command goes on, so that its exit code still tells how it ended. */
+/** If standard error is closed, the command continues, so that its exit code still reports the outcome. */
 export const standardError = (stream: Stream): Output =>
   outputOf(stream, (error) => {
     if (error.code !== "EPIPE") process.exit(EXIT.failed);
@@ -25,7 +25,7 @@ export const standardError = (stream: Stream): Output =>
 function outputOf(stream: Stream, onError: (error: NodeJS.ErrnoException) => void): Output {
   stream.on("error", onError);
   const isTTY = stream.isTTY === true;
-  // Node's stream writes to a file once, and does not notice when a disk that is filling up takes only a part.
+  // Node's stream writes to a file only once, and misses a partial write to a disk that is filling up.
   const writeToFile = (data: string | Uint8Array): void => {
     try {
       writeFileSync(stream.fd, data);

@@ -1,4 +1,4 @@
-/** The command line as a whole: every command, and what becomes of errors. */
+/** The CLI's top level: the table of commands, and error reporting. */
 import { Command, CommanderError, type Argument } from "commander";
 import type { CliContext } from "./context.ts";
 import { parseBoolean } from "../server/notation.ts";
@@ -10,7 +10,7 @@ import { printable } from "./text/printable.ts";
 import { createStyle, wantsColour } from "./text/style.ts";
 import { typedPath } from "./text-file.ts";
 
-/** Runs one command line (without the program's name) and says with which code the process should exit. Never throws. */
+/** Runs one command line (without the program name) and returns the exit code. Never throws. */
 export async function runCli(args: readonly string[], context: CliContext): Promise<number> {
   try {
     const program = await createProgram(args, context);
@@ -294,7 +294,7 @@ function readPaths(action: Command): void {
   if (action.parent !== null) readPaths(action.parent);
 }
 
-/** One line says what, and one what to do, unless the first has said that too. */
+/** Prints one line with the error and one with advice, unless the first already includes it. */
 function report(error: unknown, args: readonly string[], context: CliContext): number {
   if (error instanceof CommanderError && error.exitCode === 0) return EXIT.ok;
   const failure = error instanceof CommanderError ? fromCommander(error, args) : asCliError(error);
@@ -326,7 +326,10 @@ function asCliError(error: unknown): CliError {
   );
 }
 
-/** The command that was meant, with its subcommand: not what follows, such as a key or the value of a flag, nor what there is not. */
+/**
+ * Extracts the intended command and subcommand, without later words such as keys or flag values, and without
+ * unknown names.
+ */
 function commandIn(args: readonly string[], isUnknown: boolean): readonly string[] {
   const end = args.findIndex((word) => !/^[a-z][a-z-]*$/.test(word));
   const words = end < 0 ? args : args.slice(0, end);

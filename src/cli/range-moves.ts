@@ -37,14 +37,14 @@ export function untilStill(context: CliContext, url: string, name: string): Prom
       const total = followed.marks.at(-1)?.[1];
       const amount = total === undefined ? undefined : { done: total - left, total, unit: "key" };
       progress.update(`moving a range of ${name} to shard ${shard}`, amount);
-      // A scan that fails costs the bar, and nothing else.
+      // A failed scan only loses the progress bar.
       if (++followed.polls === POLLS_BEFORE_COUNTING)
         followed.marks = await marksOf(url, name, range).catch(() => []);
     }
   });
 }
 
-/** A move is told by the key that it has reached; only a scan says how many keys that is. */
+/** A move reports only the key that it has reached, so a scan is needed to convert that to a count. */
 async function marksOf(url: string, name: string, { from, to }: Range): Promise<Marks> {
   const query = new URLSearchParams({
     keyEncoding: "base64url",

@@ -1,6 +1,6 @@
 /**
- * Which cluster a command is about. One variable names it everywhere, KVORUM_URL, by any port of its nodes that clients use: what
- * listens there is found out by asking (`door.ts`).
+ * Determines which cluster a command targets. KVORUM_URL may name any client port of its nodes; the protocol
+ * there is found by probing (`endpoint-probe.ts`).
  */
 import { parseAddress } from "../server/notation.ts";
 import { type Environment, variable } from "./environment.ts";
@@ -13,7 +13,7 @@ export interface Target {
   readonly encrypted: boolean | null;
 }
 
-/** What `--url`, `--address` or a variable says, and what it is called. */
+/** The value of `--url`, `--address` or a variable, and the name of that source. */
 interface Named {
   readonly text: string;
   readonly source: string;
@@ -39,7 +39,7 @@ const SCHEMES: Readonly<Record<string, { readonly encrypted: boolean | null; rea
 const FORM =
   /^(?:(?<scheme>[a-z]+):\/\/)?(?:(?<login>[^@/]*)@)?(?<host>\[[^\]]+\]|[^:/[\]@?#]+)(?::(?<port>\d+))?(?<path>\/[^@]*)?$/i;
 
-/** Either flag, else the variable of its own kind, else the other one; null: nobody said anything. */
+/** Either flag, else the variable of the command's own kind, else the other variable; null if none is set. */
 export function namedCluster(flags: TargetFlags, env: Environment, kind: "url" | "address"): Named | null {
   const [url = "", address = ""] = [flags.url?.trim(), flags.address?.trim()];
   if (url !== "" && address !== "" && url !== address)

@@ -1,4 +1,4 @@
-/** Text that people hand in: in any encoding that they save, or refused with the reason. And the paths that they type. */
+/** Reads user-supplied text in common encodings, or rejects it with the reason. Also expands typed paths. */
 import { readFileSync } from "node:fs";
 import { decodeText, TextError } from "../core/text.ts";
 import { parsePath } from "../server/notation.ts";

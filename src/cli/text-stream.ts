@@ -1,4 +1,6 @@
-/** Text of any length from a file or a pipe, piece by piece: in the encodings of `core/text.ts`, and also packed with gzip. */
+/**
+ * Streams text of any length from a file or a pipe, in the encodings of `core/text.ts`, optionally gzipped.
+ */
 import { createReadStream } from "node:fs";
 import { Readable } from "node:stream";
 import { createGunzip } from "node:zlib";
@@ -51,7 +53,9 @@ const MARKS: Readonly<Record<Encoding, string>> = {
   "utf-32be": "0000feff",
 };
 
-/** `file`: a path, or `-` for `stdin`. `lenient`: bytes that are not UTF-8 are replaced, for text that has a checksum of its own. */
+/**
+ * `file`: a path, or `-` for `stdin`. `lenient`: replace invalid UTF-8, for text that has its own checksum.
+ */
 export async function* textPieces(
   file: string,
   stdin: Readable,

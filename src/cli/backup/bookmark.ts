@@ -1,6 +1,7 @@
 /**
- * Remembers an unfinished restore, so that the same command continues it: with the same moment, although "10m ago" has moved on and
- * there may be newer backups. It is not kept with the backups, which may be read-only or a stream.
+ * Remembers an unfinished restore, so that repeating the command resumes it at the same point in time,
+ * although "10m ago" has moved on and newer backups may exist. The bookmark is not stored with the backups,
+ * which may be read-only or a stream.
  */
 import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { homedir } from "node:os";
@@ -20,7 +21,7 @@ export class Bookmark {
   readonly name: string;
   readonly #file: string;
 
-  /** `command`: all that tells one restore from another. */
+  /** `command`: everything that distinguishes one restore from another. */
   constructor(env: CliContext["env"], command: readonly unknown[]) {
     const home = env["XDG_STATE_HOME"] || join(homedir(), ".local/state");
     this.name = sha256(JSON.stringify(command));
@@ -37,7 +38,10 @@ export class Bookmark {
     return { manifest: await repository.manifest(id), time: Number(time), shortfall: 0 };
   }
 
-  /** False: it cannot be written, as in a read-only container. That must not prevent a restore. */
+  /**
+   * Returns false if the bookmark cannot be written, as in a read-only container. That must not prevent a
+   * restore.
+   */
   async write({ manifest, time }: Point): Promise<boolean> {
     try {
       await mkdir(dirname(this.#file), { recursive: true, mode: 0o700 });

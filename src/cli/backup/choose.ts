@@ -1,4 +1,4 @@
-/** Which backup of a directory is meant, and which moment after it. */
+/** Selects a backup from a directory, and the point in time after it to restore. */
 import type { Supervision } from "../../server/backup/attempts.ts";
 import { unlessMissing } from "../../server/backup/errors.ts";
 import { type Manifest, stampOf } from "../../server/backup/manifest.ts";
@@ -12,13 +12,13 @@ const MAX_CHOICES = 3;
 
 export interface Point {
   readonly manifest: Manifest;
-  /** That of the backup, or a moment in its log. */
+  /** The time of the backup, or a point in its log. */
   readonly time: number;
-  /** By how many milliseconds it is earlier than was asked for. */
+  /** Milliseconds by which `time` precedes the requested time. */
   readonly shortfall: number;
 }
 
-/** Without keyspaces, one of the whole cluster comes first. */
+/** If no keyspaces are given, a backup of the whole cluster is preferred. */
 async function newestWith(
   repository: Repository,
   ids: readonly string[],
@@ -40,7 +40,7 @@ export async function choosePoint(
   keyspaces: readonly string[],
   at: string | undefined,
 ): Promise<Point> {
-  // Who names a time or an id goes by the dates.
+  // If the user names a time or an id, order the backups by date.
   const ids = at === undefined ? await repository.idsInSureOrder() : (await repository.ids()).sort();
   const isId = at !== undefined && ids.includes(at);
   const limit = at === undefined || isId ? null : timeOf(at, Date.now());
@@ -85,7 +85,7 @@ export async function choosePinned(
   throw new CliError("the backup was removed while it was being chosen", LIST);
 }
 
-/** Lends the point as a backup of its own. */
+/** Provides the point in time as a temporary backup of its own. */
 export async function withPoint<T>(
   repository: Repository,
   { manifest, time }: Pick<Point, "manifest" | "time">,

@@ -1,4 +1,7 @@
-/** A test restore: into a temporary node that serves no clients, whose own backup then has to hold the same. */
+/**
+ * Tests a backup: restores it into a temporary node that serves no clients, and compares that node's own
+ * backup with it.
+ */
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import type { Supervision } from "../../server/backup/attempts.ts";
@@ -24,7 +27,7 @@ const differs = (what: string): BackupError =>
     "Do not rely on this backup. Run `kvorum verify`, and take another.",
   );
 
-/** Answers how many keys were compared. */
+/** Returns the number of keys compared. */
 export function rehearse(
   repository: Repository,
   manifest: Manifest,

@@ -1,4 +1,4 @@
-/** A cluster's backup routes. When its node is lost, another node of the same cluster is asked. */
+/** A client of a cluster's backup routes, which fails over to another node of the same cluster. */
 import { Agent } from "node:http";
 import { Agent as SecureAgent } from "node:https";
 import { inParallel } from "../../server/backup/attempts.ts";
@@ -28,7 +28,7 @@ export async function withCluster<T>(
   let current = first;
   let id = status.cluster;
 
-  /** Behind forwarded ports, the address that a node gives itself may lead to another cluster. */
+  /** Behind forwarded ports, a node's advertised address may lead to another cluster. */
   const isFit = (url: string): Promise<boolean> =>
     fetchStatus(url).then(
       ({ cluster, ready }) => ready && cluster === id,

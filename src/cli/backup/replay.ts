@@ -1,4 +1,7 @@
-/** A moment between backups as a backup of its own: the shards are rebuilt in a temporary store, brought forward, and read as a node would. */
+/**
+ * Turns a point in time between backups into a backup: rebuilds the shards in a temporary store, replays the
+ * log, and reads them as a node would.
+ */
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { ClassicLevel } from "classic-level";

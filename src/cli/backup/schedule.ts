@@ -1,4 +1,7 @@
-/** Backups until a signal comes. If the first one fails, so does the command: it is probably set up wrongly, and must not look healthy. */
+/**
+ * Takes periodic backups until a signal arrives. If the first one fails, so does the command: it is probably
+ * misconfigured, and must not look healthy.
+ */
 import { rest } from "../../server/backup/attempts.ts";
 import type { BackupEndpoint, Cut } from "../../server/backup/endpoint.ts";
 import { Follower } from "../../server/backup/follower.ts";
@@ -7,7 +10,7 @@ import type { Repository } from "../../server/backup/repository.ts";
 import { failureOf, type Session } from "./session.ts";
 import { timeText } from "./times.ts";
 
-/** Following that ends sooner is begun again ever more slowly, since each beginning reads all data. */
+/** If following ends sooner than this, it restarts with backoff, since each start reads all data. */
 const STEADY_MS = 60_000;
 const RESTART_MS = 250;
 

@@ -1,4 +1,4 @@
-/** What `backup` and `restore` share: sources, progress, signals, and errors in the command line's form. */
+/** Code shared by `backup` and `restore`: sources, progress, signals, and conversion to CLI errors. */
 import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
 import { addAbortSignal } from "node:stream";
@@ -49,7 +49,7 @@ function collectNames(text: string, earlier: readonly string[] = []): string[] {
   return [...new Set([...earlier, ...names])];
 }
 
-/** Throws what is a defect. */
+/** Converts an expected failure to a `CliError`. Rethrows errors that are bugs. */
 export function failureOf(error: unknown): CliError {
   if (error instanceof CliError) return error;
   if (error instanceof BackupError) return new CliError(error.message, error.advice, EXIT.failed, error);

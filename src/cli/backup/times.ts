@@ -1,4 +1,7 @@
-/** The times that `--at` takes. What could mean two instants is refused: the wrong one may be after the accident. */
+/**
+ * Parses the times that `--at` takes. Ambiguous times are rejected: the wrong reading may be after the
+ * accident.
+ */
 import { parseDuration } from "../../server/notation.ts";
 import { usage } from "../failure.ts";
 
@@ -34,7 +37,7 @@ function zoneOf(name: string): Zone | null {
   }
 }
 
-/** As if it were in UTC. NaN: there is no such day. */
+/** The day's midnight as if it were in UTC; NaN if there is no such day. */
 function midnightOf(day: string, zone: Zone, now: number): number {
   if (!day.includes("-"))
     return (Math.floor((now + zone(now)) / DAY_MS) - Number(day === "yesterday")) * DAY_MS;

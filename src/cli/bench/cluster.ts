@@ -1,4 +1,4 @@
-/** The cluster that is loaded: its nodes, and what the keyspace is. */
+/** Discovers the cluster under test: its nodes and its keyspace. */
 import { type Replication, isMerging } from "../../core/replications.ts";
 import type { NodeVersion } from "./generator/summary.ts";
 import type { BenchSettings } from "./generator/settings.ts";
@@ -16,7 +16,7 @@ export interface LoadedCluster {
   readonly nodes: readonly NodeVersion[];
   /** Where connections go, in turn. */
   readonly addresses: readonly Address[];
-  /** Null: not known, as nobody was asked but RESP ports. */
+  /** Null if unknown, because only RESP ports were given. */
   readonly replication: Replication | null;
 }
 
@@ -52,7 +52,7 @@ export async function clusterAt(
 }
 
 async function versionOf({ name, http, resp }: NodeInfo): Promise<NodeVersion> {
-  // A node that does not answer now is loaded all the same: the client knows what to do without it.
+  // Include a node that does not answer now: the client copes without it.
   const status = await fetchStatus(urlOfHost(http)).catch(() => null);
   return { name, address: resp, version: status === null ? null : `kvorum ${status.version}` };
 }

@@ -1,4 +1,4 @@
-/** Operations as RESP, made of pieces that are put together once. */
+/** Encodes operations as RESP, from precomputed pieces. */
 import { keyNames, memberName, valuesOf } from "./generator/names.ts";
 import type { OperationKind, PlannedOperation } from "./generator/plan.ts";
 import type { BenchSettings } from "./generator/settings.ts";

@@ -1,4 +1,4 @@
-/** Figures of a run as people read them. */
+/** Formats the figures of a run for display. */
 
 /** Three figures or so: `0.482 ms`, `4.82 ms`, `48.2 ms`, `482 ms`, `4.82 s`. */
 export function latencyText(milliseconds: number | null): string {

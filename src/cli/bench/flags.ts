@@ -1,4 +1,4 @@
-/** The options of `kvorum bench`: what they may be, and what is said about those that are wrong. */
+/** Parses and validates the options of `kvorum bench`. */
 import { MOST_KEYS } from "./generator/keys.ts";
 import {
   ARRIVALS,

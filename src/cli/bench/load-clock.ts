@@ -1,6 +1,6 @@
 /**
- * The clock of the load generator. Node's timers know whole milliseconds, which is longer than many a request takes; so alarms come from a thread
- * that sleeps exactly so long (to about a tenth of a millisecond) and costs next to nothing.
+ * The load generator's clock. Node's timers have millisecond resolution, which is longer than many requests
+ * take. So alarms come from a thread that sleeps for the exact time (to about 0.1 ms), at almost no cost.
  */
 import { Worker } from "node:worker_threads";
 import type { LoadClock } from "./generator/generator.ts";
@@ -9,8 +9,9 @@ import type { TimerHandle } from "../../core/world.ts";
 import { NodeClock } from "../../io/world/node-clock.ts";
 
 /**
- * `memory`: 4 bytes with the number of the latest alarm, 8 bytes with the time at which it is to ring, in milliseconds of `hrtime`, which is the
- * same in all threads. As text, since a thread's file would have to be JavaScript also where the rest runs as TypeScript.
+ * The alarm thread. `memory`: 4 bytes with the number of the latest alarm, and 8 with its due time in
+ * milliseconds of `hrtime`, which all threads share. It is inline text because a worker's file would have to
+ * be JavaScript even when the rest runs as TypeScript.
  */
 const METRONOME = `
 const { parentPort, workerData: memory } = require("node:worker_threads");

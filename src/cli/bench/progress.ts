@@ -1,18 +1,18 @@
-/** How the run is doing: on a terminal one line that is written again and again, elsewhere a line now and then. */
+/** Shows a run's progress: one redrawn line on a terminal, otherwise periodic lines. */
 import type { Interval } from "./generator/recorder.ts";
 import type { Output } from "../context.ts";
 import type { Style } from "../text/style.ts";
 import { duration } from "../text/units.ts";
 import { countText, latencyText } from "./figures.ts";
 
-/** Between two lines in a file. */
+/** The interval between lines when the output is not a terminal. */
 const LINE_MS = 1_000;
 
 export interface ProgressState {
   /** Since the run began. */
   readonly elapsed: number;
   readonly warming: boolean;
-  /** The latest that is over. */
+  /** The latest completed interval. */
   readonly interval: Interval | null;
   readonly errors: number;
 }
@@ -32,7 +32,7 @@ export class ProgressLine {
     this.#write(progressText(state), state.elapsed);
   }
 
-  /** Of the parts that are not measured. */
+  /** Shows the progress of the unmeasured phases. */
   note(text: string, elapsed: number): void {
     this.#write(text, elapsed);
   }

@@ -1,4 +1,4 @@
-/** The command that does the same again, seed and all. */
+/** Builds the command line that repeats a run, including its seed. */
 import { type BenchSettings, DEFAULT_SETTINGS } from "./generator/settings.ts";
 
 /** How the run was told which nodes to load: `--url …`, `--resp …`, or nothing. */

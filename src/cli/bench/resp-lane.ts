@@ -1,4 +1,4 @@
-/** A plain Redis client that pipelines: what it is given in one turn of the event loop leaves in one write. */
+/** A plain pipelining Redis client: all requests of one event-loop turn are sent in one write. */
 import type { Socket } from "node:net";
 import type { Lane, OperationFailure } from "./generator/generator.ts";
 import type { PlannedOperation } from "./generator/plan.ts";
@@ -28,9 +28,9 @@ const CONNECT_TIMEOUT_MS = 3_000;
 /** A lost connection is made again when the next request comes. */
 export class RespLane implements Lane {
   readonly #options: RespLaneOptions;
-  /** Of the requests that are sent or wait for the connection, in order. */
+  /** Callbacks of the requests that are sent or wait for the connection, in order. */
   readonly #waiting: Done[] = [];
-  /** What the socket has not been given. */
+  /** Data not yet written to the socket. */
   #pending = "";
   #socket: Socket | null = null;
   #open = false;
@@ -61,7 +61,7 @@ export class RespLane implements Lane {
     this.#socket?.destroy();
   }
 
-  /** Once what is happening now has added all it has. */
+  /** Flushes once the current work has added all its requests. */
   #flushSoon(): void {
     if (this.#flushing || !this.#open) return;
     this.#flushing = true;
@@ -77,7 +77,7 @@ export class RespLane implements Lane {
     if (text !== "") this.#socket!.write(text, "latin1");
   }
 
-  /** Not at once: a server that refuses must not keep this process busy. */
+  /** Reconnects after a delay, so that a refusing server does not keep this process busy. */
   #reconnect(): void {
     if (this.#reconnecting) return;
     this.#reconnecting = true;
@@ -143,7 +143,7 @@ export class RespLane implements Lane {
     });
   }
 
-  /** Requests that were not even given to the socket had no effect, but the order of answers does not say which they are. */
+  /** Requests never written to the socket had no effect, but the order of answers does not identify them. */
   #fail(failure: OperationFailure): void {
     this.#pending = "";
     for (const done of this.#waiting.splice(0)) done(failure);

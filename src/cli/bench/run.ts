@@ -1,4 +1,4 @@
-/** One run from the first connection to the last deleted key. */
+/** Drives one benchmark run, from connecting to deleting the keys. */
 import { isMerging } from "../../core/replications.ts";
 import { performance } from "node:perf_hooks";
 import { arrivalsOf } from "./generator/arrivals.ts";
@@ -28,7 +28,7 @@ import { type TypedLane, typedLane } from "./typed-lane.ts";
 const PATIENCE_MS = 10_000;
 const PROGRESS_MS = 250;
 const PROBE_MS = 5;
-/** Of the parts that are not measured. */
+/** Concurrency of the unmeasured phases. */
 const BUSY_SLOTS = 128;
 
 export class BenchRun {
@@ -57,7 +57,7 @@ export class BenchRun {
     return this.#interruptions > 0;
   }
 
-  /** The first one ends what is going on; the second one does not wait for answers, and keeps keys where they are. */
+  /** The first call ends the current phase. The second stops waiting for answers, and skips the cleanup. */
   interrupt(): void {
     this.#interruptions++;
     this.#running?.interrupt();
@@ -135,7 +135,7 @@ export class BenchRun {
     return summarise(recorder, end, { ...facts, settings, utilisation: busy.share() });
   }
 
-  /** Deletes what the run wrote, unless somebody is in a hurry. `left` says what remains. */
+  /** Deletes the keys that the run wrote, unless interrupted. `left` counts those that remain. */
   async cleanUp(): Promise<void> {
     if (this.#settings.keep || this.#written.size === 0 || this.#interruptions > 1) return;
     const plan = new EachKeyPlan("del", this.#written);
@@ -149,7 +149,7 @@ export class BenchRun {
     this.#clock.close();
   }
 
-  /** In a closed loop nothing is due at a certain time: an alarm that does nothing shows how late this process is. */
+  /** Measures this process's lag with a no-op alarm, since in a closed loop no request has a due time. */
   #probe(late: (delay: Millis) => void): () => void {
     let stopped = false;
     const next = (): void => {
@@ -244,7 +244,7 @@ export class BenchRun {
 const SHORTEST_INTERVAL_MS = 100;
 const LONGEST_INTERVAL_MS = 1_000;
 
-/** Twenty of them or more, where that leaves each long enough. */
+/** The reporting interval: twenty or more per run, if that leaves each long enough. */
 function intervalOf({ duration, requests }: BenchSettings): Millis {
   if (requests !== null || duration === null) return LONGEST_INTERVAL_MS / 2;
   const fitting = Math.floor(duration / 20 / SHORTEST_INTERVAL_MS) * SHORTEST_INTERVAL_MS;

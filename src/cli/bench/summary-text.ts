@@ -1,4 +1,4 @@
-/** The end of a run, for a terminal. */
+/** Formats a run's summary for a terminal. */
 import type { Comparison } from "./generator/compare.ts";
 import { wholeIntervals } from "./generator/recorder.ts";
 import { type BenchSettings, WORKLOADS } from "./generator/settings.ts";
@@ -50,10 +50,10 @@ export function comparisonText({ ratios, differences }: Comparison, file: string
   return `\nagainst ${file}: ${shown.join("  ")}\n${apart}`;
 }
 
-/** Less than that is seen between two runs of the same. */
+/** The noise threshold: identical runs differ by up to this much. */
 const NOTHING = 0.05;
 
-/** What is done, in one line. */
+/** Describes the run in one line. */
 export function headline(settings: BenchSettings, where: string): string {
   const { workload, readRatio, clients, connections, pipeline, rate, keyspace, protocol } = settings;
   const reads = workload === "mixed" ? ` (${Math.round(100 * readRatio)}% reads)` : "";

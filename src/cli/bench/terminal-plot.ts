@@ -6,7 +6,10 @@ const EIGHTHS = [" ", "▁", "▂", "▃", "▄", "▅", "▆", "▇", "█"] as
 const ROWS = 8;
 const LABELS = [0, 50, 90, 99, 99.9, 99.99, 99.999];
 
-/** Latency by percentile, the axis of percentiles stretched towards 100% as in HdrHistogram's plots. No line ends in blanks. */
+/**
+ * Plots latency by percentile, stretching the axis towards 100% as HdrHistogram does. No line has trailing
+ * spaces.
+ */
 export function latencyPlot(curve: readonly CurvePoint[], columns: number): readonly string[] {
   const last = curve.at(-1);
   if (last === undefined || curve.length < 2) return [];
@@ -48,7 +51,10 @@ function percentZero(line: string, margin: number): string {
   return line.slice(at, at + 3).trim() === "" ? `${line.slice(0, at)}0%${line.slice(at + 2)}` : line;
 }
 
-/** One character for each value, from 0 to the largest; a dot where there is nothing. Longer rows are thinned out. */
+/**
+ * One character per value, scaled from 0 to the largest; a dot for an empty one. Longer series are thinned
+ * out.
+ */
 export function sparkline(values: readonly number[], columns: number): string {
   const most = Math.max(...values);
   const step = Math.max(1, Math.ceil(values.length / columns));

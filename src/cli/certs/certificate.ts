@@ -1,4 +1,7 @@
-/** X.509 certificates (RFC 5280) with keys on P-256: an authority, and what it vouches for. */
+/**
+ * Issues X.509 certificates (RFC 5280) with P-256 keys: a certificate authority, and certificates signed by
+ * it.
+ */
 import {
   createHash,
   createPublicKey,
@@ -29,7 +32,7 @@ export interface Issued {
   readonly key: string;
 }
 
-/** Who vouches: `name` as it stands in its own certificate. */
+/** A certificate authority. `name` is as in its own certificate. */
 export interface Authority {
   readonly name: string;
   readonly key: KeyObject;
@@ -56,7 +59,7 @@ export function issueAuthority(name: string, validity: Validity): Issued {
   return issue(name, privateKey, { name, key: privateKey }, extensions, validity);
 }
 
-/** For whoever answers by these host names and addresses; also for calling others. */
+/** Issues a server certificate for these host names and addresses, also valid as a client certificate. */
 export function issueCertificate(
   name: string,
   hosts: readonly string[],

@@ -1,4 +1,7 @@
-/** Whether every shard takes writes while a fault lasts, which all protocols of `kvorum chaos` promise for a majority. */
+/**
+ * Checks that every shard accepts writes during a fault, as all protocols of `kvorum chaos` promise while a
+ * majority is up.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import { binaryBytes } from "../../core/bytes.ts";
 import { Failure } from "../../core/reply.ts";

@@ -1,4 +1,4 @@
-/** One operation of a workload over a RESP connection, as an application would do it. */
+/** Executes one workload operation over a RESP connection, as an application would. */
 import { Failure, NullArray, Status, type Reply } from "../../core/reply.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import { textOf, type PlannedOperation, watchOf } from "../../sim/workloads/workload.ts";
@@ -18,7 +18,7 @@ export type Carried =
 const NOTHING_SENT: Carried = { type: "fail", error: "connection-lost-before-the-write" };
 const NO_ANSWER: Carried = { type: "info", error: "connection-lost" };
 
-/** Never rejects: a lost connection is an outcome too, and a definite one as long as no write had been sent. */
+/** Never rejects: a lost connection is an outcome too, and a definite one if no write had been sent. */
 export async function carryOut(connection: Caller, operation: PlannedOperation): Promise<Carried> {
   if (watchOf(operation) === null && operation.calls.length === 1) {
     const reply = await connection.call(wordsOf(operation.calls[0]!)).catch(() => undefined);
@@ -31,7 +31,10 @@ export async function carryOut(connection: Caller, operation: PlannedOperation):
   return answers === undefined ? NO_ANSWER : outcomeOfExec(answers.at(-1)!);
 }
 
-/** WATCH, GET and MULTI; the calls to send when the transaction is open. MULTI is waited for: without it every call would be alone. */
+/**
+ * Sends WATCH, GET and MULTI, and returns the calls for the open transaction. Waits for MULTI: if it failed,
+ * each call would run by itself.
+ */
 async function prepare(
   connection: Caller,
   operation: PlannedOperation,
@@ -43,7 +46,7 @@ async function prepare(
       const watched = await connection.call(words("WATCH", key));
       const value = watched instanceof Failure ? watched : await connection.call(words("GET", key));
       if (value instanceof Failure) {
-        // Or the connection's next transaction would depend on these keys.
+        // Otherwise the connection's next transaction would depend on these keys.
         await connection.call(words("UNWATCH"));
         return notDone(value);
       }

@@ -1,6 +1,7 @@
 /**
- * Clients of a real cluster, all in this process, so that one clock and one order hold for all they see. Each does one
- * operation after the other over a connection of its own. What became unclear is `info`, and its process id ends there.
+ * The clients of a chaos run. All run in this process, so their observations share one clock and one order.
+ * Each performs operations sequentially on its own connection. An unknown outcome is recorded as `info`, and
+ * retires the client's process id.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { HistoryEvent, HistoryValue } from "../../sim/history/event.ts";
@@ -29,7 +30,7 @@ export interface ClientsOptions {
   readonly now: () => number;
 }
 
-/** Then a client tries another node: one that was away gets its clients back. */
+/** After this many operations a client switches nodes, so that a node that was down gets clients again. */
 const OPERATIONS_PER_CONNECTION = 100;
 const RETRY_MS = 50;
 
@@ -65,8 +66,8 @@ export class ChaosClients {
   }
 
   /**
-   * These one after the other through this node, by a process of its own. False: it did not even let us connect, tried
-   * again for `patience` milliseconds.
+   * Runs the operations in order through one node, under a new process id. Returns false if no connection
+   * could be made within `patience` milliseconds.
    */
   async inTurn(door: Door, operations: readonly PlannedOperation[], patience = 0): Promise<boolean> {
     const deadline = performance.now() + patience;
@@ -105,7 +106,7 @@ export class ChaosClients {
     at?.connection.close();
   }
 
-  /** To another node than the last one, if there is another. */
+  /** Connects to a node other than the last one, if there is one. */
   async #connect(dice: SimulatedRandom, last: Door | null): Promise<Connected | null> {
     const { doors } = this.#options;
     const others = doors.length > 1 ? doors.filter((door) => door !== last) : doors;
@@ -114,7 +115,7 @@ export class ChaosClients {
     return connection === null ? null : { door, connection };
   }
 
-  /** False: nobody knows what became of it. */
+  /** Returns false if the outcome is unknown. */
   async #execute(process: number, at: Connected, operation: PlannedOperation): Promise<boolean> {
     const { f, key, value, aftermath } = operation;
     const note = (

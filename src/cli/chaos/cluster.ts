@@ -1,4 +1,7 @@
-/** The processes of a real cluster that is there to be hurt. Signals go only to processes that were started here. */
+/**
+ * Manages the processes of the cluster that faults are injected into. Signals go only to processes started
+ * here.
+ */
 import type { CheckedChoice } from "../../sim/checked-choice.ts";
 import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -21,7 +24,7 @@ export interface ChaosClusterSettings {
   readonly place: Place;
   /** One for each node; or none, and the data is in `directory`. */
   readonly volumes: readonly Volume[];
-  /** A node ended, and nobody had told it to. */
+  /** Called when a node exits unexpectedly. */
   readonly onDeath: (sentence: string) => void;
 }
 
@@ -81,7 +84,10 @@ export class ChaosCluster {
     return this.nodes.map(({ name }) => name);
   }
 
-  /** Starts every node that does not run: a founder, or one that comes back; whoever lost its directory joins. */
+  /**
+   * Starts a node that is not running, as a founder or a returning member. A node that lost its directory
+   * joins.
+   */
   start(number: number): void {
     if (this.#closed) return;
     const process = this.#process(number);
@@ -98,7 +104,7 @@ export class ChaosCluster {
     await this.#process(number).kill();
   }
 
-  /** Kills these nodes at one moment, and their volumes keep only what was synced. They can be started again. */
+  /** Kills these nodes at the same moment; their volumes keep only synced data. They can be started again. */
   async cutPower(numbers: readonly number[]): Promise<void> {
     if (this.#volumes.length === 0) throw new Error("the nodes have no volumes of their own");
     await Promise.all(numbers.map((number) => this.kill(number)));
@@ -129,7 +135,7 @@ export class ChaosCluster {
     return this.#process(number).alive;
   }
 
-  /** The directory of a node that does not run. */
+  /** Deletes the directory of a stopped node. */
   wipe(number: number): void {
     const { dataDir } = this.#process(number).node;
     if (existsSync(dataDir)) rmSync(dataDir, { recursive: true });
@@ -162,7 +168,10 @@ export class ChaosCluster {
     return late.length > 0 ? late.join("; ") : redundancyMissing(statuses as readonly NodeStatus[]);
   }
 
-  /** Null once nothing is missing; else what still was at the end, which a node that does not run brings about at once. */
+  /**
+   * Waits until nothing is missing and returns null, or returns what was still missing at the end. A node
+   * that is not running ends the wait at once.
+   */
   async untilWhole(limitMs: number, signal?: AbortSignal): Promise<string | null> {
     const deadline = performance.now() + limitMs;
     for (;;) {
@@ -200,7 +209,7 @@ export class ChaosCluster {
     await Promise.all(this.#processes.map((process) => process.kill()));
   }
 
-  /** The same when there is no time for anything else. */
+  /** Like `close`, but synchronous. */
   closeNow(): void {
     this.#closed = true;
     for (const process of this.#processes) void process.kill();

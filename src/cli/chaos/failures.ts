@@ -1,10 +1,10 @@
-/** What an error reply says about the operation, when all there is of it is a line of text. */
+/** Classifies an error reply, of which only the text is known, as a definite or indefinite failure. */
 import { ERRORS, type ErrorCode } from "../../core/errors.ts";
 import type { Failure } from "../../core/reply.ts";
 import { failureReply } from "../../data/engine/failures.ts";
 
 export interface FailureMeaning {
-  /** It did not happen and never will. In doubt false. */
+  /** Whether the operation did not happen and never will. False if in doubt. */
   readonly definite: boolean;
   /** For the history: the error's code, or its prefix when several share that. */
   readonly error: string;

@@ -1,18 +1,23 @@
-/** What `kvorum chaos` does to the nodes of a real cluster. */
+/** The faults that `kvorum chaos` injects into a real cluster. */
 import type { Range } from "../../sim/faults/table.ts";
 
 interface ChaosFaultRow {
   readonly meaning: string;
-  /** Milliseconds from its beginning until its end is put to it. */
+  /** Milliseconds from injection until the fault is healed. */
   readonly lasts: Range;
-  /** Milliseconds until the node usually works again after that: no other fault is planned for a node of a majority. */
+  /**
+   * Milliseconds that the node usually needs to recover. Meanwhile no fault is planned that would cost the
+   * majority.
+   */
   readonly recovery: number;
   readonly needs?: Need;
-  /** It strikes only when no node is hurt, and no other fault strikes until it is over. */
+  /** The fault is injected only when all nodes are healthy, and excludes other faults until it is over. */
   readonly alone?: true;
 }
 
-/** Network namespaces; those and the kernel's netem; a file system for each node. All take root. */
+/**
+ * Prerequisites: network namespaces; those and the kernel's netem; a file system per node. All require root.
+ */
 export type Need = "namespaces" | "netem" | "volumes";
 
 export const CHAOS_FAULTS = {

@@ -1,6 +1,6 @@
 /**
- * Ports of loopback for nodes that are about to start. They lie below those that the system hands out by itself (from
- * 32768 on Linux, from 49152 elsewhere), so that no outgoing connection takes one between this moment and the start.
+ * Finds free loopback ports for nodes about to start. They lie below the ephemeral range (from 32768 on
+ * Linux, 49152 elsewhere), so no outgoing connection takes one before the start.
  */
 import { createSocket } from "node:dgram";
 import { createServer } from "node:net";
@@ -19,7 +19,10 @@ export async function freePorts(count: number): Promise<number[]> {
   }
 }
 
-/** The port of a node that starts or was killed looks free. So the UDP port of the same number tells other processes that it is not. */
+/**
+ * The port of a starting or killed node looks free, so the UDP port of the same number is bound to reserve it
+ * against other processes.
+ */
 function claim(port: number): Promise<boolean> {
   return new Promise((resolve, reject) => {
     const marker = createSocket("udp4").unref();

@@ -1,4 +1,7 @@
-/** Carries out a schedule of faults on a real cluster, and hurts no more than a minority, except in a blackout. */
+/**
+ * Injects a schedule of faults into a real cluster, affecting at most a minority of nodes except in a
+ * blackout.
+ */
 import type { ChaosCluster } from "./cluster.ts";
 import { type ChaosFault, strikesAlone } from "./faults.ts";
 import type { NodeNetwork } from "./network.ts";
@@ -17,7 +20,9 @@ export interface NemesisSettings {
   readonly unavailableShards: (limitMs: number) => Promise<readonly number[]>;
 }
 
-/** So long a strike waits for others to be well again before it is left out; longer if it is the first of its kind. */
+/**
+ * How long a fault waits for other nodes to recover before it is skipped; longer for the first of its kind.
+ */
 const PATIENCE_MS = 10_000;
 const FIRST_PATIENCE_MS = 60_000;
 const READY_LIMIT_MS = 60_000;
@@ -31,7 +36,7 @@ export class ChaosNemesis {
   /** How often each fault struck. */
   readonly struck = new Map<ChaosFault, number>();
   readonly #settings: NemesisSettings;
-  /** Nodes at which a fault is at work, or that are not yet back after one. */
+  /** Nodes that are under a fault, or have not yet recovered from one. */
   readonly #hurt = new Set<number>();
   readonly #abort = new AbortController();
   /** Faults of the schedule that have neither struck nor been left out. */
@@ -71,7 +76,7 @@ export class ChaosNemesis {
     this.#abort.abort();
   }
 
-  /** Null: it may strike. */
+  /** Returns null once the fault may be injected, or else the reason to skip it. */
   async #untilAllowed(strike: ChaosStrike): Promise<string | null> {
     const { cluster } = this.#settings;
     const patience = this.struck.has(strike.fault) ? PATIENCE_MS : FIRST_PATIENCE_MS;
@@ -81,7 +86,7 @@ export class ChaosNemesis {
       let obstacle: string | null = null;
       if (this.#hurt.has(strike.node)) obstacle = "it is not back yet";
       else if (hurt >= minorityOf(cluster.nodes.length)) obstacle = "as many as may be are hurt";
-      // For a wipe, nobody's copy may be the last one.
+      // A wipe must not destroy the last copy of any data.
       else if (strikesAlone(strike.fault)) obstacle = hurt > 0 ? "another is hurt" : await cluster.missing();
       if (obstacle === null || performance.now() > deadline || this.#abort.signal.aborted) return obstacle;
       await this.#sleep(POLL_MS);
@@ -162,8 +167,8 @@ export class ChaosNemesis {
   }
 
   /**
-   * Null: it works again, after a fault that strikes alone with all replicas. Once everything is to be healed nobody waits here: then
-   * the whole cluster is waited for.
+   * Returns null once the node has recovered; after an exclusive fault, once all replicas have. Does not wait
+   * after `heal`, since the whole cluster is awaited then.
    */
   async #untilBack({ fault, node }: ChaosStrike): Promise<string | null> {
     const { cluster } = this.#settings;
@@ -194,7 +199,7 @@ export class ChaosNemesis {
   }
 }
 
-/** Answers what was done, in words. */
+/** Applies a network fault, and returns its description. */
 function disturb(network: NodeNetwork, { fault, node, variant }: ChaosStrike): string {
   if (fault === "delay") return network.delay(node, variant);
   if (fault === "partition") return network.partition(node, variant);

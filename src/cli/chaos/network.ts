@@ -1,10 +1,10 @@
 /**
- * A network of this machine's own: every node in a network namespace, joined by a bridge to which this process belongs
- * too, so that clients reach a node that other nodes cannot. Linux, root and the `ip` program. Names carry our process
- * id: what an earlier run left behind because it was killed is found and removed.
+ * A private network: each node has a network namespace, joined by a bridge that this process is on too, so
+ * clients can reach a node that its peers cannot. Requires Linux, root and `ip`. Names include our process
+ * id, so that the leftovers of a killed run can be found and removed.
  *
- * A packet is lost by a wrong neighbour entry: it goes to a hardware address that nobody has. Neither end is told, as
- * when a cable is cut.
+ * Packets are dropped by a wrong neighbour entry that points to an unused hardware address. Neither end is
+ * notified, as with a cut cable.
  */
 import { spawnSync } from "node:child_process";
 import { IS_LINUX } from "../../io/world/platform/system.ts";
@@ -90,7 +90,7 @@ export class NodeNetwork implements Place {
     return `cut off from n${other} alone`;
   }
 
-  /** Everything that this node sends comes late. */
+  /** Delays all packets that this node sends. */
   delay(node: number, variant: number): string {
     const late = Math.round(LEAST_DELAY_MS + (MOST_DELAY_MS - LEAST_DELAY_MS) * variant);
     const namespace = namespaceOf(process.pid, node);
@@ -112,7 +112,7 @@ export class NodeNetwork implements Place {
   /** Takes everything away that was made here. Never throws. */
   remove(): void {
     for (let node = 1; node <= this.#nodes; node++) {
-      // By itself it would go with the namespace, but some time later, and the next network may have the same names.
+      // The link would go with the namespace, but only later, and the next network may reuse the names.
       tryToRun("ip", "link", "del", outsideOf(process.pid, node));
       tryToRun("ip", "netns", "del", namespaceOf(process.pid, node));
     }
@@ -163,7 +163,9 @@ function withProbe(ask: (namespace: string) => string | null): string | null {
   }
 }
 
-/** Of runs whose process is gone: their nodes are killed, their namespaces and bridges deleted. */
+/**
+ * Cleans up after runs whose process is gone: kills their nodes, and deletes their namespaces and bridges.
+ */
 function removeLeftovers(): void {
   for (const namespace of namesOf(["netns", "list"])) {
     if (!isLeftover(NAMESPACE, namespace)) continue;

@@ -1,4 +1,4 @@
-/** Where the nodes of a cluster stand: all on loopback, or each in a network namespace of its own. */
+/** Places a cluster's nodes on the network: all on loopback, or each in its own network namespace. */
 import { HOST } from "../dev/layout.ts";
 import { freePorts } from "./free-ports.ts";
 

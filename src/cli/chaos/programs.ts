@@ -7,7 +7,7 @@ export function run(program: string, ...args: readonly string[]): void {
   if (failure !== null) throw new Error(`${program} ${args.join(" ")}: ${failure}`);
 }
 
-/** Null: it succeeded; else what it said. */
+/** Returns null on success, otherwise the program's error message. */
 export function tryToRun(program: string, ...args: readonly string[]): string | null {
   const { status, stderr, error } = spawnSync(program, args, { encoding: "utf8" });
   if (error !== undefined) return error.message;

@@ -1,4 +1,4 @@
-/** Does every shard have all the replicas it should have, each of them caught up? */
+/** Checks that every shard has all its replicas, and that each has caught up. */
 import { promisesOf } from "../../core/replications.ts";
 import type { NodeStatus, ReplicaStatus } from "../../node/api.ts";
 import { MOST_BEHIND } from "../../node/report/maintenance.ts";
@@ -17,10 +17,10 @@ export function redundancyMissing(statuses: readonly NodeStatus[]): string | nul
   if (system === undefined) return "the system group has no leader";
   const problem = faultOf(system, 1, present);
   if (problem !== null) return `the system group ${problem}`;
-  // Whoever was away may not know the newest catalog; the leader of the system group does.
+  // A node that was down may have an old catalog; the leader of the system group has the newest.
   const catalog = statuses.find(({ id }) => id === system.leader) ?? statuses[0]!;
   for (const { name, replication, replicas, shardList } of catalog.keyspaces) {
-    // It would take the keys for those of the default keyspace.
+    // A node that does not know the keyspace would route its keys to the default one.
     const unaware = statuses.find(({ keyspaces }) => !keyspaces.some((known) => known.name === name));
     if (unaware !== undefined) return `${unaware.name} does not know the keyspace ${name} yet`;
     for (const { group, shard } of shardList) {

@@ -1,4 +1,7 @@
-/** One run: a real cluster, clients, faults, the way back, the last reads, and the verdicts about all that. */
+/**
+ * One chaos run: starts a cluster and clients, injects faults, heals them, does the final reads, and checks
+ * the history.
+ */
 import type { Answer, Ordering, Replication } from "../../core/replications.ts";
 import { checkedChoice } from "../../sim/checked-choice.ts";
 import { mkdirSync, writeFileSync } from "node:fs";
@@ -28,13 +31,13 @@ export interface ChaosOptions {
   readonly nodes: number;
   readonly seconds: number;
   readonly workload: WorkloadName;
-  /** An ordered one. */
+  /** An ordered replication protocol. */
   readonly replication: Replication;
   readonly answer?: Answer;
   readonly order?: Ordering;
   readonly faults: readonly ChaosFault[];
   readonly clients: number;
-  /** Empty or not there. Data, logs and, unless `out` says otherwise, the history go there. */
+  /** Must be empty or absent. Receives data, logs and, unless `out` is set, the history. */
   readonly directory: string;
   readonly out?: string;
   readonly self: readonly [program: string, ...args: string[]];
@@ -43,7 +46,7 @@ export interface ChaosOptions {
   readonly minAcknowledged?: number;
   /** Ends the run: everything is killed and taken away, and it rejects. */
   readonly signal?: AbortSignal;
-  /** What happens, as it happens: when (milliseconds of the history), what, where. */
+  /** Reports each event: time (milliseconds of the history), kind, node and text. */
   readonly tell: (at: number, what: string, node: string, text: string) => void;
 }
 
@@ -51,10 +54,10 @@ export interface ChaosResult {
   readonly judgements: readonly Judgement[];
   readonly exitCode: 0 | 1 | 3;
   readonly events: readonly HistoryEvent[];
-  /** The file. */
+  /** The path of the history file. */
   readonly history: string;
   readonly struck: ReadonlyMap<ChaosFault, number>;
-  /** Without an acknowledged operation, while faults were at work. */
+  /** The longest time without an acknowledged operation while faults were active. */
   readonly gap: Gap;
   /** When everything had healed, in the history's milliseconds; null: it never did. */
   readonly recoveredAt: number | null;
@@ -75,7 +78,10 @@ const HELLO_TIMEOUT_MS = 1000;
 /** A node that is ready lets a client connect within this time. */
 const CONNECT_LIMIT_MS = 5000;
 
-/** Rejects when the cluster cannot be started or `signal` ends the run. Leaves no process, namespace or mount behind. */
+/**
+ * Rejects if the cluster cannot be started or `signal` aborts the run. Leaves no process, namespace or mount
+ * behind.
+ */
 export async function runChaos(options: ChaosOptions): Promise<ChaosResult> {
   const { signal } = options;
   const needs = new Set(options.faults.map(needsOf));
@@ -83,7 +89,7 @@ export async function runChaos(options: ChaosOptions): Promise<ChaosResult> {
   const volumes: Volume[] = [];
   const problems: string[] = [];
   let cluster: ChaosCluster | null = null;
-  // Also when this process ends in a way that nobody foresaw.
+  // Clean up even if this process exits unexpectedly.
   const cleanUp = (): void => {
     cluster?.closeNow();
     network?.remove();
@@ -169,7 +175,7 @@ async function observe(
   }
   say("heal", "", "all faults have ended");
   cluster.startAll();
-  // Clients go on for a moment: the way back must not need silence.
+  // Keep the clients running for a moment: recovery must work under load.
   await sleep(1000);
   await clients.stop();
   const lost = await cluster.untilWhole(HEAL_LIMIT_MS, signal);

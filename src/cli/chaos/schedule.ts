@@ -1,6 +1,6 @@
 /**
- * Which fault strikes which node when, drawn from the seed before anything happens. A seed repeats the plan; what the
- * processes make of it differs from run to run.
+ * Draws the fault schedule (which fault, node and time) from the seed before the run. A seed repeats the
+ * schedule, but not the processes' behaviour.
  */
 import { SimulatedRandom } from "../../sim/simulated-random.ts";
 import { CHAOS_FAULTS, type ChaosFault, strikesAlone } from "./faults.ts";
@@ -42,8 +42,8 @@ interface Hurt {
 }
 
 /**
- * Except in a blackout, at most a minority is hurt at any time, recovery included. A wipe strikes 20 s after the last one
- * at the earliest. Every fault strikes once before one strikes twice, as far as there is room.
+ * Except in a blackout, at most a minority is affected at any time, recovery included. Wipes are at least 20
+ * s apart. Every fault occurs once before any occurs twice, as far as time allows.
  */
 export function drawChaosSchedule(
   seed: number,

@@ -1,4 +1,6 @@
-/** A run in a few lines for a person; what is violated comes with the operations that contradict each other. */
+/**
+ * Formats the summary of a chaos run. Each violation is shown with the operations that contradict each other.
+ */
 import type { Style } from "../text/style.ts";
 import { duration } from "../text/units.ts";
 import { formatVerdict } from "../../sim/checkers/verdict.ts";

@@ -1,4 +1,4 @@
-/** What a history of a real cluster says, and with which exit code the command ends. */
+/** Checks the history of a chaos run, and derives the exit code. */
 import { checkLiveness } from "../../sim/checkers/liveness.ts";
 import { refused, type Verdict, undecided } from "../../sim/checkers/verdict.ts";
 import type { HistoryEvent, Operation } from "../../sim/history/event.ts";
@@ -15,9 +15,9 @@ export interface ChaosObservation {
   readonly problems: readonly string[];
 }
 
-/** Fewer say nothing about a cluster. */
+/** A history with fewer acknowledged operations proves nothing. */
 export const LEAST_ACKNOWLEDGED = 20;
-/** Everything works again: so long may any operation take. */
+/** The longest that an operation may take once the cluster has healed. */
 const ANSWER_LIMIT_MS = 5000;
 
 export function judgeChaos(observation: ChaosObservation): readonly Judgement[] {

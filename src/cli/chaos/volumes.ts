@@ -1,7 +1,7 @@
 /**
- * A file system for each node, whose power can be cut: ext4 in an image file, on a loop device. A killed process loses
- * nothing that it has written, since the kernel still has it. Shutting the file system down drops all that was not
- * synced, whoever wrote it: the log, LevelDB, or a folder's entry. Needs Linux and root.
+ * Simulates power loss with a file system per node: ext4 in an image file, on a loop device. Killing a
+ * process loses no writes, since the kernel still has them. Shutting down the file system drops everything
+ * unsynced, whether from the log, LevelDB or a directory entry. Requires Linux and root.
  */
 import {
   closeSync,
@@ -58,10 +58,14 @@ export class Volume {
     run("perl", "-e", SHUT_DOWN, this.path);
   }
 
-  /** After `cutPower`, once no process has a file open: mounts what the image has, and ext4 replays its journal. */
+  /**
+   * Remounts the image, so that ext4 replays its journal. Call after `cutPower`, once no process has a file
+   * open.
+   */
   restorePower(): void {
     run("umount", this.path);
-    // Other mount namespaces, such as those of `ip netns exec`, keep the file system until its mount point is gone.
+    // Other mount namespaces, such as those of `ip netns exec`, keep the file system until its mount point is
+    // removed.
     rmdirSync(this.path);
     this.#mount();
   }

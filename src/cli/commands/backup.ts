@@ -178,7 +178,7 @@ async function toDirectory(
   const finish = async (manifest: Manifest): Promise<void> => {
     if (flags.test === true) session.say(await testRestore(repository, manifest, session), aside);
     if (keep === null) return;
-    // Dropping a keyspace brings about a backup, which must not displace those that have it.
+    // Dropping a keyspace triggers a backup, which must not displace the backups that contain it.
     const since = flags.follow === true ? manifest.time - keep * period : Infinity;
     for (const id of await repository.prune(keep, since, notePinned(session)))
       session.say(`removed ${id}`, aside);
@@ -204,7 +204,7 @@ async function testRestore(repository: Repository, manifest: Manifest, session: 
   return `test restore of ${manifest.id}: ${plural(await rehearse(repository, manifest, session), "key")}, all equal`;
 }
 
-/** Goes on after a damaged backup, and after one that is pruned. Answers the failure to end with, if there was one. */
+/** Continues past damaged or pruned backups. Returns the failure to exit with, if any. */
 async function visitEach(
   repository: Repository,
   ids: readonly string[],

@@ -22,7 +22,7 @@ import { namedCluster } from "../target.ts";
 import { readTextFile } from "../text-file.ts";
 import { createStyle, wantsColour } from "../text/style.ts";
 
-/** Ctrl-C reaches a process more than once when it was started through npm; only a later one means "at once". */
+/** Under npm one Ctrl-C arrives several times, so only a signal after this long means "stop at once". */
 const SECOND_SIGNAL_MS = 1_000;
 
 export function defineBench(bench: Command, context: CliContext): void {

@@ -102,7 +102,7 @@ function issueAll(directory: string, texts: readonly string[], context: CliConte
   const twice = nodes.find(({ name }, i) => nodes.findIndex((other) => other.name === name) !== i);
   if (twice !== undefined)
     throw new CliError(`${twice.name} is named twice`, "Give all its hosts at once: NAME=HOST,HOST.");
-  // Nothing is made unless everything can be.
+  // Check all nodes first, so that a failure creates nothing.
   for (const { own } of nodes)
     refuseExisting(join(own, "node.crt"), "Delete its directory first to issue a new one.");
   const { style, stdout } = context;
@@ -169,7 +169,7 @@ function openAuthority(directory: string): Authority {
   return { name: subject.replace(/^CN=/, ""), key: createPrivateKey(readFileSync(keyFile)) };
 }
 
-/** Leaves no half of a pair: the next run would take it for a certificate that exists. */
+/** Writes both files or neither: the next run would take half a pair for an existing certificate. */
 function write(directory: string, name: string, { cert, key }: Issued): void {
   const made: string[] = [];
   try {

@@ -1,4 +1,6 @@
-/** `kvorum chaos`: a real cluster on this machine, hurt on purpose, and a verdict about what its clients saw. */
+/**
+ * `kvorum chaos`: injects faults into a real cluster on this machine, and checks what its clients observed.
+ */
 import { isMerging, REPLICATIONS } from "../../core/replications.ts";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -178,7 +180,7 @@ const WHY_NOT: Readonly<Record<Need, () => string | null>> = {
   volumes: whyNoVolumes,
 };
 
-/** What was asked for by name and cannot be is an error; of `all` it is left out, and said so. */
+/** An unsupported fault is an error if it was named explicitly. Under `all` it is skipped with a notice. */
 function possibleFaults(flags: ChaosFlags): {
   readonly faults: readonly ChaosFault[];
   readonly leftOut: readonly string[];

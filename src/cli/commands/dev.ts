@@ -26,7 +26,7 @@ import { nearest } from "../text/suggest.ts";
 import { plural } from "../text/units.ts";
 import { waitingLine } from "../text/waiting.ts";
 
-/** Ctrl-C reaches a process more than once when it was started through npm; only a later one means "at once". */
+/** Under npm one Ctrl-C arrives several times, so only a signal after this long means "stop at once". */
 const SECOND_SIGNAL_MS = 1_000;
 const TAKEOVER_PATIENCE_MS = 15_000;
 
@@ -55,7 +55,7 @@ export function defineDev(dev: Command, context: CliContext): void {
     )
     .option("--fresh", "delete the data of an earlier run first")
     .addOption(choice("--log-level <level>", "of the nodes' logs", LOG_LEVELS).default("info"))
-    // Taken, only to be refused with a better sentence than "too many arguments".
+    // Accepted only to be rejected with a better message than "too many arguments".
     .allowExcessArguments()
     .action((flags: DevFlags, self: Command) => {
       if (self.args[0] !== undefined) throw unknownVerb(self.args[0], self);
@@ -129,7 +129,7 @@ function unknownVerb(word: string, dev: Command): CliError {
   );
 }
 
-// From another terminal ----------------------------------------------------------------------------------------------
+// Commands from another terminal
 
 async function ask(
   directory: string,
@@ -163,7 +163,7 @@ async function showStatus(directory: string, context: CliContext): Promise<void>
   context.stdout.write(nodesTable(nodes, view, context.style));
 }
 
-// In the foreground --------------------------------------------------------------------------------------------------
+// The foreground process
 
 async function runDev(flags: DevFlags, context: CliContext): Promise<void> {
   const wanted = {
@@ -200,7 +200,7 @@ class DevRun {
     this.#context = context;
   }
 
-  /** Returns when somebody ended it; throws when it could not start. */
+  /** Returns when the cluster is stopped; throws if it could not start. */
   async run(): Promise<void> {
     const line = waitingLine(this.#context.stdout, this.#context.style);
     const started = performance.now();
@@ -219,7 +219,7 @@ class DevRun {
     } catch (error) {
       line.clear();
       await this.#cluster?.close(false);
-      // Whoever pressed Ctrl-C during the start wanted just that.
+      // Ctrl-C during startup is not an error.
       if (this.#stopping === null) throw error;
     } finally {
       release();
@@ -229,7 +229,7 @@ class DevRun {
     this.#context.stdout.write(this.#context.style.dim(`stopped; the data stays in ${this.#flags.dir}\n`));
   }
 
-  /** The directory is ours once its control socket is. */
+  /** Takes ownership of the directory by binding its control socket. */
   async #own(waiting: (reason: string) => void): Promise<ControlServer> {
     const directory = this.#flags.dir;
     const deadline = performance.now() + TAKEOVER_PATIENCE_MS;
@@ -243,7 +243,7 @@ class DevRun {
           "Use it, or end it with `npx kvorum dev stop`, or run a second one with --dir and --base-port.",
         );
       }
-      // All its nodes were killed: it has nothing left to look after.
+      // All nodes of the other `kvorum dev` were killed, so it can be shut down.
       if (alive === 0) await askQuietly(directory, { verb: "shutdown", nodes: [] });
       waiting("an earlier `kvorum dev`, all of whose nodes are dead, to end");
       await new Promise((resolve) => setTimeout(resolve, 100));
@@ -350,7 +350,7 @@ async function aliveNodes(directory: string): Promise<number | null> {
     .length;
 }
 
-/** It may end while it is being asked; that is as good as an answer. */
+/** The other process may exit during the request, which counts as an answer. */
 async function askQuietly(directory: string, request: ControlRequest): Promise<ControlAnswer | null> {
   try {
     return await askControl(directory, request);

@@ -103,7 +103,7 @@ async function readAll(context: CliContext): Promise<Uint8Array> {
   return Buffer.concat(chunks);
 }
 
-/** What follows the command belongs to it, so the flag has not chosen the cluster. */
+/** Warns of a flag after the command: it counts as an argument, and has not selected the cluster. */
 function warnOfLateFlag(args: readonly string[], { stderr }: CliContext): void {
   const flag = args
     .map((word) => word.split("=")[0])

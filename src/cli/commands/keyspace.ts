@@ -144,7 +144,7 @@ function addCreate(keyspace: Command, context: CliContext): void {
   ]);
 }
 
-/** What contradicts itself is the cluster's to refuse: it says why. */
+/** Contradictory settings are left for the cluster to reject, since it gives the reason. */
 function declarationOf(name: string, flags: CreateFlags): KeyspaceDeclaration {
   if (flags.replicas !== undefined && flags.n !== undefined)
     throw usage("--n and --replicas say the same", "Give one of them.");

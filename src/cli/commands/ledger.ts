@@ -207,7 +207,7 @@ async function exportTo(name: string, file: string, flags: Flags, context: CliCo
   report(name, head, `exported ${entriesText(head.size)}, head ${headText(head)}`, flags, context);
 }
 
-/** Never over an earlier export: that may be the only evidence of a rewrite. */
+/** Never overwrites an earlier export, which may be the only evidence of a rewrite. */
 async function writeNew(path: string, text: AsyncIterable<string>): Promise<void> {
   const cannotWrite = (error: unknown): CliError =>
     new CliError(

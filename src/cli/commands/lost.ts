@@ -1,4 +1,7 @@
-/** `kvorum lost`: writes that were acknowledged by a primary alone, and lost with it, as commands that can be done again. */
+/**
+ * `kvorum lost`: shows writes that only a primary acknowledged and that were lost with it, as commands that
+ * can be rerun.
+ */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { Command } from "commander";
@@ -83,7 +86,7 @@ export function defineLost(lost: Command, context: CliContext): void {
 async function nodesOf(flags: LostFlags, context: CliContext): Promise<readonly Keeper[]> {
   const { url, status } = await reachNode(nodeUrls(flags.url, context.env));
   return status.nodes.map(({ id, name, http }) => {
-    // Behind forwarded ports, a node is not where it says it is.
+    // Behind forwarded ports, a node's advertised address is wrong.
     const at = id === status.id ? url : urlOfHost(http);
     return {
       name,
@@ -115,7 +118,7 @@ function folder(data: string): Keeper {
 const asked = <T>(ask: (done: Done<T>) => void): Promise<T | undefined> =>
   new Promise((resolve, reject) => ask((error, value) => (error === null ? resolve(value) : reject(error))));
 
-/** How many files there are. Each is marked once it is printed. */
+/** Prints the files, marking each once it is printed. Returns their number. */
 async function show(keeper: Keeper, { json, done }: LostFlags, { stdout }: CliContext): Promise<number> {
   const files = await keeper.list();
   for (const { file, group, keyspace, shard } of files) {
@@ -137,7 +140,7 @@ async function show(keeper: Keeper, { json, done }: LostFlags, { stdout }: CliCo
   return files.length;
 }
 
-/** As `kvorum shell` takes them, each below the time at which it was taken. */
+/** Formats writes as input for `kvorum shell`, each below the time at which it was accepted. */
 function commandsOf(writes: readonly LostWrite[]): string {
   let last = "";
   return writes

@@ -77,7 +77,10 @@ export function defineRecover(recover: Command, context: CliContext): void {
 const nodeName = (text: string): string =>
   loadOptions({ flags: new Map([["name", text]]), env: {}, configFile: undefined }).options.name;
 
-/** It accepts the losses of one report, so it does not hold once a directory is forgotten or skipped. */
+/**
+ * The confirmation word. It accepts the losses of one report, so it is invalid once a directory is omitted or
+ * skipped.
+ */
 function wordOf(survivors: readonly Survivor[]): string {
   const nodes = survivors.map(({ identity: { cluster, node } }) => `${cluster}/${node}`).sort();
   return `replace-${createHash("sha256").update(nodes.join()).digest("hex").slice(0, 8)}`;
@@ -183,7 +186,7 @@ async function openAll(
   return opened;
 }
 
-/** What an interrupted attempt has left is overwritten, and nothing else. */
+/** Only the leftovers of an interrupted attempt may be overwritten. */
 function refuseUsed(into: string): void {
   if (into === "") throw usage("--into is empty", "Name a new or empty directory.");
   if (!existsSync(into)) return;

@@ -43,7 +43,8 @@ export function defineServe(serve: Command, context: CliContext): void {
     .option("--config <file>", "YAML file with options (KVORUM_CONFIG)")
     .option("--explain-config", "print every option with its value and where it came from, and exit")
     .option("--check", "check the options, the certificates and the password file, and exit")
-    // One of several processes: the options come from its supervisor, the name is for who looks at a list of processes.
+    // Marks one of several processes. The options come from its supervisor; the name identifies it in process
+    // lists.
     .addOption(new Option("--supervised <name>").hideHelp())
     // A node of `kvorum dev`, which listens there.
     .addOption(new Option("--dev-port <port>").hideHelp());
@@ -172,7 +173,7 @@ async function run(
     const reason = await end.promise;
     notices.clear();
     log.info(reason, "stopping");
-    // A signal may come while the doors are still being opened.
+    // A signal may arrive while the listeners are still being opened.
     const server = await start;
     await server.close();
     log.info({}, "stopped");

@@ -66,7 +66,10 @@ async function runShell(addresses: readonly Address[], context: CliContext): Pro
   }
 }
 
-/** As the bytes that they are, since values need not be text. UTF-16, which PowerShell writes, is decoded once it is all there. */
+/**
+ * Yields lines as raw bytes, since values need not be text. UTF-16, which PowerShell writes, is decoded once
+ * it is complete.
+ */
 async function* pipedLines(stdin: Readable): AsyncGenerator<string | Uint8Array> {
   let rest = Buffer.alloc(0);
   let encoding: "utf-16" | "bytes" | null = null;

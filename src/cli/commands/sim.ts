@@ -1,4 +1,4 @@
-/** `kvorum sim`: simulated clusters under faults, seed after seed, until something is wrong or the time is over. */
+/** `kvorum sim`: runs simulated clusters under faults, seed after seed, until a check fails or time is up. */
 import { MESHES } from "../../core/mesh.ts";
 import { ACKS, REPLICATIONS, isExternal, isReplication, promisesOf } from "../../core/replications.ts";
 import { availableParallelism } from "node:os";

@@ -96,7 +96,7 @@ async function watch(urls: readonly string[], flags: StatusFlags, context: CliCo
       const text = await clusterView(urls).then(
         (view) => (flags.json === true ? `${JSON.stringify(view)}\n` : page(view, flags, context)),
         (error: unknown) => {
-          // While one looks on, a cluster may well be gone for a moment.
+          // In watch mode, a briefly unreachable cluster is not fatal.
           if (error instanceof CliError && flags.json !== true)
             return `${context.style.red(error.message)}\n`;
           throw error;
@@ -112,7 +112,10 @@ async function watch(urls: readonly string[], flags: StatusFlags, context: CliCo
   }
 }
 
-/** Redrawn over the page before, without clearing first, which would flicker. What does not fit is left out, and said. */
+/**
+ * Draws over the previous page without clearing it, to avoid flicker. Lines that do not fit are omitted, with
+ * a note.
+ */
 function inPlace(text: string, rows: number): string {
   const lines = text.trimEnd().split("\n");
   const room = Math.max(rows - 1, 2);

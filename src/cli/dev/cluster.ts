@@ -1,4 +1,7 @@
-/** The processes of a development cluster: starts them, watches them, does to them what other terminals ask for. */
+/**
+ * Manages the processes of a development cluster: starts and monitors them, and executes commands from other
+ * terminals.
+ */
 import { assembleView, type ClusterView, type NodeView } from "../../node/report/cluster-view.ts";
 import { CliError, EXIT, usage } from "../failure.ts";
 import { whyUnreachable } from "../door.ts";
@@ -49,11 +52,14 @@ export interface DevNodeView {
 }
 
 const POLL_MS = 100;
-/** How long a node may take to say how it is: the shortest, doubled whenever one was too slow, up to the longest. */
+/**
+ * The timeout of status requests. It starts at the shortest, and doubles after each timeout up to the
+ * longest.
+ */
 const ASK_MS = { shortest: 800, longest: 10_000 };
 const MEMBERSHIP_POLL_MS = 2_000;
 const STOP_PATIENCE_MS = 10_000;
-/** Without anything new: a slow machine may take longer, and then there is. */
+/** How long startup may go without progress. A slow machine may take longer overall. */
 const READY_PATIENCE_MS = 60_000;
 const LEADER_PATIENCE_MS = 15_000;
 
@@ -66,7 +72,7 @@ export class DevCluster {
   #closing = false;
   /** Newest first wins: an older watch for leaders ends when a newer one begins. */
   #leaderWatch = 0;
-  /** It was said that groups have no leader; so it will be said when they have. */
+  /** Whether leaderless groups were reported, so that their recovery is reported too. */
   #leaderless = false;
   #askMs = ASK_MS.shortest;
   #membershipTimer: NodeJS.Timeout | null = null;
@@ -86,8 +92,8 @@ export class DevCluster {
   }
 
   /**
-   * Starts every node and waits until all are ready and every shard has a leader. A node that dies meanwhile is reported
-   * and left out, as long as the others are enough; otherwise this throws.
+   * Starts every node, and waits until all are ready and every shard has a leader. A node that dies meanwhile
+   * is reported and skipped if the others suffice; otherwise this throws.
    */
   async start(waiting: (reason: string) => void): Promise<ClusterView> {
     await waitForPorts(this.nodes, waiting);
@@ -152,7 +158,7 @@ export class DevCluster {
     );
   }
 
-  // What other terminals ask for ---------------------------------------------------------------------------------
+  // Commands from other terminals
 
   /** The nodes meant by 2, n2 or all. Throws when there is no such node. */
   select(words: readonly string[]): NodeProcess[] {
@@ -305,7 +311,7 @@ export class DevCluster {
     return assembleView({ url: `http://${seen.info.http}`, status: seen.status! }, nodes);
   }
 
-  // ---------------------------------------------------------------------------------------------------------------
+  // Internals
 
   #process(number: number): NodeProcess {
     const { directory, self, env, logLevel, link } = this.#settings;
@@ -329,7 +335,7 @@ export class DevCluster {
     });
   }
 
-  /** Founders found together; whoever comes later, or lost its directory, joins. */
+  /** Founders bootstrap together. A later node, or one that lost its directory, joins. */
   #entryOf(node: DevNode): Entry {
     const others = this.nodes.filter((other) => other.number !== node.number);
     const founder = node.number <= this.#marker.founders;
@@ -413,8 +419,7 @@ export class DevCluster {
     void watch();
   }
 
-  /** A node that was removed from the cluster has nothing to do here any more. */
-  /** False: some node does not know all of them as members, or says nothing. */
+  /** False if some node does not list all of them as members, or does not answer. */
   async #belong(): Promise<boolean> {
     const processes = [...this.#processes.values()];
     const running = processes.filter(({ state }) => state === "running");
@@ -489,7 +494,7 @@ function unasked(process: NodeProcess): NodeView {
   return { info: infoOf(process.node, false), status: null, problem: process.state };
 }
 
-/** Groups whose leader is nobody, or not among the running. Replicas that merge have none. */
+/** Groups without a running leader. Merging groups have no leader, and are excluded. */
 function leaderlessShards(view: ClusterView, running: readonly string[]): number {
   return view.shards.filter(
     ({ leader, merging }) => !merging && (leader === null || !running.includes(leader)),

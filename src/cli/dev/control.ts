@@ -1,7 +1,7 @@
 /**
- * How other terminals talk to a running `kvorum dev`: a Unix socket in its directory, one JSON line there, one back.
- * The socket is also the lock: who listens on it owns the directory. On Windows it is a named pipe, named after the
- * directory, to which by default only its creator and administrators may write.
+ * The control channel to a running `kvorum dev`: a Unix socket in its directory, with one JSON line each way.
+ * The socket is also the lock: its listener owns the directory. On Windows it is a named pipe, named after
+ * the directory, which by default only its creator and administrators may write to.
  */
 import { createHash } from "node:crypto";
 import { chmodSync, existsSync, mkdirSync, realpathSync, rmSync } from "node:fs";
@@ -62,7 +62,9 @@ export function socketPath(directory: string): string {
 
 const hashOf = (path: string): string => createHash("sha256").update(path).digest("hex").slice(0, 16);
 
-/** Listens. Null: another process does already. Errors of `handle` become answers. */
+/**
+ * Listens on the socket. Returns null if another process already does. Errors of `handle` become responses.
+ */
 export async function serveControl(
   directory: string,
   handle: (request: ControlRequest) => Promise<ControlAnswer>,
@@ -102,7 +104,7 @@ class Client {
     this.#answered = this.#answer(handle);
   }
 
-  /** Whoever has asked gets the answer; whoever only holds the connection does not hold up the end. */
+  /** Answers a pending request, but does not wait for an idle connection. */
   async close(): Promise<void> {
     if (!this.#asked) this.#socket.destroy();
     await this.#answered;

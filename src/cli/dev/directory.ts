@@ -1,6 +1,6 @@
 /**
- * The directory of a development cluster. A marker file says that it is one, and how it was founded: only such a
- * directory is ever wiped, and it always comes back with the ports that its members know of each other.
+ * The directory of a development cluster. A marker file identifies it and records how the cluster was
+ * founded, so that no other directory is ever wiped, and the members keep their ports across restarts.
  */
 import {
   chmodSync,
@@ -96,7 +96,9 @@ function continued(found: Marker, wanted: Wanted): Marker {
   return { ...found, nodes };
 }
 
-/** Its nodes close their own directories. One in which somebody keeps other things stays open. */
+/**
+ * Restricts the directory to its owner, unless it holds other files. Nodes restrict their own directories.
+ */
 function closeToOthers(directory: string): void {
   const names = readdirSync(directory);
   if (names.every((name) => OURS.test(name) || name === MARKER || name === SOCKET))
@@ -139,7 +141,7 @@ export function writeMarker(directory: string, marker: Marker): void {
   renameSync(`${path}.new`, path);
 }
 
-/** Only what `kvorum dev` makes; whatever else somebody put there stays. The marker goes last. */
+/** Deletes only what `kvorum dev` creates, the marker last. */
 function wipe(directory: string): void {
   const ours = readdirSync(directory).filter((name) => OURS.test(name));
   for (const name of [...ours, MARKER]) rmSync(join(directory, name), { recursive: true, force: true });

@@ -1,4 +1,6 @@
-/** What the nodes of `kvorum dev` take from the environment: every option of a node but those that it decides itself. */
+/**
+ * The environment that `kvorum dev` passes to its nodes: every node option except those that it sets itself.
+ */
 import { OPTION_LEAVES } from "../../server/options.ts";
 import { isServiceVariable, variable } from "../environment.ts";
 import { pathOf, variableOf } from "../options/names.ts";

@@ -1,11 +1,14 @@
-/** Passes HTTP requests on to a node that can answer them. Headers stay as they are, so the node's own guards and roles apply. */
+/**
+ * Forwards HTTP requests to a node that can answer them. Headers are unchanged, so the node's own guards and
+ * roles apply.
+ */
 import { request as send, type IncomingMessage, type ServerResponse } from "node:http";
 import { pipeline } from "node:stream";
 import { errorAnswer } from "../../server/http/errors.ts";
 import { HOST } from "./layout.ts";
 import type { NodeProcess } from "./node-process.ts";
 
-/** 0: it cannot answer. A node that is cut off or starting can at least say so. */
+/** Ranks a node; 0 if it cannot answer. A partitioned or starting node can at least report that. */
 const fitness = ({ state, isCut, hasStarted }: NodeProcess): number =>
   state !== "running" ? 0 : !hasStarted ? 1 : isCut ? 2 : 3;
 
@@ -18,7 +21,10 @@ export class Forwarder {
     this.#processes = processes;
   }
 
-  /** Keeps to one node while none is fitter. Reads at another one are ended, so that event streams reconnect. */
+  /**
+   * Sticks to one node until another ranks higher. Reads at other nodes are ended, so that event streams
+   * reconnect.
+   */
   reconsider(): void {
     if (this.#target !== null && fitness(this.#target) === 0) this.#target = null;
     for (const process of this.#processes())

@@ -1,6 +1,6 @@
 /**
- * The HTTP port of `kvorum dev` itself, where the console outlives every node. It serves the console's files and
- * sessions and `routes.ts`, under the guards and roles of a node, and forwards everything else.
+ * The HTTP port of `kvorum dev` itself, which keeps the console up when nodes die. Serves the console's files
+ * and sessions and `routes.ts`, with a node's guards and roles, and forwards everything else.
  */
 import type { AddressInfo } from "node:net";
 import type { FastifyInstance } from "fastify";
@@ -103,7 +103,7 @@ export class Gateway {
     this.onChange();
   }
 
-  /** Something has happened to a process. */
+  /** Called when the state of a node's process changes. */
   onChange(): void {
     this.#forwarder.reconsider();
     // A new process knows no sessions, and may have no peer to ask.

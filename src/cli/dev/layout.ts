@@ -21,7 +21,9 @@ export interface DevNode {
   readonly logFile: string;
 }
 
-/** Node i has base + 10·(i−1): RESP there, HTTP one above, peers two above, cluster-aware clients three above. */
+/**
+ * Node i's ports start at base + 10·(i−1): RESP, then HTTP (+1), peers (+2) and cluster-aware clients (+3).
+ */
 export function devNode(number: number, basePort: number, directory: string): DevNode {
   const resp = basePort + PORTS_PER_NODE * (number - 1);
   const name = `n${number}`;

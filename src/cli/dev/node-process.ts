@@ -13,7 +13,7 @@ export type ProcessState = "running" | "paused" | "stopped" | "died";
 export interface ExitInfo {
   readonly code: number | null;
   readonly signal: NodeJS.Signals | null;
-  /** It went because `kvorum dev` told it to. */
+  /** Whether `kvorum dev` requested the exit. */
   readonly expected: boolean;
 }
 
@@ -84,9 +84,9 @@ export class NodeProcess {
     try {
       const [program, ...first] = self;
       const child = spawn(program, [...first, ...serveArguments(node, entry, logLevel), ...linked], {
-        // The log is what the node writes to standard error; standard output is for people in front of it.
-        // A group of its own: Ctrl-C is for `kvorum dev`, which then stops its nodes in order. The channel tells the
-        // node when `kvorum dev` is gone.
+        // The log is the node's standard error; standard output is for interactive use. The node gets its own
+        // process group, so that Ctrl-C reaches only `kvorum dev`, which stops its nodes in order. The IPC
+        // channel tells the node when `kvorum dev` is gone.
         detached: true,
         stdio: ["ignore", "ignore", log, "ipc", ...PAUSE_STDIO],
         env: { ...nodeEnvironment(this.#settings.env), [SUPERVISED_VARIABLE]: "true" },
@@ -97,7 +97,10 @@ export class NodeProcess {
     }
   }
 
-  /** Asks it to end gracefully, and makes it end if it has not within `patience` milliseconds. False: it had to be killed. */
+  /**
+   * Stops the node gracefully, and kills it after `patience` milliseconds. Returns false if it had to be
+   * killed.
+   */
   async stop(patience: number): Promise<boolean> {
     if (!this.alive) return true;
     this.#expected = true;
@@ -134,7 +137,7 @@ export class NodeProcess {
     this.#become("running");
   }
 
-  /** From the other nodes, not from clients. Ends with the process. */
+  /** Cuts the node off from its peers, but not from clients, until the process ends. */
   setCut(isCut: boolean): void {
     this.#isCut = isCut;
     this.tell({ isCut });
@@ -172,7 +175,7 @@ export class NodeProcess {
         else this.#settings.onExit(this.#lastExit);
       };
       child.once("exit", gone);
-      // It could not even be started.
+      // The process could not be spawned.
       child.once("error", () => gone(null, null));
     });
   }

@@ -1,4 +1,4 @@
-/** Are the ports free? Asked before any node is started, so that the answer is one clear sentence. */
+/** Checks that the ports are free before any node starts, so that a conflict gives one clear error. */
 import { createServer } from "node:net";
 import { CliError, codeOf, EXIT, messageOf } from "../failure.ts";
 import { HOST, type DevNode } from "./layout.ts";
@@ -14,7 +14,9 @@ const DOORS = [
   ["cluster", "cluster"],
 ] as const;
 
-/** Nodes of a run that was just killed may still be leaving, so taken ports are asked for again, for some seconds. */
+/**
+ * Retries taken ports for some seconds, since the nodes of a run that was just killed may still be exiting.
+ */
 export async function waitForPorts(
   nodes: readonly DevNode[],
   waiting: (reason: string) => void,

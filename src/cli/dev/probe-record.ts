@@ -1,4 +1,4 @@
-/** What one probing client has seen lately. */
+/** The recent results of one probing client. */
 import type { Millis } from "../../core/machine.ts";
 import type { Lane } from "./routes.ts";
 

@@ -1,6 +1,6 @@
 /**
- * A writing and a reading HTTP client at each node, for as long as somebody keeps asking what they see. The write deletes a key that
- * does not exist: it is replicated like any other, and leaves no key behind, however the probing ends.
+ * Runs a writing and a reading HTTP client against each node while their results are being polled. The write
+ * deletes a nonexistent key: it is replicated like any other, but leaves nothing behind.
  */
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -79,7 +79,7 @@ async function keepProbing(
   watched.records.delete(lane);
 }
 
-/** Null: it succeeded. */
+/** Returns null on success. */
 async function probe(operation: Lane["operation"], url: string, login: LoginHeaders): Promise<string | null> {
   try {
     const response = await fetch(`${url}?timeout=${NODE_TIMEOUT_MS}ms`, {

@@ -1,4 +1,4 @@
-/** What `kvorum dev` prints. */
+/** Formats the output of `kvorum dev`. */
 import { leadership, type ClusterView } from "../../node/report/cluster-view.ts";
 import { FOLLOW_FILE } from "../../io/world/platform/files.ts";
 import type { Style } from "../text/style.ts";

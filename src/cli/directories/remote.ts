@@ -1,4 +1,4 @@
-/** The directories of a cluster, by the names that people give them. */
+/** Accesses a cluster's directories by the names that users type. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { DirectoryInfo, Placement } from "../../data/types/directory/replies.ts";
 import { DEFAULT_KEYSPACE } from "../../node/catalog/state.ts";
@@ -37,7 +37,7 @@ export class RemoteDirectory {
   readonly #url: string;
   readonly #path: string;
 
-  /** A misspelt name is no empty directory. */
+  /** Reports a missing directory as an error, so that a typo does not look like an empty one. */
   static async find(reached: Reached, name: string): Promise<RemoteDirectory> {
     const keyspace = reached.status.keyspaces.find(
       (each) => each.name !== DEFAULT_KEYSPACE && name.startsWith(`${each.name}:`),

@@ -40,7 +40,7 @@ function* inSteps(lines: readonly string[]): Generator<string[], void, undefined
   if (step.length > 0) yield step;
 }
 
-/** Nothing can be taken back, so an error says how far it has come. */
+/** Appends cannot be undone, so an error reports how far it got. */
 export async function appendAll(
   ledger: RemoteLedger,
   steps: AsyncIterable<string[]> | Iterable<string[]>,

@@ -20,7 +20,7 @@ export class DoesNotFit extends CliError {
 export const misfit = (source: string, index: number, problem: string): DoesNotFit =>
   new DoesNotFit(`${source}: entry ${index} does not fit: ${problem}`, index);
 
-/** Holds entries against the head that came with them, and against earlier ones that are trusted. */
+/** Verifies entries against their own head, and against earlier trusted heads. */
 class Check {
   readonly #audit = new Audit();
   readonly #source: string;

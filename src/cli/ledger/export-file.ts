@@ -16,7 +16,7 @@ export interface Found {
   readonly value: object | null;
 }
 
-/** The objects in a text, whether each has a line, they are indented, or they stand in an array, as `jq` leaves them. */
+/** Yields the JSON objects in a text: one per line, indented, or in an array as `jq` writes them. */
 export async function* objectsIn(pieces: AsyncIterable<string>): AsyncGenerator<Found, void, undefined> {
   let [line, firstLine, depth] = [1, 1, 0];
   let [inString, escaped] = [false, false];

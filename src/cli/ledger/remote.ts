@@ -65,7 +65,7 @@ export class RemoteLedger {
     );
   }
 
-  /** A misspelt name is no empty ledger. */
+  /** Reports a missing ledger as an error, so that a typo does not verify as an empty one. */
   async existing(): Promise<LedgerHead> {
     const head = await this.head();
     if (head.size > 0) return head;

@@ -1,4 +1,7 @@
-/** Which replica of a ledger is damaged, and where: each checks its own copy, and their roots are compared. */
+/**
+ * Finds which replica of a ledger is corrupt, and where: each checks its own copy, and their roots are
+ * compared.
+ */
 import type { GroupId } from "../../core/ids.ts";
 import type { CheckStep } from "../../data/types/ledger/replies.ts";
 import { sameHead } from "../../data/types/ledger/verify.ts";
@@ -7,7 +10,7 @@ import { CliError } from "../failure.ts";
 import { lookUp, urlOfHost, verifyShard } from "../http-client.ts";
 import type { RemoteLedger } from "./remote.ts";
 
-/** The shard's writes wait for a step. */
+/** Entries per step. The shard's writes are blocked during a step. */
 const CHECKED_AT_ONCE = 2000;
 
 export type ReplicaReport = { readonly node: string } & (
@@ -93,7 +96,10 @@ async function forkOf(a: Copy, b: Copy): Promise<number | null> {
   return same;
 }
 
-/** Has the shard's replicas compared, upon which one that a majority contradicts repairs itself. Says what came of it. */
+/**
+ * Triggers a comparison of the shard's replicas, after which one that a majority contradicts repairs itself.
+ * Returns the outcome.
+ */
 export async function heal(ledger: RemoteLedger): Promise<string> {
   try {
     const { replicas } = await verifyShard(ledger.reached.url, await groupOf(ledger));

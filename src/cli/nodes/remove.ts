@@ -95,7 +95,10 @@ function groupsOf(status: NodeStatus, id: NodeId): number {
   return new Set([...assigned, ...voting].map(({ group }) => group)).size;
 }
 
-/** The catalog forgets a node only when it holds nothing, but the system group may still need its vote to finish the change. */
+/**
+ * The catalog drops a node only when it holds nothing, but the system group may still need its vote to finish
+ * the change.
+ */
 function whyMember({ name, ready, nodes }: NodeStatus, id: NodeId, groups: number): string | null {
   if (groups > 0) return `it still belongs to at least ${plural(groups, "group")}`;
   if (nodes.some((info) => info.id === id)) return "its replicas still move";

@@ -43,7 +43,7 @@ export function addRestart(node: Command, context: CliContext): void {
         throw usage("give either a node's name or --rolling", "For example: kvorum node restart n1");
       const job = await prepare(flags, context);
       const nodes = name === undefined ? leaderLast(job.status) : [requireNode(job.status, name)];
-      // What would stop it halfway stops it before the first node.
+      // Check all nodes first, so that a problem stops the restart before it begins rather than halfway.
       for (const info of nodes) {
         await requireRestartable(info);
         if (!job.force) await obstacleTo(info.name, job);
@@ -71,14 +71,14 @@ export function addRestart(node: Command, context: CliContext): void {
 async function prepare(flags: Flags, context: CliContext): Promise<Job> {
   const timeoutMs = durationOf("--timeout", flags.timeout, 0)!;
   const { url, status } = await reachNode(nodeUrls(flags.url, context.env));
-  // It refuses all but administrators. Others may not see every keyspace that needs the node.
+  // This call requires an administrator. Other users may not see every keyspace that needs the node.
   await listUsers(url);
   if (status.nodes.length === 0)
     throw new CliError(`${status.name} belongs to no cluster yet`, "See `kvorum status`.", EXIT.unavailable);
   return { url, status, timeoutMs, force: flags.force === true, context };
 }
 
-/** So the system group changes its leader only once. */
+/** Orders the system group's leader last, so that its leadership changes only once. */
 function leaderLast({ nodes, replicas }: NodeStatus): readonly NodeInfo[] {
   const leader = replicas.find(({ group }) => group === SYSTEM_GROUP)?.leader;
   return [...nodes].sort((a, b) => Number(a.id === leader) - Number(b.id === leader));
@@ -98,7 +98,7 @@ async function requireRestartable(info: NodeInfo): Promise<void> {
   });
 }
 
-/** Null: the cluster can spare the node. Throws if it never will. */
+/** Returns null if the cluster can do without the node. Throws if it never will. */
 async function obstacleTo(name: string, { url, status }: Job): Promise<string | null> {
   const view = await clusterView([url, ...urlsBeside(status, name)]).catch(messageOf);
   if (typeof view === "string") return view;

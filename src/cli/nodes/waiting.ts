@@ -7,11 +7,11 @@ import { waitingLine } from "../text/waiting.ts";
 
 const POLL_MS = 500;
 
-/** Where to ask about a node that is about to go. */
+/** The URLs of the other nodes, to ask about one that is about to stop. */
 export const urlsBeside = ({ nodes }: NodeStatus, name: string): string[] =>
   nodes.filter((info) => info.name !== name && info.http !== "").map(({ http }) => urlOfHost(http));
 
-/** Asks until there is no obstacle. Returns the last one if the time is over first, else null. */
+/** Polls until there is no blocker, and returns null. Returns the last blocker on timeout. */
 export async function poll(
   obstacle: () => Promise<string | null>,
   timeoutMs: number,
@@ -22,12 +22,12 @@ export async function poll(
     const found = await obstacle();
     if (found === null || performance.now() >= deadline) return found;
     onObstacle?.(found);
-    // At random, so that two operators who are in each other's way do not stay in step.
+    // Jitter, so that two operators who block each other do not stay in lockstep.
     await sleep(POLL_MS * (0.5 + Math.random()));
   }
 }
 
-/** The same, and says what it waits for. */
+/** Like `poll`, but shows what it is waiting for. */
 export function waitFor(
   what: string,
   obstacle: () => Promise<string | null>,

@@ -8,7 +8,7 @@ import { bytes } from "../text/units.ts";
 import type { LoadedOptions } from "./load.ts";
 import { flagOf, pathOf, variableOf } from "./names.ts";
 
-/** Text in the order of the table, with paths as they will be opened; values that differ from their default stand out. */
+/** Lists the options in table order, with resolved paths. Non-default values are highlighted. */
 export function explainOptions(loaded: LoadedOptions, style: Style): string {
   const blocks = loaded.resolved.map(({ leaf, value, source }) => {
     const isPath = leaf.info.expects === "a path" && typeof value === "string";

@@ -1,6 +1,6 @@
 /**
- * A node's options from everywhere they may be given: flags before environment before the YAML file before defaults.
- * Every value that was given is checked, also one that another source overrides, and all problems are told at once.
+ * Loads a node's options. Precedence: flags, environment, YAML file, defaults. Every given value is
+ * validated, even an overridden one, and all problems are reported at once.
  */
 import { isAlias, isMap, isScalar, isSeq, LineCounter, parseDocument, type Document } from "yaml";
 import {
@@ -29,7 +29,10 @@ export interface Sources {
   readonly memoryBytes?: number;
 }
 
-/** One option with its value and where that came from: `--resp-port`, `KVORUM_RESP_PORT`, `kvorum.yaml:3`, `memory limit` or `default`. */
+/**
+ * An option with its value and source: `--resp-port`, `KVORUM_RESP_PORT`, `kvorum.yaml:3`, `memory limit` or
+ * `default`.
+ */
 export interface ResolvedOption {
   readonly leaf: OptionLeaf;
   readonly value: unknown;
@@ -39,7 +42,7 @@ export interface ResolvedOption {
 export interface LoadedOptions {
   readonly options: ServerOptions;
   readonly resolved: readonly ResolvedOption[];
-  /** What was given and does not count. */
+  /** Warnings about settings that were given but are ignored. */
   readonly warnings: readonly string[];
 }
 
@@ -150,7 +153,7 @@ function fileLayer(path: string | undefined, problems: string[]): Map<string, Gi
   const lines = new LineCounter();
   const text = readTextFile(path, "Correct --config (KVORUM_CONFIG).")
     .replace(/\r\n?/g, "\n")
-    // Web pages indent with spaces that are none to YAML.
+    // Text copied from web pages is indented with non-breaking spaces, which YAML does not accept.
     .replace(/^[ \u00a0]*(?:[\w.-]+:[ \u00a0]*)?/gm, (start) => start.replaceAll("\u00a0", " "));
   const document = parseDocument(text, { lineCounter: lines, prettyErrors: false });
   // Errors after the first are mostly its consequences.
@@ -194,8 +197,8 @@ function fileLayer(path: string | undefined, problems: string[]): Map<string, Gi
 }
 
 /**
- * Scalars as they were written, as flags and variables are: to YAML, `20.000` is 20, `1.10` is 1.1, and `0644` or `no` depend on its
- * version. Only what means null stays that.
+ * Keeps scalars as written, like flags and variables: YAML would read `20.000` as 20 and `1.10` as 1.1, and
+ * `0644` or `no` depend on its version. Only nulls stay null.
  */
 function textOf(node: unknown, document: Document): unknown {
   if (isAlias(node)) return textOf(node.resolve(document), document);
@@ -208,7 +211,10 @@ function textOf(node: unknown, document: Document): unknown {
   return node.source ?? node.value;
 }
 
-/** The variable that was meant. Null: it is none of ours, as `KVORUM_IMAGE` in a Compose file. */
+/**
+ * Suggests the intended variable. Returns null for an unrelated one, such as `KVORUM_IMAGE` in a Compose
+ * file.
+ */
 function misspelt(name: string, variables: readonly string[]): string | null {
   const word = name.slice(PREFIX.length);
   const words = variables.map((variable) => variable.slice(PREFIX.length));

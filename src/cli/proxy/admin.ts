@@ -1,4 +1,7 @@
-/** Health and metrics, on a port of their own: every path of the other one is the service's. */
+/**
+ * Serves health and metrics on a separate port, since all paths of the main port belong to the proxied
+ * service.
+ */
 import { createServer, type Server } from "node:http";
 import { prometheusContentType } from "prom-client";
 import type { Parts } from "./parts.ts";

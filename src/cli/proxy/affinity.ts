@@ -1,7 +1,7 @@
 /**
- * Keeps a client at the server that answered its first request, which had no key. A cookie of the proxy's own names
- * that server, so a visitor costs the directory nothing. The cookie never outranks the owner of a key: it only decides
- * where a key without an owner is placed.
+ * Sticky sessions: keeps a client at the server that answered its first, keyless request. A proxy cookie
+ * names that server, so a visitor costs the directory nothing. The cookie never overrides a key's owner: it
+ * only decides where an unowned key is placed.
  */
 import { createHash } from "node:crypto";
 import type { Directory } from "../../client/directory/directory.ts";
@@ -19,7 +19,9 @@ export class Affinity {
   readonly #directory: Directory;
   readonly #cookie: string;
   readonly #inCookie: KeySource;
-  /** The sources before the first cookie. Their keys are not a client's own, and are spread by their hashes. */
+  /**
+   * The key sources before the first cookie. Their keys are not specific to a client, and are placed by hash.
+   */
   readonly #earlier: readonly KeySource[];
   readonly #tags = new WeakMap<Server, string>();
   readonly #placing = new Map<string, Promise<void>>();
@@ -46,8 +48,9 @@ export class Affinity {
   }
 
   /**
-   * To add to the answer to a request without a key. A shared cache would give the cookie to other clients, and move
-   * them away from their sessions: so an answer that is meant for such caches gets none, and others are kept from them.
+   * Header lines to add to the response to a keyless request. A shared cache would hand the cookie to other
+   * clients and move them off their sessions, so a response meant for shared caches gets no cookie, and other
+   * responses are kept out of them.
    */
   linesFor(request: Request, server: Server, answerFields: readonly string[]): string {
     const tag = this.#tagOf(server);
@@ -56,7 +59,7 @@ export class Affinity {
     const isPrivate = NOT_SHARED.test(caching);
     if (!isPrivate && HAS_LIFETIME.test(caching) && valuesOf(answerFields, "set-cookie").length === 0)
       return "";
-    // It grants nothing, so pages of other sites may send it too. Browsers allow that over HTTPS only.
+    // The cookie grants nothing, so cross-site requests may carry it. Browsers allow that only over HTTPS.
     const reach = request.scheme === "https" ? "Secure; SameSite=None" : "SameSite=Lax";
     const cookie = `Set-Cookie: ${this.#cookie}=${tag}; Path=/; HttpOnly; ${reach}\r\n`;
     return isPrivate ? cookie : `${cookie}Cache-Control: private\r\n`;
@@ -78,7 +81,7 @@ export class Affinity {
     return this.#inCookie(target, head.fields, client)[0];
   }
 
-  /** The same at every proxy, and no address of the inner network. */
+  /** A server's tag is the same at every proxy, and reveals no internal address. */
   #tagOf(server: Server): string {
     let tag = this.#tags.get(server);
     if (tag === undefined) {

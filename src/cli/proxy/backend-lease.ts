@@ -1,6 +1,7 @@
 /**
- * The lease of a server that knows nothing of Kvorum. All proxies join as the same instance, and so hold one lease together: it lasts while
- * any of them finds the server healthy, and no key moves because a proxy comes or goes.
+ * Holds the lease for a backend that is unaware of Kvorum. All proxies join as the same instance and so share
+ * one lease. It lasts while any of them finds the server healthy, and no key moves when a proxy starts or
+ * stops.
  */
 import { performance } from "node:perf_hooks";
 import { Poller } from "../../client/directory/poller.ts";
@@ -16,11 +17,11 @@ import type { Upstream } from "./upstream.ts";
 
 const INSTANCE = "kvorum-proxy";
 const CHECKS_PER_TTL = 5;
-/** Of a lease; the rest allows for clocks that run at different rates. */
+/** The share of a lease that is used. The rest allows for clock drift. */
 const USED_FRACTION = 0.9;
 
 export class BackendLease {
-  /** The latest, held or not. */
+  /** The id of the latest lease, held or not. */
   id = 0;
   readonly #backend: Backend;
   readonly #upstream: Upstream;
@@ -108,12 +109,15 @@ export class BackendLease {
     if (granted.lease !== this.id) this.#cursor = 0;
     this.id = granted.lease;
     this.#heldUntil = sentAt + USED_FRACTION * granted.ttl;
-    // Another proxy may have joined with a shorter one.
+    // Another proxy may have joined with a shorter TTL.
     this.#period = Math.min(ttl, granted.ttl) / CHECKS_PER_TTL;
     this.#note(null);
   }
 
-  /** Answers when to look again. Such a server has no state to hand over, and a second proxy's release does nothing. */
+  /**
+   * Returns when to check again. A backend has no state to hand over, and a second proxy's release is a
+   * no-op.
+   */
   async #obey(): Promise<Millis> {
     if (!this.isHeld) return this.#period;
     const lease = this.id;

@@ -1,4 +1,7 @@
-/** Does for plain services what a server of a directory does by itself: it stops with its lease, and a handover waits for its requests. */
+/**
+ * Enforces for plain backends what a directory-aware server does itself: serving stops when the lease ends,
+ * and a handover waits for in-flight requests.
+ */
 import type { Millis } from "../../core/machine.ts";
 import { DEFAULT_HANDOVER_MS } from "../../data/types/directory/limits.ts";
 import type { Owner } from "../../data/types/directory/replies.ts";
@@ -60,7 +63,10 @@ export class Backends {
     if (--turn.running === 0 && this.#turns.get(turn.key) === turn) this.#turns.delete(turn.key);
   }
 
-  /** Keeps the key of a stream from being forgotten, and dismisses it with the lease, until the returned function is called. */
+  /**
+   * Keeps a stream's key alive, and dismisses the stream when the lease ends, until the returned function is
+   * called.
+   */
   pin(key: string, owner: Owner, dismiss: () => void): () => void {
     const stream = { key, owner, dismiss };
     if (this.#leases.has(owner.name)) this.#streams.add(stream);

@@ -1,4 +1,4 @@
-/** A client's connection: its requests are served one at a time, and it is read no faster than they go on. */
+/** A client connection. Its requests are served one at a time, with backpressure on reading. */
 import type { Socket } from "node:net";
 import type { Millis } from "../../core/machine.ts";
 import { type Client, Exchange, writeRefusal } from "./exchange.ts";
@@ -9,7 +9,7 @@ import { badRequest, type Refusal } from "./refusal.ts";
 import { Request } from "./request.ts";
 
 /**
- * Closing with unread input would reset the connection, and might take the last answer with it (RFC 9112, 9.6). So
+ * Closing with unread input would reset the connection, and could lose the last response (RFC 9112, 9.6). So
  * input is discarded until there has been none for this long.
  */
 const LINGER_MS = 1000;
@@ -23,9 +23,9 @@ export class ClientConnection implements MessageListener, Client {
   readonly #parser = new Parser("REQUEST", this);
   /** The first is being served. */
   readonly #exchanges: Exchange[] = [];
-  /** Whose body comes; null if it is discarded. */
+  /** The exchange whose body is being read; null if the body is discarded. */
   #reading: Exchange | null = null;
-  /** Nothing more is read, and this is the last answer. */
+  /** If set, nothing more is read, and this is the last response. */
   #fault: Refusal | null = null;
   #idleSince: Millis;
   #readAt: Millis = 0;

@@ -1,4 +1,7 @@
-/** Quarantine for the service: puts requests and lost servers before the `Witness`, and shares its findings with the cluster. */
+/**
+ * Coordinates quarantine for the proxied service: reports requests and lost servers to the `Witness`, and
+ * shares its findings with the cluster.
+ */
 import type { Logger } from "../../core/world.ts";
 import { type Case, type Finding, MOST_REQUEST_CHARACTERS } from "../../node/quarantine/judging/cases.ts";
 import { type Fingerprint, fingerprintOf } from "../../node/quarantine/judging/fingerprint.ts";
@@ -20,7 +23,10 @@ export class Court {
   readonly #options: ProxyOptions;
   readonly #docket: Docket;
   readonly #log: Logger;
-  /** Unanswered at this server, which is being probed. A copy that went elsewhere now would be neither suspect nor trial. */
+  /**
+   * Requests left unanswered by a server that is being probed. A copy sent elsewhere now would be neither
+   * suspect nor trial.
+   */
   readonly #doubted = new Map<Fingerprint, Passage>();
   readonly #filed = new WeakSet<Finding>();
   #sharing: Promise<void> | null = null;
@@ -34,7 +40,7 @@ export class Court {
     this.#log = log;
   }
 
-  /** Null if it is not judged: the beginning of a body that trickles does not tell it from others. */
+  /** Returns null if the request is not judged: the start of a slow body does not identify it. */
   passageOf(request: Request, server: Server): Passage | null {
     const { quarantine, buffer } = this.#options;
     const { head, target, key, pieces, bytes, overflows } = request;
@@ -55,7 +61,7 @@ export class Court {
     return this.witness.admit(passage, Date.now());
   }
 
-  /** Whether the server lives. If it has died or stalls, what it has not answered is accused. */
+  /** Returns whether the server is alive. If it has died or stalls, its unanswered requests are accused. */
   async examine(server: Server, upstream: Upstream, passage: Passage | null): Promise<boolean> {
     if (passage !== null) this.#doubted.set(passage.fingerprint, passage);
     const pulse = await upstream.probe();
@@ -70,7 +76,7 @@ export class Court {
     return typeof pulse === "number";
   }
 
-  /** Never rejects: what is not filed holds here, and is tried again. */
+  /** Never rejects: unfiled findings apply locally, and are retried. */
   async share(): Promise<void> {
     if (this.#options.quarantine)
       await (this.#sharing ??= this.#exchange().finally(() => (this.#sharing = null)));
@@ -88,7 +94,7 @@ export class Court {
     } catch (error) {
       errors.push(error);
     }
-    // A proxy that may not file still obeys.
+    // A proxy that may not file findings still enforces the verdicts.
     await this.#docket.cases().then(
       (cases) => this.witness.follow(cases, filed),
       (error: unknown) => errors.push(error),

@@ -25,7 +25,9 @@ export interface Sender {
 }
 
 const LONGEST_PAUSE_MS = 100;
-/** An owner stops before its lease ends: after its 421, the directory gets so long to name another. */
+/**
+ * An owner stops before its lease ends, so after its 421 the directory gets this long to name a successor.
+ */
 const SUCCESSION_MS = 1000;
 
 const NO_SERVER = new Refusal(503, "no-server", "No server is up.");
@@ -50,7 +52,7 @@ function quarantined(verdict: Case): Refusal {
 }
 
 export class Delivery {
-  /** Of the latest attempt; null for a request without a key. */
+  /** The owner in the latest attempt; null for a request without a key. */
   owner: Owner | null = null;
   server: Server | null = null;
   readonly #request: Request;
@@ -90,8 +92,8 @@ export class Delivery {
   }
 
   /**
-   * Judges a request whose head was sent before its body had come. False: the body must not follow, because the
-   * request has been refused or waits for its turn.
+   * Judges a request whose head was sent before its body arrived. Returns false if the body must not follow,
+   * because the request was refused or has to wait.
    */
   admitBody(): boolean {
     const { court, options, now } = this.#parts;
@@ -111,7 +113,9 @@ export class Delivery {
     return this.#passage !== null;
   }
 
-  /** An answer has begun. False: it is not for the client, and its connection was given up. */
+  /**
+   * Called when a response starts. Returns false if it is not for the client, and its connection was dropped.
+   */
   onStatus(status: number): boolean {
     const { court, servers, metrics, now } = this.#parts;
     const { owner } = this;
@@ -132,7 +136,10 @@ export class Delivery {
     return false;
   }
 
-  /** The connection has ended without an answer. The server is examined first, so that the client's next attempt meets the verdict. */
+  /**
+   * The connection ended without a response. The server is examined first, so that the client's retry meets
+   * the verdict.
+   */
   async onBroken(): Promise<void> {
     this.#phase = "examining";
     // Connections of the same age may have ended as well.
@@ -148,7 +155,7 @@ export class Delivery {
     else if (this.#phase === "sent" && now >= this.#probeAt) void this.#checkOnServer();
   }
 
-  /** Nobody waits for the answer any more. What was sent may still be stalling its server. */
+  /** Called when the client no longer waits. The request may still be stalling its server. */
   cancel(): void {
     const phase = this.#phase;
     this.#phase = "done";
@@ -243,7 +250,7 @@ export class Delivery {
     this.#sender.send(connection);
   }
 
-  /** At times that all requests share, and so their probes. */
+  /** Schedules the probe at a time common to all requests, so that they share it. */
   #probeLater(): void {
     const { now, options } = this.#parts;
     const period = options.stallAfter / 3;

@@ -1,4 +1,4 @@
-/** One request and its answer, streamed both ways; after a 101, the WebSocket. */
+/** Streams one request and its response, and after a 101 the WebSocket. */
 import { STATUS_CODES } from "node:http";
 import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
@@ -24,7 +24,7 @@ export interface Client {
 const FROM_SERVER = new FieldFilter(null);
 /** A body without a length may be one side of a dialogue, so it is not gathered for longer. */
 const GATHER_MS = 100;
-/** For what a server has sent before its stream is ended, such as a close frame of its own. */
+/** The grace period for data that a server sent before its stream is ended, such as its own close frame. */
 const FAREWELL_MS = 100;
 /** From a client's end of input to the first check that it still reads. The pauses double. */
 const FIRST_PROBE_MS = 200;
@@ -67,15 +67,18 @@ export class Exchange implements Sender, ServerListener {
   #holdsBody = false;
   /** The server on this connection has sent `100 Continue`. */
   #isBodyWanted = false;
-  /** Of the final answer; 0 before. */
+  /** The status of the final response; 0 until then. */
   #status = 0;
   #probes = 0;
   #probeAt: Millis | null = null;
-  /** Of a WebSocket. */
+  /** Set for a WebSocket. */
   #frames: FrameEdges | null = null;
-  /** What a client has sent behind its handshake. It would be HTTP to a server that declines. */
+  /**
+   * Bytes that the client sent after its handshake. A server that declines the upgrade would read them as
+   * HTTP.
+   */
   #early: Uint8Array | null = null;
-  /** Of a WebSocket or an event stream. */
+  /** Set for a WebSocket or an event stream. */
   #unfollow: (() => void) | null = null;
   #farewell: Buffer | null = null;
 
@@ -95,7 +98,7 @@ export class Exchange implements Sender, ServerListener {
     return this.#early !== null || (this.#connection?.socket.writableNeedDrain ?? this.request.overflows);
   }
 
-  /** It is this request's turn, or more of it has come. */
+  /** Called when it is this request's turn, or more of it has arrived. */
   advance(): void {
     const { request } = this;
     this.#activeAt = this.#parts.now;
@@ -133,7 +136,7 @@ export class Exchange implements Sender, ServerListener {
     this.#client.onAnswered(keepsOpen);
   }
 
-  /** Lets go of all but the client. */
+  /** Releases everything but the client connection. */
   abandon(): void {
     if (this.#phase === "over") return;
     this.#phase = "over";
@@ -184,10 +187,11 @@ export class Exchange implements Sender, ServerListener {
     const hasBody = request.head.method !== "HEAD" && status !== 204 && status !== 304;
     const isOpenEnded = hasBody && length === null;
     this.#chunked = isOpenEnded && request.head.modern;
-    // Nobody knows whether a client that was not asked for its body sends that or its next request.
+    // A client that was not asked for its body may send either that or its next request.
     const isUnasked = request.expectsContinue && !request.isContinued && !request.isComplete;
     this.#keepsClient = this.#mayKeepClient() && !isUnasked && (this.#chunked || !isOpenEnded);
-    // A server that has not asked for the body may take it for a request, whose answer would go to another client.
+    // A server that has not asked for the body may parse it as a request, whose response would go to another
+    // client.
     const mayMisread = request.expectsContinue && !this.#isBodyWanted;
     this.#keepsServer = head.keepAlive && !request.isWebSocket && !mayMisread;
     output.text(`${start}${framingOf(length, this.#chunked)}${connectionLine(this.#keepsClient)}\r\n`);
@@ -300,7 +304,10 @@ export class Exchange implements Sender, ServerListener {
     this.#flush(output, request.isWritten);
   }
 
-  /** Only a write tells a client that has left, whose request should be cancelled, from one that has half-closed. */
+  /**
+   * Only a write distinguishes a departed client, whose request should be cancelled, from one that has
+   * half-closed.
+   */
   #probeClient(): void {
     const { now } = this.#parts;
     if (now < (this.#probeAt ??= now + FIRST_PROBE_MS)) return;

@@ -4,9 +4,9 @@ import { valuesOf } from "./http/fields.ts";
 import { badRequest, type Refusal } from "./refusal.ts";
 
 export interface KeySource {
-  /** Answers all that a request has there, not yet decoded. `client` is an IP address. */
+  /** Returns all of the request's values for this source, not yet decoded. `client` is an IP address. */
   (target: string, fields: readonly string[], client: string): readonly string[];
-  /** Its name, if it is one. */
+  /** The cookie's name, if the source is a cookie. */
   readonly cookie?: string;
 }
 
@@ -44,7 +44,8 @@ function inPath(template: string): KeySource | null {
     if (segment === "*" || segment.startsWith(":")) return "[^/?#]+";
     return segment.replace(/[^!-~]+/g, encodeURI).replace(/\W/g, "\\$&");
   });
-  // As lenient as routers are: what they take for a room must not go to just any server.
+  // Match as leniently as routers do, so that a path they accept for a room does not go to an arbitrary
+  // server.
   const pattern = new RegExp(`^/+${parts.join("/+")}(?:[/?#]|$)`, "i");
   return (target) => {
     const match = pattern.exec(target);
@@ -93,7 +94,7 @@ export function keyOf(
 ): string | null | Refusal {
   for (const source of sources) {
     const found = source(target, fields, client);
-    // The service might go by another one than the proxy.
+    // With conflicting values, the service might use a different key than the proxy.
     if (found.some((other) => other !== found[0])) return badRequest("The request has several keys.");
     const key = decoded(found[0] ?? "");
     if (key === "") continue;

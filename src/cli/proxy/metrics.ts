@@ -1,4 +1,4 @@
-/** What a proxy counts. */
+/** The proxy's metrics. */
 import { Counter, Gauge, Histogram, Registry } from "prom-client";
 import type { Millis } from "../../core/machine.ts";
 import type { Refusal } from "./refusal.ts";

@@ -1,4 +1,4 @@
-/** What all connections of a proxy share. */
+/** The state shared by all connections of a proxy. */
 import type { Directory } from "../../client/directory/directory.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Logger } from "../../core/world.ts";
@@ -12,7 +12,7 @@ import type { Servers } from "./servers.ts";
 export interface Parts {
   readonly options: ProxyOptions;
   readonly directory: Directory;
-  /** Its name, encoded for a header. */
+  /** The directory's name, encoded for a header. */
   readonly fenceName: string;
   readonly servers: Servers;
   /** Null if the proxy sets no cookie. */

@@ -74,7 +74,7 @@ export class ReverseProxy {
     this.#admin = createAdminServer(this.#parts);
   }
 
-  /** Answers where it listens. `close` is due also if this rejects. */
+  /** Returns the listening addresses. `close` must be called even if this rejects. */
   async start(): Promise<{ readonly listen: Address; readonly admin: Address | undefined }> {
     const { options, directory, servers, court } = this.#parts;
     // Before any request, or the first backend to join would get all keys.

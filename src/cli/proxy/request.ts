@@ -1,4 +1,4 @@
-/** A client's request: checked, kept as far as the buffer goes, and written anew for a server. */
+/** A client's request: validated, buffered up to a limit, and re-serialised for a server. */
 import type { Owner } from "../../data/types/directory/replies.ts";
 import { FieldFilter, type Fields, framingOf, UPGRADE_LINES, valuesOf } from "./http/fields.ts";
 import type { Output } from "./http/output.ts";
@@ -64,7 +64,7 @@ export class Request {
     return this.#trailers !== null;
   }
 
-  /** To its end, since the last `writeHead`. */
+  /** Whether the whole request has been written since the last `writeHead`. */
   get isWritten(): boolean {
     return this.#isWritten;
   }
@@ -117,7 +117,7 @@ export class Request {
     this.#isWritten = false;
   }
 
-  /** What has come since the last time. */
+  /** Writes the part of the body that has arrived since the last call. */
   writeBody(output: Output): void {
     if (this.#isWritten) return;
     const chunked = this.fields.coding !== null;

@@ -27,11 +27,17 @@ type WriteCallback = (error?: NodeJS.ErrnoException | null) => void;
 export class ServerConnection implements MessageListener {
   readonly socket: Socket;
   readonly output: Output;
-  /** Whatever comes while there is none ends the connection: it must not be taken for the next answer. */
+  /**
+   * Data that arrives without a listener closes the connection, so that it is not taken for the next
+   * response.
+   */
   listener: ServerListener | null = null;
   idleSince: Millis = 0;
   readonly #parser = new Parser("RESPONSE", this);
-  /** One of its own once it has carried a large body, which is then written to the client from there. */
+  /**
+   * Replaced by a private buffer once the connection has carried a large body, which is then written to the
+   * client from there.
+   */
   #buffer: Uint8Array = SHARED_BUFFER;
   #error: NodeJS.ErrnoException | null = null;
 
@@ -126,8 +132,9 @@ export class ServerConnection implements MessageListener {
   }
 
   /**
-   * A server may answer before it has read a body, and close (RFC 9112, 9.5). The next write fails, and Node would
-   * destroy the socket with that answer unread. So such writes are dropped, and reading finds the end.
+   * A server may respond before it has read a body, and close (RFC 9112, 9.5). The next write then fails, and
+   * Node would destroy the socket with the response unread. So such writes are dropped, and reading detects
+   * the end.
    */
   #outliveFailedWrites(): void {
     const { socket } = this;

@@ -1,4 +1,4 @@
-/** The directory's servers as this proxy reaches them, and its reports of those that it does not. */
+/** Tracks the directory's servers for this proxy, and reports those that it cannot reach. */
 import { createSecureContext, type SecureContext } from "node:tls";
 import type { Directory } from "../../client/directory/directory.ts";
 import type { Millis } from "../../core/machine.ts";

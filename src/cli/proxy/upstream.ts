@@ -1,4 +1,4 @@
-/** The process behind one URL: idle connections to it, and whether it lives. */
+/** An upstream server at one URL: its idle connections, and its liveness probe. */
 import type { SecureContext } from "node:tls";
 import type { Millis } from "../../core/machine.ts";
 import type { ProxyOptions } from "./options.ts";
@@ -84,7 +84,7 @@ export class Upstream {
     }
     let timer!: NodeJS.Timeout;
     const pulse = await new Promise<Pulse>((resolve) => {
-      // If it was this process that stood still, the answer is read first.
+      // If this process was the one that stalled, let a pending response be read first.
       timer = setTimeout(() => setImmediate(resolve, "stall" as const), stallAfter);
       connection.listener = {
         onHead({ status }) {

@@ -1,4 +1,4 @@
-/** The queues of a cluster, by the names that people give them. */
+/** Accesses a cluster's queues by the names that users type. */
 import { promisesOf } from "../../core/replications.ts";
 import { DEFAULT_QUEUE } from "../../data/types/queue/calls.ts";
 import { type JobState, MOST_AT_ONCE } from "../../data/types/queue/limits.ts";
@@ -119,7 +119,10 @@ export interface Found {
 const isUsed = ({ totals, paused, schedules, concurrency, rate }: QueueStats): boolean =>
   totals.added > 0 || paused || schedules > 0 || concurrency !== null || rate !== null;
 
-/** `name`: a whole key, or a keyspace for the queue that typed clients have there. A misspelt name is no empty queue. */
+/**
+ * `name`: a full key, or a keyspace for the queue that typed clients use there. A missing queue is an error,
+ * so that a typo does not look like an empty one.
+ */
 export async function findQueue(reached: Reached, name: string): Promise<Found> {
   const { url } = reached;
   const keyspaces = orderedKeyspaces(reached);

@@ -61,7 +61,7 @@ const TIMES = {
 
 const NARROWEST = 16;
 
-/** Jobs of one state. Columns that are empty are left out, and long texts share what the others leave of the line. */
+/** A table of jobs in one state. Empty columns are omitted, and long texts share the remaining width. */
 export function jobsText(jobs: readonly JsonJob[], state: JobState, lineWidth: number, style: Style): string {
   const [timeTitle, time] = TIMES[state];
   const now = Date.now();

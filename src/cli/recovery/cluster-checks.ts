@@ -1,4 +1,7 @@
-/** What `kvorum doctor` adds to the diagnosis of a running cluster: things that work today, and will hurt later. */
+/**
+ * The extra checks of `kvorum doctor` on a running cluster: conditions that work today but will cause trouble
+ * later.
+ */
 import type { IncomingMessage } from "node:http";
 import { text } from "node:stream/consumers";
 import { TLSSocket } from "node:tls";

@@ -1,4 +1,7 @@
-/** Data directories of stopped nodes. LevelDB and the log mend what they open, so only copies of them are ever opened. */
+/**
+ * Opens the data directories of stopped nodes. LevelDB and the log repair what they open, so only copies are
+ * opened.
+ */
 import { constants, existsSync, readdirSync, realpathSync, rmSync, type Stats, statSync } from "node:fs";
 import { chmod, copyFile, mkdir, mkdtemp } from "node:fs/promises";
 import { basename, dirname, join, resolve, sep } from "node:path";
@@ -86,7 +89,10 @@ export const sizeOf = (directory: string): number =>
 
 export const freeBytes = async (path: string): Promise<number> => (await volumeOf(path)).freeBytes;
 
-/** Rejects with `DiskError`, `FencedError` or the system's error. Null: it has never belonged to a cluster. */
+/**
+ * Rejects with `DiskError`, `FencedError` or a system error. Yields null if the directory never belonged to a
+ * cluster.
+ */
 export type OpenCopy = (directory: string) => Promise<Survivor | null>;
 
 /** Until `work` ends, no node can start from the directories that it has opened. */

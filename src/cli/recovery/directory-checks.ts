@@ -1,4 +1,4 @@
-/** What `kvorum doctor` finds in the data directory of a stopped node. */
+/** The checks of `kvorum doctor` on the data directory of a stopped node. */
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { DiskError } from "../../core/world.ts";
@@ -82,7 +82,7 @@ async function holdingsOf(survivor: Survivor): Promise<Holdings> {
 const REPAIR =
   "If the other nodes serve, start this one: it repairs itself from them. If not, recover from their directories, or restore a backup.";
 
-/** Throws what is not the directory's fault. */
+/** Rethrows errors that the directory did not cause. */
 export function whyUnusable(error: unknown): Problem {
   if (error instanceof CliError) throw error;
   const message = messageOf(error);

@@ -1,4 +1,7 @@
-/** Whether the nodes of a cluster that is to be replaced are really gone. A bare connection tells, so it needs no certificate and no login. */
+/**
+ * Checks that the nodes of a cluster being replaced are really down. A bare connection suffices, so no
+ * certificate or login is needed.
+ */
 import { connect } from "node:net";
 import type { Address } from "../../core/world.ts";
 import type { Catalog } from "../../node/catalog/state.ts";

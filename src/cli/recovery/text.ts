@@ -1,4 +1,4 @@
-/** What `kvorum doctor` and `kvorum recover` both print. */
+/** Output shared by `kvorum doctor` and `kvorum recover`. */
 import type { Problem } from "../../node/report/diagnosis.ts";
 import { alike, listOf } from "../../node/report/phrases.ts";
 import type { ShardReport } from "../../node/recovery/examine.ts";

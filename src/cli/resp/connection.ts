@@ -1,4 +1,4 @@
-/** One connection to a node's RESP door, for the command line: answers come in the order of the commands. */
+/** The CLI's connection to a node's RESP listener. Replies arrive in command order. */
 import type { Socket } from "node:net";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { Address } from "../../core/world.ts";
@@ -13,7 +13,7 @@ import { errorOfReply } from "./reply-error.ts";
 const CONNECT_TIMEOUT_MS = 3_000;
 /** For the first answer; a password takes a while to verify. */
 const GREETING_TIMEOUT_MS = 5_000;
-/** A node that works answers earlier: its own request timeout is shorter. One that was paused does not. */
+/** A healthy node answers sooner, as its own request timeout is shorter. A paused one does not. */
 const REPLY_TIMEOUT_MS = 30_000;
 
 /** A string stands for bytes, one for each character. */
@@ -23,7 +23,7 @@ export interface RespConnection {
   readonly address: Address;
   /** False once the connection is gone; then `call` fails at once. */
   readonly open: boolean;
-  /** Fails with a `CliError` when the connection is lost before the answer came. Error replies are replies. */
+  /** Rejects with a `CliError` if the connection is lost before the reply. Error replies resolve normally. */
   call(args: readonly Uint8Array[]): Promise<Reply>;
   /** The same for a pipeline. */
   callAll(commands: readonly Words[]): Promise<Reply[]>;
@@ -33,8 +33,9 @@ export interface RespConnection {
 }
 
 /**
- * Connects and logs in. Nothing is sent before the other side has shown that it speaks RESP, so that a failure means that nothing
- * was done. Rejects with the reason, or with a `CliError` when the login is refused: another node would say the same.
+ * Connects and logs in. Nothing is sent until the server has shown that it speaks RESP, so a failure means
+ * that nothing was done. Rejects with the cause, or with a `CliError` if the login is refused, as another
+ * node would refuse it too.
  */
 export async function openConnection(
   address: Address,
@@ -54,7 +55,7 @@ export async function openConnection(
 
 const isStarting = ({ message }: Failure): boolean => message.startsWith("LOADING");
 
-/** What the node says of itself and its cluster; null: it does not say, so it is no Kvorum. */
+/** The node's status; null if the server reports none, and so is not Kvorum. */
 export async function statusOver(connection: RespConnection): Promise<NodeStatus | null> {
   const reply = await connection.call([Buffer.from("KVORUM"), Buffer.from("STATUS")]);
   if (reply instanceof Failure && reply.message.startsWith("NOAUTH")) throw errorOfReply(reply.message);

@@ -1,4 +1,7 @@
-/** Replies out of a byte stream, RESP2 and RESP3 (https://redis.io/docs/latest/develop/reference/protocol-spec). */
+/**
+ * Parses RESP2 and RESP3 replies from a byte stream
+ * (https://redis.io/docs/latest/develop/reference/protocol-spec).
+ */
 import { Double, Failure, MapReply, NULL_ARRAY, SetReply, Status, type Reply } from "../../core/reply.ts";
 
 /** What arrived is no RESP: the other side is something else, or broken. */

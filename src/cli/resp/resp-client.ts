@@ -1,4 +1,4 @@
-/** From what names a cluster to a connection over RESP. */
+/** Resolves the options that name a cluster to a RESP connection. */
 import type { Address } from "../../core/world.ts";
 import type { NodeStatus } from "../../node/api.ts";
 import { formatAddress, parseAddress } from "../../server/notation.ts";
@@ -40,7 +40,7 @@ export async function connectFirst(
   throw noNodeAnswers(findings, "--address");
 }
 
-/** To the RESP port of the node whose HTTP port this is. */
+/** Connects to a node's RESP port, given its HTTP address. */
 async function connectBeside(http: Address, replyTimeoutMs: number | undefined): Promise<RespConnection> {
   const where = formatAddress(http);
   const elsewhere = (why: string) =>
@@ -68,7 +68,7 @@ async function connectBeside(http: Address, replyTimeoutMs: number | undefined):
     const { why } = await whatIsThere(error, resp);
     throw elsewhere(`the node's port for Redis clients, ${formatAddress(resp)}, does not answer (${why})`);
   }
-  // Behind forwarded ports, the address that a node gives itself may lead to another cluster.
+  // Behind forwarded ports, a node's advertised address may lead to another cluster.
   if ((await statusOver(connection))?.cluster === status.cluster) return connection;
   connection.close();
   throw elsewhere(`${formatAddress(resp)}, which its node names for Redis clients, is not of that cluster`);

@@ -2,7 +2,7 @@
 export type End =
   | { readonly type: "signal"; readonly signal: NodeJS.Signals }
   | { readonly type: "restart" }
-  /** It can never serve from its directory again. */
+  /** The node can never serve from its directory again. */
   | { readonly type: "fatal"; readonly error: Error };
 
 export interface EndOfServe {

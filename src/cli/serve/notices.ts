@@ -1,4 +1,4 @@
-/** Who is told how a starting node gets on: a person at a terminal, or the supervisor of several. */
+/** Reports a node's startup progress to the terminal, or to the supervisor of several processes. */
 import type { ServerOptions } from "../../server/options.ts";
 import type { Supervision } from "../../server/processes/supervision.ts";
 import type { RunningServer } from "../../server/start-server.ts";

@@ -1,7 +1,7 @@
 /**
- * How `kvorum serve` gets a new process, with the code and the configuration that are installed now. Under a supervisor that has promised
- * to start it again, it just exits. Otherwise the first process stays, since shells and service managers watch its id, and supervises
- * its successors itself (Node.js 20 has no `execve`).
+ * Restarts `kvorum serve` in a new process, with the currently installed code and configuration. Under a
+ * supervisor that will restart it, the process just exits. Otherwise the first process stays, since shells
+ * and service managers watch its id, and supervises its successors (Node.js 20 has no `execve`).
  */
 import { execFile, spawn } from "node:child_process";
 import type { ServerOptions } from "../../server/options.ts";
@@ -49,7 +49,7 @@ export async function faultOfFiles({
   }
 }
 
-/** What the installed version says against this process's command line; null: nothing. */
+/** The installed version's objection to this process's command line, or null. */
 export const faultOfCommand = (): Promise<string | null> =>
   outputOf([...ownArguments(), "--check"]).then(() => null, messageOf);
 
@@ -66,7 +66,10 @@ export const faultOfProcess = (
     messageOf,
   );
 
-/** Serves in this process, then in its successors. If one of them cannot start, this process serves again, and is told why. */
+/**
+ * Serves in this process, then in its successors. If one cannot start, this process serves again and is given
+ * the reason.
+ */
 export async function superviseSelf(
   context: CliContext,
   serve: (context: CliContext, failure: string | null) => Promise<Outcome>,

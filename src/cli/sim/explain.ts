@@ -1,4 +1,7 @@
-/** A failed simulation for a person: what is wrong, the shortest reproduction, its last events, and the command. */
+/**
+ * Explains a failed simulation: the violation, the shortest reproduction, its last events, and the command to
+ * rerun it.
+ */
 import { type Report } from "../../sim/campaign.ts";
 import { describeReplay } from "../../sim/replay.ts";
 import { shrink } from "../../sim/shrink.ts";

@@ -1,4 +1,4 @@
-/** What the options of `kvorum sim` may be, and what is said about those that are wrong. */
+/** Parses and validates the options of `kvorum sim`. */
 import { promisesOf, type Replication } from "../../core/replications.ts";
 import { type WorkloadName, workloadsFor } from "../../sim/workloads/workloads.ts";
 import { CRASH_MOMENTS, type CrashMoment } from "../../sim/simulated-host.ts";

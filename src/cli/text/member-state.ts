@@ -1,3 +1,4 @@
+/** Formats a membership state for a terminal. */
 import type { MemberState } from "../../node/api.ts";
 import type { Style } from "./style.ts";
 

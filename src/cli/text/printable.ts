@@ -1,6 +1,6 @@
 /**
- * Text that others wrote, made harmless for a terminal: control characters move the cursor and retitle windows, and some letters turn
- * the direction of what follows. Line breaks stay.
+ * Sanitises untrusted text for a terminal: control characters can move the cursor and retitle windows, and
+ * some characters reverse the text direction. Line breaks are kept.
  */
 export const printable = (text: string): string =>
   text.replace(

@@ -1,10 +1,10 @@
 /**
- * How far long work has come, on standard error, so that JSON and data on standard output stay clean.
+ * Shows the progress of long work on standard error, so that JSON and data on standard output stay clean.
  *
  *     copying carts  ████████░░░░░░░░░░░░  41%  41,200 of 100,000 keys  12 s left
  *
- * On a terminal the line is redrawn in place, and removed at the end. Elsewhere it is printed every five seconds,
- * without the bar. Short work stays silent.
+ * On a terminal the line is redrawn in place, and removed at the end. Elsewhere it is printed every five
+ * seconds, without the bar. Short work stays silent.
  */
 import type { Amount } from "../../core/amount.ts";
 import type { CliContext, Output } from "../context.ts";

@@ -1,4 +1,7 @@
-/** The page of `kvorum status`: problems, nodes, keyspaces. What does not fit the screen is counted, not listed. */
+/**
+ * Renders `kvorum status`: problems, nodes, keyspaces. Items that do not fit the screen are counted, not
+ * listed.
+ */
 import { isUnderWay } from "../../core/migration.ts";
 import { type ClusterView, leadership, needsLeader, type NodeView } from "../../node/report/cluster-view.ts";
 import { diagnose } from "../../node/report/diagnosis.ts";

@@ -1,4 +1,4 @@
-/** Colours, only where somebody sees them. */
+/** Terminal colours, and when to use them. */
 
 export interface Style {
   bold(text: string): string;

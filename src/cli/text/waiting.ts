@@ -1,5 +1,5 @@
 /**
- * "waiting for … (3 s)": never silence. On a terminal the line is redrawn in place; elsewhere it is printed when the
+ * The "waiting for … (3 s)" line. On a terminal it is redrawn in place; elsewhere it is printed when the
  * reason changes, and again every few seconds.
  */
 import type { Output } from "../context.ts";

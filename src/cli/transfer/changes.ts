@@ -1,4 +1,6 @@
-/** Which keys of a Redis have changed, by its keyspace notifications; and when those cannot be relied on. */
+/**
+ * Tracks which keys of a Redis change, through keyspace notifications, and detects when those are unreliable.
+ */
 import { Failure, type Reply } from "../../core/reply.ts";
 import { CliError } from "../failure.ts";
 import type { RespConnection } from "../resp/connection.ts";
@@ -20,7 +22,7 @@ export class Changes {
   writes = 0;
   lastWritten = "";
   evictions = 0;
-  /** As last seen, perhaps by an earlier run. */
+  /** The Redis incarnation last seen, perhaps by an earlier run. */
   life: Life | null = null;
   readonly #redis: Server;
   readonly #selects: (key: string) => boolean;
@@ -42,7 +44,7 @@ export class Changes {
     return this.#waiting.size;
   }
 
-  /** The oldest. A key that changes again from now on comes again. */
+  /** Takes the oldest changed keys. A key that changes again is queued again. */
   take(most: number): string[] {
     const keys: string[] = [];
     for (const key of this.#waiting) {
@@ -53,14 +55,17 @@ export class Changes {
     return keys;
   }
 
-  /** For whoever is about to read all keys. */
+  /** Called before all keys are read. */
   reset(): void {
     this.gap = null;
     this.#waiting.clear();
     this.#waitingBytes = 0;
   }
 
-  /** Afterwards every earlier change is waiting, or there is a gap: the reply comes behind their notifications. */
+  /**
+   * Afterwards every earlier change is queued, or there is a gap, because the reply follows their
+   * notifications.
+   */
   async barrier(): Promise<void> {
     await this.#subscriber.call("PING");
     await this.inspect();

@@ -1,4 +1,6 @@
-/** The cluster as a server: any of its nodes will do, also one that the command line does not name. */
+/**
+ * Connects a transfer to a cluster through any of its nodes, including those not named on the command line.
+ */
 import type { Address } from "../../core/world.ts";
 import type { NodeStatus } from "../../node/api.ts";
 import { formatAddress, parseAddress } from "../../server/notation.ts";
@@ -28,7 +30,7 @@ export async function openCluster(given: readonly Address[], report: Report): Pr
       const lasts = way === openGiven && error instanceof CliError && error.message.includes("WRONGPASS");
       throw lasts ? error : new Error(messageOf(error));
     });
-    // Behind forwarded ports, the address that a node gives itself may lead to another cluster.
+    // Behind forwarded ports, a node's advertised address may lead to another cluster.
     if ((await statusOver(connection))?.cluster === status.cluster) return connection;
     connection.close();
     throw new Error(`${formatAddress(connection.address)} is not of the same cluster`);

@@ -1,4 +1,4 @@
-/** Compares keys by digests of their contents, whatever the encoding and however they were cut into pieces. */
+/** Compares keys by content digests, independent of their encoding and of how they were split into pieces. */
 import { binaryBytes } from "../../core/bytes.ts";
 import { avalanche, hash64 } from "../../core/hash64.ts";
 import { encodeId } from "../../data/types/stream/ids.ts";

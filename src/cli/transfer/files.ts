@@ -19,7 +19,10 @@ import type { Report } from "./report.ts";
 const startOf = async (path: string): Promise<string> =>
   (await buffer(createReadStream(path, { end: 5 }))).toString("latin1");
 
-/** Its content tells the format. A source is read several times, so pipes and gzip go into the folder `scratch` first. */
+/**
+ * Detects the format from the content. A source is read several times, so pipes and gzip are first copied to
+ * `scratch`.
+ */
 export async function openFile(
   file: string,
   stdin: Readable,

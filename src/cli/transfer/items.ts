@@ -1,4 +1,4 @@
-/** What travels from a source to a target. Keys are binary strings. */
+/** The items that a transfer moves from a source to a target. Keys are binary strings. */
 import type { Amount } from "../../core/amount.ts";
 import type { StreamValue, Value } from "../../data/commands/rdb/value.ts";
 import { stringsOf } from "../../data/commands/whole-values.ts";
@@ -16,7 +16,7 @@ export interface Piece {
   readonly expiresAt: number | null;
 }
 
-/** Cannot be copied. It may follow pieces of the same key, which are then void. */
+/** A key that cannot be copied. It may follow pieces of the same key, which are then void. */
 export interface Unfit {
   readonly kind: "unfit";
   readonly key: string;
@@ -27,7 +27,7 @@ export type Item = Piece | Unfit;
 export type Items = AsyncIterable<Item> | Iterable<Item>;
 
 export interface Source {
-  /** From the beginning, at every call. */
+  /** Restarts from the beginning at every call. */
   items(): Items;
   /** The code of its functions. A file knows it once its items have been read. */
   libraries(): Promise<readonly string[]>;
@@ -68,7 +68,9 @@ export function streamSoFar(entries: StreamValue["entries"], offset: number): St
   };
 }
 
-/** The pieces of one key are never in one batch: a pipelined write may succeed after an earlier one has failed. */
+/**
+ * Never puts two pieces of one key in a batch: a pipelined write may succeed after an earlier one has failed.
+ */
 export async function* inBatches(items: Items): AsyncGenerator<Item[]> {
   let batch: Item[] = [];
   let bytes = 0;

@@ -14,7 +14,7 @@ const LONGEST_LINE = 300_000_000;
 const FIELDS = ["key", "type", "value", "expiresAt", "ttl", "append"] as const;
 const DATE = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:?\d\d)$/i;
 
-/** Some at a time. */
+/** Yields the file's lines in batches. */
 export async function* linesOf(path: string): AsyncGenerator<string[]> {
   let held = "";
   let afterReturn = false;

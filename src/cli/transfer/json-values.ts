@@ -1,4 +1,4 @@
-/** Values out of JSON whose numbers have been kept as text. Throws `CodecError` with what is wrong. */
+/** Builds values from JSON whose numbers were kept as text. Throws `CodecError` on invalid input. */
 import { CodecError } from "../../core/bytes.ts";
 import { check, type GroupValue, type StreamValue, type Value } from "../../data/commands/rdb/value.ts";
 import { nearestDouble } from "../../data/types/sorted-set/scores.ts";
@@ -24,7 +24,7 @@ export function parseExactly(line: string): unknown {
 const isObject = (json: unknown): json is Record<string, unknown> =>
   typeof json === "object" && json !== null && !Array.isArray(json);
 
-/** A misspelt name is an error: it might have been the expiry. */
+/** An unknown field is an error: it might be a misspelt expiry. */
 export function record<Name extends string>(
   json: unknown,
   what: string,

@@ -1,11 +1,11 @@
-/** Tells a Redis that has come back without its data from one whose keys were deleted. */
+/** Distinguishes a Redis that restarted without its data from one whose keys were deleted. */
 import { CliError } from "../failure.ts";
 import { textOf } from "./link.ts";
 import { infoField, type Server } from "./server.ts";
 import { plural } from "../text/units.ts";
 
 export interface Life {
-  /** New at each start. */
+  /** Redis's `run_id`, which is new at each start. */
   readonly id: string;
   readonly keys: number;
 }

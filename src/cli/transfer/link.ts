@@ -1,4 +1,7 @@
-/** Pipelines to a server, through cut connections and elections. Commands are repeated, so they have to be idempotent. */
+/**
+ * Sends pipelines to a server, retrying across disconnects and elections. Commands must therefore be
+ * idempotent.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import { binaryString } from "../../core/bytes.ts";
 import { ERRORS } from "../../core/errors.ts";
@@ -8,11 +11,13 @@ import type { RespConnection, Words } from "../resp/connection.ts";
 import type { Report } from "./report.ts";
 
 const PATIENCE_MS = 600_000;
-/** A node that has served nothing for so long may be cut off from the others: the next connection goes to another. */
+/**
+ * A node that has served nothing for this long may be partitioned, so the next connection goes to another.
+ */
 const STUCK_MS = 15_000;
 const FIRST_PAUSE_MS = 20;
 const LONGEST_PAUSE_MS = 2_000;
-/** The first words of errors that another attempt may not meet: Redis', then Kvorum's. */
+/** Prefixes of transient errors: Redis's, then Kvorum's. */
 const PASSING: ReadonlySet<string> = new Set([
   ..."TRYAGAIN CLUSTERDOWN BUSY LOADING MASTERDOWN NOREPLICAS".split(" "),
   ...Object.entries(ERRORS)
@@ -48,14 +53,14 @@ export class Link {
     if (this.#report.signal.aborted) this.#connection.close();
   }
 
-  /** Replies of one attempt. Errors that last are among them. */
+  /** Returns the replies of one attempt, including permanent errors. */
   all(commands: readonly Words[]): Promise<Reply[]> {
     return this.each(commands, () => 0);
   }
 
   /**
-   * Like `all`, but goes on at the first command that failed: a slow server may never finish the whole pipeline within its timeout.
-   * `startOf`: the first command that has to be repeated with that one.
+   * Like `all`, but resumes at the first failed command, since a slow server may never finish the whole
+   * pipeline within its timeout. `startOf`: the first command that has to be repeated with that one.
    */
   async each(commands: readonly Words[], startOf = (failed: number): number => failed): Promise<Reply[]> {
     if (commands.length === 0) return [];

@@ -1,10 +1,11 @@
 /**
- * Keeps the target equal to a Redis that is in use:
+ * Keeps the target in sync with a live Redis:
  *
  *   subscribe → reconcile → follow → switch: set expiries, compare
  *                   ↑ ← a gap ←┘↑ ← still written to ←┘
  *
- * A notification only says which key to read again, and one key is never copied twice at a time. So neither order nor repetition matters.
+ * A notification only says which key to read again, and a key is never copied twice concurrently, so neither
+ * order nor repetition matters.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { CliError } from "../failure.ts";
@@ -97,7 +98,7 @@ export class Mirror {
     }
   }
 
-  /** Null: the source has not kept still. */
+  /** Returns null if the source was written to meanwhile. */
   async #switch(compares: boolean): Promise<string | null> {
     const [changes, transfer] = [this.#changes, this.#transfer];
     await changes.barrier();
@@ -181,7 +182,7 @@ export class Mirror {
     );
   }
 
-  /** With those that wait now. */
+  /** Copies the changed keys that are queued now. */
   async #catchUp(): Promise<void> {
     for (let left = this.#changes.waiting; left > 0;) {
       this.#transfer.report.progress(`catching up: ${plural(this.#changes.waiting, "key")} behind`);
@@ -205,7 +206,7 @@ export class Mirror {
     await this.#delete([...gone].map((key) => choices.prefix + key).filter((key) => owned.has(key)));
   }
 
-  /** Deletes the owned keys that the source has not. It is not asked for those that are known to be `present`. */
+  /** Deletes the owned keys that the source no longer has. Keys in `present` are not checked. */
   async #deleteGone(present = new NameSet()): Promise<void> {
     const { choices, owned, report, target } = this.#transfer;
     if (present.size === owned.size) return;

@@ -1,4 +1,7 @@
-/** A set of binary strings that keeps 63 bits of each one's hash: 11 to 22 bytes a name, and no limit of 2^24 as in `Set`. */
+/**
+ * A set of binary strings that stores 63 bits of each hash: 11 to 22 bytes per name, without the 2^24 limit
+ * of `Set`.
+ */
 import { binaryBytes } from "../../core/bytes.ts";
 import { hash64 } from "../../core/hash64.ts";
 
@@ -13,7 +16,7 @@ export class NameSet {
     return this.#slots[this.#find(high | 0, low | 1) + 1] !== 0;
   }
 
-  /** Whether it is new. */
+  /** Returns whether the name is new. */
   add(name: string | Uint8Array): boolean {
     const { high, low } = hash64(typeof name === "string" ? binaryBytes(name) : name);
     if (!this.#put(high | 0, low | 1)) return false;

@@ -1,4 +1,7 @@
-/** Reads an RDB file of any size: "REDIS" | version | opcodes and keys | end | CRC-64. The encodings of values are in data/commands/rdb. */
+/**
+ * Reads an RDB file of any size: "REDIS" | version | opcodes and keys | end | CRC-64. The value encodings are
+ * in data/commands/rdb.
+ */
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { binaryString, ByteReader, CodecError } from "../../core/bytes.ts";
 import { unsigned } from "../../data/commands/rdb/packed.ts";

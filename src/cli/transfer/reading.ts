@@ -23,7 +23,10 @@ const LENGTHS: Readonly<Record<string, string>> = {
   zset: "ZCARD",
   stream: "XLEN",
 };
-/** Of collections with up to `elements`, the `first` and then one in `every` are weighed. The others count as `leastBytes` or more. */
+/**
+ * Among collections of up to `elements`, the `first` and then one in `every` are measured. The others count
+ * as at least `leastBytes`.
+ */
 const SAMPLE = { elements: 128, first: 4, every: 64, leastBytes: 16_384 };
 const OWN_TYPES: readonly string[] = ["queue", "ledger", "lock", "directory"];
 
@@ -54,7 +57,7 @@ export async function* scan({ link }: Server, match: string): AsyncGenerator<str
   }
 }
 
-/** Of those that exist. */
+/** Returns the heads of the keys that exist. */
 export async function headsOf({ link, version }: Server, keys: readonly string[]): Promise<Head[]> {
   const exact = version >= 700;
   const commands: Words[] = [];
@@ -148,7 +151,9 @@ async function* readBySize(server: Server, others: readonly Head[]): AsyncGenera
   yield* readSmall(server, group);
 }
 
-/** Roughly, in bytes. Kvorum answers MEMORY USAGE one at a time, so there a sample stands for the small collections. */
+/**
+ * Estimates sizes in bytes. Kvorum answers MEMORY USAGE serially, so there the small collections are sampled.
+ */
 async function sizesOf({ link, keyspaces }: Server, heads: readonly Head[]): Promise<Reply[]> {
   const weigh = ({ key, type }: Head): Words =>
     type === "string" ? ["STRLEN", key] : ["MEMORY", "USAGE", key];

@@ -1,4 +1,4 @@
-/** What a transfer tells while it runs, on standard error: standard output may carry the data. */
+/** Reports a transfer's progress on standard error, since standard output may carry the data. */
 import type { Amount } from "../../core/amount.ts";
 import type { CliContext, Output } from "../context.ts";
 import { printable } from "../text/printable.ts";
@@ -29,7 +29,7 @@ export class Report {
     this.#line = waitingLine(stderr, createStyle(false), undefined, "");
   }
 
-  /** For work without an end in sight. Every long loop comes by here or `advance`, where Ctrl-C takes effect. */
+  /** Reports work of unknown length. Every long loop calls this or `advance`, where Ctrl-C takes effect. */
   progress(text: string): void {
     this.signal.throwIfAborted();
     this.#bar.stop();

@@ -21,7 +21,7 @@ export const REPLY_TIMEOUT_MS = 60_000;
 
 export interface Server {
   readonly link: Link;
-  /** Of the Redis whose commands it has: 602 for 6.2. */
+  /** The Redis version whose commands the server has: 602 for 6.2. */
   readonly version: number;
   /** Whether the fields of a hash may have expiries of their own. */
   readonly fieldsExpire: boolean;
@@ -134,7 +134,7 @@ export async function openRedis(
   return { link, version, fieldsExpire, identity: `${link.name}/${db}`, keyspaces: new Map(), db };
 }
 
-/** Neither mixes databases nor leaves one behind unasked. */
+/** Refuses to merge databases, or to leave one behind, unless asked to. */
 export function checkDatabases(
   name: string,
   sizes: ReadonlyMap<number, number>,

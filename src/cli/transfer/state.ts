@@ -1,10 +1,13 @@
 /**
- * The folder that lets an import go on after a restart, and through which `--switch` talks to it:
+ * The state folder that lets an import resume after a restart, and through which `--switch` talks to it:
  *
- *   about    source, target and selection        keys     the keys that the import has written, or was about to
- *   pid      the process that runs it            switch   there while a switch is wanted; `outcome` is the answer
+ *   about    source, target and selection
+ *   keys     the keys that the import has written, or was about to
+ *   pid      the process that runs it
+ *   switch   present while a switch is wanted; `outcome` is the answer
  *   life     the run id of Redis and about how many keys it had
- *   locked   the same as `pid`, if that process holds the system's lock on the folder; earlier versions take none
+ *   locked   the same as `pid`, if that process holds the system's lock on the folder; earlier versions
+ *            take none
  */
 import {
   appendFileSync,
@@ -118,7 +121,7 @@ export class State {
     }
   }
 
-  /** From now on the keys are their users': another run must not take them for its own. */
+  /** Gives up ownership of the keys, so that a later run does not treat them as its own. */
   disown(): void {
     this.#remove("keys");
   }

@@ -1,4 +1,7 @@
-/** Checks, copies and compares keys at a target. It overwrites and deletes only keys that it owns: those it created, or was told to replace. */
+/**
+ * Checks, copies and compares keys at a target. Overwrites and deletes only keys that it owns: those it
+ * created, or was told to replace.
+ */
 import { CliError } from "../failure.ts";
 import type { Words } from "../resp/connection.ts";
 import { plural } from "../text/units.ts";
@@ -222,7 +225,7 @@ export class Transfer {
   }
 }
 
-/** What a comparison comes to. */
+/** Summarises the result of a comparison. */
 export function verdict(compared: number, differences: Findings): string {
   if (differences.keys.size === 0) return `${compared} compared, all equal`;
   throw new CliError(

@@ -12,7 +12,7 @@ import { BATCH_BYTES, bytesOf, PIECE_ELEMENTS, type Piece, quoted } from "./item
 import { listOf } from "./link.ts";
 import { keyspaceOf, mergesAt, type Server } from "./server.ts";
 
-/** What a piece of a stream is answered the second time. */
+/** The errors that a piece of a stream gets when it is written twice. */
 const DONE_BEFORE = /^BUSYGROUP|XADD is equal or smaller/;
 
 /** The commands of a unit are only repeated together. */

@@ -1,28 +1,37 @@
-/** What quarantine needs of its process. All of it is synchronous: the process may have no next turn. */
+/**
+ * The process-level services that quarantine needs. All are synchronous: the process may die before the next
+ * event-loop turn.
+ */
 import type { Millis } from "../../core/machine.ts";
 import { DEFAULT_RELEASE_AFTER } from "./judging/cases.ts";
 import type { Operation } from "../../data/shard/batch.ts";
 
-/** Is called in the middle of the operation that runs. */
+/** Callbacks that interrupt the running operation. */
 export interface Interrupts {
-  /** It has computed so long without a pause. Time in which the process did not run is not counted. */
+  /**
+   * The operation has computed this long without yielding. Time in which the process did not run is not
+   * counted.
+   */
   onBusy(milliseconds: Millis): void;
-  /** It is ending the process. */
+  /** The operation is terminating the process. */
   onExit(): void;
 }
 
-/** `check`: of its arguments, at the node where it came in. `run`: at a replica. */
+/** `check`: argument validation at the node that received the request. `run`: execution at a replica. */
 export type Stage = "check" | "run";
 
 export interface BlackBox {
-  /** An operation, or a piece of one, runs from now on. No system call. */
+  /** Marks the start of an operation, or of a slice of one. Makes no system call. */
   enter(operation: Operation, interrupts: Interrupts, stage: Stage): void;
   leave(): void;
   /** Replaces the note, which outlives a killed process, but neither an orderly stop nor a reboot. */
   note(text: string): void;
-  /** What the previous process left, once. */
+  /** Returns the note left by the previous process, once. */
   takeNote(): string | null;
-  /** Replaces what is kept for this instance of the data directory, durably. False: the disk refused. */
+  /**
+   * Durably replaces the saved state for this instance of the data directory. Returns false if the write
+   * failed.
+   */
   keep(instance: string, text: string): boolean;
   /** Throws `DiskError`. */
   kept(instance: string): string | null;
@@ -31,7 +40,7 @@ export interface BlackBox {
 }
 
 export interface QuarantineOptions {
-  /** False: this node accuses no request. It still obeys what the cluster has decided. */
+  /** If false, this node accuses no request, but still enforces the cluster's verdicts. */
   readonly enabled: boolean;
   readonly stallAfter: Millis;
   /** 0: never. */

@@ -1,6 +1,7 @@
 /**
- * This node's copy of the docket, and the testimony that the catalog does not have yet. Both are kept on disk: a restarted node replays
- * its logs before its catalog is current, and the killer may have cost the system group its majority.
+ * Stores this node's copy of the quarantine docket, and the reports that the catalog does not have yet. Both
+ * are persisted: a restarted node replays its logs before its catalog is current, and the poison request may
+ * have cost the system group its majority.
  */
 import { parseStored } from "../../core/formats.ts";
 import type { Millis } from "../../core/machine.ts";
@@ -14,7 +15,7 @@ import { WatchList } from "./operations.ts";
 export interface ClerkHost {
   readonly clock: Clock;
   readonly box: BlackBox;
-  /** Of the data directory: what another one has kept binds nobody. */
+  /** Instance id of the data directory. State saved by another instance is ignored. */
   readonly instance: string;
   catalog(): Catalog;
   file(testimony: Testimony, done: (isAccepted: boolean) => void): void;
@@ -36,14 +37,14 @@ export function readKept(box: Pick<BlackBox, "kept">, instance: string): Kept | 
 
 export class Clerk {
   readonly #host: ClerkHost;
-  /** As the catalog has it. Only its rulings count. */
+  /** The docket as committed in the catalog. Only its rulings count. */
   docket = EMPTY_DOCKET;
   unfiled: readonly Testimony[] = [];
-  /** With what is unfiled. */
+  /** The docket with the unfiled reports applied. */
   expected = EMPTY_DOCKET;
   quarantined = new WatchList<Case>();
   suspected = new WatchList<Case>();
-  /** All of this is on disk. */
+  /** Whether the current state is on disk. */
   isKept = true;
   /** When the next case ends, by the wall clock. */
   #nextEnd: Millis = Infinity;
@@ -63,7 +64,10 @@ export class Clerk {
     this.#derive();
   }
 
-  /** It holds here at once. Returns what may be told to others: no pledge that a restart would forget. */
+  /**
+   * Adds reports, which take effect locally at once. Returns those that may be sent to peers: never a pledge
+   * that a restart would forget.
+   */
   add(testimonies: readonly Testimony[]): readonly Testimony[] {
     const catalog = this.#host.catalog();
     const known = new Set(this.unfiled.map((each) => JSON.stringify(each)));
@@ -93,7 +97,7 @@ export class Clerk {
     this.file();
   }
 
-  /** One at a time, in order. After a failure the next sweep goes on. */
+  /** Submits the unfiled reports one at a time, in order. After a failure the next sweep resumes. */
   file(): void {
     const next = this.tellable.find((each) => !this.#accepted.has(each));
     if (next === undefined || this.#isFiling) return;
@@ -108,7 +112,7 @@ export class Clerk {
 
   #update(): void {
     this.#derive();
-    // What proxies find is not worth a sync.
+    // Cases reported by proxies are not worth a sync.
     const cases = this.docket.cases.filter(({ service }) => service === null);
     const content = JSON.stringify([cases, this.docket.holds, this.unfiled]);
     if (content !== this.#keptContent || !this.isKept) {
@@ -128,7 +132,8 @@ export class Clerk {
       if ("accusation" in testimony && testimony.accusation.until <= now) continue;
       const next = withTestimony(catalog, this.expected, testimony);
       if (next !== this.expected) unfiled.push(testimony);
-      // Rulings are the catalog's alone: one that is only expected must not make a later pledge look needless.
+      // Take rulings only from the catalog: a ruling that is merely expected must not make a later pledge
+      // look redundant.
       this.expected = {
         ...next,
         holds: next.holds.map((hold) =>

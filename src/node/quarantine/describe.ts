@@ -1,4 +1,4 @@
-/** Quarantine for operators. */
+/** Describes the quarantine state for operators. */
 import type { GroupId } from "../../core/ids.ts";
 import type { LogIndex, Millis } from "../../core/machine.ts";
 import { type Case, openCases } from "./judging/cases.ts";
@@ -13,7 +13,9 @@ export interface HeldWrite {
   readonly keyspace: string;
   readonly shard: number;
   readonly index: LogIndex;
-  /** Nodes that have not said that they stopped before it. None: an operator has to skip or release it. */
+  /**
+   * Nodes that have not confirmed stopping before the write. If empty, an operator has to skip or release it.
+   */
   readonly awaited: readonly string[];
 }
 

@@ -1,6 +1,7 @@
 /**
- * Knows which operation runs, and accuses it when it throws, stalls or ends the process. The usual operation costs a few stores to memory.
- * Only one that is suspected, or has computed for long, is hashed and noted outside the process.
+ * Detects poison requests: tracks the running operation, and accuses it if it throws, stalls or terminates
+ * the process. A normal operation costs a few memory writes. Only a suspected or long-running one is hashed
+ * and noted outside the process.
  */
 import { CodecError } from "../../core/bytes.ts";
 import type { GroupId } from "../../core/ids.ts";
@@ -24,11 +25,11 @@ export interface LookoutHost {
   readonly options: QuarantineOptions;
   readonly name: string;
   readonly instance: string;
-  /** Tells this life of the node from others. */
+  /** Identifies this incarnation of the node. */
   readonly life: number;
   readonly clerk: Clerk;
   readonly suspicions: Suspicions;
-  /** Both leave the process before they return. */
+  /** Both calls get their data out of the process before they return. */
   tell(message: QuarantineMessage): void;
   testify(testimonies: readonly Testimony[]): void;
 }
@@ -45,19 +46,19 @@ export interface Site {
 
 export interface Applying {
   site(): Site;
-  /** For a write of this entry, which this process will never complete. */
+  /** Returns the pledges for a write of this entry that this process will never complete. */
   lastPledges(fingerprint: Fingerprint): readonly Testimony[];
 }
 
 interface Note {
   readonly instance: string;
-  /** Of this node in quick succession, before this life. */
+  /** How often this node died in quick succession before this incarnation. */
   readonly deaths: number;
   readonly accusation?: Accusation;
   readonly site?: Site | undefined;
 }
 
-/** Of the operation that runs. */
+/** Tracking state of the running operation. */
 interface Care {
   /** Its last incident is this process' own. */
   accusation: Accusation;
@@ -68,7 +69,10 @@ interface Care {
 
 /** Well before followers elect another leader, and before the heap is full. */
 const SLOW_MS = 50;
-/** One in so many small operations is remembered as harmless, and so every frequent one is. A prime, as workloads have periods. */
+/**
+ * One in this many small operations is remembered as harmless, which covers every frequent one. Prime,
+ * because workloads are periodic.
+ */
 const SAMPLE = 251;
 const SAMPLED_BYTES = 4096;
 
@@ -76,7 +80,7 @@ export class Lookout implements Interrupts {
   readonly #host: LookoutHost;
   readonly #box: BlackBox;
   readonly #slowButHarmless = new Recent<Fingerprint>(1024);
-  /** Their check was noted once, and survived. */
+  /** Operations whose check was noted once and did no harm. */
   readonly #checked = new Recent<Fingerprint>(1024);
   #stage: Stage = "run";
   #operation: Operation | null = null;
@@ -94,7 +98,7 @@ export class Lookout implements Interrupts {
     this.#box = host.box;
   }
 
-  /** Before any replica runs. */
+  /** Must be called before any replica runs. */
   start(): void {
     const { instance, logger, suspicions, clerk } = this.#host;
     const note = JSON.parse(this.#box.takeNote() ?? "null") as Note | null;
@@ -141,7 +145,7 @@ export class Lookout implements Interrupts {
     else if (isDone && --this.#untilSample === 0) this.#sample(operation);
   }
 
-  /** In place of `leave`. Null: the operation is not to blame. */
+  /** Called instead of `leave` when the operation throws. Returns null if it is not to blame. */
   threw(error: unknown): Accusation | null {
     this.#box.leave();
     const care = isMachinesFault(error) ? null : this.#beginCare();
@@ -174,7 +178,7 @@ export class Lookout implements Interrupts {
     } else if (milliseconds >= stallAfter) {
       if (!care.isProven) this.#convict(care, "stall", false);
     } else if (!this.#slowButHarmless.has(fingerprint)) {
-      // Each time, or peers would take the silence for a death, and try the request themselves.
+      // Announce every time, or peers would take the silence for a death and try the request themselves.
       this.#announce(care);
       if (!care.isSlow) this.#note(care);
       care.isSlow = true;
@@ -194,17 +198,18 @@ export class Lookout implements Interrupts {
     const care = this.#beginCare();
     if (care === null) return;
     if (isSuspect) this.#announce(care);
-    // Last: a kill from outside has to hit the operation itself to be held against it.
+    // Write the note last, so that an external kill counts against the operation only if it hits the
+    // operation itself.
     this.#note(care);
   }
 
   #hintAt(operation: Operation): Incident | undefined {
     const hint = this.#host.suspicions.hinted.find(operation);
-    // What was forwarded had passed its check.
+    // A forwarded request had already passed its check.
     return this.#stage === "check" && hint?.evidence === "bystander" ? undefined : hint;
   }
 
-  /** Null: nothing runs that could be accused. */
+  /** Returns null if no operation is running that could be accused. */
   #beginCare(): Care | null {
     const operation = this.#operation;
     const { options, clock, name, life } = this.#host;
@@ -293,7 +298,7 @@ export class Lookout implements Interrupts {
   }
 }
 
-/** Any request would have met it: a failing disk, damaged records, no memory left. */
+/** Whether any request would have hit this error: a failing disk, corrupt records, out of memory. */
 const isMachinesFault = (error: unknown): boolean =>
   error instanceof DiskError ||
   error instanceof CodecError ||

@@ -1,10 +1,13 @@
-/** What nodes tell each other directly, as JSON: a killer goes around faster than the catalog changes. */
+/**
+ * JSON messages that nodes exchange directly, because a poison request spreads faster than the catalog
+ * changes.
+ */
 import type { Incident } from "./judging/cases.ts";
 import type { Fingerprint } from "./judging/fingerprint.ts";
 import type { Testimony } from "../catalog/quarantine.ts";
 import type { Trial } from "./suspicions.ts";
 
-/** Of the protocol between nodes. */
+/** The version of the peer protocol that these messages require. */
 export const QUARANTINE_VERSION = 4;
 
 export type QuarantineMessage =
@@ -15,6 +18,6 @@ export type QuarantineMessage =
       readonly fingerprints: readonly Fingerprint[];
       readonly incident: Incident;
     }
-  /** Null: it has paused. */
+  /** A null `trial` means that the trial has paused. */
   | { readonly type: "trial"; readonly trial: Trial | null }
   | { readonly type: "survived"; readonly fingerprint: Fingerprint };

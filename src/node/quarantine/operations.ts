@@ -1,4 +1,7 @@
-/** How quarantine recognizes and names operations: by their commands, without session, watched versions or step of two-phase commit. */
+/**
+ * Identifies and describes operations for quarantine: by their commands, ignoring session, watched versions
+ * and two-phase commit step.
+ */
 import { binaryString } from "../../core/bytes.ts";
 import { MOST_REQUEST_CHARACTERS } from "./judging/cases.ts";
 import { type Fingerprint, fingerprintOf, outlineIn, outlineOf } from "./judging/fingerprint.ts";
@@ -6,7 +9,10 @@ import { callsOf, type Operation } from "../../data/shard/batch.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import { admitsArguments } from "../../data/engine/arguments.ts";
 
-/** A shard cannot do without the others: expiry, sessions, the end of a transaction that is decided. */
+/**
+ * Whether quarantine may refuse the operation. A shard cannot do without expiry, sessions, or the end of a
+ * decided transaction.
+ */
 export const isRefusable = (operation: Operation): boolean =>
   callsOf(operation).some(({ spec }) => !spec.housekeeping);
 
@@ -22,7 +28,7 @@ export const partsOf = (operation: Operation): readonly Uint8Array[] =>
         at === 0 ? args : [Uint8Array.of(0xff, id >> 8, id), ...args],
       );
 
-/** Rulings on log entries name writes so: it is part of the format on disk. */
+/** Rulings on log entries identify writes by this fingerprint, so it is part of the on-disk format. */
 export const identify = (operation: Operation): Fingerprint =>
   fingerprintOf(kindOf(operation), partsOf(operation));
 
@@ -50,7 +56,7 @@ export class WatchList<T> {
     return this.isEmpty ? undefined : this.#lookUp(operation);
   }
 
-  /** Apart, so that the usual way through `find` is inlined. */
+  /** A separate method, so that the fast path of `find` is inlined. */
   #lookUp(operation: Operation): T | undefined {
     if (!this.#outlines.has(outlineOf(kindOf(operation), partsOf(operation)))) return undefined;
     return isRefusable(operation) ? this.#entries.get(identify(operation)) : undefined;

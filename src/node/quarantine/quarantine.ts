@@ -1,6 +1,7 @@
 /**
- * Keeps a request that harms the process that runs it from going around (docs/QUARANTINE.md). Connects the parts: the lookout accuses,
- * the clerk knows the verdicts, the router refuses, and a sentry at each replica deals with what is in a log already.
+ * Stops a poison request, one that harms the process running it, from spreading (docs/QUARANTINE.md).
+ * Connects the parts: the detector accuses, the store holds the verdicts, the router refuses, and a guard at
+ * each replica handles writes that are already in a log.
  */
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import { type Incident, refusalOf } from "./judging/cases.ts";
@@ -37,7 +38,7 @@ export interface QuarantineHost extends Omit<ClerkHost, "onChange"> {
   schedule(replica: Replica): void;
 }
 
-/** To be one of more requests that a lost peer left unanswered means nothing. */
+/** If a lost peer left more requests than this unanswered, being one of them is no evidence. */
 const MOST_UNANSWERED = 8;
 
 const AWAITING_VERDICT = failureReply(
@@ -95,12 +96,12 @@ export class Quarantine {
 
   check({ spec, args }: CommandCall): Failure | null {
     const operation = { kind: "command", spec, args } as const;
-    // A check cannot wait, as a run does.
+    // Unlike a run, a check cannot be delayed.
     if (this.#suspicions.isAwaitingVerdict(operation)) return AWAITING_VERDICT;
     return watchedCheck(this.#sentryHost, operation);
   }
 
-  /** True: the request has its answer. */
+  /** Returns true if the request was refused, and thereby answered. */
   refuses(request: Request): boolean {
     const verdict = this.#clerk.quarantined.find(request.operation);
     if (verdict === undefined) return false;
@@ -109,7 +110,10 @@ export class Quarantine {
     return true;
   }
 
-  /** The replica here cannot take it now: a peer is trying the same request, or the log would grow without being applied. */
+  /**
+   * Whether the local replica cannot take the request now: a peer is trying the same request, or the log
+   * would grow without being applied.
+   */
   delays({ operation, write, group }: Request): boolean {
     if (this.#suspicions.onTrial.find(operation) !== undefined) return true;
     return write && this.#clerk.expected.holds.length > 0 && this.#sentries.get(group)?.isStopped === true;
@@ -131,7 +135,7 @@ export class Quarantine {
         break;
       case "trial":
         this.#suspicions.onTrialAt(from, message.trial);
-        // Each direction has its own connection: the news of a death can overtake the last words.
+        // Each direction has its own connection, so the news of a peer's death can overtake its last message.
         if (!this.#host.transport.isUp(from)) this.#suspicions.onPeerDown(from);
         break;
       case "survived":
@@ -197,7 +201,7 @@ export class Quarantine {
     transport.flush();
   }
 
-  /** Not at once: things change in the middle of commands. */
+  /** Deferred, because the state can change in the middle of a command. */
   #reviewSoon(): void {
     if (this.#isReviewDue) return;
     this.#isReviewDue = true;

@@ -1,4 +1,7 @@
-/** Quarantine at one replica: stops it before a quarantined write in its log, by the rules of `catalog/quarantine.ts`. */
+/**
+ * The quarantine guard of one replica: stops it before a quarantined write in its log, by the rules of
+ * `catalog/quarantine.ts`.
+ */
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { LogIndex, Millis } from "../../core/machine.ts";
 import type { Fingerprint } from "./judging/fingerprint.ts";
@@ -18,7 +21,7 @@ export interface SentryHost extends RunsHost {
   readonly self: NodeId;
   readonly clerk: Clerk;
   readonly suspicions: Suspicions;
-  /** False: some nodes run a version that knows no holds. */
+  /** False while some nodes run a version that does not support holds. */
   mayHold(): boolean;
   testify(testimonies: readonly Testimony[]): void;
 }
@@ -32,7 +35,7 @@ export class ShardSentry implements Sentry {
   #openedAt: Millis = Infinity;
   /** The entry that was not admitted, until anything changes. */
   #stoppedAt: LogIndex | null = null;
-  /** Those of this log by index, and what they were picked from. */
+  /** This log's holds by index, and the list they were selected from. */
   readonly #holds = new Map<LogIndex, readonly Hold[]>();
   #allHolds: readonly Hold[] | null = null;
 
@@ -45,7 +48,7 @@ export class ShardSentry implements Sentry {
     return this.#stoppedAt !== null;
   }
 
-  /** Before it starts. */
+  /** Called before the replica starts. */
   onOpened({ kind, machine }: Replica): void {
     this.#owner = kind === "merging" ? this.#host.self : null;
     this.#recoveredIndex = machine.lastIndex;
@@ -72,7 +75,7 @@ export class ShardSentry implements Sentry {
     const fell = this.#fellAt();
     const fellHere = fell?.index === index;
     const fellByRuling = fellHere && fell.runs === this.#runsOf(index, batch);
-    // A replay may hold harmless copies, from before the request turned into a killer.
+    // A replay may contain harmless copies from before the request became harmful.
     if (this.#host.mayHold() && (fellHere || this.#isUntouched(index, batch))) {
       for (const operation of batch.operations) {
         const fingerprint = clerk.quarantined.find(operation)?.fingerprint;

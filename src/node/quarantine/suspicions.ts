@@ -1,6 +1,6 @@
 /**
- * Which requests get care, for deaths that leave no last words: out of memory, an abort, a signal. Nothing here refuses a request, and every
- * suspicion lapses within a minute.
+ * Decides which requests to watch, to explain deaths that leave no report: out of memory, an abort, a signal.
+ * Nothing here refuses a request, and every suspicion expires within a minute.
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
@@ -12,13 +12,13 @@ import type { Operation } from "../../data/shard/batch.ts";
 import { kindOf, WatchList } from "./operations.ts";
 import type { Stage } from "./black-box.ts";
 
-/** A peer runs a suspect: nobody else does meanwhile. */
+/** A peer's run of a suspect request. No other node runs it meanwhile. */
 export interface Trial {
   readonly fingerprint: Fingerprint;
   readonly stage: Stage;
-  /** What its death would be. */
+  /** The incident to record if the peer dies. */
   readonly incident: Incident;
-  /** Its death would be the second. */
+  /** Whether the peer's death would be the second incident. */
   readonly isDecisive: boolean;
 }
 
@@ -34,13 +34,19 @@ interface KnownTrial extends Trial, Lapsing {
 const ALERT_MS = 60_000;
 /** Operations of each command that are noted after a death. */
 const NOTES = 64;
-/** After deaths of this node in quick succession there are up to `NOTES` to this power: the killer may be far down a log. */
+/**
+ * After repeated deaths of this node, up to `NOTES` to this power are noted: the poison request may be far
+ * down a log.
+ */
 const MOST_ESCALATION = 3;
 /** How long a trial keeps others waiting if its peer does not return. */
 const LOST_TRIAL_MS = 30_000;
-/** The same while its peer is up and does not repeat it: the message that ended it may have been dropped. */
+/**
+ * How long a trial lasts if its peer is up but does not renew it: the message that ended it may have been
+ * dropped.
+ */
 const TRIAL_MS = 4000;
-/** A peer that has returned tells within this time what it died of. */
+/** A restarted peer reports the cause of its death within this time. */
 const TESTIFY_MS = 2000;
 const MOST_HINTS = 256;
 
@@ -50,9 +56,9 @@ export class Suspicions {
   readonly #hints = new Map<Fingerprint, Lapsing & { readonly incident: Incident }>();
   readonly #trials = new Map<NodeId, KnownTrial>();
   #alert: (Lapsing & { readonly notes: number; readonly used: Map<number, number> }) | null = null;
-  /** This process has survived them. */
+  /** Requests that this process has survived. */
   readonly harmless = new Recent<Fingerprint>(4096);
-  /** They were unanswered, or running, at a peer that was lost. */
+  /** Requests that were unanswered or running at a peer that was lost. */
   hinted = new WatchList<Incident>();
   onTrial = new WatchList<KnownTrial>();
 
@@ -80,7 +86,7 @@ export class Suspicions {
     return true;
   }
 
-  /** Its check has been the end of two nodes, it seems. */
+  /** Whether the operation's check appears to have killed two nodes. */
   isAwaitingVerdict(operation: Operation): boolean {
     const trial = this.onTrial.find(operation);
     return trial?.stage === "check" && trial.isLost;
@@ -97,7 +103,7 @@ export class Suspicions {
     this.#changed();
   }
 
-  /** It was survived, here or elsewhere, or has its verdict. */
+  /** Drops a suspicion: some node survived the request, or it has a verdict. */
   forget(fingerprint: Fingerprint): void {
     let wasKnown = this.#hints.delete(fingerprint);
     for (const [peer, trial] of this.#trials)
@@ -105,14 +111,17 @@ export class Suspicions {
     if (wasKnown) this.#changed();
   }
 
-  /** Null: it runs none any more. */
+  /** `trial` is null if the peer no longer runs one. */
   onTrialAt(peer: NodeId, trial: Trial | null): void {
     if (trial === null) this.#trials.delete(peer);
     else this.#trials.set(peer, { ...trial, isLost: false, until: this.#clock.now() + TRIAL_MS });
     this.#changed();
   }
 
-  /** A dead peer looks like one that is cut off. So after the second, the request waits for that one's own word. */
+  /**
+   * A dead peer is indistinguishable from a partitioned one, so after the second loss the request waits for
+   * that peer's own report.
+   */
   onPeerDown(peer: NodeId): void {
     this.alert();
     const trial = this.#trials.get(peer);

@@ -1,4 +1,4 @@
-/** Checks, reads and batches that tell the lookout which operation runs. */
+/** Wraps checks, reads and batches so that the detector knows which operation is running. */
 import { InvariantError } from "../../core/assert.ts";
 import { type Accusation, refusalOf } from "./judging/cases.ts";
 import type { Fingerprint } from "./judging/fingerprint.ts";
@@ -24,7 +24,10 @@ function refuse({ counters }: RunsHost, verdict: Accusation): Failure {
   return failureReply("quarantined", refusalOf(verdict));
 }
 
-/** `refuseMalformed`. It runs wherever a client connects, so a killer in it could reach every node. */
+/**
+ * `refuseMalformed` under watch. It runs wherever a client connects, so a request that crashes it could reach
+ * every node.
+ */
 export function watchedCheck(host: RunsHost, operation: Operation & CommandCall): Failure | null {
   const verdict = host.clerk.quarantined.find(operation);
   if (verdict !== undefined) return refuse(host, verdict);
@@ -55,7 +58,7 @@ export class WatchedRead<Step extends AnyStep> implements Stepped<Step> {
 
   next(loaded?: readonly LoadedRange[]): Step {
     const { lookout, clerk } = this.#host;
-    // It may have passed the router before the verdict.
+    // The read may have passed the router before the verdict.
     const verdict = clerk.quarantined.find(this.#operation);
     if (verdict !== undefined) return this.#refuse(verdict);
     try {

@@ -1,4 +1,7 @@
-/** What can be made of the survivors of one cluster, and what is lost. All of it happens in their working copies. */
+/**
+ * Determines what can be recovered from a cluster's surviving data directories, and what is lost. Only their
+ * working copies are changed.
+ */
 import { type GroupId, SYSTEM_GROUP } from "../../core/ids.ts";
 import { isUnderWay } from "../../core/migration.ts";
 import { withHandoversCalledOff } from "../catalog/handovers.ts";
@@ -32,7 +35,7 @@ export interface ShardReport extends Pick<Salvaged, "sources" | "keys" | "lastWr
 
 export interface Examination {
   readonly survivors: readonly Survivor[];
-  /** The newest that any survivor has, without migrations, and with the layouts that fit the data. */
+  /** The newest catalog of any survivor, without migrations, and with layouts that match the data. */
   readonly catalog: Catalog;
   readonly salvaged: ReadonlyMap<GroupId, Salvaged>;
   readonly shards: readonly ShardReport[];
@@ -40,7 +43,7 @@ export interface Examination {
   readonly problems: readonly Problem[];
 }
 
-/** Once for these survivors. Empty if none of them has received a catalog. */
+/** Call only once for these survivors. The result is empty if none of them has received a catalog. */
 export async function newestCatalog(survivors: readonly Survivor[]): Promise<Catalog> {
   const best = bestCopy(takeCopies(survivors, SYSTEM_GROUP));
   if (best === undefined) return EMPTY_CATALOG;
@@ -74,7 +77,7 @@ export async function examine(
     found.set(remains, shard);
     if (shard instanceof OrderedShard) ordered.set(remains.group.id, shard);
   }
-  // First, as they may write to keys that then change their shard.
+  // Settle transactions first: they may write to keys that then change their shard.
   const transactions = await settleTransactions(ordered);
   const keyspaces: CatalogKeyspace[] = [];
   const ofRanges: Problem[] = [];

@@ -1,4 +1,4 @@
-/** What a recovery would lose, in sentences. */
+/** Describes, for the operator, what a recovery would lose. */
 import { isUnderWay } from "../../core/migration.ts";
 import { promisesOf } from "../../core/replications.ts";
 import { PEER_VERSION } from "../../core/world.ts";

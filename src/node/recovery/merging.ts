@@ -1,4 +1,4 @@
-/** A shard whose replicas merge: the join of all copies, those of stand-ins included. */
+/** Recovers a shard of a merging keyspace as the join of all copies, including those of stand-ins. */
 import { invariant } from "../../core/assert.ts";
 import { replicaId, type ReplicaId, replicaOf } from "../../core/ids.ts";
 import type { StateAnswer } from "../../core/merging.ts";
@@ -34,7 +34,8 @@ export async function salvageMerging(remains: Remains): Promise<Salvaged> {
     tail: 0,
     highest: bench.records.appliedIndex,
     async renew({ node, floor }) {
-      // Under its old id it might number an event a second time. The node is new, so any life will do.
+      // Under its old id the replica might reuse an event number. The node is new, so any incarnation will
+      // do.
       const replica = replicaOf(node, 0);
       meta.clock = { ...meta.clock, node: replica };
       bench.stamp(floor, meta.encode());

@@ -1,4 +1,6 @@
-/** The logs of ordered protocols: which copy is the best, and how a new one begins. */
+/**
+ * Reads the logs of ordered protocols for recovery: picks the best copy, and builds the start of a new log.
+ */
 import type { LogIndex } from "../../core/machine.ts";
 import type { LogEntry } from "../../core/ordered.ts";
 import type { Replication } from "../../core/replications.ts";
@@ -26,7 +28,7 @@ interface Reading {
 }
 
 interface LogFormat {
-  /** Null: the replica has no state. */
+  /** Returns null if the replica has no state. */
   read(log: readonly Uint8Array[], applied: LogIndex): Reading | null;
   first(rebirth: Rebirth): readonly Uint8Array[];
 }
@@ -87,7 +89,7 @@ export interface OrderedCopy extends Copy {
   readonly commands: readonly { readonly index: LogIndex; readonly command: Uint8Array }[];
 }
 
-/** The one that would win an election: the latest era and term, then the longest log. */
+/** The copy that would win an election: the latest protocol generation and term, then the longest log. */
 export function bestCopy(copies: readonly Copy[]): OrderedCopy | undefined {
   const read = copies.flatMap((copy) => {
     const applied = copy.bench.records.appliedIndex;
@@ -103,7 +105,7 @@ export function bestCopy(copies: readonly Copy[]): OrderedCopy | undefined {
     return { ...copy, start, last, commands, committed, term: entries.at(-1)?.term ?? startTerm };
   });
   const committed = Math.max(...read.map((copy) => copy.committed));
-  // A newcomer may know the latest era, and have nothing yet.
+  // A new replica may know the latest protocol generation but have no entries yet.
   const least = Math.max(committed, Number(read.some(({ last }) => last > 0)));
   return read
     .filter(({ last }) => last >= least)

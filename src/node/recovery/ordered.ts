@@ -1,4 +1,7 @@
-/** A shard with one log: its best copy, with all of that log applied, since any entry may have been acknowledged. */
+/**
+ * Recovers a shard with an ordered log: takes the best copy and applies its whole log, since any entry may
+ * have been acknowledged.
+ */
 import type { Reply } from "../../core/reply.ts";
 import { PEER_VERSION } from "../../core/world.ts";
 import { type RunStep, ShardMachine } from "../../data/shard/apply.ts";
@@ -75,7 +78,7 @@ export class OrderedShard implements Salvaged {
     await this.#renewDirectories(rebirth.floor);
     this.edit((state) => {
       state.version = rebirth.floor;
-      // Whoever watches an absent key may have missed its coming and going.
+      // A client that watches an absent key may have missed its creation and deletion.
       state.noteRemovalOfAll();
     }, rebirth.floor);
     return firstLog(this.remains.keyspace.replication, rebirth);

@@ -1,4 +1,7 @@
-/** A shard that agrees on each key by itself: of each key the value with the highest ballot, as a proposer would choose. */
+/**
+ * Recovers a shard with per-key consensus: for each key, takes the value with the highest ballot, as a
+ * proposer would.
+ */
 import { everyAcceptor, firstAcceptors } from "../../core/per-key.ts";
 import { compare } from "../../protocols/paxos/ballot.ts";
 import { paxosCodec } from "../../protocols/paxos/codec.ts";
@@ -76,7 +79,10 @@ function replay(copy: Copy): Acceptor {
   return { ...copy, store, standing: log.at(-1)!.standing };
 }
 
-/** One that was left out meanwhile would bring back keys that the others have deleted and forgotten (SPEC.md, M4). */
+/**
+ * Filters out acceptors that have since been removed: they would resurrect keys that the others have deleted
+ * and forgotten (SPEC.md, M4).
+ */
 function current(all: readonly Acceptor[]): readonly Acceptor[] {
   const [newest] = all.map(({ standing }) => standing.acceptors).sort((a, b) => b.epoch - a.epoch);
   return all.filter(({ survivor, standing }) => {

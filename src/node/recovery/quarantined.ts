@@ -1,4 +1,6 @@
-/** Quarantined writes in the logs, which would end this process as they ended the nodes. */
+/**
+ * Keeps recovery from applying quarantined writes, which would kill this process as they killed the nodes.
+ */
 import type { GroupId } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/machine.ts";
 import type { Batch } from "../../data/shard/batch.ts";
@@ -12,7 +14,10 @@ import type { Fingerprint } from "../quarantine/judging/fingerprint.ts";
 import type { AnyStep, BatchState, Stepped } from "../replication/hosting/sentry.ts";
 import type { Survivor } from "./survivor.ts";
 
-/** With what only the nodes know: a killer may have cost the system group its majority before that heard of it. */
+/**
+ * Adds the reports that only the nodes have: a poison request may have cost the system group its majority
+ * before it was reported.
+ */
 export function withTestimonyOf(survivors: readonly Survivor[], catalog: Catalog): Catalog {
   const kept = survivors.flatMap(({ quarantine }) => quarantine ?? []);
   if (kept.length === 0) return catalog;
@@ -26,7 +31,7 @@ export function withTestimonyOf(survivors: readonly Survivor[], catalog: Catalog
   return { ...catalog, quarantine };
 }
 
-/** For the logs of one group. */
+/** Filters quarantined writes out of one group's logs. */
 export class Sieve {
   /** Commands and keys of the writes that were left out. */
   readonly skipped: string[] = [];
@@ -56,7 +61,10 @@ export class Sieve {
       .map(({ fingerprint }) => fingerprint);
   }
 
-  /** Copies that no replica is known to have got to. Those before a hold were harmless, and may have been acknowledged. */
+  /**
+   * Copies of a quarantined write that no replica is known to have reached. Those before a hold were
+   * harmless, and may have been acknowledged.
+   */
   #unreached(index: LogIndex, { operations, time }: Batch): Fingerprint[] {
     if (this.#cases.isEmpty || this.#holds.some((hold) => hold.index > index)) return [];
     return operations

@@ -1,6 +1,7 @@
 /**
- * A keyspace placed by range, whose catalog and shards may be of different moments of a move (src/data/shard/ranges/SPEC.md). The new layout
- * follows the data: each key goes to the shard that has the latest copy of it, the others drop theirs, and the move is over.
+ * Recovers a range-placed keyspace, whose catalog and shards may be from different stages of a move
+ * (src/data/shard/ranges/SPEC.md). The new layout follows the data: each key goes to the shard with its
+ * latest copy, the others drop theirs, and the move ends.
  */
 import { binaryBytes } from "../../core/bytes.ts";
 import { textOfKey } from "../../data/engine/failures.ts";
@@ -79,7 +80,10 @@ export async function settleRanges(
   };
 }
 
-/** Who serves the key, else who has yet to delete it, else who has begun to receive it; of equals the latest. */
+/**
+ * Picks the shard that serves the key, else one that has yet to delete it, else one that has begun to receive
+ * it. Ties go to the latest.
+ */
 function holderOf(claims: readonly Ownership[], key: string): number | undefined {
   const rank = (claim: Ownership): number => (claim.owns(key) ? 2 : Number(claim.phase === "released"));
   const [best] = claims

@@ -23,8 +23,8 @@ import { blankBench, closeOffline, openOffline, type Place } from "./survivor.ts
 import { promised, type Workbench } from "./workbench.ts";
 
 /**
- * More than the lost nodes can have handed out unseen. Versions leap no further because directories multiply them for their tokens, and
- * node ids because they are part of replica ids.
+ * How far each counter jumps: more than the lost nodes can have issued unseen. Versions jump no further
+ * because directories multiply them for their tokens, and node ids because they are part of replica ids.
  */
 const LEAPS = { version: RECOVERY_LEAP, catalog: 1e6, group: 100_000, node: 100 } as const;
 const CHUNK_BYTES = 4 * 1024 * 1024;
@@ -82,7 +82,9 @@ export async function rebuild(
   return { cluster, name, floor };
 }
 
-/** One for all shards: nothing tells how far a lost one had counted, and keys may move between them. */
+/**
+ * One floor for all shards: how far a lost shard had counted is unknown, and keys may move between shards.
+ */
 function floorOf({ survivors, salvaged }: Examination): number {
   const known = [
     ...[...salvaged.values()].map(({ highest }) => highest),
@@ -92,7 +94,7 @@ function floorOf({ survivors, salvaged }: Examination): number {
   return Math.max(...known) + LEAPS.version;
 }
 
-/** It announces its real addresses when it starts. */
+/** The node announces its real addresses when it starts. */
 function firstNode({ nodes, nextNode }: Catalog, name: string, instance: string): CatalogNode {
   const { peer, resp, http } = nodes.find((node) => node.name === name) ?? nodes[0]!;
   return {

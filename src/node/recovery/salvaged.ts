@@ -1,4 +1,4 @@
-/** What becomes of one shard, whatever its protocol. */
+/** The result of recovering one shard, independent of its protocol. */
 import type { NodeId } from "../../core/ids.ts";
 import type { CatalogGroup, CatalogKeyspace } from "../catalog/state.ts";
 import type { Sieve } from "./quarantined.ts";
@@ -25,11 +25,11 @@ export interface Salvaged {
   /** The nodes whose data it has. Empty: the shard is lost. */
   readonly sources: readonly string[];
   readonly keys: number;
-  /** By the wall clock; null: there is none, or the protocol does not tell. */
+  /** Wall-clock time of the last write; null if there is none, or the protocol does not record it. */
   readonly lastWrite: number | null;
   /** Log entries that were applied without proof that they had been committed. */
   readonly tail: number;
-  /** Of its versions and log indexes. */
+  /** The highest of the shard's versions and log indexes. */
   readonly highest: number;
   /** Makes `bench` the state of the new replica, and returns the records of its log. */
   renew(rebirth: Rebirth): Promise<readonly Uint8Array[]>;

@@ -1,4 +1,7 @@
-/** A data directory that is left of a cluster. Opening and examining it changes it, so `disk` is always a working copy. */
+/**
+ * A survivor is a data directory left over from a cluster. Opening and examining it modifies it, so `disk` is
+ * always a working copy.
+ */
 import { type GroupId, groupId } from "../../core/ids.ts";
 import { DiskError, type World } from "../../core/world.ts";
 import type { EstablishedIdentity } from "../cluster/formation.ts";
@@ -24,13 +27,16 @@ export interface Survivor {
 /** What one survivor has of a group. */
 export interface Copy {
   readonly survivor: Survivor;
-  /** Grows with each migration to another protocol. */
+  /** The protocol generation, which grows with each migration to another protocol. */
   readonly era: number;
   readonly log: readonly Uint8Array[];
   readonly bench: Workbench;
 }
 
-/** Null: it has never belonged to a cluster. Rejects with `DiskError`, after the very checks of a node that starts. */
+/**
+ * Returns null if the directory never belonged to a cluster. Runs the same checks as a starting node, and
+ * rejects with `DiskError`.
+ */
 export async function openSurvivor(place: Place, box: Pick<BlackBox, "kept">): Promise<Survivor | null> {
   const { disk } = place;
   const stored = await promised<StoredIdentity | null>((done) => readIdentity(disk, done));
@@ -59,7 +65,7 @@ export async function closeOffline({ state, log }: OpenStorage): Promise<void> {
   await promised((done) => log.close(done));
 }
 
-/** Once for each group. */
+/** Call only once per group. */
 export const takeCopies = (survivors: readonly Survivor[], group: GroupId): Copy[] =>
   survivors.flatMap((survivor) => {
     const era = survivor.storage.recovered.eraOf(group) ?? 0;

@@ -1,6 +1,7 @@
 /**
- * Transactions over shards whose copies are of different moments (src/data/shard/transactions/SPEC.md). Presumed abort is not enough then: a
- * decider may have forgotten a commit that an older copy of a participant still waits for. So the logs are heard too, as far as they go back.
+ * Resolves transactions whose shards were recovered from different points in time
+ * (src/data/shard/transactions/SPEC.md). Presumed abort is not enough: a decider may have forgotten a commit
+ * that an older copy of a participant still waits for. So the logs are consulted too, as far back as they go.
  */
 import type { GroupId } from "../../core/ids.ts";
 import { textOfKey } from "../../data/engine/failures.ts";
@@ -9,22 +10,28 @@ import type { OrderedShard } from "./ordered.ts";
 
 export interface TransactionReport {
   readonly id: AttemptId;
-  /** `completed`: it had committed. `aborted`: nothing shows that it had. `torn`: it had, and `missing` lack their parts. */
+  /**
+   * `completed`: it had committed. `aborted`: there is no evidence of a commit. `torn`: it had committed, but
+   * `missing` lack their parts.
+   */
   readonly outcome: "completed" | "aborted" | "torn";
   readonly missing: readonly string[];
-  /** Those that it writes, as far as they are known. */
+  /** The keys that the transaction writes, as far as they are known. */
   readonly keys: readonly string[];
 }
 
 interface Evidence {
   isCommitted: boolean;
-  /** When it began: by its stamp, unless a shard's clock says earlier. Its first steps may be in no log any more. */
+  /**
+   * Start time: the transaction's stamp, or a shard's clock if that is earlier. Its first steps may no longer
+   * be in any log.
+   */
   time: number;
   readonly keys: Set<string>;
   readonly involved: Set<GroupId>;
   /** Shards that are known to have their part. */
   readonly present: Set<GroupId>;
-  /** Those where it is still prepared. */
+  /** Shards where the transaction is still prepared. */
   readonly open: OrderedShard[];
 }
 

@@ -1,11 +1,14 @@
-/** An era is the life of a group under one protocol (src/node/migration/SPEC.md). The first one, 0, is not written anywhere. */
+/**
+ * Log records for protocol generations. A generation is the period that a group spends under one replication
+ * protocol (src/node/migration/SPEC.md). The first one, 0, is never written.
+ */
 import { ByteReader, ByteWriter } from "../../core/bytes.ts";
 import type { LogIndex } from "../../core/machine.ts";
 import type { RelayRecord } from "../../protocols/relay/messages.ts";
 
 const ERA_RECORD = 0xf0;
 
-/** Comes first in each checkpoint. */
+/** Encodes the record that comes first in each checkpoint. */
 export function encodeEra(era: number): Uint8Array {
   const writer = new ByteWriter(16);
   writer.u8(ERA_RECORD);
@@ -13,11 +16,14 @@ export function encodeEra(era: number): Uint8Array {
   return writer.finish();
 }
 
-/** Null: the record is a protocol's. */
+/** Returns null if the record belongs to a protocol. */
 export const decodeEra = (record: Uint8Array): number | null =>
   record[0] === ERA_RECORD ? new ByteReader(record.subarray(1)).varint() : null;
 
-/** The log of a new replica under views. What earlier eras left counts as one reign, before all views. */
+/**
+ * The initial log of a new view-based replica. The state left by earlier generations counts as one term,
+ * before all views.
+ */
 export const relayLogFrom = (base: LogIndex | undefined): readonly RelayRecord[] =>
   base === undefined
     ? []

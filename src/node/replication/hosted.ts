@@ -1,36 +1,39 @@
-/** What the node asks of every replica, whichever protocol its keyspace has chosen: so it need not know which kind each one is. */
+/** The interface between the node and a replica, independent of the keyspace's replication protocol. */
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/machine.ts";
 import type { ReplicaDescription } from "../../core/replica-description.ts";
 import type { Request } from "./request.ts";
 
 /**
- * Where a request should be decided, as far as the replica at hand knows: by itself, by the group's leader, by any other holder, or nowhere
- * just now.
+ * Where a request should be served, as far as this replica knows: here, at the group's leader, at any other
+ * replica, or nowhere for now.
  */
 export type Place = "here" | "leader" | "holder" | "nowhere";
 
 export interface Hosted {
   readonly group: GroupId;
   readonly failure: Error | null;
-  /** Who decides for the group; null: not known, or nobody does alone. */
+  /** The group's leader; null if it is unknown, or the protocol has none. */
   readonly leader: NodeId | null;
   readonly isLeader: boolean;
-  /** Who says who the members are: their log, the views or the acceptors in the catalog, or each of them for itself, once it has everything. */
+  /**
+   * The source of membership: the group's log, the views or acceptors in the catalog, or each replica for
+   * itself once it has caught up.
+   */
   readonly membersBy: "log" | "views" | "acceptors" | "themselves";
-  /** Nothing is done for the group until somebody asks for it. */
+  /** Whether the group is quiesced: it does no work until a request arrives. */
   readonly isAsleep: boolean;
-  /** The log before it is of no use to the others any more. */
+  /** Other replicas no longer need the log before this index. */
   readonly neededFrom: LogIndex;
-  /** `canLog`: this node's disk takes what has to be written. */
+  /** `canLog`: whether this node's disk accepts writes. */
   placeOf(request: Request, canLog: boolean): Place;
-  /** Does what is asked, for which this is the place. */
+  /** Serves a request that was placed here. */
   take(request: Request): void;
-  /** Somebody asks for the group here, and is sent to another node. */
+  /** Signals that a request for the group is being forwarded from here to another node. */
   wake(): void;
   onReachable(peer: NodeId): void;
   onUnreachable(peer: NodeId): void;
-  /** This node may answer clients again, or for longer. */
+  /** Called when this node's lease is granted or extended. */
   onLease(): void;
   describe(): ReplicaDescription;
 }

@@ -1,5 +1,6 @@
 /**
- * The replication protocols as a node runs them: a row each. What they promise to users stands in core/replications.ts.
+ * The table of replication protocols that a node can run. Their guarantees to users are in
+ * core/replications.ts.
  */
 import { InvariantError } from "../../core/assert.ts";
 import { CodecError } from "../../core/bytes.ts";
@@ -28,16 +29,19 @@ import {
 } from "./record-formats.ts";
 import type { OpeningHost, Replica } from "./replica.ts";
 
-/** What a replica begins with. */
+/** The parameters for opening a replica. */
 export interface Opening {
   readonly group: GroupId;
   readonly state: StateStore;
   readonly records: ShardRecords;
-  /** What the log has of it; undefined: it is new. */
+  /** The replica's records from the log; undefined for a new replica. */
   readonly recovered: readonly Uint8Array[] | undefined;
-  /** With whom the group begins, this node among them; empty: it has to learn from others what there is. */
+  /** The group's initial members, including this node. Empty if the replica has to catch up from others. */
   readonly founders: readonly NodeId[];
-  /** Only when it founds an era: the state is durable up to there, and the log begins behind it. */
+  /**
+   * Set only when founding a protocol generation: the state is durable up to this index, and the log starts
+   * after it.
+   */
   readonly base?: LogIndex;
   /** By the catalog. Null: the catalog is not known yet, or the group is its own. */
   readonly shard: { readonly keyspace: ReplicationChoice; readonly members: GroupMembers } | null;
@@ -45,7 +49,7 @@ export interface Opening {
 
 export interface Protocol {
   readonly format: RecordFormat;
-  /** Not started yet. */
+  /** Returns a replica that is not started yet. */
   open(host: OpeningHost, opening: Opening): Replica;
 }
 

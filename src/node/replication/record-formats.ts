@@ -1,6 +1,7 @@
 /**
- * How replication protocols write what they have to remember into a node's log. The first byte of a record says whose it is: a node that
- * starts has to read its log before it can know the catalog, which says how each keyspace is replicated.
+ * The formats in which replication protocols write to the node's log. A record's first byte identifies its
+ * protocol, because a starting node has to read its log before it has the catalog, which says how each
+ * keyspace is replicated.
  */
 import { InvariantError } from "../../core/assert.ts";
 import { CodecError } from "../../core/bytes.ts";
@@ -21,7 +22,7 @@ import type { RelayRecovered } from "../../protocols/relay/recovery.ts";
 import { raftCodec } from "../../protocols/raft/codec.ts";
 import { recover as recoverRaft } from "../../protocols/raft/recovery.ts";
 
-/** What is missing: of the state store its newest writes, or of the log its oldest segments. */
+/** Data found missing: the state store's newest writes, or the log's oldest segments. */
 export interface Gap {
   readonly lost: "writes" | "segments";
   readonly why: string;
@@ -31,9 +32,14 @@ export interface RecordFormat {
   /** Records begin with a byte from `first` to `last`. */
   readonly first: number;
   readonly last: number;
-  /** Its groups know their members from their own records, and go on before the catalog is known. */
+  /**
+   * Whether its groups know their members from their own records, and can run before the catalog is known.
+   */
   readonly standsAlone: boolean;
-  /** Whether these records of one group fit to a state store that has its entries up to `reached`. Null: they do. Throws `CodecError`. */
+  /**
+   * Checks one group's records against a state store that has applied up to `reached`. Returns null if they
+   * fit. Throws `CodecError`.
+   */
   gap(records: readonly Uint8Array[], reached: LogIndex): Gap | null;
 }
 
@@ -54,7 +60,7 @@ export const RAFT_RECORDS: RecordFormat = {
   },
 };
 
-/** Of a protocol under views. */
+/** The record format of a view-based protocol. */
 const viewedRecords = (
   first: number,
   recover: (records: readonly Uint8Array[], reached: LogIndex) => RelayRecovered,

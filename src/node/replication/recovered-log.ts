@@ -1,4 +1,7 @@
-/** What the log had of each group when the node started: as bytes, since which protocol they are of is known to the catalog. */
+/**
+ * Each group's log records as found at startup. They are kept as bytes, since the catalog determines their
+ * protocol.
+ */
 import type { GroupId } from "../../core/ids.ts";
 import type { LogRecord } from "../../io/storage/log/write-ahead-log.ts";
 import { formatOf } from "./record-formats.ts";
@@ -38,7 +41,7 @@ export class RecoveredLog {
     return this.#groups;
   }
 
-  /** Of the records that were not taken yet; undefined where there are none. */
+  /** The protocol generation of a group's records; undefined if it has none, or they were taken. */
   eraOf(group: GroupId): number | undefined {
     return this.has(group) ? (this.#eras.get(group) ?? 0) : undefined;
   }
@@ -52,12 +55,12 @@ export class RecoveredLog {
     return [...this.#groups.keys()].sort((a, b) => a - b);
   }
 
-  /** Those of them that need no catalog to go on. */
+  /** The untaken groups that can run without the catalog. */
   groupsAlone(): GroupId[] {
     return this.groups().filter((group) => formatOf(this.#groups.get(group)!).standsAlone);
   }
 
-  /** Groups of which nothing is left but the word that they were deleted here. */
+  /** Groups of which only a deletion marker is left. */
   deleted(): Iterable<GroupId> {
     return this.#deleted;
   }

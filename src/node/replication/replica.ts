@@ -1,4 +1,4 @@
-/** A replica on this node, of whichever kind its keyspace's protocol is, and what it needs from the node. */
+/** The kinds of replica on a node, and the interface that they need from the node. */
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Committed, Effect, LogIndex, Millis } from "../../core/machine.ts";
 import type { OrderedVocabulary } from "../../core/ordered.ts";
@@ -29,28 +29,28 @@ export interface ReplicaHost {
   readonly pulses: ReadonlyMap<string, Pulse>;
   readonly crowd: Crowd;
   readonly elections: Elections;
-  /** How late this node and those around it run: answers take so much longer. */
+  /** The event-loop lag of this node and its peers, by which answers are delayed. */
   lateness(): Millis;
   isUp(node: NodeId): boolean;
   /** This node is in touch with the leader of the system group, and so hears of new views. */
   followsCatalog(): boolean;
-  /** Of the protocol between nodes that it speaks. */
+  /** The version of the peer protocol that `node` speaks. */
   versionOf(node: NodeId): number;
-  /** What the others get before each message of the group. */
+  /** The prefix of each message that the group sends. */
   frameStart(group: GroupId, era?: number): Uint8Array;
   send(to: NodeId, frame: Bytes): void;
   /** The replica has work for the end of this turn: `flushTurn` will be called. */
   schedule(replica: Replica): void;
   onLeaderChange(replica: OrderedReplica): void;
-  /** Of the replica that this host is given to (era.ts). Default 0. */
+  /** The protocol generation of the replica that is given this host. Default 0. */
   readonly era?: number;
-  /** The replica has reached a seal. False: it has to stay before it. */
+  /** Called when the replica reaches a seal. If false, it has to stop before the seal. */
   mayPassSeal(replica: OrderedReplica, step: number): boolean;
   /** Where protocols have views: until then this node may answer clients of the group. */
   leaseUntil(group: GroupId): Millis;
   /** Members of its present view, or a learner, have what they lacked: the system group has to know. */
   onViewReport(replica: OrderedReplica, report: ViewReport): void;
-  /** Where views say who leads: another member should, in the next one. `done` hears whether it does. */
+  /** Asks for a view in which `to` leads. `done` receives the outcome. */
   handOver(replica: OrderedReplica, to: NodeId, done: (outcome: AdminOutcome) => void): void;
   /** A replica may be asked now; a merging one has nothing more to do here. */
   onReady(replica: Replica): void;
@@ -61,8 +61,8 @@ export interface ReplicaHost {
   onMoved(group: GroupId, epoch: number): void;
   onFailed(replica: Replica, error: Error): void;
   /**
-   * The replica gives up writes that may have been acknowledged, and that the group does not have: these, and perhaps earlier ones. `applied`: its state shows
-   * them, and it has to begin anew.
+   * The replica discards writes that may have been acknowledged but that the group lacks: these, and perhaps
+   * earlier ones. `applied`: its state includes them, so it has to be rebuilt.
    */
   onDiverged(
     replica: OrderedReplica,
@@ -83,7 +83,7 @@ export interface ReplicaHost {
   sentry(group: GroupId): Sentry;
 }
 
-/** What it takes besides to open one. */
+/** The additional services needed to open a replica. */
 export interface OpeningHost extends ReplicaHost {
   readonly timings: RaftTimings;
   readonly merging: MergingTuning;
@@ -100,8 +100,11 @@ export interface RaftTimings {
   readonly heartbeatInterval: number;
   /** Serve reads under a leader lease (true) or confirm leadership for every batch of reads (false). */
   readonly lease: boolean;
-  /** A group that nobody asks for so long falls asleep. Not to be chosen by users; default: two seconds. */
+  /** A group that is idle this long is quiesced. Not a user option; default: two seconds. */
   readonly sleepAfter?: number;
-  /** Beyond so many that a node leads and that would be awake, they fall asleep in every pause. Not to be chosen by users; default: 32. */
+  /**
+   * The active-group limit: if a node leads more active groups, they quiesce in every pause. Not a user
+   * option; default: 32.
+   */
   readonly mostAwake?: number;
 }

@@ -1,4 +1,4 @@
-/** A request under way: from a door or from another node, until its one answer. */
+/** A request in flight, from its arrival at a listener or from another node until its single answer. */
 import type { Consistency } from "../../core/replications.ts";
 import { ERRORS, type ErrorCode } from "../../core/errors.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
@@ -11,7 +11,7 @@ import { OUT_OF_ORDER } from "../../data/engine/node-sessions.ts";
 export interface RequestFailure {
   readonly error: ErrorCode;
   readonly detail: string;
-  /** Who leads, where that is why the request failed. */
+  /** The leader, if the request failed for not reaching it. */
   readonly leader: NodeId | null;
 }
 
@@ -21,16 +21,19 @@ export interface RequestSpec {
   readonly write: boolean;
   /** For reads. Default linearizable. */
   readonly consistency?: Consistency;
-  /** A read that is not linearizable sees all of that. */
+  /** The minimum that a non-linearizable read has to see. */
   readonly atLeast?: Seen;
-  /** A stale read sees everything that was acknowledged so many milliseconds before it was taken; null: whatever there is. */
+  /**
+   * A stale read sees all writes acknowledged at least this many milliseconds before it was accepted; null:
+   * no bound.
+   */
   readonly maxStaleness?: Millis | null;
-  /** On how many replicas of a merging keyspace a write has to be, of how many a read; null: what the keyspace says. */
+  /** The read or write quorum in a merging keyspace; null: the keyspace's default. */
   readonly quorum?: number | null;
   /** What a write waits for, where that can be chosen; null: what the keyspace says. */
   readonly ack?: Ack | null;
   readonly deadline: Millis;
-  /** The node that passed it on; null: it came in here. */
+  /** The node that forwarded the request; null if it arrived here. */
   readonly origin?: NodeId | null;
 }
 
@@ -52,8 +55,8 @@ let lastSequence = 0;
 export type RequestListener = (reply: Reply, failure: RequestFailure | null, seen: Seen | null) => void;
 
 /**
- * Takes a failed request for another attempt (true), or leaves it to fail. A request without one came from another node, which
- * decides about other attempts; it is not passed on from here.
+ * Returns true to retry a failed request, false to let it fail. A request without a policy came from another
+ * node, which decides about retries; it is not forwarded from here.
  */
 export type RetryPolicy = (request: Request, error: ErrorCode, leader: NodeId | null) => boolean;
 
@@ -61,13 +64,16 @@ const NOTHING: Operation = { kind: "transaction", watched: [], calls: [] };
 const NOBODY: RequestListener = () => undefined;
 
 /**
- * Settled exactly once. A request whose deadline passes is given up by the sweep; whatever comes for it afterwards is
- * dropped by the `settled` flag, so nothing has to be searched for and taken out of queues.
+ * A request is settled exactly once. The sweep fails a request whose deadline has passed, and the `settled`
+ * flag drops any later result, so requests never have to be removed from queues.
  */
 export class Request {
   /** Changes only when a migration replaces the group. */
   group: GroupId;
-  /** Empty once it is settled: requests are remembered until their deadline, what they carried need not be. */
+  /**
+   * Emptied once the request is settled, to free the payload: the request itself is retained until its
+   * deadline.
+   */
   operation: Operation;
   readonly write: boolean;
   readonly consistency: Consistency;
@@ -77,10 +83,10 @@ export class Request {
   readonly ack: Ack | null;
   readonly deadline: Millis;
   readonly origin: NodeId | null;
-  /** It may have been ordered somewhere: from now on a passed deadline is indefinite. */
+  /** The request may have been ordered somewhere, so a timeout is now indefinite. */
   exposed = false;
   settled = false;
-  /** A read that this node's replica cannot serve, as it lags or is outside of its view: the leader has to. */
+  /** A read that the leader has to serve, because the local replica lags or is outside its view. */
   leaderOnly = false;
   /** A sequential read of a connection, which its later reads must not overtake. */
   keepsOrder = false;
@@ -91,9 +97,12 @@ export class Request {
   elsewhere = false;
   /** It was sent to a replica in this node's zone, which gets one attempt. */
   triedNearby = false;
-  /** An earlier attempt may have been done. Only writes with an envelope or a number are sent again then. */
+  /** An earlier attempt may have taken effect. Only writes with an envelope or a number are retried then. */
   doubtful = false;
-  /** It goes in this node's session with its shard (`numbered-writes.ts`), under `number`; 0: it has none yet. */
+  /**
+   * The write is sent in this node's session with its shard (`numbered-writes.ts`), as `number` (0 until
+   * assigned).
+   */
   isNumbered = false;
   number = 0;
   /** It waits in the router for its next attempt. */
@@ -134,7 +143,10 @@ export class Request {
     else this.#settle(reply, null, seen);
   }
 
-  /** Whether the refusal says nothing about earlier attempts. A node's session remembers those by the shard's state. */
+  /**
+   * Whether the refusal says nothing about earlier attempts. A node's session remembers those through the
+   * shard's state.
+   */
   #leavesDoubt({ code }: Failure): boolean {
     if (code === "quarantined") return true;
     return !this.isNumbered && (code === "session-expired" || code === "contended" || code === "wrong-shard");

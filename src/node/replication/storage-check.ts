@@ -1,6 +1,7 @@
 /**
- * The log and the state store were each found intact. Do they fit together? A store that lost its last writes looks like one that a crash
- * stopped before them; the log has them still, unless it was compacted because they were durable.
+ * Checks that the log and the state store, each intact by itself, are consistent with each other. A store
+ * that lost its last writes looks like one that crashed before them; the log still has them, unless it was
+ * compacted because they were durable.
  */
 import { CodecError } from "../../core/bytes.ts";
 import { type GroupId, SYSTEM_GROUP } from "../../core/ids.ts";
@@ -9,7 +10,9 @@ import { DiskError } from "../../core/world.ts";
 import { formatOf } from "./record-formats.ts";
 import type { RecoveredLog } from "./recovered-log.ts";
 
-/** Of a directory from which the node has served: log and state may each be intact, and as new. */
+/**
+ * Checks a directory from which the node has served: log and state may each be intact, but empty as if new.
+ */
 export function checkLeft(recovered: RecoveredLog, applied: (group: GroupId) => LogIndex): DiskError | null {
   return applied(SYSTEM_GROUP) > 0 || recovered.has(SYSTEM_GROUP)
     ? null
@@ -17,15 +20,16 @@ export function checkLeft(recovered: RecoveredLog, applied: (group: GroupId) => 
 }
 
 /**
- * `applied`: up to where the store has a group's entries. `held`: groups that have a replica here, by the catalog that the store has.
- * Null: nothing is missing.
+ * `applied`: the store's applied index of a group. `held`: groups with a replica here, according to the
+ * stored catalog. Returns null if nothing is missing.
  */
 export function checkTogether(
   recovered: RecoveredLog,
   applied: (group: GroupId) => LogIndex,
   held: readonly GroupId[],
 ): DiskError | null {
-  // Entries are only applied when the log has them, and the log keeps something of each group until it is deleted here.
+  // Entries are applied only once they are logged, and the log keeps some record of each group until it is
+  // deleted here.
   const deleted = new Set(recovered.deleted());
   const lost = [SYSTEM_GROUP, ...held].find(
     (group) => applied(group) > 0 && !recovered.has(group) && !deleted.has(group),

@@ -1,6 +1,6 @@
 /**
- * When requests are due in an open loop. The schedule knows nothing of answers: a cluster that stalls does not stop its users from
- * coming, and what they wait counts.
+ * Arrival schedules for open-loop load. A schedule ignores answers: users keep arriving while a cluster
+ * stalls, and their wait counts as latency.
  */
 import type { Millis } from "../../../core/machine.ts";
 import type { Chance } from "./chance.ts";
@@ -9,12 +9,12 @@ import type { ArrivalKind } from "./settings.ts";
 export interface Arrivals {
   /** When the next request is due. */
   readonly due: Millis;
-  /** It was sent: the one after it is next. */
+  /** Moves on to the next request. */
   advance(): void;
 }
 
 export interface ArrivalOptions {
-  /** A second. */
+  /** Requests per second. */
   readonly rate: number;
   readonly start: Millis;
   readonly chance: Chance;
@@ -24,7 +24,7 @@ export function arrivalsOf(kind: ArrivalKind, options: ArrivalOptions): Arrivals
   return kind === "poisson" ? new PoissonArrivals(options) : new ConstantArrivals(options);
 }
 
-/** At equal distances. */
+/** Evenly spaced arrivals. */
 class ConstantArrivals implements Arrivals {
   readonly #start: Millis;
   readonly #rate: number;
@@ -35,7 +35,7 @@ class ConstantArrivals implements Arrivals {
     this.#rate = rate;
   }
 
-  /** Not a sum of distances, whose rounding errors would add up. */
+  /** Computed directly, because summing intervals would accumulate rounding errors. */
   get due(): Millis {
     return this.#start + (this.#count * 1_000) / this.#rate;
   }
@@ -45,7 +45,7 @@ class ConstantArrivals implements Arrivals {
   }
 }
 
-/** As independent users come: a Poisson process, whose distances are exponentially distributed. */
+/** Arrivals of independent users: a Poisson process, with exponentially distributed intervals. */
 class PoissonArrivals implements Arrivals {
   readonly #mean: Millis;
   readonly #chance: Chance;

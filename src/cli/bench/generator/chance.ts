@@ -1,10 +1,10 @@
-/** Chance from a seed: the same run asks for the same keys in the same order. */
+/** Seeded randomness, so that a repeated run requests the same keys in the same order. */
 import type { Random } from "../../../core/world.ts";
 import { Sfc32 } from "../../../io/world/sfc32.ts";
 
 export type Chance = Pick<Random, "next">;
 
-/** A stream of its own for each purpose, so that a draw more for one does not change another. */
+/** Each purpose has its own random stream, so that an extra draw in one does not affect the others. */
 export const PURPOSES = ["arrivals", "keys", "mix", "values", "members"] as const;
 
 export function chanceFor(seed: number, purpose: (typeof PURPOSES)[number]): Chance {

@@ -1,10 +1,10 @@
-/** Two runs side by side: ratios, and whether they may be compared at all. */
+/** Compares two runs: their ratios, and whether their settings are comparable. */
 import type { BenchSettings } from "./settings.ts";
 import { type BenchSummary, PERCENTILES } from "./summary.ts";
 
 export interface Ratio {
   readonly name: string;
-  /** Of this run to the one before. */
+  /** This run's value divided by the baseline's. */
   readonly ratio: number;
   /** More is better. */
   readonly isRate: boolean;
@@ -16,10 +16,12 @@ export interface Comparison {
   readonly differences: readonly string[];
 }
 
-/** The part of a summary that a comparison needs: what an older version wrote may have less than this one's. */
+/**
+ * The part of a summary that a comparison needs. A summary written by an older version may lack other fields.
+ */
 export type Baseline = Pick<BenchSummary, "throughput" | "latency" | "settings">;
 
-/** Reads what `--json` printed. Null: it is something else. */
+/** Parses the output of `--json`. Returns null for anything else. */
 export function parseBaseline(text: string): Baseline | null {
   let value: unknown;
   try {
@@ -49,7 +51,7 @@ export function compare(now: Baseline, before: Baseline): Comparison {
 const latencyAt = ({ latency }: Baseline, percent: number): number | null =>
   latency?.percentiles.find((one) => one.percent === percent)?.latency ?? null;
 
-/** Those that make no other load. */
+/** Settings that do not affect the load. */
 const HARMLESS: ReadonlySet<string> = new Set<keyof BenchSettings>(["keep", "prefix", "seed", "warmup"]);
 
 function differencesOf(now: BenchSettings, before: BenchSettings): readonly string[] {

@@ -1,11 +1,13 @@
 /**
- * Sends requests and watches what becomes of them. A pure state machine around the clock and the lanes that it is given.
+ * The load generator: sends requests and reports their outcomes. A pure state machine over the given clock
+ * and lanes.
  *
- * **Closed loop**: each slot sends the next request when the last one is answered. While the cluster stalls, nothing is sent, so
- * the stall is seen by as many requests as there are slots, and hardly shows in percentiles.
+ * **Closed loop**: each slot sends its next request when the last one is answered. Nothing is sent while the
+ * cluster stalls, so only one request per slot sees the stall, and it hardly shows in percentiles.
  *
- * **Open loop**: requests are due when `Arrivals` says so. One that finds no free slot waits, and latency counts from when it was
- * due: what Gil Tene calls avoiding coordinated omission ("How not to measure latency"; wrk2 does the same).
+ * **Open loop**: requests are due when `Arrivals` says so. A request without a free slot waits, and its
+ * latency counts from when it was due. This avoids coordinated omission (Gil Tene, "How not to measure
+ * latency"; wrk2 does the same).
  */
 import type { Millis } from "../../../core/machine.ts";
 import type { TimerHandle } from "../../../core/world.ts";
@@ -15,12 +17,12 @@ import type { OperationKind, Plan, PlannedOperation } from "./plan.ts";
 export interface OperationFailure {
   /** As in `core/errors.ts`, or a Redis server's own prefix. */
   readonly code: string;
-  /** It surely had no effect. */
+  /** Whether the operation certainly had no effect. */
   readonly definite: boolean;
   readonly detail: string;
 }
 
-/** A way to the cluster. Calls back once, never before `send` has returned; null: done. */
+/** A connection to the cluster. Calls back once, never before `send` has returned; null means success. */
 export interface Lane {
   send(operation: PlannedOperation, done: (failure: OperationFailure | null) => void): void;
 }
@@ -44,7 +46,10 @@ export interface Observer {
     answered: Millis,
     failure: OperationFailure | null,
   ): void;
-  /** A request left so much after it was due although a slot was free: the generator's own fault. Only in an open loop. */
+  /**
+   * A request was sent this late although a slot was free, which is the generator's own fault. Open loop
+   * only.
+   */
   late(delay: Millis): void;
 }
 
@@ -70,10 +75,10 @@ export interface LoadEnd {
   readonly measuredFrom: Millis;
   readonly stopped: Millis;
   readonly finished: Millis;
-  /** Requests that were due by then and had not been sent, and for how long the first of them had been due. */
+  /** Requests that were due but unsent at the end, and how long the first of them was overdue. */
   readonly backlog: number;
   readonly backlogAge: Millis;
-  /** Sent, and not answered within the patience. */
+  /** Requests sent but not answered within the grace period. */
   readonly unanswered: number;
   readonly interrupted: boolean;
 }
@@ -83,7 +88,7 @@ interface Slot {
   freeSince: Millis;
 }
 
-/** Counting further would take longer than anybody wants to wait for the number. */
+/** The backlog is not counted beyond this, which would take too long. */
 const MOST_BACKLOG = 10_000_000;
 
 export class LoadGenerator {
@@ -123,7 +128,7 @@ export class LoadGenerator {
     if (arrivals !== null) this.#sendDue(arrivals);
   }
 
-  /** Sends no more; the answers that are still to come count. A second call waits for nothing. */
+  /** Stops sending; outstanding answers still count. A second call stops waiting for them. */
   interrupt(): void {
     if (this.#stopped === null) this.#stop(true);
     else this.#over();
@@ -140,7 +145,7 @@ export class LoadGenerator {
     else this.#send(slot, now, now);
   }
 
-  /** What is due, as far as there are free slots. */
+  /** Sends the requests that are due, as far as slots are free. */
   #sendDue(arrivals: Arrivals): void {
     if (this.#stopped !== null) return;
     const now = this.#clock.now();
@@ -189,7 +194,7 @@ export class LoadGenerator {
     const stopped = Math.min(this.#clock.now(), this.#end);
     this.#stopped = { measuredFrom: this.#measuredFrom, stopped, interrupted, ...this.#backlog(stopped) };
     this.#timer(this.#load.patience, () => this.#over());
-    // Not before whoever stops it has returned.
+    // Finish asynchronously, after the caller has returned.
     if (this.#inFlight === 0) this.#timer(0, () => this.#over());
   }
 

@@ -1,11 +1,11 @@
-/** Which key the next request is for: a number from 0. */
+/** Key distributions: each picks the next request's key as a number from 0. */
 import { below, type Chance } from "./chance.ts";
 import type { Distribution } from "./settings.ts";
 import { Zipf } from "./zipf.ts";
 
 export type KeyChooser = () => number;
 
-/** That of YCSB (Cooper et al., "Benchmarking cloud serving systems with YCSB", 2010). */
+/** YCSB's exponent (Cooper et al., "Benchmarking cloud serving systems with YCSB", 2010). */
 const ZIPFIAN_EXPONENT = 0.99;
 
 /** The products of `scrambled` have to be whole numbers that JavaScript holds exactly. */
@@ -19,8 +19,8 @@ export function keyChooser(distribution: Distribution, keys: number, chance: Cha
 }
 
 /**
- * Puts the popular keys anywhere among the others, as YCSB does. YCSB hashes ranks, so that several can fall on one key; here each rank has a key
- * of its own, and popularity follows the law exactly.
+ * Spreads the popular keys over the key space, as YCSB does. YCSB hashes ranks, so several can collide on one
+ * key; here each rank has its own key, and popularity follows the law exactly.
  */
 export function scrambled(keys: number): (rank: number) => number {
   let step = Math.max(1, Math.floor(keys * 0.618_033_988_749_894_9));

@@ -1,4 +1,7 @@
-/** Latencies in an HDR histogram: three significant figures from a nanosecond to an hour, in constant memory. */
+/**
+ * Records latencies in an HDR histogram: three significant figures from a nanosecond to an hour, in constant
+ * memory.
+ */
 import { createHistogram, type RecordableHistogram } from "node:perf_hooks";
 import type { Millis } from "../../../core/machine.ts";
 
@@ -36,7 +39,7 @@ export class Latencies {
     return Math.round(this.#histogram.mean) / NS_PER_MS;
   }
 
-  /** What `percent` of them do not exceed; more than 0, at most 100. */
+  /** The latency at a percentile in (0, 100]. */
   at(percent: number): Millis {
     return this.#histogram.percentile(percent) / NS_PER_MS;
   }

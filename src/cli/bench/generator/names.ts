@@ -1,4 +1,4 @@
-/** How numbered keys, values and members are called. */
+/** Turns the numbers of keys, values and members into text. */
 import { chanceFor, below } from "./chance.ts";
 import { VALUES } from "./plan.ts";
 import type { BenchSettings, WorkloadName } from "./settings.ts";
@@ -18,7 +18,7 @@ const ALPHABET = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789
 export const keyPrefix = ({ prefix, workload }: Pick<BenchSettings, "prefix" | "workload">): string =>
   `${prefix}${TYPES[workload]}-`;
 
-/** All as long as the longest, so that the size of requests does not depend on the key. */
+/** Pads all keys to one length, so that the request size does not depend on the key. */
 export function keyNames(
   settings: Pick<BenchSettings, "prefix" | "workload" | "keys">,
 ): (key: number) => string {
@@ -29,7 +29,7 @@ export function keyNames(
 
 export const memberName = (item: number): string => `member-${String(item).padStart(3, "0")}`;
 
-/** Printable ASCII, six bits of chance a byte: pieces of one text, which begin at different places. */
+/** Values are slices of one random text at different offsets: printable ASCII, six random bits per byte. */
 export function valuesOf({
   seed,
   valueSize,

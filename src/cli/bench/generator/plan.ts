@@ -1,4 +1,4 @@
-/** What the clients do, operation by operation. */
+/** Generates the sequence of operations that the clients perform. */
 import { below, chanceFor } from "./chance.ts";
 import { keyChooser } from "./keys.ts";
 import type { BenchSettings } from "./settings.ts";
@@ -9,7 +9,7 @@ export interface PlannedOperation {
   readonly kind: OperationKind;
   /** The number of the key. */
   readonly key: number;
-  /** Of a set: which of the values; of an addition: which member. */
+  /** For a write, the number of the value; for an addition, that of the member. */
   readonly item: number;
 }
 
@@ -25,7 +25,7 @@ export const MEMBERS = 1_000;
 type Choices = Pick<BenchSettings, "workload" | "readRatio" | "keys" | "distribution" | "seed">;
 
 export class WorkloadPlan implements Plan {
-  /** The keys that something was written to, for whoever cleans up. */
+  /** The keys that were written, for the cleanup. */
   readonly written: KeySet;
   readonly #settings: Choices;
   readonly #key: () => number;

@@ -1,10 +1,10 @@
-/** Keeps what a run's requests came to: latencies by kind, failures by code, and what happened in each interval. */
+/** Records a run's results: latencies by kind, failures by code, and statistics per interval. */
 import type { Millis } from "../../../core/machine.ts";
 import type { Observer, OperationFailure } from "./generator.ts";
 import { Latencies } from "./latencies.ts";
 import type { OperationKind } from "./plan.ts";
 
-/** `detail` is that of the first. */
+/** `detail` is that of the first such failure. */
 export interface FailureCount extends OperationFailure {
   readonly count: number;
 }
@@ -21,7 +21,7 @@ export interface Interval {
   readonly max: Millis | null;
 }
 
-/** Without what is left when the last answers come, whose rate would say nothing. */
+/** Omits the trailing partial interval, whose rate would be meaningless. */
 export function wholeIntervals(intervals: readonly Interval[]): readonly Interval[] {
   const longest = Math.max(0, ...intervals.map(({ from, to }) => to - from));
   return intervals.filter(({ from, to }) => to - from > longest / 2);
@@ -96,7 +96,7 @@ export class Recorder implements Observer {
     if (this.#options.openLoop) this.service.record(answered - sent);
   }
 
-  /** The requests that were never answered: nobody knows what became of them. */
+  /** Records requests that were never answered, whose outcome is unknown. */
   unanswered(count: number): void {
     for (let i = 0; i < count; i++)
       this.#fail({

@@ -1,6 +1,6 @@
 /**
- * Counts RESP2 replies in a byte stream and looks at no more of them than whether they are errors: a load generator that made values of
- * them would be the slower end.
+ * Counts RESP2 replies in a byte stream, checking only whether they are errors. A load generator that parsed
+ * them fully would be the bottleneck.
  */
 import { binaryString } from "../../../core/bytes.ts";
 
@@ -22,7 +22,7 @@ export class ReplyScanner {
     this.#onReply = onReply;
   }
 
-  /** Throws for what is no RESP2. Does not keep the chunk. */
+  /** Throws on input that is not RESP2. Does not retain the chunk. */
   push(chunk: Uint8Array): void {
     const bytes = this.#rest === null ? chunk : joined(this.#rest, chunk);
     this.#rest = null;

@@ -14,7 +14,10 @@ export function reportSvg(summary: BenchSummary): string {
   );
 }
 
-/** As HdrHistogram plots them: 1 / (1 - percentile), logarithmic, so that each nine takes as much room as the one before. */
+/**
+ * Plots latency by percentile as HdrHistogram does: 1 / (1 - percentile) on a logarithmic axis, so each nine
+ * is equally wide.
+ */
 function percentilePanel({ curves }: BenchSummary): LinePanel | null {
   const drawn = curves.filter(({ points }) => points.length > 1);
   const last = drawn[0]?.points.at(-1);

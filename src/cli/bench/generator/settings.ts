@@ -1,4 +1,4 @@
-/** What a run of the load generator is asked to do. */
+/** The settings of a load generator run. */
 import type { Millis } from "../../../core/machine.ts";
 
 export const WORKLOADS = {
@@ -29,9 +29,9 @@ export interface BenchSettings {
   readonly workload: WorkloadName;
   readonly protocol: ProtocolName;
   readonly keyspace: string;
-  /** Of reads; null: what the keyspace does when nothing is asked for. */
+  /** The consistency of reads; null: the keyspace's default. */
   readonly consistency: ReadConsistency | null;
-  /** Of the operations of `mixed`, from 0 to 1. */
+  /** The share of reads in the `mixed` workload, from 0 to 1. */
   readonly readRatio: number;
   readonly clients: number;
   /** Connections that the clients share; with the typed protocol, typed clients. */
@@ -45,9 +45,12 @@ export interface BenchSettings {
   /** How long requests are sent and measured; null: until `requests` have been. */
   readonly duration: Millis | null;
   readonly requests: number | null;
-  /** Sent before that and not measured. */
+  /** How long requests are sent before measuring starts. */
   readonly warmup: Millis;
-  /** Arrivals a second, whatever becomes of them: an open loop. Null: each client sends when it has its answer, a closed loop. */
+  /**
+   * Arrivals per second, regardless of answers (open loop). Null: each client sends once it has its answer
+   * (closed loop).
+   */
   readonly rate: number | null;
   readonly arrivals: ArrivalKind;
   /** Decides keys, values, the mix and the arrivals. */

@@ -1,4 +1,7 @@
-/** What a run came to, as plain data: what `--json` prints and reports are drawn from. Latencies in milliseconds. */
+/**
+ * A run's results as plain data, which `--json` prints and reports are drawn from. Latencies are in
+ * milliseconds.
+ */
 import type { Millis } from "../../../core/machine.ts";
 import type { LoadEnd } from "./generator.ts";
 import { Latencies } from "./latencies.ts";
@@ -12,7 +15,10 @@ export interface LatencySummary {
   readonly count: number;
   readonly min: Millis;
   readonly mean: Millis;
-  /** By percentile; null where fewer than one sample lies beyond it, so that it would only repeat the maximum. */
+  /**
+   * A latency is null if fewer than one sample lies beyond its percentile, as it would only repeat the
+   * maximum.
+   */
   readonly percentiles: readonly { readonly percent: number; readonly latency: Millis | null }[];
   readonly max: Millis;
 }
@@ -30,7 +36,7 @@ export interface CurvePoint {
 export interface NodeVersion {
   readonly name: string;
   readonly address: string;
-  /** Null: it did not say. */
+  /** Null if the server did not report it. */
   readonly version: string | null;
 }
 
@@ -38,11 +44,11 @@ export interface GeneratorSummary {
   /** Share of the time in which its event loop was busy, from 0 to 1. */
   readonly utilisation: number;
   /**
-   * Open loop: by how much requests left late although a slot was free. Closed loop: by how much an alarm rang late, which is how long answers
-   * lie there before they are looked at. Null: the run was too short to tell.
+   * Open loop: how late requests were sent although a slot was free. Closed loop: how late a timer fired,
+   * which is how long answers wait to be read. Null if the run was too short to tell.
    */
   readonly lateness: LatencySummary | null;
-  /** Open loop: requests that were due at the end and had not been sent, and for how long the first of them was due. */
+  /** Open loop: requests that were due but unsent at the end, and how long the first of them was overdue. */
   readonly backlog: number;
   readonly backlogAge: Millis;
 }
@@ -69,7 +75,10 @@ export interface BenchSummary {
   readonly failures: readonly FailureCount[];
   /** How long failed requests took. */
   readonly failing: LatencySummary | null;
-  /** For the plot on a logarithmic axis: all requests first, then their kinds if there are several, and in an open loop `once sent`. */
+  /**
+   * Curves for the logarithmic plot: all requests, then each kind if there are several, and in an open loop
+   * `once sent`.
+   */
   readonly curves: readonly Curve[];
   readonly intervals: readonly Interval[];
   readonly generator: GeneratorSummary;
@@ -134,7 +143,7 @@ export function latencySummary(latencies: Latencies): LatencySummary | null {
   };
 }
 
-/** Whether at least one sample lies beyond the percentile. The small number stands against rounding. */
+/** Whether at least one sample lies beyond the percentile. The epsilon guards against rounding. */
 const isSupported = (count: number, percent: number): boolean => count * (1 - percent / 100) >= 1 - 1e-9;
 
 function curvesOf(all: Latencies, recorder: Recorder, isOpen: boolean): readonly Curve[] {
@@ -176,7 +185,7 @@ function ownShare(
   return null;
 }
 
-/** What a reader has to know before believing the figures. */
+/** Warnings about conditions that make the figures unreliable. */
 function warningsOf(summary: Omit<BenchSummary, "warnings">): readonly string[] {
   const { generator, settings, latency, ok, failed, throughput, interrupted } = summary;
   const warnings: string[] = [];

@@ -1,7 +1,8 @@
 /**
- * Zipf's law: of n items, the k-th most popular is drawn with a probability proportional to 1 / k^exponent. By rejection-inversion
- * (Hörmann and Derflinger, "Rejection-inversion to generate variates from monotone discrete distributions", 1996), which is exact,
- * needs no table and a little more than one draw on average.
+ * Samples Zipf's law: of n items, the k-th most popular is drawn with a probability proportional to 1 /
+ * k^exponent. Uses rejection-inversion (Hörmann and Derflinger, "Rejection-inversion to generate variates
+ * from monotone discrete distributions", 1996), which is exact, needs no table, and takes a little more than
+ * one draw on average.
  */
 import type { Chance } from "./chance.ts";
 

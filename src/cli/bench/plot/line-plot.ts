@@ -1,4 +1,7 @@
-/** Lines with their measured points, and published numbers as rings, on linear or logarithmic axes; panels one below the other. */
+/**
+ * Draws stacked line plots on linear or logarithmic axes, with dots for measured points and rings for
+ * published numbers.
+ */
 import { escape, round, stylesheet } from "./plot-style.ts";
 
 type Point = readonly [x: number, y: number];
@@ -98,7 +101,7 @@ function labelled(tick: number | readonly [number, string]): readonly [number, s
   return typeof tick === "number" ? [tick, tick.toLocaleString("en")] : tick;
 }
 
-/** What lies beyond the axis is put at its end. */
+/** Values outside the axis are clamped to its ends. */
 function shareOf({ from, to, logarithmic }: Axis, value: number): number {
   const share =
     logarithmic === true ? Math.log(value / from) / Math.log(to / from) : (value - from) / (to - from);

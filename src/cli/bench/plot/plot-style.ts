@@ -1,4 +1,7 @@
-/** What all plots share: colours that differ for colour-blind readers too (Okabe and Ito), light and dark; dashes for print. */
+/**
+ * The style of all plots: colour-blind-safe colours (Okabe and Ito) for light and dark themes, and dashes for
+ * print.
+ */
 
 const LIGHT = ["#b33c00", "#8a6d00", "#00785a", "#0072b2", "#8b3f8f", "#444444"];
 const DARK = ["#ff8f5a", "#f0c93a", "#35c9a0", "#63b8f5", "#e08be4", "#c8c8c8"];

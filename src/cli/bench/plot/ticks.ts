@@ -1,6 +1,9 @@
 /** Round numbers for the axes of plots. */
 
-/** From 0 to the first round number that is not less than `most`, about `count` steps of 1, 2 or 5 times a power of ten. */
+/**
+ * Ticks from 0 to the first round number at or above `most`, in about `count` steps of 1, 2 or 5 times a
+ * power of ten.
+ */
 export function linearTicks(most: number, count = 5): readonly number[] {
   if (!(most > 0)) return [0, 1];
   const rough = most / count;

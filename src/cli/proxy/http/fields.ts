@@ -1,7 +1,10 @@
-/** Which header fields are passed on (RFC 9110, 7.6.1). Framing never is: the proxy states what it writes. */
+/**
+ * Decides which header fields are forwarded (RFC 9110, 7.6.1). Framing fields never are: the proxy writes its
+ * own.
+ */
 
 export interface Fields {
-  /** Those to pass on, as lines. */
+  /** The fields to forward, as header lines. */
   readonly lines: string;
   readonly length: number | null;
   /** Transfer-Encoding, Upgrade and Expect, in lower case. */
@@ -33,7 +36,10 @@ export class FieldFilter {
   /** By names as they are written. */
   readonly #roles = new Map<string, Role>();
 
-  /** `dropped` sees names in lower case, and with dashes for underscores, which CGI and WSGI do not tell apart. */
+  /**
+   * `dropped` is matched against lower-case names with underscores replaced by dashes, which CGI and WSGI do
+   * not distinguish.
+   */
   constructor(dropped: RegExp | null) {
     this.#dropped = dropped;
   }

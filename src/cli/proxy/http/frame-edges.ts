@@ -1,4 +1,4 @@
-/** Follows where the frames of a WebSocket stream end (RFC 6455, 5.2), so that one can be put between them. */
+/** Tracks the frame boundaries of a WebSocket stream (RFC 6455, 5.2), so that a frame can be inserted. */
 const CLOSE = 0x08;
 
 export class FrameEdges {

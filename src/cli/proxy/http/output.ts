@@ -1,4 +1,4 @@
-/** Gathers what one read gives rise to, so that it leaves in one system call. */
+/** Buffers the output caused by one read, so that it is sent in one system call. */
 import type { Socket } from "node:net";
 
 /** Up to here a copy into the text is cheaper than a vector of buffers. */
@@ -51,15 +51,18 @@ export class Output {
   }
 
   /**
-   * For the end of a message: once all sockets that are ready have been read. Each write wakes another process, and these work best in
-   * batches. Buffers leave at once, since they are reused.
+   * Flushes the end of a message once all ready sockets have been read: each write wakes another process, and
+   * those work best in batches. Buffers are sent at once, since they are reused.
    */
   flushSoon(): void {
     if (this.#corked) this.flush();
     else if (due.push(this) === 1) setImmediate(flushDue);
   }
 
-  /** Before an answer: writes the next of the bytes with which all answers begin. If the peer is gone, that fails. */
+  /**
+   * Before a response, writes the next byte of the prefix common to all responses. That fails if the peer is
+   * gone.
+   */
   probe(): void {
     this.flush();
     if (this.#ahead < ANSWER_START.length) this.#socket.write(ANSWER_START[this.#ahead++]!, "latin1");

@@ -1,6 +1,7 @@
 /**
- * Node's own HTTP parser (llhttp, strict), without the streams and header maps that `node:http` builds around each message: these cost
- * more than all else that a proxy does. Node exports it without documenting it, so only this file knows its interface.
+ * Wraps Node's own HTTP parser (llhttp, strict), without the streams and header maps that `node:http` builds
+ * for each message, which cost more than all else that a proxy does. The export is undocumented, so only this
+ * file depends on it.
  */
 import { createRequire } from "node:module";
 
@@ -11,7 +12,7 @@ export interface Head {
   readonly modern: boolean;
   /** Names and values in turn, a character for each byte. */
   readonly fields: readonly string[];
-  /** Of a request; empty if it is none of HTTP/1. */
+  /** A request's method; empty if it is not an HTTP/1 method. */
   readonly method: string;
   readonly target: string;
   /** Of a response. */
@@ -22,8 +23,8 @@ export interface Head {
 }
 
 /**
- * What follows a head. `none`: whatever it says, as after HEAD. `tunnel`: no more HTTP. A number above 0: a body of this Content-Length, in
- * views of what was read, where llhttp would make copies.
+ * What follows a head. `none`: no body, whatever the head says, as after HEAD. `tunnel`: no more HTTP. A
+ * positive number: a body of this Content-Length, delivered as views of the input, where llhttp would copy.
  */
 export type Sequel = "body" | "none" | "tunnel" | number;
 
@@ -107,7 +108,7 @@ export class Parser {
     return !this.#isInMessage;
   }
 
-  /** Answers null if all was HTTP, or the bytes that belong to a tunnel. */
+  /** Returns null if all input was HTTP, or the bytes that belong to a tunnel. */
   read(chunk: Uint8Array): Uint8Array | Error | null {
     let rest = chunk;
     while (this.#sequel !== "tunnel") {
@@ -115,7 +116,7 @@ export class Parser {
         typeof this.#sequel === "number" ? this.#count(rest, this.#sequel) : this.#native.execute(rest);
       if (typeof used !== "number") return used;
       if (used === rest.length) return null;
-      // It stops behind an upgrade, also one that is declined, and does not report errors in such a message.
+      // llhttp stops after an upgrade, even a declined one, and reports no errors in such a message.
       if (used <= 0 || used > rest.length || (this.#isInMessage && this.#sequel === "body"))
         return new Error("Parse Error");
       rest = rest.subarray(used);
@@ -128,7 +129,7 @@ export class Parser {
     if (this.#sequel === "body") this.#native.finish();
   }
 
-  /** Not from a callback. */
+  /** Must not be called from a parser callback. */
   close(): void {
     this.#native.close();
   }

@@ -13,15 +13,16 @@ import type { Fingerprint } from "./fingerprint.ts";
 export const HARMS = ["exception", "stall", "death"] as const;
 
 /**
- * `proof`: the request was seen to do it. `noted`: it had been singled out, and was running. `bystander`: it was unanswered, like any
- * request at a process that is killed; no number of these convicts.
+ * Strength of evidence. `proof`: the request was observed causing the harm. `noted`: it was under watch, and
+ * running. `bystander`: it was merely unanswered, like any request at a killed process; no number of these
+ * convicts.
  */
 export const EVIDENCE = ["bystander", "noted", "proof"] as const;
 
 export interface Incident {
   /** The name of the node or server. */
   readonly victim: string;
-  /** Tells the victim's incidents apart. All who report the same one must name it alike. */
+  /** Distinguishes the victim's incidents. All reporters of one incident must use the same value. */
   readonly event: string;
   /** Wall clock. */
   readonly at: Millis;
@@ -33,7 +34,7 @@ export interface Accusation {
   readonly fingerprint: Fingerprint;
   /** The service behind a proxy; null: Kvorum's own nodes. */
   readonly service: string | null;
-  /** For people, such as `GET user:1`. */
+  /** A human-readable summary, such as `GET user:1`. */
   readonly request: string;
   readonly incidents: readonly Incident[];
   /** Wall-clock time at which the case ends. */
@@ -42,7 +43,7 @@ export interface Accusation {
 
 export interface Case extends Accusation {
   readonly state: "suspected" | "quarantined" | "released";
-  /** From before a release: a victim that returns late and reports one of these changes nothing. */
+  /** Incidents from before a release, so that a late report of one of them changes nothing. */
   readonly dismissed: readonly Incident[];
 }
 
@@ -57,7 +58,7 @@ const weightOf = ({ evidence }: Incident): number => EVIDENCE.indexOf(evidence);
 const convicts = (incidents: readonly Incident[]): boolean =>
   incidents.some(({ evidence }) => evidence === "proof" || (evidence === "noted" && incidents.length > 1));
 
-/** Those that hold at the wall-clock time `now`. */
+/** The cases still open at the wall-clock time `now`. */
 export const openCases = (cases: readonly Case[], now: Millis): readonly Case[] =>
   cases.filter(({ state, until }) => state !== "released" && until > now);
 
@@ -104,7 +105,7 @@ function dismiss(cases: readonly Case[], isMeant: (each: Case) => boolean): read
 /** What nodes and proxies tell the cluster. */
 export type Finding =
   | { readonly type: "quarantine-accuse"; readonly accusation: Accusation }
-  /** A process has survived the request after this one incident, whose victim may not have reported it yet. */
+  /** A process survived the request after this one incident, which its victim may not have reported yet. */
   | { readonly type: "quarantine-refute"; readonly accusation: Accusation }
   | { readonly type: "quarantine-acquit"; readonly fingerprint: Fingerprint };
 

@@ -9,7 +9,10 @@ export const FINGERPRINT = /^[0-9a-f]{20}$/;
 /** Keys that look alike mostly differ at their ends. */
 const OUTLINED_BYTES = 12;
 
-/** 16 bits of the kind, and of the length and end of each part: tells most requests apart at a fraction of the cost. */
+/**
+ * A 16-bit hash of the kind, and of the length and end of each part. Distinguishes most requests at a
+ * fraction of the cost of a full hash.
+ */
 export function outlineOf(kind: number, parts: readonly Uint8Array[]): number {
   let outline = Math.imul(kind + 1, 0x9e37_79b1);
   for (const part of parts) {

@@ -16,7 +16,7 @@ export class Recent<T> {
     return this.#young.has(member) || this.#old.has(member);
   }
 
-  /** Forgets those that were not added since the last time. */
+  /** Drops the members that were not added since the previous call. */
   age(): void {
     this.#old = this.#young;
     this.#young = new Set();

@@ -1,8 +1,9 @@
 /**
- * Judges from outside, for a proxy: it sees only which requests a server had not answered when it was lost.
+ * Detects poison requests from the outside, for a proxy, which only sees which requests were unanswered when
+ * a server was lost.
  *
- * These become suspects, unless the same request was answered lately. A suspect is passed on as a *trial*: one copy at a time, and one
- * trial at each server. An answer acquits it; the loss of that server convicts it.
+ * Those become suspects, unless the same request was answered recently. A suspect is forwarded as a *trial*:
+ * one copy at a time, and one trial per server. An answer acquits it; the loss of that server convicts it.
  */
 import type { Millis } from "../../../core/machine.ts";
 import {
@@ -25,18 +26,24 @@ export interface Passage {
 
 export type Admission =
   | { readonly type: "pass" }
-  /** Send it only after the server has answered a probe, and say so with `probed`: one that is dead already proves nothing. */
+  /**
+   * Send the request only after the server has answered a probe, then call `probed`: a server that was
+   * already dead proves nothing.
+   */
   | { readonly type: "trial" }
   /** Ask again when another passage has ended. */
   | { readonly type: "wait" }
   | { readonly type: "refuse"; readonly verdict: Case };
 
-/** Of one loss: the oldest unanswered requests, as those behind a killer never ran. */
+/**
+ * Suspects per lost server. The oldest unanswered requests are taken, as those behind a poison request never
+ * ran.
+ */
 const MOST_SUSPECTS = 32;
 const MOST_UNFILED = 1024;
 const SUSPECTED_MS = 600_000;
 const REMEMBERED_ANSWERS = 10_000;
-/** A request that was harmless may turn: an answer vouches for it this long at least, and twice as long at most. */
+/** A harmless request may become harmful, so an answer vouches for it for only one to two times this long. */
 const VOUCHED_MS = 60_000;
 
 const PASS: Admission = { type: "pass" };
@@ -45,7 +52,7 @@ export class Witness {
   readonly #service: string;
   readonly #releaseAfter: Millis;
   readonly #passages = new Set<Passage>();
-  /** True: its server has answered the probe. */
+  /** The value is true once the trial's server has answered the probe. */
   readonly #trials = new Map<Passage, boolean>();
   readonly #answered = new Recent<Fingerprint>(REMEMBERED_ANSWERS);
   #agedAt: Millis = 0;
@@ -57,7 +64,7 @@ export class Witness {
     this.#releaseAfter = releaseAfter;
   }
 
-  /** What the cluster has to be told, in this order. It holds here already. */
+  /** Findings to report to the cluster, in order. They already apply locally. */
   get unfiled(): readonly Finding[] {
     return this.#unfiled;
   }
@@ -69,7 +76,10 @@ export class Witness {
     this.#know(this.#unfiled.reduce(withFinding, own));
   }
 
-  /** After `pass` and `trial` the passage is open until `answered`, `abandoned` or `lost`. `now`: wall clock. */
+  /**
+   * Decides whether to forward a request. After `pass` and `trial` the passage is open until `answered`,
+   * `abandoned` or `lost`. `now` is wall-clock time.
+   */
   admit(passage: Passage, now: Millis): Admission {
     if (now - this.#agedAt > VOUCHED_MS) {
       this.#answered.age();
@@ -94,7 +104,7 @@ export class Witness {
     if (this.#trials.has(passage)) this.#trials.set(passage, true);
   }
 
-  /** With whatever status: the server lives. */
+  /** The server answered, with any status, so it is alive. */
   answered(passage: Passage): void {
     const { fingerprint } = passage;
     // An answer that ends a stall vouches for nothing.
@@ -105,7 +115,7 @@ export class Witness {
       this.#find({ type: "quarantine-acquit", fingerprint });
   }
 
-  /** It was never sent, or has failed at a server that lives. */
+  /** The request was never sent, or failed at a server that is alive. */
   abandoned(passage: Passage): void {
     this.#passages.delete(passage);
     this.#trials.delete(passage);

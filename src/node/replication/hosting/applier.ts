@@ -1,4 +1,4 @@
-/** What a replica applies committed commands to: a shard's data types, or the catalog. */
+/** The state machine to which a replica applies committed commands: a shard's data types, or the catalog. */
 import type { LogIndex, Millis } from "../../../core/machine.ts";
 import type { LoadedRange, RangeRequest } from "../../../core/records.ts";
 import type { Reply } from "../../../core/reply.ts";
@@ -15,12 +15,14 @@ export type RunStep =
   /** One reply per operation of the command. */
   | { readonly type: "done"; readonly replies: readonly Reply[] };
 
-/** A command half way: `next` goes on until a pause, until it needs records that have to be loaded, or is done. */
+/** A command in progress. `next` runs until it pauses, needs records loaded, or is done. */
 export interface Run {
   next(loaded?: readonly LoadedRange[]): RunStep;
 }
 
-/** A key that the read met is due by the caller's clock: it is to be repeated once the log time has reached `time`. */
+/**
+ * The read met a key that has expired by the caller's clock. Repeat it once the log time has reached `time`.
+ */
 export interface EarlyStep {
   readonly type: "early";
   readonly time: Millis;
@@ -33,25 +35,31 @@ export interface ReadRun {
 export interface Applier {
   /** Wall-clock time up to which the log has decided what expires. */
   readonly logTime: Millis;
-  /** Only of shards: the number of the last command, and where the present history began (data/shard/new-history.ts). */
+  /**
+   * Shards only: the number of the last command, and where the current history began
+   * (data/shard/new-history.ts).
+   */
   readonly commandNumber?: number;
   readonly floor?: number;
-  /** False: the command has to wait, and all behind it (`Sentry`). */
+  /** If false, the command and all later ones have to wait (`Sentry`). */
   admits?(index: LogIndex, command: Uint8Array): boolean;
-  /** Starts a committed command. One at a time. `known`: what it was made of, where this node made it. */
+  /** Starts a committed command, one at a time. `known`: its operations, if this node proposed it. */
   apply(index: LogIndex, command: Uint8Array, known: readonly Operation[] | null): Run;
-  /** Starts a read of the present state, without what has expired by `now` (wall clock). Never changes anything. */
+  /**
+   * Starts a read of the current state, hiding keys that have expired by `now` (wall clock). Never changes
+   * anything.
+   */
   read(operation: Operation, now: Millis): ReadRun;
   /** Transactions over several shards that hold keys here. */
   readonly prepared: ReadonlyMap<AttemptId, Prepared>;
-  /** Those of them that a read has to wait for. `waited`: it has done so before. */
+  /** The prepared transactions that block a read. `waited`: the read has waited before. */
   obstaclesTo(read: Operation, now: Millis, waited: boolean): readonly Obstacle<AttemptId>[];
   /** Whether the key has been written since it had that version, as far as the log is applied. */
   isOutdated?(watched: WatchedKey): boolean;
-  /** What has to survive besides the records; stored with the applied index, atomically. */
+  /** State to persist besides the records. It is stored atomically with the applied index. */
   meta(): Uint8Array;
   /** After a snapshot was installed: take over its records and meta. */
   restore(): void;
-  /** Nothing is asked of it any more: stops what it has under way. */
+  /** Stops the work in progress. No further calls follow. */
   close(): void;
 }

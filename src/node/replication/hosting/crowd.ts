@@ -1,11 +1,13 @@
+/** Tracks the number of active groups that this node leads. */
 import type { Millis } from "../../../core/machine.ts";
 import type { Clock } from "../../../core/world.ts";
 
 /**
- * How many groups that a node leads would be awake if none went back to sleep early. To count those that beat together would not do: a
- * crowd that dozes would seem to have gone, and wake up to be one again.
+ * Counts the groups led by this node that would be active if none quiesced early, for the active-group limit.
+ * Counting only those that send heartbeats would oscillate: groups that the limit quiesced would drop out of
+ * the count, and wake up again.
  *
- * Each group counts once in a period, and a period counts until the next one is over.
+ * Each group counts once per period, and a period's count holds until the next period is over.
  */
 export class Crowd {
   readonly #clock: Clock;
@@ -14,7 +16,7 @@ export class Crowd {
   #present = 0;
   #previous = 0;
 
-  /** `length`: of a period; as long as a group stays awake after a request. */
+  /** `length`: the period, which is how long a group stays active after a request. */
   constructor(clock: Clock, length: Millis) {
     this.#clock = clock;
     this.#length = length;
@@ -25,7 +27,10 @@ export class Crowd {
     return Math.max(this.#present, this.#previous);
   }
 
-  /** A group is awake, or was asked in its sleep. `countedIn`: what this returned to it the last time. */
+  /**
+   * Counts a group that is active, or got a request while quiesced. `countedIn`: the result of the group's
+   * previous call.
+   */
   count(countedIn: number | null): number {
     this.#advance();
     if (countedIn !== this.#period) this.#present++;

@@ -1,11 +1,15 @@
+/** Timers for a hosted protocol machine. */
 import type { Millis } from "../../../core/machine.ts";
 import type { Clock, Random, TimerHandle } from "../../../core/world.ts";
 import type { Pulse } from "./pulse.ts";
 
-/** What is left of a delay may be a rounding error that no clock ever passes: a timer takes at least this long. */
+/** The minimum delay. A remaining delay may be a rounding error, which no clock would ever get past. */
 const SHORTEST_TIMER_MS = 1;
 
-/** The timers of one machine, by name: setting one replaces it, the host draws its delay (rule H6 of core/machine.ts). */
+/**
+ * The named timers of one machine. Setting a timer replaces it, and the host draws its delay (rule H6 of
+ * core/machine.ts).
+ */
 export class MachineTimers<Name extends string> {
   readonly #clock: Clock;
   readonly #random: Random;

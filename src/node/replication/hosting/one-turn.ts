@@ -1,9 +1,9 @@
-/** Work that comes in pieces (data/engine/work.ts), as far as it gets in one turn of the event loop. */
+/** Runs resumable work (data/engine/work.ts) as far as it gets in one turn of the event loop. */
 import type { LoadedRange, RangeRequest } from "../../../core/records.ts";
 import type { Clock } from "../../../core/world.ts";
 import type { ShardRecords } from "../../../io/storage/state/records.ts";
 
-/** What takes longer goes on in a later turn. */
+/** Work that takes longer continues in a later turn. */
 const TURN_MS = 5;
 
 /** Goes on through pauses, and through loads of what is in memory. */

@@ -1,4 +1,4 @@
-/** What the machine of a replica says to its log and to its peers, as bytes; and what they say to it. */
+/** Encodes a protocol machine's log records and outgoing messages, and decodes its incoming messages. */
 import { CodecError } from "../../../core/bytes.ts";
 import { type GroupId, type NodeId, type WriteId, writeId } from "../../../core/ids.ts";
 import type { Codec, Vocabulary } from "../../../core/machine.ts";
@@ -27,7 +27,7 @@ export class Outlet {
   readonly #frameStart: Uint8Array;
   readonly #sink: PersistSink;
   readonly #checkpointSink: PersistSink;
-  /** What was sent last: most messages go to several peers, and are encoded once. */
+  /** The last message sent, cached because most messages go to several peers. */
   #sent: { readonly message: unknown; readonly frame: Bytes } | null = null;
 
   constructor(group: GroupId, host: OutletHost, codec: AnyCodec, onPersisted: (upTo: WriteId) => void) {
@@ -39,7 +39,7 @@ export class Outlet {
     this.#checkpointSink = { group, onPersisted: () => undefined };
   }
 
-  /** Null: it is malformed. */
+  /** Returns null if the message is malformed. */
   read(from: NodeId, bytes: Uint8Array): unknown {
     try {
       return this.#codec.decodeMessage(bytes);
@@ -62,7 +62,7 @@ export class Outlet {
     this.#host.send(to, sent.frame);
   }
 
-  /** Nobody else is sent the last message. */
+  /** Drops the cached message. */
   forget(): void {
     this.#sent = null;
   }
@@ -71,7 +71,7 @@ export class Outlet {
     this.#host.persister.add(this.#sink, id, this.#encoded(records));
   }
 
-  /** The whole durable description of the replica anew, so that older log segments can be freed. */
+  /** Rewrites the replica's whole durable state, so that older log segments can be freed. */
   checkpoint(records: readonly unknown[]): void {
     const { era = 0 } = this.#host;
     const encoded = this.#encoded(records);

@@ -1,9 +1,10 @@
 /**
- * Group commit: the records that all replicas of the node emit in one turn become one append to the shared log, with one
- * sync, and each replica hears when its writes are durable.
+ * Group commit: the records that all replicas of the node emit in one turn become one append to the shared
+ * log, with one sync. Each replica is notified when its writes are durable.
  *
- * The log takes large values faster than the state stores them. So while the state lags, each append is followed by a pause in proportion
- * to its size: clients that wait for their answers slow down, instead of filling the memory until writes are refused.
+ * The log accepts large values faster than the state store does. While the store lags, each append is
+ * therefore followed by a pause proportional to its size. This backpressure slows clients down, instead of
+ * filling memory until writes are refused.
  */
 import type { GroupId, WriteId } from "../../../core/ids.ts";
 import type { Millis } from "../../../core/machine.ts";
@@ -45,7 +46,7 @@ interface Batch {
 const RETRY_FULL_MS = 250;
 /** At a lag of 1, the log takes 10 MiB a second. */
 const PAUSE_PER_BYTE: Millis = 100 / (1024 * 1024);
-/** Votes and small writes wait as well. */
+/** Caps the pause, which delays votes and small writes too. */
 const LONGEST_PAUSE: Millis = 1000;
 /** A flush that ends meanwhile shortens the pause. */
 const PAUSE_STEP: Millis = 25;
@@ -56,12 +57,15 @@ const STALLED_MS: Millis = 2000;
 const emptyBatch = (): Batch => ({ records: [], writes: [], bytes: 0 });
 
 export class Persister {
-  /** Of all batches that have become durable. */
+  /** Total size of all batches that have become durable. */
   appendedBytes = 0;
   readonly #log: Appendable;
   readonly #host: PersisterHost;
   #open: Batch = emptyBatch();
-  /** One append at a time: what comes meanwhile is the next one. So a refused batch never has a later one before it. */
+  /**
+   * Only one append is in flight, and new records form the next batch, so a later batch never overtakes a
+   * refused one.
+   */
   #inFlight: Batch | null = null;
   #state: "healthy" | "full" | "failed" = "healthy";
   #appendedAt: Millis = 0;
@@ -87,7 +91,7 @@ export class Persister {
     return this.#open.bytes + (this.#inFlight?.bytes ?? 0);
   }
 
-  /** `checkpoint`: these records describe the group completely; everything the log has of it before is superseded. */
+  /** `checkpoint`: the records describe the group completely, and supersede all its earlier records. */
   add(sink: PersistSink, id: WriteId, records: readonly Bytes[], checkpoint = false): void {
     let first = checkpoint;
     for (const bytes of records) {
@@ -98,13 +102,15 @@ export class Persister {
     this.#open.writes.push({ sink, id });
   }
 
-  /** Ends the turn: everything added since the last append goes to the log as one batch, as soon as the log is free. */
+  /**
+   * Ends the turn: everything added since the last append is written as one batch as soon as the log is free.
+   */
   flush(): void {
     if (this.#inFlight !== null || this.#state !== "healthy" || this.#open.writes.length === 0) return;
     if (!this.#isPaused) this.#append();
   }
 
-  /** The log is about to be closed. What it has not been given yet was promised to nobody. */
+  /** Called before the log closes. Records not yet appended were never acknowledged. */
   close(): void {
     this.#isClosed = true;
   }
@@ -131,7 +137,8 @@ export class Persister {
     this.#state = "healthy";
     this.appendedBytes += batch.bytes;
     this.#pauseAfter(batch.bytes, this.#host.clock.now());
-    // What waited for this write leaves now. Records that came meanwhile follow at the turn's end, after its messages.
+    // Release the effects that waited for this write. Newer records are appended at the end of the turn,
+    // after its messages.
     this.#host.turn(() => {
       for (const { sink, id } of batch.writes) sink.onPersisted(id);
     });
@@ -149,7 +156,7 @@ export class Persister {
     });
   }
 
-  /** Nothing of the batch was written: it goes back to the front and is tried again, together with what came since. */
+  /** Nothing of the batch was written, so it is retried first, together with the records added since. */
   #refused(batch: Batch, error: DiskError): void {
     if (this.#state !== "full") {
       this.#host.logger.warn(

@@ -1,12 +1,14 @@
+/** Lets the periodic timers of many groups fire together. */
 import type { Millis } from "../../../core/machine.ts";
 import type { Clock, TimerHandle } from "../../../core/world.ts";
 
 /**
- * One timer for what all groups of a node say now and then: it is sent in one turn, hence in one write per peer, and the
- * peer deals with all of it in one turn too. Without it n groups wake every node n times as often.
+ * One shared timer for the periodic messages of all groups on a node. They are sent in one turn, hence in one
+ * write per peer, and the peer handles them in one turn too. Without it, n groups would wake every node n
+ * times as often.
  *
- * A beat is never late: it joins the one that is due next, which is at most `delay` away. So it may come early, which costs
- * a message and breaks no promise: leaders beat at other times as well, to confirm reads.
+ * A beat is never late: it joins the next one due, which is at most `delay` away. It may come early, which
+ * costs a message but is safe: leaders also send heartbeats at other times, to confirm reads.
  */
 export class Pulse {
   readonly #clock: Clock;
@@ -28,7 +30,7 @@ export class Pulse {
     return beat;
   }
 
-  /** Whoever beats joins again, for the next time. */
+  /** Each callback has to join again for the next beat. */
   #fire(): void {
     this.#running = false;
     const due = this.#due;
@@ -37,7 +39,7 @@ export class Pulse {
   }
 }
 
-/** For the timers of machines that may come early; by their names. */
+/** The pulses for machine timers that may fire early, by timer name. */
 export function sharedPulses(clock: Clock): ReadonlyMap<string, Pulse> {
   return new Map(
     ["heartbeat", "crowd", "commit", "spare", "spared", "round"].map((timer) => [timer, new Pulse(clock)]),

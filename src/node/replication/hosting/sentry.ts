@@ -1,4 +1,7 @@
-/** Stands between one replica and the commands that it runs, for quarantine (`src/node/quarantine`). */
+/**
+ * The guard through which a replica runs its commands, so that quarantine (`src/node/quarantine`) can
+ * intervene.
+ */
 import type { LogIndex } from "../../../core/machine.ts";
 import type { LoadedRange } from "../../../core/records.ts";
 import type { Failure, Reply } from "../../../core/reply.ts";
@@ -6,7 +9,7 @@ import type { Batch, BatchObserver, Operation } from "../../../data/shard/batch.
 
 export interface AnyStep {
   readonly type: string;
-  /** Of a batch that is done. */
+  /** Set when a batch is done. */
   readonly replies?: readonly Reply[];
 }
 
@@ -19,9 +22,11 @@ export interface BatchState<Step> {
 }
 
 export interface Sentry {
-  /** False: the entry has to wait, and all behind it. The replica is scheduled when that may have changed. */
+  /**
+   * If false, the entry and all later ones have to wait. The replica is scheduled when that may have changed.
+   */
   admits(index: LogIndex, command: Uint8Array): boolean;
-  /** Starts an admitted entry, without the operations that all replicas skip: their reply is `quarantined`. */
+  /** Starts an admitted entry. Operations that all replicas skip are answered with `quarantined`. */
   apply<Step extends AnyStep>(index: LogIndex, batch: Batch, state: BatchState<Step>): Stepped<Step>;
   /** `refused` makes the last step of a read that is quarantined, or throws an exception. */
   read<Step extends AnyStep>(

@@ -1,6 +1,7 @@
 /**
- * Steps one protocol machine of any kind: one input at a time, its effects run before the next (rule H1), those that wait for a
- * write held until that is durable (H3). A broken invariant or an unreadable disk ends this machine, and only this one.
+ * Drives one protocol machine, one input at a time. A step's effects run before the next input (rule H1);
+ * those that depend on a write are held until it is durable (H3). A broken invariant or an unreadable disk
+ * stops only this machine.
  */
 import { InvariantError } from "../../../core/assert.ts";
 import { CodecError } from "../../../core/bytes.ts";
@@ -14,7 +15,7 @@ interface AnyEffect {
 
 export interface StepperHost<Effect> {
   readonly clock: Clock;
-  /** Carries out what is not held any more. */
+  /** Runs an effect that is no longer held. */
   run(effect: Effect): void;
   /** The machine has taken a step. */
   stepped(): void;
@@ -35,7 +36,7 @@ export class Stepper<Input, Effect extends object> {
     this.#host = host;
   }
 
-  /** What a callback asks of the machine while the effects of a step are being run waits until they are. */
+  /** Inputs that callbacks submit while a step's effects run are queued until those have finished. */
   step(input: Input): void {
     if (this.#stopped) return;
     if (this.#stepping) {

@@ -1,8 +1,9 @@
 /**
- * Where writes wait, at the leader and before the log, for keys that prepared transactions hold: first come, first served. It goes by the
- * end of the log, so those who wait follow the holder's last step in the same entry.
+ * Queues writes at the leader, before they enter the log, while prepared transactions hold their keys: first
+ * come, first served. Keys count as held according to the end of the log, so waiters follow the holder's last
+ * step in the same entry.
  *
- * Nothing here is needed for safety: a write that meets a held key when it is applied is refused.
+ * Safety does not depend on this: a write that meets a held key when it is applied is refused.
  */
 import type { NodeId } from "../../../core/ids.ts";
 import type { LogIndex, Millis } from "../../../core/machine.ts";
@@ -15,23 +16,29 @@ import type { Prepared } from "../../../data/shard/transactions/open.ts";
 import type { AttemptId, Claim, Step } from "../../../data/shard/transactions/steps.ts";
 import type { Request } from "../request.ts";
 
-/** Nobody waits longer for a key, nor for one that has been held so long: a shard of its transaction is down then. */
+/**
+ * No write waits longer for a key, or for a key that has been held this long: a shard of that transaction is
+ * down then.
+ */
 const LONGEST_WAIT_MS = 3000;
-/** Those who wait are looked at about every second. */
+/** Waiting writes are reviewed about once a second. */
 const NEXT_LOOK_MS = 1100;
 /** Longer than keys are held through a failover. */
 const SHORTEST_WAIT_MS = 800;
 
-/** Also shortly before its deadline, whose error would be indefinite at another node, and name no key. */
+/**
+ * Also true shortly before the deadline, whose error would be indefinite at another node and would name no
+ * key.
+ */
 export const hasWaitedEnough = ({ deadline }: Request, since: Millis, now: Millis): boolean =>
   now - since > (deadline - now < NEXT_LOOK_MS ? SHORTEST_WAIT_MS : LONGEST_WAIT_MS);
 
 export interface AdmissionHost {
   readonly clock: Clock;
-  /** As far as the log is applied. */
+  /** The prepared transactions as of the applied index. */
   prepared(): ReadonlyMap<AttemptId, Prepared>;
   isOutdated(watched: WatchedKey): boolean;
-  /** What comes after that, in the log or on its way there. */
+  /** Operations after the applied index, in the log or on their way there. */
   unapplied(): readonly Operation[];
   order(request: Request): void;
   /** `endTurn` will be called. */
@@ -44,7 +51,9 @@ interface Waiter {
   readonly since: Millis;
 }
 
-/** Of a log that is far ahead of its state, as after a restart, only the end is looked at. */
+/**
+ * If the log is far ahead of the state, as after a restart, only this many entries at its end are scanned.
+ */
 const MOST_ENTRIES = 256;
 
 export function operationsAfter({ log }: OrderedMachine, applied: LogIndex): Operation[] {
@@ -61,11 +70,14 @@ export class Admission {
   readonly #host: AdmissionHost;
   #held = new Holds<AttemptId>();
   #heldSince = new Map<AttemptId, Millis>();
-  /** The log may have other steps than those that came by here. */
+  /** Whether the log may contain transaction steps that did not pass through here. */
   #isOutdated = true;
   #waiters: Waiter[] = [];
   #wanted = new Holds<Waiter>();
-  /** Writes without an envelope may be pipelined, and keep their order: the key that those of each node are waiting for. */
+  /**
+   * The key that each node's writes are waiting for. Writes without an envelope may be pipelined, and must
+   * keep their order.
+   */
   readonly #lines = new Map<NodeId | null, string>();
   #mayMoveOn = false;
 
@@ -100,7 +112,7 @@ export class Admission {
     const from = held === null ? since : Math.min(since, this.#heldSince.get(held.holder)!);
     const waits = step === undefined || ("waits" in step && step.waits);
     if (!waits || hasWaitedEnough(request, from, this.#host.clock.now())) {
-      // Later: whoever hears of it may write again at once.
+      // Deferred, because the caller may write again from its callback.
       this.#host.clock.defer(() => request.fail("contended", heldSentence(key)));
       return;
     }
@@ -109,7 +121,10 @@ export class Admission {
     if (isInLine) this.#lines.set(request.origin, key);
   }
 
-  /** Such a prepare will hold nothing. Otherwise each loser at a contended key would take a round of the log. */
+  /**
+   * A prepare that will be refused holds no keys. Without this check, each loser at a contended key would
+   * cost a log round.
+   */
   #willBeRefused(operation: Operation): boolean {
     if (operation.kind !== "transaction" || operation.step?.type !== "prepare") return false;
     return operation.watched.some((watched) => this.#host.isOutdated(watched));
@@ -148,7 +163,7 @@ export class Admission {
     }
   }
 
-  /** `operations` null: the entry was not made here. */
+  /** `operations` is null if the entry was not proposed here. */
   onApplied(operations: readonly Operation[] | null): void {
     if (operations === null) this.review();
     else if (this.#held.size > 0) {
@@ -174,7 +189,7 @@ export class Admission {
     for (const waiter of this.#clear()) if (!waiter.request.settled) this.#consider(waiter, true);
   }
 
-  /** Everybody who waits. */
+  /** Removes and returns all waiting requests. */
   takeAll(): readonly Request[] {
     return this.#clear().map(({ request }) => request);
   }

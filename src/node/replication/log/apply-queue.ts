@@ -1,4 +1,4 @@
-/** What is committed and not applied yet, and how far the state is. One entry at a time is applied, in their order. */
+/** Queues committed entries, applies them one at a time in log order, and tracks the applied index. */
 import type { RequestId } from "../../../core/ids.ts";
 import type { Committed, LogIndex } from "../../../core/machine.ts";
 import type { OrderedVocabulary } from "../../../core/ordered.ts";
@@ -15,7 +15,7 @@ export type CommandEntry = Extract<Entry, { readonly kind: "command" }>;
 export interface ApplyQueueHost {
   mayPassSeal(step: number): boolean;
   onApply(index: LogIndex, command: Uint8Array): void;
-  /** Returns what a command that was proposed here was made of; null: it came from elsewhere. */
+  /** Returns the operations of a command proposed here; null if another node proposed it. */
   beginApply(request: RequestId): readonly Operation[] | null;
   onApplied(entry: CommandEntry, replies: readonly Reply[]): void;
 }
@@ -29,9 +29,12 @@ export class ApplyQueue {
   #entries: Entry[] = [];
   #head = 0;
   #appliedIndex: LogIndex;
-  /** A command waits for records from the disk: nothing else of the group is applied or read until it is done. */
+  /**
+   * A command is waiting for records from disk. Nothing else in the group is applied or read until it is
+   * done.
+   */
   #suspended = false;
-  /** Who wants to know when exactly so much is applied. */
+  /** The callback waiting for the applied index to be exactly `index`. */
   #awaited: { readonly index: LogIndex; readonly reached: (exactly: boolean) => void } | null = null;
 
   constructor(host: ApplyQueueHost, applier: Applier, records: ShardRecords, runs: Runs) {
@@ -60,7 +63,10 @@ export class ApplyQueue {
     return entry?.kind === "command" && entry.index > this.#appliedIndex ? sealOf(entry.command) : null;
   }
 
-  /** The next entry is not admitted: it is a seal, or holds a write that is quarantined, or on trial elsewhere. */
+  /**
+   * Whether the next entry is blocked: it is a seal, or has a write that is quarantined or on trial
+   * elsewhere.
+   */
   get isHeld(): boolean {
     const entry = this.isEmpty ? undefined : this.#entries[this.#head];
     if (entry?.kind !== "command" || entry.index <= this.#appliedIndex) return false;
@@ -122,8 +128,8 @@ export class ApplyQueue {
   }
 
   /**
-   * Calls back in the moment in which exactly the entries up to `index` are applied; with false as soon as that cannot be any more, or somebody
-   * else waits for another index.
+   * Calls back when the applied index is exactly `index`. Calls back with false as soon as that is
+   * impossible, or another caller waits for another index.
    */
   whenApplied(index: LogIndex, reached: (exactly: boolean) => void): void {
     this.#awaited?.reached(false);

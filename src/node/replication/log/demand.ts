@@ -1,14 +1,17 @@
-/** Counts through which nodes the requests for one shard come, at its leader. On the path of every write: two arrays and nothing else. */
+/**
+ * Counts a shard's requests by node of origin, at the leader. It is on the path of every write, so it uses
+ * only two arrays.
+ */
 import type { NodeId } from "../../../core/ids.ts";
 
 /**
- * What a linearizable read counts, next to a write. A follower asks its leader once for all reads of a turn, so they are counted by turns
- * here as well, wherever they come from.
+ * The weight of a linearizable read relative to a write. A follower sends one read-index request for all
+ * reads of a turn, so reads are counted per turn here too, whatever their origin.
  */
 const READ_WEIGHT = 0.5;
 
 export class Demand {
-  /** By the node through which they came. */
+  /** Indexed by node of origin. */
   #counts: number[] = [];
   #readIn: number[] = [];
   readonly #readsCount: boolean;
@@ -29,7 +32,7 @@ export class Demand {
     this.question(origin);
   }
 
-  /** A follower asks where it may read, for all reads of one of its turns. */
+  /** Counts a follower's read-index request, which covers all reads of one of its turns. */
   question(origin: NodeId): void {
     this.#counts[origin] = (this.#counts[origin] ?? 0) + READ_WEIGHT;
   }

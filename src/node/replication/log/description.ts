@@ -1,7 +1,8 @@
+/** The status of an ordered replica. */
 import type { ReplicaDescription } from "../../../core/replica-description.ts";
 import type { OrderedReplica } from "./ordered-replica.ts";
 
-/** What the node's status shows of it. */
+/** Describes an ordered replica for the node's status. */
 export function describeReplica(replica: OrderedReplica): ReplicaDescription {
   const { machine } = replica;
   const { voters, outgoing, learners } = machine.configuration;

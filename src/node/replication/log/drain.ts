@@ -1,4 +1,4 @@
-/** While a leader gives its place up it takes no more requests, until there is another view. */
+/** Drains a leader that is stepping down: it accepts no more requests until the view changes. */
 import type { View } from "../../../core/views.ts";
 
 export class Drain {
@@ -22,7 +22,7 @@ export class Drain {
     this.#epoch = epoch;
   }
 
-  /** Something has gone on. `isDone`: nobody waits for an answer any more. */
+  /** Called after any progress. `isDone`: whether all requests have been answered. */
   tend(isDone: () => boolean): void {
     if (this.#drained !== null && isDone()) this.#drained();
   }

@@ -1,7 +1,7 @@
 /**
- * When a node is lost, all groups that it led need an election at once, and those who hold them would begin hundreds in one turn: then each
- * takes longer than its candidate waits, and none of them ends. So a node begins some at a time, in an order of its own, and the next
- * after a pause that grows with the lateness of its event loop.
+ * Paces elections. When a node is lost, all groups that it led need one at once. If hundreds started in one
+ * turn, each would outlast its candidate's timeout and none would finish. So a node starts a few at a time,
+ * in random order, with pauses that grow with its event-loop lag.
  */
 import type { Millis } from "../../../core/machine.ts";
 import type { Clock, Random } from "../../../core/world.ts";
@@ -10,7 +10,10 @@ const AT_ONCE = 50;
 const PAUSE_MS = 25;
 
 interface Candidate {
-  /** Its election timeout is over. False later on: it has heard a leader while it waited. */
+  /**
+   * Whether the election timeout has expired. Becomes false if a leader is heard while the candidate is
+   * queued.
+   */
   readonly isImpatient: boolean;
   campaign(): void;
 }
@@ -29,12 +32,12 @@ export class Elections {
     this.#lateness = lateness;
   }
 
-  /** More of them are due than may begin. */
+  /** Whether more elections are due than may start. */
   get isCrowded(): boolean {
     return this.#waiting.length > 0;
   }
 
-  /** The candidate's turn comes, at once unless too many have begun just before. */
+  /** Starts the candidate's election, or queues it if too many have just started. */
   enter(candidate: Candidate): void {
     if (this.#begun >= AT_ONCE) {
       this.#waiting.push(candidate);
@@ -57,7 +60,7 @@ export class Elections {
     this.#begun = 0;
     const waiting = this.#waiting.filter(({ isImpatient }) => isImpatient);
     this.#waiting = [];
-    // Others hold elections for the same groups: who begins elsewhere than they do finds fewer rivals.
+    // Other nodes campaign for the same groups, and a random order makes collisions less likely.
     for (let left = Math.min(AT_ONCE, waiting.length); left > 0; left--) {
       const at = Math.floor(this.#random.next() * waiting.length);
       const [next] = waiting.splice(at, 1);

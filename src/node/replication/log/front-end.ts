@@ -1,8 +1,11 @@
 /**
- * Where every member proposes (protocols/active): which writes this replica multicasts itself, and results as they travel to a front end.
+ * For active replication (protocols/active), where every member proposes: decides which writes this replica
+ * multicasts itself, and encodes the results sent to a front end.
  *
- * Writes wait for the keys of prepared transactions in one line, at the leader (admission.ts). So only the leader proposes steps of transactions, and while
- * there are any, the others pass all writes on to it. A prepare is a *barrier*: what they had under way when it overtook them is refused, and passed on too.
+ * Writes wait for the keys of prepared transactions in one queue, at the leader (admission.ts). So only the
+ * leader proposes transaction steps, and while any transaction is prepared, the other members forward all
+ * writes to it. A prepare is a *barrier*: their in-flight proposals that it overtakes are refused, and
+ * forwarded too.
  */
 import { ByteReader, ByteWriter } from "../../../core/bytes.ts";
 import type { Millis } from "../../../core/machine.ts";
@@ -14,7 +17,7 @@ import type { Place } from "../hosted.ts";
 import type { Request } from "../request.ts";
 import { stepOf } from "./admission.ts";
 
-/** Transactions seldom come alone: for so long after one, writes still go to the leader. */
+/** Transactions tend to come in bursts, so writes keep going to the leader for this long after one. */
 const QUIET_MS = 1000;
 
 /** A larger result is not worth sending: the front end computes it too. */
@@ -52,14 +55,17 @@ export class FrontEnd {
     return host.isCurrent() && !host.holdsKeys() && host.clock.now() - this.#heldAt > QUIET_MS;
   }
 
-  /** Of a write. Those from other nodes are the leader's: were some taken here and some refused, they would lose their order. */
+  /**
+   * Places a write. Forwarded writes go to the leader: accepting some here and refusing others would reorder
+   * them.
+   */
   placeOf({ forwarded, operation, isNumbered, doubtful }: Request, canLog: boolean): Place {
     if (this.#host.leads()) return "here";
     if (forwarded) return "leader";
     if (canLog && stepOf(operation) === undefined && this.isOpen) return "here";
-    // A numbered write that is repeated may itself be among those without an answer, and its shard keeps the order.
+    // A retried numbered write may itself be among the unanswered ones, and its shard preserves the order.
     if (this.#host.isIdle() || (isNumbered && doubtful)) return "leader";
-    // By way of the leader it could overtake them.
+    // Via the leader, this write could overtake the unanswered ones.
     this.#isAwaited = true;
     return "nowhere";
   }
@@ -73,7 +79,7 @@ export class FrontEnd {
     this.#isAwaited = true;
   }
 
-  /** Something has gone on. */
+  /** Called after any progress, to wake the requests that can be placed now. */
   tend(): void {
     const host = this.#host;
     const isCurrent = host.isCurrent();
@@ -81,7 +87,7 @@ export class FrontEnd {
     this.#wasCurrent = isCurrent;
     if (!isNews) return;
     this.#isAwaited = false;
-    // Not in the middle of refusals: all of them have to stand in line first.
+    // Deferred, so that all refused writes are queued first.
     host.clock.defer(() => host.onReady());
   }
 }
@@ -90,7 +96,7 @@ export const isBarrier = (operation: Operation): boolean => stepOf(operation)?.t
 
 const writer = new ByteWriter(256, { slabs: true });
 
-/** Null: too large. */
+/** Returns null if the result is too large to send. */
 export function encodeResult(replies: readonly Reply[]): Uint8Array | null {
   if (replyBytes(replies) > MAX_RESULT_BYTES) return null;
   for (const reply of replies) encodeReply(writer, reply);

@@ -1,7 +1,10 @@
+/** Decides which replicas are caught up enough to vote or to take over leadership. */
 import type { NodeId } from "../../../core/ids.ts";
 import type { OrderedReplica } from "./ordered-replica.ts";
 
-/** Who should lead when this node no longer does: the connected voter that is least behind. Null: nobody can. */
+/**
+ * Picks the leadership transferee: the connected voter that is least behind. Returns null if there is none.
+ */
 export function fittestHeir(replica: OrderedReplica, isUp: (node: NodeId) => boolean): NodeId | null {
   let best: NodeId | null = null;
   let bestLag = Number.POSITIVE_INFINITY;
@@ -13,13 +16,16 @@ export function fittestHeir(replica: OrderedReplica, isUp: (node: NodeId) => boo
   return best;
 }
 
-/** A learner this close to the end of the log may become a voter, and a voter this close may take over the leadership. */
+/**
+ * Within this many entries of the end of the log, a learner may become a voter and a voter may take over
+ * leadership.
+ */
 export const CAUGHT_UP_ENTRIES = 64;
 
 export function isCaughtUp(replica: OrderedReplica, node: NodeId): boolean {
   const { machine } = replica;
   const lag = machine.peersLag().get(node);
   if (lag === undefined || lag > CAUGHT_UP_ENTRIES) return false;
-  // Who has never answered lacks the whole log, which may be short.
+  // A peer that has never answered lags by the whole log, which may be short.
   return lag === 0 || lag < machine.lastIndex;
 }

@@ -1,4 +1,4 @@
-/** Where the protocol has views: holds answers back while this node has no lease (rule V5 of core/views.ts). */
+/** For view-based protocols: holds back answers while this node has no lease (rule V5 of core/views.ts). */
 import type { NodeId } from "../../../core/ids.ts";
 import type { View } from "../../../core/views.ts";
 import type { Request } from "../request.ts";
@@ -6,7 +6,7 @@ import type { Request } from "../request.ts";
 export class LeaseGate {
   readonly #self: NodeId;
   readonly #isOpen: () => boolean;
-  /** Done, and not to be answered yet. */
+  /** Writes that are applied but may not be answered yet. */
   #writes: { readonly requests: readonly Request[]; readonly answer: () => void }[] = [];
   #reads: Request[] = [];
 
@@ -15,7 +15,7 @@ export class LeaseGate {
     this.#isOpen = isOpen;
   }
 
-  /** To be asked after the state was read or written. */
+  /** Must be checked after the state was read or written. */
   get isOpen(): boolean {
     return this.#isOpen();
   }
@@ -33,7 +33,10 @@ export class LeaseGate {
     this.#reads.push(...reads);
   }
 
-  /** There is a lease again, or for longer. The state may have changed at others meanwhile: reads are to be read anew. */
+  /**
+   * Called when the lease is granted or extended. Reads are repeated, as the state may have changed elsewhere
+   * meanwhile.
+   */
   release(readAnew: (read: Request) => void): void {
     if (this.#writes.length + this.#reads.length === 0 || !this.#isOpen()) return;
     const reads = this.#reads;
@@ -42,7 +45,10 @@ export class LeaseGate {
     for (const read of reads) readAnew(read);
   }
 
-  /** Who took writes, and does not any more, cannot know what the others have of what it has done without a lease. */
+  /**
+   * A replica that no longer accepts writes cannot know which of the writes it applied without a lease the
+   * others have, so they fail as unknown.
+   */
   onView({ members }: View, allTakeWrites: boolean): void {
     if (allTakeWrites ? members.includes(this.#self) : members[0] === this.#self) return;
     for (const { requests } of this.#writes.splice(0))
@@ -50,7 +56,7 @@ export class LeaseGate {
     for (const read of this.#reads.splice(0)) read.fail("not-leader", "", members[0]);
   }
 
-  /** All replicas are known to have what was done here. */
+  /** Called once all replicas are known to have the held writes. */
   answerHeldWrites(): void {
     for (const { answer } of this.#writes.splice(0)) answer();
   }

@@ -1,13 +1,13 @@
-/** Writes that only a former primary had: as text for people, who may want to do some of them again. */
+/** Formats the writes that only a former primary had, so that an operator can redo some of them. */
 import type { Committed } from "../../../core/machine.ts";
 import type { OrderedVocabulary } from "../../../core/ordered.ts";
 import { callsOf, decodeBatch } from "../../../data/shard/batch.ts";
 
-/** One line of what is kept. */
+/** One line of the saved text. */
 export interface LostWrite {
-  /** When it was taken, as ISO 8601. */
+  /** When the write was accepted, as ISO 8601. */
   readonly at: string;
-  /** The command and its arguments, as text where they are some. */
+  /** The command and its arguments, as text where possible. */
   readonly command: readonly (string | { readonly base64: string })[];
 }
 
@@ -33,7 +33,7 @@ export function describeLost(entries: readonly Committed<OrderedVocabulary>[]): 
 
 const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/** As text where it is some, otherwise in base64. */
+/** Returns the bytes as text if possible, otherwise in base64. */
 function readable(bytes: Uint8Array): string | { readonly base64: string } {
   try {
     return utf8.decode(bytes);

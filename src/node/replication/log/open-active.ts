@@ -1,3 +1,4 @@
+/** Sets up an ordered replica for active replication. */
 import { activeCodec, hosted, recover } from "../../../protocols/active/index.ts";
 import { DEFAULT_RELAY_OPTIONS } from "../../../protocols/relay/options.ts";
 import { relayLogFrom } from "../era.ts";
@@ -6,7 +7,7 @@ import type { OpeningHost } from "../replica.ts";
 import { OrderedReplica } from "./ordered-replica.ts";
 import { PeerSnapshots } from "./peer-snapshots.ts";
 
-/** A replica of a group whose members all take requests. */
+/** Opens a replica for active replication, in which all members accept requests. */
 export function openActive(host: OpeningHost, opening: Opening): OrderedReplica {
   const { group, state, records, recovered, base, shard } = opening;
   const { answer, order } = shard!.keyspace;

@@ -1,3 +1,4 @@
+/** Sets up an ordered replica for chain replication. */
 import { Chain, chainCodec, hosted, recover } from "../../../protocols/chain/index.ts";
 import { DEFAULT_RELAY_OPTIONS } from "../../../protocols/relay/options.ts";
 import { relayLogFrom } from "../era.ts";
@@ -6,7 +7,7 @@ import type { OpeningHost } from "../replica.ts";
 import { OrderedReplica } from "./ordered-replica.ts";
 import { PeerSnapshots } from "./peer-snapshots.ts";
 
-/** A replica of a group whose members stand in a chain. */
+/** Opens a replica for chain replication. */
 export function openChain(host: OpeningHost, opening: Opening): OrderedReplica {
   const { group, state, records, recovered, base } = opening;
   const log = recovered?.map((bytes) => chainCodec.decodeRecord(bytes)) ?? relayLogFrom(base);

@@ -1,3 +1,4 @@
+/** Sets up an ordered replica for Raft. */
 import { SYSTEM_GROUP } from "../../../core/ids.ts";
 import { raftCodec } from "../../../protocols/raft/codec.ts";
 import { configuration } from "../../../protocols/raft/configuration.ts";
@@ -10,16 +11,18 @@ import { PeerSnapshots } from "./peer-snapshots.ts";
 import type { Opening } from "../protocols.ts";
 import type { OpeningHost } from "../replica.ts";
 
-/** Followers apply this much later when nothing else is said to them: a write in the meantime goes first. */
+/** Followers learn of a commit this much later, unless another message carries it: a new write goes first. */
 const COMMIT_DELAY_MS = 5;
 
-/** A follower without whom there is a majority is behind by this much, and hardly more. */
+/** How far, approximately, a deferred follower (one not needed for the majority) lags behind. */
 const SPARE_DELAY_MS = 10;
 
-/** So long the preferred leader of a new shard waits for the others to have opened it as well; they wait for it longer. */
+/**
+ * How long a new shard's preferred leader waits for the others to open the shard. They wait longer for it.
+ */
 const FIRST_ELECTION_MS = 150;
 
-/** A replica of an ordered protocol. */
+/** Opens a Raft replica. */
 export function openOrdered(host: OpeningHost, opening: Opening): OrderedReplica {
   const { group, state, records, recovered, founders, base, shard } = opening;
   const founding = founders.length > 0 ? bootstrap(configuration(founders), base) : [];
@@ -28,11 +31,11 @@ export function openOrdered(host: OpeningHost, opening: Opening): OrderedReplica
     {
       id: host.self,
       ...DEFAULT_RAFT_OPTIONS,
-      // What the catalog says is wanted everywhere, and rarely changes.
+      // Catalog changes are rare, and needed everywhere at once.
       commitDelay: group === SYSTEM_GROUP ? 0 : COMMIT_DELAY_MS,
       spareDelay: group === SYSTEM_GROUP ? 0 : SPARE_DELAY_MS,
       ...host.timings,
-      // The leases of all nodes rest on that of its leader.
+      // The leases of all nodes depend on the lease of the system group's leader.
       ...(group === SYSTEM_GROUP && { mostAwake: Infinity }),
     },
     { ...recover(log), applied: records.appliedIndex },

@@ -1,3 +1,4 @@
+/** Sets up an ordered replica for primary-backup replication. */
 import {
   DEFAULT_PRIMARY_OPTIONS,
   hosted,
@@ -11,10 +12,10 @@ import type { OpeningHost } from "../replica.ts";
 import { OrderedReplica } from "./ordered-replica.ts";
 import { PeerSnapshots } from "./peer-snapshots.ts";
 
-/** Backups apply this much later when nothing else is said to them: a write in the meantime goes first. */
+/** Backups learn of a commit this much later, unless another message carries it: a new write goes first. */
 const COMMIT_DELAY_MS = 5;
 
-/** A replica of a group whose first member decides. */
+/** Opens a replica of a primary-backup group, whose first member is the primary. */
 export function openPrimary(host: OpeningHost, opening: Opening): OrderedReplica {
   const { group, state, records, recovered, base, shard } = opening;
   const log = recovered?.map((bytes) => primaryCodec.decodeRecord(bytes)) ?? relayLogFrom(base);

@@ -52,7 +52,7 @@ const asksForChanges = ({ operation }: Request): boolean =>
 export class OrderedReplica implements Hosted {
   readonly kind = "ordered";
   readonly group: GroupId;
-  /** Through which nodes the requests come that this replica decides as a leader. */
+  /** Counts by node of origin the requests that this replica serves as leader. */
   readonly demand: Demand;
   readonly #host: ReplicaHost;
   readonly #machine: OrderedMachine;
@@ -183,7 +183,7 @@ export class OrderedReplica implements Hosted {
     );
   }
 
-  // What the node asks -------------------------------------------------------------------------------------------
+  // Interface to the node
 
   get isLeader(): boolean {
     return this.#failure === null && this.#machine.role === "leader" && !this.#isRetiring;
@@ -200,17 +200,20 @@ export class OrderedReplica implements Hosted {
     return isKnown ? leader : null;
   }
 
-  /** It takes no more requests as a leader, though its machine may still be one. */
+  /** Whether the replica has stopped accepting requests as leader, though its machine may still lead. */
   get #isRetiring(): boolean {
     return this.#drain.isOn || this.#closed;
   }
 
-  /** Nothing can be asked of the group yet. */
+  /** Whether the group cannot serve requests yet. */
   get isWaiting(): boolean {
     return this.leader === null;
   }
 
-  /** Why the group may go on without this replica hearing of it, or null. Goes by connections, and so wakes nobody. */
+  /**
+   * Why the group may be advancing without this replica, or null. Based on connections, so it wakes no
+   * quiesced group.
+   */
   get cutOff(): string | null {
     const { leader } = this;
     if (leader === null) return "it knows no leader of the shard";
@@ -227,7 +230,7 @@ export class OrderedReplica implements Hosted {
     return 2 * reached.length <= voters.length;
   }
 
-  /** False while it only learns, or its disk is full or stalls: then it may be far behind for long. */
+  /** False while the replica is only a learner, or its disk is full or stalled: it may then lag for long. */
   get getsChanges(): boolean {
     if (this.isLeader) return true;
     const isVoter = this.configuration.voters.includes(this.#host.self);
@@ -239,7 +242,10 @@ export class OrderedReplica implements Hosted {
     return this.#queue.appliedIndex;
   }
 
-  /** The state shows everything that was acknowledged up to then, on this node's clock: a linearizable read has shown it. */
+  /**
+   * The time, on this node's clock, up to which a linearizable read has proved that the state has all
+   * acknowledged writes.
+   */
   get freshAt(): Millis {
     return this.#reads.freshAt;
   }
@@ -268,12 +274,12 @@ export class OrderedReplica implements Hosted {
     return this.#machine.configuration;
   }
 
-  /** It can serve linearizable reads. */
+  /** Whether the replica can serve linearizable reads. */
   get servesReads(): boolean {
     return (this.#protocol.followersRead && this.#machine.frontEndFrom !== null) || this.isLeader;
   }
 
-  /** The system group says who is who in it; otherwise its members do. */
+  /** Whether the system group assigns membership and roles, rather than the group itself. */
   get hasViews(): boolean {
     return this.#protocol.hasViews;
   }
@@ -303,14 +309,17 @@ export class OrderedReplica implements Hosted {
     return this.leader === null ? "nowhere" : "here";
   }
 
-  /** A voter of a new shard has it in a moment. By way of the leader, the connection's next read would overtake. */
+  /**
+   * A voter of a new shard gets the first entry in a moment. If the read went to the leader, the connection's
+   * next read would overtake it.
+   */
   #awaitsFirstEntry({ keepsOrder }: Request): boolean {
     return keepsOrder && this.configuration.voters.includes(this.#host.self);
   }
 
   take(request: Request): void {
     const origin = request.origin ?? this.#host.self;
-    // The member that has passed it on has woken up, and would miss a leader that sleeps on.
+    // The forwarding member has woken up, and would consider a leader that stays quiesced to be lost.
     if (origin !== this.#host.self && this.isAsleep && this.configuration.voters.includes(origin))
       this.wake();
     if (request.write) {
@@ -325,17 +334,22 @@ export class OrderedReplica implements Hosted {
     else this.readLocal(request);
   }
 
-  /** What is here may not be enough for the read. Also a leader has to show that it is one: by then its state is as fresh as can be. */
+  /**
+   * Whether the read has to consult the group, as the local state may not suffice. Even a leader has to
+   * confirm its leadership; its state is then current.
+   */
   #asksGroup({ consistency, maxStaleness, atLeast, keepsOrder }: Request): boolean {
-    // A position beyond the log may be of another history, and never come. A linearizable read satisfies every session.
+    // A position beyond the log may belong to another history and never arrive. A linearizable read satisfies
+    // every session.
     const isBeyondLog = indexOf(atLeast) > this.#machine.lastIndex + (this.#applier.floor ?? 0);
-    // A follower usually just lags. Once it has caught up, the connection's next read would overtake one that asks.
+    // A follower usually just lags. Once it has caught up, the connection's next read would overtake a read
+    // that consults the group.
     if (isBeyondLog && (!keepsOrder || this.isLeader)) return true;
     if (consistency !== "stale" || maxStaleness === null) return consistency === "linearizable";
     return this.#host.clock.now() - this.freshAt > maxStaleness;
   }
 
-  /** Nobody has asked the group for anything for a while: no timer of it runs. */
+  /** Whether the group is quiesced: it has been idle for a while, and runs no timers. */
   get isAsleep(): boolean {
     return this.#machine.isAsleep;
   }
@@ -344,7 +358,7 @@ export class OrderedReplica implements Hosted {
     this.step({ type: "start" });
   }
 
-  /** The end of its election timeout begins an election. */
+  /** Whether the expiry of the election timeout would start an election. */
   get isImpatient(): boolean {
     return this.#failure === null && this.#machine.isImpatient;
   }
@@ -353,18 +367,18 @@ export class OrderedReplica implements Hosted {
     this.step({ type: "timer", timer: "election" });
   }
 
-  /** A request for the group goes by way of this node to its leader, of which nothing is heard while the group sleeps. */
+  /** Called when this node forwards a request to the leader, which is silent while the group is quiesced. */
   wake(): void {
     if (this.isAsleep) this.step({ type: "wake" });
     this.#needLease();
   }
 
-  /** Who looks at the lease keeps it, and those of the others: it is found out who is not there. */
+  /** Using the lease keeps it, and those of the other members, renewed. That detects absent members. */
   #needLease(): void {
     if (this.#protocol.hasViews) this.#host.leaseUntil(this.group);
   }
 
-  /** It may have been restarted, and would find out who leads by asking for votes. */
+  /** The peer may have restarted, and would otherwise discover the leader by asking for votes. */
   onReachable(peer: NodeId): void {
     if (!this.isLeader) return;
     if (this.hasViews) this.wake();
@@ -388,7 +402,7 @@ export class OrderedReplica implements Hosted {
     this.#reads.add(request);
   }
 
-  /** A read of whatever this replica has applied, in log order, as soon as that is what the request wants at least. */
+  /** Reads the locally applied state, in log order, once that has reached the request's minimum position. */
   readLocal(request: Request): void {
     this.#reads.addLocal(request);
   }
@@ -398,14 +412,17 @@ export class OrderedReplica implements Hosted {
     this.#writes.proposeRaw(command, request);
   }
 
-  /** Orders entries that change nothing, up to an index that `announce` hears before anybody has reached it. Only at the leader. */
+  /**
+   * Proposes no-op entries up to an index that is passed to `announce` before any replica reaches it. Leader
+   * only.
+   */
   mark(announce: (index: LogIndex) => void): void {
     this.#writes.mark(announce);
   }
 
   /**
-   * Calls back in the moment in which exactly the entries up to `index` are applied; with false as soon as that cannot be any more, or somebody
-   * else waits for another index.
+   * Calls back when the applied index is exactly `index`. Calls back with false as soon as that is
+   * impossible, or another caller waits for another index.
    */
   whenApplied(index: LogIndex, reached: (exactly: boolean) => void): void {
     if (this.#isStopped) reached(false);
@@ -423,8 +440,8 @@ export class OrderedReplica implements Hosted {
   }
 
   /**
-   * Takes no more requests as a leader, until there is another view, or `resume`. `drained` comes when those that it has are answered, and all
-   * members that can be reached have everything.
+   * Stops accepting requests as leader until the view changes or `resume` is called. Calls `drained` when
+   * pending requests are answered and all reachable members have caught up.
    */
   drain(drained: () => void): void {
     this.#drain.begin(drained);
@@ -436,10 +453,10 @@ export class OrderedReplica implements Hosted {
     this.#drain.end();
   }
 
-  /** Without views its own log says who they are. */
+  /** Without views, membership comes from the group's own log. */
   onMembers({ view, ack, holders, floor = 0 }: GroupMembers): void {
     this.#writes.floor = floor;
-    // The catalog may have lifted it.
+    // The catalog may have lifted the seal.
     if (this.sealedBy !== null) this.#host.schedule(this);
     if (this.#writes.frontEnd !== null) this.#writes.frontEnd.isWanted = holders.includes(this.#host.self);
     if (ack !== undefined && this.#protocol.ack !== undefined) this.#protocol.ack = ack;
@@ -451,12 +468,15 @@ export class OrderedReplica implements Hosted {
     this.step({ type: "view", view });
   }
 
-  /** This node may answer again, or for longer. */
+  /** Called when this node's lease is granted or extended. */
   onLease(): void {
     this.#gate.release((read) => this.read(read));
   }
 
-  /** Until when nobody else can lead the group, asked of the group; null: this replica does not lead it, or is not sure. */
+  /**
+   * Asks the group until when no other replica can lead. Yields null if this replica is not the leader, or is
+   * not sure.
+   */
   askLeadership(done: (until: Millis | null) => void): void {
     const id = this.#newRequest();
     this.#leadershipQuestions.set(id, done);
@@ -465,7 +485,8 @@ export class OrderedReplica implements Hosted {
 
   onUnreachable(peer: NodeId): void {
     this.step({ type: "unreachable", peer });
-    // Awake, it steps down. Asleep, it would let the followers on its side of a partition believe that all is quiet.
+    // An active leader would step down. A quiesced one would let the followers on its side of a partition
+    // believe that all is well.
     if (this.isAsleep && this.#hasLostMajority) this.wake();
   }
 
@@ -483,13 +504,13 @@ export class OrderedReplica implements Hosted {
     if (upTo > this.#machine.logStart) this.step({ type: "compact", upTo });
   }
 
-  /** Writes the whole durable description of the group anew, so that older log segments can be freed. */
+  /** Rewrites the group's whole durable state, so that older log segments can be freed. */
   writeCheckpoint(): void {
     if (this.#isStopped) return;
     this.#outlet.checkpoint(this.#machine.checkpoint());
   }
 
-  /** Stops without a trace in the group: timers, queues. What is pending is answered as `error`. */
+  /** Stops timers and queues without notifying the group. Pending requests fail with `error`. */
   close(error: ErrorCode): void {
     if (this.#closed) return;
     this.#closed = true;
@@ -504,7 +525,7 @@ export class OrderedReplica implements Hosted {
     this.#host.onFailed(this, error);
   }
 
-  // Migration (src/node/migration/SPEC.md) -----------------------------------------------------------------------
+  // Migration (src/node/migration/SPEC.md)
 
   get era(): number {
     return this.#host.era ?? 0;
@@ -520,7 +541,7 @@ export class OrderedReplica implements Hosted {
     this.#writes.seal(step);
   }
 
-  /** The log ends at its seal for good. Closes, and gives back the writes that were not done, in their order. */
+  /** Ends the log at its seal for good. Closes the replica, and returns the unapplied writes in order. */
   abdicate(): readonly Request[] {
     this.#gate.answerHeldWrites();
     const writes = this.#writes.takeUndone();
@@ -528,13 +549,16 @@ export class OrderedReplica implements Hosted {
     return writes;
   }
 
-  /** This replica is to lead a new era. Were the writes refused, later ones that are on their way here would overtake them. */
+  /**
+   * Takes over writes when this replica is to lead a new protocol generation. If they were refused, later
+   * writes on their way here would overtake them.
+   */
   inherit(writes: readonly Request[]): void {
     this.#writes.inherit(writes);
     if (!this.hasViews) this.campaign();
   }
 
-  // The machine --------------------------------------------------------------------------------------------------
+  // The protocol machine
 
   step(input: Input<OrderedVocabulary>): void {
     if (this.#isStopped) return;
@@ -544,7 +568,7 @@ export class OrderedReplica implements Hosted {
   }
 
   #run(effect: Effect<OrderedVocabulary>): void {
-    // An earlier effect of the same step may have ended it.
+    // An earlier effect of the same step may have stopped the replica.
     if (this.#isStopped) return;
     switch (effect.type) {
       case "persist":
@@ -583,9 +607,11 @@ export class OrderedReplica implements Hosted {
       case "diverged":
         if (effect.applied)
           this.fail(new InvariantError("its state shows writes that the group does not have"));
-        // What was not applied was not acknowledged either, unless the primary alone was enough: it, or this process before its restart, may have done so.
+        // Unapplied entries were not acknowledged, unless the primary alone sufficed: then it, or this
+        // process before its restart, may have acknowledged them.
         else if (this.#protocol.ack !== "primary" && !this.#missedPromotion) break;
-        // Front ends repeat such writes by themselves: to list what this process has logged would only have them done twice.
+        // Front ends retry such writes themselves, so listing those that this process logged would only get
+        // them executed twice.
         else if (
           this.#writes.frontEnd !== null &&
           effect.entries.every(({ index }) => index > this.#recoveredUpTo)
@@ -629,7 +655,7 @@ export class OrderedReplica implements Hosted {
     this.#host.schedule(this);
   }
 
-  // Requests -----------------------------------------------------------------------------------------------------
+  // Requests
 
   #newRequest(): RequestId {
     return requestId(this.#nextRequest++);
@@ -660,7 +686,7 @@ export class OrderedReplica implements Hosted {
     }
   }
 
-  /** Requests whose deadline passed are settled already; what only serves them is forgotten here. */
+  /** Drops the bookkeeping of requests that their deadline has already settled. */
   sweep(): void {
     this.#writes.sweep();
     this.#reads.sweep();
@@ -678,13 +704,14 @@ export class OrderedReplica implements Hosted {
     const questions = [...this.#leadershipQuestions.values()];
     this.#admins.clear();
     this.#leadershipQuestions.clear();
-    // A proposal that is already in the log may still be committed by others: that is not definite, whatever stops us.
+    // Others may still commit a proposal that is in the log, so its outcome is unknown, whatever stopped this
+    // replica.
     for (const request of requests) request.fail(request.exposed ? "unknown" : error);
     for (const done of admins) done({ ok: false, error });
     for (const done of questions) done(null);
   }
 
-  // Applying and reading -----------------------------------------------------------------------------------------
+  // Applying and reading
 
   #pump(): void {
     if (this.#pumping || this.#isStopped) return;
@@ -708,13 +735,13 @@ export class OrderedReplica implements Hosted {
     !this.#reads.areLoading &&
     this.#failure === null;
 
-  /** Something has gone on in a turn of its own. */
+  /** Continues after a run has made progress in a turn of its own. */
   #goOn(): void {
     this.#pump();
     this.#host.schedule(this);
   }
 
-  // Leases -------------------------------------------------------------------------------------------------------
+  // Leases
 
   /** Checked after the state was read or written. */
   #mayAnswer(): boolean {

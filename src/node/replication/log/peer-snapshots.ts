@@ -1,4 +1,7 @@
-/** Snapshots of one group: taken for peers that are too far behind for the log, received when this node is. */
+/**
+ * Takes a group's snapshots for peers that are too far behind for the log, and receives one when this node
+ * is.
+ */
 import type { GroupId, NodeId } from "../../../core/ids.ts";
 import type { SnapshotChunk, SnapshotId } from "../../../core/machine.ts";
 import { DiskError, type Done } from "../../../core/world.ts";
@@ -10,13 +13,15 @@ export interface LoadedPiece {
   readonly chunk: SnapshotChunk;
 }
 
-/** What became of a received piece: the cursor of the one expected next, or null when the snapshot is installed. */
+/**
+ * The result of storing a received piece: the cursor of the next one, or null once the snapshot is installed.
+ */
 export interface StoredPiece {
   readonly next: Uint8Array | null;
   readonly installed: boolean;
 }
 
-/** Peers that ask for a new snapshot while another peer still reads one share it, if it is not older than this. */
+/** A snapshot that one peer is still reading is shared with others if it is at most this many entries old. */
 const SHARE_FOR_ENTRIES = 10_000;
 
 export class PeerSnapshots {
@@ -34,7 +39,10 @@ export class PeerSnapshots {
     this.#appliedIndex = appliedIndex;
   }
 
-  /** The piece at `cursor` of `snapshot`, or the first piece of a new one. `missing`: that snapshot is no longer held. */
+  /**
+   * Loads the piece at `cursor` of `snapshot`, or the first piece of a new one. `missing`: that snapshot is
+   * no longer held.
+   */
   load(peer: NodeId, snapshot: SnapshotId | null, cursor: Uint8Array, done: Done<LoadedPiece>): void {
     if (snapshot !== null) {
       const handle = this.#readers.get(peer);
@@ -76,7 +84,8 @@ export class PeerSnapshots {
         done(error);
         return;
       }
-      // Records that are newer than the snapshot hold it: they were committed, and so were applied from one history.
+      // Records newer than the snapshot include it: they were committed, and so were applied from the same
+      // history.
       done(null, { next: result.next, installed: result.installed || result.refused === "stale" });
     });
   }

@@ -1,4 +1,4 @@
-/** Writes on their way into the log: those of one turn are one entry, and each waits for its reply. */
+/** Batches the writes of one turn into one log entry, and tracks each until it has its reply. */
 import type { RequestId } from "../../../core/ids.ts";
 import type { Ack } from "../../../core/machine.ts";
 import { strongerAck } from "../../../core/replications.ts";
@@ -9,7 +9,7 @@ import { PendingMap } from "../../../core/pending-map.ts";
 
 export interface Proposal {
   readonly requests: readonly Request[];
-  /** What the proposed command was made of; null: not here. */
+  /** The operations of the proposed command; null if they are not known here. */
   readonly operations: readonly Operation[] | null;
 }
 
@@ -18,7 +18,7 @@ export class Proposals {
   readonly #maybeDone = new WeakSet<Proposal>();
   readonly #batch = new BatchBuilder();
   #requests: Request[] = [];
-  /** What is in the batch: a request forgets its own when its time is up. */
+  /** The batch's operations, kept separately because a request drops its own when it times out. */
   #operations: Operation[] = [];
   #clientsAck: Ack = "all";
 
@@ -38,7 +38,10 @@ export class Proposals {
     return this.#proposed.size === 0;
   }
 
-  /** The batch is one entry: it waits for the most that one of its requests asks for. `usual`: what is waited for where they do not say. */
+  /**
+   * The strongest ack level among the batch's requests, since the batch is one entry. `usual` applies to
+   * requests that name none.
+   */
   batchAck(usual: Ack): Ack {
     let most: Ack = "primary";
     let isOfClients = false;
@@ -52,8 +55,9 @@ export class Proposals {
   }
 
   /**
-   * Entries of the node's own move the log time, and so expire keys. Where one disk is usually enough they wait for as much as clients did last: who always
-   * asks for more never sees an expired key come back, and who does not is not held up.
+   * The ack level for the node's own entries, which advance the log time and so expire keys. Where one disk
+   * is the default, they use the level that clients last asked for: a client that always asks for more never
+   * sees an expired key return, and other clients are not delayed.
    */
   housekeepingAck(usual: Ack): Ack {
     return usual === "primary" ? this.#clientsAck : usual;
@@ -64,7 +68,7 @@ export class Proposals {
     this.#clientsAck = "all";
   }
 
-  /** Nobody waits, though some proposals may not be applied here yet. */
+  /** Whether no request is waiting, though some proposals may not be applied here yet. */
   get areAnswered(): boolean {
     for (const { requests } of this.#proposed.values())
       if (requests.some(({ settled }) => !settled)) return false;
@@ -102,7 +106,7 @@ export class Proposals {
     return this.#proposed.get(id);
   }
 
-  /** Its entry is about to be applied. Returns what that was made of, if it is known here. */
+  /** Called before the proposal's entry is applied. Returns its operations, if they are known here. */
   beginApply(id: RequestId): readonly Operation[] | null {
     const proposal = this.#proposed.get(id);
     if (proposal === undefined) return null;
@@ -114,7 +118,7 @@ export class Proposals {
     this.#proposed.delete(id);
   }
 
-  /** Forgets those that nobody waits for any more. */
+  /** Drops the proposals that no request waits for any more. */
   sweep(): void {
     for (const [id, { requests }] of this.#proposed) {
       if (requests.every((request) => request.settled)) this.#proposed.delete(id);
@@ -126,7 +130,7 @@ export class Proposals {
     for (const proposal of this.#proposed.values()) this.#maybeDone.add(proposal);
   }
 
-  /** Everybody whose write the state surely does not show. The others cannot be told what became of theirs. */
+  /** Takes the requests whose writes are certainly not in the state. The outcome of the others is unknown. */
   takeUndone(): readonly Request[] {
     for (const [id, proposal] of this.#proposed) {
       if (!this.#maybeDone.has(proposal)) continue;
@@ -140,7 +144,7 @@ export class Proposals {
     return [...this.#requests, ...[...this.#proposed.values()].flatMap((each) => each.requests)];
   }
 
-  /** Everybody who waits. */
+  /** Removes and returns all waiting requests. */
   takeAll(): readonly Request[] {
     const requests = this.waiting;
     this.#requests = [];

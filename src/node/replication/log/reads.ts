@@ -1,6 +1,6 @@
 /**
- * Reads at one replica. The linearizable ones of a turn ask the machine together from which index on the state shows everything that was acknowledged; the others know
- * what they want to see at least. All wait until the state is there.
+ * Serves reads at one replica. The linearizable reads of a turn share one read-index request to the machine;
+ * other reads carry their own minimum position. All wait until the state has caught up.
  */
 import type { NodeId, RequestId } from "../../../core/ids.ts";
 import type { LogIndex, Millis } from "../../../core/machine.ts";
@@ -24,18 +24,18 @@ import { PendingMap } from "../../../core/pending-map.ts";
 const PATIENCE_MS = 500;
 
 /**
- * Reads that load at the same time at a node, though each replica may always have one. More would take memory for all of them, make none
- * quicker, and hold up the node while they begin.
+ * Reads that may load from disk concurrently on a node, though each replica may always have one. More would
+ * use more memory, make none faster, and stall the node while they start.
  */
 const MOST_LOADING = 4;
 
-/** After so long, the reads that are still due wait for the next turn, so that many long ones do not add up. */
+/** After this long, the remaining reads wait for the next turn, so that many slow ones do not add up. */
 const MAX_SERVING_MS = 20;
 /** Reads of constant cost between two looks at the clock. */
 const READS_PER_LOOK = 16;
 
 interface AskedReads {
-  /** Nothing that is still to be applied changes what they read. */
+  /** No unapplied entry changes what these reads access. */
   readonly clean: boolean;
   readonly asked: Millis;
   readonly requests: readonly Request[];
@@ -43,22 +43,25 @@ interface AskedReads {
 
 interface WaitingReads {
   readonly clean: boolean;
-  /** Where the group was not asked, a position (core/seen.ts): its floor may itself be still to be applied. */
+  /**
+   * The read index or, if the group was not asked, a position (core/seen.ts), whose floor may itself be
+   * unapplied.
+   */
   readonly index: LogIndex;
-  /** What has expired by then (wall clock) is not shown; null: by the moment in which the state is read. */
+  /** Keys that have expired by this wall-clock time are hidden; null: by the time of the read. */
   readonly now: Millis | null;
-  /** The log's time has to reach it first. */
+  /** The log time that must be reached first. */
   readonly logTime: Millis;
   readonly validUntil: Millis | null;
   readonly since: Millis;
   /** When the group was asked for the index; null: it was not. */
   readonly asked: Millis | null;
   readonly reads: readonly Request[];
-  /** Transactions that hold what is to be read, and have to end first. */
+  /** Transactions that hold keys of the read, and have to end first. */
   readonly obstacles?: readonly Obstacle<AttemptId>[];
 }
 
-/** Any state will do for it, also one without transactions that have been acknowledged. */
+/** Whether the read accepts any state, even one that lacks acknowledged transactions. */
 const takesAnyState = ({ consistency, maxStaleness, atLeast }: Request): boolean =>
   consistency !== "linearizable" && maxStaleness === null && indexOf(atLeast) === 0;
 
@@ -67,11 +70,14 @@ const hasConstantCost = ({ operation }: Request): boolean =>
 
 export interface ReadsHost {
   readonly clock: Clock;
-  /** Who leads, as far as this replica knows. */
+  /** The leader, as far as this replica knows. */
   leader(): NodeId | null;
   leads(): boolean;
   newRequest(): RequestId;
-  /** `lease`: the leader's is enough; otherwise the others have to confirm that it leads. `clean`: as the machine takes it. */
+  /**
+   * Requests a read index. `lease`: the leader's lease suffices; otherwise the others must confirm its
+   * leadership. `clean` is passed to the machine.
+   */
   ask(id: RequestId, lease: boolean, clean?: LogIndex): void;
   lastIndex(): LogIndex;
   /** There is work for the end of this turn: `endTurn` will be called. */
@@ -99,7 +105,7 @@ export class Reads {
   #waiting: WaitingReads[] = [];
   /** Reads that wait for records from the disk: nothing is applied under them. */
   #loading = 0;
-  /** Reads that have to load as well, and wait for one of those to be done. */
+  /** Reads that also need to load, and wait for a loading read to finish. */
   #toLoad: WaitingReads[] = [];
   /** Reads have had their share of this turn. */
   #isYielding = false;
@@ -123,7 +129,10 @@ export class Reads {
     this.#unfinished = unfinished;
   }
 
-  /** The state shows everything that was acknowledged up to then, on this node's clock: a linearizable read has shown it. */
+  /**
+   * The time, on this node's clock, up to which a linearizable read has proved that the state has all
+   * acknowledged writes.
+   */
   get freshAt(): Millis {
     return this.#freshAt;
   }
@@ -137,16 +146,16 @@ export class Reads {
     return this.#loading > 0;
   }
 
-  /** A linearizable one. */
+  /** Adds a linearizable read. */
   add(request: Request): void {
     if (this.#batch.length === 0) this.#host.schedule();
     this.#batch.push(request);
   }
 
-  /** One of whatever this replica has applied, as soon as that is what the request wants at least. */
+  /** Adds a read of the local state, served once that has reached the request's minimum position. */
   addLocal(request: Request): void {
     const index = Math.max(indexOf(request.atLeast), request.keepsOrder ? 1 : 0);
-    // The leader may be sparing this replica; whoever asks it gets the rest at once.
+    // This replica may be a deferred follower. Asking the leader makes it send the rest at once.
     if (index > this.#position && this.#asked.size === 0) this.#ask([], true);
     this.#waiting.push({
       clean: false,
@@ -175,7 +184,7 @@ export class Reads {
     }
   }
 
-  /** Gives back those for which the machine has to find out what is committed. */
+  /** Returns the reads for which the machine has to find out what is committed. */
   #askForClean(reads: readonly Request[]): readonly Request[] {
     const applied = this.#queue.appliedIndex;
     const unfinished = this.#unfinished;
@@ -194,7 +203,7 @@ export class Reads {
     this.#host.ask(id, lease, clean);
   }
 
-  /** The machine's answer. False: it was not asked by these reads. */
+  /** Handles the machine's read index. Returns false if `id` does not belong to these reads. */
   onAnswer(id: RequestId, index: LogIndex, validUntil: Millis | null): boolean {
     const asked = this.#asked.get(id);
     if (asked === undefined) return false;
@@ -212,7 +221,7 @@ export class Reads {
     return true;
   }
 
-  /** The machine has no answer for them. */
+  /** Takes back the reads for which the machine has no read index. */
   takeAsked(id: RequestId): readonly Request[] {
     const asked = this.#asked.get(id);
     this.#asked.delete(id);
@@ -231,7 +240,7 @@ export class Reads {
     }
   }
 
-  /** How many more may load. Who waits for that goes on when one of this replica is done. */
+  /** How many more reads may load. Waiting reads resume when a load of this replica finishes. */
   get #roomToLoad(): number {
     const room = MOST_LOADING - Math.max(this.#loading, this.#records.loadsAtNode);
     return this.#loading === 0 ? Math.max(1, room) : room;
@@ -253,9 +262,10 @@ export class Reads {
   }
 
   /**
-   * Serves every read whose index has been applied. One that meets a key which has expired by the clock, and not by the log, waits
-   * for the log: its leader orders that, and then nobody sees the key any more, whoever leads and whatever his clock shows. A lease is checked against the clock **after** the reads have seen the
-   * state: whatever pause came before, they then saw it while no other leader could exist.
+   * Serves every read whose index has been applied. A read that meets a key expired by the clock but not by
+   * the log waits until the leader has logged the expiry, so that the key never reappears under another
+   * leader's clock. The lease is checked **after** the reads have seen the state: whatever pause came before,
+   * they then saw it while no other leader could exist.
    */
   #serveOnce(until: Millis): void {
     const due = this.#waiting.filter((waiting) => this.#isServed(waiting));
@@ -265,11 +275,11 @@ export class Reads {
     let count = 0;
     for (const waiting of due) {
       const { reads, validUntil, asked, clean } = waiting;
-      // Without a leader the log stands still: a read of whatever there is does not wait for it.
+      // Without a leader the log does not advance, so a local read does not wait for it.
       const isCutOff = asked === null && this.#host.leader() === null;
       const now = waiting.now ?? (isCutOff ? 0 : this.#now(clean));
       const served: Request[] = [];
-      /** Of each that is served: its reply, or what lets a long one answer. */
+      /** For each served read: its reply or, for a long read, the function that lets it answer. */
       const outcomes: (Reply | (() => void))[] = [];
       const seen = this.#position;
       for (let at = 0; at < reads.length; at++) {
@@ -300,13 +310,14 @@ export class Reads {
           this.#waiting.push({ ...waiting, now, logTime: step.time, reads: [request] });
           continue;
         }
-        // One that has paused holds memory as one that loads does, so it begins again when there is room.
+        // A paused read holds memory like a loading one, so it restarts when there is room.
         if (step.type !== "done" && this.#roomToLoad <= 0) {
           this.#toLoad.push({ ...waiting, now, reads: [request] });
           continue;
         }
         served.push(request);
-        // For a long one the state stands still from now on, before the clock is checked; what follows only takes time.
+        // For a long read the state is frozen from here, before the clock is checked; the rest only takes
+        // time.
         outcomes.push(
           step.type === "done"
             ? step.replies[0]!
@@ -337,13 +348,16 @@ export class Reads {
     });
   }
 
-  /** What is unfinished may have been applied by others: for them its time has come. */
+  /** Other replicas may have applied the unfinished entries, and so have reached their time. */
   #now(clean: boolean): Millis {
     const now = this.#host.clock.wall();
     return clean ? Math.max(now, this.#unfinished!.time) : now;
   }
 
-  /** The state stands still until the read is done, so that it sees all of one moment. It is not answered before the result is called. */
+  /**
+   * Continues a read with the state frozen, so that it sees one point in time. It is not answered until the
+   * returned function is called.
+   */
   #readOn(
     run: ReadRun,
     first: Exclude<RunStep, { readonly type: "done" }>,
@@ -378,7 +392,7 @@ export class Reads {
     };
   }
 
-  /** Forgets those that nobody waits for any more. */
+  /** Drops the reads that no request waits for any more. */
   sweep(): void {
     if (this.#asked.size + this.#waiting.length + this.#toLoad.length === 0) return;
     for (const [id, { requests }] of this.#asked) {
@@ -393,8 +407,8 @@ export class Reads {
   }
 
   /**
-   * Reads that began to wait while this replica followed may have seen entries that were lost with a primary. A
-   * linearizable read shows all that is left of those.
+   * Reads that began to wait while this replica was a follower may have seen entries that were lost with a
+   * primary. A linearizable read shows all that remains of those.
    */
   #serveLostPositions(): void {
     const isLost = (waiting: WaitingReads): boolean =>
@@ -433,7 +447,7 @@ export class Reads {
     this.#host.schedule();
   }
 
-  /** Everybody who waits. */
+  /** Removes and returns all waiting requests. */
   takeAll(): readonly Request[] {
     const requests = [
       ...this.#batch.splice(0),

@@ -4,17 +4,18 @@ import { MachineTimers } from "../hosting/machine-timers.ts";
 import type { ReplicaHost } from "../replica.ts";
 import type { OrderedReplica } from "./ordered-replica.ts";
 
-/** Turns of nodes that follow each other until a vote is won: asked, durable, answered. */
+/** Consecutive event-loop turns across nodes that winning a vote takes: request, persist, answer. */
 const STEPS_OF_ELECTION = 3;
 
 /**
- * What each step is given, by the number of terms in a row without a leader. Two may be split votes. More suggest that votes come too late,
- * from slow disks for example, of which no event loop tells: with fixed timeouts nobody would ever win. A minority does not back off, as
- * pre-vote keeps it from beginning terms.
+ * Extra time per step, by the number of consecutive terms without a leader. Two may be split votes. More
+ * suggest that votes arrive too late for a reason that event-loop lag does not show, such as slow disks, and
+ * with fixed timeouts no candidate would ever win. A minority does not back off, as pre-vote keeps it from
+ * starting terms.
  */
 const BACKOFF_MS: readonly Millis[] = [0, 0, 0, 250, 500, 1000, 2000];
 
-/** A leader sets one of these while it is awake, the other when it is asked and sleeps on. */
+/** A leader sets the first timer while active, and the second when it gets a request but stays quiesced. */
 const tellsOfCrowd = (timer: string): boolean => timer === "heartbeat" || timer === "crowd";
 
 export class ReplicaTimers extends MachineTimers<string> {
@@ -28,7 +29,7 @@ export class ReplicaTimers extends MachineTimers<string> {
     super(host.clock, host.random, host.pulses, (timer) => {
       if (timer === "election" && replica.isImpatient) host.elections.enter(replica);
       else {
-        // A node that knows no sleep would hear nothing in place of a heartbeat.
+        // An older node that does not support quiescence would just miss its heartbeats.
         const crowd = tellsOfCrowd(timer) && host.clusterVersion() >= 4 ? host.crowd.size : 0;
         replica.step({ type: "timer", timer, late: host.lateness(), crowd });
       }
@@ -48,7 +49,8 @@ export class ReplicaTimers extends MachineTimers<string> {
     const step = Math.max(this.#host.lateness(), BACKOFF_MS[this.#leaderlessTerms]!);
     const late = STEPS_OF_ELECTION * step;
     const { leader } = this.#replica.machine;
-    // A leader whose connection has ended is not merely late. Candidates know no leader, and get the full time.
+    // A leader whose connection has closed is not merely late. Candidates know no leader, and get the full
+    // time.
     if (step > 0 && leader !== null && !this.#host.isUp(leader)) super.set(timer, min, max + step);
     else super.set(timer, min === 0 ? 0 : min + late, max + 2 * late);
   }

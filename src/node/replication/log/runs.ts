@@ -1,4 +1,7 @@
-/** Brings commands and reads of one replica to their end, also those that need records from the disk, or more than one turn of the event loop. */
+/**
+ * Runs a replica's commands and reads to completion, including those that load records or span several
+ * event-loop turns.
+ */
 import type { LoadedRange } from "../../../core/records.ts";
 import type { Reply } from "../../../core/reply.ts";
 import type { Clock, DiskError } from "../../../core/world.ts";
@@ -12,7 +15,7 @@ export interface RunsHost {
   guard(work: () => void): void;
   isStopped(): boolean;
   fail(error: Error): void;
-  /** Something has gone on in a turn of its own: others may as well. */
+  /** A run has made progress in a turn of its own, which may unblock others. */
   onProgress(): void;
 }
 
@@ -38,7 +41,10 @@ export class Runs {
     });
   }
 
-  /** What has to come before a run goes on: records from the disk, or a later turn. Not called back any more once the replica has stopped. */
+  /**
+   * Waits for what a run needs next: records from disk, or a later turn. Does not call back once the replica
+   * has stopped.
+   */
   prepareNext(
     step: Exclude<RunStep, { readonly type: "done" }>,
     goOn: (loaded?: readonly LoadedRange[]) => void,

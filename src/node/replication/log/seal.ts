@@ -1,4 +1,7 @@
-/** The entry at which a log stops for a migration (src/node/migration/SPEC.md): a batch without operations, whose seed is the step. */
+/**
+ * A seal is the entry at which a log stops for a migration (src/node/migration/SPEC.md): an empty batch whose
+ * seed is the step.
+ */
 import { BatchBuilder, decodeBatch } from "../../../data/shard/batch.ts";
 
 export const encodeSeal = (step: number): Uint8Array =>

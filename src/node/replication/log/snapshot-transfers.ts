@@ -1,4 +1,4 @@
-/** Pieces of snapshots between the machine, which says what goes where, and the disk. */
+/** Moves snapshot pieces between the disk and the protocol machine, which directs the transfer. */
 import { InvariantError } from "../../../core/assert.ts";
 import type { GroupId, NodeId } from "../../../core/ids.ts";
 import type { Input, SnapshotChunk, SnapshotId } from "../../../core/machine.ts";
@@ -15,9 +15,9 @@ export interface SnapshotTransfersHost {
   /** A half applied entry or a read needs the state as it is. */
   isStateInUse(): boolean;
   isStopped(): boolean;
-  /** The state is that of the snapshot now. */
+  /** Called when the snapshot has replaced the state. */
   onInstalled(): void;
-  /** Outside of the machine's steps: what follows from it belongs to this turn. */
+  /** Steps the machine from outside its own steps. The effects belong to this turn. */
   step(input: Input<OrderedVocabulary>): void;
   fail(error: Error): void;
 }
@@ -77,7 +77,7 @@ export class SnapshotTransfers {
     });
   }
 
-  /** The state may be free now. */
+  /** Stores what was waiting for the state, if that is free now. */
   storeWhatWaited(): void {
     const storeLater = this.#storeLater;
     this.#storeLater = null;

@@ -1,6 +1,7 @@
 /**
- * Which keys are changed by entries that this replica has, and has not applied yet. Where its log has everything that was acknowledged, the state shows all other keys
- * as they are. Entries are looked at when somebody wants to read, and once.
+ * Tracks the keys changed by entries that this replica has logged but not applied. If its log has every
+ * acknowledged write, the state is current for all other keys. Each entry is scanned once, when a read needs
+ * it.
  */
 import { hash64 } from "../../../core/hash64.ts";
 import type { LogIndex, Millis } from "../../../core/machine.ts";
@@ -14,11 +15,13 @@ const MOST_KEYS = 10_000;
 
 export class Unfinished {
   readonly #machine: OrderedMachine;
-  /** By the hash of a key: the last entry that changes it. Two keys of one hash are taken for one, which costs a question. */
+  /**
+   * Maps a key's hash to the last entry that changes the key. A collision only costs a read-index request.
+   */
   readonly #changes = new Map<number, LogIndex>();
   /** The last entry that may change any key. */
   #anything: LogIndex = 0;
-  /** What was looked at ends with this entry. */
+  /** The last entry scanned. */
   #seenUpTo: LogIndex = 0;
   #seenTerm = 0;
   #time: Millis = 0;
@@ -27,21 +30,25 @@ export class Unfinished {
     this.#machine = machine;
   }
 
-  /** By the clocks of those who ordered them: what is due by then has expired once they are applied. */
+  /**
+   * The entries' time, by their proposers' clocks: keys due by then have expired once the entries are
+   * applied.
+   */
   get time(): Millis {
     return this.#time;
   }
 
-  /** Looks at what has come since. */
+  /** Scans the entries appended since the last call. */
   update(applied: LogIndex): void {
     const { log } = this.#machine;
-    // Index and term determine an entry and all before it: if it is another one, or gone, others may have taken the place of those before.
+    // Index and term determine an entry and all before it. If this one differs or is gone, earlier ones may
+    // have been replaced too.
     if (log.entries[this.#seenUpTo - log.startIndex - 1]?.term !== this.#seenTerm) this.#seenUpTo = 0;
     if (applied >= this.#seenUpTo) {
       this.#changes.clear();
       this.#time = 0;
     }
-    // What a snapshot brings is not known.
+    // The keys that a snapshot changes are unknown.
     if (log.startIndex > applied) this.#anything = Math.max(this.#anything, log.startIndex);
     const from = Math.max(this.#seenUpTo, applied, log.startIndex);
     for (let index = from + 1; index <= log.lastIndex; index++) {

@@ -1,4 +1,7 @@
-/** Writes at one replica: admitted, batched by turn, proposed to the machine, and answered once they are applied. */
+/**
+ * The write path of an ordered replica: admit, batch per turn, propose to the machine, and answer once
+ * applied.
+ */
 import { binaryBytes } from "../../../core/bytes.ts";
 import type { ErrorCode } from "../../../core/errors.ts";
 import type { NodeId, RequestId } from "../../../core/ids.ts";
@@ -20,7 +23,7 @@ import type { OrderedReplica } from "./ordered-replica.ts";
 import type { Proposals } from "./proposals.ts";
 import { encodeSeal } from "./seal.ts";
 
-/** So long inherited writes wait for their replica to lead. */
+/** How long writes inherited in a migration wait for their replica to become leader. */
 const INHERITANCE_MS = 500;
 
 const NO_MAJORITY = "The write asks for a majority of its shard's replicas, and fewer are in sync.";
@@ -33,7 +36,7 @@ interface Parts {
   newRequest(): RequestId;
   needLease(): void;
   hasLease(): boolean;
-  /** It has not failed, and is not retiring. */
+  /** Whether the replica has not failed and is not retiring. */
   takesRequests(): boolean;
   /** `endTurn` will be called. */
   schedule(): void;
@@ -51,9 +54,12 @@ export class Writes {
   readonly #proposals: Proposals;
   readonly #gate: LeaseGate;
   readonly #admission: Admission;
-  /** Writes that wait, in their order, until this replica leads the era that it has founded. */
+  /** Writes that wait, in order, until this replica leads the protocol generation that it has founded. */
   #inherited: Request[] | null = null;
-  /** The view is smaller than a majority of the replicas, as its keyspace allows: who asks for one cannot have it. */
+  /**
+   * The view is smaller than a majority of the replicas, which its keyspace allows. Writes that ask for a
+   * majority fail.
+   */
   #lacksMajority = false;
 
   constructor(replica: OrderedReplica, host: ReplicaHost, parts: Parts) {
@@ -108,14 +114,15 @@ export class Writes {
   onView({ members, quorum = 1 }: View): void {
     this.#lacksMajority = members.length < quorum;
     if (!this.#lacksMajority) return;
-    // For good: a write that waited for another attempt would be answered when its entry is committed by too few.
+    // Fail permanently: a write waiting for a retry would be answered when its entry is committed by too few
+    // replicas.
     for (const request of this.#proposals.waiting)
       if (request.ack === "majority") request.giveUp("unknown", NO_MAJORITY);
   }
 
   #collect(request: Request): void {
     if (this.#lacksMajority && request.ack === "majority") {
-      // Later: whoever hears of it may write again at once.
+      // Deferred, because the caller may write again from its callback.
       this.#host.clock.defer(() => request.fail("no-quorum", NO_MAJORITY));
       return;
     }
@@ -162,7 +169,7 @@ export class Writes {
 
   #batchAck(usual: Ack): Ack {
     const asked = this.#proposals.batchAck(usual);
-    // A lasting write may ask for too little: for a majority, or by the protocol of an earlier era.
+    // A long-lived write may ask for too little: for a majority, or by the protocol of an earlier generation.
     return (this.#replica.era > 0 || asked === "majority") &&
       usual !== "majority" &&
       this.#proposals.batch.some(isLasting)
@@ -188,7 +195,10 @@ export class Writes {
     else this.#replica.step({ type: "propose", id, command, barrier, ...choice });
   }
 
-  /** Goes before every batch until the state shows it, since any one of these entries may be refused or lost. */
+  /**
+   * Proposed before every batch until the state reflects it, since any one of these entries may be refused or
+   * lost.
+   */
   #proposeNewHistory(): void {
     if (this.frontEnd?.isOpen === false) return;
     const call = internalCall(".new-history", binaryBytes(String(this.floor)));
@@ -204,7 +214,7 @@ export class Writes {
     this.#replica.step({ type: "propose", id, command, ...choice });
   }
 
-  /** The machine has refused it. The id may also be that of a read. */
+  /** The machine has refused a proposal. `id` may also belong to a read. */
   onRefused(id: RequestId, error: ErrorCode, leader: NodeId | null): void {
     const proposal = this.#proposals.get(id);
     this.#proposals.delete(id);
@@ -213,10 +223,11 @@ export class Writes {
     for (const request of proposal?.requests ?? []) request.fail(error, "", leader);
   }
 
-  /** Another member has executed it first. */
+  /** Another member has executed the proposal first. */
   onAnswered(id: RequestId, result: Uint8Array, index: LogIndex): void {
     const replies = decodeResult(result);
-    // A write that came out of order is sent again when it hears so, which must happen once: when it is applied here.
+    // An out-of-order write is resent when it gets that error, which must happen only once: when it is
+    // applied here.
     if (replies.some((reply) => reply instanceof Failure && reply.code === OUT_OF_ORDER.code)) return;
     this.#answer(this.#proposals.get(id)?.requests ?? [], replies, index);
   }
@@ -276,7 +287,7 @@ export class Writes {
     }
   }
 
-  /** All are answered, and the members that can be reached have them. */
+  /** Whether all writes are answered, and all reachable members have them. */
   get areDrained(): boolean {
     if (!this.#proposals.isBatchEmpty || !this.#proposals.isEmpty || this.#gate.holdsWrites) return false;
     // Other front ends go on writing.
@@ -291,7 +302,7 @@ export class Writes {
     this.#admission.review();
   }
 
-  /** Those that were not applied, in their order. */
+  /** Takes the writes that were not applied, in order. */
   takeUndone(): readonly Request[] {
     const writes = [...this.#proposals.takeUndone(), ...this.#admission.takeAll()];
     return writes.sort((a, b) => a.sequence - b.sequence);

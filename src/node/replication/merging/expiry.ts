@@ -1,4 +1,7 @@
-/** Every merging replica frees what expires by itself: the expiry is part of what was written. */
+/**
+ * Expires keys at a merging replica. Each replica does so independently, since the expiry is part of the
+ * written value.
+ */
 import type { Clock, TimerHandle } from "../../../core/world.ts";
 import { internalCall } from "../../../data/shard/internal-call.ts";
 import type { MergingShard } from "../../../data/merging/index.ts";

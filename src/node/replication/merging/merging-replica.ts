@@ -36,10 +36,10 @@ import { Reads } from "./reads.ts";
 import { Turns } from "./turns.ts";
 import { Writes } from "./writes.ts";
 
-/** Kept by a stand-in while it opens its state. */
+/** Messages that a stand-in buffers while it opens its state. */
 const MOST_EARLY_MESSAGES = 32;
 
-/** Release 0.1.0 does. Version 0 is of a node that cannot be reached. */
+/** Whether a peer fails on long answers, as release 0.1.0 does. Version 0 means that it is unreachable. */
 const failsOnLongAnswers = (version: number): boolean => version > 0 && version < 4;
 
 /** A machine and how its messages and records become bytes. */
@@ -68,14 +68,14 @@ export class MergingReplica implements Hosted {
   readonly isLeader = false;
   readonly isAsleep = false;
   readonly membersBy = "themselves";
-  /** Who lacks something gets it by comparing states. */
+  /** No log is needed: a lagging replica catches up by comparing states. */
   readonly neededFrom = Infinity;
   readonly #host: ReplicaHost;
   readonly #protocol: MergingProtocol;
   readonly #state: MergingShard;
   readonly #records: ShardRecords;
   readonly #quorums: Quorums;
-  /** It has founded the group, or caught up in an earlier process. */
+  /** The replica founded the group, or caught up in an earlier process. */
   readonly #opensComplete: boolean;
   readonly #stepper: Stepper<Input, Effect>;
   readonly #timers: MachineTimers<string>;
@@ -158,24 +158,29 @@ export class MergingReplica implements Hosted {
     this.#expiry = new Expiry(host.clock, state, this.#turns, (done) => host.expire(this, done));
   }
 
-  // What the node asks -------------------------------------------------------------------------------------------
+  // Interface to the node
 
-  /** May be asked: it has all that some other holder had, or the group began with it. */
+  /**
+   * Whether the replica may serve requests: it has caught up with some other replica, or founded the group.
+   */
   get isReady(): boolean {
     return this.#failure === null && this.#opened && this.machine.isReady;
   }
 
-  /** Will be ready, or not, in a moment. */
+  /** Whether the state is still being opened. */
   get isOpening(): boolean {
     return this.#failure === null && !this.#opened;
   }
 
-  /** Nothing can be asked of the group here yet, although it should be. */
+  /** Whether the replica should serve requests but cannot yet. */
   get isWaiting(): boolean {
     return this.#members.holders.includes(this.#host.self) && this.#failure === null && !this.isReady;
   }
 
-  /** Any replica that is ready can do it; the one at hand first, unless it lacked what the request has to see. */
+  /**
+   * Any ready replica can serve a request. This one is preferred, unless it lacked what the request has to
+   * see.
+   */
   placeOf(request: Request): Place {
     const willBeReady = this.isOpening && this.#opensComplete && this.isWaiting;
     return (this.isReady || willBeReady) && !request.elsewhere ? "here" : "holder";
@@ -210,7 +215,7 @@ export class MergingReplica implements Hosted {
     return this.#members;
   }
 
-  /** Reads of sessions that have not found here in time what they had seen elsewhere. */
+  /** Counts session reads for which this replica did not catch up in time. */
   get readsBehind(): number {
     return this.#reads.tooFarBehind;
   }
@@ -265,7 +270,10 @@ export class MergingReplica implements Hosted {
     if (this.#opened) this.#step({ type: "members", members });
   }
 
-  /** What comes before the state is open is lost, as any message may be. But a stand-in is opened by a hint, for which a client waits. */
+  /**
+   * Messages that arrive before the state is open are dropped, as any message may be. A stand-in keeps them:
+   * it is opened by a hint, for which a client waits.
+   */
   onMessage(from: NodeId, bytes: Uint8Array): void {
     if (!this.#opened) {
       if (!this.#members.holders.includes(this.#host.self) && this.#early.length < MOST_EARLY_MESSAGES)
@@ -285,17 +293,17 @@ export class MergingReplica implements Hosted {
     if (this.#opened) this.#step({ type: "reachable", peer });
   }
 
-  /** Anti-entropy, ahead of its time. */
+  /** Starts an anti-entropy exchange ahead of schedule. */
   exchangeWith(peer: NodeId): void {
     if (this.#opened) this.#step({ type: "exchange", peer });
   }
 
   wake(): void {
-    // It never sleeps.
+    // A merging replica is never quiesced.
   }
 
   onLease(): void {
-    // Nobody needs one: there are no views.
+    // No lease is needed, as there are no views.
   }
 
   propose(request: Request): void {
@@ -323,13 +331,13 @@ export class MergingReplica implements Hosted {
     if (this.#opened) this.#step({ type: "compact", upTo });
   }
 
-  /** Writes the whole durable description of the replica anew, so that older log segments can be freed. */
+  /** Rewrites the replica's whole durable state, so that older log segments can be freed. */
   writeCheckpoint(): void {
     if (this.#failure !== null || this.#closed) return;
     this.#outlet.checkpoint(this.machine.checkpoint());
   }
 
-  /** Requests whose deadline passed are settled already; what only serves them is forgotten here. */
+  /** Drops the bookkeeping of requests that their deadline has already settled. */
   sweep(): void {
     this.#writes.sweep();
     this.#reads.sweep();
@@ -350,7 +358,7 @@ export class MergingReplica implements Hosted {
     this.#host.onFailed(this, error);
   }
 
-  // The machine --------------------------------------------------------------------------------------------------
+  // The protocol machine
 
   #step(input: Input): void {
     if (this.#failure !== null || this.#closed) return;
@@ -404,7 +412,7 @@ export class MergingReplica implements Hosted {
     this.#host.schedule(this);
   }
 
-  // The state ----------------------------------------------------------------------------------------------------
+  // The shard state
 
   #admits(entry: MergingEntry): boolean {
     return (
@@ -446,7 +454,7 @@ export class MergingReplica implements Hosted {
     }
   }
 
-  /** What a peer sent may be malformed, which must not end this replica. Nothing of it has been joined then. */
+  /** A malformed delta from a peer must not stop this replica. None of it is merged in that case. */
   #mergeOf(delta: Uint8Array): MergeRun {
     const run = this.#state.merge(delta);
     return {
@@ -478,7 +486,8 @@ export class MergingReplica implements Hosted {
     this.#timers.cancelAll();
     this.#stepper.stop();
     const requests = [...this.#writes.abandon(), ...this.#reads.abandon(), ...this.#turns.abandon()];
-    // What was proposed may be durable already, here or elsewhere: that is not definite, whatever stops us.
+    // A proposal may already be durable, here or elsewhere, so its outcome is unknown, whatever stopped this
+    // replica.
     for (const request of requests) request.fail(request.exposed ? "unknown" : error);
   }
 }

@@ -1,3 +1,4 @@
+/** Sets up a replica for a merging protocol. */
 import { replicaOf } from "../../../core/ids.ts";
 import type { Summary } from "../../../core/merging.ts";
 import type { ReplicationChoice } from "../../../core/replications.ts";

@@ -32,10 +32,10 @@ export interface QuestionParts {
 /** A read that has run here. */
 export interface WideRead {
   readonly request: Request;
-  /** How often it has asked: what it looks at may grow with what the others answer. */
+  /** Rounds so far. The set of items that the read accesses may grow with the other replicas' answers. */
   readonly rounds: number;
   readonly reading: Reading;
-  /** Undefined: it is too long to be kept meanwhile. */
+  /** Undefined if the reply is too large to keep while waiting. */
   reply: Reply | undefined;
   readonly seen: Seen;
 }
@@ -51,10 +51,13 @@ interface Gathering {
   readonly reads: WideRead[];
 }
 
-/** One item that differs has all of its question sent, merged and repaired, and each takes a place in the hearsay. */
+/**
+ * One differing item makes the whole question be sent, merged and repaired, and each item takes a place in
+ * the scoped causal context.
+ */
 const MOST_ITEMS = 16;
 const MOST_BYTES = 4096;
-/** The reply of a read that looked at more is made again instead. */
+/** A read that accessed more bytes is run again instead of keeping its reply. */
 const LONGEST_KEPT = 16 << 10;
 
 export class Questions {
@@ -62,7 +65,7 @@ export class Questions {
   readonly #readAgain: ReadAgain;
   #gathering: Gathering | null = null;
   readonly #asked = new PendingMap<RequestId, readonly WideRead[]>();
-  /** What the others had is applied at `index`. */
+  /** Reads waiting for the other replicas' data to be applied at `index`. */
   #waiting: { readonly index: LogIndex; readonly reads: readonly WideRead[] }[] = [];
 
   constructor(parts: QuestionParts, readAgain: ReadAgain) {
@@ -70,7 +73,7 @@ export class Questions {
     this.#readAgain = readAgain;
   }
 
-  /** In the look in which the read has run. */
+  /** Must be called within the look (turns.ts) in which the read ran. */
   add(read: WideRead, r: number, trace: Trace, alone: boolean): void {
     const isShort =
       trace.scopes.length === 0 && trace.points.length <= MOST_ITEMS && trace.bytes <= MOST_BYTES;
@@ -106,7 +109,7 @@ export class Questions {
     for (const { reads } of due) for (const read of reads) this.#readAgain(read, false);
   }
 
-  /** False: it is no question's. */
+  /** Returns false if `id` is not a question's. */
   settle(id: RequestId, error: ErrorCode | null): boolean {
     const reads = this.#take(id);
     if (reads === undefined) return false;
@@ -120,7 +123,7 @@ export class Questions {
     this.#waiting = this.#waiting.filter(({ reads }) => !areSettled(reads));
   }
 
-  /** Gives the requests that will not be answered any more. */
+  /** Returns the requests that will no longer be answered. */
   abandon(): Request[] {
     const reads = [
       ...this.#asked.values(),

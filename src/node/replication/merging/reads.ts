@@ -1,4 +1,7 @@
-/** Reads at a merging replica: of its own state, or of what several replicas have; never older than what their session has seen. */
+/**
+ * Serves reads at a merging replica, from its own state or from several replicas, never older than what the
+ * session has seen.
+ */
 import { invariant } from "../../../core/assert.ts";
 import type { ErrorCode } from "../../../core/errors.ts";
 import type { RequestId } from "../../../core/ids.ts";
@@ -15,17 +18,17 @@ import type { Turns } from "./turns.ts";
 interface Parts extends QuestionParts {
   readonly clock: Clock;
   readonly sentry: Sentry;
-  /** How many replicas a read asks that does not say so itself. */
+  /** The default read quorum. */
   readonly r: number;
 }
 
-/** What a read that looks at other things after each answer has to be content with. */
+/** Limits the rounds of a read that accesses new items after each answer. */
 const MAX_ROUNDS = 4;
-/** How long a read waits for what its session has seen elsewhere. */
+/** How long a read waits for this replica to catch up with its session. */
 const PATIENCE_OF_READS_MS = 500;
 
 export class Reads {
-  /** Reads of sessions that have not found here in time what they had seen elsewhere. */
+  /** Counts session reads for which this replica did not catch up in time. */
   tooFarBehind = 0;
   readonly #parts: Parts;
   readonly #clock: Clock;
@@ -64,7 +67,7 @@ export class Reads {
     this.#questions.onReady(id, index, merged);
   }
 
-  /** False: it is no read's. */
+  /** Returns false if `id` is not a read's. */
   settle(id: RequestId, error: ErrorCode | null): boolean {
     return this.#questions.settle(id, error);
   }
@@ -74,12 +77,12 @@ export class Reads {
     this.#catchUp();
   }
 
-  /** Gives the requests that will not be answered any more. */
+  /** Returns the requests that will no longer be answered. */
   abandon(): Request[] {
     return [...this.#questions.abandon(), ...this.#behind.splice(0).map(({ request }) => request)];
   }
 
-  /** One that is quarantined has its answer before its last step. */
+  /** A quarantined read is answered before its last step. */
   #startRead(
     request: Request,
     read: Extract<Operation, { readonly kind: "command" }>,
@@ -101,7 +104,7 @@ export class Reads {
     this.#turns.see(run, ({ reply }) => request.succeed(reply, this.seenBy(request)));
   }
 
-  /** What the session has seen is not here yet: the read waits for it a little, and then looks for another holder. */
+  /** If this replica is behind the session, the read waits briefly, then tries another replica. */
   #isBehind(request: Request): boolean {
     const events = eventsOf(request.atLeast);
     if (events === null || events.length === 0 || this.#state.summary.covers(events)) return false;
@@ -128,7 +131,10 @@ export class Reads {
     }
   }
 
-  /** Reads here, and asks others whether they see the same; after their answer only if that has made the read look at other things. */
+  /**
+   * A quorum read: reads locally, then asks other replicas whether they agree. Asks again only if their
+   * answer made the read access new items.
+   */
   #readWide(request: Request, before: WideRead | null, alone: boolean): void {
     if (request.settled || request.operation.kind !== "command") return;
     if (before === null && this.#isBehind(request)) return;

@@ -1,6 +1,7 @@
 /**
- * Who may touch the state of a merging replica, and when. The state is at rest unless an entry or a look at it waits for records from the
- * disk. Entries and looks take turns: an entry never changes what a look is reading.
+ * Schedules access to a merging replica's state between log entries and *looks* (read-only accesses). The
+ * state is at rest unless one of them waits for records from disk. They take turns, so an entry never changes
+ * what a look is reading.
  */
 import type { MergingEntry } from "../../../core/merging.ts";
 import type { LoadedRange } from "../../../core/records.ts";
@@ -12,7 +13,7 @@ import { forOneTurn } from "../hosting/one-turn.ts";
 import type { Request } from "../request.ts";
 
 interface Parts {
-  /** It is open, and has neither failed nor been closed. */
+  /** Whether the replica is open, and has neither failed nor been closed. */
   runs(): boolean;
   /** False: the entry has to wait. */
   admits(entry: MergingEntry): boolean;
@@ -78,7 +79,7 @@ export class Turns {
     for (const entry of entries) this.#entries.push(entry);
   }
 
-  /** Gives the requests whose looks will not come any more. */
+  /** Returns the requests whose looks will no longer run. */
   abandon(): Request[] {
     const requests = this.#looks.flatMap(({ request }) => request ?? []);
     this.#looks = [];
@@ -93,7 +94,7 @@ export class Turns {
     this.#parts.guard(() => {
       while (!this.#suspended && this.#parts.runs()) {
         if (this.#head < this.#entries.length && !this.#isLooksTurn()) {
-          // Looks that wait for the disk are finished first; no new ones begin, or entries might wait for ever.
+          // Looks that wait for the disk finish first. No new ones start, or entries could starve.
           if (this.#looking > 0 || !this.#parts.admits(this.#entries[this.#head]!)) break;
           this.#entriesInTurn++;
           const entry = this.#entries[this.#head++]!;
@@ -140,7 +141,7 @@ export class Turns {
     return this.#entriesInTurn >= ENTRIES_IN_TURN && this.#looking === 0 && this.#looks.length > 0;
   }
 
-  /** Runs an entry to its end: in this turn unless there is much to do, or records have to be loaded on the way. */
+  /** Runs an entry to completion: in this turn, unless it is long or has to load records. */
   resume<Done extends { readonly type: "done" }>(
     run: Resumable<Done>,
     done: (step: Done) => void,
@@ -156,7 +157,10 @@ export class Turns {
     this.#prepareNext(step, (ranges) => this.resume(run, done, ranges));
   }
 
-  /** What has to come before a run goes on: records from the disk, or a later turn. Not called back any more once the replica has stopped. */
+  /**
+   * Waits for what a run needs next: records from disk, or a later turn. Does not call back once the replica
+   * has stopped.
+   */
   #prepareNext(step: LoadStep | PauseStep, goOn: (loaded?: readonly LoadedRange[]) => void): void {
     const next = (error: DiskError | null, loaded?: readonly LoadedRange[]): void => {
       if (!this.#parts.runs()) return;
@@ -172,7 +176,7 @@ export class Turns {
     else this.#clock.defer(() => next(null));
   }
 
-  /** As soon as the state is at rest. */
+  /** Calls `run` as soon as the state is at rest. */
   look(request: Request | null, run: () => void): void {
     this.#looks.push({ request, run });
     this.#parts.schedule();

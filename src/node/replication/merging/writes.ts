@@ -1,4 +1,7 @@
-/** Writes at a merging replica: batched by turn and by W, proposed to the machine, and answered once enough replicas have them. */
+/**
+ * The write path of a merging replica: batch per turn and write quorum, propose, and answer once enough
+ * replicas have the write.
+ */
 import type { ErrorCode } from "../../../core/errors.ts";
 import type { GroupId, RequestId } from "../../../core/ids.ts";
 import { PendingMap } from "../../../core/pending-map.ts";
@@ -20,7 +23,7 @@ interface Parts {
 
 interface Proposal {
   readonly requests: readonly Request[];
-  /** What the command was made of, until it is applied. */
+  /** The command's operations, kept until it is applied. */
   operations: readonly Operation[] | null;
   replies: readonly Reply[];
 }
@@ -44,7 +47,7 @@ export class Writes {
     this.#parts = parts;
   }
 
-  /** Undefined: nobody waits for it any more. */
+  /** Returns undefined if no request waits for the proposal any more. */
   proposal(id: RequestId): Proposal | undefined {
     return this.#proposals.get(id);
   }
@@ -73,7 +76,7 @@ export class Writes {
     }
   }
 
-  /** Gives the requests that will not be answered any more. */
+  /** Returns the requests that will no longer be answered. */
   abandon(): Request[] {
     const requests = [...this.#gathering.values(), ...this.#proposals.values()].flatMap(
       (each) => each.requests,
@@ -83,7 +86,7 @@ export class Writes {
     return requests;
   }
 
-  /** It joins what else this turn brings for as many replicas. */
+  /** Adds the write to this turn's batch for the write quorum `w`. */
   add(request: Request, w: number): void {
     const { operation } = request;
     let gathering = this.#gathering.get(w);

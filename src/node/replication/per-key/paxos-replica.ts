@@ -40,7 +40,7 @@ export class PaxosReplica implements Hosted {
   readonly group: GroupId;
   readonly leader = null;
   readonly isLeader = false;
-  /** It has no heartbeats, and needs nothing from the controller. */
+  /** Always quiesced: CASPaxos has no heartbeats, and needs nothing from the controller. */
   readonly isAsleep = true;
   /** A proposer needs no state: it serves from its first moment. */
   readonly isWaiting = false;
@@ -117,7 +117,9 @@ export class PaxosReplica implements Hosted {
     this.flushTurn();
   }
 
-  /** The way to a leader keeps to one other replica, and so keeps the order of a client's writes. */
+  /**
+   * Forwarding to the "leader" sticks to one other replica, which preserves the order of a client's writes.
+   */
   placeOf({ write }: Request, canLog: boolean): Place {
     const isAlone = this.#members.holders.length === 1;
     return this.#failure === null && (canLog || !write || isAlone) ? "here" : "leader";
@@ -183,7 +185,7 @@ export class PaxosReplica implements Hosted {
   }
 
   onLease(): void {
-    // Nothing rests on one.
+    // Nothing depends on a lease.
   }
 
   sweep(): void {
@@ -327,7 +329,7 @@ export class PaxosReplica implements Hosted {
   }
 }
 
-/** To the sentry all commands are reads: they run only at their proposer, and are in no log. */
+/** The quarantine guard treats all commands as reads: they run only at their proposer, and are in no log. */
 function interpreterOf(host: ReplicaHost, group: GroupId, floor: () => number): KeyInterpreter {
   const sentry = host.sentry(group);
   return new KeyInterpreter({

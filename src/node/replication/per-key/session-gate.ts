@@ -1,6 +1,7 @@
 /**
- * Refuses sessions that the shard has never opened. A key cannot tell them from real ones, and when it dropped one, all lower tokens would
- * count as expired (data/shard/per-key/receipts.ts), those of future sessions too.
+ * Rejects sessions that the shard never opened. A key cannot tell them from real ones, and if it dropped one,
+ * all lower tokens would count as expired (data/shard/per-key/receipts.ts), including those of future
+ * sessions.
  */
 import type { Reply } from "../../../core/reply.ts";
 import { failureReply } from "../../../data/engine/failures.ts";
@@ -9,7 +10,7 @@ import type { Request } from "../request.ts";
 export interface SessionGateHost {
   /** The last token that this replica's own acceptor knows of. */
   lastStored(): number;
-  /** Asks a quorum for the last token. What fails ends the request, and does not call back. */
+  /** Reads the last token from a quorum. A failure ends the request without calling back. */
   readLast(request: Request, done: (last: Reply) => void): void;
 }
 

@@ -1,4 +1,7 @@
-/** SCAN, DBSIZE and RANDOMKEY where a shard has no state as a whole: page by page, and for each key what a quorum says. */
+/**
+ * SCAN, DBSIZE and RANDOMKEY for a per-key shard, which has no state as a whole: page by page, with a
+ * quorum's value for each key.
+ */
 import { InvariantError } from "../../../core/assert.ts";
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
@@ -10,11 +13,11 @@ import { matcher, parseStep } from "../../../data/commands/scans.ts";
 import type { Page } from "../../../protocols/paxos/messages.ts";
 import { together } from "../../../protocols/paxos/together.ts";
 
-/** On behalf of one request. What fails ends the request, and does not call back. */
+/** Access to the shard for one request. A failure ends the request without calling back. */
 export interface Shard {
   /** What this replica holds. */
   readonly counts: { readonly keys: number; readonly slots: number };
-  /** The caller is content with that. */
+  /** Whether the caller accepts this replica's possibly stale data. */
   readonly mayBeStale: boolean;
   wall(): number;
   random(): number;

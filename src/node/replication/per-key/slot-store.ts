@@ -1,13 +1,15 @@
 /**
- * An acceptor's slots in the state store. The names of `a`, `x` and `t` end in a generation (u64), which `clear` leaves behind.
+ * Stores an acceptor's slots in the state store. The names of the spaces `a`, `x` and `t` end in a generation
+ * (u64), which `clear` abandons.
  *
  * | space | id | value |
  * |---|---|---|
  * | `a` | the key | a checksum of key and slot (u32), the slot |
  * | `x`, `t` | when it is due (u64) + the key | empty: the heaps of expiring and of empty slots |
- * | `p` | `p` | the XOR of all checksums (u32), which tells of a lost or outdated slot |
+ * | `p` | `p` | the XOR of all checksums (u32), which reveals a lost or outdated slot |
  *
- * Acceptors may differ, so comparing them finds no damage, and a proposer would spread it: hence the checksums.
+ * The checksums are needed because acceptors may legitimately differ: comparing them finds no corruption, and
+ * a proposer would spread it.
  */
 import { invariant } from "../../../core/assert.ts";
 import { ByteReader, ByteWriter, CodecError } from "../../../core/bytes.ts";
