@@ -88,7 +88,7 @@ export interface Finding {
   readonly why: string;
   /** Nothing appears to be listening. */
   readonly absent: boolean;
-  /** It is a node, and the address is right. */
+  /** The address is right, but the node is not ready. */
   readonly notReady?: true;
 }
 

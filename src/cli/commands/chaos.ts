@@ -42,7 +42,7 @@ interface ChaosFlags extends FrontEndFlags {
   readonly list?: true;
 }
 
-/** What clients do here needs linearizable keys. */
+/** The workloads need linearizable keys. */
 const PROTOCOLS = REPLICATIONS.filter((replication) => !isMerging(replication));
 
 const DEFAULTS = { nodes: 3, seconds: 90, clients: 8 };

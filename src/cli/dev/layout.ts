@@ -39,7 +39,7 @@ export function devNode(number: number, basePort: number, directory: string): De
   };
 }
 
-/** Of `kvorum dev` itself: the last of the first node's ten. */
+/** The port of `kvorum dev` itself: the last of the first node's ten. */
 export const gatewayPort = (basePort: number): number => basePort + PORTS_PER_NODE - 1;
 
 /** 2, "2" and "n2" are the second node; null when it is no node's number. */

@@ -144,7 +144,7 @@ export class NodeProcess {
   }
 
   tell(message: ToDevNode): void {
-    // It fails only when the process has ended, which `onExit` reports.
+    // Sending fails only when the process has ended, which `onExit` reports.
     this.#child?.send(message, () => undefined);
   }
 

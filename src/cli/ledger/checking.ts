@@ -25,7 +25,7 @@ class Check {
   readonly #audit = new Audit();
   readonly #source: string;
   readonly #size: number;
-  /** Those not reached yet, the smallest last. */
+  /** The heads not reached yet, the smallest last. */
   readonly #heads: LedgerHead[];
   #confirmed = 0;
 

@@ -43,7 +43,7 @@ export class RemoteLedger {
     this.#query = query;
   }
 
-  /** What the replica at this node holds. */
+  /** The ledger as held by the replica at `url`. */
   copyAt(url: string): RemoteLedger {
     return new RemoteLedger({ ...this.reached, url }, this.name, { consistency: "stale" });
   }

@@ -27,9 +27,9 @@ export class Request {
   readonly client: string;
   /** The client may hold its body back until the server asks for it. HTTP/1.0 has no such thing. */
   readonly expectsContinue: boolean;
-  /** It has been sent `100 Continue`. */
+  /** Whether the client has been sent `100 Continue`. */
   isContinued = false;
-  /** What is kept of the body. */
+  /** The buffered part of the body. */
   pieces: Buffer[] = [];
   bytes = 0;
   /** Nothing of the body was dropped, so it can be sent again. */

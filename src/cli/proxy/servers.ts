@@ -55,7 +55,7 @@ export class Servers {
     return upstream;
   }
 
-  /** Those that are up, without those that have failed lately unless all have. */
+  /** The servers that are up, excluding those that failed recently unless all did. */
   usable(now: Millis): readonly DirectoryServer[] {
     const reached = this.#up.filter(({ url }) => now - (this.at(url).failedAt ?? -Infinity) > AVOIDED_MS);
     return reached.length > 0 ? reached : this.#up;

@@ -22,7 +22,7 @@ const MOST_SKEW_MS = 1000;
 const RENEW_WITHIN_MS = 30 * 86_400_000;
 const LEAST_FREE_BYTES = 512 * 1024 * 1024;
 
-/** What one request for its metrics shows of a node. */
+/** The result of one metrics request to a node. */
 export interface Probe {
   readonly name: string;
   /** Bounds of how far its clock is ahead of ours: a slow answer widens them, and so raises no alarm. */

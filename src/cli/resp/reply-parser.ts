@@ -4,7 +4,7 @@
  */
 import { Double, Failure, MapReply, NULL_ARRAY, SetReply, Status, type Reply } from "../../core/reply.ts";
 
-/** What arrived is no RESP: the other side is something else, or broken. */
+/** The input is not RESP: the peer speaks another protocol, or is broken. */
 export class ProtocolError extends Error {
   override readonly name = "ProtocolError";
 }

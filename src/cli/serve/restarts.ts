@@ -124,6 +124,6 @@ function runSuccessor({ env, onSignal }: CliContext): Promise<Outcome | FailedSt
 
 /** To the process that runs `superviseSelf`, if that is the supervisor. */
 export function tellOpened(): void {
-  // It fails only when that is gone, which ends this process.
+  // Sending fails only when the supervisor is gone, which ends this process.
   if (process.connected === true) process.send?.({ type: "open" } satisfies FromProcess, () => undefined);
 }

@@ -8,7 +8,7 @@ const PREFIXES = { counted: 1_000, named: 5 };
 export class Destinations {
   readonly #target: Server;
   readonly #keyspaces = new Map<string, number>();
-  /** Of keys in `default`. */
+  /** Prefixes of the keys that go to `default`. */
   readonly #prefixes = new Map<string, number>();
 
   constructor(target: Server) {

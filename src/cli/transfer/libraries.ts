@@ -17,7 +17,7 @@ export async function librariesOf({ link, version }: Server): Promise<string[]> 
   return listOf(reply).map((each) => asBuffer(fieldsOf(each).get("library_code") as Uint8Array).toString());
 }
 
-/** Those of `codes` that the server lacks. `taken`: it has another of that name. */
+/** The libraries in `codes` that the server lacks. `taken`: it has another library of that name. */
 export async function lackingLibraries(
   server: Server,
   codes: readonly string[],

@@ -72,7 +72,7 @@ class FileInput implements Input {
     return this.#holding(length).raw(length);
   }
 
-  /** Of all that has been read. */
+  /** The checksum of everything read so far. */
   checksum(): bigint {
     this.#slide(0);
     return this.#crc.getBigUint64(0, true);
@@ -217,7 +217,7 @@ export function rdbFile(
       }
     }
     const computed = input.checksum();
-    // It is 0 with `rdbchecksum no`.
+    // The checksum is 0 with `rdbchecksum no`.
     check([0n, computed].includes(asBuffer(input.raw(CRC_BYTES)).readBigUInt64LE()), "its checksum is wrong");
     // `redis-cli --rdb -` leaves the mark that ends a diskless transfer.
     const rest = binaryString(input.raw(Math.min(41, input.size - input.offset)));

@@ -205,7 +205,7 @@ export class State {
     try {
       rmdirSync(this.folder);
     } catch {
-      // It is still in use, already gone, or a mount point.
+      // The folder is still in use, already gone, or a mount point.
     }
   }
 }

@@ -32,7 +32,7 @@ export interface QuarantineHost extends Omit<ClerkHost, "onChange"> {
   readonly self: NodeId;
   readonly name: string;
   readonly life: number;
-  /** What the data directory had committed to at the start. */
+  /** The version that the data directory had committed to at startup. */
   readonly committedVersion: number;
   replica(group: GroupId): Replica | undefined;
   schedule(replica: Replica): void;

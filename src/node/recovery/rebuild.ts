@@ -1,6 +1,7 @@
 /**
- * Writes the data directory of a new cluster's only node. It is fenced as unfinished from its first file until all is durable and the
- * survivors are fenced: after a crash no node starts from half of it, and the next attempt begins anew.
+ * Writes the data directory of a new cluster's only node. The directory is fenced as unfinished from its
+ * first file until everything is durable and the survivors are fenced, so after a crash no node starts from a
+ * partial one, and the next attempt starts over.
  */
 import { invariant } from "../../core/assert.ts";
 import { type GroupId, nodeId, SYSTEM_GROUP } from "../../core/ids.ts";

@@ -24,7 +24,7 @@ export interface Survivor {
   readonly storage: OpenStorage;
 }
 
-/** What one survivor has of a group. */
+/** One survivor's copy of a group. */
 export interface Copy {
   readonly survivor: Survivor;
   /** The protocol generation, which grows with each migration to another protocol. */

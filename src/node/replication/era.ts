@@ -1,6 +1,6 @@
 /**
- * Log records for protocol generations. A generation is the period that a group spends under one replication
- * protocol (src/node/migration/SPEC.md). The first one, 0, is never written.
+ * Log records for protocol generations. A generation (`era`) is the period that a group spends under one
+ * replication protocol (src/node/migration/SPEC.md). The first one, 0, is never written.
  */
 import { ByteReader, ByteWriter } from "../../core/bytes.ts";
 import type { LogIndex } from "../../core/machine.ts";

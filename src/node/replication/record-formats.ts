@@ -144,7 +144,7 @@ const FORMATS = [
   PAXOS_RECORDS,
 ];
 
-/** Of a group's records, which are all of one format. */
+/** The format of a group's records, which all share one. */
 export function formatOf([first]: readonly Uint8Array[]): RecordFormat {
   const byte = first?.[0] ?? -1;
   const format = FORMATS.find((each) => byte >= each.first && byte <= each.last);

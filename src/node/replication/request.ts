@@ -30,7 +30,7 @@ export interface RequestSpec {
   readonly maxStaleness?: Millis | null;
   /** The read or write quorum in a merging keyspace; null: the keyspace's default. */
   readonly quorum?: number | null;
-  /** What a write waits for, where that can be chosen; null: what the keyspace says. */
+  /** The write's ack level, where the protocol offers a choice; null: the keyspace's default. */
   readonly ack?: Ack | null;
   readonly deadline: Millis;
   /** The node that forwarded the request; null if it arrived here. */
@@ -41,7 +41,7 @@ export type Stage = "wait for leader" | "forward" | "queue" | "commit" | "apply"
 
 /** Follows a sampled request through one node. */
 export interface RequestTrace {
-  /** Of the current stage, in the W3C format; undefined if it is not recorded. */
+  /** The current stage's W3C trace context; undefined if it is not recorded. */
   readonly traceparent: string | undefined;
   /** Ends the stage before it. */
   enter(stage: Stage, peer?: NodeId): void;
@@ -95,7 +95,7 @@ export class Request {
   /** A merging replica lacks what the session has seen: another one is asked, if there is one. */
   behind = false;
   elsewhere = false;
-  /** It was sent to a replica in this node's zone, which gets one attempt. */
+  /** The request was sent to a replica in this node's zone, which gets one attempt. */
   triedNearby = false;
   /** An earlier attempt may have taken effect. Only writes with an envelope or a number are retried then. */
   doubtful = false;
@@ -105,7 +105,7 @@ export class Request {
    */
   isNumbered = false;
   number = 0;
-  /** It waits in the router for its next attempt. */
+  /** The request waits in the router for its next attempt. */
   isParked = false;
   /** The key of a transaction that it was last seen waiting for. */
   heldKey: string | null = null;

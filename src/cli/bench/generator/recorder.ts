@@ -40,12 +40,12 @@ export class Recorder implements Observer {
   readonly latencies = new Map<OperationKind, Latencies>();
   /** From when a request was sent until its answer. */
   readonly service = new Latencies();
-  /** Of requests that failed. */
+  /** Latencies of failed requests. */
   readonly failing = new Latencies();
   /** By how much the generator itself was late. */
   readonly lateness = new Latencies();
   readonly intervals: Interval[] = [];
-  /** Of the measured requests; the warm-up's only show in its intervals. */
+  /** Counts measured requests only; the warm-up shows only in its intervals. */
   ok = 0;
   failed = 0;
   lastAnswer: Millis;

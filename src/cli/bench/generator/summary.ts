@@ -67,7 +67,7 @@ export interface BenchSummary {
   readonly failed: number;
   /** Successful requests a second. */
   readonly throughput: number;
-  /** Of successful requests, from when they were due. Null: there were none. */
+  /** Latency of successful requests, from when they were due. Null if there were none. */
   readonly latency: LatencySummary | null;
   readonly byKind: Readonly<Partial<Record<OperationKind, LatencySummary>>>;
   /** Open loop: the same from when they were sent. Comparing the two shows what waiting adds. */

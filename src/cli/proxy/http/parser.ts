@@ -15,7 +15,7 @@ export interface Head {
   /** A request's method; empty if it is not an HTTP/1 method. */
   readonly method: string;
   readonly target: string;
-  /** Of a response. */
+  /** A response's status code. */
   readonly status: number;
   readonly reason: string;
   readonly upgrade: boolean;

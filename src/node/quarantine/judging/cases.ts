@@ -102,7 +102,7 @@ function dismiss(cases: readonly Case[], isMeant: (each: Case) => boolean): read
   return cases.with(at, { ...found, state: "released", incidents: [], dismissed });
 }
 
-/** What nodes and proxies tell the cluster. */
+/** A report from a node or proxy to the cluster. */
 export type Finding =
   | { readonly type: "quarantine-accuse"; readonly accusation: Accusation }
   /** A process survived the request after this one incident, which its victim may not have reported yet. */

@@ -1,5 +1,6 @@
 /**
- * Hosts the machine of an ordered protocol: gives it inputs, runs its effects, applies what it commits, serves reads from the state.
+ * Hosts the machine of an ordered protocol: feeds it inputs, runs its effects, applies what it commits, and
+ * serves reads from the state.
  *
  *   requests --batch--> machine --persist--> persister --(durable)--> held effects: sends, replies
  *                          |----send-------> transport
@@ -724,7 +725,7 @@ export class OrderedReplica implements Hosted {
 
   #pumpQueue(): void {
     this.#queue.advance(this.#mayApply);
-    // What is committed goes first: reads that take their time must not hold up writes one after the other.
+    // Committed entries go first, so that a series of slow reads cannot starve writes.
     if (this.#queue.isEmpty || (this.#mayApply() && (!this.#queue.isHeld || this.sealedBy !== null)))
       this.#reads.serve();
   }

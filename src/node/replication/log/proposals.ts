@@ -63,7 +63,7 @@ export class Proposals {
     return usual === "primary" ? this.#clientsAck : usual;
   }
 
-  /** What clients asked of another leader is not known. */
+  /** The ack level that clients asked of another leader is unknown. */
   onLeaderChange(): void {
     this.#clientsAck = "all";
   }

@@ -137,7 +137,7 @@ export class Reads {
     return this.#freshAt;
   }
 
-  /** What a read of the present state has seen (core/seen.ts). */
+  /** The position that a read of the current state has seen (core/seen.ts). */
   get #position(): LogIndex {
     return this.#queue.appliedIndex + (this.#applier.floor ?? 0);
   }

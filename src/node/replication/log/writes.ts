@@ -28,7 +28,7 @@ const INHERITANCE_MS = 500;
 
 const NO_MAJORITY = "The write asks for a majority of its shard's replicas, and fewer are in sync.";
 
-/** What the replica shares with its writes alone. */
+/** The replica's internals that only its write path uses. */
 interface Parts {
   readonly protocol: OrderedProtocol;
   readonly proposals: Proposals;

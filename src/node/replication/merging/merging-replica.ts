@@ -1,9 +1,11 @@
 /**
  * Hosts the machine of a merging protocol (core/merging.ts) and the shard state that it replicates.
  *
- *   writes --batch--> machine --persist--> persister --(durable)--> apply queue --> state --applied(delta)--> machine --> sends, replies
- *   deltas of others --^
- *   reads --> state, at rest --> reply          asked of several replicas: state --> machine --> others --> merge --> state --> reply
+ *   writes --batch--> machine --persist--> persister --(durable)--> apply queue --> state
+ *   deltas of others --^              sends, replies <-- machine <--applied(delta)--'
+ *
+ *   local reads:  state, at rest --> reply
+ *   quorum reads: state --> machine --> others --> merge --> state --> reply
  */
 import { InvariantError } from "../../../core/assert.ts";
 import { CodecError } from "../../../core/bytes.ts";

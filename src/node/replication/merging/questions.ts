@@ -1,6 +1,6 @@
 /**
- * Reads that ask other replicas whether they see the same. Short ones of one turn share a question, which to the machine and to the others
- * is one read of all their items.
+ * Quorum reads: a *question* asks other replicas whether they see the same data. Short reads of one turn
+ * share a question, which the machine and the other replicas treat as one read of all their items.
  *
  * ```
  *   read here ──▶ gathered ──▶ asked ──▶ the same everywhere ──▶ the reply that it had

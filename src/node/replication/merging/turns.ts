@@ -32,7 +32,7 @@ interface Resumable<Done> {
 const isDone = <Done extends { readonly type: "done" }>(step: LoadStep | PauseStep | Done): step is Done =>
   step.type === "done";
 
-/** Something to be done when the state is at rest; for a request, or for the machine (null). */
+/** A read-only access that runs when the state is at rest, for a request or for the machine (null). */
 interface Look {
   readonly request: Request | null;
   readonly run: () => void;
