@@ -52,7 +52,7 @@ export function threeReplicas(sharedPulses, make) {
       proposalTime: () => Math.floor(clock.wall()),
       maxValueBytes: () => 1 << 20,
       clusterVersion: () => 5,
-      sentry: () => ({
+      quarantineGuard: () => ({
         admits: () => true,
         apply: (_index, batch, state) => state.start(batch),
         read: (_read, run) => run,

@@ -14,7 +14,7 @@
 import { measure, part, report } from "../lib/micro.mjs";
 
 const frames = await part("node/requests/frames.js");
-const { FrameQueue, longestPacket } = await part("io/transport/frame-queue.js");
+const { FrameQueue, maxPacketBytes } = await part("io/transport/frame-queue.js");
 const { PacketDecoder } = await part("io/transport/packet-decoder.js");
 const { PREFACE, splitFrames } = await part("io/transport/packet.js");
 const { findCommand } = await part("data/commands/commands.js");
@@ -49,7 +49,7 @@ function peerFrames(bytes, many, { receive }) {
   const message = new Uint8Array(bytes).fill(7);
   const queue = new FrameQueue();
   const sink = new Sink();
-  const decoder = new PacketDecoder(() => longestPacket(1 << 20));
+  const decoder = new PacketDecoder(() => maxPacketBytes(1 << 20));
   const onPacket = (_kind, body) => {
     const found = [];
     splitFrames(body, found);

@@ -59,8 +59,8 @@ function casesOf(label, killers) {
     until: Infinity,
   }));
   quarantine.follow({ quarantine: { version: 1, cases, holds: [] } });
-  const sentry = quarantine.sentry(1);
-  sentry.onOpened({ kind: "ordered", machine: { lastIndex: 0 } });
+  const quarantineGuard = quarantine.quarantineGuard(1);
+  quarantineGuard.onOpened({ kind: "ordered", machine: { lastIndex: 0 } });
   const [gets, sets] = ["get", "set"].map(requestsOf);
   const builder = new BatchBuilder();
   for (const { operation } of sets) builder.add(operation);
@@ -72,12 +72,12 @@ function casesOf(label, killers) {
     return request.operation;
   };
   const get = () => {
-    for (const request of gets) sentry.read(route(request), run).next();
+    for (const request of gets) quarantineGuard.read(route(request), run).next();
   };
   const set = () => {
     for (const request of sets) quarantine.check(route(request));
-    if (!sentry.admits(1, command)) throw new Error("it was not admitted");
-    sentry.apply(1, batch, state).next();
+    if (!quarantineGuard.admits(1, command)) throw new Error("it was not admitted");
+    quarantineGuard.apply(1, batch, state).next();
   };
   return [
     { name: `GET, ${label}`, each: BATCH, work: get },

@@ -1,11 +1,11 @@
 /** A Yjs document in the memory of its owner. Nobody sees a change before Kvorum has it. */
 import type { Fence } from "kvorum/client";
 import * as Y from "yjs";
-import { MOST_BYTES } from "./protocol.ts";
+import { MAX_BYTES } from "./protocol.ts";
 import type { Store } from "./store.ts";
 
 /** Beyond so many, the stored updates are replaced by one snapshot. */
-const MOST_UPDATES = 100;
+const MAX_UPDATES = 100;
 
 export class TooLargeError extends Error {}
 
@@ -42,13 +42,13 @@ export class StoredDocument {
   async #write(update: Uint8Array): Promise<void> {
     // First, so that an update that Yjs cannot apply is never stored.
     this.#apply(update);
-    if (this.#stored.updates > MOST_UPDATES || this.#stored.bytes > MOST_BYTES) await this.#compact();
+    if (this.#stored.updates > MAX_UPDATES || this.#stored.bytes > MAX_BYTES) await this.#compact();
     else await this.#store.append(this.#name, update, this.#fence);
   }
 
   async #compact(): Promise<void> {
     const snapshot = Y.encodeStateAsUpdate(this.#doc);
-    if (snapshot.length > MOST_BYTES)
+    if (snapshot.length > MAX_BYTES)
       throw new TooLargeError(`A document would have ${snapshot.length} bytes.`);
     await this.#store.replace(this.#name, snapshot, this.#fence);
     this.#stored = { updates: 1, bytes: snapshot.length };

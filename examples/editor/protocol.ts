@@ -17,8 +17,8 @@ export interface Welcome {
 }
 
 /** Of a document as Yjs encodes it, chat included. */
-export const MOST_BYTES = 4 * 2 ** 20;
-export const LONGEST_NAME = 100;
+export const MAX_BYTES = 4 * 2 ** 20;
+export const MAX_NAME_LENGTH = 100;
 
 /** WebSocket close codes. */
 export const TOO_LARGE = 1009;

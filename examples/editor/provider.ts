@@ -1,7 +1,7 @@
 /** A tab's end: keeps each change until an owner says that it is saved, and goes on to the next server when one fails. */
 import { applyAwarenessUpdate, Awareness, encodeAwarenessUpdate } from "y-protocols/awareness";
 import * as Y from "yjs";
-import { AWARENESS, HELLO, message, MOST_BYTES, SAVED, TOO_LARGE, UPDATE, type Welcome } from "./protocol.ts";
+import { AWARENESS, HELLO, message, MAX_BYTES, SAVED, TOO_LARGE, UPDATE, type Welcome } from "./protocol.ts";
 
 /** What the WebSockets of browsers and of `ws` have in common. */
 export interface Socket {
@@ -24,9 +24,9 @@ export interface ProviderOptions {
 }
 
 /** Updates in one message: the cost of merging grows faster than their number. */
-const MOST_MERGED = 200;
+const MAX_MERGED_UPDATES = 200;
 const RETRY_MS = 50;
-const LONGEST_RETRY_MS = 1000;
+const MAX_RETRY_MS = 1000;
 
 /** Dispatches `status` when `route`, `unsaved` or `refusal` changes. */
 export class Provider extends EventTarget {
@@ -116,7 +116,7 @@ export class Provider extends EventTarget {
   /** What was stored without an answer is sent again. That is harmless: Yjs applies each change once. */
   #advance(): void {
     if (this.route !== null && this.#sent === 0 && this.unsaved > 0) {
-      const batch = this.#unsaved.slice(0, MOST_MERGED);
+      const batch = this.#unsaved.slice(0, MAX_MERGED_UPDATES);
       this.#sent = batch.length;
       this.#socket!.send(message(UPDATE, Y.mergeUpdates(batch)));
     }
@@ -125,13 +125,13 @@ export class Provider extends EventTarget {
 
   #retry(): void {
     this.#disconnect();
-    this.#after(Math.random() * Math.min(LONGEST_RETRY_MS, RETRY_MS * 2 ** this.#failures++), () =>
+    this.#after(Math.random() * Math.min(MAX_RETRY_MS, RETRY_MS * 2 ** this.#failures++), () =>
       this.#connect(),
     );
   }
 
   #giveUp(): void {
-    this.refusal = `A document holds at most ${MOST_BYTES / 2 ** 20} MiB.`;
+    this.refusal = `A document holds at most ${MAX_BYTES / 2 ** 20} MiB.`;
     this.#disconnect();
   }
 

@@ -5,7 +5,7 @@ import { connect } from "node:net";
 import { type Duplex, pipeline } from "node:stream";
 import { type WebSocket, WebSocketServer } from "ws";
 import { ownDocuments } from "./owner.ts";
-import { BEAT, BEAT_MS, LONGEST_NAME, message, MOST_BYTES } from "./protocol.ts";
+import { BEAT, BEAT_MS, MAX_NAME_LENGTH, message, MAX_BYTES } from "./protocol.ts";
 import type { Store } from "./store.ts";
 
 export interface ServerOptions {
@@ -26,15 +26,15 @@ export async function startServer(
   { name, url, origins }: ServerOptions,
 ): Promise<() => Promise<void>> {
   const documents = await ownDocuments(store, name, url);
-  const sockets = new WebSocketServer({ noServer: true, maxPayload: MOST_BYTES });
+  const sockets = new WebSocketServer({ noServer: true, maxPayload: MAX_BYTES });
 
   async function upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): Promise<void> {
     const key = new URL(request.url!, url).searchParams.get("document");
     const { origin } = request.headers;
     // This is the place to check who the user is.
     if (origin !== undefined && !origins.includes(origin)) return reject(socket, "403 Foreign origin");
-    if (!key || key.length > LONGEST_NAME)
-      return reject(socket, `400 ?document= takes 1 to ${LONGEST_NAME} characters`);
+    if (!key || key.length > MAX_NAME_LENGTH)
+      return reject(socket, `400 ?document= takes 1 to ${MAX_NAME_LENGTH} characters`);
     const serve = (): void =>
       sockets.handleUpgrade(request, socket, head, (tab) => documents.accept(key, keptAlive(tab)));
     if (FORWARDED in request.headers) return serve();

@@ -42,7 +42,7 @@ export function replicationOf(word: string): Replication {
 }
 
 /** A node that is cut off from the majority says so after this time. */
-const PATIENCE_MS = 3_000;
+const TIMEOUT_MS = 3_000;
 
 type Raft = Database<typeof KEYSPACES.raft>;
 type Gossip = Database<typeof KEYSPACES.gossip>;
@@ -86,7 +86,7 @@ export class Likes {
   ): Promise<Likes> {
     const common = {
       ensure: true,
-      timeout: PATIENCE_MS,
+      timeout: TIMEOUT_MS,
       openTimeout: START_MS,
       connectTimeout: CONNECT_MS,
       ...options,

@@ -13,10 +13,10 @@ export interface Address {
 }
 
 /** For so many nodes; what is beyond is reached directly. */
-const DOORS = 16;
+const PROXIES = 16;
 
 /** A listener that passes on to one node. */
-class Door {
+class TcpProxy {
   readonly port: number;
   readonly #server: Server;
   readonly #open = new Set<Socket>();
@@ -32,13 +32,13 @@ class Door {
   }
 
   /** `isLost` is asked about every answer. */
-  static async open(isLost: () => boolean): Promise<Door> {
+  static async open(isLost: () => boolean): Promise<TcpProxy> {
     const server = createServer({ noDelay: true });
     await new Promise<void>((done, failed) => {
       server.once("error", failed);
       server.listen(0, HOST, done);
     });
-    return new Door(server, isLost);
+    return new TcpProxy(server, isLost);
   }
 
   leadTo(target: Address): void {
@@ -79,8 +79,8 @@ class Door {
 }
 
 export class Link {
-  readonly #doors: Door[] = [];
-  readonly #byTarget = new Map<string, { readonly target: Address; readonly door: Door }>();
+  readonly #proxies: TcpProxy[] = [];
+  readonly #byTarget = new Map<string, { readonly target: Address; readonly proxy: TcpProxy }>();
   readonly #isCut: (target: Address) => boolean;
   #losing = false;
 
@@ -96,19 +96,19 @@ export class Link {
       link.#losing = false;
       return lost;
     };
-    for (let i = 0; i < DOORS; i++) link.#doors.push(await Door.open(isLost));
+    for (let i = 0; i < PROXIES; i++) link.#proxies.push(await TcpProxy.open(isLost));
     return link;
   }
 
   /** For `connect` and `createNode`: every node is reached through a door of its own. */
   readonly route = (target: Address): Address => {
     const name = `${target.host}:${target.port}`;
-    const door = this.#byTarget.get(name)?.door ?? this.#doors[this.#byTarget.size];
-    if (door === undefined) return target;
-    door.leadTo(target);
-    door.shut(this.#isCut(target));
-    this.#byTarget.set(name, { target, door });
-    return { host: HOST, port: door.port };
+    const proxy = this.#byTarget.get(name)?.proxy ?? this.#proxies[this.#byTarget.size];
+    if (proxy === undefined) return target;
+    proxy.leadTo(target);
+    proxy.shut(this.#isCut(target));
+    this.#byTarget.set(name, { target, proxy });
+    return { host: HOST, port: proxy.port };
   };
 
   /** The next answer from any node is lost, with everything else that was on its way there. */
@@ -118,10 +118,10 @@ export class Link {
 
   /** What is cut off has changed. */
   update(): void {
-    for (const { target, door } of this.#byTarget.values()) door.shut(this.#isCut(target));
+    for (const { target, proxy } of this.#byTarget.values()) proxy.shut(this.#isCut(target));
   }
 
   close(): void {
-    for (const door of this.#doors) door.close();
+    for (const proxy of this.#proxies) proxy.close();
   }
 }

@@ -15,7 +15,7 @@ const KILLS: Readonly<Record<Moment, readonly [victim: Role, text: string]>> = {
 };
 
 /** The audit reads them all. */
-const MOST_ORDERS = 10_000;
+const MAX_ORDERS = 10_000;
 
 const needs = (field: string, properties: object = {}) => ({
   schema: { body: { type: "object", required: [field], properties } },
@@ -40,8 +40,8 @@ export function createShopSite(shop: Shop, cluster: Cluster): FastifyInstance {
             [item],
           );
           const order = rows[0]!;
-          if (order.id > MOST_ORDERS)
-            throw new Refusal(409, "closed", `The shop closes after ${MOST_ORDERS} orders.`);
+          if (order.id > MAX_ORDERS)
+            throw new Refusal(409, "closed", `The shop closes after ${MAX_ORDERS} orders.`);
           const job = await shop.outbox.enqueue(sql, shop.queues.payment, order, { group: item });
           if (kill !== undefined) doomed.set(kill === "relay" ? job : order.id, { id: order.id, kill });
           return order;

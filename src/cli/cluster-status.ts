@@ -1,6 +1,6 @@
 /** The state of a whole cluster, asked of each node over HTTP. */
 import { assembleView, type ClusterView, type NodeView, unjoined } from "../node/report/cluster-view.ts";
-import { whyUnreachable } from "./door.ts";
+import { whyUnreachable } from "./endpoint-probe.ts";
 import { fetchStatus, reachNode, urlOfHost } from "./http-client.ts";
 
 /** Asks one node for the list of nodes, then all the others at once. Throws when no node answers. */

@@ -2,13 +2,13 @@
 import { ambiguity, parseDuration } from "../server/notation.ts";
 import { usage } from "./failure.ts";
 
-const LONGEST_MS = 86_400_000;
+const MAX_DURATION_MS = 86_400_000;
 
 /** In milliseconds; a number alone is seconds. */
 export function durationOf(flag: string, text: string | undefined, least: number): number | undefined {
   if (text === undefined) return undefined;
   const value = parseDuration(text, "s");
-  if (value !== null && value >= least && value <= LONGEST_MS) return value;
+  if (value !== null && value >= least && value <= MAX_DURATION_MS) return value;
   throw usage(
     `${flag} must be a duration from ${least} ms to a day; ${ambiguity(text) ?? `"${text}" is none`}`,
     `For example: ${flag} 30s, or 500ms, or 2m; a number alone is seconds.`,

@@ -8,7 +8,7 @@ import type { ListedLostFile } from "../server/http/lost-writes.ts";
 import type { AdminInput } from "../server/security/administer.ts";
 import type { Address } from "../core/world.ts";
 import { formatAddress } from "../server/notation.ts";
-import { type Finding, noNodeAnswers, whatIsThere, whyUnreachable, NotReady } from "./door.ts";
+import { type Finding, noNodeAnswers, whatIsThere, whyUnreachable, NotReady } from "./endpoint-probe.ts";
 import type { Environment } from "./environment.ts";
 import { CliError, codeOf, EXIT, LOGIN_ADVICE } from "./failure.ts";
 import { type HttpAnswer, requestJson } from "./http-request.ts";
@@ -59,10 +59,10 @@ export async function reachNode(urls: readonly string[]): Promise<Reached> {
         codeOf(error) === undefined && !(error instanceof Error && error.name === "TimeoutError");
       let finding: Finding =
         answered && !(error instanceof NotReady)
-          ? { door: "http", why: whyUnreachable(error), absent: false }
+          ? { listener: "http", why: whyUnreachable(error), absent: false }
           : await whatIsThere(error, address);
       try {
-        if (finding.door === "resp") return await reachBeside(address);
+        if (finding.listener === "resp") return await reachBeside(address);
       } catch (refusal) {
         if (!(refusal instanceof NotReady)) throw refusal;
         finding = await whatIsThere(refusal, address);

@@ -15,7 +15,7 @@ import { type Progress, withProgress } from "./text/progress.ts";
 
 const POLL_MS = 100;
 /** Limits the wait for the pause duration, which a crashed node never reports. */
-const MOST_POLLS_WHEN_DONE = 30;
+const MAX_POLLS_WHEN_DONE = 30;
 
 export async function migrate(
   context: CliContext,
@@ -62,7 +62,7 @@ async function follow(
       progress.erase();
       stdout.write(`${style.dim(text)}\n`);
       said = text;
-    } else if ((pause?.shards ?? 0) >= keyspace.shards || ++pollsWhenDone > MOST_POLLS_WHEN_DONE) {
+    } else if ((pause?.shards ?? 0) >= keyspace.shards || ++pollsWhenDone > MAX_POLLS_WHEN_DONE) {
       return text;
     }
   }

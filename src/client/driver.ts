@@ -29,7 +29,7 @@ export interface ClientRuntime {
 export type OutcomeListener = (outcome: Outcome) => void;
 
 /** How long a closed client waits for the replies to its last writes. */
-const FAREWELL_MS = 1_000;
+const CLOSE_GRACE_MS = 1_000;
 
 export class ClientDriver {
   readonly clock: ClientRuntime["clock"];
@@ -46,9 +46,9 @@ export class ClientDriver {
   #effects: Effect[] = [];
   #running = false;
   #lastId = 0;
-  /** The number of unanswered `farewell` writes. */
-  #farewells = 0;
-  #farewellTimer: TimerHandle | null = null;
+  /** The number of unanswered `sendRelease` writes. */
+  #pendingReleases = 0;
+  #closeTimer: TimerHandle | null = null;
   #timer: TimerHandle | null = null;
 
   constructor(
@@ -146,23 +146,23 @@ export class ClientDriver {
     for (const listener of this.#closing) listener();
     this.#step({ type: "close" });
     this.#timer?.cancel();
-    if (this.#farewells === 0) this.transport.close();
-    else this.#farewellTimer = this.clock.setTimer(FAREWELL_MS, () => this.#hangUp());
+    if (this.#pendingReleases === 0) this.transport.close();
+    else this.#closeTimer = this.clock.setTimer(CLOSE_GRACE_MS, () => this.#hangUp());
   }
 
   /** Sends a write that releases what a lease holds. Tried once, and usable from listeners of `onClose`. */
-  farewell(command: ClientCommand, key = command.args[0]!): void {
+  sendRelease(command: ClientCommand, key = command.args[0]!): void {
     const group = this.groupOfKey(key);
     const node = group === null ? undefined : (this.leaderOf(group) ?? this.nodes[0]);
     if (group === null || node === undefined) return;
-    this.#farewells++;
+    this.#pendingReleases++;
     const request = {
       group,
       operation: { kind: "command", ...command },
       write: true,
       consistency: "linearizable",
       // The node goes on trying after the client has gone.
-      timeout: 10 * FAREWELL_MS,
+      timeout: 10 * CLOSE_GRACE_MS,
       envelope: null,
       atLeast: 0,
       maxStaleness: null,
@@ -170,14 +170,14 @@ export class ClientDriver {
       ack: null,
     } as const;
     this.transport.send(node, request, () => {
-      if (--this.#farewells === 0) this.#hangUp();
+      if (--this.#pendingReleases === 0) this.#hangUp();
     });
   }
 
   #hangUp(): void {
-    if (this.#farewellTimer === null) return;
-    this.#farewellTimer.cancel();
-    this.#farewellTimer = null;
+    if (this.#closeTimer === null) return;
+    this.#closeTimer.cancel();
+    this.#closeTimer = null;
     this.transport.close();
   }
 

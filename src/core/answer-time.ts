@@ -36,8 +36,8 @@ export class AnswerTime {
   /**
    * The lowest rank is sent to immediately. An outstanding request counts once it takes longer than usual.
    */
-  rank(now: Millis, isSpared: boolean): Millis {
+  rank(now: Millis, isDeferred: boolean): Millis {
     const time = this.#asked === null ? this.mean : Math.max(this.mean, now - this.#asked.at);
-    return isSpared ? time : Math.max(0, time / 2 - HEAD_START_MS);
+    return isDeferred ? time : Math.max(0, time / 2 - HEAD_START_MS);
   }
 }

@@ -17,9 +17,9 @@ const F64 = new Uint8Array(8);
 const F64_VIEW = new DataView(F64.buffer);
 const SMALLEST = 256;
 /** A reused writer starts with the capacity that it last needed, up to this limit. */
-const LARGEST_KEPT = 1 << 16;
+const MAX_KEPT_BYTES = 1 << 16;
 /** A slab that a large result has grown beyond this size is not kept for small results. */
-const LARGEST_SLAB = 1 << 20;
+const MAX_SLAB_BYTES = 1 << 20;
 
 /**
  * V8 keeps arrays of up to so many bytes in its own heap, which makes them ten times cheaper than a view of a
@@ -154,10 +154,10 @@ export class ByteWriter {
       return copyOf(this.#bytes, start, end);
     }
     const out = this.#bytes.subarray(start, end);
-    if (this.#slabs && this.#bytes.length <= LARGEST_SLAB) {
+    if (this.#slabs && this.#bytes.length <= MAX_SLAB_BYTES) {
       this.#start = end;
     } else {
-      this.#nextCapacity = Math.max(SMALLEST, Math.min(end, LARGEST_KEPT));
+      this.#nextCapacity = Math.max(SMALLEST, Math.min(end, MAX_KEPT_BYTES));
       this.#bytes = EMPTY;
       this.#start = 0;
       this.#end = 0;
@@ -174,7 +174,7 @@ export class ByteWriter {
     // With slabs, only the unfinished result is copied to the new buffer.
     const grown = new Uint8Array(Math.max(length + more, length * 2, this.#nextCapacity));
     if (length > 0) grown.set(this.#bytes.subarray(this.#start, this.#end));
-    if (this.#slabs) this.#nextCapacity = Math.min(LARGEST_KEPT, this.#nextCapacity * 2);
+    if (this.#slabs) this.#nextCapacity = Math.min(MAX_KEPT_BYTES, this.#nextCapacity * 2);
     this.#bytes = grown;
     this.#start = 0;
     this.#end = length;

@@ -18,7 +18,7 @@ export const CROSSING_RETRY_MS = 25;
 /**
  * The revision up to which these events may be delivered, given how far the other shards have been delivered.
  */
-export function tellableUpTo(
+export function deliverableUpTo(
   events: readonly Omit<Crossing, "changes">[],
   upTo: number,
   positionOf: (group: GroupId) => number,

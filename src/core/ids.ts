@@ -38,10 +38,13 @@ export const writeId = (value: number): WriteId => value as WriteId;
 
 export const replicaId = (value: number): ReplicaId => value as ReplicaId;
 
-/** `life` is an integer below 2^31, chosen at random when the replica is created. */
-export function replicaOf(node: NodeId, life: number): ReplicaId {
-  invariant(node < NODES_IN_REPLICA_IDS && life >= 0 && life < LIVES, `no replica ${life} of node ${node}`);
-  return replicaId(life * NODES_IN_REPLICA_IDS + node);
+/** `incarnation` is an integer below 2^31, chosen at random when the replica is created. */
+export function replicaOf(node: NodeId, incarnation: number): ReplicaId {
+  invariant(
+    node < NODES_IN_REPLICA_IDS && incarnation >= 0 && incarnation < INCARNATIONS,
+    `no replica ${incarnation} of node ${node}`,
+  );
+  return replicaId(incarnation * NODES_IN_REPLICA_IDS + node);
 }
 
 /**
@@ -51,11 +54,11 @@ export function replicaOf(node: NodeId, life: number): ReplicaId {
 export const aliasOf = (replica: ReplicaId, rank: number): ReplicaId =>
   replicaOf(
     nodeId(replica % NODES_IN_REPLICA_IDS),
-    (Math.floor(replica / NODES_IN_REPLICA_IDS) + rank) % LIVES,
+    (Math.floor(replica / NODES_IN_REPLICA_IDS) + rank) % INCARNATIONS,
   );
 
 const NODES_IN_REPLICA_IDS = 2 ** 22;
-const LIVES = 2 ** 31;
+const INCARNATIONS = 2 ** 31;
 
 export const SYSTEM_GROUP: GroupId = groupId(0);
 

@@ -3,7 +3,7 @@ import { Scheduler } from "../sim/scheduler.ts";
 import { SimulatedClock } from "../sim/simulated-clock.ts";
 import { binaryBytes, binaryString } from "./bytes.ts";
 import { groupId } from "./ids.ts";
-import { KeyWaits, type KeyWaitsHost, LONGEST_SILENCE_MS, type NotYet } from "./key-waits.ts";
+import { KeyWaits, type KeyWaitsHost, MAX_SILENCE_MS, type NotYet } from "./key-waits.ts";
 
 type Listener = Parameters<KeyWaitsHost["watch"]>[2];
 
@@ -86,7 +86,7 @@ test("of a thousand waiters, a change costs the attempts of two; with enough for
   shelf.put(999);
   shelf.pass(200);
   expect(shelf.ends).toEqual(Array.from({ length: 1000 }, (_, i) => `${i} done`));
-  shelf.pass(LONGEST_SILENCE_MS);
+  shelf.pass(MAX_SILENCE_MS);
   expect([shelf.watches.size, shelf.scheduler.pending]).toEqual([0, 0]);
 });
 
@@ -112,7 +112,7 @@ test.each(["ends", "falls silent"])("a watch that %s is replaced", (fate) => {
   if (fate === "ends") for (const listener of shelf.watches.keys()) listener.onEnd("closing", "");
   shelf.watches.clear();
   shelf.put(1);
-  shelf.pass(fate === "ends" ? 200 : LONGEST_SILENCE_MS);
+  shelf.pass(fate === "ends" ? 200 : MAX_SILENCE_MS);
   expect(shelf.ends).toEqual(["a done"]);
   shelf.put(1);
   shelf.pass(20);
@@ -145,7 +145,7 @@ test("a waiter for several keys has its turn at each, and leaves every line when
     expect(shelf.ends).toEqual(["both done"]);
     shelf.put(1, "x");
     shelf.put(1, "y");
-    shelf.pass(3 * LONGEST_SILENCE_MS);
+    shelf.pass(3 * MAX_SILENCE_MS);
     expect(shelf.ends).toEqual(["both done", "x done", "y done"]);
     expect(shelf.watches.size).toBe(0);
   }

@@ -68,13 +68,13 @@ export interface KeyWaitsHost {
 }
 
 /** Older nodes do not report being cut off, so a watch that is silent for this long is reopened. */
-export const LONGEST_SILENCE_MS = 10_000;
+export const MAX_SILENCE_MS = 10_000;
 /** The retry after a transient failure. */
 export const SOON: NotYet & { readonly retryAfter: Millis } = { retryAfter: 100, refreshAfter: 100 };
 /** Limit on concurrent attempts per line. */
-const MOST_AT_A_TIME = 128;
+const MAX_CONCURRENT_ATTEMPTS = 128;
 /** Timers overflow after 24 days. */
-const LONGEST_TIMER_MS = 86_400_000;
+const MAX_TIMER_MS = 86_400_000;
 
 interface Waiter {
   readonly wait: Wait;
@@ -218,7 +218,7 @@ export class KeyWaits {
     const { clock } = this.#host;
     const at = Math.min(waiter.deadline, waiter.retryAt, waiter.refreshAt);
     if (at === Infinity) return;
-    waiter.timer = clock.setTimer(Math.min(LONGEST_TIMER_MS, Math.max(1, at - clock.now())), () => {
+    waiter.timer = clock.setTimer(Math.min(MAX_TIMER_MS, Math.max(1, at - clock.now())), () => {
       const now = clock.now();
       if (now >= waiter.deadline) this.#end(waiter, "timeout");
       else if (now >= waiter.refreshAt) this.#try(waiter);
@@ -242,7 +242,10 @@ export class KeyWaits {
     try {
       for (const next of this.#toServe) {
         this.#toServe.delete(next);
-        for (const waiter of next.waiters.slice(0, Math.max(1, Math.min(next.streak, MOST_AT_A_TIME))))
+        for (const waiter of next.waiters.slice(
+          0,
+          Math.max(1, Math.min(next.streak, MAX_CONCURRENT_ATTEMPTS)),
+        ))
           if (waiter.state === "waiting" && waiter.tried < next.waited.changed) this.#try(waiter);
       }
     } finally {
@@ -335,7 +338,7 @@ export class KeyWaits {
         for (const { wait } of new Set(lines.flatMap(({ waiters }) => waiters))) wait.onCutOff?.(detail);
       },
     });
-    this.#review(watch, LONGEST_SILENCE_MS);
+    this.#review(watch, MAX_SILENCE_MS);
   }
 
   /** Combines the shards' watches into one, which ends as soon as any of them does. */
@@ -361,7 +364,7 @@ export class KeyWaits {
         // watch.
         this.#drop(watch);
         this.#wake(watch.keys);
-      } else if (watch.heard) this.#review(watch, LONGEST_SILENCE_MS);
+      } else if (watch.heard) this.#review(watch, MAX_SILENCE_MS);
       else this.#open(watch);
     });
   }

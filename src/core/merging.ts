@@ -32,12 +32,12 @@ export type QueryId = number;
 
 /** The unencoded changes of a batch of commands. Opaque except to the state that produced it. */
 export interface ShortDelta {
-  /** Approximate encoded size in bytes; at most `LONGEST_SHORT_DELTA`. */
+  /** Approximate encoded size in bytes; at most `MAX_SHORT_DELTA_BYTES`. */
   readonly size: number;
 }
 
 /** The most that is encoded without yielding, which takes about a millisecond. */
-export const LONGEST_SHORT_DELTA = 32 << 10;
+export const MAX_SHORT_DELTA_BYTES = 32 << 10;
 
 /** The changes of a batch of commands. A long delta is already encoded. */
 export type OwnDelta = ShortDelta | Uint8Array;

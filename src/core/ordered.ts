@@ -73,9 +73,9 @@ export interface OrderedMachine<V extends OrderedVocabulary = OrderedVocabulary>
    * This replica has waited the minimum time for a leader, and will campaign when the `election` timer next
    * fires.
    */
-  readonly isImpatient: boolean;
+  readonly isReadyToCampaign: boolean;
   /** The group is quiesced: no timer runs and no lease is held until a request arrives. */
-  readonly isAsleep: boolean;
+  readonly isQuiesced: boolean;
   readonly commitIndex: LogIndex;
   readonly lastIndex: LogIndex;
   /** Up to here the log is compacted. */

@@ -4,7 +4,7 @@
  */
 import type { GroupId } from "../core/ids.ts";
 import type { History } from "../data/engine/history.ts";
-import type { Sentry } from "./replication/hosting/sentry.ts";
+import type { QuarantineGuard } from "./replication/hosting/quarantine-guard.ts";
 import type { Request } from "./replication/request.ts";
 import type { ExternalStatus } from "./api.ts";
 import type { RoutingTable } from "./requests/routing-table.ts";
@@ -13,7 +13,7 @@ export interface ExternalHost {
   /** The node's wall-clock time, in whole milliseconds since 1970. */
   wall(): number;
   table(): RoutingTable;
-  sentry(group: GroupId): Sentry;
+  quarantineGuard(group: GroupId): QuarantineGuard;
   /** The group's history has grown. */
   onChanges(group: GroupId): void;
 }

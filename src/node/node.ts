@@ -109,7 +109,7 @@ export class Node implements KvorumNode {
       clock,
       random,
       logger,
-      patience: options.requestTimeout,
+      joinTimeout: options.requestTimeout,
       limit: options.limits.maxSubscriptions,
     });
     this.#scripts = new Scripts({

@@ -28,7 +28,7 @@ const RETRY_FULL_MS = 500;
 const OPENED_AT_ONCE = 50;
 
 /** Per group: enough for the first messages of its founders. */
-const MOST_EARLY_MESSAGES = 32;
+const MAX_EARLY_MESSAGES = 32;
 
 export interface ReplicaSetHost extends OpeningHost {
   /** Called before the replica starts. */
@@ -86,7 +86,7 @@ export class ReplicaSet {
     else if (era > replica.era && replica.sealedBy !== null) {
       const early = this.#early.get(group) ?? [];
       const copy = message.slice();
-      if (early.length < MOST_EARLY_MESSAGES) early.push(() => this.deliver(from, group, era, copy));
+      if (early.length < MAX_EARLY_MESSAGES) early.push(() => this.deliver(from, group, era, copy));
       this.#early.set(group, early);
     }
   }

@@ -159,7 +159,7 @@ export class Running {
       host.options.openExternal?.({
         wall: () => Math.floor(clock.wall()),
         table: host.table,
-        sentry: (group) => this.quarantine.sentry(group),
+        quarantineGuard: (group) => this.quarantine.quarantineGuard(group),
         onChanges: (group) => host.watches.onChanges(group),
       }) ?? NO_ENGINE;
     this.router = createRouter(this);

@@ -15,7 +15,7 @@ test("a replica that becomes the leader while a batch waits for the disk orders 
   const applier = new ShardApplier(records, {
     clock,
     isLeader: () => true,
-    sentry: {
+    quarantineGuard: {
       admits: () => true,
       apply: (_index, batch, state) => state.start(batch),
       read: (_read, run) => run,

@@ -16,10 +16,10 @@ import type { Applier, EarlyStep, ReadRun, Run, RunStep } from "./replication/ho
 import { internalCall } from "../data/shard/internal-call.ts";
 import { MAX_LEAD_MS } from "../data/engine/rewinds.ts";
 import type { Prefixes } from "../data/shard/prefixes/prefixes.ts";
-import type { Obstacle } from "../data/shard/transactions/holds.ts";
+import type { Blocker } from "../data/shard/transactions/holds.ts";
 import type { OpenTransactions, Prepared } from "../data/shard/transactions/open.ts";
 import type { AttemptId } from "../data/shard/transactions/steps.ts";
-import type { Sentry } from "./replication/hosting/sentry.ts";
+import type { QuarantineGuard } from "./replication/hosting/quarantine-guard.ts";
 
 export interface ShardApplierHost {
   readonly clock: Clock;
@@ -31,7 +31,7 @@ export interface ShardApplierHost {
   /** The node has just started, and is about to compare its clock with the others'. */
   doubtsClock(): boolean;
   readonly history: HistoryLimits;
-  readonly sentry: Sentry;
+  readonly quarantineGuard: QuarantineGuard;
   /** A batch was applied, or the state replaced: watchers may have something to hear. */
   onChanges(): void;
   /** This replica leads, and must ensure that the open transactions end. */
@@ -129,8 +129,8 @@ export class ShardApplier implements Applier {
     return this.transactions.prepared;
   }
 
-  obstaclesTo(read: Operation, now: Millis, waited: boolean): readonly Obstacle<AttemptId>[] {
-    return this.#machine.obstaclesTo(read, now, waited);
+  blockersOf(read: Operation, now: Millis, waited: boolean): readonly Blocker<AttemptId>[] {
+    return this.#machine.blockersOf(read, now, waited);
   }
 
   isOutdated(watched: WatchedKey): boolean {
@@ -138,11 +138,11 @@ export class ShardApplier implements Applier {
   }
 
   admits(index: LogIndex, command: Uint8Array): boolean {
-    return this.#host.sentry.admits(index, command);
+    return this.#host.quarantineGuard.admits(index, command);
   }
 
   apply(index: LogIndex, command: Uint8Array, known: readonly Operation[] | null): Run {
-    const run = this.#host.sentry.apply(index, decodeBatch(command, known), this.#machine);
+    const run = this.#host.quarantineGuard.apply(index, decodeBatch(command, known), this.#machine);
     return {
       next: (loaded?: readonly LoadedRange[]) => {
         const step = run.next(loaded);
@@ -157,7 +157,7 @@ export class ShardApplier implements Applier {
   }
 
   read(operation: Operation, now: Millis): ReadRun {
-    return this.#host.sentry.read(operation, this.#read(operation, now), refusedRead);
+    return this.#host.quarantineGuard.read(operation, this.#read(operation, now), refusedRead);
   }
 
   #read(operation: Operation, now: Millis): ReadRun {

@@ -61,12 +61,12 @@ export interface RunningServer {
 }
 
 /** Which endpoints to open, besides the peer port and any cluster port in the options. */
-export interface Doors {
+export interface Endpoints {
   readonly resp: boolean;
   readonly http: boolean;
 }
 
-const ALL_DOORS: Doors = { resp: true, http: true };
+const ALL_ENDPOINTS: Endpoints = { resp: true, http: true };
 
 /**
  * Opens the data directory and all endpoints. On failure, the error explains the cause and nothing is left
@@ -76,7 +76,7 @@ export async function startServer(
   options: ServerOptions & Pick<NodeOptions, "maxClockSkew">,
   log: Logger,
   version: string,
-  doors = ALL_DOORS,
+  endpoints = ALL_ENDPOINTS,
   route: (peer: Address) => Address = (peer) => peer,
   dev?: DevLink,
   restarter?: Restarter,
@@ -127,9 +127,9 @@ export async function startServer(
     const held = new HeldPorts(options.host);
     undo.push(async () => held.releaseAll());
     const ports = {
-      resp: doors.resp ? await held.settle(options.respPort) : null,
+      resp: endpoints.resp ? await held.settle(options.respPort) : null,
       cluster: options.clusterPort === null ? null : await held.settle(options.clusterPort),
-      http: doors.http ? await held.settle(options.httpPort) : null,
+      http: endpoints.http ? await held.settle(options.httpPort) : null,
       peer: await held.settle(options.peerPort),
     };
     const fatal = new Fatal();
@@ -177,7 +177,7 @@ export async function startServer(
     const administrator =
       adminPassword === null ? null : makeFirstAdministrator(node, security.passwords, adminPassword, log);
     undo.push(async () => administrator?.stop());
-    const behind: Behind = {
+    const behind: EndpointDependencies = {
       node,
       security,
       log,
@@ -339,7 +339,7 @@ async function startNode(world: World, options: NodeOptions, fatal: Fatal): Prom
 }
 
 /** The dependencies shared by all endpoints. */
-interface Behind {
+interface EndpointDependencies {
   readonly node: KvorumNode;
   readonly security: Security;
   readonly log: Logger;
@@ -354,7 +354,8 @@ function openHttp(
     node,
     log,
     ...behind
-  }: Behind & CommandOptions & { readonly holder: Holder; readonly fatalError: () => Error | null },
+  }: EndpointDependencies &
+    CommandOptions & { readonly holder: Holder; readonly fatalError: () => Error | null },
   options: ServerOptions,
   port: number,
   dev: DevLink | undefined,
@@ -381,7 +382,7 @@ const respOptions = ({ limits }: ServerOptions, budget: ConnectionBudget): Parti
 
 /** With a keyspace: a port for cluster-aware clients. */
 async function openResp(
-  behind: Behind & { readonly shared: Shared },
+  behind: EndpointDependencies & { readonly shared: Shared },
   { host }: ServerOptions,
   port: number,
   clusterKeyspace?: string,

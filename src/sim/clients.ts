@@ -229,7 +229,7 @@ export class Clients {
     };
     if (client !== null) client.execute(operation, answered);
     else if (node !== null && clock !== null) {
-      const patientUntil = scheduler.now() + (options.timeout ?? 0);
+      const retryUntil = scheduler.now() + (options.timeout ?? 0);
       // The request and its reply pass through the node's process, so they wait while it is paused.
       const send = (): void =>
         clock.deliver(() => {
@@ -238,7 +238,7 @@ export class Clients {
             // A last read of several shards goes through their logs, and may meet backpressure as a write
             // does.
             const isOverloaded = replies?.[0] instanceof Failure && replies[0].code === "overloaded";
-            if (isOverloaded && scheduler.now() < patientUntil) scheduler.after(BACK_OFF_MS, send);
+            if (isOverloaded && scheduler.now() < retryUntil) scheduler.after(BACK_OFF_MS, send);
             else answered(replies);
           });
         });

@@ -38,16 +38,16 @@ describe("the observer of consensus", () => {
   test("a leader may begin a term again after a crash, unless it had told of it", () => {
     const afterRestart = (hasTold: boolean): number => {
       const observer = new ConsensusObserver();
-      const reign = { node: nodeId(1), group: groupId(1), term: 1 };
-      const lives = [
+      const leaderTerm = { node: nodeId(1), group: groupId(1), term: 1 };
+      const incarnations = [
         { proposed: command, tells: hasTold },
         { proposed: long, tells: true },
       ];
-      for (const { proposed, tells } of lives) {
+      for (const { proposed, tells } of incarnations) {
         const log = new Log(0, 0, [{ kind: "command", term: 1, command: proposed }]);
-        observer.observe({ type: "stepped", ...reign, commitIndex: 0, log: new Log(0, 0, []) }, 0);
-        observer.observe({ type: "stepped", ...reign, leads: true, commitIndex: 0, log }, 0);
-        if (tells) observer.observe({ type: "leader", ...reign }, 0);
+        observer.observe({ type: "stepped", ...leaderTerm, commitIndex: 0, log: new Log(0, 0, []) }, 0);
+        observer.observe({ type: "stepped", ...leaderTerm, leads: true, commitIndex: 0, log }, 0);
+        if (tells) observer.observe({ type: "leader", ...leaderTerm }, 0);
       }
       return observer.refusals().length;
     };

@@ -34,13 +34,13 @@ export class ConsensusObserver {
   readonly #seen = new Map<number, Map<number, Seen>>();
   readonly #elected = new Set<string>();
   /** Each protocol generation has its own logs and terms. */
-  readonly #laterEras = new Map<number, ConsensusObserver>();
+  readonly #laterGenerations = new Map<number, ConsensusObserver>();
 
   observe(event: ReplicaEvent, time: number): void {
     const { era = 0 } = event;
     if (era > 0) {
-      if (!this.#laterEras.has(era)) this.#laterEras.set(era, new ConsensusObserver());
-      this.#laterEras.get(era)!.observe({ ...event, era: 0 }, time);
+      if (!this.#laterGenerations.has(era)) this.#laterGenerations.set(era, new ConsensusObserver());
+      this.#laterGenerations.get(era)!.observe({ ...event, era: 0 }, time);
       return;
     }
     const { node, group } = event;
@@ -60,7 +60,7 @@ export class ConsensusObserver {
         break;
       case "leader": {
         // A leader reports itself again once it can serve.
-        const id = reignOf(event);
+        const id = leaderTermOf(event);
         if (this.#elected.has(id)) break;
         this.#elected.add(id);
         const log = mapAt(this.#seen, node).get(group)?.log;
@@ -79,7 +79,7 @@ export class ConsensusObserver {
     return this.#observers
       .map((observer) => observer.verdict())
       .filter((verdict): verdict is Refused => verdict.ok === false)
-      .concat([...this.#laterEras.values()].flatMap((later) => later.refusals()));
+      .concat([...this.#laterGenerations.values()].flatMap((later) => later.refusals()));
   }
 
   #tell(event: GroupEvent): void {
@@ -102,7 +102,7 @@ export class ConsensusObserver {
       let entries = entriesOf(log, isSame ? before.lastIndex : log.startIndex + 1);
       // A leader sends nothing until its term is durable, and may start the same term again after a crash.
       // Its `leader` event reports the whole log.
-      if (event.leads === true && !this.#elected.has(reignOf(event)))
+      if (event.leads === true && !this.#elected.has(leaderTermOf(event)))
         entries = entries.filter(([, of]) => of !== term);
       if (entries.length > 0) this.#logMatching.observe({ type: "log", node, group, entries, time });
     }
@@ -126,7 +126,7 @@ export class ConsensusObserver {
   }
 }
 
-const reignOf = ({ node, group, term }: Pick<Stepped, "node" | "group" | "term">): string =>
+const leaderTermOf = ({ node, group, term }: Pick<Stepped, "node" | "group" | "term">): string =>
   `${node} ${group} ${term}`;
 
 function entriesOf(log: Stepped["log"], from: number): readonly LogEntry[] {

@@ -416,18 +416,18 @@ function tellSession(seed: number, kind: Kind): void {
   if (late !== "5") throw new Error(`a session reads ${String(late)} in place of the 5 that it has written`);
 }
 
-const LIVES_MS = 10_000;
+const TTL_MS = 10_000;
 
 function tellExpiry(seed: number, kind: Kind): void {
   const story = new MergingCluster(declaredAlone(kind), { seed });
-  story.all("n1", `set m:text 1 px ${LIVES_MS}`);
-  story.all("n1", `set m:longer 1 px ${LIVES_MS}`);
+  story.all("n1", `set m:text 1 px ${TTL_MS}`);
+  story.all("n1", `set m:longer 1 px ${TTL_MS}`);
   story.pass(SETTLE_MS / 10);
   story.expectEverywhere({ "get m:text": "1" });
   story.host("n2").crash();
   story.split(["n3"]);
   story.all("n3", `pexpire m:longer ${10 * SETTLE_MS}`);
-  story.pass(LIVES_MS);
+  story.pass(TTL_MS);
   story.expectEverywhere({ "get m:text": null });
   story.host("n2").start();
   story.until("n2 answers", () => story.host("n2").node?.ready === true);

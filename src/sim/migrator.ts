@@ -6,7 +6,7 @@ import type { MigrationRequest, MigrationTarget } from "../node/catalog/migratio
 import type { SimulatedCluster } from "./simulated-cluster.ts";
 import type { SimulatedRandom } from "./simulated-random.ts";
 
-const LONGEST_REST_MS = 500;
+const MAX_REST_MS = 500;
 const CANCELLED_SHARE = 0.25;
 /** About as long as a migration takes, so that any phase is hit. */
 const CANCEL_WITHIN_MS = 80;
@@ -31,7 +31,7 @@ export class Migrator {
     const { scheduler } = this.#cluster;
     const name = this.#name;
     const random = this.#random;
-    scheduler.after(random.between(0, LONGEST_REST_MS), () => {
+    scheduler.after(random.between(0, MAX_REST_MS), () => {
       if (this.#isStopped) return;
       if (!isUnderWay(this.#look())) {
         this.#ask({ type: "migration-start", name, to: random.pick(this.#targets) });

@@ -10,8 +10,8 @@ import type { SimulatedClock } from "./simulated-clock.ts";
 import type { SimulatedCluster } from "./simulated-cluster.ts";
 import type { SimulatedRandom } from "./simulated-random.ts";
 
-const SHORTEST_STAY_MS = 50;
-const LONGEST_STAY_MS = 3000;
+const MIN_STAY_MS = 50;
+const MAX_STAY_MS = 3000;
 /** How soon another node is tried. */
 const RETRY_MS = 40;
 /**
@@ -81,7 +81,7 @@ class Follower implements Stream {
     const visit = ++this.#visit;
     const { hosts } = this.#cluster;
     const { node, clock } = this.#random.pick(hosts);
-    const stay = this.#random.between(SHORTEST_STAY_MS, LONGEST_STAY_MS);
+    const stay = this.#random.between(MIN_STAY_MS, MAX_STAY_MS);
     const pauses = this.#random.chance(PAUSES);
     if (node === null || clock === null) {
       this.#after(RETRY_MS, visit);
@@ -124,7 +124,7 @@ class Follower implements Stream {
     });
     if (this.#wandering) this.#after(stay, visit);
     // A hung or dead node sends nothing, so leave it eventually even when not roaming.
-    else this.#after(LONGEST_STAY_MS, visit);
+    else this.#after(MAX_STAY_MS, visit);
   }
 
   settle(): void {

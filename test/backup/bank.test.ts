@@ -101,7 +101,7 @@ test("every backup and every moment after it balances, and is restored as it was
   const retries: string[] = [];
   const supervision = {
     signal: new AbortController().signal,
-    patience: WAIT_LIMIT_MS,
+    retryForMs: WAIT_LIMIT_MS,
     onRetry: (reason: string) => void retries.push(reason),
     onProgress() {},
   };

@@ -345,7 +345,7 @@ test("every moment of --follow equals a backup taken then, and outlives a droppe
   expect(await ended).toBe(0);
   expect(err()).toMatch(/flags \(paxos\) are not kept[^]*again from the next backup/);
 
-  const quiet = { signal: new AbortController().signal, patience: 0, onRetry() {}, onProgress() {} };
+  const quiet = { signal: new AbortController().signal, retryForMs: 0, onRetry() {}, onProgress() {} };
   const contentOf = ({ keyspaces }: Manifest) =>
     keyspaces.map(({ spec, keys, shards }) => [spec.name, keys, shards]);
   for (const { at, id } of moments) {

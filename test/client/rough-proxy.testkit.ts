@@ -12,10 +12,10 @@ interface Blows {
 }
 
 /** Milliseconds. */
-const SHORTEST_LIFE = 30;
-const LONGEST_LIFE = 800;
-const LONGEST_SILENCE = 400;
-const LONGEST_DELAY = 30;
+const MIN_CONNECTION_MS = 30;
+const MAX_CONNECTION_MS = 800;
+const MAX_SILENCE_MS = 400;
+const MAX_DELAY_MS = 30;
 /** Of the chunks. */
 const DELAYED = 0.1;
 /** Of the connections: the others are cut without a warning. */
@@ -72,16 +72,16 @@ export class RoughProxy {
     }
     const requests = new Direction(client, node, this.#random);
     const replies = new Direction(node, client, this.#random);
-    const life = this.#random.between(SHORTEST_LIFE, LONGEST_LIFE);
+    const lifetime = this.#random.between(MIN_CONNECTION_MS, MAX_CONNECTION_MS);
     const dying = setTimeout(() => {
       this.blows.cuts++;
       if (this.#random.chance(SWALLOWING)) {
         // The node works on for a while, and the client does not hear of it.
         this.blows.swallowed++;
         replies.swallow();
-        setTimeout(end, this.#random.between(0, LONGEST_SILENCE));
+        setTimeout(end, this.#random.between(0, MAX_SILENCE_MS));
       } else this.#random.pick([requests, replies]).cutAtNextChunk(end);
-    }, life);
+    }, lifetime);
   }
 }
 
@@ -111,7 +111,7 @@ class Direction {
 
   async #pass(chunk: Buffer): Promise<void> {
     if (this.#random.chance(DELAYED)) {
-      const delay = this.#random.between(0, LONGEST_DELAY);
+      const delay = this.#random.between(0, MAX_DELAY_MS);
       await new Promise<void>((over) => void setTimeout(over, delay));
     }
     if (this.#swallows || this.#to.destroyed) return;

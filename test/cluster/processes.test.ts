@@ -85,7 +85,7 @@ class Machine {
   }
 }
 
-const lives = (pid: number): boolean => {
+const isAlive = (pid: number): boolean => {
   try {
     process.kill(pid, 0);
     return true;
@@ -147,14 +147,14 @@ test("a process that is killed comes back with what it had, the other serves mea
 test("SIGTERM ends all processes in order", async () => {
   const pids = machine.pids;
   expect(await machine.end("SIGTERM")).toBe(0);
-  expect(pids.filter(lives)).toEqual([]);
+  expect(pids.filter(isAlive)).toEqual([]);
 });
 
 test("a supervisor that is killed leaves no process behind, and a new one finds everything", async () => {
   const client = await machine.client(await machine.start());
   expect(await client.get(keys[0]!)).toBe(`value of ${keys[0]!}`);
   const pids = machine.pids;
-  expect(pids.filter(lives)).toHaveLength(2);
+  expect(pids.filter(isAlive)).toHaveLength(2);
   await machine.end("SIGKILL");
-  await until(async () => !pids.some(lives), "the processes to notice");
+  await until(async () => !pids.some(isAlive), "the processes to notice");
 });

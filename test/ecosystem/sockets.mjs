@@ -45,10 +45,10 @@ export async function checkBroadcasts([here, there]) {
 export async function checkAcknowledgements(sites) {
   sites.forEach(({ client }, i) => client.on("who", (answer) => answer(i)));
   // PUBSUB leaves out a node that is slow to answer, and then the wrong number of answers is awaited.
-  let patience = 1000;
+  let timeoutMs = 1000;
   await until(async () => {
     const answers = await sites[0].server
-      .timeout((patience *= 2))
+      .timeout((timeoutMs *= 2))
       .emitWithAck("who")
       .catch(log);
     return answers?.includes(0) && answers.includes(1);

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { Client } from "pg";
 import { afterAll, expect, onTestFinished, test } from "vitest";
-import { MOST_BYTES } from "../../examples/editor/protocol.ts";
+import { MAX_BYTES } from "../../examples/editor/protocol.ts";
 import type { ServerState } from "../../examples/editor/site.ts";
 import { Postgres } from "../../examples/shop/postgres.ts";
 import type { Books } from "../../examples/shop/books.ts";
@@ -140,7 +140,7 @@ test("the editor keeps every letter and chat line once, through a kill, a drain 
 
   // Too much is refused, and leaves no trace.
   const paster = new Typist(urls);
-  paster.text.insert(0, "x".repeat(MOST_BYTES - 100));
+  paster.text.insert(0, "x".repeat(MAX_BYTES - 100));
   await expect.poll(() => paster.provider.refusal).toContain("4 MiB");
 
   // With the typists and the owner gone, only Kvorum has the document.

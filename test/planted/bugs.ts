@@ -6,7 +6,7 @@ import { CLIENT_BUGS } from "./bugs/client.ts";
 import { CONNECTION_BUGS } from "./bugs/connections.ts";
 import { DAMAGE_BUGS } from "./bugs/damage.ts";
 import { DATA_BUGS } from "./bugs/data.ts";
-import { DOOR_BUGS } from "./bugs/doors.ts";
+import { RESP_BUGS } from "./bugs/resp.ts";
 import { ELECTION_BUGS } from "./bugs/elections.ts";
 import { LEDGER_BUGS } from "./bugs/ledger.ts";
 import { DIRECTORY_BUGS } from "./bugs/directory.ts";
@@ -53,7 +53,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...DIRECTORY_BUGS,
   ...POP_BUGS,
   ...STREAM_BUGS,
-  ...DOOR_BUGS,
+  ...RESP_BUGS,
   ...QUEUE_BUGS,
   ...CLIENT_BUGS,
   ...MEMBERSHIP_BUGS,

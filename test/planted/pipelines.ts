@@ -30,7 +30,7 @@ import { textOf } from "../../src/sim/workloads/workload.ts";
 const KEYS = ["k0", "k1", "k2", "k3"];
 const CLIENTS = 3;
 const BURSTS = 30;
-const LONGEST_PIPELINE = 6;
+const MAX_PIPELINE_COMMANDS = 6;
 const LOG: Logger = {
   debug: () => undefined,
   info: () => undefined,
@@ -69,7 +69,7 @@ function dataCommand(name: string): DataCommand {
 
 const COMMANDS = new CommandTable(["get", "set"].map(dataCommand));
 
-function doorOf(node: KvorumNode, defer: (work: () => void) => void): ConnectionHost {
+function connectionHostOf(node: KvorumNode, defer: (work: () => void) => void): ConnectionHost {
   return {
     node,
     door: { keyspace: null, encrypted: false },
@@ -129,7 +129,7 @@ export function runPipelines(seed: number): readonly string[] {
     const connection = new Connection(
       1,
       socket as unknown as Socket,
-      doorOf(node!, (work) => clock!.defer(work)),
+      connectionHostOf(node!, (work) => clock!.defer(work)),
     );
     let bursts = 0;
     const next = (): void => {
@@ -142,7 +142,7 @@ export function runPipelines(seed: number): readonly string[] {
     };
     const burst = (): void => {
       const lines: string[] = [];
-      const length = 1 + Math.floor(random.next() * LONGEST_PIPELINE);
+      const length = 1 + Math.floor(random.next() * MAX_PIPELINE_COMMANDS);
       for (let i = 0; i < length; i++) {
         const key = KEYS[Math.floor(random.next() * KEYS.length)]!;
         const process = processes++;

@@ -29,13 +29,13 @@ export function TopBar(): ReactNode {
   );
 }
 
-const MOST_LINKS = 4;
+const MAX_LINKS = 4;
 
 export function Unreachable({ sinceMs }: { readonly sinceMs: number }): ReactNode {
   const { node, others } = useSession();
   // The links point to the current page at other nodes, so they must update on navigation.
   usePlace();
-  const links = others.slice(0, MOST_LINKS).map(({ name, url }) => (
+  const links = others.slice(0, MAX_LINKS).map(({ name, url }) => (
     <a key={name} className="button small" href={url + location.hash}>
       Continue at {name}
     </a>

@@ -14,7 +14,7 @@ import {
 import { ShardTable } from "./shards.tsx";
 
 /** More shards than this are drawn as small squares without names. */
-const MOST_TILES = 24;
+const MAX_TILES = 24;
 
 interface Props {
   readonly overview: Overview;
@@ -72,7 +72,7 @@ function Summary({ keyspace: { replication, shards, hasLeaders } }: Pick<Props, 
  */
 function ShardMap({ overview, keyspace: { name, shards, hasLeaders } }: Props): ReactNode {
   const colors = colorsOf(overview);
-  const isDense = shards.length > MOST_TILES;
+  const isDense = shards.length > MAX_TILES;
   return (
     <>
       <div className="cluster-map" data-dense={isDense} aria-hidden={isDense}>

@@ -12,7 +12,7 @@ import { patternOf, plainPrefix } from "./text/search.ts";
 const ROUTE = "GET /v1/keyspaces/{keyspace}/watch";
 const KEPT = 50;
 /** A rate limit: users cannot read more, so the node's work would be wasted. */
-const MOST_PER_SECOND = 2000;
+const MAX_CHANGES_PER_SECOND = 2000;
 
 type Row = Output<typeof ROUTE>["changes"][number] & { readonly id: number; readonly at: number };
 
@@ -40,10 +40,10 @@ function Feed(): ReactNode {
       if (change.kind === "flush" || matches(binaryOf(change.key)))
         inbox.rows.push({ ...change, id: ++inbox.lastId, at: Date.now() });
     inbox.heard += changes.length;
-    if (inbox.heard <= MOST_PER_SECOND) return;
+    if (inbox.heard <= MAX_CHANGES_PER_SECOND) return;
     setState("off");
     setWarning(
-      `Stopped at more than ${formatCount(MOST_PER_SECOND)} changes a second. Search for a longer prefix.`,
+      `Stopped at more than ${formatCount(MAX_CHANGES_PER_SECOND)} changes a second. Search for a longer prefix.`,
     );
   });
   useEffect(() => {

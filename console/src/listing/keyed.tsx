@@ -8,7 +8,7 @@ import { PAGE_ROWS, Paged, type Rows } from "./paged.tsx";
 import { base64url, fromQuery, inQuery, type JsonBytes, Line, lineOf } from "./values.tsx";
 
 /** A page ends after this many requests, however few rows they found. */
-const MOST_REQUESTS = 32;
+const MAX_REQUESTS_PER_PAGE = 32;
 
 interface Listing {
   readonly params: { readonly keyspace: string };
@@ -33,7 +33,11 @@ async function across<Row>(
   const rows: Placed<Row>[] = [];
   const gaps = new Set<string>();
   let at = from;
-  for (let left = MOST_REQUESTS; left > 0 && at.index < keyspaces.length && rows.length < PAGE_ROWS; left--) {
+  for (
+    let left = MAX_REQUESTS_PER_PAGE;
+    left > 0 && at.index < keyspaces.length && rows.length < PAGE_ROWS;
+    left--
+  ) {
     const keyspace = keyspaces[at.index]!;
     const query = { cursor: at.cursor, limit: String(PAGE_ROWS - rows.length), timeout: "3s" };
     const page = await list({ params: { keyspace }, query }, signal).catch((error: unknown): Rows<Row> => {

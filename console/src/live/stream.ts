@@ -12,7 +12,7 @@ type Open = (topics: string, signal: AbortSignal) => AsyncIterable<ServerEvent>;
 
 const NOTHING_YET: Live<never> = { data: undefined, error: null, state: "connecting" };
 const FIRST_RETRY_MS = 500;
-const LONGEST_RETRY_MS = 5000;
+const MAX_RETRY_MS = 5000;
 
 export class LiveStream {
   readonly #open: Open;
@@ -71,7 +71,7 @@ export class LiveStream {
       if (signal.aborted) return;
       for (const topic of topics.split(",")) this.#update(topic, { error, state: "offline" });
       await new Promise((done) => setTimeout(done, delay * (0.5 + Math.random())));
-      delay = Math.min(2 * delay, LONGEST_RETRY_MS);
+      delay = Math.min(2 * delay, MAX_RETRY_MS);
     }
   }
 

@@ -1,6 +1,6 @@
 /** The Locks page: the list of locks, and the holders of one. */
 import type { ReactNode } from "react";
-import { MOST_HOLDERS } from "../../../src/data/types/lock/limits.ts";
+import { MAX_HOLDERS } from "../../../src/data/types/lock/limits.ts";
 import { call, type Output, useApi } from "../api/index.ts";
 import {
   counted,
@@ -42,7 +42,7 @@ const LOCKS: Subject = {
 };
 
 const modeOf = (permits: number): string =>
-  permits === 1 ? "exclusive" : permits === MOST_HOLDERS ? "shared" : plural(permits, "permit");
+  permits === 1 ? "exclusive" : permits === MAX_HOLDERS ? "shared" : plural(permits, "permit");
 
 const COLUMNS: readonly Column<Listed>[] = [
   {

@@ -23,7 +23,7 @@ import "./metrics.css";
 
 const RANGES = [1, 5, 15, 60, 180, 360, 1440].map((minutes) => minutes * 60_000);
 const DEFAULT_RANGE = RANGES[1]!;
-const LEAST_STEPS = 10;
+const MIN_STEPS = 10;
 /** Stands for every node, in place of a node's name. */
 const EACH = "*";
 const STATES = {
@@ -33,7 +33,7 @@ const STATES = {
 } as const;
 
 const fitRange = (range: number, step = 1000): number =>
-  Math.min(RANGES.at(-1)!, step * Math.max(LEAST_STEPS, Math.round(range / step)));
+  Math.min(RANGES.at(-1)!, step * Math.max(MIN_STEPS, Math.round(range / step)));
 
 export function MetricsPage(): ReactNode {
   const { query } = usePlace();

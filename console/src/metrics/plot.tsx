@@ -20,7 +20,7 @@ interface PlotProps extends Gestures {
   readonly hidden: readonly string[];
 }
 
-const LEAST_DRAG_PIXELS = 8;
+const MIN_DRAG_PIXELS = 8;
 
 // Without any values, uPlot passes null for the extremes.
 const LINEAR: UPlot.Scale = { range: (_self, _least, most) => [0, (most || 1) * 1.1] };
@@ -44,7 +44,7 @@ export function Plot({ label, unit, times, lines, palette, hidden, onCursor, onZ
   const selected = useEffectEvent((self: UPlot) => {
     const { left, width } = self.select;
     self.setSelect({ left: 0, top: 0, width: 0, height: 0 }, false);
-    if (width >= LEAST_DRAG_PIXELS) onZoom(self.posToVal(left, "x"), self.posToVal(left + width, "x"));
+    if (width >= MIN_DRAG_PIXELS) onZoom(self.posToVal(left, "x"), self.posToVal(left + width, "x"));
   });
 
   useEffect(() => {

@@ -47,7 +47,7 @@ export const reducedMotion = matchMedia("(prefers-reduced-motion: reduce)");
 
 const AUTO_SPEED = { messages: 12, heartbeats: 70, waiting: 250 };
 /** A tab that was hidden, or a slow device, loses time instead of jumping ahead. */
-const LONGEST_FRAME_MS = 50;
+const MAX_FRAME_MS = 50;
 /**
  * In virtual time. Acting in the past replays from the start, so an open page should not accumulate idle
  * time.
@@ -196,7 +196,7 @@ export class Player {
     let last: number | undefined;
     const tick = (now: number): void => {
       this.#animation = requestAnimationFrame(tick);
-      const elapsed = Math.min(now - (last ?? now), LONGEST_FRAME_MS);
+      const elapsed = Math.min(now - (last ?? now), MAX_FRAME_MS);
       last = now;
       this.#change(() => this.#advance((elapsed * this.#speed) / 1000));
       if (this.#animation === null) this.#saveSoon();

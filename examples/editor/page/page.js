@@ -4,7 +4,7 @@ import { EditorView, keymap, placeholder } from "@codemirror/view";
 import { yCollab, yUndoManagerKeymap } from "y-codemirror.next";
 import * as Y from "yjs";
 import { cuttable } from "../cut.ts";
-import { LONGEST_NAME } from "../protocol.ts";
+import { MAX_NAME_LENGTH } from "../protocol.ts";
 import { Provider } from "../provider.ts";
 import { byId, counted, element, show } from "./dom.js";
 import { followServers, listServers } from "./servers.js";
@@ -20,8 +20,8 @@ const COLORS = Object.entries({
 });
 
 const name = new URLSearchParams(location.search).get("document")?.trim().normalize() || "Notes";
-if (name.length > LONGEST_NAME)
-  show(byId("route"), `A document's name has at most ${LONGEST_NAME} characters.`);
+if (name.length > MAX_NAME_LENGTH)
+  show(byId("route"), `A document's name has at most ${MAX_NAME_LENGTH} characters.`);
 else await openDocument();
 
 async function openDocument() {

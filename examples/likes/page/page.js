@@ -1,7 +1,7 @@
 /** The like button in the browser. Everything that users typed reaches the page as text, never as markup. */
 const PAGE = "home";
 const ATTEMPTS = 10;
-const PATIENCE_MS = 8000;
+const TIMEOUT_MS = 8000;
 const EVERY_THIRD = 0.33;
 const LOG_LINES = 12;
 
@@ -10,7 +10,7 @@ const number = new Intl.NumberFormat("en");
 const sleep = (ms) => new Promise((done) => setTimeout(done, ms));
 
 const EVERY_SECOND_MS = 1000;
-const READ_PATIENCE_MS = 1500;
+const READ_TIMEOUT_MS = 1500;
 const PROMISES = {
   raft: "Replicated by raft: a majority of the nodes decides, so there is one truth, and none to be had on the smaller side of a cut.",
   gossip:
@@ -71,7 +71,7 @@ async function click(what, user) {
         method: "POST",
         headers: { "content-type": "application/json", "idempotency-key": id },
         body: JSON.stringify({ user }),
-        signal: AbortSignal.timeout(PATIENCE_MS),
+        signal: AbortSignal.timeout(TIMEOUT_MS),
       });
       if (response.ok) {
         note(line, "done", `${name}: done`);
@@ -119,7 +119,7 @@ async function lookAround() {
 async function usersAt(frontEnd) {
   try {
     const response = await fetch(`${frontEnd}/api/pages/${PAGE}`, {
-      signal: AbortSignal.timeout(READ_PATIENCE_MS),
+      signal: AbortSignal.timeout(READ_TIMEOUT_MS),
     });
     return response.ok ? (await response.json()).counts.users : null;
   } catch {

@@ -1,6 +1,6 @@
 /** Requests to our server. A write that got no answer is repeated, with the same key: it is done once all the same. */
 const ATTEMPTS = 6;
-const PATIENCE_MS = 8000;
+const TIMEOUT_MS = 8000;
 
 export class ApiError extends Error {}
 
@@ -18,7 +18,7 @@ export async function ask(method, path, body) {
         method,
         ...(method === "GET" ? {} : { headers: { "idempotency-key": key } }),
         ...(body === undefined ? {} : json(body, key)),
-        signal: AbortSignal.timeout(PATIENCE_MS),
+        signal: AbortSignal.timeout(TIMEOUT_MS),
       });
       const answer = await response.json();
       if (response.ok) return answer;

@@ -4,7 +4,7 @@
  */
 import type { Socket } from "node:net";
 import { CodecError } from "../../core/bytes.ts";
-import { FrameQueue, longestPacket } from "../../io/transport/frame-queue.ts";
+import { FrameQueue, maxPacketBytes } from "../../io/transport/frame-queue.ts";
 import { KIND, PREFACE, splitFrames } from "../../io/transport/packet.ts";
 import { PacketDecoder } from "../../io/transport/packet-decoder.ts";
 import { MAX_FRAME_BYTES } from "../../core/sizes.ts";
@@ -35,7 +35,7 @@ export class FrameStream {
     this.#socket = socket;
     this.#output = new DirectWriter(socket);
     this.#owner = owner;
-    const limit = longestPacket(MAX_FRAME_BYTES);
+    const limit = maxPacketBytes(MAX_FRAME_BYTES);
     this.#decoder = new PacketDecoder((kind) => (kind === KIND.frames ? limit : undefined));
     socket.on("data", (chunk: Uint8Array) => this.#onData(chunk));
     socket.on("drain", () => owner.onDrain());

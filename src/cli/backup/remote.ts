@@ -4,7 +4,7 @@ import { Agent as SecureAgent } from "node:https";
 import { inParallel } from "../../server/backup/attempts.ts";
 import type { BackupEndpoint, RestoreEndpoint } from "../../server/backup/endpoint.ts";
 import { BackupError, Interruption } from "../../server/backup/errors.ts";
-import { whyUnreachable } from "../door.ts";
+import { whyUnreachable } from "../endpoint-probe.ts";
 import { fetchStatus, reachNode, urlOfHost, countKeys } from "../http-client.ts";
 import { requestJson } from "../http-request.ts";
 import { remote } from "../login.ts";

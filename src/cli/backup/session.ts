@@ -71,7 +71,7 @@ export async function inSession(
   { retryFor, url }: ClusterFlags,
   work: (session: Session) => Promise<void>,
 ): Promise<void> {
-  const patience = durationOf("--retry-for", retryFor, 0) ?? 120_000;
+  const retryForMs = durationOf("--retry-for", retryFor, 0) ?? 120_000;
   const stop = new AbortController();
   const stopListening = context.onSignal(() => stop.abort());
   const progress = new Progress(context);
@@ -82,7 +82,7 @@ export async function inSession(
   try {
     await work({
       signal: stop.signal,
-      patience,
+      retryForMs,
       say,
       warn: (text) => say(text, context.stderr),
       withCluster: (use) => withCluster(nodeUrls(url, context.env), use),

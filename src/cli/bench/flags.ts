@@ -1,5 +1,5 @@
 /** Parses and validates the options of `kvorum bench`. */
-import { MOST_KEYS } from "./generator/keys.ts";
+import { MAX_KEYS } from "./generator/keys.ts";
 import {
   ARRIVALS,
   type BenchSettings,
@@ -41,8 +41,8 @@ export interface BenchFlags {
   readonly against?: string;
 }
 
-const MOST_SLOTS = 16_384;
-const MOST_VALUE_BYTES = 64 * 1_048_576;
+const MAX_SLOTS = 16_384;
+const MAX_VALUE_BYTES = 64 * 1_048_576;
 
 export function settingsOf(named: string | undefined, flags: BenchFlags): BenchSettings {
   const wanted = DEFAULT_SETTINGS;
@@ -52,14 +52,14 @@ export function settingsOf(named: string | undefined, flags: BenchFlags): BenchS
     oneOf("--protocol", flags.protocol, PROTOCOLS) ?? (flags.resp === undefined ? "typed" : "resp");
   if (protocol === "typed" && flags.resp !== undefined)
     throw usage("--resp names RESP ports, and --protocol is typed", "Leave one of them out.");
-  const clients = whole("--clients", flags.clients, 1, MOST_SLOTS) ?? wanted.clients;
+  const clients = whole("--clients", flags.clients, 1, MAX_SLOTS) ?? wanted.clients;
   // A Redis client waits for its answers in turn; a typed one is shared by the whole application.
   const ownConnections = protocol === "resp" ? clients : Math.min(wanted.connections, clients);
   const connections = whole("--connections", flags.connections, 1, clients) ?? ownConnections;
-  const pipeline = whole("--pipeline", flags.pipeline, 1, MOST_SLOTS) ?? wanted.pipeline;
-  if (clients * pipeline > MOST_SLOTS)
+  const pipeline = whole("--pipeline", flags.pipeline, 1, MAX_SLOTS) ?? wanted.pipeline;
+  if (clients * pipeline > MAX_SLOTS)
     throw usage(
-      `${clients} clients with ${pipeline} requests each are more than ${MOST_SLOTS} under way`,
+      `${clients} clients with ${pipeline} requests each are more than ${MAX_SLOTS} under way`,
       "Choose fewer --clients, or a smaller --pipeline.",
     );
   const requests = whole("--requests", flags.requests, 1, 1e12) ?? null;
@@ -85,7 +85,7 @@ export function settingsOf(named: string | undefined, flags: BenchFlags): BenchS
     connections,
     pipeline,
     valueSize: sizeOf(flags.valueSize) ?? wanted.valueSize,
-    keys: whole("--keys", flags.keys, 1, MOST_KEYS) ?? wanted.keys,
+    keys: whole("--keys", flags.keys, 1, MAX_KEYS) ?? wanted.keys,
     distribution: oneOf("--distribution", flags.distribution, DISTRIBUTIONS) ?? wanted.distribution,
     duration,
     requests,
@@ -111,7 +111,7 @@ function oneOf<T extends string>(flag: string, text: string | undefined, names: 
 function sizeOf(text: string | undefined): number | undefined {
   if (text === undefined) return undefined;
   const value = parseBytes(text);
-  if (value !== null && value >= 1 && value <= MOST_VALUE_BYTES) return value;
+  if (value !== null && value >= 1 && value <= MAX_VALUE_BYTES) return value;
   throw usage(
     `--value-size must be from 1 byte to 64 MiB; ${ambiguity(text) ?? `"${text}" is not`}`,
     "For example: --value-size 100, or 4KiB.",

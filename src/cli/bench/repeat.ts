@@ -2,9 +2,9 @@
 import { type BenchSettings, DEFAULT_SETTINGS } from "./generator/settings.ts";
 
 /** How the run was told which nodes to load: `--url …`, `--resp …`, or nothing. */
-export type Whereabouts = readonly string[];
+export type TargetArguments = readonly string[];
 
-export function commandOf(settings: BenchSettings, where: Whereabouts): string {
+export function commandOf(settings: BenchSettings, where: TargetArguments): string {
   const { workload, protocol, connections, clients, duration, requests, rate, seed, keep } = settings;
   const words = ["kvorum", "bench", workload, ...where];
   const add = (flag: string, value: string | number | null, usual: string | number | null): void => {

@@ -8,7 +8,7 @@ import { Failure } from "../../core/reply.ts";
 import type { Address } from "../../core/world.ts";
 import { formatAddress } from "../../server/notation.ts";
 import { CliError, messageOf } from "../failure.ts";
-import { openSocket, whyUnreachable } from "../door.ts";
+import { openSocket, whyUnreachable } from "../endpoint-probe.ts";
 import { remote } from "../login.ts";
 import { encodeCommand } from "../resp/connection.ts";
 

@@ -25,7 +25,7 @@ import { RespLane } from "./resp-lane.ts";
 import { type TypedLane, typedLane } from "./typed-lane.ts";
 
 /** Longer than the deadline of the typed client's calls, and than that of nodes. */
-const PATIENCE_MS = 10_000;
+const GRACE_PERIOD_MS = 10_000;
 const PROGRESS_MS = 250;
 const PROBE_MS = 5;
 /** Concurrency of the unmeasured phases. */
@@ -106,7 +106,7 @@ export class BenchRun {
       warmup,
       duration,
       requests,
-      patience: PATIENCE_MS,
+      gracePeriod: GRACE_PERIOD_MS,
     };
     const ticker = setInterval(() => {
       const now = this.#clock.now();
@@ -224,7 +224,7 @@ export class BenchRun {
       warmup: 0,
       duration: null,
       requests: count,
-      patience: PATIENCE_MS,
+      gracePeriod: GRACE_PERIOD_MS,
     };
     await this.#run(load, counted);
     clearInterval(ticker);
@@ -241,14 +241,14 @@ export class BenchRun {
   }
 }
 
-const SHORTEST_INTERVAL_MS = 100;
-const LONGEST_INTERVAL_MS = 1_000;
+const MIN_INTERVAL_MS = 100;
+const MAX_INTERVAL_MS = 1_000;
 
 /** The reporting interval: twenty or more per run, if that leaves each long enough. */
 function intervalOf({ duration, requests }: BenchSettings): Millis {
-  if (requests !== null || duration === null) return LONGEST_INTERVAL_MS / 2;
-  const fitting = Math.floor(duration / 20 / SHORTEST_INTERVAL_MS) * SHORTEST_INTERVAL_MS;
-  return Math.min(LONGEST_INTERVAL_MS, Math.max(SHORTEST_INTERVAL_MS, fitting));
+  if (requests !== null || duration === null) return MAX_INTERVAL_MS / 2;
+  const fitting = Math.floor(duration / 20 / MIN_INTERVAL_MS) * MIN_INTERVAL_MS;
+  return Math.min(MAX_INTERVAL_MS, Math.max(MIN_INTERVAL_MS, fitting));
 }
 
 /** How busy the event loop of this process is. */

@@ -7,13 +7,13 @@ import { binaryBytes } from "../../core/bytes.ts";
 import { Failure } from "../../core/reply.ts";
 import { shardOfKey } from "../../core/placement/layout.ts";
 import { words } from "./carry-out.ts";
-import type { ClientConnection, Door } from "./clients.ts";
+import type { ClientConnection, Endpoint } from "./clients.ts";
 
 const RETRY_MS = 250;
 
 /** The shards of the keyspace that acknowledge no write at any node within `limitMs`. */
 export async function unavailableShards(
-  endpoints: readonly Door[],
+  endpoints: readonly Endpoint[],
   keyspace: { readonly name: string; readonly shards: number },
   limitMs: number,
 ): Promise<readonly number[]> {
@@ -22,7 +22,7 @@ export async function unavailableShards(
   const connections = new Set<ClientConnection>();
   const isOver = (): boolean => left.size === 0 || performance.now() >= deadline;
 
-  const probe = async (endpoint: Door, shard: number): Promise<void> => {
+  const probe = async (endpoint: Endpoint, shard: number): Promise<void> => {
     while (left.has(shard) && !isOver()) {
       // A node that refuses or drops the connection has not taken the write, which is all that counts here.
       const connection = await endpoint.connect().catch(() => null);

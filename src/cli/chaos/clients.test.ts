@@ -1,7 +1,7 @@
 import { describe, expect, test, vi } from "vitest";
 import { OK, type Reply } from "../../core/reply.ts";
 import { WORKLOADS, type WorkloadName } from "../../sim/workloads/workloads.ts";
-import { ChaosClients, type Door } from "./clients.ts";
+import { ChaosClients, type Endpoint } from "./clients.ts";
 import { exitCodeOf, judgeChaos, longestGap } from "./verdict.ts";
 
 /** A register store of three doors, right in all it says unless `lose` says that a write is only acknowledged. */
@@ -45,20 +45,20 @@ function store(lose: (write: number) => boolean, breakAfter = Infinity) {
     };
     return connection;
   };
-  return ["n1", "n2", "n3"].map((name): Door => ({ name, connect }));
+  return ["n1", "n2", "n3"].map((name): Endpoint => ({ name, connect }));
 }
 
 /** Runs a client until its history has `events` events, however long that takes on this machine. */
-async function observe(doors: readonly Door[], name: WorkloadName = "many-keys", events = 300) {
+async function observe(endpoints: readonly Endpoint[], name: WorkloadName = "many-keys", events = 300) {
   const workload = { ...WORKLOADS[name].make("t:"), pause: 0 };
   const started = performance.now();
   const now = (): number => performance.now() - started;
-  const clients = new ChaosClients({ seed: 1, clients: 1, workload, doors, now });
+  const clients = new ChaosClients({ seed: 1, clients: 1, workload, endpoints, now });
   clients.start();
   await expect.poll(() => clients.events.length, { interval: 5 }).toBeGreaterThanOrEqual(events);
   await clients.stop();
   const recoveredAt = now();
-  for (const door of doors) await clients.inTurn(door, workload.keys.map(workload.lastRead));
+  for (const endpoint of endpoints) await clients.inTurn(endpoint, workload.keys.map(workload.lastRead));
   return { workload, events: clients.events, recoveredAt, problems: [] };
 }
 
@@ -95,7 +95,7 @@ describe("clients and verdict together", () => {
   });
 
   test("given nodes that cannot be reached, then nothing was checked, and that is not ok", async () => {
-    const connect = vi.fn<Door["connect"]>().mockRejectedValue(new Error("refused"));
+    const connect = vi.fn<Endpoint["connect"]>().mockRejectedValue(new Error("refused"));
     expect(exitCode(await observe([{ name: "n1", connect }], "many-keys", 0))).toBe(3);
     expect(connect).toHaveBeenCalled();
   });

@@ -15,7 +15,7 @@ export interface ClientConnection extends Caller {
 }
 
 /** A node as clients know it. */
-export interface Door {
+export interface Endpoint {
   readonly name: string;
   /** Rejects when the node does not answer. */
   connect(): Promise<ClientConnection>;
@@ -25,7 +25,7 @@ export interface ClientsOptions {
   readonly seed: number;
   readonly clients: number;
   readonly workload: Workload;
-  readonly doors: readonly Door[];
+  readonly endpoints: readonly Endpoint[];
   /** Milliseconds since the beginning of the history. */
   readonly now: () => number;
 }
@@ -35,7 +35,7 @@ const OPERATIONS_PER_CONNECTION = 100;
 const RETRY_MS = 50;
 
 interface Connected {
-  readonly door: Door;
+  readonly endpoint: Endpoint;
   readonly connection: ClientConnection;
 }
 
@@ -67,19 +67,19 @@ export class ChaosClients {
 
   /**
    * Runs the operations in order through one node, under a new process id. Returns false if no connection
-   * could be made within `patience` milliseconds.
+   * could be made within `timeoutMs` milliseconds.
    */
-  async inTurn(door: Door, operations: readonly PlannedOperation[], patience = 0): Promise<boolean> {
-    const deadline = performance.now() + patience;
-    let connection = await door.connect().catch(() => null);
+  async inTurn(endpoint: Endpoint, operations: readonly PlannedOperation[], timeoutMs = 0): Promise<boolean> {
+    const deadline = performance.now() + timeoutMs;
+    let connection = await endpoint.connect().catch(() => null);
     while (connection === null && performance.now() < deadline) {
       await sleep(RETRY_MS);
-      connection = await door.connect().catch(() => null);
+      connection = await endpoint.connect().catch(() => null);
     }
     if (connection === null) return false;
     let process = this.#processes++;
     for (const operation of operations) {
-      if (!(await this.#execute(process, { door, connection }, operation))) process = this.#processes++;
+      if (!(await this.#execute(process, { endpoint, connection }, operation))) process = this.#processes++;
     }
     connection.close();
     return true;
@@ -94,7 +94,7 @@ export class ChaosClients {
       await sleep(dice.next() * 2 * workload.pause);
       if (at === null || left-- === 0 || !at.connection.open) {
         at?.connection.close();
-        at = await this.#connect(dice, at?.door ?? null);
+        at = await this.#connect(dice, at?.endpoint ?? null);
         left = OPERATIONS_PER_CONNECTION;
       }
       if (at === null) await sleep(RETRY_MS);
@@ -107,12 +107,12 @@ export class ChaosClients {
   }
 
   /** Connects to a node other than the last one, if there is one. */
-  async #connect(dice: SimulatedRandom, last: Door | null): Promise<Connected | null> {
-    const { doors } = this.#options;
-    const others = doors.length > 1 ? doors.filter((door) => door !== last) : doors;
-    const door = dice.pick(others);
-    const connection = await door.connect().catch(() => null);
-    return connection === null ? null : { door, connection };
+  async #connect(dice: SimulatedRandom, last: Endpoint | null): Promise<Connected | null> {
+    const { endpoints } = this.#options;
+    const others = endpoints.length > 1 ? endpoints.filter((endpoint) => endpoint !== last) : endpoints;
+    const endpoint = dice.pick(others);
+    const connection = await endpoint.connect().catch(() => null);
+    return connection === null ? null : { endpoint, connection };
   }
 
   /** Returns false if the outcome is unknown. */
@@ -124,7 +124,7 @@ export class ChaosClients {
       more: Pick<HistoryEvent, "error" | "version"> = {},
     ): void => {
       const time = this.#options.now();
-      this.events.push({ process, type, f, key, value: result, time, node: at.door.name, ...more });
+      this.events.push({ process, type, f, key, value: result, time, node: at.endpoint.name, ...more });
     };
     note("invoke", value);
     if (aftermath !== undefined) {

@@ -23,8 +23,8 @@ export interface NemesisSettings {
 /**
  * How long a fault waits for other nodes to recover before it is skipped; longer for the first of its kind.
  */
-const PATIENCE_MS = 10_000;
-const FIRST_PATIENCE_MS = 60_000;
+const MAX_WAIT_MS = 10_000;
+const FIRST_MAX_WAIT_MS = 60_000;
 const READY_LIMIT_MS = 60_000;
 const POLL_MS = 50;
 /** A write may wait for its timeout of 5 s at one node, and for a change of leader at the next. */
@@ -49,7 +49,7 @@ export class ChaosNemesis {
 
   /** On a slow machine the nodes take so long to come back that some faults strike late. */
   async untilEachHasStruck(): Promise<void> {
-    const deadline = performance.now() + FIRST_PATIENCE_MS;
+    const deadline = performance.now() + FIRST_MAX_WAIT_MS;
     while (this.#due.size > 0 && !this.#abort.signal.aborted && performance.now() < deadline)
       await this.#sleep(POLL_MS);
   }
@@ -61,9 +61,9 @@ export class ChaosNemesis {
     for (const strike of schedule) {
       await this.#sleep(strike.at - now());
       const name = cluster.names[strike.node - 1]!;
-      const obstacle = await this.#untilAllowed(strike);
+      const blocker = await this.#untilAllowed(strike);
       if (this.#abort.signal.aborted) break;
-      if (obstacle !== null) tell(strike.fault, name, `left out: ${obstacle}`);
+      if (blocker !== null) tell(strike.fault, name, `left out: ${blocker}`);
       else if (strikesAlone(strike.fault)) await this.#strike(strike, name);
       else strikes.push(this.#strike(strike, name));
       this.#due.delete(strike.fault);
@@ -79,16 +79,16 @@ export class ChaosNemesis {
   /** Returns null once the fault may be injected, or else the reason to skip it. */
   async #untilAllowed(strike: ChaosStrike): Promise<string | null> {
     const { cluster } = this.#settings;
-    const patience = this.struck.has(strike.fault) ? PATIENCE_MS : FIRST_PATIENCE_MS;
-    const deadline = performance.now() + patience;
+    const timeoutMs = this.struck.has(strike.fault) ? MAX_WAIT_MS : FIRST_MAX_WAIT_MS;
+    const deadline = performance.now() + timeoutMs;
     for (;;) {
       const hurt = this.#hurt.size;
-      let obstacle: string | null = null;
-      if (this.#hurt.has(strike.node)) obstacle = "it is not back yet";
-      else if (hurt >= minorityOf(cluster.nodes.length)) obstacle = "as many as may be are hurt";
+      let blocker: string | null = null;
+      if (this.#hurt.has(strike.node)) blocker = "it is not back yet";
+      else if (hurt >= minorityOf(cluster.nodes.length)) blocker = "as many as may be are hurt";
       // A wipe must not destroy the last copy of any data.
-      else if (strikesAlone(strike.fault)) obstacle = hurt > 0 ? "another is hurt" : await cluster.missing();
-      if (obstacle === null || performance.now() > deadline || this.#abort.signal.aborted) return obstacle;
+      else if (strikesAlone(strike.fault)) blocker = hurt > 0 ? "another is hurt" : await cluster.missing();
+      if (blocker === null || performance.now() > deadline || this.#abort.signal.aborted) return blocker;
       await this.#sleep(POLL_MS);
     }
   }

@@ -21,8 +21,8 @@ const PARTITIONS = [
   { name: "what it sends to the others is lost", out: true, in: false },
   { name: "what the others send to it is lost", out: false, in: true },
 ] as const;
-const LEAST_DELAY_MS = 20;
-const MOST_DELAY_MS = 400;
+const MIN_DELAY_MS = 20;
+const MAX_DELAY_MS = 400;
 
 export class NodeNetwork implements Place {
   readonly #nodes: number;
@@ -92,7 +92,7 @@ export class NodeNetwork implements Place {
 
   /** Delays all packets that this node sends. */
   delay(node: number, variant: number): string {
-    const late = Math.round(LEAST_DELAY_MS + (MOST_DELAY_MS - LEAST_DELAY_MS) * variant);
+    const late = Math.round(MIN_DELAY_MS + (MAX_DELAY_MS - MIN_DELAY_MS) * variant);
     const namespace = namespaceOf(process.pid, node);
     const netem = ["netem", "delay", `${late}ms`, `${Math.round(late / 4)}ms`];
     run("tc", "-n", namespace, "qdisc", "replace", "dev", INTERFACE, "root", ...netem);

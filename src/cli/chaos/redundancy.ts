@@ -1,7 +1,7 @@
 /** Checks that every shard has all its replicas, and that each has caught up. */
 import { promisesOf } from "../../core/replications.ts";
 import type { NodeStatus, ReplicaStatus } from "../../node/api.ts";
-import { MOST_BEHIND } from "../../node/report/maintenance.ts";
+import { MAX_LAG_ENTRIES } from "../../node/report/maintenance.ts";
 
 /** What is missing, in words; null: nothing. `statuses`: of all nodes, which are all ready. */
 export function redundancyMissing(statuses: readonly NodeStatus[]): string | null {
@@ -45,5 +45,5 @@ function faultOf(leader: ReplicaStatus, wanted: number, present: ReadonlySet<num
   if (living.length < wanted) return `has ${living.length} of ${wanted} voters`;
   if (learners.length > 0) return "has a replica that still learns";
   const behind = Math.max(0, ...Object.values(lag));
-  return behind > MOST_BEHIND ? `has a replica that is ${behind} entries behind` : null;
+  return behind > MAX_LAG_ENTRIES ? `has a replica that is ${behind} entries behind` : null;
 }

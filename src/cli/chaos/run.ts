@@ -16,7 +16,7 @@ import type { Judgement } from "../../sim/judge.ts";
 import { WORKLOADS, type WorkloadName } from "../../sim/workloads/workloads.ts";
 import { unavailableShards } from "./availability.ts";
 import { words } from "./carry-out.ts";
-import { ChaosClients, type ClientConnection, type Door } from "./clients.ts";
+import { ChaosClients, type ClientConnection, type Endpoint } from "./clients.ts";
 import { ChaosCluster } from "./cluster.ts";
 import { type ChaosFault, needsOf } from "./faults.ts";
 import { ChaosNemesis } from "./nemesis.ts";
@@ -136,8 +136,8 @@ async function observe(
   const startedAt = performance.now();
   const now = (): number => performance.now() - startedAt;
   const workload = WORKLOADS[options.workload].make(`${KEYSPACE}:`);
-  const doors = cluster.nodes.map(doorOf);
-  const clients = new ChaosClients({ seed, clients: options.clients, workload, doors, now });
+  const endpoints = cluster.nodes.map(endpointOf);
+  const clients = new ChaosClients({ seed, clients: options.clients, workload, endpoints, now });
   const duration = options.seconds * 1000;
   const schedule = drawChaosSchedule(seed, { faults: options.faults, nodes, duration });
   const say = (what: string, node: string, text: string): void => tell(now(), what, node, text);
@@ -152,7 +152,7 @@ async function observe(
     now,
     tell: say,
     onProblem,
-    unavailableShards: (limitMs) => unavailableShards(doors, PROBES, limitMs),
+    unavailableShards: (limitMs) => unavailableShards(endpoints, PROBES, limitMs),
   });
 
   clients.start();
@@ -184,9 +184,9 @@ async function observe(
     say("", "", "all nodes are ready, all shards have all replicas");
     if (workload.settle !== undefined) await sleep(workload.settle, undefined, signal ? { signal } : {});
     recoveredAt = now();
-    for (const door of doors) {
-      const reached = await clients.inTurn(door, workload.keys.map(workload.lastRead), CONNECT_LIMIT_MS);
-      if (!reached) onProblem(`${door.name} is ready and lets no client connect`);
+    for (const endpoint of endpoints) {
+      const reached = await clients.inTurn(endpoint, workload.keys.map(workload.lastRead), CONNECT_LIMIT_MS);
+      if (!reached) onProblem(`${endpoint.name} is ready and lets no client connect`);
     }
   } else onProblem(`${HEAL_LIMIT_MS / 1000} s after all faults had ended: ${lost}`);
   problems.push(...(await stoppedReplicas(cluster)));
@@ -208,7 +208,7 @@ async function observe(
   };
 }
 
-function doorOf(node: DevNode): Door {
+function endpointOf(node: DevNode): Endpoint {
   return { name: node.name, connect: () => connect(node) };
 }
 

@@ -25,10 +25,10 @@ export interface ChaosScheduleOptions {
 }
 
 const FIRST_MS = 1000;
-const LEAST_BETWEEN_MS = 300;
+const MIN_BETWEEN_MS = 300;
 const MEAN_BETWEEN_MS = 1500;
 /** A short run has short faults, so that several have room in it. */
-const LONGEST_SHARE = 1 / 10;
+const MAX_FAULT_SHARE = 1 / 10;
 /** A node that lost everything has to be whole again before another one loses everything. */
 export const BETWEEN_WIPES_MS = 20_000;
 
@@ -82,12 +82,12 @@ export function drawChaosSchedule(
     );
     const { lasts: range, recovery } = CHAOS_FAULTS[fault];
     const node = random.pick(whole);
-    const longest = Math.max(range.from, Math.min(range.to, duration * LONGEST_SHARE));
+    const longest = Math.max(range.from, Math.min(range.to, duration * MAX_FAULT_SHARE));
     const lasts = random.between(range.from, longest);
     strikes.push({ at, fault, node, lasts, variant: random.next() });
     if (fault === "wipe") lastWipe = at;
     hurt = [...hurt, { node, until: at + lasts + recovery, fault }];
-    at += LEAST_BETWEEN_MS - Math.log(1 - random.next()) * (MEAN_BETWEEN_MS - LEAST_BETWEEN_MS);
+    at += MIN_BETWEEN_MS - Math.log(1 - random.next()) * (MEAN_BETWEEN_MS - MIN_BETWEEN_MS);
   }
   return strikes;
 }

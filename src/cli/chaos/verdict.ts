@@ -16,7 +16,7 @@ export interface ChaosObservation {
 }
 
 /** A history with fewer acknowledged operations proves nothing. */
-export const LEAST_ACKNOWLEDGED = 20;
+export const MIN_ACKNOWLEDGED = 20;
 /** The longest that an operation may take once the cluster has healed. */
 const ANSWER_LIMIT_MS = 5000;
 
@@ -27,9 +27,9 @@ export function judgeChaos(observation: ChaosObservation): readonly Judgement[] 
     verdict: refused(problem),
   }));
   const acknowledged = acknowledgedBefore(events, recoveredAt ?? Infinity);
-  if (acknowledged < LEAST_ACKNOWLEDGED) {
+  if (acknowledged < MIN_ACKNOWLEDGED) {
     const verdict = undecided(
-      `${acknowledged} operations were acknowledged under faults; it takes ${LEAST_ACKNOWLEDGED} to say something`,
+      `${acknowledged} operations were acknowledged under faults; it takes ${MIN_ACKNOWLEDGED} to say something`,
     );
     judgements.push({ property: "enough to judge", verdict });
   }

@@ -28,7 +28,7 @@ import { waitingLine } from "../text/waiting.ts";
 
 /** Under npm one Ctrl-C arrives several times, so only a signal after this long means "stop at once". */
 const SECOND_SIGNAL_MS = 1_000;
-const TAKEOVER_PATIENCE_MS = 15_000;
+const TAKEOVER_TIMEOUT_MS = 15_000;
 
 interface DevFlags {
   readonly dir: string;
@@ -232,7 +232,7 @@ class DevRun {
   /** Takes ownership of the directory by binding its control socket. */
   async #own(waiting: (reason: string) => void): Promise<ControlServer> {
     const directory = this.#flags.dir;
-    const deadline = performance.now() + TAKEOVER_PATIENCE_MS;
+    const deadline = performance.now() + TAKEOVER_TIMEOUT_MS;
     for (;;) {
       const control = await serveControl(directory, (request) => this.#onRequest(request));
       if (control !== null) return control;

@@ -2,7 +2,7 @@
 import type { Command } from "commander";
 import { KvorumError } from "../../core/errors.ts";
 import type { Logger } from "../../core/world.ts";
-import { MOST_NAME_BYTES } from "../../data/types/directory/limits.ts";
+import { MAX_NAME_BYTES } from "../../data/types/directory/limits.ts";
 import { ReverseProxy } from "../proxy/proxy.ts";
 import { formatAddress } from "../../server/notation.ts";
 import type { CliContext } from "../context.ts";
@@ -23,9 +23,9 @@ export function defineProxy(proxy: Command, context: CliContext): void {
 }
 
 async function run(name: string, flags: ProxyFlags, context: CliContext): Promise<void> {
-  if (name === "" || name.length > MOST_NAME_BYTES)
+  if (name === "" || name.length > MAX_NAME_BYTES)
     throw usage(
-      `the name of a proxy's directory has 1 to ${MOST_NAME_BYTES} characters`,
+      `the name of a proxy's directory has 1 to ${MAX_NAME_BYTES} characters`,
       "`kvorum directory ls` lists them.",
     );
   const options = optionsOf(flags);

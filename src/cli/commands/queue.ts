@@ -1,6 +1,6 @@
 /** `kvorum queue`: ls, peek, retry, drain, pause, resume. */
 import type { Command } from "commander";
-import { JOB_STATES, type JobState, MOST_AT_ONCE } from "../../data/types/queue/limits.ts";
+import { JOB_STATES, type JobState, MAX_JOBS_PER_COMMAND } from "../../data/types/queue/limits.ts";
 import type { Round } from "../../data/types/queue/replies.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, oneOf, usage } from "../failure.ts";
@@ -23,7 +23,7 @@ interface Flags {
 const NOT_STARTED: readonly JobState[] = ["waiting", "delayed", "blocked"];
 const NOT_COMPLETED = JOB_STATES.filter((state) => state !== "completed");
 const PEEKED = 10;
-const MOST_PEEKED = 10_000;
+const MAX_PEEKED = 10_000;
 
 const NAMES =
   "A queue is named by its key, such as jobs:eu. The name of a keyspace, jobs, is short for jobs:default.";
@@ -125,8 +125,8 @@ async function list(
 async function peek(name: string, flags: Flags, context: CliContext): Promise<void> {
   const { stdout, style } = context;
   const limit = count("--limit", flags.limit) ?? PEEKED;
-  if (limit > MOST_PEEKED)
-    throw usage(`--limit: at most ${MOST_PEEKED}`, "The HTTP API and QUEUE.LIST page through any number.");
+  if (limit > MAX_PEEKED)
+    throw usage(`--limit: at most ${MAX_PEEKED}`, "The HTTP API and QUEUE.LIST page through any number.");
   const states = flags.state ?? NOT_COMPLETED;
   const { queue, stats } = await find(name, flags, context);
   const lists = await Promise.all(states.map((state) => queue.jobs(state, limit)));
@@ -155,8 +155,11 @@ async function peekAt(name: string, id: string, flags: Flags, context: CliContex
 
 async function retry(name: string, ids: readonly string[], flags: Flags, context: CliContext): Promise<void> {
   if (flags.all && ids.length > 0) throw usage("--all and ids exclude each other", "Leave out one of them.");
-  if (ids.length > MOST_AT_ONCE)
-    throw usage(`at most ${MOST_AT_ONCE} ids at a time`, `Use --all, or xargs -n ${MOST_AT_ONCE}.`);
+  if (ids.length > MAX_JOBS_PER_COMMAND)
+    throw usage(
+      `at most ${MAX_JOBS_PER_COMMAND} ids at a time`,
+      `Use --all, or xargs -n ${MAX_JOBS_PER_COMMAND}.`,
+    );
   const { queue, stats } = await find(name, flags, context);
   if (!flags.all && ids.length === 0)
     throw usage(

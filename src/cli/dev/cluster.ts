@@ -4,7 +4,7 @@
  */
 import { assembleView, type ClusterView, type NodeView } from "../../node/report/cluster-view.ts";
 import { CliError, EXIT, usage } from "../failure.ts";
-import { whyUnreachable } from "../door.ts";
+import { whyUnreachable } from "../endpoint-probe.ts";
 import { fetchMembers, fetchStatus } from "../http-client.ts";
 import type { NodeStatus } from "../../node/api.ts";
 import { HAS_SIGNALS } from "../../io/world/platform/signals.ts";
@@ -58,10 +58,10 @@ const POLL_MS = 100;
  */
 const ASK_MS = { shortest: 800, longest: 10_000 };
 const MEMBERSHIP_POLL_MS = 2_000;
-const STOP_PATIENCE_MS = 10_000;
+const STOP_TIMEOUT_MS = 10_000;
 /** How long startup may go without progress. A slow machine may take longer overall. */
-const READY_PATIENCE_MS = 60_000;
-const LEADER_PATIENCE_MS = 15_000;
+const READY_TIMEOUT_MS = 60_000;
+const LEADER_TIMEOUT_MS = 15_000;
 
 const sleep = (ms: number) => new Promise<void>((resolve) => setTimeout(resolve, ms));
 
@@ -111,7 +111,7 @@ export class DevCluster {
     for (;;) {
       this.#refuseHopeless();
       const view = await this.view();
-      const open = this.#obstacle(view);
+      const open = this.#blocker(view);
       if (open === null) {
         // One may have died while the others were asked.
         this.#refuseHopeless();
@@ -123,7 +123,7 @@ export class DevCluster {
   }
 
   /** What is still missing, in words; null when nothing is. */
-  #obstacle(view: ClusterView | null): string | null {
+  #blocker(view: ClusterView | null): string | null {
     const running = this.alive.map((node) => node.name);
     if (view === null) return `${running.join(", ")} to answer`;
     const mute = view.nodes.filter(({ info, status }) => running.includes(info.name) && status === null);
@@ -182,7 +182,7 @@ export class DevCluster {
 
   async stop(processes: readonly NodeProcess[]): Promise<string> {
     const victims = requireAlive(processes, "stopped");
-    const graceful = await Promise.all(victims.map((process) => process.stop(STOP_PATIENCE_MS)));
+    const graceful = await Promise.all(victims.map((process) => process.stop(STOP_TIMEOUT_MS)));
     for (const { node } of victims) this.#emit({ type: "stopped", node });
     this.#watchLeaders();
     const forced = graceful.includes(false) ? " (not in time: it had to be killed)" : "";
@@ -191,7 +191,7 @@ export class DevCluster {
 
   /** Does not wait until they are ready, which without a majority they never are. */
   async relaunch(processes: readonly NodeProcess[]): Promise<void> {
-    await Promise.all(processes.map((process) => process.stop(STOP_PATIENCE_MS)));
+    await Promise.all(processes.map((process) => process.stop(STOP_TIMEOUT_MS)));
     await waitForPorts(
       processes.map((process) => process.node),
       () => undefined,
@@ -280,7 +280,7 @@ export class DevCluster {
     this.#leaderWatch++;
     if (this.#membershipTimer !== null) clearInterval(this.#membershipTimer);
     const processes = [...this.#processes.values()];
-    await Promise.all(processes.map((process) => (now ? process.kill() : process.stop(STOP_PATIENCE_MS))));
+    await Promise.all(processes.map((process) => (now ? process.kill() : process.stop(STOP_TIMEOUT_MS))));
   }
 
   async nodeViews(): Promise<readonly DevNodeView[]> {
@@ -359,7 +359,7 @@ export class DevCluster {
     const before = performance.now();
     let changed = before;
     let reason = "it does not answer";
-    while (performance.now() - changed < READY_PATIENCE_MS) {
+    while (performance.now() - changed < READY_TIMEOUT_MS) {
       if (!process.alive) {
         const [words] = lastWords(node.logFile);
         throw new CliError(
@@ -391,7 +391,7 @@ export class DevCluster {
     const before = performance.now();
     const watch = async (): Promise<void> => {
       let open = 0;
-      while (mine === this.#leaderWatch && performance.now() - before < LEADER_PATIENCE_MS) {
+      while (mine === this.#leaderWatch && performance.now() - before < LEADER_TIMEOUT_MS) {
         const view = await this.view();
         if (mine !== this.#leaderWatch) return;
         const running = [...this.#processes.values()].filter(
@@ -413,7 +413,7 @@ export class DevCluster {
       }
       if (mine === this.#leaderWatch) {
         this.#leaderless = true;
-        this.#emit({ type: "leaderless", groups: open, afterMs: LEADER_PATIENCE_MS });
+        this.#emit({ type: "leaderless", groups: open, afterMs: LEADER_TIMEOUT_MS });
       }
     };
     void watch();
@@ -447,7 +447,7 @@ export class DevCluster {
       const own = view.nodes.find(({ info }) => info.name === node.name)?.status;
       const joined = process.state !== "running" || typeof own?.id === "number";
       if (members.has(node.name) || !joined || this.#processes.size === 1) continue;
-      await process.stop(STOP_PATIENCE_MS);
+      await process.stop(STOP_TIMEOUT_MS);
       this.#processes.delete(node.number);
       this.#remember({ nodes: this.#marker.nodes.filter((number) => number !== node.number) });
       this.#emit({ type: "removed", node });
@@ -457,13 +457,13 @@ export class DevCluster {
   async #ask(node: DevNode): Promise<NodeView> {
     const info = infoOf(node, true);
     const before = performance.now();
-    const patience = this.#askMs;
+    const timeoutMs = this.#askMs;
     try {
-      const status = await fetchStatus(`http://${info.http}`, patience);
+      const status = await fetchStatus(`http://${info.http}`, timeoutMs);
       return { info: { ...info, id: status.id ?? info.id }, status, problem: null };
     } catch (error) {
-      if (performance.now() - before >= patience)
-        this.#askMs = Math.max(this.#askMs, Math.min(2 * patience, ASK_MS.longest));
+      if (performance.now() - before >= timeoutMs)
+        this.#askMs = Math.max(this.#askMs, Math.min(2 * timeoutMs, ASK_MS.longest));
       return { info, status: null, problem: whyUnreachable(error) };
     }
   }

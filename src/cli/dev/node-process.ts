@@ -98,10 +98,10 @@ export class NodeProcess {
   }
 
   /**
-   * Stops the node gracefully, and kills it after `patience` milliseconds. Returns false if it had to be
+   * Stops the node gracefully, and kills it after `timeoutMs` milliseconds. Returns false if it had to be
    * killed.
    */
-  async stop(patience: number): Promise<boolean> {
+  async stop(timeoutMs: number): Promise<boolean> {
     if (!this.alive) return true;
     this.#expected = true;
     const graceful = { value: true };
@@ -111,7 +111,7 @@ export class NodeProcess {
     const timer = setTimeout(() => {
       graceful.value = false;
       this.#child?.kill("SIGKILL");
-    }, patience);
+    }, timeoutMs);
     await this.#exited;
     clearTimeout(timer);
     return graceful.value;

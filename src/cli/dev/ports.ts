@@ -4,10 +4,10 @@ import { CliError, codeOf, EXIT, messageOf } from "../failure.ts";
 import { HOST, type DevNode } from "./layout.ts";
 
 /** Longer than nodes get to end in order. */
-const PATIENCE_MS = 15_000;
+const MAX_WAIT_MS = 15_000;
 const RETRY_MS = 150;
 
-const DOORS = [
+const LISTENERS = [
   ["resp", "RESP"],
   ["http", "HTTP"],
   ["peer", "peer"],
@@ -20,12 +20,12 @@ const DOORS = [
 export async function waitForPorts(
   nodes: readonly DevNode[],
   waiting: (reason: string) => void,
-  patienceMs = PATIENCE_MS,
+  maxWaitMs = MAX_WAIT_MS,
 ): Promise<void> {
-  const deadline = performance.now() + patienceMs;
+  const deadline = performance.now() + maxWaitMs;
   for (const node of nodes) {
-    for (const [door, name] of DOORS) {
-      const port = node[door];
+    for (const [listener, name] of LISTENERS) {
+      const port = node[listener];
       if (port === undefined) continue;
       while (!(await isFree(port))) {
         if (performance.now() > deadline) {

@@ -1,5 +1,5 @@
 /** `kvorum ledger append`: any number of lines, in as few steps as their size allows. */
-import { MOST_ENTRIES, MOST_ENTRY_BYTES } from "../../data/types/ledger/limits.ts";
+import { MAX_ENTRIES, MAX_ENTRY_BYTES } from "../../data/types/ledger/limits.ts";
 import type { Appended } from "../../data/types/ledger/replies.ts";
 import { CliError, usage } from "../failure.ts";
 import type { RemoteLedger } from "./remote.ts";
@@ -17,9 +17,9 @@ export async function* stepsOfLines(
     const lines = (begun + piece).split(/[\r\n]/);
     begun = lines.pop()!;
     yield* inSteps(lines);
-    if (begun.length > MOST_ENTRY_BYTES)
+    if (begun.length > MAX_ENTRY_BYTES)
       throw usage(
-        `a line is longer than ${MOST_ENTRY_BYTES} bytes`,
+        `a line is longer than ${MAX_ENTRY_BYTES} bytes`,
         "Store it elsewhere, and append its hash.",
       );
   }
@@ -30,7 +30,7 @@ function* inSteps(lines: readonly string[]): Generator<string[], void, undefined
   let [step, bytes] = [[] as string[], 0];
   for (const line of lines.filter((each) => each.trim() !== "")) {
     const length = Buffer.byteLength(JSON.stringify(line));
-    if (step.length === MOST_ENTRIES || (step.length > 0 && bytes + length > STEP_BYTES)) {
+    if (step.length === MAX_ENTRIES || (step.length > 0 && bytes + length > STEP_BYTES)) {
       yield step;
       [step, bytes] = [[], 0];
     }

@@ -1,5 +1,5 @@
 /** An export: one JSON object with the head, then one for each entry. */
-import { MOST_ENTRY_BYTES } from "../../data/types/ledger/limits.ts";
+import { MAX_ENTRY_BYTES } from "../../data/types/ledger/limits.ts";
 
 export const FORMAT = "kvorum-ledger-1";
 
@@ -8,7 +8,7 @@ export const exportLine = (value: object): string =>
   `${JSON.stringify(value).replace(/[\u007f-\uffff]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`)}\n`;
 
 /** A byte takes at most six characters in JSON. */
-const LONGEST_OBJECT = 7 * MOST_ENTRY_BYTES;
+const MAX_OBJECT_LENGTH = 7 * MAX_ENTRY_BYTES;
 
 export interface Found {
   readonly line: number;
@@ -44,7 +44,7 @@ export async function* objectsIn(pieces: AsyncIterable<string>): AsyncGenerator<
       }
     }
     if (depth > 0) begun += piece.slice(start);
-    if (begun.length > LONGEST_OBJECT) break;
+    if (begun.length > MAX_OBJECT_LENGTH) break;
   }
   if (depth > 0) yield { line: firstLine, value: null };
 }

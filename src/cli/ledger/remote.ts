@@ -1,6 +1,6 @@
 /** The ledgers of a cluster, over HTTP. */
 import type { JsonEntry } from "../../client/ledger/receipts.ts";
-import { MOST_ENTRIES } from "../../data/types/ledger/limits.ts";
+import { MAX_ENTRIES } from "../../data/types/ledger/limits.ts";
 import { isHead, type LedgerHead } from "../../data/types/ledger/verify.ts";
 import { DEFAULT_KEYSPACE } from "../../node/catalog/state.ts";
 import type { JsonBytes } from "../../server/http/data/inputs.ts";
@@ -77,7 +77,7 @@ export class RemoteLedger {
     for (let from = 0; from < size;) {
       const { entries } = await this.get<{ entries: JsonEntry[] }>("/entries", {
         from,
-        limit: Math.min(MOST_ENTRIES, size - from),
+        limit: Math.min(MAX_ENTRIES, size - from),
       });
       if (entries.length === 0) return;
       from += entries.length;

@@ -50,7 +50,7 @@ async function removeNode(name: string, flags: RemoveFlags, context: CliContext)
   // The node itself may never hear that it is out.
   const urls = status.id === id ? [...urlsBeside(status, name), url] : [url, ...urlsBeside(status, name)];
   const limit = timeout ?? (stdout.isTTY ? Infinity : SCRIPT_WAIT_MS);
-  const obstacle = await withProgress(context, async (progress) => {
+  const blocker = await withProgress(context, async (progress) => {
     let total = 0;
     const look = async (): Promise<string | null> => {
       const seen = (await reachNode(urls)).status;
@@ -70,13 +70,13 @@ async function removeNode(name: string, flags: RemoveFlags, context: CliContext)
     };
     return poll(() => look().catch(failed), limit);
   });
-  if (obstacle === null) {
+  if (blocker === null) {
     stdout.write(
       `${style.green("ok")}  ${name} has left the cluster: it may be stopped, and its directory deleted\n`,
     );
     return;
   }
-  const warning = `do not stop ${name} yet: ${obstacle}`;
+  const warning = `do not stop ${name} yet: ${blocker}`;
   const advice = "The removal goes on. Repeat this command to wait for it.";
   if (timeout !== undefined) throw new CliError(warning, advice);
   context.stderr.write(`warning: ${warning}. ${advice}\n`);

@@ -46,7 +46,7 @@ export function addRestart(node: Command, context: CliContext): void {
       // Check all nodes first, so that a problem stops the restart before it begins rather than halfway.
       for (const info of nodes) {
         await requireRestartable(info);
-        if (!job.force) await obstacleTo(info.name, job);
+        if (!job.force) await blockerOf(info.name, job);
       }
       for (const info of nodes) await restartNode(info, job);
     });
@@ -62,7 +62,7 @@ export function addRestart(node: Command, context: CliContext): void {
     .action(async (name: string, flags: Flags) => {
       const job = await prepare(flags, context);
       requireNode(job.status, name);
-      await untilSpared(name, job, () => obstacleTo(name, job));
+      await untilStoppable(name, job, () => blockerOf(name, job));
       context.stdout.write(`${context.style.green("ok")}  the cluster can spare ${name}\n`);
     });
   addHelp(okToStop, [["kvorum node ok-to-stop n2 && systemctl reboot", ""]]);
@@ -99,7 +99,7 @@ async function requireRestartable(info: NodeInfo): Promise<void> {
 }
 
 /** Returns null if the cluster can do without the node. Throws if it never will. */
-async function obstacleTo(name: string, { url, status }: Job): Promise<string | null> {
+async function blockerOf(name: string, { url, status }: Job): Promise<string | null> {
   const view = await clusterView([url, ...urlsBeside(status, name)]).catch(messageOf);
   if (typeof view === "string") return view;
   const need = whyNeeded(view, name);
@@ -111,11 +111,11 @@ async function obstacleTo(name: string, { url, status }: Job): Promise<string | 
   );
 }
 
-async function untilSpared(name: string, job: Job, attempt: () => Promise<string | null>): Promise<void> {
-  const obstacle = await waitFor(`the cluster to spare ${name}`, attempt, job.timeoutMs, job.context);
-  if (obstacle !== null)
+async function untilStoppable(name: string, job: Job, attempt: () => Promise<string | null>): Promise<void> {
+  const blocker = await waitFor(`the cluster to spare ${name}`, attempt, job.timeoutMs, job.context);
+  if (blocker !== null)
     throw new CliError(
-      `the cluster cannot spare ${name}: ${obstacle}`,
+      `the cluster cannot spare ${name}: ${blocker}`,
       "See `kvorum status`.",
       EXIT.unavailable,
     );
@@ -125,9 +125,9 @@ async function restartNode(info: NodeInfo, job: Job): Promise<void> {
   const { name } = info;
   const { force, context } = job;
   let ended = "";
-  await untilSpared(name, job, async () => {
-    const obstacle = force ? null : await obstacleTo(name, job);
-    if (obstacle !== null) return obstacle;
+  await untilStoppable(name, job, async () => {
+    const blocker = force ? null : await blockerOf(name, job);
+    if (blocker !== null) return blocker;
     try {
       ended = ((await change(urlOfHost(info.http), PATH, { node: name, force }, "kvorum status")) as NodeRun)
         .run;
@@ -139,13 +139,13 @@ async function restartNode(info: NodeInfo, job: Job): Promise<void> {
     }
   });
   const start = performance.now();
-  const obstacle = await waitFor(
+  const blocker = await waitFor(
     `${name} to come back`,
     () => whyAway(name, ended, job),
     job.timeoutMs,
     context,
   );
-  if (obstacle !== null) throw new CliError(`${name} is not back: ${obstacle}`, HALTED, EXIT.unreachable);
+  if (blocker !== null) throw new CliError(`${name} is not back: ${blocker}`, HALTED, EXIT.unreachable);
   context.stdout.write(
     `${context.style.green("ok")}  ${name} restarted and caught up in ${duration(performance.now() - start)}\n`,
   );

@@ -13,15 +13,15 @@ export const urlsBeside = ({ nodes }: NodeStatus, name: string): string[] =>
 
 /** Polls until there is no blocker, and returns null. Returns the last blocker on timeout. */
 export async function poll(
-  obstacle: () => Promise<string | null>,
+  blocker: () => Promise<string | null>,
   timeoutMs: number,
-  onObstacle?: (found: string) => void,
+  onBlocker?: (found: string) => void,
 ): Promise<string | null> {
   const deadline = performance.now() + timeoutMs;
   for (;;) {
-    const found = await obstacle();
+    const found = await blocker();
     if (found === null || performance.now() >= deadline) return found;
-    onObstacle?.(found);
+    onBlocker?.(found);
     // Jitter, so that two operators who block each other do not stay in lockstep.
     await sleep(POLL_MS * (0.5 + Math.random()));
   }
@@ -30,10 +30,10 @@ export async function poll(
 /** Like `poll`, but shows what it is waiting for. */
 export function waitFor(
   what: string,
-  obstacle: () => Promise<string | null>,
+  blocker: () => Promise<string | null>,
   timeoutMs: number,
   { stderr, style }: CliContext,
 ): Promise<string | null> {
   const line = waitingLine(stderr, style);
-  return poll(obstacle, timeoutMs, (found) => line.update(`${what}: ${found}`)).finally(() => line.clear());
+  return poll(blocker, timeoutMs, (found) => line.update(`${what}: ${found}`)).finally(() => line.clear());
 }

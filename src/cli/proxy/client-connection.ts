@@ -3,7 +3,7 @@ import type { Socket } from "node:net";
 import type { Millis } from "../../core/machine.ts";
 import { type Client, Exchange, writeRefusal } from "./exchange.ts";
 import { Output } from "./http/output.ts";
-import { type Head, type MessageListener, MOST_HEAD_BYTES, Parser, type Sequel } from "./http/parser.ts";
+import { type Head, type MessageListener, MAX_HEAD_BYTES, Parser, type Sequel } from "./http/parser.ts";
 import type { Parts } from "./parts.ts";
 import { badRequest, type Refusal } from "./refusal.ts";
 import { Request } from "./request.ts";
@@ -13,7 +13,7 @@ import { Request } from "./request.ts";
  * input is discarded until there has been none for this long.
  */
 const LINGER_MS = 1000;
-const MOST_PIPELINED = 128;
+const MAX_PIPELINED = 128;
 
 export class ClientConnection implements MessageListener, Client {
   readonly socket: Socket;
@@ -56,8 +56,8 @@ export class ClientConnection implements MessageListener, Client {
   }
 
   onHead(head: Head): Sequel {
-    if (this.#exchanges.length >= MOST_PIPELINED)
-      this.#fault ??= badRequest(`At most ${MOST_PIPELINED} requests can be pipelined.`, 429);
+    if (this.#exchanges.length >= MAX_PIPELINED)
+      this.#fault ??= badRequest(`At most ${MAX_PIPELINED} requests can be pipelined.`, 429);
     if (this.#fault !== null) return "tunnel";
     const request = new Request(head, this.#address, this.#parts.options);
     this.#reading = new Exchange(request, this, this.#parts);
@@ -109,7 +109,7 @@ export class ClientConnection implements MessageListener, Client {
     if (rest instanceof Error) {
       this.#fault =
         (rest as NodeJS.ErrnoException).code === "HPE_HEADER_OVERFLOW"
-          ? badRequest(`The head of a request has at most ${MOST_HEAD_BYTES} bytes.`, 431)
+          ? badRequest(`The head of a request has at most ${MAX_HEAD_BYTES} bytes.`, 431)
           : badRequest("The request is not valid HTTP.");
       if (this.#reading?.hasBegun === true) this.#reading.fail(this.#fault);
       else if (this.#reading !== null) this.#exchanges.pop();

@@ -2,7 +2,7 @@
 import { directories } from "../../client/directory/directory.ts";
 import { Remote } from "../../client/directory/remote.ts";
 import { connect } from "../../client/index.ts";
-import type { Docket } from "./court.ts";
+import type { Docket } from "./quarantine-coordinator.ts";
 import type { ProxyCluster } from "./proxy.ts";
 import type { Case } from "../../node/quarantine/judging/cases.ts";
 import { reachNode, urlOfHost } from "../http-client.ts";

@@ -24,7 +24,7 @@ export interface Sender {
   hangUp(): void;
 }
 
-const LONGEST_PAUSE_MS = 100;
+const MAX_PAUSE_MS = 100;
 /**
  * An owner stops before its lease ends, so after its 421 the directory gets this long to name a successor.
  */
@@ -62,7 +62,7 @@ export class Delivery {
   #deadline: Millis;
   #bodyDeadline: Millis | undefined;
   /** The answer if time runs out now. */
-  #obstacle = NO_DIRECTORY;
+  #timeoutRefusal = NO_DIRECTORY;
   #pauses = 0;
   #sendings = 0;
   #mayHaveRun = false;
@@ -96,11 +96,11 @@ export class Delivery {
    * because the request was refused or has to wait.
    */
   admitBody(): boolean {
-    const { court, options, now } = this.#parts;
+    const { coordinator, options, now } = this.#parts;
     if (this.#passage !== null) return true;
-    const passage = court.passageOf(this.#request, this.server!);
+    const passage = coordinator.passageOf(this.#request, this.server!);
     if (passage === null) return true;
-    const admission = court.admit(passage);
+    const admission = coordinator.admit(passage);
     if (admission.type === "refuse") this.#refuse(quarantined(admission.verdict));
     else if (admission.type === "wait") {
       this.#bodyDeadline ??= now + options.wait;
@@ -108,7 +108,7 @@ export class Delivery {
     } else {
       this.#passage = passage;
       // A server that has asked for the body has shown what a probe would.
-      if (this.#request.isContinued) court.witness.probed(passage);
+      if (this.#request.isContinued) coordinator.witness.probed(passage);
     }
     return this.#passage !== null;
   }
@@ -117,11 +117,11 @@ export class Delivery {
    * Called when a response starts. Returns false if it is not for the client, and its connection was dropped.
    */
   onStatus(status: number): boolean {
-    const { court, servers, metrics, now } = this.#parts;
+    const { coordinator, servers, metrics, now } = this.#parts;
     const { owner } = this;
     servers.answered(this.server!);
     // A 421 has not run, so it clears no suspect.
-    if (status !== 421 && this.#passage !== null) court.witness.answered(this.#passage);
+    if (status !== 421 && this.#passage !== null) coordinator.witness.answered(this.#passage);
     this.#leave();
     if (status !== 421 || owner === null || this.#disowned?.token === owner.token) {
       this.#phase = "done";
@@ -151,7 +151,7 @@ export class Delivery {
 
   tick(): void {
     const { now } = this.#parts;
-    if (this.#phase === "seeking" && now > this.#deadline) this.#refuse(this.#obstacle);
+    if (this.#phase === "seeking" && now > this.#deadline) this.#refuse(this.#timeoutRefusal);
     else if (this.#phase === "sent" && now >= this.#probeAt) void this.#checkOnServer();
   }
 
@@ -196,7 +196,7 @@ export class Delivery {
   }
 
   #approach(server: Server, owner: Owner | null): void {
-    const { servers, backends, court, now } = this.#parts;
+    const { servers, backends, coordinator, now } = this.#parts;
     const disowned = this.#disowned;
     if (disowned !== null && disowned.token === owner?.token && now - disowned.at < SUCCESSION_MS)
       return this.#pause(NOT_MINE);
@@ -208,8 +208,8 @@ export class Delivery {
     this.#turn = turn;
     this.server = server;
     this.owner = owner;
-    this.#passage = court.passageOf(this.#request, server);
-    const admission = this.#passage && court.admit(this.#passage);
+    this.#passage = coordinator.passageOf(this.#request, server);
+    const admission = this.#passage && coordinator.admit(this.#passage);
     if (admission?.type === "wait") return this.#pause(SUSPECTED);
     if (admission?.type === "refuse") return this.#refuse(quarantined(admission.verdict));
     const isTrial = admission?.type === "trial";
@@ -222,7 +222,7 @@ export class Delivery {
   async #connect(server: Server, probes: boolean): Promise<void> {
     const parts = this.#parts;
     const upstream = parts.servers.at(server.url);
-    this.#obstacle = UNREACHABLE;
+    this.#timeoutRefusal = UNREACHABLE;
     let connection: ServerConnection;
     try {
       const pulse = probes ? await upstream.probe() : null;
@@ -234,7 +234,7 @@ export class Delivery {
       return this.#pause(UNREACHABLE);
     }
     if (this.#phase === "seeking" && !this.#hasMoved() && parts.backends.admits(server)) {
-      if (this.#passage !== null) parts.court.witness.probed(this.#passage);
+      if (this.#passage !== null) parts.coordinator.witness.probed(this.#passage);
       return this.#send(connection);
     }
     connection.close();
@@ -281,9 +281,9 @@ export class Delivery {
   }
 
   async #examine(): Promise<boolean> {
-    const { court, servers } = this.#parts;
+    const { coordinator, servers } = this.#parts;
     const server = this.server!;
-    const lives = await court.examine(server, servers.at(server.url), this.#passage);
+    const lives = await coordinator.examine(server, servers.at(server.url), this.#passage);
     if (!lives) servers.failed(server, "no answer to a probe", this.#parts.now);
     return lives;
   }
@@ -299,10 +299,10 @@ export class Delivery {
     this.seek();
   }
 
-  #pause(obstacle: Refusal): void {
+  #pause(timeoutRefusal: Refusal): void {
     this.#leave();
-    this.#obstacle = obstacle;
-    setTimeout(() => this.seek(), Math.min(LONGEST_PAUSE_MS, 5 * ++this.#pauses));
+    this.#timeoutRefusal = timeoutRefusal;
+    setTimeout(() => this.seek(), Math.min(MAX_PAUSE_MS, 5 * ++this.#pauses));
   }
 
   #refuse(refusal: Refusal): void {
@@ -313,7 +313,7 @@ export class Delivery {
   }
 
   #leave(): void {
-    if (this.#passage !== null) this.#parts.court.witness.abandoned(this.#passage);
+    if (this.#passage !== null) this.#parts.coordinator.witness.abandoned(this.#passage);
     if (this.#turn !== null) this.#parts.backends.leave(this.#turn);
     this.#passage = null;
     this.#turn = null;

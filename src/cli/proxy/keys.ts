@@ -1,5 +1,5 @@
 /** Finds the key of a request. */
-import { MOST_KEY_BYTES } from "../../data/types/directory/limits.ts";
+import { MAX_KEY_BYTES } from "../../data/types/directory/limits.ts";
 import { valuesOf } from "./http/fields.ts";
 import { badRequest, type Refusal } from "./refusal.ts";
 
@@ -99,8 +99,8 @@ export function keyOf(
     const key = decoded(found[0] ?? "");
     if (key === "") continue;
     if (key === null) return badRequest("The key is not UTF-8.");
-    const fits = 3 * key.length <= MOST_KEY_BYTES || Buffer.byteLength(key) <= MOST_KEY_BYTES;
-    return fits ? key : badRequest(`A key has at most ${MOST_KEY_BYTES} bytes.`);
+    const fits = 3 * key.length <= MAX_KEY_BYTES || Buffer.byteLength(key) <= MAX_KEY_BYTES;
+    return fits ? key : badRequest(`A key has at most ${MAX_KEY_BYTES} bytes.`);
   }
   return null;
 }

@@ -4,7 +4,7 @@ import type { Millis } from "../../core/machine.ts";
 import type { Logger } from "../../core/world.ts";
 import type { Affinity } from "./affinity.ts";
 import type { Backends } from "./backends.ts";
-import type { Court } from "./court.ts";
+import type { QuarantineCoordinator } from "./quarantine-coordinator.ts";
 import type { Metrics } from "./metrics.ts";
 import type { ProxyOptions } from "./options.ts";
 import type { Servers } from "./servers.ts";
@@ -18,7 +18,7 @@ export interface Parts {
   /** Null if the proxy sets no cookie. */
   readonly affinity: Affinity | null;
   readonly backends: Backends;
-  readonly court: Court;
+  readonly coordinator: QuarantineCoordinator;
   readonly metrics: Metrics;
   readonly log: Logger;
   /** As of the last tick. One timer looks after all timeouts, so that a request sets none. */

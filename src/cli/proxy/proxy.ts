@@ -13,7 +13,7 @@ import { Affinity } from "./affinity.ts";
 import { BackendLease } from "./backend-lease.ts";
 import { Backends } from "./backends.ts";
 import { ClientConnection } from "./client-connection.ts";
-import { Court, type Docket } from "./court.ts";
+import { QuarantineCoordinator, type Docket } from "./quarantine-coordinator.ts";
 import { writeRefusal } from "./exchange.ts";
 import { Output } from "./http/output.ts";
 import { encodedKey } from "./keys.ts";
@@ -33,7 +33,7 @@ export interface ProxyCluster {
 const TICK_MS = 100;
 const SHARE_MS = 1000;
 const BACKLOG = 4096;
-const CROWDED = new Refusal(503, "overloaded", "The proxy has too many connections.");
+const TOO_MANY_CONNECTIONS = new Refusal(503, "overloaded", "The proxy has too many connections.");
 
 export class ReverseProxy {
   readonly #parts: Parts;
@@ -63,7 +63,7 @@ export class ReverseProxy {
       fenceName: encodedKey(directory.name),
       affinity: options.stickyCookie ? Affinity.of(options.key, directory) : null,
       backends: new Backends(this.#leases, now, options.forgetAfter),
-      court: new Court(directory.name, options, docket, log),
+      coordinator: new QuarantineCoordinator(directory.name, options, docket, log),
       metrics: new Metrics(),
       running: 0,
       stopping: false,
@@ -76,15 +76,15 @@ export class ReverseProxy {
 
   /** Returns the listening addresses. `close` must be called even if this rejects. */
   async start(): Promise<{ readonly listen: Address; readonly admin: Address | undefined }> {
-    const { options, directory, servers, court } = this.#parts;
+    const { options, directory, servers, coordinator } = this.#parts;
     // Before any request, or the first backend to join would get all keys.
-    await Promise.all([court.share(), ...Array.from(this.#leases.values(), (lease) => lease.start())]);
+    await Promise.all([coordinator.share(), ...Array.from(this.#leases.values(), (lease) => lease.start())]);
     servers.follow(await directory.servers());
     this.#unfollow = directory.followServers((all) => servers.follow(all));
     this.#tick();
     this.#timers = [
       setInterval(() => this.#tick(), TICK_MS),
-      setInterval(() => void court.share(), SHARE_MS),
+      setInterval(() => void coordinator.share(), SHARE_MS),
     ];
     return {
       listen: await this.#listen(this.#listener, options.listen),
@@ -109,7 +109,7 @@ export class ReverseProxy {
     this.#unfollow?.();
     parts.servers.closeIdle(Infinity);
     this.#admin.close().closeAllConnections();
-    if (parts.court.witness.unfiled.length > 0) await parts.court.share();
+    if (parts.coordinator.witness.unfiled.length > 0) await parts.coordinator.share();
   }
 
   dropClients(): void {
@@ -126,9 +126,9 @@ export class ReverseProxy {
     const { options, metrics } = this.#parts;
     const secureContext = this.#secureContext;
     if (this.#clients.size >= options.maxConnections) {
-      metrics.refused(CROWDED);
+      metrics.refused(TOO_MANY_CONNECTIONS);
       accepted.on("error", () => accepted.destroy());
-      if (secureContext === null) writeRefusal(new Output(accepted), CROWDED, false, true);
+      if (secureContext === null) writeRefusal(new Output(accepted), TOO_MANY_CONNECTIONS, false, true);
       accepted.resume().end();
       setTimeout(() => accepted.destroy(), TICK_MS);
       return;

@@ -13,7 +13,7 @@ const FROM_BALANCER = new FieldFilter(new RegExp(`^(${OWN}|x-forwarded-(for|prot
 const MAX_FORWARDS_LINE = /^(max-forwards: )(\d+)\r$/im;
 const IDEMPOTENT = new Set(["GET", "HEAD", "OPTIONS", "TRACE", "PUT", "DELETE", "QUERY"]);
 /** A body in tiny pieces would take a hundred times its size. */
-const MOST_PIECES = 256;
+const MAX_PIECES = 256;
 
 export class Request {
   readonly head: Head;
@@ -83,7 +83,7 @@ export class Request {
 
   add(bytes: Buffer): void {
     this.bytes += bytes.length;
-    if (this.pieces.push(bytes) < MOST_PIECES) return;
+    if (this.pieces.push(bytes) < MAX_PIECES) return;
     this.pieces = [this.pieces.slice(0, this.#written), this.pieces.slice(this.#written)].map((part) =>
       Buffer.concat(part),
     );

@@ -7,7 +7,7 @@ import { type Endpoint, ServerConnection } from "./server-connection.ts";
 /** The status of its answer, or why there was none. `unreachable` says nothing about the process. */
 export type Pulse = number | "death" | "stall" | "unreachable";
 
-const MOST_IDLE = 1024;
+const MAX_IDLE_CONNECTIONS = 1024;
 const SIGNS_OF_DEATH: readonly unknown[] = ["ECONNREFUSED", "ECONNRESET"];
 const ignore = (): void => undefined;
 
@@ -60,7 +60,7 @@ export class Upstream {
   keep(connection: ServerConnection, now: Millis): void {
     connection.listener = null;
     connection.idleSince = now;
-    if (this.#idle.push(connection) > MOST_IDLE) this.#idle.shift()!.close();
+    if (this.#idle.push(connection) > MAX_IDLE_CONNECTIONS) this.#idle.shift()!.close();
   }
 
   closeIdle(before: Millis): void {

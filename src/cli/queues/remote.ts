@@ -1,7 +1,7 @@
 /** Accesses a cluster's queues by the names that users type. */
 import { promisesOf } from "../../core/replications.ts";
 import { DEFAULT_QUEUE } from "../../data/types/queue/calls.ts";
-import { type JobState, MOST_AT_ONCE } from "../../data/types/queue/limits.ts";
+import { type JobState, MAX_JOBS_PER_COMMAND } from "../../data/types/queue/limits.ts";
 import type { QueueStats, Round } from "../../data/types/queue/replies.ts";
 import { DEFAULT_KEYSPACE } from "../../node/catalog/state.ts";
 import type { ListedQueue } from "../../server/http/data/queues/queues.ts";
@@ -32,7 +32,7 @@ export async function collect<Field extends string, T>(
   const all: T[] = [];
   const parameters = new URLSearchParams(query);
   for (;;) {
-    parameters.set("limit", String(Math.min(MOST_AT_ONCE, most - all.length)));
+    parameters.set("limit", String(Math.min(MAX_JOBS_PER_COMMAND, most - all.length)));
     const page = (await lookUp(url, `${path}?${parameters.toString()}`)) as Page<Field, T>;
     all.push(...page[field]);
     if (page.cursor === null || all.length >= most) return all;

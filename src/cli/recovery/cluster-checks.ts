@@ -18,9 +18,9 @@ import { requestJson, requestWith } from "../http-request.ts";
 import { bytes, duration, plural } from "../text/units.ts";
 
 const TIMEOUT_MS = 10_000;
-const MOST_SKEW_MS = 1000;
+const MAX_SKEW_MS = 1000;
 const RENEW_WITHIN_MS = 30 * 86_400_000;
-const LEAST_FREE_BYTES = 512 * 1024 * 1024;
+const MIN_FREE_BYTES = 512 * 1024 * 1024;
 
 /** The result of one metrics request to a node. */
 export interface Probe {
@@ -85,7 +85,7 @@ function probe({ name, http }: NodeInfo): Promise<Probe> {
 export function* probeProblems(probes: readonly Probe[], now: number): Iterable<Problem> {
   const [fast] = probes.toSorted((a, b) => b.ahead[0] - a.ahead[0]);
   const [slow] = probes.toSorted((a, b) => a.ahead[1] - b.ahead[1]);
-  if (fast !== undefined && slow !== undefined && fast.ahead[0] - slow.ahead[1] > MOST_SKEW_MS)
+  if (fast !== undefined && slow !== undefined && fast.ahead[0] - slow.ahead[1] > MAX_SKEW_MS)
     yield warning(
       "clock-skew",
       `The clock of ${fast.name} is at least ${duration(fast.ahead[0] - slow.ahead[1])} ahead of that of ${slow.name}`,
@@ -112,7 +112,7 @@ export function* probeProblems(probes: readonly Probe[], now: number): Iterable<
 }
 
 export function* diskProblems(owner: string, free: number, used: number): Iterable<Problem> {
-  if (free < LEAST_FREE_BYTES || free < used)
+  if (free < MIN_FREE_BYTES || free < used)
     yield warning(
       "disk-low",
       `The volume of ${owner} has only ${bytes(free)} free`,

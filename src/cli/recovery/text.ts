@@ -9,7 +9,7 @@ import { table } from "../text/table.ts";
 import { withProgress } from "../text/progress.ts";
 
 /** With more, a keyspace is one row. */
-const MOST_ROWS = 40;
+const MAX_ROWS = 40;
 
 export const problemsText = (problems: readonly Problem[], style: Style): string =>
   problems
@@ -21,7 +21,7 @@ export const problemsText = (problems: readonly Problem[], style: Style): string
 
 export function shardsText(shards: readonly ShardReport[], style: Style): string {
   const title = ({ keyspace, shard }: ShardReport): string =>
-    `${keyspace}/${shards.length > MOST_ROWS ? "*" : shard}`;
+    `${keyspace}/${shards.length > MAX_ROWS ? "*" : shard}`;
   const rows = alike(shards, title).map((same) => {
     const sum = (field: "keys" | "tail" | "left" | "replicas"): string =>
       same.reduce((total, shard) => total + shard[field], 0).toLocaleString("en-US");

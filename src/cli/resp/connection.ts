@@ -4,7 +4,7 @@ import { Failure, type Reply } from "../../core/reply.ts";
 import type { Address } from "../../core/world.ts";
 import type { NodeStatus } from "../../node/api.ts";
 import { formatAddress } from "../../server/notation.ts";
-import { openSocket, whyUnreachable, NotReady } from "../door.ts";
+import { openSocket, whyUnreachable, NotReady } from "../endpoint-probe.ts";
 import { CliError, codeOf, EXIT, messageOf } from "../failure.ts";
 import { type Remote, remote } from "../login.ts";
 import { ReplyParser } from "./reply-parser.ts";

@@ -2,7 +2,7 @@
 import type { Address } from "../../core/world.ts";
 import type { NodeStatus } from "../../node/api.ts";
 import { formatAddress, parseAddress } from "../../server/notation.ts";
-import { type Finding, noNodeAnswers, whatIsThere, NotReady, whyUnreachable } from "../door.ts";
+import { type Finding, noNodeAnswers, whatIsThere, NotReady, whyUnreachable } from "../endpoint-probe.ts";
 import type { Environment } from "../environment.ts";
 import { CliError, EXIT } from "../failure.ts";
 import { fetchStatus, urlOfHost, notJoined } from "../http-client.ts";
@@ -29,7 +29,7 @@ export async function connectFirst(
       if (error instanceof CliError) throw error;
       let finding = await whatIsThere(error, address);
       try {
-        if (finding.door === "http") return await connectBeside(address, replyTimeoutMs);
+        if (finding.listener === "http") return await connectBeside(address, replyTimeoutMs);
       } catch (refusal) {
         if (!(refusal instanceof NotReady)) throw refusal;
         finding = await whatIsThere(refusal, address);

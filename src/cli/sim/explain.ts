@@ -15,7 +15,7 @@ export interface ExplainOptions {
   tell(line: string): void;
 }
 
-const MOST_EVENTS = 60;
+const MAX_EVENTS = 60;
 const SHRINK_LIMIT_MS = 90_000;
 
 export function explainFailure(report: Report, options: ExplainOptions): void {
@@ -42,5 +42,5 @@ export function explainFailure(report: Report, options: ExplainOptions): void {
 function diagram(result: SimulationResult, width: number): readonly string[] {
   const { hosts, timeline, events } = result;
   const column = Math.max(20, Math.floor((Math.min(width, 200) - 10) / Math.max(1, hosts.length)) - 3);
-  return drawTimeline([...timeline, ...eventsOfHistory(events)], { hosts, width: column, most: MOST_EVENTS });
+  return drawTimeline([...timeline, ...eventsOfHistory(events)], { hosts, width: column, most: MAX_EVENTS });
 }

@@ -4,12 +4,12 @@
 import { Failure, type Reply } from "../../core/reply.ts";
 import { CliError } from "../failure.ts";
 import type { RespConnection } from "../resp/connection.ts";
-import { checkSurvival, type Life } from "./life.ts";
+import { checkSurvival, type Incarnation } from "./incarnation.ts";
 import { Link, listOf, passes, textOf } from "./link.ts";
 import type { Report } from "./report.ts";
 import { infoField, type Server } from "./server.ts";
 
-const MOST_WAITING_BYTES = 128 * 1024 * 1024;
+const MAX_WAITING_BYTES = 128 * 1024 * 1024;
 const ENTRY_BYTES = 80;
 /** Commands that change keys, or may turn notifications off for a while, and send no notification. */
 const SILENT =
@@ -23,7 +23,7 @@ export class Changes {
   lastWritten = "";
   evictions = 0;
   /** The Redis incarnation last seen, perhaps by an earlier run. */
-  life: Life | null = null;
+  incarnation: Incarnation | null = null;
   readonly #redis: Server;
   readonly #selects: (key: string) => boolean;
   readonly #trusted: boolean;
@@ -85,18 +85,18 @@ export class Changes {
         `${link.name} is a replica, which may lag or reload without a notification`,
         "Follow its master.",
       );
-    const life = { id: infoField(info, "run_id"), keys: Number(link.accepted(keys, "DBSIZE")) };
+    const incarnation = { id: infoField(info, "run_id"), keys: Number(link.accepted(keys, "DBSIZE")) };
     checkSurvival(
       this.#redis,
-      this.life ?? life,
-      life,
+      this.incarnation ?? incarnation,
+      incarnation,
       "Kvorum keeps its copies, without expiry. Bring the data back to Redis, or add --accept-restart to delete here what it lacks.",
     );
     this.#checkSetting(listOf(setting)[1]);
     const silent = (info.match(SILENT) ?? []).toSorted().join();
     if (silent !== (this.#silent ?? silent)) this.gap ??= "Redis was flushed, swapped or reconfigured";
     this.#silent = silent;
-    this.life = life;
+    this.incarnation = incarnation;
   }
 
   #checkSetting(setting: Reply | undefined): void {
@@ -145,7 +145,7 @@ export class Changes {
       this.lastWritten = key;
     }
     if (this.#waiting.has(key)) return;
-    if (this.#waitingBytes > MOST_WAITING_BYTES) this.gap ??= "keys change faster than they are copied";
+    if (this.#waitingBytes > MAX_WAITING_BYTES) this.gap ??= "keys change faster than they are copied";
     else {
       this.#waiting.add(key);
       this.#waitingBytes += key.length + ENTRY_BYTES;

@@ -10,7 +10,7 @@ import { bytes, parseExactly, record, valueOf } from "./json-values.ts";
 import { NameSet } from "./name-set.ts";
 
 /** The largest value fits, with every byte escaped. */
-const LONGEST_LINE = 300_000_000;
+const MAX_LINE_LENGTH = 300_000_000;
 const FIELDS = ["key", "type", "value", "expiresAt", "ttl", "append"] as const;
 const DATE = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:?\d\d)$/i;
 
@@ -23,7 +23,7 @@ export async function* linesOf(path: string): AsyncGenerator<string[]> {
     afterReturn = piece.endsWith("\r");
     lines[0] = held + lines[0]!;
     held = lines.pop()!;
-    check(held.length <= LONGEST_LINE, `the next line has more than ${LONGEST_LINE} characters`);
+    check(held.length <= MAX_LINE_LENGTH, `the next line has more than ${MAX_LINE_LENGTH} characters`);
     yield lines;
   }
   yield [held];

@@ -10,13 +10,13 @@ import { CliError, EXIT, messageOf } from "../failure.ts";
 import type { RespConnection, Words } from "../resp/connection.ts";
 import type { Report } from "./report.ts";
 
-const PATIENCE_MS = 600_000;
+const RETRY_TIMEOUT_MS = 600_000;
 /**
  * A node that has served nothing for this long may be partitioned, so the next connection goes to another.
  */
 const STUCK_MS = 15_000;
 const FIRST_PAUSE_MS = 20;
-const LONGEST_PAUSE_MS = 2_000;
+const MAX_PAUSE_MS = 2_000;
 /** Prefixes of transient errors: Redis's, then Kvorum's. */
 const PASSING: ReadonlySet<string> = new Set([
   ..."TRYAGAIN CLUSTERDOWN BUSY LOADING MASTERDOWN NOREPLICAS".split(" "),
@@ -66,7 +66,7 @@ export class Link {
     if (commands.length === 0) return [];
     let done: Reply[] = [];
     let advancedAt = performance.now();
-    for (let pause = FIRST_PAUSE_MS; ; pause = Math.min(2 * pause, LONGEST_PAUSE_MS)) {
+    for (let pause = FIRST_PAUSE_MS; ; pause = Math.min(2 * pause, MAX_PAUSE_MS)) {
       this.#report.signal.throwIfAborted();
       let why: string;
       let connection: RespConnection | null = null;
@@ -86,7 +86,7 @@ export class Link {
           throw error;
         why = messageOf(error);
       }
-      if (performance.now() - advancedAt > PATIENCE_MS)
+      if (performance.now() - advancedAt > RETRY_TIMEOUT_MS)
         throw new CliError(
           `gave up on ${this.name}: ${why}`,
           "Run the command again when it is back.",

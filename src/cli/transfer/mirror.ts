@@ -64,7 +64,7 @@ export class Mirror {
 
   async #barrier(): Promise<void> {
     await this.#changes.barrier();
-    this.#state.remember(this.#changes.life!);
+    this.#state.remember(this.#changes.incarnation!);
   }
 
   /** Until a switch is wanted. */

@@ -28,7 +28,7 @@ import { checkDatabases } from "./server.ts";
 
 /** Redis 4.0's. */
 const OLDEST_VERSION = 8;
-const LONGEST_STRING = 512 * 1024 * 1024;
+const MAX_STRING_BYTES = 512 * 1024 * 1024;
 const OPCODE = {
   slot: 244,
   library: 245,
@@ -87,7 +87,7 @@ class FileInput implements Input {
   #slide(length: number): void {
     const at = this.offset;
     check(length <= this.size - at, "it ends too early");
-    check(length <= LONGEST_STRING, "a string is longer than 512 MiB");
+    check(length <= MAX_STRING_BYTES, "a string is longer than 512 MiB");
     advanceCrc(this.#crc, this.#window.subarray(0, this.#reader.offset));
     const window = new Uint8Array(Math.max(length, 65_536));
     this.#window = window.subarray(0, readSync(this.#file, window, 0, window.length, at));

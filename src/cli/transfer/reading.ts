@@ -38,15 +38,15 @@ interface Head {
 
 /** A key may come twice. A cursor outlives a cut connection, but not a restart, nor a change of node. */
 export async function* scan({ link }: Server, match: string): AsyncGenerator<string[]> {
-  let life = "";
+  let incarnation = "";
   for (let cursor = "0"; ;) {
     const [info, page] = await link.all([
       ["INFO", "server"],
       ["SCAN", cursor, "MATCH", match, "COUNT", BATCH_KEYS * 0.9],
     ]);
-    const before = life;
-    life = infoField(textOf(info), "run_id");
-    if (cursor !== "0" && (life !== before || isLostCursor(page))) {
+    const before = incarnation;
+    incarnation = infoField(textOf(info), "run_id");
+    if (cursor !== "0" && (incarnation !== before || isLostCursor(page))) {
       cursor = "0";
       continue;
     }

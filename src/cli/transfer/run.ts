@@ -14,7 +14,7 @@ import { openFile, saveText } from "./files.ts";
 import { binaryOf, inBatches, quoted, type Source } from "./items.ts";
 import { libraryLine, pieceLine } from "./json-writer.ts";
 import { librariesOf } from "./libraries.ts";
-import { checkSurvival, lifeOf } from "./life.ts";
+import { checkSurvival, incarnationOf } from "./incarnation.ts";
 import { listOf, textOf } from "./link.ts";
 import { Mirror } from "./mirror.ts";
 import { NameSet } from "./name-set.ts";
@@ -133,7 +133,7 @@ async function copyLive(
   try {
     const transfer = new Transfer(source, cluster, choices, state, report);
     transfer.holdsExpiry = true;
-    if (flags.acceptRestart !== true) changes.life = state.life ?? changes.life;
+    if (flags.acceptRestart !== true) changes.incarnation = state.incarnation ?? changes.incarnation;
     for await (const keys of state.keys()) for (const key of keys) transfer.owned.add(key);
     if (state.begun) report.say(`resuming with ${plural(transfer.owned.size, "key")}`);
     else await transfer.check();
@@ -171,13 +171,13 @@ export async function runImport(
   if (isAddress(from)) {
     const redis = await openRedis(from, "source", flags, context.env, report);
     if (flags.live === true) return copyLive(redis, cluster, state, flags, report);
-    const life = await lifeOf(redis);
+    const incarnation = await incarnationOf(redis);
     const summary = await copyOnce(serverSource(redis, flags), cluster, flags, report);
     // An empty source equals any target.
     checkSurvival(
       redis,
-      life,
-      await lifeOf(redis),
+      incarnation,
+      await incarnationOf(redis),
       "The copy may not be complete. Bring the data back to Redis, and import it again.",
     );
     return summary;

@@ -5,7 +5,7 @@ import type { Address } from "../../core/world.ts";
 import { nearestDouble } from "../../data/types/sorted-set/scores.ts";
 import type { KeyspaceInfo } from "../../node/api.ts";
 import { formatAddress, parseAddress } from "../../server/notation.ts";
-import { whyUnreachable } from "../door.ts";
+import { whyUnreachable } from "../endpoint-probe.ts";
 import type { Environment } from "../environment.ts";
 import { CliError, EXIT, usage } from "../failure.ts";
 import { firstLine, type Remote } from "../login.ts";

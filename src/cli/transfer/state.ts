@@ -27,7 +27,7 @@ import { isAnotherProcess } from "../../io/world/platform/process-ids.ts";
 import { CliError, codeOf, messageOf, usage } from "../failure.ts";
 import { BATCH_KEYS } from "./items.ts";
 import { linesOf } from "./json-file.ts";
-import type { Life } from "./life.ts";
+import type { Incarnation } from "./incarnation.ts";
 import type { Report } from "./report.ts";
 
 type File = "about" | "keys" | "life" | "locked" | "pid" | "switch" | "outcome";
@@ -40,7 +40,7 @@ type Outcome = { readonly summary: string } | { readonly message: string; readon
 
 export class State {
   readonly folder: string;
-  #remembered: Life | null = null;
+  #remembered: Incarnation | null = null;
   #lock: FolderLock | null = null;
 
   constructor(folder: string) {
@@ -56,12 +56,12 @@ export class State {
     return existsSync(this.#path("switch"));
   }
 
-  get life(): Life | null {
+  get incarnation(): Incarnation | null {
     const [, id, keys] = /^(\S*) (\d+)$/.exec(this.#read("life") ?? "") ?? [];
     return id === undefined || !this.begun ? null : { id, keys: Number(keys) };
   }
 
-  remember({ id, keys }: Life): void {
+  remember({ id, keys }: Incarnation): void {
     const known = this.#remembered;
     if (known?.id === id && Math.abs(known.keys - keys) <= known.keys / 16) return;
     writeFileSync(this.#path("life"), `${id} ${keys}`, { flush: true });

@@ -25,7 +25,7 @@ import { checkOptions } from "./check-options.ts";
 
 const DEFAULT_TIMEOUT_MS = 5_000;
 /** The same limit that nodes apply. */
-export const LONGEST_TIMEOUT_MS = 600_000;
+export const MAX_TIMEOUT_MS = 600_000;
 const DEFAULT_LIFETIME_MS = 24 * 3_600_000;
 
 export type WriteKind =
@@ -211,8 +211,8 @@ export class Caller {
   ): Promise<Reply> {
     const { driver } = this;
     const { timeout = this.defaultTimeout, signal } = bounds;
-    if (!(timeout > 0 && timeout <= LONGEST_TIMEOUT_MS)) {
-      return refusal("bad-request", `A timeout must be above 0 and at most ${LONGEST_TIMEOUT_MS} ms.`);
+    if (!(timeout > 0 && timeout <= MAX_TIMEOUT_MS)) {
+      return refusal("bad-request", `A timeout must be above 0 and at most ${MAX_TIMEOUT_MS} ms.`);
     }
     if (signal?.aborted === true) return refusal("aborted", abortReason(signal));
     return new Promise((resolve, reject) => {

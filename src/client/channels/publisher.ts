@@ -11,7 +11,7 @@ import type { Millis } from "../../core/machine.ts";
 import type { TimerHandle } from "../../core/world.ts";
 import { MAX_LIST_LENGTH, type MessagePosition, type Refusal } from "../../api/wire/channel-messages.ts";
 import { abortReason, type AbortSignalLike, onAbort } from "../calls/abort-signal.ts";
-import { LONGEST_TIMEOUT_MS } from "../calls/caller.ts";
+import { MAX_TIMEOUT_MS } from "../calls/caller.ts";
 import { type Answer, type ChannelConnection, closedError, type ConnectionUser } from "./connection.ts";
 
 interface Pending {
@@ -159,11 +159,8 @@ class Publisher implements ConnectionUser {
   #refuse(timeout: Millis, signal: AbortSignalLike | undefined): KvorumError | null {
     if (this.#connection.driver.closed) return closedError();
     if (signal?.aborted === true) return new KvorumError("aborted", abortReason(signal));
-    if (!(timeout > 0 && timeout <= LONGEST_TIMEOUT_MS))
-      return new KvorumError(
-        "bad-request",
-        `A timeout must be above 0 and at most ${LONGEST_TIMEOUT_MS} ms.`,
-      );
+    if (!(timeout > 0 && timeout <= MAX_TIMEOUT_MS))
+      return new KvorumError("bad-request", `A timeout must be above 0 and at most ${MAX_TIMEOUT_MS} ms.`);
     if (this.#pending.size < MAX_PENDING && this.#bytes < MAX_PENDING_BYTES) return null;
     return publishError("overloaded", `${MAX_PENDING} messages, or 64 MiB, wait to be published already.`);
   }

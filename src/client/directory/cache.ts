@@ -7,9 +7,9 @@ import { Poller } from "./poller.ts";
 import type { Remote } from "./remote.ts";
 
 /** Beyond this size, the oldest tenth of the entries is evicted. */
-const MOST_CACHED = 1_000_000;
+const MAX_CACHED_KEYS = 1_000_000;
 /** The delay after a failure, and the time that servers get to settle what is due before a client does. */
-const PATIENCE_MS = 500;
+const RETRY_DELAY_MS = 500;
 
 type Listener<T> = (value: T) => void;
 
@@ -108,10 +108,10 @@ export class OwnerCache {
     if (found.owners.length === 0) return this.#drop(key);
     this.#found.set(key, found);
     for (const tell of this.#followers.get(key) ?? []) tell(found.owners);
-    if (this.#found.size <= MOST_CACHED + this.#followers.size) return;
+    if (this.#found.size <= MAX_CACHED_KEYS + this.#followers.size) return;
     for (const old of this.#found.keys()) {
       if (!this.#followers.has(old)) this.#found.delete(old);
-      if (this.#found.size <= 0.9 * MOST_CACHED) break;
+      if (this.#found.size <= 0.9 * MAX_CACHED_KEYS) break;
     }
   }
 
@@ -129,20 +129,20 @@ export class OwnerCache {
       this.#seeking.delete(key);
       this.#seek(key);
     };
-    this.fetch(key).then(again, () => driver.clock.setTimer(driver.closed ? 0 : PATIENCE_MS, again));
+    this.fetch(key).then(again, () => driver.clock.setTimer(driver.closed ? 0 : RETRY_DELAY_MS, again));
   }
 
   #poll(again: (after: Millis) => void): void {
     const from = this.#cursor;
     this.#remote.send(directoryCalls.changes(from), (result) => {
-      if (!result.ok) return again(PATIENCE_MS);
+      if (!result.ok) return again(RETRY_DELAY_MS);
       const { version, dueIn } = result.value;
       this.#apply(from, result.value);
       // When the last server has died, only a client's write can end its lease.
       const settles = this.#overdue && dueIn === 0 && version === from;
       this.#overdue = dueIn === 0;
-      if (settles) this.#remote.send(directoryCalls.lookup([]), () => again(PATIENCE_MS));
-      else again(this.#cursor < version ? 0 : dueIn || PATIENCE_MS);
+      if (settles) this.#remote.send(directoryCalls.lookup([]), () => again(RETRY_DELAY_MS));
+      else again(this.#cursor < version ? 0 : dueIn || RETRY_DELAY_MS);
     });
   }
 

@@ -12,7 +12,7 @@ import type {
 } from "../../data/types/directory/replies.ts";
 import type { Caller } from "../calls/caller.ts";
 import { type Bounds, BOUNDS } from "../calls/options.ts";
-import { isPassing, waitFor } from "../watch/waiting.ts";
+import { isTransient, waitFor } from "../watch/waiting.ts";
 import { OwnerCache } from "./cache.ts";
 import { isUnreachable, NotMineError } from "./errors.ts";
 import { checkKey } from "./lookups.ts";
@@ -306,7 +306,7 @@ export class Directory {
 }
 
 const mayFindOwner = (error: unknown): boolean =>
-  isPassing(error) || (error as KvorumError).code === "no-server";
+  isTransient(error) || (error as KvorumError).code === "no-server";
 
 /**
  * Implements `db.directory`. Web pages pass it to `connect`, so that pages without directories do not bundle

@@ -3,14 +3,14 @@
  */
 import { KvorumError } from "../../core/errors.ts";
 import { directoryCalls } from "../../data/types/directory/calls.ts";
-import { BATCH, MOST_KEY_BYTES } from "../../data/types/directory/limits.ts";
+import { BATCH, MAX_KEY_BYTES } from "../../data/types/directory/limits.ts";
 import type { Owner } from "../../data/types/directory/replies.ts";
 import { encodeText } from "../schema/codec.ts";
-import { isPassing } from "../watch/waiting.ts";
+import { isTransient } from "../watch/waiting.ts";
 import type { Remote } from "./remote.ts";
 
 /** More batches in flight would only delay lease renewals in the shard. */
-const MOST_BATCHES = 2;
+const MAX_BATCHES_IN_FLIGHT = 2;
 
 export interface Found {
   readonly owners: readonly Owner[];
@@ -26,8 +26,8 @@ interface Asked {
 
 /** Checked here too, since one bad key would have its whole batch refused. */
 export function checkKey(key: string): void {
-  if (typeof key !== "string" || key === "" || encodeText(key).length > MOST_KEY_BYTES)
-    throw new KvorumError("bad-request", `A key of a directory is a string of 1 to ${MOST_KEY_BYTES} bytes.`);
+  if (typeof key !== "string" || key === "" || encodeText(key).length > MAX_KEY_BYTES)
+    throw new KvorumError("bad-request", `A key of a directory is a string of 1 to ${MAX_KEY_BYTES} bytes.`);
 }
 
 export class Lookups {
@@ -48,7 +48,7 @@ export class Lookups {
     let settle!: Omit<Asked, "promise">;
     const promise = new Promise<Found>((resolve, reject) => (settle = { resolve, reject }));
     this.#waiting.set(key, { promise, ...settle });
-    if (this.#senders < MOST_BATCHES) {
+    if (this.#senders < MAX_BATCHES_IN_FLIGHT) {
       this.#senders++;
       this.#remote.defer(() => void this.#sendAll());
     }
@@ -72,7 +72,7 @@ export class Lookups {
           );
       } catch (error) {
         for (const { reject } of batch.values()) reject(error);
-        if (!isPassing(error)) continue;
+        if (!isTransient(error)) continue;
         // The cluster does not answer: the others should not wait for a timeout batch after batch.
         for (const { reject } of this.#waiting.values()) reject(error);
         this.#waiting.clear();

@@ -15,7 +15,7 @@ import type { TimerHandle } from "../../core/world.ts";
 import { directoryCalls, type Joining } from "../../data/types/directory/calls.ts";
 import { BATCH, type ServerStatus } from "../../data/types/directory/limits.ts";
 import type { Lease, Order } from "../../data/types/directory/replies.ts";
-import { isPassing, STOP_WAIT_MS } from "../watch/waiting.ts";
+import { isTransient, STOP_WAIT_MS } from "../watch/waiting.ts";
 import { type Holding, Holdings, type Service } from "./holdings.ts";
 import { type Remote, RETRY_MS } from "./remote.ts";
 import { type LeaseTimes, ServerLease } from "./server-lease.ts";
@@ -89,7 +89,7 @@ export class Member {
       this.close(new KvorumError("aborted", "The client is closed."));
       if (this.#lease === null) return;
       const { name, rest } = directoryCalls.leave(this.#lease.id);
-      driver.farewell({ name, args: [key, ...rest] });
+      driver.sendRelease({ name, args: [key, ...rest] });
     });
   }
 
@@ -148,7 +148,7 @@ export class Member {
       const error = result.ok
         ? new KvorumError("timeout", `The lease of ${ttl} ms was granted too late to use it.`)
         : result.error;
-      const passes = isPassing(error);
+      const passes = isTransient(error);
       if (this.#lease === null && (!passes || clock.now() >= deadline)) return this.close(error);
       this.#retry = clock.setTimer(passes ? RETRY_MS : REFUSED_MS, () => this.#join(deadline));
       if (!passes) this.#listener.onError(error);

@@ -7,11 +7,11 @@ import type { Millis } from "../../core/machine.ts";
 import type { TimerHandle } from "../../core/world.ts";
 import type { Renewal } from "../../data/types/directory/arguments.ts";
 import { type DirectoryCall, directoryCalls } from "../../data/types/directory/calls.ts";
-import { BATCH, BATCH_BYTES, MOST_BACKLOG } from "../../data/types/directory/limits.ts";
+import { BATCH, BATCH_BYTES, MAX_BACKLOG } from "../../data/types/directory/limits.ts";
 import type { Lease, Orders } from "../../data/types/directory/replies.ts";
-import type { Release } from "../../data/types/directory/tenures.ts";
+import type { Release } from "../../data/types/directory/ownership.ts";
 import { renewalPeriod } from "../../data/types/lock/limits.ts";
-import { isPassing } from "../watch/waiting.ts";
+import { isTransient } from "../watch/waiting.ts";
 import { PACE_MS, Poller } from "./poller.ts";
 import { type Remote, RETRY_MS } from "./remote.ts";
 
@@ -154,7 +154,7 @@ export class ServerLease {
       batch.push(release);
     }
     this.#insist(directoryCalls.release(this.id, batch), this.#remote.timeout, ({ backlog }) => {
-      if (backlog > MOST_BACKLOG) this.#holdBack(backlog);
+      if (backlog > MAX_BACKLOG) this.#holdBack(backlog);
       const done = this.#releases.splice(0, batch.length);
       if (this.#releases.length > 0) this.#sendReleases();
       this.#listener.onReleased(done.map(({ key }) => key));
@@ -163,7 +163,7 @@ export class ServerLease {
 
   /** Never for so long that the directory would take the drain for stalled. */
   #holdBack(backlog: number): void {
-    const pause = Math.min(this.#times.handover / 4, (backlog - MOST_BACKLOG) * PAUSE_PER_ORDER_MS);
+    const pause = Math.min(this.#times.handover / 4, (backlog - MAX_BACKLOG) * PAUSE_PER_ORDER_MS);
     this.#pauses++;
     this.#at(this.#now() + pause, () => {
       this.#pauses--;
@@ -180,7 +180,7 @@ export class ServerLease {
       (result) => {
         if (!this.isHeld()) return;
         if (result.ok) then(result.value, sentAt);
-        else if (isPassing(result.error))
+        else if (isTransient(result.error))
           this.#at(sentAt + RETRY_MS, () => this.#insist(call, timeout, then));
         else this.#lose(result.error);
       },

@@ -3,7 +3,7 @@ import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Codec } from "../schema/codec.ts";
 import type { Fence } from "../transactions/fence.ts";
-import { isPassing } from "../watch/waiting.ts";
+import { isTransient } from "../watch/waiting.ts";
 import { NotMineError } from "./errors.ts";
 import type { Holding } from "./holdings.ts";
 import { Lookups } from "./lookups.ts";
@@ -207,7 +207,7 @@ export class Serving {
 
   async #refuseIfElsewhere(key: string): Promise<void> {
     const { owners } = await this.#lookups.ask(key).catch((error: unknown) => {
-      throw isPassing(error) || (error as KvorumError).code === "no-server" ? new NotMineError(key) : error;
+      throw isTransient(error) || (error as KvorumError).code === "no-server" ? new NotMineError(key) : error;
     });
     // The owner under this URL may still be a predecessor; a client redirected there would come straight
     // back.

@@ -1,6 +1,6 @@
 /** Counts a server's requests by key, for its load, its hot keys, and how many owners they need. */
 import type { Millis } from "../../core/machine.ts";
-import { MOST_HOT_KEYS, MOST_OWNERS } from "../../data/types/directory/limits.ts";
+import { MAX_HOT_KEYS, MAX_OWNERS } from "../../data/types/directory/limits.ts";
 import type { HotKey } from "../../data/types/directory/records.ts";
 import type { Holding } from "./holdings.ts";
 
@@ -36,7 +36,7 @@ export class Usage {
       began,
       rate: total / seconds,
       rateOf: (holding) => (counts.get(holding) ?? 0) / seconds,
-      hot: busiest.slice(0, MOST_HOT_KEYS).map(([{ token }, count]) => [token, count / total]),
+      hot: busiest.slice(0, MAX_HOT_KEYS).map(([{ token }, count]) => [token, count / total]),
     };
   }
 }
@@ -47,6 +47,6 @@ export class Usage {
  */
 export function ownersNeeded(owners: number, rateOfOne: number, limit: number): number {
   const needed = (owners * rateOfOne) / limit;
-  if (needed > owners) return Math.min(MOST_OWNERS, Math.ceil(needed));
+  if (needed > owners) return Math.min(MAX_OWNERS, Math.ceil(needed));
   return Math.max(1, Math.min(owners, Math.ceil(2 * needed)));
 }

@@ -5,7 +5,7 @@
  */
 import { KvorumError } from "../../core/errors.ts";
 import { sameBytes } from "../../data/types/ledger/hashes.ts";
-import { MOST_ENTRIES } from "../../data/types/ledger/limits.ts";
+import { MAX_ENTRIES } from "../../data/types/ledger/limits.ts";
 import type { Inclusion } from "../../data/types/ledger/replies.ts";
 import {
   Audit,
@@ -293,7 +293,7 @@ export class LedgerKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
 
   /** Returns a page that has at least the entry `from`. */
   async #page(key: string, from: number, to: number, head: LedgerHead, bounds?: Bounds): Promise<Inclusion> {
-    const count = Math.min(to - from, MOST_ENTRIES);
+    const count = Math.min(to - from, MAX_ENTRIES);
     const { entries, proof } = await this.#ask(
       key,
       (at) => at.inclusion(key, from, count, head.size),

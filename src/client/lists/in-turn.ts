@@ -50,7 +50,7 @@ export class Turns {
       name: ".line-leave",
       args: [word("list"), waiter, key],
     };
-    const forget = driver.onClose(() => driver.farewell(leave, key));
+    const forget = driver.onClose(() => driver.sendRelease(leave, key));
     let served = false;
     try {
       const result = await waitFor<Reply | KvorumError>(

@@ -9,7 +9,7 @@ import { BOUNDS, type ReadOptions } from "../calls/options.ts";
 import { CompactedError } from "../errors.ts";
 import { PAGE_OPTIONS, type ScanOptions } from "../keyspaces/scan.ts";
 import type { Values } from "../schema/values.ts";
-import { isPassing } from "../watch/waiting.ts";
+import { isTransient } from "../watch/waiting.ts";
 import {
   LEASE_OPTIONS,
   type LeaseOptions,
@@ -147,7 +147,7 @@ export class EphemeralKeyspace<In, Out = In> {
       } catch (error) {
         const hasNoLeader = error instanceof KvorumError && isCutOff(error.code, error.message);
         if (hasNoLeader && options.requireLeader === true) throw error;
-        if (!(error instanceof CompactedError) && !isPassing(error)) throw error;
+        if (!(error instanceof CompactedError) && !isTransient(error)) throw error;
         await new Promise<void>((resolve) => this.#leases.driver.clock.setTimer(SOON.retryAfter, resolve));
       } finally {
         await changes.return();

@@ -21,7 +21,7 @@ import { claimAgain, type Standing, standingOf } from "../../data/types/lock/rep
 import { type Args, word } from "../calls/operation.ts";
 import type { ClientDriver, OutcomeListener } from "../driver.ts";
 import type { Repetition } from "../machine/outcome.ts";
-import { isPassing, waitsOf } from "../watch/waiting.ts";
+import { isTransient, waitsOf } from "../watch/waiting.ts";
 import { LockedError } from "./locked-error.ts";
 
 export interface LeaseTerms {
@@ -51,7 +51,7 @@ export interface LeaseListener {
 
 const REQUEST_TIMEOUT_MS = 5_000;
 /** A request that begins shortly before the deadline still gets the time to name the holder. */
-const SHORTEST_REQUEST_MS = 1_000;
+const MIN_REQUEST_MS = 1_000;
 
 export class LeaseKeeper {
   readonly #driver: ClientDriver;
@@ -63,7 +63,7 @@ export class LeaseKeeper {
   #token = 0;
   #validUntil: Millis = 0;
   /** Why the lock has not been granted yet. */
-  #obstacle: Standing | KvorumError | null = null;
+  #blocker: Standing | KvorumError | null = null;
   #mayHaveClaim = false;
   #renewal: TimerHandle | null = null;
   #expiry: TimerHandle | null = null;
@@ -83,7 +83,7 @@ export class LeaseKeeper {
     const deadline = driver.clock.now() + timeout;
     this.#forgetClient = driver.onClose(() => {
       this.#end(new KvorumError("aborted", "The client is closed."));
-      driver.farewell({ name: ".lock-leave", args: [key, owner] });
+      driver.sendRelease({ name: ".lock-leave", args: [key, owner] });
     });
     this.#stopWaiting = waitsOf(driver).wait({
       keys: [key],
@@ -136,14 +136,14 @@ export class LeaseKeeper {
     const args = [owner, word(ttl), word("PERMITS"), word(permits), word("VALUE"), value];
     if (waits) args.push(word("BLOCK"), word(0));
     const sentAt = this.#driver.clock.now();
-    const timeout = Math.min(REQUEST_TIMEOUT_MS, Math.max(SHORTEST_REQUEST_MS, deadline - sentAt));
+    const timeout = Math.min(REQUEST_TIMEOUT_MS, Math.max(MIN_REQUEST_MS, deadline - sentAt));
     // Exactly once: a duplicate that arrived after the release would take the lock again, with no holder.
     this.#send(".lock-claim", args, "exactly-once", timeout, (outcome) => {
       if (outcome.ok) tried(this.#claimed(standingOf(outcome.reply), sentAt));
       else {
-        this.#obstacle = outcome.error;
+        this.#blocker = outcome.error;
         this.#mayHaveClaim ||= !outcome.error.definite;
-        tried(isPassing(outcome.error) ? SOON : null);
+        tried(isTransient(outcome.error) ? SOON : null);
       }
     });
   }
@@ -153,14 +153,14 @@ export class LeaseKeeper {
     this.#mayHaveClaim ||= standing.token > 0;
     if (this.#state === "over") return null;
     if (!standing.held) {
-      this.#obstacle = standing;
+      this.#blocker = standing;
       if (!waits) return null;
       this.#listener.onQueued?.(standing.token);
       return claimAgain(standing, ttl);
     }
     if (this.#driver.clock.now() - sentAt > this.#trusted / 2) {
       const detail = `The lock was granted too late to use its lease of ${ttl} ms.`;
-      this.#obstacle = new KvorumError("timeout", detail);
+      this.#blocker = new KvorumError("timeout", detail);
       return { retryAfter: 0, refreshAfter: 0, rank: standing.token };
     }
     this.#token = standing.token;
@@ -181,8 +181,8 @@ export class LeaseKeeper {
     if (this.#mayHaveClaim) this.#leave(() => undefined);
     else this.#forgetClient?.();
     if (this.#state === "over") return;
-    const obstacle = this.#obstacle!;
-    this.#end(obstacle instanceof KvorumError ? obstacle : new LockedError(this.#terms.key, obstacle));
+    const blocker = this.#blocker!;
+    this.#end(blocker instanceof KvorumError ? blocker : new LockedError(this.#terms.key, blocker));
   }
 
   #extend(sentAt: Millis): void {
@@ -203,7 +203,7 @@ export class LeaseKeeper {
       this.#send("lock.renew", [word(this.#token), word(this.#terms.ttl)], "read", timeout, (outcome) => {
         if (!this.isHeld()) return;
         if (outcome.ok) this.#extend(sentAt);
-        else if (isPassing(outcome.error)) this.#renewIn(sentAt + SOON.retryAfter - clock.now());
+        else if (isTransient(outcome.error)) this.#renewIn(sentAt + SOON.retryAfter - clock.now());
         else this.#lose(outcome.error);
       });
     });

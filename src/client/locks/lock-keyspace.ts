@@ -1,7 +1,7 @@
 /** Mutexes, read/write locks and semaphores: docs/LOCKS.md. */
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
-import { MOST_HOLDERS } from "../../data/types/lock/limits.ts";
+import { MAX_HOLDERS } from "../../data/types/lock/limits.ts";
 import type { ReadOptions, WriteOptions } from "../calls/options.ts";
 import type { ScanOptions } from "../keyspaces/scan.ts";
 import { LEASE_OPTIONS, type LeaseOptions, type Leases, type Waiting, WAITING_OPTIONS } from "./leases.ts";
@@ -96,8 +96,8 @@ export class LockKeyspace {
 
   async #obtain(key: string, options: AcquireOptions, waits: boolean): Promise<Lock> {
     checkOptions(options, ACQUIRE_OPTIONS);
-    const { shared = false, permits = shared ? MOST_HOLDERS : 1, signal } = options;
-    if (shared && permits !== MOST_HOLDERS)
+    const { shared = false, permits = shared ? MAX_HOLDERS : 1, signal } = options;
+    if (shared && permits !== MAX_HOLDERS)
       throw new KvorumError("contradiction", "A lock is either shared or has permits.");
     const terms = { ...this.#leases.terms(key, options, waits), permits };
     return (await obtain(this.#leases.driver, terms, signal)).lock;

@@ -334,7 +334,7 @@ export class ClientMachine {
     this.#effects.push({ type: "send", attempt, node, request });
     for (const shunned of this.#reach.dueProbes(lane, this.#now))
       this.#effects.push({ type: "send", attempt: -shunned, node: shunned, request: probeOf(call, request) });
-    this.#setAlarm(call, this.#patience(call));
+    this.#setAlarm(call, this.#attemptDeadline(call));
   }
 
   /** The minimum state that a replica needs to answer this call. */
@@ -344,7 +344,7 @@ export class ClientMachine {
   }
 
   /** The time at which the current attempt times out. */
-  #patience(call: Call): Millis {
+  #attemptDeadline(call: Call): Millis {
     const { repetition, hedgeAfter } = call.spec;
     // A retry could apply the write twice, so just wait.
     if (repetition === "at-most-once") return Infinity;

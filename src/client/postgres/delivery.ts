@@ -29,7 +29,7 @@ export interface Delivered {
   readonly refusals: Refusals;
 }
 
-const MOST_ERROR_CHARACTERS = 500;
+const MAX_ERROR_CHARACTERS = 500;
 
 export function keyOf(queue: Destination): string {
   const { names, key } = queue[INLET]().remote;
@@ -93,7 +93,7 @@ async function sortOut(
       });
     } catch (error) {
       // Any error of a schema refuses the row too: retrying would block the whole queue.
-      refusals[id] = storable(error).slice(0, Math.min(MOST_ERROR_CHARACTERS, inlet.remote.maxValueBytes));
+      refusals[id] = storable(error).slice(0, Math.min(MAX_ERROR_CHARACTERS, inlet.remote.maxValueBytes));
     }
   }
   return { jobs, refusals };

@@ -9,7 +9,7 @@ import type { Job } from "../queues/job.ts";
 import { canonicalJson } from "../schema/canonical-json.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
-import { LONGEST_MS } from "../../data/types/queue/limits.ts";
+import { MAX_DURATION_MS } from "../../data/types/queue/limits.ts";
 import {
   checkName,
   DURABLY,
@@ -45,7 +45,7 @@ type Claim = { readonly transaction: string } | { readonly stored: string | null
 const TRANSACTION = "pg_current_xact_id()::text";
 const SERIALIZATION_FAILURE = "40001";
 const MAX_CLAIM_ATTEMPTS = 5;
-const MOST_KEY_BYTES = 1024;
+const MAX_KEY_BYTES = 1024;
 const PRUNED_AT_ONCE = 10_000;
 
 export class Inbox {
@@ -97,7 +97,7 @@ CREATE INDEX IF NOT EXISTS ${names.bare("_age")} ON ${this.#table} (recorded_at)
     effect: Effect<R>,
     { signal }: { readonly signal?: AbortSignal } = {},
   ): Promise<Recorded<R>> {
-    checkName("key", key, MOST_KEY_BYTES);
+    checkName("key", key, MAX_KEY_BYTES);
     const sql = await this.#pool.connect();
     let broken: { readonly why: unknown } | undefined;
     // Closing the connection rolls back, and keeps an effect that still runs out of other transactions.
@@ -179,7 +179,7 @@ CREATE INDEX IF NOT EXISTS ${names.bare("_age")} ON ${this.#table} (recorded_at)
    * runs its effect again.
    */
   async prune({ olderThan }: { readonly olderThan: Millis }): Promise<number> {
-    const age = duration("olderThan", olderThan, LONGEST_MS);
+    const age = duration("olderThan", olderThan, MAX_DURATION_MS);
     for (let pruned = 0; ;) {
       const { rowCount } = await readCommitted(
         this.#pool,

@@ -3,7 +3,7 @@ import { Client, type ClientConfig } from "pg";
 import { onAbort } from "../calls/abort-signal.ts";
 import { STOP_WAIT_MS } from "../watch/waiting.ts";
 import type { Millis } from "../../core/machine.ts";
-import { CHANNEL, PATIENCE_MS } from "./outbox-tables.ts";
+import { CHANNEL, QUERY_TIMEOUT_MS } from "./outbox-tables.ts";
 
 const HEARTBEAT_MS = 10_000;
 
@@ -57,7 +57,7 @@ export async function listen(
     void client.connection.stream.destroy(
       new Error("PostgreSQL does not answer on the connection for LISTEN."),
     );
-  const watchdog = setTimeout(giveUp, HEARTBEAT_MS + PATIENCE_MS);
+  const watchdog = setTimeout(giveUp, HEARTBEAT_MS + QUERY_TIMEOUT_MS);
   let stopTimer: NodeJS.Timeout | undefined;
   const unlisten = onAbort(signal, () => (stopTimer = setTimeout(giveUp, STOP_WAIT_MS)));
   try {

@@ -4,19 +4,19 @@
  * application has given to `pg`.
  */
 import { escapeLiteral, type Pool, type QueryResultRow } from "pg";
-import { LATEST_TIME, MOST_NAME_BYTES, TOP_PRIORITY } from "../../data/types/queue/limits.ts";
+import { LATEST_TIME, MAX_NAME_BYTES, TOP_PRIORITY } from "../../data/types/queue/limits.ts";
 import { DEFAULT_QUEUE } from "../../data/types/queue/calls.ts";
 import { DURABLY, readCommitted, type TableNames } from "./sql.ts";
 
 /** The NOTIFY channel of all outboxes. The payload is the queue's key. */
 export const CHANNEL = "kvorum_outbox";
 /** A connection that takes longer to answer is abandoned. */
-export const PATIENCE_MS = 30_000;
+export const QUERY_TIMEOUT_MS = 30_000;
 
 /** Small enough that a session can remember the reply. */
 const BATCH_ROWS = 500;
 const BATCH_BYTES = 4 * 1024 * 1024;
-const MOST_DATA_BYTES = 16 * 1024 * 1024;
+const MAX_DATA_BYTES = 16 * 1024 * 1024;
 
 export interface Row {
   readonly id: string;
@@ -51,8 +51,8 @@ export class OutboxTables {
   id uuid PRIMARY KEY DEFAULT gen_random_uuid(),
   queue text NOT NULL CONSTRAINT "queue has 1 to 1024 bytes" CHECK (octet_length(queue) BETWEEN 1 AND 1024),
   data json NOT NULL,
-  job_group text CONSTRAINT "job_group has 1 to ${MOST_NAME_BYTES} bytes"
-    CHECK (octet_length(convert_to(job_group, 'UTF8')) BETWEEN 1 AND ${MOST_NAME_BYTES}),
+  job_group text CONSTRAINT "job_group has 1 to ${MAX_NAME_BYTES} bytes"
+    CHECK (octet_length(convert_to(job_group, 'UTF8')) BETWEEN 1 AND ${MAX_NAME_BYTES}),
   priority integer CONSTRAINT "priority is from -${TOP_PRIORITY} to ${TOP_PRIORITY}" CHECK (abs(priority) <= ${TOP_PRIORITY}),
   run_at timestamptz CONSTRAINT "run_at is from 1970 to 2200"
     CHECK (run_at BETWEEN to_timestamp(0) AND to_timestamp(${LATEST_TIME / 1000})),
@@ -61,7 +61,7 @@ export class OutboxTables {
   seq bigint GENERATED ALWAYS AS IDENTITY,
   queue_key text GENERATED ALWAYS AS (CASE strpos(queue, ':') WHEN 0 THEN queue || ':${DEFAULT_QUEUE}' ELSE queue END) STORED,
   bytes integer GENERATED ALWAYS AS (octet_length(data::text)) STORED
-    CONSTRAINT "data has at most ${MOST_DATA_BYTES} bytes" CHECK (bytes <= ${MOST_DATA_BYTES})
+    CONSTRAINT "data has at most ${MAX_DATA_BYTES} bytes" CHECK (bytes <= ${MAX_DATA_BYTES})
 );
 CREATE TABLE IF NOT EXISTS ${this.batches} (
   queue_key text PRIMARY KEY,
@@ -134,6 +134,6 @@ CREATE INDEX IF NOT EXISTS ${names.bare("_waiting")} ON ${this.rows} (queue_key,
   }
 
   async query<R extends QueryResultRow>(statement: string): Promise<R[]> {
-    return (await readCommitted<R>(this.#pool, statement, { query_timeout: PATIENCE_MS })).rows;
+    return (await readCommitted<R>(this.#pool, statement, { query_timeout: QUERY_TIMEOUT_MS })).rows;
   }
 }

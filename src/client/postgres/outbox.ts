@@ -9,7 +9,7 @@ import { canonicalJson } from "../schema/canonical-json.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { JobOptions } from "../../data/types/queue/calls.ts";
-import { MOST_NAME_BYTES } from "../../data/types/queue/limits.ts";
+import { MAX_NAME_BYTES } from "../../data/types/queue/limits.ts";
 import { type Destination, encoded, keyOf } from "./delivery.ts";
 import { OutboxTables } from "./outbox-tables.ts";
 import { Relay, type RelayOptions } from "./relay.ts";
@@ -70,7 +70,7 @@ export class Outbox {
       throw new KvorumError("bad-request", `A row takes group, priority, delay and at, but not ${other}.`);
     if (delay !== undefined && at !== undefined)
       throw new KvorumError("bad-request", "delay and at exclude each other.");
-    if (group !== undefined) checkName("group", group, MOST_NAME_BYTES);
+    if (group !== undefined) checkName("group", group, MAX_NAME_BYTES);
     const json = canonicalJson(data);
     if (typeof queue !== "string") await encoded(queue[INLET](), json);
     const id = randomUUID();

@@ -20,9 +20,9 @@ export interface TableOptions {
 export const TABLE_OPTIONS: OptionNames<TableOptions> = { table: "tableName", schema: "schemaName" };
 
 /** PostgreSQL truncates longer names, which could make two of them collide. */
-const MOST_IDENTIFIER_BYTES = 63;
+const MAX_IDENTIFIER_BYTES = 63;
 /** Leaves room for the suffixes of indexes and functions. */
-const MOST_TABLE_BYTES = 50;
+const MAX_TABLE_NAME_BYTES = 50;
 /** "kvorum" in ASCII. */
 const SETUP_LOCK = 0x6b766f72756d;
 const DAY_MS = 86_400_000;
@@ -44,8 +44,8 @@ export class TableNames {
   constructor(standard: string, options: TableOptions) {
     checkOptions(options, TABLE_OPTIONS);
     const { table = standard, schema } = options;
-    checkName("table", table, MOST_TABLE_BYTES);
-    if (schema !== undefined) checkName("schema", schema, MOST_IDENTIFIER_BYTES);
+    checkName("table", table, MAX_TABLE_NAME_BYTES);
+    if (schema !== undefined) checkName("schema", schema, MAX_IDENTIFIER_BYTES);
     if (table.includes("."))
       throw new KvorumError("bad-request", "The table's name has a dot: give its schema as `schema`.");
     this.shown = schema === undefined ? table : `${schema}.${table}`;

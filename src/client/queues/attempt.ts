@@ -5,7 +5,7 @@ import { type Ack, type FailOptions, type QueueCall, queueCalls } from "../../da
 import type { Child, TakenJob } from "../../data/types/queue/replies.ts";
 import type { RealAbortSignal } from "../calls/abort-signal.ts";
 import type { TransactionOptions } from "../transactions/transact.ts";
-import { isPassing } from "../watch/waiting.ts";
+import { isTransient } from "../watch/waiting.ts";
 import { errorText } from "./error-text.ts";
 import { deferred, type Gathered } from "./gathered.ts";
 import { type Job, type JobHandler, type JobOutcome, PROGRESS } from "./job.ts";
@@ -236,7 +236,7 @@ export class Attempt<Data, Result, Tx> implements Job<Data, Result, Tx>, Leased 
       (error: unknown) => {
         this.#settling--;
         // A worker that could not reach the queue must not keep the job by renewing once it reconnects.
-        if (this.isUnattended && (this.#loss !== null || isPassing(error))) this.#end("lost");
+        if (this.isUnattended && (this.#loss !== null || isTransient(error))) this.#end("lost");
         throw error;
       },
     );

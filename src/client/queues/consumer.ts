@@ -10,10 +10,10 @@ import { KvorumError } from "../../core/errors.ts";
 import type { NotYet } from "../../core/key-waits.ts";
 import type { Millis } from "../../core/machine.ts";
 import { type QueueCall, queueCalls } from "../../data/types/queue/calls.ts";
-import { DEFAULT_LEASE_MS, LONGEST_LEASE_MS, MOST_AT_ONCE } from "../../data/types/queue/limits.ts";
+import { DEFAULT_LEASE_MS, MAX_LEASE_MS, MAX_JOBS_PER_COMMAND } from "../../data/types/queue/limits.ts";
 import { type AbortSignalLike, KEEPS_OUTCOME, onAbort } from "../calls/abort-signal.ts";
 import type { ClientDriver } from "../driver.ts";
-import { isPassing, STOP_WAIT_MS, waitFor } from "../watch/waiting.ts";
+import { isTransient, STOP_WAIT_MS, waitFor } from "../watch/waiting.ts";
 import { Attempt, type Worker } from "./attempt.ts";
 import { afterTurn, type Deferred, deferred, Gathered } from "./gathered.ts";
 import type { Job } from "./job.ts";
@@ -42,17 +42,17 @@ export interface ConsumeOptions<Data = unknown, Result = unknown, Tx = unknown> 
   readonly onError?: (error: unknown, job: Job<Data, Result, Tx> | undefined) => void;
 }
 
-const MOST_CONCURRENCY = 10_000;
-const SHORTEST_LEASE_MS = 100;
+const MAX_CONCURRENCY = 10_000;
+const MIN_LEASE_MS = 100;
 const DEFAULT_GRACE_MS = 30_000;
 /**
  * The timeout of takes and acknowledgements. It outlasts a failover, because an unknown outcome costs the
  * jobs an attempt.
  */
-const PATIENCE_MS = 30_000;
+const REQUEST_TIMEOUT_MS = 30_000;
 /** The time to release jobs after the grace period. Any that remain return when their leases expire. */
-const LAST_WORDS_MS = 2000;
-const WRITING = { delivery: "exactly-once", timeout: PATIENCE_MS } as const;
+const RELEASE_TIMEOUT_MS = 2000;
+const WRITING = { delivery: "exactly-once", timeout: REQUEST_TIMEOUT_MS } as const;
 
 function checked(name: string, value: number, least: number, most: number): number {
   if (Number.isInteger(value) && value >= least && value <= most) return value;
@@ -93,9 +93,9 @@ export class Consumer<Data, Result = unknown, Tx = unknown> implements AsyncIter
     const { concurrency = 1, lease = DEFAULT_LEASE_MS, grace = DEFAULT_GRACE_MS, signal } = options;
     const { driver } = remote.caller;
     this.#driver = driver;
-    this.#concurrency = checked("concurrency", concurrency, 1, MOST_CONCURRENCY);
-    this.#lease = checked("lease", lease, SHORTEST_LEASE_MS, LONGEST_LEASE_MS);
-    this.#grace = checked("grace", grace, 0, LONGEST_LEASE_MS);
+    this.#concurrency = checked("concurrency", concurrency, 1, MAX_CONCURRENCY);
+    this.#lease = checked("lease", lease, MIN_LEASE_MS, MAX_LEASE_MS);
+    this.#grace = checked("grace", grace, 0, MAX_LEASE_MS);
     this.#onError = options.onError;
     const write = <R>(call: QueueCall<R>): Promise<R> => remote.write(call, WRITING);
     this.#worker = {
@@ -177,7 +177,7 @@ export class Consumer<Data, Result = unknown, Tx = unknown> implements AsyncIter
         new KvorumError("aborted", `The consumer has stopped, and its grace of ${this.#grace} ms is over.`),
       );
       this.#giveBack([...this.#open]);
-      timer = clock.setTimer(LAST_WORDS_MS, () => this.#giveUp());
+      timer = clock.setTimer(RELEASE_TIMEOUT_MS, () => this.#giveUp());
       this.#wake();
     });
     // A take that may have reached the queue continues after this, and releases the jobs that it returns.
@@ -259,7 +259,7 @@ export class Consumer<Data, Result = unknown, Tx = unknown> implements AsyncIter
     try {
       await waitFor(this.#driver, { key: this.#worker.remote.key, line: "take", signal }, () =>
         this.#take().catch((error: unknown) => {
-          if (isPassing(error) && !this.#isCutOff && !signal.aborted) this.#report(error, undefined);
+          if (isTransient(error) && !this.#isCutOff && !signal.aborted) this.#report(error, undefined);
           this.#isCutOff = true;
           throw error;
         }),
@@ -277,7 +277,7 @@ export class Consumer<Data, Result = unknown, Tx = unknown> implements AsyncIter
     const { clock } = this.#driver;
     // Acknowledgements may unblock the next job of a group.
     worker.acks.flush();
-    const count = Math.min(MOST_AT_ONCE, this.#concurrency - this.#working.size);
+    const count = Math.min(MAX_JOBS_PER_COMMAND, this.#concurrency - this.#working.size);
     let askedAt = clock.now();
     const options = { ...WRITING, signal: this.#stopping.signal, [KEEPS_OUTCOME]: true };
     const taken = await worker.remote.write(queueCalls.take({ count, lease: this.#lease }), options);

@@ -1,7 +1,7 @@
 /** Converts the application's jobs to the commands that enqueue them. */
 import { KvorumError } from "../../core/errors.ts";
 import { type JobOptions, type NewJob, queueCalls } from "../../data/types/queue/calls.ts";
-import { MOST_AT_ONCE } from "../../data/types/queue/limits.ts";
+import { MAX_JOBS_PER_COMMAND } from "../../data/types/queue/limits.ts";
 import type { Enqueued } from "../../data/types/queue/replies.ts";
 import type { WriteOptions } from "../calls/options.ts";
 import type { TransactionScope } from "../transactions/scope.ts";
@@ -74,7 +74,7 @@ function partsOf<T>(jobs: readonly NewJob<T>[], bytesOf: (job: NewJob<T>) => num
       parts.at(-1)!.push(job);
     } else {
       parts.push([job]);
-      room = { jobs: MOST_AT_ONCE, bytes: PART_BYTES, reply: PART_REPLY_BYTES };
+      room = { jobs: MAX_JOBS_PER_COMMAND, bytes: PART_BYTES, reply: PART_REPLY_BYTES };
       fits(job);
     }
   }

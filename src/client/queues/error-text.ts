@@ -1,5 +1,5 @@
 /** Formats what a handler threw as the error text stored with its job. */
-import { MOST_NOTE_BYTES } from "../../data/types/queue/limits.ts";
+import { MAX_NOTE_BYTES } from "../../data/types/queue/limits.ts";
 
 /** The maximum number of nested errors to include. */
 const MAX_ERRORS = 12;
@@ -27,7 +27,7 @@ export function errorText(thrown: unknown): string {
     return UNPRINTABLE;
   }
   const headings = entries.map(({ heading }) => heading);
-  let room = MOST_NOTE_BYTES - (entries.length - 1);
+  let room = MAX_NOTE_BYTES - (entries.length - 1);
   // Shortest first, so that the unused part of an equal share goes to the longer headings.
   const bySize = [...headings.keys()].sort((a, b) => headings[a]!.length - headings[b]!.length);
   for (const [done, at] of bySize.entries()) {

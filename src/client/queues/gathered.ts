@@ -1,5 +1,5 @@
 /** Batches the requests of one event loop turn into one command. */
-import { MOST_AT_ONCE } from "../../data/types/queue/limits.ts";
+import { MAX_JOBS_PER_COMMAND } from "../../data/types/queue/limits.ts";
 import type { ClientRuntime } from "../driver.ts";
 
 type Clock = ClientRuntime["clock"];
@@ -33,7 +33,7 @@ export class Gathered<Item, Answer> {
     }
     const { items, answers } = this.#open;
     const index = items.push(item) - 1;
-    if (items.length === MOST_AT_ONCE) this.flush();
+    if (items.length === MAX_JOBS_PER_COMMAND) this.flush();
     return answers.then((all) => all[index]!);
   }
 

@@ -46,7 +46,7 @@ interface Place {
 }
 
 /** The longest pause between rounds while nodes reject the client's password, which a retry will not fix. */
-const LONGEST_RETRY_MS = 60_000;
+const MAX_RETRY_MS = 60_000;
 
 const TRIM_INTERVAL_MS = 1_000;
 
@@ -207,7 +207,7 @@ export class SocketTransport implements ClientTransport {
   #askAgain(): void {
     if (this.#closed || this.#round !== null) return;
     const { retryInterval } = this.#options;
-    const pause = Math.min(retryInterval * 2 ** this.#refusals, Math.max(retryInterval, LONGEST_RETRY_MS));
+    const pause = Math.min(retryInterval * 2 ** this.#refusals, Math.max(retryInterval, MAX_RETRY_MS));
     this.#round = setTimeout(() => {
       this.#round = null;
       this.#asking = false;

@@ -138,6 +138,6 @@ export class Turns {
 
   /** Tried once: the next waiter skips a turn that does not end. */
   #giveUp(turns: readonly Turn[]): void {
-    for (const turn of turns) this.#caller.driver.farewell(endOf(turn));
+    for (const turn of turns) this.#caller.driver.sendRelease(endOf(turn));
   }
 }

@@ -18,7 +18,7 @@ import type { TimerHandle } from "../../core/world.ts";
 import type { WatchEvent, WatchHandle } from "../../node/api.ts";
 import type { ClientDriver } from "../driver.ts";
 import { type Backoff, pauseAfter } from "../machine/backoff.ts";
-import { CROSSING_RETRY_MS, tellableUpTo } from "../../core/crossings.ts";
+import { CROSSING_RETRY_MS, deliverableUpTo } from "../../core/crossings.ts";
 import { rangedShards } from "../../core/placement/layout.ts";
 
 export interface ShardWatchListener {
@@ -161,7 +161,7 @@ export class ShardWatch {
   #onEvents(events: readonly WatchEvent[], upTo: number): void {
     this.#failures = 0;
     const from = this.#position!;
-    const end = tellableUpTo(events, upTo, this.#listener.positionOf ?? (() => Infinity));
+    const end = deliverableUpTo(events, upTo, this.#listener.positionOf ?? (() => Infinity));
     const fresh = events.filter(({ revision }) => revision > from && revision <= end);
     this.#position = Math.max(from, end);
     if (end < upTo) {

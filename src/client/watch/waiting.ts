@@ -38,7 +38,7 @@ export function waitsOf(driver: ClientDriver): KeyWaits {
 export const STOP_WAIT_MS = 1000;
 
 /** Whether an error is transient: the cluster was not reached, or did not answer. */
-export const isPassing = (error: unknown): boolean =>
+export const isTransient = (error: unknown): boolean =>
   error instanceof KvorumError && (!error.definite || mayPass(error.code));
 
 interface Waiting {
@@ -80,7 +80,7 @@ export function waitFor<T>(
         return "value" in result ? null : result;
       } catch (error) {
         settle = () => reject(error);
-        return isPassing(error) ? SOON : null;
+        return isTransient(error) ? SOON : null;
       }
     };
     const cancel = waitsOf(driver).wait({

@@ -7,7 +7,7 @@ import { CompactedError, InvalidValueError } from "../errors.ts";
 import type { Names } from "../keyspaces/names.ts";
 import { clusterTagFor, decodeRevision, encodeRevision, isOfAnotherCluster } from "./revision.ts";
 import { ShardWatch } from "./shard-watch.ts";
-import { isPassing } from "./waiting.ts";
+import { isTransient } from "./waiting.ts";
 import type { OptionNames } from "../calls/check-options.ts";
 import { BOUNDS } from "../calls/options.ts";
 
@@ -262,7 +262,7 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
         break;
       } catch (error) {
         if (!(error instanceof KvorumError)) throw error;
-        if (!isPassing(error)) return this.#end(error);
+        if (!isTransient(error)) return this.#end(error);
         await new Promise<void>((resolve) => this.#driver.clock.setTimer(RETRY_MS, resolve));
       }
     }
@@ -290,7 +290,7 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
       if (!(error instanceof KvorumError)) throw error;
       if (!isCurrent()) return;
       if (error.code === "wrong-shard" && this.#mayStartAnew) await this.#startAnew();
-      else if (isPassing(error))
+      else if (isTransient(error))
         this.#driver.clock.setTimer(RETRY_MS, () => void (isCurrent() && this.#startShards()));
       else this.#end(error);
     }

@@ -3,7 +3,7 @@ import type { NodeId } from "../ids.ts";
 import type { Millis } from "../machine.ts";
 
 /** Rates are computed over at least this window, because the first counts are noisy. */
-const LEAST_WINDOW: Millis = 2000;
+const MIN_WINDOW_MS: Millis = 2000;
 
 /**
  * Exponentially decaying sums. Divided by as much time, decayed likewise, they are rates that are right from
@@ -32,7 +32,7 @@ export class DecayingRates {
 
   /** Events per second, by node. */
   rates(): ReadonlyMap<NodeId, number> {
-    const seconds = Math.max(this.#time, LEAST_WINDOW) / 1000;
+    const seconds = Math.max(this.#time, MIN_WINDOW_MS) / 1000;
     return new Map([...this.#sums].map(([node, sum]) => [node, sum / seconds]));
   }
 }

@@ -75,7 +75,7 @@ type Look = Omit<LeaderView, "rates">;
 
 export class LeaderSeat {
   readonly #rules: SeatRules;
-  #reign: Reign | null = null;
+  #leadership: Leadership | null = null;
   /** When this node last gave the leadership away because of requests, and which cool-down it had kept. */
   #gave: { readonly at: Millis; readonly coolDown: Millis } | null = null;
 
@@ -85,21 +85,21 @@ export class LeaderSeat {
 
   /** While this node leads, every so often. `counts`: requests through each node since the last look. */
   look(now: Millis, counts: ReadonlyMap<NodeId, number>, view: Look): SeatDecision {
-    const reign = (this.#reign ??= new Reign(now, view.self, this.#rules.halfLife));
-    reign.rates.add(now, counts);
-    const rates = reign.rates.rates();
-    const choice = this.#linger(now, reign, chooseLeader({ rates, ...view }, this.#rules));
-    if (!isSame(choice, reign.choice)) reign.since = now;
-    reign.choice = choice;
+    const leadership = (this.#leadership ??= new Leadership(now, view.self, this.#rules.halfLife));
+    leadership.rates.add(now, counts);
+    const rates = leadership.rates.rates();
+    const choice = this.#linger(now, leadership, chooseLeader({ rates, ...view }, this.#rules));
+    if (!isSame(choice, leadership.choice)) leadership.since = now;
+    leadership.choice = choice;
     const restsUntil =
       choice.reason === "lingering"
-        ? reign.heldAt! + this.#rules.lingering
-        : reign.ledSince + this.#coolDown(now);
+        ? leadership.heldAt! + this.#rules.lingering
+        : leadership.ledSince + this.#coolDown(now);
     return {
-      since: reign.since,
-      ledSince: reign.ledSince,
+      since: leadership.since,
+      ledSince: leadership.ledSince,
       restsUntil,
-      movesAt: choice.node === view.self ? null : this.#movesAt(reign, choice, restsUntil),
+      movesAt: choice.node === view.self ? null : this.#movesAt(leadership, choice, restsUntil),
       rates,
       ...choice,
     };
@@ -107,7 +107,7 @@ export class LeaderSeat {
 
   /** Records that a transfer was requested. */
   tried(now: Millis): void {
-    if (this.#reign !== null) this.#reign.triedAt = now;
+    if (this.#leadership !== null) this.#leadership.triedAt = now;
   }
 
   /** Records a completed transfer that was influenced by requests. */
@@ -117,25 +117,25 @@ export class LeaderSeat {
 
   /** Records that this node is not the leader. */
   vacate(): void {
-    this.#reign = null;
+    this.#leadership = null;
   }
 
-  #linger(now: Millis, reign: Reign, choice: LeaderChoice): Chosen {
+  #linger(now: Millis, leadership: Leadership, choice: LeaderChoice): Chosen {
     const isHeld = choice.reason === "near" && choice.costs.size > 0;
-    if (isHeld) reign.heldAt = now;
-    const until = (reign.heldAt ?? -Infinity) + this.#rules.lingering;
+    if (isHeld) leadership.heldAt = now;
+    const until = (leadership.heldAt ?? -Infinity) + this.#rules.lingering;
     const isIdle = choice.reason === "preferred" && choice.costs.size === 0;
-    if (!isIdle || choice.node === reign.self || now >= until) return choice;
-    return { ...choice, node: reign.self, reason: "lingering" };
+    if (!isIdle || choice.node === leadership.self || now >= until) return choice;
+    return { ...choice, node: leadership.self, reason: "lingering" };
   }
 
-  #movesAt(reign: Reign, { costs }: Chosen, restsUntil: Millis): Millis {
+  #movesAt(leadership: Leadership, { costs }: Chosen, restsUntil: Millis): Millis {
     const { sustained, preferredAfter, retryAfter } = this.#rules;
-    const again = reign.triedAt === null ? -Infinity : reign.triedAt + retryAfter;
+    const again = leadership.triedAt === null ? -Infinity : leadership.triedAt + retryAfter;
     // While load wanders from one node to the other there is a moment in which both are as good.
     return costs.size > 0
-      ? Math.max(reign.since + sustained, restsUntil, again)
-      : Math.max(reign.since + preferredAfter, again);
+      ? Math.max(leadership.since + sustained, restsUntil, again)
+      : Math.max(leadership.since + preferredAfter, again);
   }
 
   #coolDown(now: Millis): Millis {
@@ -155,7 +155,7 @@ const isSame = (one: Chosen, other: Chosen): boolean =>
   one.ideal === other.ideal && (one.node === other.node || one.costs.size > 0);
 
 /** One uninterrupted leadership of this node. */
-class Reign {
+class Leadership {
   readonly self: NodeId;
   readonly ledSince: Millis;
   readonly rates: DecayingRates;

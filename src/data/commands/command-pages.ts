@@ -12,7 +12,7 @@ import {
   MAX_WORK,
   MAX_WRITTEN_BYTES,
 } from "../engine/cost.ts";
-import { MOST_ELEMENTS } from "../engine/elements.ts";
+import { MAX_ELEMENTS } from "../engine/elements.ts";
 import { MAX_PATTERN_BYTES, MAX_SEARCHED_TOKENS } from "../engine/glob.ts";
 import { MAX_OPERATION_BYTES } from "../../core/sizes.ts";
 import { MAX_MATCHED_BYTES } from "./shard-channels.ts";
@@ -96,7 +96,7 @@ the node serves all others. A command that would exceed a limit is refused (\`to
 | operands | sets that a command reads whole | ${mib(MAX_LOADED_BYTES)} together |
 | reply | a command; a transaction | ${mib(MAX_REPLY_BYTES)}, with ${ELEMENT_BYTES} bytes for each element; ${mib(MAX_OPERATION_BYTES)} from another node or to the typed client |
 | | a transaction | ${count(MAX_REPLY_ELEMENTS)} elements |
-| | a range or a sample ("too many elements") | ${count(MOST_ELEMENTS)} elements; of a list, sorted set or stream also 64 MiB |
+| | a range or a sample ("too many elements") | ${count(MAX_ELEMENTS)} elements; of a list, sorted set or stream also 64 MiB |
 | writes | the commands with \`value\` or \`collection\` in a transaction | ${mib(MAX_WRITTEN_BYTES)} |
 | such writes and replies | requests that arrive together at a shard | ${mib(MAX_ENTRY_BYTES)}; further ones are \`overloaded\`, and may be repeated |
 | pattern | \`KEYS\`, \`MATCH\`, \`PSUBSCRIBE\`, … | ${MAX_PATTERN_BYTES / 1024} KiB, and ${MAX_SEARCHED_TOKENS} characters between two stars |

@@ -5,7 +5,7 @@ import { failureOrNull, keyArg, optionName } from "../engine/arguments.ts";
 import type { Args, CommandSpec } from "../engine/contract.ts";
 import { firstTwoKeys, writeCommand } from "../engine/define.ts";
 import { CANNOT_MERGE } from "../engine/cannot-merge.ts";
-import { isCutShort, MOST_ELEMENTS, NOTHING_TO_LOAD, wholeCollection } from "../engine/elements.ts";
+import { isCutShort, MAX_ELEMENTS, NOTHING_TO_LOAD, wholeCollection } from "../engine/elements.ts";
 import {
   COLLECTION_TOO_LARGE,
   fencesStay,
@@ -64,7 +64,7 @@ function ranges(records: RecordReader, args: Args, context: ShardContext): reado
   const options = parseOptions(args);
   if (options instanceof Failure) return NOTHING_TO_LOAD;
   const header = findKey(records, context, keyArg(args, 0));
-  if (header === undefined || !isCollection(header) || elementCount(header) > MOST_ELEMENTS)
+  if (header === undefined || !isCollection(header) || elementCount(header) > MAX_ELEMENTS)
     return NOTHING_TO_LOAD;
   if (!options.replace && findKey(records, context, keyArg(args, 1)) !== undefined) return NOTHING_TO_LOAD;
   return [wholeCollection(header)];
@@ -83,7 +83,7 @@ function* copy(records: RecordWriter, args: Args, context: ShardContext): Work {
     storeKey(records, context, to, old, withExpiry(header, context.version, expireAt(header)));
     return 1;
   }
-  if (elementCount(header) > MOST_ELEMENTS || isCutShort(context)) return COLLECTION_TOO_LARGE;
+  if (elementCount(header) > MAX_ELEMENTS || isCutShort(context)) return COLLECTION_TOO_LARGE;
   const space = newElementSpace(context.version);
   yield* inPieces(context.loaded[0]?.entries ?? [], ({ id, value }) => records.put(space, id, value));
   storeKey(records, context, to, old, withNewCollectionId(header, context.version));

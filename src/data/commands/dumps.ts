@@ -6,7 +6,7 @@ import { MAX_VALUE_BYTES } from "../../core/sizes.ts";
 import { failureOrNull, keyArg, offsetArg, optionName } from "../engine/arguments.ts";
 import type { Args, CommandSpec } from "../engine/contract.ts";
 import { firstKey, readCommand, writeCommand } from "../engine/define.ts";
-import { loadWhole, MOST_ELEMENTS } from "../engine/elements.ts";
+import { loadWhole, MAX_ELEMENTS } from "../engine/elements.ts";
 import { SYNTAX_ERROR, VALUE_TOO_LARGE } from "../engine/failures.ts";
 import { HASH, headerType, SET, STREAM, typeName, withExpiry } from "../engine/header.ts";
 import { findKey, storeKey } from "../engine/keys.ts";
@@ -22,7 +22,7 @@ import { replaceByStream, wholeStream } from "../types/stream/whole.ts";
 import { replaceValue, stringsOf, wholeValue } from "./whole-values.ts";
 import type { Work } from "../engine/work.ts";
 
-const BOUNDS: Bounds = { elements: MOST_ELEMENTS, bytes: MAX_VALUE_BYTES };
+const BOUNDS: Bounds = { elements: MAX_ELEMENTS, bytes: MAX_VALUE_BYTES };
 
 const BUSY_KEY = new Failure("BUSYKEY Target key name already exists.");
 const BAD_TTL = new Failure("ERR Invalid TTL value, must be >= 0");

@@ -31,13 +31,13 @@ import type { ShardContext } from "../engine/shard-state.ts";
 import { isPieceFull, type Work } from "../engine/work.ts";
 
 /** One step looks at no more records than this, whatever COUNT says. */
-const MOST_PER_STEP = 10_000;
+const MAX_RECORDS_PER_STEP = 10_000;
 
 type Entry = LoadedRange["entries"][number];
 
 export function stepSize(arg: Uint8Array): number | Failure {
   const count = countArg(arg);
-  return count instanceof Failure ? count : Math.min(Math.max(count, 1), MOST_PER_STEP);
+  return count instanceof Failure ? count : Math.min(Math.max(count, 1), MAX_RECORDS_PER_STEP);
 }
 
 /** Builds the reply: [next cursor, or null at the end; the items found]. */

@@ -6,7 +6,7 @@ import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { RecordReader } from "../../core/records.ts";
 import { Failure } from "../../core/reply.ts";
 import { MAX_VALUE_BYTES } from "../../core/sizes.ts";
-import { MOST_ELEMENTS } from "../engine/elements.ts";
+import { MAX_ELEMENTS } from "../engine/elements.ts";
 import { COUNT_TOO_LARGE, textOfKey, untilNul } from "../engine/failures.ts";
 import { elementSpace, HASH, headerType, STRING, stringValue } from "../engine/header.ts";
 import { findKey } from "../engine/keys.ts";
@@ -42,7 +42,7 @@ export function* lookUp(
   elements: readonly Uint8Array[],
   patterns: readonly Pattern[],
 ): Work<Cell[] | Failure> {
-  if (elements.length * patterns.length > MOST_ELEMENTS) return COUNT_TOO_LARGE;
+  if (elements.length * patterns.length > MAX_ELEMENTS) return COUNT_TOO_LARGE;
   const cells: Cell[] = [];
   let bytes = 0;
   for (const element of elements) {

@@ -7,9 +7,9 @@ import { parseInteger } from "./numbers.ts";
 import {
   JOB_STATES,
   type JobState,
-  LONGEST_MS,
-  MOST_AT_ONCE,
-  MOST_NAME_BYTES,
+  MAX_DURATION_MS,
+  MAX_JOBS_PER_COMMAND,
+  MAX_NAME_BYTES,
 } from "../types/queue/limits.ts";
 
 /** Thrown to abort a command that has not changed anything. */
@@ -86,7 +86,7 @@ export class Words {
     return refuse(`${what} must be a whole number from ${least} to ${most}`);
   }
 
-  text(what: string, mostBytes = MOST_NAME_BYTES): string {
+  text(what: string, mostBytes = MAX_NAME_BYTES): string {
     const bytes = this.bytes(what);
     if (bytes.length === 0 || bytes.length > mostBytes) refuse(`${what} must have 1 to ${mostBytes} bytes`);
     return binaryString(bytes);
@@ -94,7 +94,7 @@ export class Words {
 
   /** As in Redis' blocking commands, 0 is for ever. */
   wait(): number {
-    return this.integer("BLOCK", 0, LONGEST_MS) || Infinity;
+    return this.integer("BLOCK", 0, MAX_DURATION_MS) || Infinity;
   }
 
   state(): JobState {
@@ -121,7 +121,8 @@ export class Words {
     const all: T[] = [];
     while (this.more) {
       if (until !== undefined && this.isAt(until)) break;
-      if (all.length === MOST_AT_ONCE) refuse(`this command takes at most ${MOST_AT_ONCE} jobs`);
+      if (all.length === MAX_JOBS_PER_COMMAND)
+        refuse(`this command takes at most ${MAX_JOBS_PER_COMMAND} jobs`);
       all.push(read(this));
     }
     return all;

@@ -6,11 +6,11 @@ import { NOT_AN_INTEGER, NOT_POSITIVE, outsideRange } from "./failures.ts";
 import { clampToSafe, LONG_MAX, LONG_MIN, parseInteger, type Int } from "./numbers.ts";
 
 /** Longer than any option's name. */
-const LONGEST_OPTION = 16;
+const MAX_OPTION_BYTES = 16;
 
 /** The argument as an option name, in lower case. */
 export function optionName(arg: Uint8Array): string {
-  return arg.length > LONGEST_OPTION ? "" : binaryString(arg).toLowerCase();
+  return arg.length > MAX_OPTION_BYTES ? "" : binaryString(arg).toLowerCase();
 }
 
 /** The argument as a key, member or field. */

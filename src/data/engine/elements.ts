@@ -8,7 +8,7 @@ import { findKey } from "./keys.ts";
 import type { ShardContext } from "./shard-state.ts";
 
 /** No command reads more elements than this at once. */
-export const MOST_ELEMENTS = 1_000_000;
+export const MAX_ELEMENTS = 1_000_000;
 
 export const NOTHING_TO_LOAD: readonly RangeRequest[] = [];
 
@@ -44,7 +44,7 @@ export function loadWhole(
   type: CollectionType,
 ): readonly RangeRequest[] {
   const header = findCollection(records, context, key, type);
-  if (header === undefined || header instanceof Failure || elementCount(header) > MOST_ELEMENTS)
+  if (header === undefined || header instanceof Failure || elementCount(header) > MAX_ELEMENTS)
     return NOTHING_TO_LOAD;
   return [wholeCollection(header)];
 }
@@ -66,6 +66,6 @@ export function wholeEntries(
   const header = findCollection(records, context, key, type);
   if (header instanceof Failure) return header;
   if (header === undefined) return NO_ENTRIES;
-  if (elementCount(header) > MOST_ELEMENTS) return COLLECTION_TOO_LARGE;
+  if (elementCount(header) > MAX_ELEMENTS) return COLLECTION_TOO_LARGE;
   return isCutShort(context) ? COLLECTION_TOO_LARGE : (context.loaded[0]?.entries ?? NO_ENTRIES);
 }

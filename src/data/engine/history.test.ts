@@ -2,7 +2,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { Failure } from "../../core/reply.ts";
 import { changesOf, type ChangesPage } from "../shard/changes.ts";
 import { call, type MapRecords, Shard, type Word } from "../data.testkit.ts";
-import { History, MOST_VALUE_BYTES } from "./history.ts";
+import { History, MAX_EVENT_VALUE_BYTES } from "./history.ts";
 import { newHeader, STRING } from "./header.ts";
 
 /** What `.changes` answers, as an asking node reads it. */
@@ -237,8 +237,8 @@ test("an operation that changes more keys than are remembered leaves an empty hi
 
 test("a value beyond the limit, or in an event that would push out all others, is not carried", () => {
   const shard = new Shard();
-  shard.run("set", "a", "v".repeat(MOST_VALUE_BYTES));
-  shard.run("set", "b", "v".repeat(MOST_VALUE_BYTES + 1));
+  shard.run("set", "a", "v".repeat(MAX_EVENT_VALUE_BYTES));
+  shard.run("set", "b", "v".repeat(MAX_EVENT_VALUE_BYTES + 1));
   shard.transaction(Array.from({ length: 20 }, (_, i) => set(`c${i}`, "v".repeat(60_000))));
   const carried = [];
   for (let at = 0; at < 22;) {
@@ -247,5 +247,5 @@ test("a value beyond the limit, or in an event that would push out all others, i
       carried.push(all.map((change) => (change.kind === "set" ? (change.value?.length ?? null) : "")));
     at = page.upTo;
   }
-  expect(carried).toEqual([[MOST_VALUE_BYTES], [null], Array.from({ length: 20 }, () => null)]);
+  expect(carried).toEqual([[MAX_EVENT_VALUE_BYTES], [null], Array.from({ length: 20 }, () => null)]);
 });

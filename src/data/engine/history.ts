@@ -57,12 +57,12 @@ export interface HistoryLimits {
 export const DEFAULT_HISTORY_LIMITS: HistoryLimits = { bytes: 4 * 1024 * 1024, changes: 10_000 };
 
 /** Longer values are not kept; the event only records that the key was set. */
-export const MOST_VALUE_BYTES = 64 * 1024;
+export const MAX_EVENT_VALUE_BYTES = 64 * 1024;
 
 /** An event that would take more than this share of the history is remembered without values. */
 const LARGEST_SHARE = 1 / 4;
 
-const MOST_CROSSINGS = 1024;
+const MAX_CROSSINGS = 1024;
 const MAX_GAPS = 64;
 
 /** Events stand in blocks of at most so many bytes; those of a small history are smaller. */
@@ -202,7 +202,7 @@ export class History {
   }
 
   noteCrossing(crossing: Crossing): void {
-    if (this.#crossings.push(crossing) > MOST_CROSSINGS)
+    if (this.#crossings.push(crossing) > MAX_CROSSINGS)
       this.#start = Math.max(this.#start, this.#crossings.shift()!.revision);
   }
 
@@ -422,7 +422,7 @@ export class History {
 /** Size of the header if the event includes its value, otherwise 0. */
 function carriedBytes(state: Header | "delete" | "expire"): number {
   if (typeof state === "string" || isCollection(state)) return 0;
-  return state.length - bodyOffset(state) <= MOST_VALUE_BYTES ? state.length : 0;
+  return state.length - bodyOffset(state) <= MAX_EVENT_VALUE_BYTES ? state.length : 0;
 }
 
 interface StoredEvent {

@@ -10,7 +10,7 @@ export const LONG_MIN = -0x8000_0000_0000_0000n;
 /** Up to this many digits a decimal number is a safe `number`. */
 const SAFE_DIGITS = 15;
 /** Digits of 2^63. */
-const MOST_DIGITS = 19;
+const MAX_DIGITS = 19;
 
 const ZERO = 0x30;
 const NINE = 0x39;
@@ -24,7 +24,7 @@ export function parseInteger(bytes: Uint8Array, start = 0, end = bytes.length): 
   const negative = bytes[start] === MINUS;
   const first = negative ? start + 1 : start;
   const digits = end - first;
-  if (digits < 1 || digits > MOST_DIGITS) return undefined;
+  if (digits < 1 || digits > MAX_DIGITS) return undefined;
   if (bytes[first] === ZERO) return digits === 1 && !negative ? 0 : undefined;
   for (let i = first; i < end; i++) if (bytes[i]! < ZERO || bytes[i]! > NINE) return undefined;
   if (digits > SAFE_DIGITS) return parseLong(bytes, first, end, negative);

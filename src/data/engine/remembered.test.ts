@@ -4,7 +4,7 @@ import { Failure, type Reply } from "../../core/reply.ts";
 import { call, plain, Shard } from "../data.testkit.ts";
 import { type Envelope, envelopeProblem, SESSION_WINDOW } from "../shard/delivery.ts";
 import { checkRecords } from "./records.testkit.ts";
-import { MOST_REPLY_BYTES, SESSION_LIFETIME_MS } from "./remembered.ts";
+import { MAX_REMEMBERED_REPLY_BYTES, SESSION_LIFETIME_MS } from "./remembered.ts";
 import { tries } from "../../../test/extent.ts";
 
 const inSession = (token: number, sequence: number, acknowledged = 1): Envelope => ({
@@ -119,9 +119,9 @@ describe("a session", () => {
   test("remembers that a long reply was given, if not the reply", () => {
     const shard = new Shard();
     const token = open(shard);
-    shard.run("set", "long", "x".repeat(MOST_REPLY_BYTES));
+    shard.run("set", "long", "x".repeat(MAX_REMEMBERED_REPLY_BYTES));
     expect(plain(shard.deliver(inSession(token, 1), call("getdel", "long"))[0]!)).toHaveLength(
-      MOST_REPLY_BYTES,
+      MAX_REMEMBERED_REPLY_BYTES,
     );
     expect(one(shard, inSession(token, 1), "getdel", "long")).toBe("reply-forgotten");
   });

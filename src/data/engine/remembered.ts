@@ -23,13 +23,13 @@ export const SESSION_LIFETIME_MS = 15 * 60_000;
 /** A session's expiry is moved on in such steps, so that not every operation has to write it. */
 const RENEWAL_STEP_MS = 60_000;
 /** Sessions per shard; opening another evicts the one that would expire first. */
-const MOST_SESSIONS = 10_000;
+const MAX_SESSIONS = 10_000;
 /** Idempotency keys of a shard; further ones are refused until some have expired. */
-const MOST_IDEMPOTENCY_KEYS = 100_000;
+const MAX_IDEMPOTENCY_KEYS = 100_000;
 /** Longer replies are not stored; a retry only learns that the operation was applied. */
-export const MOST_REPLY_BYTES = 64 * 1024;
+export const MAX_REMEMBERED_REPLY_BYTES = 64 * 1024;
 /** Sessions, and idempotency keys, that one `.expire` removes. */
-const MOST_DUE = 200;
+const MAX_DUE = 200;
 
 /** Spaces of data/RECORDS.md. */
 export const SESSIONS = "s";
@@ -107,7 +107,7 @@ function writeSession(records: RecordWriter, token: number, { expires, acknowled
 
 /** The ranges that `openSession` needs when the session limit is reached. */
 export function rangesOfOpening({ sessions }: ShardState): readonly RangeRequest[] {
-  return sessions < MOST_SESSIONS ? [] : [{ space: SESSIONS_BY_EXPIRY, from: "", limit: 1 }];
+  return sessions < MAX_SESSIONS ? [] : [{ space: SESSIONS_BY_EXPIRY, from: "", limit: 1 }];
 }
 
 /**
@@ -192,7 +192,7 @@ function recallByKey(
   const key = binaryString(envelope.key);
   const remembered = records.get(KEYS, key);
   if (remembered === undefined)
-    return shard.idempotencyKeys >= MOST_IDEMPOTENCY_KEYS ? WINDOW_FULL : undefined;
+    return shard.idempotencyKeys >= MAX_IDEMPOTENCY_KEYS ? WINDOW_FULL : undefined;
   const head = binaryString(remembered.subarray(0, REPLY_OFFSET));
   const { expiry } = splitExpiryId(head);
   if (expiry <= shard.logTime) {
@@ -259,7 +259,7 @@ export function expireRemembered(
 function expireRange(range: LoadedRange | undefined, time: number, end: (id: string) => void): number {
   for (const [i, { id }] of (range?.entries ?? []).entries()) {
     const { expiry } = splitExpiryId(id);
-    if (expiry > time || i === MOST_DUE) return expiry;
+    if (expiry > time || i === MAX_DUE) return expiry;
     end(id);
   }
   return Number.POSITIVE_INFINITY;
@@ -275,7 +275,7 @@ export function encodeKept(head: string, reply: Reply): Uint8Array {
   const writer = new ByteWriter(32);
   writer.u8(KEPT);
   encodeReply(writer, reply);
-  const body = writer.length <= MOST_REPLY_BYTES ? writer.finish() : Uint8Array.of(NOT_KEPT);
+  const body = writer.length <= MAX_REMEMBERED_REPLY_BYTES ? writer.finish() : Uint8Array.of(NOT_KEPT);
   const bytes = new Uint8Array(head.length + body.length);
   bytes.set(binaryBytes(head));
   bytes.set(body, head.length);

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { binaryBytes } from "../../core/bytes.ts";
-import { LONGEST_SHORT_DELTA } from "../../core/merging.ts";
+import { MAX_SHORT_DELTA_BYTES } from "../../core/merging.ts";
 import { decodeBatch } from "../shard/batch.ts";
 import { threeReplicas } from "./merging.testkit.ts";
 
@@ -31,7 +31,7 @@ test("a delta that is sent later has the value that was written, whatever became
 
 test("a long delta is encoded with its batch, and has only the last write of an item", () => {
   const [a, b] = threeReplicas("latest");
-  const value = "v".repeat(LONGEST_SHORT_DELTA);
+  const value = "v".repeat(MAX_SHORT_DELTA_BYTES);
   a.run("MSET", "k", `${value}1`, "k", `${value}2`);
   expect(a.shortDeltas).toEqual([]);
   expect(a.deltas[0]!.length).toBeLessThan(value.length + 100);

@@ -3,7 +3,7 @@
  * combines many batches into one delta and would otherwise encode, decode and re-encode each.
  */
 import { ByteWriter } from "../../core/bytes.ts";
-import { LONGEST_SHORT_DELTA, type OwnDelta, type ShortDelta } from "../../core/merging.ts";
+import { MAX_SHORT_DELTA_BYTES, type OwnDelta, type ShortDelta } from "../../core/merging.ts";
 import { causalContexts, changed, contextOf, type Dot, type DotFun } from "./lattices/index.ts";
 import { atOnce, PIECE } from "../engine/work.ts";
 import { type Cell, changedCell, SMALL_BYTES } from "./cells.ts";
@@ -32,7 +32,7 @@ export function* deltaOf(
     size += EDIT_BYTES + address.length;
     if ("writes" in store) for (const { value: write } of store.writes) size += write.value.length;
   }
-  if (size > LONGEST_SHORT_DELTA) return yield* encodeEdits(edits, written);
+  if (size > MAX_SHORT_DELTA_BYTES) return yield* encodeEdits(edits, written);
   const short: Edits = { size, edits: edits.map(detached), written };
   return short;
 }

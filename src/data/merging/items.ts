@@ -16,7 +16,7 @@ import { u64 } from "../engine/header.ts";
 import type { Dot } from "./lattices/index.ts";
 import { charge, inPieces, PIECE, stepsOfBytes, stepsOfName } from "../engine/work.ts";
 import { type Kind, MEMBER, type Span, STAMPED, STRING } from "./address.ts";
-import { Ages } from "./ages.ts";
+import { GenerationalCache } from "./generational-cache.ts";
 import { type Cell, expiryOf, SMALL_BYTES } from "./cells.ts";
 import { decodeStore, type Store, storesOf } from "./delta.ts";
 import { type Counts, encodeCounts, Header, totalOf } from "./headers.ts";
@@ -51,7 +51,7 @@ const REMEMBERED_BYTES = 1 << 20;
 const HELD_BYTES = 400;
 const HEADER_BYTES = 150;
 /** Longer items take more than `HELD_BYTES` when decoded, so they are not cached. */
-const LONGEST_KEPT = 256;
+const MAX_CACHED_BYTES = 256;
 
 /** An item that is being changed, or was lately. */
 export interface Held {
@@ -85,10 +85,10 @@ export class Items {
   readonly #records: RecordWriter;
   readonly #meta: Meta;
   readonly #noteExpiry: (at: number) => void;
-  readonly #cells: Ages<Held>;
+  readonly #cells: GenerationalCache<Held>;
   /** Set members are cached only until the next commit: they are numerous and short. */
   readonly #members = new Map<string, Held>();
-  readonly #headers: Ages<Header>;
+  readonly #headers: GenerationalCache<Header>;
   #changed: Held[] = [];
   #changedHeaders: Header[] = [];
 
@@ -101,8 +101,8 @@ export class Items {
     this.#records = records;
     this.#meta = meta;
     this.#noteExpiry = noteExpiry;
-    this.#cells = new Ages(rememberedBytes / 2, ({ address }) => HELD_BYTES + address.length);
-    this.#headers = new Ages(rememberedBytes / 2, ({ key }) => HEADER_BYTES + key.length);
+    this.#cells = new GenerationalCache(rememberedBytes / 2, ({ address }) => HELD_BYTES + address.length);
+    this.#headers = new GenerationalCache(rememberedBytes / 2, ({ key }) => HEADER_BYTES + key.length);
   }
 
   /** What has to be loaded for `open`. */
@@ -331,7 +331,7 @@ function shortCopy(bytes: Uint8Array, start: number): Uint8Array {
 
 /** Whether the store may be cached: it is small and holds no view of a larger buffer. */
 function keepsDecoded(store: Store, length: number): boolean {
-  if (length > LONGEST_KEPT) return false;
+  if (length > MAX_CACHED_BYTES) return false;
   return !("writes" in store) || store.writes.every(({ value: { value } }) => value.length <= SMALL_BYTES);
 }
 

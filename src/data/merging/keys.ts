@@ -15,7 +15,7 @@ import type { Look, MergingCommand, Writing } from "./look.ts";
 import { shownValue } from "./registers.ts";
 
 /** Due keys that one `.expire` frees. */
-const MOST_DUE = 200;
+const MAX_DUE = 200;
 const NOTHING_DUE = -1;
 
 function rangesOfDel(look: Look, args: Args): readonly RangeRequest[] {
@@ -101,7 +101,7 @@ function dueItems({ loaded }: Look): { readonly expiry: number; readonly item: A
 /** Returns when to propose the next `.expire`, in milliseconds, or -1. */
 function expire(work: Writing): Reply {
   for (const [i, { expiry, item }] of dueItems(work).entries()) {
-    if (expiry > work.now || i === MOST_DUE) return expiry;
+    if (expiry > work.now || i === MAX_DUE) return expiry;
     work.forget(item);
   }
   return NOTHING_DUE;
@@ -123,7 +123,7 @@ export const keyCommands: Readonly<Record<string, MergingCommand>> = {
   ".dbsize": { access: "read", run: ({ meta }) => meta.keys },
   ".expire": {
     access: "write",
-    ranges: (look) => rangesOfDue(look, MOST_DUE + 1),
+    ranges: (look) => rangesOfDue(look, MAX_DUE + 1),
     run: expire,
   },
   ".next-expiry": {

@@ -45,7 +45,7 @@ import type { Reply } from "../../core/reply.ts";
 import { isPresent, stampedRemoval } from "./stamped.ts";
 
 /** No command looks at more elements than this at once. */
-export const MOST_ELEMENTS = 100_000;
+export const MAX_ELEMENTS = 100_000;
 
 const moreThan = (bound: string): Failure =>
   new Failure(
@@ -53,7 +53,7 @@ const moreThan = (bound: string): Failure =>
     "too-large",
   );
 
-export const TOO_LARGE = moreThan(`${MOST_ELEMENTS} elements`);
+export const TOO_LARGE = moreThan(`${MAX_ELEMENTS} elements`);
 export const TOO_MANY_BYTES = moreThan("64 MiB");
 
 export type Entries = LoadedRange["entries"];
@@ -165,7 +165,7 @@ export class Look {
 
   /** Traces all items of the key, unless there are too many. For reads of existence or size. */
   traceKey(key: string): void {
-    if (totalOf(this.counts(key)) <= MOST_ELEMENTS) this.trace?.span(spanOfKey(key));
+    if (totalOf(this.counts(key)) <= MAX_ELEMENTS) this.trace?.span(spanOfKey(key));
   }
 
   /** All items of the keys; a failure when they are too many. */
@@ -181,13 +181,13 @@ export class Look {
         requests.push({ space: PRESENT, from: spanOfKey(key).from, limit: stamped, whole: true });
       if (items > 0) requests.push({ space: ITEMS, from: spanOfKey(key).from, limit: items, whole: true });
     }
-    return total > MOST_ELEMENTS ? TOO_LARGE : requests;
+    return total > MAX_ELEMENTS ? TOO_LARGE : requests;
   }
 
   /** The ranges that load all elements of one kind. */
   whole(key: string, kind: ElementKind): readonly RangeRequest[] {
     const size = this.size(key, kind);
-    if (size instanceof Failure || size === 0 || size > MOST_ELEMENTS) return [];
+    if (size instanceof Failure || size === 0 || size > MAX_ELEMENTS) return [];
     return [{ space: spaceOf(kind), from: spanOfKind(key, kind).from, limit: size, whole: true }];
   }
 
@@ -195,7 +195,7 @@ export class Look {
   wholeEntries(key: string, kind: ElementKind, at = 0): Entries | Failure {
     const size = this.size(key, kind);
     if (size instanceof Failure) return size;
-    if (size > MOST_ELEMENTS) return TOO_LARGE;
+    if (size > MAX_ELEMENTS) return TOO_LARGE;
     this.trace?.span(spanOfKind(key, kind));
     const entries = size === 0 ? NO_ENTRIES : this.loaded[at]!.entries;
     return entries.length < size ? TOO_MANY_BYTES : entries;

@@ -73,17 +73,17 @@ export class DeltaMerge {
       const { kind, key } = splitAddress(address);
       this.#joinItem({ address, kind, key, store: storesOf(kind).empty }, mine, context);
     }
-    this.#meta.hearsay.remember(scopes, mentioned, context);
+    this.#meta.scopedContexts.remember(scopes, mentioned, context);
   }
 
   /** Dots that arrive for the first time although a scoped context already shows them as removed. */
   #removedElsewhere(): readonly Dot[] {
-    const { hearsay, context } = this.#meta;
+    const { scopedContexts, context } = this.#meta;
     const removed: Dot[] = [];
-    if (hearsay.size === 0) return removed;
+    if (scopedContexts.size === 0) return removed;
     for (const { address, kind, store } of this.#delta.items)
       for (const dot of storesOf(kind).dots(store))
-        if (!knows(context, dot) && hearsay.knows(address, dot)) removed.push(dot);
+        if (!knows(context, dot) && scopedContexts.knows(address, dot)) removed.push(dot);
     return removed;
   }
 

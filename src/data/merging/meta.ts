@@ -15,7 +15,7 @@ import {
   tick,
   toBytes,
 } from "./lattices/index.ts";
-import { Hearsay } from "./hearsay.ts";
+import { ScopedContexts } from "./scoped-contexts.ts";
 
 const FORMAT = 2;
 
@@ -24,7 +24,7 @@ export const MAX_AHEAD_MS = 60_000;
 
 /** Changes only through entries of the replica's log, so replaying them gives the same bytes. */
 export class Meta {
-  readonly hearsay = new Hearsay();
+  readonly scopedContexts = new ScopedContexts();
   #context: CausalContext = EMPTY_CONTEXT;
   /** Cached because it is large while a replica catches up, and most entries do not change it. */
   #encodedContext: Uint8Array | null = null;
@@ -49,7 +49,7 @@ export class Meta {
   set context(context: CausalContext) {
     this.#context = context;
     this.#encodedContext = null;
-    this.hearsay.settle(context);
+    this.scopedContexts.settle(context);
   }
 
   encodedContext(): Uint8Array {
@@ -100,7 +100,7 @@ export class Meta {
     writer.raw(this.encodedContext());
     writer.varint(this.#received.size);
     for (const [, stamp] of [...this.#received].sort(([a], [b]) => a - b)) stamps.encode(writer, stamp);
-    this.hearsay.encode(writer);
+    this.scopedContexts.encode(writer);
     return writer.finish();
   }
 
@@ -119,7 +119,7 @@ export class Meta {
     meta.keys = counts.decode(reader);
     meta.context = causalContexts.decode(reader);
     for (let left = counts.decode(reader); left > 0; left--) meta.receive(stamps.decode(reader));
-    meta.hearsay.decode(reader);
+    meta.scopedContexts.decode(reader);
     reader.end();
     return meta;
   }

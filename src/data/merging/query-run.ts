@@ -77,7 +77,7 @@ export function answering(query: StateQuery, items: Items, meta: Meta): QueryRun
 }
 
 /** Leaves that are walked as one. */
-const LONGEST_RUN = 64;
+const MAX_RUN_LEAVES = 64;
 
 /**
  * Merges leaves with nothing between them into one index range: reading many ranges costs more than reading
@@ -87,7 +87,8 @@ function runsOf(leaves: readonly number[], items: Items): readonly (readonly num
   const runs: number[][] = [];
   for (const leaf of leaves.toSorted((a, b) => a - b)) {
     const run = runs.at(-1);
-    const isNext = run !== undefined && run.length < LONGEST_RUN && items.areEmpty(run.at(-1)! + 1, leaf - 1);
+    const isNext =
+      run !== undefined && run.length < MAX_RUN_LEAVES && items.areEmpty(run.at(-1)! + 1, leaf - 1);
     if (isNext) run.push(leaf);
     else runs.push([leaf]);
   }

@@ -30,7 +30,7 @@ import {
 import { fieldOf, valueOf } from "./hashes.ts";
 import { ITEMS, KEYS, spaceOf } from "./items.ts";
 import { typeOf } from "./keys.ts";
-import { type Entries, type Look, type MergingCommand, MOST_ELEMENTS } from "./look.ts";
+import { type Entries, type Look, type MergingCommand, MAX_ELEMENTS } from "./look.ts";
 import type { Work } from "../engine/work.ts";
 
 const NOTHING_FOUND: Reply = [null, []];
@@ -99,7 +99,7 @@ function rangesOfSample(look: Look, args: Args): readonly RangeRequest[] {
   const size = look.size(keyArg(args, 0), MEMBER);
   if (count instanceof Failure || size instanceof Failure || size === 0 || count === 0) return [];
   const wanted = Math.min(size, Math.max(count ?? 1, 1));
-  if (wanted > MOST_ELEMENTS) return [];
+  if (wanted > MAX_ELEMENTS) return [];
   const prefix = spanOfKind(keyArg(args, 0), look.memberKind).from;
   const ranges = sampleRanges(spaceOf(look.memberKind), size, wanted, () => look.random());
   return ranges.map((range) => ({ ...range, from: prefix + range.from }));
@@ -113,7 +113,7 @@ function* srandmember(look: Look, args: Args): Work {
   if (size instanceof Failure) return size;
   look.traceKey(key);
   if (size === 0 || count === 0) return count === null ? null : [];
-  if (Math.min(Math.abs(count ?? 1), (count ?? 1) > 0 ? size : Infinity) > MOST_ELEMENTS)
+  if (Math.min(Math.abs(count ?? 1), (count ?? 1) > 0 ? size : Infinity) > MAX_ELEMENTS)
     return COUNT_TOO_LARGE;
   const span = spanOfKind(key, look.memberKind);
   const members = sampleOf(look.loaded.map((range) => within(range, span))).map(fieldOf);
@@ -129,12 +129,12 @@ function* srandmember(look: Look, args: Args): Work {
 }
 
 const TOO_MANY = new Failure(
-  `ERR a shard has more than ${MOST_ELEMENTS} elements, too many for one flush; SCAN and DEL, or drop the keyspace and create it anew`,
+  `ERR a shard has more than ${MAX_ELEMENTS} elements, too many for one flush; SCAN and DEL, or drop the keyspace and create it anew`,
   "too-large",
 );
 
 function rangesOfFlush(look: Look): readonly RangeRequest[] {
-  return look.meta.keys === 0 ? [] : [{ space: ITEMS, from: "", limit: MOST_ELEMENTS }];
+  return look.meta.keys === 0 ? [] : [{ space: ITEMS, from: "", limit: MAX_ELEMENTS }];
 }
 
 export const scanCommands: Readonly<Record<string, MergingCommand>> = {

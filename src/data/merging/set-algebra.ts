@@ -4,7 +4,7 @@ import type { RangeRequest } from "../../core/records.ts";
 import { Failure, SetReply } from "../../core/reply.ts";
 import type { Args } from "../engine/contract.ts";
 import { parseSintercard } from "../types/set/set-algebra.ts";
-import { type Look, type MergingCommand, MOST_ELEMENTS, TOO_LARGE } from "./look.ts";
+import { type Look, type MergingCommand, MAX_ELEMENTS, TOO_LARGE } from "./look.ts";
 import { membersOf } from "./sets.ts";
 import { filteredByAll, mapped, sorted, type Work } from "../engine/work.ts";
 
@@ -45,7 +45,7 @@ function plan(operation: Operation, look: Look, keys: readonly string[]): readon
   }
   const needed = operation.needs(sizes, keys);
   const total = needed.reduce((sum, key) => sum + sizes.get(key)!, 0);
-  return total > MOST_ELEMENTS ? TOO_LARGE : needed;
+  return total > MAX_ELEMENTS ? TOO_LARGE : needed;
 }
 
 function rangesOf(operation: Operation, look: Look, keys: readonly string[]): readonly RangeRequest[] {

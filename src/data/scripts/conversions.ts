@@ -16,7 +16,7 @@ import {
 import { allocate, charge, formatNumber, LuaError, LuaTable, typeOf, type Value } from "../lua/index.ts";
 import { quoted, quotedAtEnd } from "../engine/failures.ts";
 import { LONG_MIN } from "../engine/numbers.ts";
-import { MOST_OUTPUT_BYTES, MOST_REPLY_DEPTH, ScriptLimit } from "./limits.ts";
+import { MAX_OUTPUT_BYTES, MAX_REPLY_DEPTH, ScriptLimit } from "./limits.ts";
 
 /** As `redis.setresp` chooses it. */
 export type Protocol = 2 | 3;
@@ -91,7 +91,7 @@ export function toReply(result: Value, protocol: Protocol): Reply {
   let bytes = 0;
   const counted = (text: string): string => {
     bytes += text.length;
-    if (bytes > MOST_OUTPUT_BYTES) throw new ScriptLimit("output");
+    if (bytes > MAX_OUTPUT_BYTES) throw new ScriptLimit("output");
     charge(text.length >>> 4);
     return text;
   };
@@ -101,7 +101,7 @@ export function toReply(result: Value, protocol: Protocol): Reply {
     if (typeof value === "number") return integerOf(value);
     if (typeof value === "boolean") return protocol === 3 ? value : value ? 1 : null;
     if (!(value instanceof LuaTable)) return null;
-    if (depth === MOST_REPLY_DEPTH) return TOO_DEEP;
+    if (depth === MAX_REPLY_DEPTH) return TOO_DEEP;
     charge(4 * STEPS_PER_VALUE);
     return tableReply(value, (inner) => convert(inner, depth + 1), counted);
   };

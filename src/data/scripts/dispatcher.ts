@@ -9,7 +9,7 @@ import { parseInteger } from "../engine/numbers.ts";
 import type { Task } from "../engine/work.ts";
 import type { Protocol } from "./conversions.ts";
 import type { Workspace } from "./workspace.ts";
-import { MOST_OUTPUT_BYTES, ScriptLimit, SCRIPTS_VERSION } from "./limits.ts";
+import { MAX_OUTPUT_BYTES, ScriptLimit, SCRIPTS_VERSION } from "./limits.ts";
 import { refuseKey, type Scope } from "./scope.ts";
 import { NOT_FOR_SCRIPTS, type Server, SERVER_COMMANDS, type ServerCommand } from "./server-commands.ts";
 
@@ -48,7 +48,7 @@ const BLOCKING_POPS: ReadonlySet<string> = new Set([
 
 /** A message is as much work for the node that sends it. */
 const ACCESSES_PER_MESSAGE = 50;
-const LONGEST_NAME = 32;
+const MAX_NAME_BYTES = 32;
 
 export class Dispatcher implements Server {
   readonly records: Workspace;
@@ -98,7 +98,7 @@ export class Dispatcher implements Server {
   publish(channel: Uint8Array, message: Uint8Array): void {
     this.records.count(ACCESSES_PER_MESSAGE);
     this.#publishedBytes += channel.length + message.length;
-    if (this.#publishedBytes > MOST_OUTPUT_BYTES) throw new ScriptLimit("output");
+    if (this.#publishedBytes > MAX_OUTPUT_BYTES) throw new ScriptLimit("output");
     this.messages.push([channel, message]);
   }
 
@@ -110,7 +110,7 @@ export class Dispatcher implements Server {
       const word = words[i];
       const text = typeof word === "number" ? formatNumber(word, 17) : word;
       if (typeof text !== "string") return BAD_WORD;
-      if (i === 0) name = text.slice(0, LONGEST_NAME).toLowerCase();
+      if (i === 0) name = text.slice(0, MAX_NAME_BYTES).toLowerCase();
       else if (text.length > this.records.conditions.maxValueBytes) return VALUE_TOO_LARGE;
       else args.push(binaryBytes(text));
     }

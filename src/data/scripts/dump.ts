@@ -6,7 +6,7 @@ import { seal, unseal } from "../commands/rdb/payload.ts";
 import { RdbReader, writeString } from "../commands/rdb/strings.ts";
 import { UnsupportedValue } from "../commands/rdb/value.ts";
 import { atOnce, type Work } from "../engine/work.ts";
-import { MOST_BYTES, MOST_FUNCTIONS, TOO_MANY } from "./libraries.ts";
+import { MAX_BYTES, MAX_FUNCTIONS, TOO_MANY } from "./libraries.ts";
 
 const LIBRARY = 0xf5;
 
@@ -20,16 +20,16 @@ export function dumpOf(sources: Args): Work<Uint8Array> {
 }
 
 export function sourcesIn(dump: Uint8Array): Args | Failure {
-  if (dump.length > MOST_BYTES) return TOO_MANY;
+  if (dump.length > MAX_BYTES) return TOO_MANY;
   const body = atOnce(unseal(dump));
   if (body === null) return new Failure("ERR DUMP payload version or checksum are wrong");
   const input = new ByteReader(body);
-  const reader = new RdbReader(input, { elements: MOST_FUNCTIONS, bytes: MOST_BYTES });
+  const reader = new RdbReader(input, { elements: MAX_FUNCTIONS, bytes: MAX_BYTES });
   const sources: Uint8Array[] = [];
   try {
     while (input.remaining > 0) {
       if (input.u8() !== LIBRARY) return new Failure("ERR given type is not a function");
-      if (sources.push(reader.string()) > MOST_FUNCTIONS) return TOO_MANY;
+      if (sources.push(reader.string()) > MAX_FUNCTIONS) return TOO_MANY;
     }
     return sources;
   } catch (error) {

@@ -21,7 +21,7 @@ import type { Args } from "../engine/contract.ts";
 import { type LoadStep, PAUSE, type PauseStep, type Task } from "../engine/work.ts";
 import { luaString, messageOf, type Protocol, toReply } from "./conversions.ts";
 import type { Dispatcher } from "./dispatcher.ts";
-import { MOST_MEMORY_BYTES, MOST_REPLAYED_STEPS, MOST_STEPS, ScriptLimit } from "./limits.ts";
+import { MAX_MEMORY_BYTES, MAX_REPLAYED_STEPS, MAX_STEPS, ScriptLimit } from "./limits.ts";
 import type { Program } from "./programs.ts";
 import { type Caller, redisTable } from "./redis-table.ts";
 import { functionsOf } from "./registration.ts";
@@ -40,7 +40,7 @@ export interface Invocation {
 export const NO_FUNCTION = new Failure("ERR Function not found");
 const MAY_WRITE = new Failure("ERR Can not execute a script with write flag using *_ro command.");
 
-const MOST_LOG_LINES = 100;
+const MAX_LOG_LINES = 100;
 const STEPS_PER_WORD = 4;
 
 /** Thrown through the Lua code to suspend it. Not an `Error`, as stack traces are slow. */
@@ -107,7 +107,7 @@ export class Execution implements Caller {
   }
 
   log(level: number, text: string): void {
-    if (this.logged.length < MOST_LOG_LINES) this.logged.push([level, binaryBytes(text)]);
+    if (this.logged.length < MAX_LOG_LINES) this.logged.push([level, binaryBytes(text)]);
   }
 
   #perform(words: readonly Value[]): Reply {
@@ -115,8 +115,8 @@ export class Execution implements Caller {
     if (!isTask(started)) return started;
     const { done, value } = started.next();
     if (done === true) return value;
-    this.#replayedSteps += MOST_STEPS - stepsLeft();
-    throw this.#replayedSteps > MOST_REPLAYED_STEPS
+    this.#replayedSteps += MAX_STEPS - stepsLeft();
+    throw this.#replayedSteps > MAX_REPLAYED_STEPS
       ? new ScriptLimit("replays")
       : new Suspension(started, value);
   }
@@ -128,7 +128,7 @@ export class Execution implements Caller {
     running.caller = this;
     const { seed } = this.#dispatcher.records.conditions;
     try {
-      return run({ globals: SCRIPT_GLOBALS, steps: MOST_STEPS, memoryBytes: MOST_MEMORY_BYTES, seed }, () =>
+      return run({ globals: SCRIPT_GLOBALS, steps: MAX_STEPS, memoryBytes: MAX_MEMORY_BYTES, seed }, () =>
         this.#enter(),
       );
     } catch (error) {

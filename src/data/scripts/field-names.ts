@@ -6,16 +6,16 @@
  */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { LoadedRange, RecordReader, RecordWriter } from "../../core/records.ts";
-import { MOST_ORDERED_FIELDS, nameHash, orderOf } from "../types/hash/field-order.ts";
+import { MAX_ORDERED_FIELDS, nameHash, orderOf } from "../types/hash/field-order.ts";
 import { elementCount, elementSpace, type Header } from "../engine/header.ts";
 
 const SPACE = "f";
-const LONGEST_NAME = 64;
+const MAX_NAME_BYTES = 64;
 
 const slotOf = (hash: number): string => String.fromCharCode((hash >>> 8) & 0xff, hash & 0xff);
 
 export function noteFields(records: RecordWriter, { entries }: LoadedRange): void {
-  if (entries.length > MOST_ORDERED_FIELDS || entries.some(({ id }) => id.length > LONGEST_NAME)) return;
+  if (entries.length > MAX_ORDERED_FIELDS || entries.some(({ id }) => id.length > MAX_NAME_BYTES)) return;
   for (const { id } of entries) records.put(SPACE, slotOf(nameHash(id)), binaryBytes(id));
 }
 

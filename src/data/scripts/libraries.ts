@@ -6,17 +6,17 @@ import { LuaError, LuaLimit, run } from "../lua/index.ts";
 import type { Args } from "../engine/contract.ts";
 import { copyOf } from "../engine/header.ts";
 import { messageOf } from "./conversions.ts";
-import { MOST_MEMORY_BYTES, MOST_STEPS } from "./limits.ts";
+import { MAX_MEMORY_BYTES, MAX_STEPS } from "./limits.ts";
 import { libraries, refuseLongSource } from "./programs.ts";
 import { functionsOf, LOADING_GLOBALS, type Registered } from "./registration.ts";
 import { sha1 } from "./sha1.ts";
 
 export const SPACE = "u";
 
-export const MOST_FUNCTIONS = 2000;
-export const MOST_BYTES = 4 * 1024 * 1024;
+export const MAX_FUNCTIONS = 2000;
+export const MAX_BYTES = 4 * 1024 * 1024;
 export const TOO_MANY = new Failure(
-  `ERR All libraries together may have ${MOST_FUNCTIONS} functions and ${MOST_BYTES} bytes`,
+  `ERR All libraries together may have ${MAX_FUNCTIONS} functions and ${MAX_BYTES} bytes`,
 );
 
 export interface Library {
@@ -63,7 +63,7 @@ export function* loadLibraries(
     if (clash !== undefined) return new Failure(`ERR Function ${clash.name} already exists`);
     kept = [...others, library];
     const total = kept.reduce((sum, { bytes }) => sum + bytes, 0);
-    if (total > MOST_BYTES || taken.size + library.functions.length > MOST_FUNCTIONS) return TOO_MANY;
+    if (total > MAX_BYTES || taken.size + library.functions.length > MAX_FUNCTIONS) return TOO_MANY;
     added.set(library, source);
   }
   keepOnly(records, kept);
@@ -93,7 +93,7 @@ function inspect(source: Uint8Array, existing: readonly Library[]): Library | Fa
     return new Failure(`ERR Library '${heading}' already exists`);
   try {
     // Every call repeats this work.
-    const budget = { globals: LOADING_GLOBALS, steps: MOST_STEPS / 10, memoryBytes: MOST_MEMORY_BYTES };
+    const budget = { globals: LOADING_GLOBALS, steps: MAX_STEPS / 10, memoryBytes: MAX_MEMORY_BYTES };
     const registered = run(budget, () => functionsOf(chunk));
     if (registered.size === 0) return new Failure("ERR No functions registered");
     const functions = [...registered.values()].map(({ name, description, flags }) => ({

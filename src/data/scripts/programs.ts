@@ -5,7 +5,7 @@ import { binaryString } from "../../core/bytes.ts";
 import { Failure } from "../../core/reply.ts";
 import { compile, LuaError, type LuaFunction } from "../lua/index.ts";
 import { failureReply } from "../engine/failures.ts";
-import { MOST_SOURCE_BYTES } from "./limits.ts";
+import { MAX_SOURCE_BYTES } from "./limits.ts";
 
 /** In the order in which FUNCTION LIST shows them. Only `no-writes` has an effect. */
 export const FLAGS: readonly string[] = [
@@ -88,8 +88,8 @@ export const libraries = new Programs({
 });
 
 export const refuseLongSource = ({ length }: Uint8Array): Failure | null =>
-  length > MOST_SOURCE_BYTES
-    ? failureReply("script-limit", `The script has ${length} bytes; ${MOST_SOURCE_BYTES} is the most.`)
+  length > MAX_SOURCE_BYTES
+    ? failureReply("script-limit", `The script has ${length} bytes; ${MAX_SOURCE_BYTES} is the most.`)
     : null;
 
 /** The words of the first line, without their quotes. Null: a quote is not closed. */

@@ -15,7 +15,7 @@ export interface Caller {
 
 const STEPS_PER_CALL = 20;
 const STEPS_PER_DIGEST = 150;
-const MOST_LOGGED_BYTES = 1024;
+const MAX_LOGGED_BYTES = 1024;
 const WRONG_ARGUMENTS = "ERR wrong number or type of arguments";
 
 /** The fields of the `redis` table that a library sees while loading, besides `register_function`. */
@@ -32,8 +32,8 @@ export function basicFields(log: Caller["log"]): Record<string, Value> {
       const level = Math.trunc(toNumber(first) ?? raise("First argument must be a number (log level)."));
       if (!(level >= 0 && level <= 3)) raise("Invalid debug level.");
       charge(STEPS_PER_CALL * rest.length);
-      const parts = rest.flatMap((part) => textOf(part)?.slice(0, MOST_LOGGED_BYTES) ?? []);
-      log(level, parts.join(" ").slice(0, MOST_LOGGED_BYTES));
+      const parts = rest.flatMap((part) => textOf(part)?.slice(0, MAX_LOGGED_BYTES) ?? []);
+      log(level, parts.join(" ").slice(0, MAX_LOGGED_BYTES));
       return [];
     },
   };

@@ -4,7 +4,7 @@ import { bytes, call, type Plain, plain, Shard, type Word } from "../data.testki
 import { checkRecords } from "../engine/records.testkit.ts";
 import { encodeScope, type Scope } from "./scope.ts";
 import { sha1 } from "./sha1.ts";
-import { MOST_SCRIPTS } from "./sources.ts";
+import { MAX_SCRIPTS } from "./sources.ts";
 
 const WHOLE: Scope = { keyspace: "", others: [], shard: 0, shards: 1, maxKeyBytes: 100, mayPublish: true };
 
@@ -124,7 +124,7 @@ test("the records say which scripts are known, and the oldest make room", () => 
   evaluate(shard, "return 7");
   expect(bySha(new Shard(shard.records.snapshot(), shard.machine.encodeMeta()))).toBe(7);
   expect(bySha(new Shard())).toEqual(failure(/^NOSCRIPT/));
-  shard.write(...Array.from({ length: MOST_SCRIPTS - 1 }, (_, i) => call(".script-copy", `--${i}`)));
+  shard.write(...Array.from({ length: MAX_SCRIPTS - 1 }, (_, i) => call(".script-copy", `--${i}`)));
   expect(bySha(shard)).toBe(7);
   evaluate(shard, "return 8");
   expect(bySha(shard)).toEqual(failure(/^NOSCRIPT/));

@@ -36,8 +36,8 @@ export interface ServerCommand {
 type Page = readonly [next: Uint8Array | null, found: readonly Reply[]];
 
 /** Each step of a scan waits for the disk, so it looks at no fewer records. */
-const SHORTEST_STEP = 1000;
-const LONGEST_STEP = 10_000;
+const MIN_STEP_RECORDS = 1000;
+const MAX_STEP_RECORDS = 10_000;
 /** Then three digits for each byte of the position. Too long to pass for a cursor of the endpoint. */
 const CURSOR_PREFIX = "1".padEnd(21, "0");
 
@@ -112,7 +112,7 @@ function* keys(server: Server, [pattern]: Args): Task<Reply> {
   if (pattern!.length === 0) return (yield* server.perform("exists", [EMPTY])) === 1 ? [EMPTY] : [];
   const all: Reply[] = [];
   for (let from: Uint8Array | null = EMPTY; from !== null;) {
-    const page = yield* server.perform(".scan", [from, bulk(LONGEST_STEP), pattern!, EMPTY]);
+    const page = yield* server.perform(".scan", [from, bulk(MAX_STEP_RECORDS), pattern!, EMPTY]);
     if (page instanceof Failure) return page;
     const [next, found] = page as Page;
     all.push(...found);
@@ -135,7 +135,7 @@ function* scan(
   if (options instanceof Failure) return options;
   // A script that returns the cursor to its caller, as Bull's removeJobs does, relies on COUNT to bound its
   // work.
-  const shortest = key === undefined && server.cursors.size === 0 ? 1 : SHORTEST_STEP;
+  const shortest = key === undefined && server.cursors.size === 0 ? 1 : MIN_STEP_RECORDS;
   const step = [from, bulk(Math.max(options.count, shortest)), options.match ?? EMPTY];
   const page = yield* server.perform(name, key === undefined ? [...step, options.type] : [key, ...step]);
   if (page instanceof Failure) return page;

@@ -8,8 +8,8 @@ import { PIECE, type Work } from "../engine/work.ts";
 
 export const SPACE = "l";
 
-export const MOST_SCRIPTS = 10_000;
-const MOST_BYTES = 32 * 1024 * 1024;
+export const MAX_SCRIPTS = 10_000;
+const MAX_BYTES = 32 * 1024 * 1024;
 
 /** Scripts are numbered as they come. */
 interface Tally {
@@ -33,7 +33,7 @@ export function storeSource(records: RecordWriter, sha: string, source: Uint8Arr
   records.put(SPACE, `s${sha}`, copyOf(source));
   records.put(SPACE, `n${u64(tally.next++)}`, binaryBytes(sha));
   tally.bytes += source.length;
-  while (tally.bytes > MOST_BYTES || tally.next - tally.oldest > MOST_SCRIPTS) forgetOldest(records, tally);
+  while (tally.bytes > MAX_BYTES || tally.next - tally.oldest > MAX_SCRIPTS) forgetOldest(records, tally);
   const writer = new ByteWriter(24);
   for (const number of [tally.oldest, tally.next, tally.bytes]) writer.varint(number);
   records.put(SPACE, "t", writer.finish());

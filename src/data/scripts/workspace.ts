@@ -12,7 +12,7 @@ import type { ShardContext } from "../engine/shard-state.ts";
 import { TrialRecords } from "../shard/transactions/trial-records.ts";
 import { isWork, PAUSE, PIECE, type Task } from "../engine/work.ts";
 import { guessFields, noteFields } from "./field-names.ts";
-import { ACCESSES_PER_TURN, MOST_ACCESSES, ScriptLimit } from "./limits.ts";
+import { ACCESSES_PER_TURN, MAX_ACCESSES, ScriptLimit } from "./limits.ts";
 import type { Scope } from "./scope.ts";
 
 const ACCESSES_PER_LOAD = 200;
@@ -117,7 +117,7 @@ export class Workspace implements RecordWriter {
 
   count(accesses: number): void {
     this.#accesses += accesses;
-    if (this.#accesses > MOST_ACCESSES) throw new ScriptLimit("accesses");
+    if (this.#accesses > MAX_ACCESSES) throw new ScriptLimit("accesses");
   }
 
   *perform(spec: CommandSpec, args: Args): Task<Reply> {

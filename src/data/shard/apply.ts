@@ -39,8 +39,8 @@ import {
   type Work,
 } from "../engine/work.ts";
 import { failureReply, storedFailure } from "../engine/failures.ts";
-import { claimOf, heldSentence, namedKeys, type Obstacle } from "./transactions/holds.ts";
-import { obstaclesToRead, obstacleTo } from "./transactions/obstacles.ts";
+import { claimOf, heldSentence, namedKeys, type Blocker } from "./transactions/holds.ts";
+import { blockersOfRead, blockerOf } from "./transactions/blockers.ts";
 import type { OpenTransactions } from "./transactions/open.ts";
 import { isAllOrNothing } from "./transactions/perform.ts";
 import type { AttemptId } from "./transactions/steps.ts";
@@ -137,8 +137,8 @@ export class ShardMachine {
   }
 
   /** The prepared transactions that must finish before this read can see all acknowledged writes. */
-  obstaclesTo(read: Operation, now: number, waited: boolean): readonly Obstacle<AttemptId>[] {
-    return obstaclesToRead(this.#records, this.#state, read, now, waited);
+  blockersOf(read: Operation, now: number, waited: boolean): readonly Blocker<AttemptId>[] {
+    return blockersOfRead(this.#records, this.#state, read, now, waited);
   }
 
   /** Whether the key has been written since it had that version. */
@@ -371,9 +371,9 @@ export class BatchRun {
    * request can be retried.
    */
   #refuseHeld(operation: Operation): boolean {
-    const obstacle = obstacleTo(this.#records, this.#state, claimOf(operation), 0);
-    if (obstacle !== null) this.#replies.push(failureReply("contended", heldSentence(obstacle.key)));
-    return obstacle !== null;
+    const blocker = blockerOf(this.#records, this.#state, claimOf(operation), 0);
+    if (blocker !== null) this.#replies.push(failureReply("contended", heldSentence(blocker.key)));
+    return blocker !== null;
   }
 
   /** Null: the command is done. */

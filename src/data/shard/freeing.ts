@@ -23,12 +23,12 @@ import { DEADLINE_INDEXES, reachedSince } from "../engine/rewinds.ts";
 import type { Garbage, ShardContext, ShardState } from "../engine/shard-state.ts";
 
 /** Due keys that one `.expire` removes. */
-const MOST_DUE = 200;
+const MAX_DUE = 200;
 /**
  * Headers of a flushed epoch that one `.expire` sweeps; also the number of keys that a flush handles by
  * itself.
  */
-const MOST_SWEPT = 1000;
+const MAX_SWEPT = 1000;
 
 /** Retry delay for an expired key that a transaction holds or that is being moved. */
 const HELD_RETRY_MS = 50;
@@ -41,7 +41,7 @@ function rangesOfExpire(
   _args: Args,
   { shard }: ShardContext,
 ): readonly RangeRequest[] {
-  const due = rangesOfDeadlines(shard, MOST_DUE + 1);
+  const due = rangesOfDeadlines(shard, MAX_DUE + 1);
   const moved = shard.rewinds.flatMap(({ cursors }) =>
     due.map((range, at) => ({ ...range, from: cursors[at]! })),
   );
@@ -49,7 +49,7 @@ function rangesOfExpire(
   const always = [...due, ...moved];
   return garbage === undefined
     ? always
-    : [...always, { space: keySpaceOf(garbage.epoch), from: garbage.from, limit: MOST_SWEPT }];
+    : [...always, { space: keySpaceOf(garbage.epoch), from: garbage.from, limit: MAX_SWEPT }];
 }
 
 const rangesOfDeadlines = (shard: ShardState, limit: number): readonly RangeRequest[] => [
@@ -69,7 +69,7 @@ function expire(records: RecordWriter, _args: Args, context: ShardContext): Repl
   let held = 0;
   for (const [i, { id }] of (due?.entries ?? []).entries()) {
     const { expiry, key } = splitExpiryId(id);
-    if (expiry > context.time || (i === MOST_DUE && held < i))
+    if (expiry > context.time || (i === MAX_DUE && held < i))
       return nextExpiry(context, Math.min(next, expiry));
     if (!isHeld(shard, key)) removeDueKey(records, context, id, key, expiry);
     else if (++held === 1) next = Math.min(next, context.time + HELD_RETRY_MS);
@@ -94,7 +94,7 @@ function expireMoved(records: RecordWriter, context: ShardContext, at: number): 
       const { expiry, key } = splitExpiryId(id);
       const moved = expiry - rewind.length;
       if (moved >= rewind.from) break;
-      if (moved > time || i === MOST_DUE) return moved;
+      if (moved > time || i === MAX_DUE) return moved;
       // Another rewind may have ended it since it was loaded.
       if (rewind.moves(expiry, value, reached) && records.get(space, id) !== undefined) {
         if (space !== shard.expirySpace) forgetRemembered(records, shard, space, id);
@@ -150,8 +150,8 @@ export function rangesOfFlush(
   _args: Args,
   { shard }: ShardContext,
 ): readonly RangeRequest[] {
-  if (shard.collections === 0 || shard.keys > MOST_SWEPT) return NOTHING_TO_LOAD;
-  return [{ space: shard.keySpace, from: "", limit: MOST_SWEPT }];
+  if (shard.collections === 0 || shard.keys > MAX_SWEPT) return NOTHING_TO_LOAD;
+  return [{ space: shard.keySpace, from: "", limit: MAX_SWEPT }];
 }
 
 /** Removes every key of the shard, in constant time. */

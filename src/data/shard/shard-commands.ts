@@ -11,7 +11,7 @@ import { expiryInEffect, findKey, isString, keyVersion } from "../engine/keys.ts
 import { closeSession, openSession, rangesOfOpening } from "../engine/remembered.ts";
 
 /** More keys are expired at once only briefly: `.expire` frees them as fast as it can. */
-const MOST_DUE_COUNTED = 1000;
+const MAX_DUE_COUNTED = 1000;
 
 export const shardCommands: readonly CommandSpec[] = [
   changesCommand,
@@ -61,7 +61,7 @@ export const shardCommands: readonly CommandSpec[] = [
     arity: 1,
     keys: noKeys,
     forClients: true,
-    ranges: (_records, _args, { shard }) => [{ space: shard.expirySpace, from: "", limit: MOST_DUE_COUNTED }],
+    ranges: (_records, _args, { shard }) => [{ space: shard.expirySpace, from: "", limit: MAX_DUE_COUNTED }],
     run(_records, _args, context) {
       const expiring = context.loaded[0]?.entries ?? [];
       const { keys, ownership } = context.shard;

@@ -26,12 +26,12 @@ export interface Demand {
 const REST = 3;
 const REST_OF_SHORT: Millis = 4;
 /** Foreground use within this time counts as recent. Also the longest pause. */
-const LATELY: Millis = 100;
+const RECENT_USE_MS: Millis = 100;
 
-const LEAST = 256;
+const MIN_RECORDS = 256;
 /** Some 0.2 ms of work for each millisecond of waiting. */
 const PER_MILLISECOND = 256;
-const MOST = 4096;
+const MAX_RECORDS = 4096;
 
 /** One piece of work, which calls `finish` when done. `records` is its suggested size. */
 export type Piece = (finish: () => void, records: number) => void;
@@ -55,7 +55,7 @@ export class Pacer {
     this.#pieces.run((next) => {
       const began = this.#clock.now();
       const records = Math.floor((began - asked) * PER_MILLISECOND);
-      piece(() => this.#finished(began, next), Math.min(MOST, Math.max(LEAST, records)));
+      piece(() => this.#finished(began, next), Math.min(MAX_RECORDS, Math.max(MIN_RECORDS, records)));
     });
   }
 
@@ -69,8 +69,9 @@ export class Pacer {
         this.#usedAt = now;
       }
       const took = ended - began;
-      const rest = Math.min(Math.max(took, Math.min(REST * took, REST_OF_SHORT)), LATELY) - (now - ended);
-      if (rest > 0 && now - this.#usedAt < LATELY) clock.setTimer(rest, next);
+      const rest =
+        Math.min(Math.max(took, Math.min(REST * took, REST_OF_SHORT)), RECENT_USE_MS) - (now - ended);
+      if (rest > 0 && now - this.#usedAt < RECENT_USE_MS) clock.setTimer(rest, next);
       else next();
     });
   }

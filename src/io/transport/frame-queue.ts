@@ -17,7 +17,7 @@ const INITIAL_BUFFER = 16 * 1024;
 const KEPT_BUFFER = 256 * 1024;
 
 /** The longest packet that a queue writes when no frame is longer than this. */
-export function longestPacket(maxFrameBytes: number): number {
+export function maxPacketBytes(maxFrameBytes: number): number {
   return Math.max(FRAME_HEADER_BYTES + maxFrameBytes, FULL_PACKET + LARGE_FRAME + FRAME_HEADER_BYTES);
 }
 

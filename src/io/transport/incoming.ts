@@ -4,7 +4,7 @@ import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Clock, Peer, PeerIdentity, TimerHandle } from "../../core/world.ts";
 import { Connection, type ConnectionOwner } from "./connection.ts";
-import { longestPacket } from "./frame-queue.ts";
+import { maxPacketBytes } from "./frame-queue.ts";
 import {
   CALL_HEADER_BYTES,
   commonVersion,
@@ -45,7 +45,7 @@ export interface IncomingHost {
 }
 
 /** Caps the timeout that a caller may request. */
-const LONGEST_CALL: Millis = 60_000;
+const MAX_CALL_MS: Millis = 60_000;
 
 /**
  * An accepted connection: either a peer, which sends frames and receives pings, or a caller with one request.
@@ -118,7 +118,7 @@ export class IncomingConnection implements ConnectionOwner {
     this.#deadline = null;
     this.peer = hello.node;
     this.#silenceLimit = silenceLimit(hello.heartbeatInterval, options.heartbeatInterval);
-    const longest = longestPacket(options.maxFrameBytes);
+    const longest = maxPacketBytes(options.maxFrameBytes);
     this.#connection.expect((kind) => (kind === KIND.frames ? longest : kind === KIND.ping ? 0 : undefined));
     this.#connection.send(
       KIND.welcome,
@@ -141,7 +141,7 @@ export class IncomingConnection implements ConnectionOwner {
     // One question a connection; anything further is malformed.
     this.#connection.expect(() => undefined);
     this.#deadline?.cancel();
-    this.#deadline = clock.setTimer(Math.min(call.timeout, LONGEST_CALL), () => {
+    this.#deadline = clock.setTimer(Math.min(call.timeout, MAX_CALL_MS), () => {
       this.#connection.destroy();
       this.#close();
     });

@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { CodecError } from "../../core/bytes.ts";
-import { FrameQueue, longestPacket, type ByteSink } from "./frame-queue.ts";
+import { FrameQueue, maxPacketBytes, type ByteSink } from "./frame-queue.ts";
 import { encodePacket, HEADER_BYTES, KIND, PREFACE, splitFrames } from "./packet.ts";
 import { PacketDecoder } from "./packet-decoder.ts";
 import { tries } from "../../../test/extent.ts";
@@ -173,7 +173,7 @@ describe("the frames of a flush", () => {
   );
 
   function received(stream: Uint8Array, cuts: readonly number[] = []): Uint8Array[] {
-    const target = decoder(longestPacket(200_000));
+    const target = decoder(maxPacketBytes(200_000));
     for (const chunk of chunks(stream, cuts)) feed(target, chunk);
     const out: Uint8Array[] = [];
     for (const { kind, body } of target.heard) {

@@ -28,7 +28,7 @@ import {
 import { SILENT_INTERVALS, type TcpOptions } from "./options.ts";
 import { KIND } from "./packet.ts";
 import type { SocketFactory } from "./sockets.ts";
-import { Whereabouts } from "./whereabouts.ts";
+import { AddressCandidates } from "./address-candidates.ts";
 
 export interface LinkHost {
   readonly clock: Clock;
@@ -55,7 +55,7 @@ const pingsOnly = (kind: number): number | undefined => (kind === KIND.ping ? 0 
 
 export class PeerLink implements ConnectionOwner {
   readonly peer: NodeId;
-  readonly #where: Whereabouts;
+  readonly #where: AddressCandidates;
   /** The address of the current attempt or connection. */
   #address: Address;
   readonly #host: LinkHost;
@@ -76,7 +76,7 @@ export class PeerLink implements ConnectionOwner {
 
   constructor(peer: NodeId, listed: Peer, host: LinkHost) {
     this.peer = peer;
-    this.#where = new Whereabouts(listed);
+    this.#where = new AddressCandidates(listed);
     this.#address = this.#where.address;
     this.#host = host;
     this.#backoff = host.options.backoffMin;

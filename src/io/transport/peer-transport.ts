@@ -8,7 +8,7 @@ import type { NodeId } from "../../core/ids.ts";
 import type { Bytes } from "../../core/pieces.ts";
 import type { Address, Peer, PeerIdentity } from "../../core/world.ts";
 import type { Hello, Incarnation } from "./handshake.ts";
-import { Lives } from "./lives.ts";
+import { DuplicateNodeDetector } from "./duplicate-node-detector.ts";
 
 interface PeerEnd {
   readonly isUp: boolean;
@@ -31,7 +31,7 @@ export abstract class PeerTransport<Link extends PeerEnd, Accepted> {
   #identity: PeerIdentity | null = null;
   /** Links with frames that wait for the end of the turn. */
   #unflushed: Link[] = [];
-  readonly #lives = new Map<NodeId, Lives>();
+  readonly #duplicates = new Map<NodeId, DuplicateNodeDetector>();
 
   protected abstract dial(peer: NodeId, listed: Peer): Link;
   /** Ends the link to a peer that is no longer listed, and reports the loss if it was up. */
@@ -80,7 +80,7 @@ export abstract class PeerTransport<Link extends PeerEnd, Accepted> {
       this.accepted.delete(peer);
       this.endAccepted(connection, false);
     }
-    for (const peer of this.#lives.keys()) if (!peers.has(peer)) this.#lives.delete(peer);
+    for (const peer of this.#duplicates.keys()) if (!peers.has(peer)) this.#duplicates.delete(peer);
     for (const [peer, listed] of this.#listed) {
       if (listed.onDemand !== true && !this.links.has(peer)) this.links.set(peer, this.dial(peer, listed));
     }
@@ -126,9 +126,9 @@ export abstract class PeerTransport<Link extends PeerEnd, Accepted> {
 
   /** False: another process already runs as that node. */
   admits({ node, incarnation }: Hello): boolean {
-    const lives = this.#lives.get(node) ?? new Lives();
-    this.#lives.set(node, lives);
-    return lives.admit(incarnation, this.accepted.has(node));
+    const duplicates = this.#duplicates.get(node) ?? new DuplicateNodeDetector();
+    this.#duplicates.set(node, duplicates);
+    return duplicates.admit(incarnation, this.accepted.has(node));
   }
 
   /** Registers a peer's connection, which may replace an earlier one whose loss was not noticed yet. */

@@ -3,7 +3,7 @@ import type { Millis } from "../../core/machine.ts";
 import type { Clock, TimerHandle } from "../../core/world.ts";
 
 /** `setTimeout` fires at once when it is given more than this; longer delays are waited for in pieces. */
-const LONGEST_TIMEOUT = 2 ** 31 - 1;
+const MAX_TIMEOUT_MS = 2 ** 31 - 1;
 
 class LongTimer implements TimerHandle {
   #timeout: NodeJS.Timeout;
@@ -21,10 +21,10 @@ class LongTimer implements TimerHandle {
   }
 
   #arm(delay: Millis, fire: () => void): NodeJS.Timeout {
-    if (delay <= LONGEST_TIMEOUT) return setTimeout(fire, Math.ceil(delay));
+    if (delay <= MAX_TIMEOUT_MS) return setTimeout(fire, Math.ceil(delay));
     return setTimeout(() => {
-      this.#timeout = this.#arm(delay - LONGEST_TIMEOUT, fire);
-    }, LONGEST_TIMEOUT);
+      this.#timeout = this.#arm(delay - MAX_TIMEOUT_MS, fire);
+    }, MAX_TIMEOUT_MS);
   }
 }
 

@@ -19,7 +19,7 @@ const TICK_MS = 50;
  * Caps the time counted between two interrupts. None can occur during a garbage collection or a VM freeze, so
  * either counts only once.
  */
-const MOST_PER_TICK_MS = 4 * TICK_MS;
+const MAX_PER_TICK_MS = 4 * TICK_MS;
 /** After so many ticks without work the thread sleeps until it is woken. */
 const IDLE_TICKS = 20;
 
@@ -159,7 +159,7 @@ class Watchdog {
     try {
       const before = this.#busy;
       const total =
-        before.run === run ? before.total + Math.min(MOST_PER_TICK_MS, userTime() - before.userTime) : 0;
+        before.run === run ? before.total + Math.min(MAX_PER_TICK_MS, userTime() - before.userTime) : 0;
       this.#watched.onBusy(total);
       this.#busy = { run, total, userTime: userTime() };
     } catch (error) {

@@ -55,7 +55,7 @@ export class CatalogApplier implements Applier {
     return { next: () => ({ type: "done", replies: [null] }) };
   }
 
-  obstaclesTo(): readonly never[] {
+  blockersOf(): readonly never[] {
     return [];
   }
 

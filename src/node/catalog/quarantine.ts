@@ -50,10 +50,10 @@ export interface Docket {
 export const EMPTY_DOCKET: Docket = { version: 0, cases: [], holds: [] };
 
 /** Beyond this many holds, writes are skipped only on an operator's request. */
-const MOST_HOLDS = 1000;
+const MAX_HOLDS = 1000;
 
 /** A node's report of what it observed. Any node may file it, any number of times. */
-export type Testimony =
+export type QuarantineReport =
   | Finding
   | {
       readonly type: "quarantine-pledge";
@@ -68,7 +68,7 @@ export type QuarantineOrder =
   | { readonly type: "quarantine-release"; readonly fingerprint: Fingerprint }
   | { readonly type: "quarantine-skip"; readonly fingerprint: Fingerprint };
 
-export type QuarantineCommand = Testimony | QuarantineOrder;
+export type QuarantineCommand = QuarantineReport | QuarantineOrder;
 
 export const holdOf = ({ holds }: Docket, write: LoggedWrite): Hold | undefined =>
   holds.find(
@@ -100,16 +100,16 @@ export const awaitedBy = (catalog: Catalog, hold: Hold): readonly string[] =>
     .map((id) => catalog.nodes.find((node) => node.id === id)?.name ?? `node ${id}`);
 
 /** Returns the same docket if the report contains nothing new. */
-export function withTestimony(catalog: Catalog, docket: Docket, testimony: Testimony): Docket {
-  if (!("write" in testimony)) {
-    const cases = withFinding(docket.cases, testimony);
+export function withReport(catalog: Catalog, docket: Docket, report: QuarantineReport): Docket {
+  if (!("write" in report)) {
+    const cases = withFinding(docket.cases, report);
     return cases === docket.cases ? docket : { ...docket, cases };
   }
-  if (isMoot(catalog, testimony.write)) return docket;
-  const known = holdOf(docket, testimony.write);
+  if (isMoot(catalog, report.write)) return docket;
+  const known = holdOf(docket, report.write);
   let hold = known;
-  if (testimony.type === "quarantine-pledge")
-    hold = pledged(catalog, known, testimony, docket.holds.length < MOST_HOLDS);
+  if (report.type === "quarantine-pledge")
+    hold = pledged(catalog, known, report, docket.holds.length < MAX_HOLDS);
   // In later rounds, running it has been tried.
   else if (known?.ruling === null && known.round === 0) hold = { ...known, ruling: "run" };
   if (hold === known || hold === undefined) return docket;
@@ -122,7 +122,7 @@ export function withTestimony(catalog: Catalog, docket: Docket, testimony: Testi
 function pledged(
   catalog: Catalog,
   known: Hold | undefined,
-  { write, round, pledge }: Extract<Testimony, { readonly type: "quarantine-pledge" }>,
+  { write, round, pledge }: Extract<QuarantineReport, { readonly type: "quarantine-pledge" }>,
   maySkip: boolean,
 ): Hold {
   const replicas = replicasOf(catalog, write);
@@ -144,7 +144,7 @@ type Outcome =
 export function changeDocket(catalog: Catalog, command: QuarantineCommand): Outcome {
   const docket = catalog.quarantine ?? EMPTY_DOCKET;
   if (command.type !== "quarantine-release" && command.type !== "quarantine-skip")
-    return { docket: withTestimony(catalog, docket, command), detail: "noted" };
+    return { docket: withReport(catalog, docket, command), detail: "noted" };
   const { fingerprint } = command;
   const open = docket.holds.filter(
     (hold) => hold.fingerprint === fingerprint && hold.ruling === null && !isMoot(catalog, hold),

@@ -10,8 +10,8 @@ import { rangeOf } from "../../core/placement/ranges.ts";
 import { spanOfKeyspace, unitOf } from "../../core/placement/spans.ts";
 import type { CatalogKeyspace } from "./state.ts";
 
-export const MOST_RANGES = 1024;
-export const MOST_BOUNDARY_BYTES = 256;
+export const MAX_RANGES = 1024;
+export const MAX_BOUNDARY_BYTES = 256;
 export const DEFAULT_RANGE_LIMITS = { maxRangeBytes: 64 * 1024 * 1024, maxRangeLoad: 5000 } as const;
 
 export type RangedKeyspace = CatalogKeyspace & { readonly layout: Layout };
@@ -124,12 +124,10 @@ function reshape(keyspace: RangedKeyspace, request: RangeRequest): Change {
   }
   if (unitOf(key) !== key)
     return bad(`Keys with one {tag} stay together: split at ${textOfKey(unitOf(request.key))}.`);
-  if (request.key.length > MOST_BOUNDARY_BYTES)
-    return bad(
-      `A range begins at a key of at most ${MOST_BOUNDARY_BYTES} bytes: give the start of this one.`,
-    );
-  if (layout.ranges.length >= MOST_RANGES)
-    return bad(`"${name}" has ${MOST_RANGES} ranges, which is the most: merge some.`);
+  if (request.key.length > MAX_BOUNDARY_BYTES)
+    return bad(`A range begins at a key of at most ${MAX_BOUNDARY_BYTES} bytes: give the start of this one.`);
+  if (layout.ranges.length >= MAX_RANGES)
+    return bad(`"${name}" has ${MAX_RANGES} ranges, which is the most: merge some.`);
   const ranges = layout.ranges.toSpliced(index, 1, unmeasured(range), {
     from: key,
     shard: range.shard,

@@ -9,7 +9,7 @@ export function channelsAlone(delay = 0, limit = 10_000): Channels {
   const clock = new NodeClock();
   const silent = { debug() {}, info() {}, warn() {}, error() {} };
   const random = { next: () => 0.5, bytes: (length: number) => new Uint8Array(length) };
-  const channels = new Channels({ clock, random, logger: silent, patience: 5000, limit });
+  const channels = new Channels({ clock, random, logger: silent, joinTimeout: 5000, limit });
   let membership = NO_CHANNEL_MEMBERS;
   channels.start({
     self: nodeId(1),

@@ -28,7 +28,7 @@ const ASK = 0;
 const TELL = 1;
 
 /** The maximum wait for a node that does not answer, such as a stopped or older one. */
-const PATIENCE_MS = 250;
+const ANSWER_TIMEOUT_MS = 250;
 const RETRY_MS = 1000;
 /** Names per message and turn, so that the disconnect of a client with many subscriptions blocks nothing. */
 const NAMES_PER_TURN = 2000;
@@ -109,7 +109,7 @@ export class Census {
       done();
       return;
     }
-    const timer = this.#host.clock.setTimer(PATIENCE_MS, () => {
+    const timer = this.#host.clock.setTimer(ANSWER_TIMEOUT_MS, () => {
       for (const peer of missing) this.#late.add(peer);
       this.#answered(number);
     });

@@ -179,7 +179,7 @@ test("a node that has missed a view gives its membership up, and takes part agai
   const { clock } = story.host("n1");
   const silent = { debug() {}, info() {}, warn() {}, error() {} };
   const random = { next: () => 0.5, bytes: (length: number) => new Uint8Array(length) };
-  const channels = new Channels({ clock: clock!, random, logger: silent, patience: 5000, limit: 1000 });
+  const channels = new Channels({ clock: clock!, random, logger: silent, joinTimeout: 5000, limit: 1000 });
   const ordered: ChannelCommand[] = [];
   const interrupted: string[] = [];
   channels.start({

@@ -58,7 +58,7 @@ export interface ChannelsHost {
   readonly random: Random;
   readonly logger: Logger;
   /** The maximum time, in milliseconds, that a caller waits for this node to join. */
-  readonly patience: number;
+  readonly joinTimeout: number;
   /** Subscriptions at this node; more are refused. */
   readonly limit: number;
 }
@@ -122,7 +122,7 @@ export class Channels implements ChannelsApi {
     this.#membership = NO_CHANNEL_MEMBERS;
     this.#renounced = null;
     this.#process = process;
-    const { clock, random, patience } = this.#host;
+    const { clock, random, joinTimeout } = this.#host;
     this.#rumors?.close();
     const rumors = new ChannelRumors({
       clock,
@@ -142,7 +142,7 @@ export class Channels implements ChannelsApi {
           clock,
           random,
           self: process.self,
-          patience,
+          joinTimeout,
           send: (to, message) => process.send(to, encodeChannelFrame(code, message)),
           ...(guarantee === "rumor" && { spread: (message: Uint8Array) => rumors.spread(message) }),
           deliver: (payload, position) => this.#deliver(payload, position),
@@ -255,8 +255,8 @@ export class Channels implements ChannelsApi {
       done(null);
       return;
     }
-    const { clock, patience } = this.#host;
-    const deadline = clock.setTimer(patience, () => {
+    const { clock, joinTimeout } = this.#host;
+    const deadline = clock.setTimer(joinTimeout, () => {
       this.#joining.delete(joining);
       done(failureReply("unreachable", NOT_JOINED));
     });

@@ -28,7 +28,7 @@ export interface GroupHost {
   readonly random: Random;
   readonly self: NodeId;
   /** The maximum time, in milliseconds, that a publication waits for this process to become a member. */
-  readonly patience: number;
+  readonly joinTimeout: number;
   send(to: NodeId, message: Uint8Array): void;
   /** Takes the place of `send` for publications: it is called once for each, and brings it to all members. */
   readonly spread?: (message: Uint8Array) => void;
@@ -110,11 +110,11 @@ export class ChannelGroup {
       done(failureReply("overloaded", "Too many messages wait for this node to join the channels' group."));
       return;
     }
-    const { clock, patience } = this.#host;
+    const { clock, joinTimeout } = this.#host;
     const publication: Publication = {
       payload,
       done,
-      deadline: clock.setTimer(patience, () => {
+      deadline: clock.setTimer(joinTimeout, () => {
         this.#waiting.splice(this.#waiting.indexOf(publication), 1);
         done(failureReply("unreachable", "This node is not in the channels' group."));
       }),

@@ -213,8 +213,8 @@ export class Administration {
       if (found.length === 0) return done(null);
       const keys = keysText(found[0]!.keys);
       const what = `Taking over the ${keys} that ${DEFAULT_KEYSPACE} has with the prefix "${name}:"`;
-      const novelty = { version: PREFIXES_VERSION, what, code: "upgrade-pending" } as const;
-      return done(failed(...whyNotYet(table.catalog, novelty, (node) => host.versionOf(node))));
+      const requirement = { version: PREFIXES_VERSION, what, code: "upgrade-pending" } as const;
+      return done(failed(...whyNotYet(table.catalog, requirement, (node) => host.versionOf(node))));
     });
   }
 
@@ -301,11 +301,11 @@ export class Administration {
   change(command: CatalogCommand, done: (result: CatalogResult) => void): void {
     const { catalog } = this.#host.table();
     // Here, as a leader of an older version would log it unchecked.
-    const novelty = awaitsMinInSync(catalog, command)
+    const requirement = awaitsMinInSync(catalog, command)
       ? MIN_IN_SYNC
       : NEW_COMMANDS.find(({ prefix }) => command.type.startsWith(prefix));
-    if (novelty !== undefined && clusterVersion(catalog) < novelty.version) {
-      done(failed(...whyNotYet(catalog, novelty, (node) => this.#host.versionOf(node))));
+    if (requirement !== undefined && clusterVersion(catalog) < requirement.version) {
+      done(failed(...whyNotYet(catalog, requirement, (node) => this.#host.versionOf(node))));
       return;
     }
     this.#route(SYSTEM_GROUP, { type: "change", command }, done);
@@ -367,8 +367,8 @@ export class Administration {
     return holders[this.#turn++ % Math.max(1, holders.length)] ?? null;
   }
 
-  #ask(to: NodeId, remote: Remote, patience: Millis, done: (result: CatalogResult) => void): void {
-    const id = this.#questions.add({ to, done }, patience);
+  #ask(to: NodeId, remote: Remote, timeout: Millis, done: (result: CatalogResult) => void): void {
+    const id = this.#questions.add({ to, done }, timeout);
     if (this.#host.send(to, encodeAdminFrame("admin", this.#host.epoch, id, remote))) return;
     this.#questions.take(id);
     done(failed("not-leader", "The node could not be asked."));
@@ -390,8 +390,8 @@ export class Administration {
       const { catalog } = this.#host.table();
       const awaited = awaitedVersion(catalog, command.spec);
       if (awaited !== null) {
-        const novelty = { ...awaited, code: "upgrade-pending" } as const;
-        done(failed(...whyNotYet(catalog, novelty, (node) => this.#host.versionOf(node))));
+        const requirement = { ...awaited, code: "upgrade-pending" } as const;
+        done(failed(...whyNotYet(catalog, requirement, (node) => this.#host.versionOf(node))));
         return;
       }
       const problem =

@@ -3,7 +3,7 @@ import { formatAddress } from "../../io/transport/address.ts";
 import type { NodeState } from "../node-state.ts";
 import type { Running } from "../running.ts";
 import type { TellHoldings, JoinDecision } from "./formation.ts";
-import { holdingsFor } from "./spare.ts";
+import { holdingsFor } from "./holdings.ts";
 
 /** Decides whether a node may join. The name of a running node is refused. */
 export function decideJoin(

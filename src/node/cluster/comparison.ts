@@ -99,7 +99,7 @@ interface Held {
   readonly group: GroupId;
   handle: SnapshotHandle | null;
   /** Releases the snapshot unless its digest is requested in time. */
-  readonly patience: TimerHandle;
+  readonly timeout: TimerHandle;
 }
 
 const TAKE_MS = 5000;
@@ -109,7 +109,7 @@ const TELL_MS = 0;
 /** A replica releases its snapshot if the digest is not requested within this time. */
 const HOLD_MS = 30_000;
 /** Attempts to snapshot all replicas at the same entry, before one that is always busy is left out. */
-const MOST_ATTEMPTS = 10;
+const MAX_ATTEMPTS = 10;
 const ATTEMPT_MS = 150;
 /** Bounds the wait for in-flight writes to reach all merging replicas. */
 const ROOT_ATTEMPTS = 40;
@@ -155,8 +155,8 @@ export class Comparisons {
     this.#closed = true;
     for (const abort of this.#aborts) abort();
     this.#questions.close();
-    for (const { handle, patience } of this.#held.values()) {
-      patience.cancel();
+    for (const { handle, timeout } of this.#held.values()) {
+      timeout.cancel();
       handle?.release();
     }
     this.#held.clear();
@@ -249,7 +249,7 @@ export class Comparisons {
   ): void {
     const { group } = replica;
     const { voters } = replica.configuration;
-    if (replica.isLeader && !replica.isReady && attempt < MOST_ATTEMPTS) {
+    if (replica.isLeader && !replica.isReady && attempt < MAX_ATTEMPTS) {
       // It has only just been elected.
       this.#later(attempt, () => this.#compareOrdered(replica, share, attempt + 1, done));
       return;
@@ -265,7 +265,7 @@ export class Comparisons {
         TAKE_MS,
         (taken) => {
           const busy = [...taken.values()].some(({ again }) => again === true);
-          if (busy && attempt < MOST_ATTEMPTS) {
+          if (busy && attempt < MAX_ATTEMPTS) {
             for (const node of taken.keys()) this.#end(node, snapshots, "unknown");
             this.#later(attempt, () => this.#compareOrdered(replica, share, attempt + 1, done));
             return;
@@ -409,13 +409,13 @@ export class Comparisons {
   #gather(
     nodes: readonly NodeId[],
     questionTo: (node: NodeId) => Question,
-    patience: Millis,
+    timeout: Millis,
     done: (answers: Answers) => void,
   ): Snapshots {
     const ids = new Map<NodeId, string>();
     askEach<NodeId, Answer>(
       nodes,
-      (node, answer) => ids.set(node, this.#ask(node, questionTo(node), patience, answer)),
+      (node, answer) => ids.set(node, this.#ask(node, questionTo(node), timeout, answer)),
       (answers) =>
         this.#host.clock.defer(() => {
           if (!this.#closed) done(answers);
@@ -425,9 +425,9 @@ export class Comparisons {
   }
 
   /** Returns the question's id. */
-  #ask(to: NodeId, question: Question, patience: Millis, answer: (answer: Answer | null) => void): string {
+  #ask(to: NodeId, question: Question, timeout: Millis, answer: (answer: Answer | null) => void): string {
     const { epoch, self } = this.#host;
-    const number = this.#questions.add({ to, answer }, patience);
+    const number = this.#questions.add({ to, answer }, timeout);
     const id = `${epoch}-${number}`;
     if (to === self) this.#onQuestion(self, id, question, (own) => this.#onAnswer(id, own));
     else if (!this.#host.send(to, encodeJsonFrame("comparison", { id, question })))
@@ -488,7 +488,7 @@ export class Comparisons {
             this.#held.delete(id);
             handle.release();
           };
-          this.#held.set(id, { group, handle, patience: clock.setTimer(HOLD_MS, giveUp) });
+          this.#held.set(id, { group, handle, timeout: clock.setTimer(HOLD_MS, giveUp) });
           reply({ version });
         }
       });
@@ -510,7 +510,7 @@ export class Comparisons {
     const { handle } = held;
     // The scan holds it from here on.
     held.handle = null;
-    held.patience.cancel();
+    held.timeout.cancel();
     const digest = new RecordDigest();
     const check = checkOf(replica);
     handle.scan(
@@ -545,7 +545,7 @@ export class Comparisons {
     this.#held.delete(snapshot);
     if (held === undefined) return;
     held.handle?.release();
-    held.patience.cancel();
+    held.timeout.cancel();
     const { group } = held;
     const replica = this.#host.replica(group);
     const title = this.#host.titleOf(group);

@@ -13,7 +13,7 @@ import type { Clock, Logger, TimerHandle } from "../../core/world.ts";
 import { type CatalogCommand, holdsAnything } from "../catalog/commands.ts";
 import { dueReport } from "../catalog/numbers.ts";
 import { type Catalog, type CatalogGroup, type CatalogNode, DEFAULT_KEYSPACE } from "../catalog/state.ts";
-import { fittestHeir, isCaughtUp } from "../replication/log/heir.ts";
+import { bestTransferee, isCaughtUp } from "../replication/log/transferee.ts";
 import type { Leaderships } from "./leaderships.ts";
 import type { OrderedReplica } from "../replication/log/ordered-replica.ts";
 import type { Replica } from "../replication/replica.ts";
@@ -138,7 +138,7 @@ export class Controller {
     const from = this.#nextSleeper;
     let sleepers = 0;
     const due = replicas.filter((replica) => {
-      if (!replica.isAsleep) return true;
+      if (!replica.isQuiesced) return true;
       const at = sleepers++;
       return at >= from && at < from + SLEEPERS_EACH_TIME;
     });
@@ -218,19 +218,19 @@ export class Controller {
     const wanted = this.#host.group(replica.group)?.replicas ?? [self];
     const { voters } = replica.configuration;
     if (wanted.includes(self) || wanted.some((node) => isUp(node) && !voters.includes(node))) return false;
-    const heir = this.#heirOf(replica, (node) => wanted.includes(node));
-    if (heir !== null) replica.administer({ type: "transfer", to: heir }, () => undefined);
+    const transferee = this.#transfereeOf(replica, (node) => wanted.includes(node));
+    if (transferee !== null) replica.administer({ type: "transfer", to: transferee }, () => undefined);
     return true;
   }
 
   /** Picks the transferee; null if no replica can take over, or a transfer was tried recently. */
-  #heirOf(replica: OrderedReplica, isFit: (node: NodeId) => boolean): NodeId | null {
+  #transfereeOf(replica: OrderedReplica, isFit: (node: NodeId) => boolean): NodeId | null {
     const now = this.#host.clock.now();
     const last = this.#gaveAwayAt.get(replica.group);
-    const heir = fittestHeir(replica, (node) => this.#host.isUp(node) && isFit(node));
-    if (heir === null || (last !== undefined && now - last < GIVE_AWAY_RETRY_MS)) return null;
+    const transferee = bestTransferee(replica, (node) => this.#host.isUp(node) && isFit(node));
+    if (transferee === null || (last !== undefined && now - last < GIVE_AWAY_RETRY_MS)) return null;
     this.#gaveAwayAt.set(replica.group, now);
-    return heir;
+    return transferee;
   }
 
   /**
@@ -238,10 +238,10 @@ export class Controller {
    * again.
    */
   #giveAway(replica: OrderedReplica): void {
-    const heir = this.#heirOf(replica, () => true);
-    if (heir === null) return;
+    const transferee = this.#transfereeOf(replica, () => true);
+    if (transferee === null) return;
     this.#leaderships.vacate(replica);
-    this.#leaderships.giveAway(replica, heir);
+    this.#leaderships.giveAway(replica, transferee);
   }
 
   #tendLeadership(replica: OrderedReplica): void {

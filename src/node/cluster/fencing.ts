@@ -5,7 +5,7 @@
  */
 import type { Address, Transport, World } from "../../core/world.ts";
 import { FencedError, writeFence } from "../../io/storage/fence.ts";
-import { isSameAddress } from "../../io/transport/whereabouts.ts";
+import { isSameAddress } from "../../io/transport/address-candidates.ts";
 import type { Catalog } from "../catalog/state.ts";
 
 export interface FenceCall {

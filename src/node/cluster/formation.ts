@@ -22,7 +22,7 @@ import type { Address, Clock, PeerIdentity, DiskError, Logger, Random, Transport
 import { askEach } from "../requests/questions.ts";
 import type { CatalogNode, NodeAddresses } from "../catalog/state.ts";
 import type { FenceCall, Fencing } from "./fencing.ts";
-import type { Holdings, HoldingsHeard } from "./spare.ts";
+import type { Holdings, HoldingsHeard } from "./holdings.ts";
 
 export interface HealingTime {
   readonly begun: Millis;
@@ -150,7 +150,7 @@ const ASK_TIMEOUT_MS = 2000;
 /**
  * The other members are asked only when the founder has not founded anything, or not answered, for this long.
  */
-const FOUNDER_PATIENCE_MS = 5000;
+const FOUNDER_TIMEOUT_MS = 5000;
 
 export interface FormationHost {
   readonly clock: Clock;
@@ -466,7 +466,7 @@ export class Formation {
       }
       const now = this.#host.clock.now();
       this.#founderIdleSince ??= now;
-      if (answer?.reason === MUST_JOIN || now - this.#founderIdleSince > FOUNDER_PATIENCE_MS) {
+      if (answer?.reason === MUST_JOIN || now - this.#founderIdleSince > FOUNDER_TIMEOUT_MS) {
         const members = this.#options.initial.filter((member) => member.name !== name);
         this.#tryEnter(
           members.map((member) => member.peer),

@@ -2,13 +2,13 @@
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Clock } from "../../core/world.ts";
-import { fittestHeir } from "../replication/log/heir.ts";
+import { bestTransferee } from "../replication/log/transferee.ts";
 import type { Replica } from "../replication/replica.ts";
 import { leaveViews } from "../views/stepping-down.ts";
 import type { Views } from "../views/views.ts";
 
 /** After this long the node closes even if transfers are unfinished. */
-const PATIENCE: Millis = 1000;
+const TRANSFER_TIMEOUT_MS: Millis = 1000;
 
 /**
  * Transfers each leadership to a replica that can take it, and leaves all views. Calls `done` when that has
@@ -39,7 +39,7 @@ function inTime(clock: Clock, done: () => void): () => void {
     timer.cancel();
     done();
   };
-  const timer = clock.setTimer(PATIENCE, finish);
+  const timer = clock.setTimer(TRANSFER_TIMEOUT_MS, finish);
   return finish;
 }
 
@@ -56,10 +56,10 @@ function handOverLeaderships(
   };
   for (const replica of replicas) {
     if (replica.kind !== "ordered" || replica.hasViews) continue;
-    const heir = replica.isReady ? fittestHeir(replica, isUp) : null;
-    if (heir === null) continue;
+    const transferee = replica.isReady ? bestTransferee(replica, isUp) : null;
+    if (transferee === null) continue;
     open++;
-    replica.administer({ type: "transfer", to: heir }, settle);
+    replica.administer({ type: "transfer", to: transferee }, settle);
   }
   clock.defer(settle);
 }

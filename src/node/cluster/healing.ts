@@ -18,7 +18,7 @@ import type { Millis } from "../../core/machine.ts";
 import type { Address, Clock, Disk, DiskError, Logger, Random } from "../../core/world.ts";
 import type { HealingTime, Identity } from "./formation.ts";
 import { emptyIdentity } from "./identity.ts";
-import { type HoldingsHeard, obstacle } from "./spare.ts";
+import { type HoldingsHeard, obstacle } from "./holdings.ts";
 
 export interface HealingHost {
   readonly clock: Clock;

@@ -7,7 +7,7 @@ import type { Clock, Logger } from "../../core/world.ts";
 import type { Distance, LeaderCandidate } from "../../core/placement/leader-choice.ts";
 import { LeaderSeat, type SeatDecision, type SeatRules } from "../../core/placement/leader-seat.ts";
 import type { LeadershipInfo } from "../api.ts";
-import { isCaughtUp } from "../replication/log/heir.ts";
+import { isCaughtUp } from "../replication/log/transferee.ts";
 import type { OrderedReplica } from "../replication/log/ordered-replica.ts";
 
 export interface LeadershipsHost {
@@ -37,7 +37,7 @@ interface Seat {
 }
 
 /** Transfers to preferred nodes per round; shards without requests can wait. */
-const MOST_TO_PREFERRED = 5;
+const MAX_TRANSFERS_TO_PREFERRED = 5;
 
 const NOTHING: ReadonlyMap<NodeId, number> = new Map();
 
@@ -49,7 +49,7 @@ export class Leaderships {
    */
   #mayFollow = true;
   /** The transfers to preferred nodes that remain in this round. */
-  #toPreferred = MOST_TO_PREFERRED;
+  #toPreferred = MAX_TRANSFERS_TO_PREFERRED;
   readonly moves: Record<MoveReason, number> = { requests: 0, preferred: 0, "disk-full": 0 };
 
   constructor(host: LeadershipsHost) {
@@ -59,7 +59,7 @@ export class Leaderships {
   /** A new round of looking at all replicas begins. */
   begin(): void {
     this.#mayFollow = true;
-    this.#toPreferred = this.#host.isCalm() ? MOST_TO_PREFERRED : 0;
+    this.#toPreferred = this.#host.isCalm() ? MAX_TRANSFERS_TO_PREFERRED : 0;
     for (const group of this.#seats.keys()) if (!this.#host.holds(group)) this.#seats.delete(group);
   }
 
@@ -99,9 +99,12 @@ export class Leaderships {
   }
 
   /** The leader cannot go on. */
-  giveAway(replica: OrderedReplica, heir: NodeId): void {
-    this.#host.logger.info({ group: replica.group, to: heir }, "handing a leadership over: the disk is full");
-    this.#transfer(replica, heir, "disk-full", () => undefined);
+  giveAway(replica: OrderedReplica, transferee: NodeId): void {
+    this.#host.logger.info(
+      { group: replica.group, to: transferee },
+      "handing a leadership over: the disk is full",
+    );
+    this.#transfer(replica, transferee, "disk-full", () => undefined);
   }
 
   /** Null: this node does not lead the group, or has only just begun to. */

@@ -19,7 +19,7 @@ const FORGOTTEN_MS = 2500;
 /**
  * Caps the lag of a first report: the node may have been stopped or suspended for a minute, and be fine now.
  */
-const MOST_OF_A_STALL_MS = 250;
+const MAX_STALL_LAG_MS = 250;
 
 interface Heard {
   readonly at: Millis;
@@ -79,4 +79,4 @@ export class Loads {
 }
 
 const counted = (lag: Millis, reports: number): Millis =>
-  reports < REPORTS_OF_OVERLOAD ? Math.min(lag, MOST_OF_A_STALL_MS) : lag;
+  reports < REPORTS_OF_OVERLOAD ? Math.min(lag, MAX_STALL_LAG_MS) : lag;

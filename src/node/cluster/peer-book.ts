@@ -7,7 +7,7 @@
 import type { NodeId } from "../../core/ids.ts";
 import type { Address, Peer } from "../../core/world.ts";
 import type { MeshTransport } from "../mesh/mesh-transport.ts";
-import { isSameAddress } from "../../io/transport/whereabouts.ts";
+import { isSameAddress } from "../../io/transport/address-candidates.ts";
 import type { Catalog, CatalogNode } from "../catalog/state.ts";
 import type { EstablishedIdentity, Formation, FormationOptions, KnownMembers } from "./formation.ts";
 
@@ -22,7 +22,7 @@ export interface PeerBookHost {
 }
 
 /** The maximum number of reported addresses kept per node. */
-const MOST_HEARD = 4;
+const MAX_REPORTED_ADDRESSES = 4;
 
 export class PeerBook {
   readonly #host: PeerBookHost;
@@ -108,6 +108,6 @@ export class PeerBook {
   #see(id: NodeId, address: Address): void {
     const known = this.#seen.get(id) ?? [];
     if (known.some((other) => isSameAddress(address, other))) return;
-    this.#seen.set(id, [address, ...known].slice(0, MOST_HEARD));
+    this.#seen.set(id, [address, ...known].slice(0, MAX_REPORTED_ADDRESSES));
   }
 }

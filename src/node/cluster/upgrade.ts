@@ -25,40 +25,51 @@ export const laggards = ({ nodes }: Catalog, version: number, versionOf: Version
   nodes.filter((node) => committedVersion(node) < version && versionOf(node.id) < version);
 
 /** A feature, and the version that it requires. */
-interface Novelty {
+interface RequiredVersion {
   readonly version: number;
   /** The subject of a sentence. */
   readonly what: string;
   readonly code: "upgrade-pending" | "cross-shard";
 }
 
-const ACROSS_SHARDS: Novelty = {
+const ACROSS_SHARDS: RequiredVersion = {
   version: 4,
   what: "An atomic operation over several shards",
   code: "cross-shard",
 };
-const WITH_MODE: Novelty = { version: 4, what: "An all-or-nothing transaction", code: "upgrade-pending" };
+const WITH_MODE: RequiredVersion = {
+  version: 4,
+  what: "An all-or-nothing transaction",
+  code: "upgrade-pending",
+};
 
 /** The feature of this operation, run on that many shards, that requires more than `version`. */
-export function noveltyOf(operation: Operation, shards: number, version: number): Novelty | null {
+export function requiredVersionOf(
+  operation: Operation,
+  shards: number,
+  version: number,
+): RequiredVersion | null {
   const spec = callsOf(operation).find((call) => call.spec.peerVersion > version)?.spec;
   if (spec !== undefined) {
     const what = spec.name.startsWith(".") ? "This request" : spec.name.toUpperCase();
     return { version: spec.peerVersion, what, code: "upgrade-pending" };
   }
   const hasMode = operation.kind === "transaction" && operation.mode !== undefined;
-  const novelty = hasMode ? WITH_MODE : shards > 1 ? ACROSS_SHARDS : null;
-  return novelty !== null && novelty.version > version ? novelty : null;
+  const requirement = hasMode ? WITH_MODE : shards > 1 ? ACROSS_SHARDS : null;
+  return requirement !== null && requirement.version > version ? requirement : null;
 }
 
-export const refuseNovelty = (catalog: Catalog, novelty: Novelty, versionOf: VersionOf): Failure =>
-  failureReply(...whyNotYet(catalog, novelty, versionOf));
+export const refuseUnsupported = (
+  catalog: Catalog,
+  requirement: RequiredVersion,
+  versionOf: VersionOf,
+): Failure => failureReply(...whyNotYet(catalog, requirement, versionOf));
 
 export function whyNotYet(
   catalog: Catalog,
-  { version, what, code }: Novelty,
+  { version, what, code }: RequiredVersion,
   versionOf: VersionOf,
-): [code: Novelty["code"] | "no-leader", message: string] {
+): [code: RequiredVersion["code"] | "no-leader", message: string] {
   const reasons = laggards(catalog, version, versionOf).map(({ id, name }) =>
     versionOf(id) === 0 ? `${name} is down and may run an older version` : `${name} runs an older version`,
   );

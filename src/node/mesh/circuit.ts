@@ -25,7 +25,7 @@ export interface CircuitHost {
 }
 
 /** The timeout before each retransmission; the last is the one before giving up. */
-const PATIENCE_MS = [250, 500, 1000, 2000] as const;
+const RETRANSMIT_TIMEOUTS_MS = [250, 500, 1000, 2000] as const;
 /** Extends the timeout for large frames, which each relay receives whole before forwarding. */
 const SLOWEST_BYTES_PER_MS = 10_000;
 /** How long an acknowledgement waits for a frame to piggyback on. */
@@ -128,12 +128,12 @@ export class Circuit {
     this.#resendTimer?.cancel();
     this.#resendTimer = null;
     if (this.#unacknowledged.length === 0) return;
-    const patience = PATIENCE_MS[this.#repetitions]! + this.#bytes / SLOWEST_BYTES_PER_MS;
-    this.#resendTimer = this.#host.clock.setTimer(patience, () => this.#resend());
+    const timeout = RETRANSMIT_TIMEOUTS_MS[this.#repetitions]! + this.#bytes / SLOWEST_BYTES_PER_MS;
+    this.#resendTimer = this.#host.clock.setTimer(timeout, () => this.#resend());
   }
 
   #resend(): void {
-    if (++this.#repetitions === PATIENCE_MS.length) {
+    if (++this.#repetitions === RETRANSMIT_TIMEOUTS_MS.length) {
       this.silent = true;
       this.#break();
       return;

@@ -24,15 +24,15 @@ import { MESH_FRAME, toleratesLoss, warningsFirst } from "../requests/frames.ts"
 import { Circuit } from "./circuit.ts";
 import { Layout } from "./layout.ts";
 import { decodePacket, encodePacket, type Packet, type Routed } from "./packet.ts";
-import { Witnesses } from "./witnesses.ts";
+import { HubReports } from "./hub-reports.ts";
 
 type MeshWorld = Pick<World, "clock" | "random" | "log" | "network">;
 
 const TICK_MS = 1000;
 /** A hub batches the connection changes within this time into one report. */
-const TESTIFY_AFTER_MS = 10;
+const REPORT_AFTER_MS = 10;
 /** The report is also repeated periodically, since a full queue drops frames. */
-const TICKS_PER_TESTIMONY = 5;
+const TICKS_PER_REPORT = 5;
 /** Far above log2 of any cluster; ends a loop between nodes whose catalogs differ. */
 const MAX_RELAYS = 32;
 const NOBODY = nodeId(0);
@@ -56,7 +56,7 @@ export class MeshTransport implements Transport {
    */
   readonly #lost = new Set<NodeId>();
   readonly #circuits = new Map<NodeId, Circuit>();
-  readonly #witnesses = new Witnesses();
+  readonly #witnesses = new HubReports();
   #ticker: TimerHandle | null = null;
   #ticks = 0;
   #willTestify = false;
@@ -316,7 +316,7 @@ export class MeshTransport implements Transport {
   #testifySoon(): void {
     if (this.#willTestify || !this.#layout.isHub || this.#layout.members.size === 0) return;
     this.#willTestify = true;
-    this.#world.clock.setTimer(TESTIFY_AFTER_MS, () => {
+    this.#world.clock.setTimer(REPORT_AFTER_MS, () => {
       this.#willTestify = false;
       const others = [...this.#layout.members].filter((node) => node !== this.#self);
       const up = others.filter((node) => this.#linked.has(node));
@@ -329,7 +329,7 @@ export class MeshTransport implements Transport {
   #tick(): void {
     const goesOn = this.#layout.members.size > 0 && !this.#closed;
     this.#ticker = goesOn ? this.#world.clock.setTimer(TICK_MS, () => this.#tick()) : null;
-    if (++this.#ticks % TICKS_PER_TESTIMONY === 0) this.#testifySoon();
+    if (++this.#ticks % TICKS_PER_REPORT === 0) this.#testifySoon();
     for (const peer of this.#linked)
       if (!this.#layout.needsLink(peer)) this.#post(peer, { type: "unneeded" });
     for (const [peer, circuit] of this.#circuits)

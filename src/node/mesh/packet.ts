@@ -27,7 +27,7 @@ export interface Routed {
 }
 
 /** A liveness report from a hub: a voter of the system group, which is connected to all nodes. */
-export interface Testimony {
+export interface LivenessReport {
   readonly type: "testimony";
   /** The lowest peer protocol version among the nodes that are up. */
   readonly version: number;
@@ -35,13 +35,13 @@ export interface Testimony {
 }
 
 /** `unneeded`: the sender keeps this connection only for the receiver's sake. */
-export type Packet = Routed | Testimony | { readonly type: "unneeded" };
+export type Packet = Routed | LivenessReport | { readonly type: "unneeded" };
 
 const TYPE = { datagram: 1, segment: 2, testimony: 3, unneeded: 4 } as const;
-const LONGEST_HEADER_BYTES = 52;
+const MAX_HEADER_BYTES = 52;
 
 export function encodePacket(packet: Packet): Uint8Array {
-  const writer = new ByteWriter(LONGEST_HEADER_BYTES + (packet.type === "routed" ? packet.frame.length : 0));
+  const writer = new ByteWriter(MAX_HEADER_BYTES + (packet.type === "routed" ? packet.frame.length : 0));
   writer.u8(MESH_FRAME);
   if (packet.type === "routed") {
     const { relays, from, to, segment, frame } = packet;

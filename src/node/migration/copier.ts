@@ -19,9 +19,9 @@ export interface CopierHost {
   takesWrites(): boolean;
 }
 
-const MOST_CHANGED_KEYS = 500_000;
-const MOST_PASSES = 10;
-const MOST_NAMED_KEYS = 10;
+const MAX_CHANGED_KEYS = 500_000;
+const MAX_PASSES = 10;
+const MAX_NAMED_KEYS = 10;
 
 export class Copier {
   readonly source: OrderedReplica;
@@ -89,12 +89,12 @@ export class Copier {
       if (change.kind === "flush") return this.#beginPass();
       this.#changed.add(change.key);
     }
-    if (this.#changed.size > MOST_CHANGED_KEYS) this.#beginPass();
+    if (this.#changed.size > MAX_CHANGED_KEYS) this.#beginPass();
   }
 
   #beginPass(): void {
-    if (++this.#passes > MOST_PASSES)
-      this.problem = `its copy had to begin ${MOST_PASSES} times: it changes faster than it is copied, or is flushed`;
+    if (++this.#passes > MAX_PASSES)
+      this.problem = `its copy had to begin ${MAX_PASSES} times: it changes faster than it is copied, or is flushed`;
     this.#revision = this.#history.revision;
     this.#changed.clear();
     this.#scans = [
@@ -111,7 +111,7 @@ export class Copier {
       scan === undefined ? [null, this.#takeChanged()] : yield* scanKeys(scan.side, scan.from);
     const problems = yield* copyKeys(keys);
     if (problems.length > 0)
-      this.problem = `some keys cannot merge: ${problems.slice(0, MOST_NAMED_KEYS).join(", ")}`;
+      this.problem = `some keys cannot merge: ${problems.slice(0, MAX_NAMED_KEYS).join(", ")}`;
     if (scan?.side === "source") this.copied += keys.length;
     if (next === null) scans.shift();
     else scan!.from = next;

@@ -4,7 +4,7 @@ import type { Millis } from "../../core/machine.ts";
 import type { Migration } from "../../core/migration.ts";
 import { isMerging } from "../../core/replications.ts";
 import type { Done } from "../../core/world.ts";
-import { CAUGHT_UP_ENTRIES, isCaughtUp } from "../replication/log/heir.ts";
+import { CAUGHT_UP_ENTRIES, isCaughtUp } from "../replication/log/transferee.ts";
 import type { OrderedReplica } from "../replication/log/ordered-replica.ts";
 import type { Finding, MigrationCommand } from "../catalog/migration.ts";
 import type { CatalogGroup } from "../catalog/state.ts";
@@ -19,7 +19,7 @@ export interface MigrationHost extends ShadowsHost {
 }
 
 /** How long the keyspace may stand still before an attempt is given up. */
-const patienceOf = (attempt: number, shards: number): Millis => 500 * attempt + 5 * shards;
+const timeoutOf = (attempt: number, shards: number): Millis => 500 * attempt + 5 * shards;
 /** The keyspace serves for this long between attempts, times the number of failed attempts. */
 const BACKOFF_MS = 1000;
 /** A pause that has not ended by then is an outage, and not reported. */
@@ -128,12 +128,12 @@ export class Participant {
   ): void {
     const awaited = holdersOf(all).filter((node) => !reported.includes(node));
     const down = awaited.filter((node) => !this.#host.isUp(node));
-    const patience = patienceOf(attempt, all.length);
-    if (down.length > 0 || this.#elapsed > patience) {
+    const timeout = timeoutOf(attempt, all.length);
+    if (down.length > 0 || this.#elapsed > timeout) {
       const reason =
         down.length > 0
           ? `${this.#names(down)} could not be reached`
-          : `${this.#names(awaited)} did not catch up with the seal within ${patience} ms`;
+          : `${this.#names(awaited)} did not catch up with the seal within ${timeout} ms`;
       this.#report({ is: "stuck", reason }, []);
       return;
     }

@@ -20,7 +20,7 @@ export interface ShadowsHost extends CopierHost {
 }
 
 /** The limit per node: each scan adds a page of keys to an event-loop turn, which delays clients. */
-const MOST_SCANNING = 2;
+const MAX_CONCURRENT_SCANS = 2;
 
 const rootOf = ({ state }: MergingReplica): string =>
   `${state.summary.tree.root.high}.${state.summary.tree.root.low} `;
@@ -55,7 +55,7 @@ export class Shadows {
       if (copier?.source !== source) {
         // An earlier process may have reported already, and then clients may be writing to the shadow.
         if (seal !== null) return { is: "stuck", reason: "a node that copies has restarted" };
-        if (scanning >= MOST_SCANNING) continue;
+        if (scanning >= MAX_CONCURRENT_SCANS) continue;
         copier?.stop();
         copier = new Copier(this.#host, source, target);
         this.#copiers.set(target.group, copier);

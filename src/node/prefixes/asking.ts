@@ -10,7 +10,7 @@ import type { CommandCall } from "../../data/engine/contract.ts";
 import { internalCall } from "../../data/shard/internal-call.ts";
 import type { CallOptions, ReplyCallback } from "../api.ts";
 import type { CatalogCommand, CatalogResult } from "../catalog/commands.ts";
-import { awaited, type Errand, rest } from "../ranges/errand.ts";
+import { awaited, type BackgroundTask, rest } from "../ranges/background-task.ts";
 import { onEach } from "../requests/on-each.ts";
 import type { RoutingTable } from "../requests/routing-table.ts";
 
@@ -82,7 +82,7 @@ export function* askAll<T = Reply>(
   host: HandoverHost,
   questions: readonly Question[],
   { limit = STALL_LIMIT_MS, unfenced = false, refusable = false, options = {} }: Asking = {},
-): Errand<Answer<T>[]> {
+): BackgroundTask<Answer<T>[]> {
   const answers: Answer[] = [];
   const deadline = host.clock.now() + limit;
   const isOpen = (at: number): boolean => {
@@ -122,6 +122,6 @@ export function* askAll<T = Reply>(
   }
 }
 
-export function* askOne<T = Reply>(host: HandoverHost, asked: Question, how?: Asking): Errand<T> {
+export function* askOne<T = Reply>(host: HandoverHost, asked: Question, how?: Asking): BackgroundTask<T> {
   return (yield* askAll<T>(host, [asked], how))[0]!.reply;
 }

@@ -2,11 +2,11 @@
 import type { Millis } from "../../core/machine.ts";
 import type { HandoverStatus } from "../api.ts";
 import { openHandovers } from "../catalog/handovers.ts";
-import { type ErrandHost, runErrand } from "../ranges/errand.ts";
+import { type BackgroundTaskHost, runBackgroundTask } from "../ranges/background-task.ts";
 import type { HandoverHost } from "./asking.ts";
 import { advance } from "./phases.ts";
 
-export interface HandoverKeeperHost extends HandoverHost, Omit<ErrandHost, "change"> {
+export interface HandoverKeeperHost extends HandoverHost, Omit<BackgroundTaskHost, "change"> {
   /** This node leads the system group, and is not stopping. */
   decides(): boolean;
 }
@@ -37,7 +37,7 @@ export class HandoverKeeper {
       const isWanted = (): boolean =>
         host.decides() && openHandovers(host.table().catalog).some((open) => open.id === id);
       this.#busy.add(id);
-      runErrand(
+      runBackgroundTask(
         host,
         advance(host, name, (keys) => this.#keys.set(id, keys)),
         isWanted,

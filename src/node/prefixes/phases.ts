@@ -17,7 +17,7 @@ import {
 } from "../catalog/handovers.ts";
 import { shadowOf } from "../catalog/shadow.ts";
 import { type CatalogKeyspace, DEFAULT_KEYSPACE, DEFAULT_LIMITS } from "../catalog/state.ts";
-import { awaited, type Errand, rest } from "../ranges/errand.ts";
+import { awaited, type BackgroundTask, rest } from "../ranges/background-task.ts";
 import { askAll, askOne, type HandoverHost, question, STALL_LIMIT_MS, Stalled } from "./asking.ts";
 import { eachPage, type Page } from "./source.ts";
 import { Target, whyUnfit } from "./targets.ts";
@@ -61,7 +61,7 @@ class Tally {
 export const keysText = (count: number): string => plural(count, "key");
 
 /** Runs one or more phases, or ends early; the caller then rereads the catalog. */
-export function* advance(host: HandoverHost, name: string, onKeys: (keys: number) => void): Errand {
+export function* advance(host: HandoverHost, name: string, onKeys: (keys: number) => void): BackgroundTask {
   // Only now, a turn after the keeper has looked: a former keeper's step may have been applied since.
   const handover = handoverOf(host.table().catalog, name);
   if (handover === undefined) return;
@@ -87,7 +87,7 @@ class Run {
     this.#handover = handover;
   }
 
-  *run(): Errand {
+  *run(): BackgroundTask {
     const { phase } = this.#handover;
     try {
       if (phase === "settling") yield* this.#settle();
@@ -114,7 +114,7 @@ class Run {
     return this.#host.table().keyspace(DEFAULT_KEYSPACE)!.groups;
   }
 
-  *#step(transition: Transition): Errand<number> {
+  *#step(transition: Transition): BackgroundTask<number> {
     const command = {
       type: "handover-step",
       name: this.#name,
@@ -127,21 +127,21 @@ class Run {
   }
 
   /** Takes a step after which this run goes on, with a catalog that shows it. */
-  *#enter(transition: Transition): Errand {
+  *#enter(transition: Transition): BackgroundTask {
     const step = yield* this.#step(transition);
     const handover = handoverOf(this.#host.table().catalog, this.#name);
     if (handover?.step !== step || handover.phase === "settling") throw new Superseded();
     this.#handover = handover;
   }
 
-  *#beginAttempt(): Errand {
+  *#beginAttempt(): BackgroundTask {
     if (this.#handover.attempts >= MAX_ATTEMPTS)
       throw new Stalled("no-leader", `copying was interrupted ${MAX_ATTEMPTS} times.`);
     yield* this.#enter({ to: "attempt" });
   }
 
   /** Sends the catalog's prefix states to all shards of `default`. */
-  *#assign(): Errand<readonly Standing[]> {
+  *#assign(): BackgroundTask<readonly Standing[]> {
     const { catalog } = this.#host.table();
     if (handoverOf(catalog, this.#name)?.step !== this.#handover.step) throw new Superseded();
     const words = [catalog.version, this.#name, ...[...prefixStates(catalog)].flat()];
@@ -150,7 +150,7 @@ class Run {
   }
 
   /** Repeats the assignment until the keys with this prefix no longer change. */
-  *#stopWrites(): Errand<Found> {
+  *#stopWrites(): BackgroundTask<Found> {
     const deadline = this.#host.clock.now() + STALL_LIMIT_MS;
     for (; this.#host.clock.now() < deadline; yield* rest(HELD_POLL_MS)) {
       const standings = yield* this.#assign();
@@ -167,7 +167,7 @@ class Run {
     throw new Stalled("contended", "a transaction that has not ended holds one of its keys (kvorum doctor).");
   }
 
-  *#create(): Errand {
+  *#create(): BackgroundTask {
     const { phase, spec } = this.#handover;
     const { ordered } = promisesOf(spec!.replication);
     if (phase === "closing") {
@@ -210,7 +210,7 @@ class Run {
   }
 
   /** Refuses before anything is copied, as far as the headers tell. */
-  *#checkFit(): Errand {
+  *#checkFit(): BackgroundTask {
     const spec = this.#handover.spec!;
     if (promisesOf(spec.replication).ordered && spec.limits.maxKeyBytes >= DEFAULT_LIMITS.maxKeyBytes) return;
     let keys = 0;
@@ -240,20 +240,23 @@ class Run {
   }
 
   /** Answers for each shard the index of the entry that ends its imports. */
-  *#adopt({ groups }: CatalogKeyspace, { version, time }: Pick<Found, "version" | "time">): Errand<number[]> {
+  *#adopt(
+    { groups }: CatalogKeyspace,
+    { version, time }: Pick<Found, "version" | "time">,
+  ): BackgroundTask<number[]> {
     const questions = groups.map((group) =>
       question(group, ".prefix-adopt", [this.#handover.step, version, time]),
     );
     return (yield* askAll(this.#host, questions)).map(({ seen }) => indexOf(seen ?? 0));
   }
 
-  *#tidy({ staged }: Target): Errand {
+  *#tidy({ staged }: Target): BackgroundTask {
     for (const group of staged)
       for (let left = 1; left > 0;)
         left = yield* askOne<number>(this.#host, question(group, ".restore-tidy", []));
   }
 
-  *#purge(): Errand {
+  *#purge(): BackgroundTask {
     yield* this.#assign();
     for (const group of this.#sources)
       for (let left = 1; left > 0;)
@@ -263,12 +266,12 @@ class Run {
     yield* this.#step({ to: "settle", outcome: { ok: true, note } });
   }
 
-  *#settle(): Errand {
+  *#settle(): BackgroundTask {
     yield* this.#assign();
     yield* this.#step({ to: "end" });
   }
 
-  *#drop(): Errand {
+  *#drop(): BackgroundTask {
     const host = this.#host;
     const { groups, replication } = host.table().keyspace(this.#name)!;
     let note = "";
@@ -297,7 +300,7 @@ class Run {
     yield* this.#step({ to: "drop", note });
   }
 
-  *#takeOver(): Errand {
+  *#takeOver(): BackgroundTask {
     const host = this.#host;
     yield* this.#beginAttempt();
     const { step, attempts } = this.#handover;

@@ -6,7 +6,7 @@ import { linkTo, type Piece } from "../../data/shard/backup/pieces.ts";
 import { isCollection } from "../../data/engine/header.ts";
 import { EMPTY } from "../../data/engine/keys.ts";
 import { PAGE_BYTES, type RecordPage } from "../../data/shard/prefixes/commands.ts";
-import type { Errand } from "../ranges/errand.ts";
+import type { BackgroundTask } from "../ranges/background-task.ts";
 import { askOne, type Asking, type HandoverHost, question } from "./asking.ts";
 
 const PAGE_KEYS = 1000;
@@ -31,9 +31,9 @@ export function* eachPage(
   host: HandoverHost,
   sources: readonly GroupId[],
   name: string,
-  visit: (page: Page) => Errand | void,
+  visit: (page: Page) => BackgroundTask | void,
   how?: Asking,
-): Errand {
+): BackgroundTask {
   for (const source of sources) {
     for (let from: Uint8Array | null = EMPTY; from !== null;) {
       const page: RecordPage = yield* askOne(
@@ -55,8 +55,8 @@ export function* eachPage(
 export function* eachBatch(
   host: HandoverHost,
   { source, keys }: Page,
-  store: (pieces: readonly Piece[]) => Errand,
-): Errand {
+  store: (pieces: readonly Piece[]) => BackgroundTask,
+): BackgroundTask {
   let batch: Piece[] = keys
     .filter(({ value }) => !isCollection(value))
     .map(({ id, value }) => ({ key: id, follows: "", elements: [], header: value }));

@@ -14,7 +14,7 @@ import { type CausalContext, causalContexts, fromBytes, toBytes } from "../../da
 import { shardOfKey } from "../../core/placement/layout.ts";
 import type { CatalogKeyspace } from "../catalog/state.ts";
 import { copyKeys } from "../migration/copy-keys.ts";
-import { awaited, type Errand, rest } from "../ranges/errand.ts";
+import { awaited, type BackgroundTask, rest } from "../ranges/background-task.ts";
 import { askEach } from "../requests/questions.ts";
 import {
   askAll,
@@ -78,7 +78,7 @@ export class Target {
   }
 
   /** Replaces no key. Throws `Stalled`. */
-  *store({ source, keys }: Page): Errand<Stored> {
+  *store({ source, keys }: Page): BackgroundTask<Stored> {
     const { keyspace } = this.#to;
     const stored: Stored = { taken: [], inBoth: [], unfit: [] };
     const fit = keys.filter((key) => {
@@ -102,7 +102,7 @@ export class Target {
   /**
    * A replica that merges acknowledges alone: waits until a majority, and all that are up, have the copies.
    */
-  *secure(): Errand {
+  *secure(): BackgroundTask {
     const host = this.#host;
     for (const [group, context] of this.#written) {
       const events = toBytes(causalContexts, context);
@@ -126,7 +126,7 @@ export class Target {
     return keyspace.groups[keyspace.shards === 1 ? 0 : shardOfKey(keyspace, binaryBytes(key))]!;
   }
 
-  *#import(pieces: readonly Piece[], stored: Stored): Errand {
+  *#import(pieces: readonly Piece[], stored: Stored): BackgroundTask {
     const { step, isNew, floor } = this.#to;
     const parts = new Map<GroupId, Piece[]>();
     for (const piece of pieces) {
@@ -157,7 +157,7 @@ export class Target {
   }
 
   /** Under paxos, and in etcd. */
-  *#setStrings(keys: readonly LoadedRecord[], stored: Stored): Errand {
+  *#setStrings(keys: readonly LoadedRecord[], stored: Stored): BackgroundTask {
     const { keyspace, floor } = this.#to;
     const questionOf = ({ id, value }: LoadedRecord): Question => {
       const group = this.#groupOf(id);
@@ -181,7 +181,7 @@ export class Target {
   }
 
   /** By ordinary commands, as a migration does. */
-  *#merge(source: GroupId, headers: readonly LoadedRecord[], stored: Stored): Errand {
+  *#merge(source: GroupId, headers: readonly LoadedRecord[], stored: Stored): BackgroundTask {
     const host = this.#host;
     let keys = headers.map(({ id }) => id);
     if (!this.#to.isNew) {

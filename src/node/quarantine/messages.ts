@@ -4,14 +4,14 @@
  */
 import type { Incident } from "./judging/cases.ts";
 import type { Fingerprint } from "./judging/fingerprint.ts";
-import type { Testimony } from "../catalog/quarantine.ts";
+import type { QuarantineReport } from "../catalog/quarantine.ts";
 import type { Trial } from "./suspicions.ts";
 
 /** The version of the peer protocol that these messages require. */
 export const QUARANTINE_VERSION = 4;
 
 export type QuarantineMessage =
-  | { readonly type: "testimony"; readonly testimonies: readonly Testimony[] }
+  | { readonly type: "testimony"; readonly testimonies: readonly QuarantineReport[] }
   /** The sender had forwarded these to a peer that it has lost. */
   | {
       readonly type: "unanswered";

@@ -3,7 +3,7 @@
  * and two-phase commit step.
  */
 import { binaryString } from "../../core/bytes.ts";
-import { MOST_REQUEST_CHARACTERS } from "./judging/cases.ts";
+import { MAX_REQUEST_CHARACTERS } from "./judging/cases.ts";
 import { type Fingerprint, fingerprintOf, outlineIn, outlineOf } from "./judging/fingerprint.ts";
 import { callsOf, type Operation } from "../../data/shard/batch.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
@@ -73,7 +73,7 @@ export function describeOperation(operation: Operation): string {
   const more = calls.length > SHOWN_CALLS ? [`${calls.length - SHOWN_CALLS} more`] : [];
   return [...calls.slice(0, SHOWN_CALLS).map(describeCall), ...more]
     .join("; ")
-    .slice(0, MOST_REQUEST_CHARACTERS);
+    .slice(0, MAX_REQUEST_CHARACTERS);
 }
 
 function describeCall({ spec, args }: CommandCall): string {

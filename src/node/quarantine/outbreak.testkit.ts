@@ -17,7 +17,7 @@ export class Outbreak {
   /** Of the one shard of the keyspace `k`. */
   readonly holders: readonly string[];
   /** A node that holds none of it. */
-  readonly door: string;
+  readonly entryNode: string;
   stage: Stage = "run";
   kill: (host: string) => Kill | null;
 
@@ -48,21 +48,21 @@ export class Outbreak {
     const node = this.story.host("n1").node!;
     const { replicas } = node.shards().find((shard) => shard.keyspace === "k")!;
     this.holders = node.nodes().flatMap(({ id, name }) => (replicas.includes(id) ? name : []));
-    this.door = node.nodes().find(({ id }) => !replicas.includes(id))!.name;
+    this.entryNode = node.nodes().find(({ id }) => !replicas.includes(id))!.name;
     this.do("set k:other 1");
   }
 
   get info(): QuarantineInfo {
-    return this.story.host(this.door).node!.status().quarantine!;
+    return this.story.host(this.entryNode).node!.status().quarantine!;
   }
 
   do(command: string): unknown {
-    return this.story.do(this.door, command);
+    return this.story.do(this.entryNode, command);
   }
 
   order(type: "release" | "skip"): AdminResult {
     const { fingerprint } = this.info.held[0] ?? this.info.cases[0]!;
-    const result = this.story.admin(this.door, { type: `quarantine-${type}`, fingerprint });
+    const result = this.story.admin(this.entryNode, { type: `quarantine-${type}`, fingerprint });
     this.story.pass(500);
     return result;
   }

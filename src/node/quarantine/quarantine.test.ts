@@ -11,7 +11,7 @@ const REFUSED = /^QUARANTINED .* It was not done/;
 describe("a killer read", () => {
   test("ends every replica where quarantine is off", () => {
     const outbreak = new Outbreak("throw", {}, { quarantine: { enabled: false } });
-    outbreak.story.do(outbreak.door, "get k:killer", { consistency: "stale" });
+    outbreak.story.do(outbreak.entryNode, "get k:killer", { consistency: "stale" });
     expect(outbreak.victims.toSorted()).toEqual(outbreak.holders);
   });
 
@@ -24,7 +24,7 @@ describe("a killer read", () => {
   ] as const)("%s: is refused everywhere after %i victims", (kill, victims) => {
     const outbreak = new Outbreak(kill);
     const { story } = outbreak;
-    story.do(outbreak.door, "get k:killer", { consistency: "stale" });
+    story.do(outbreak.entryNode, "get k:killer", { consistency: "stale" });
     outbreak.supervise();
     for (const { name } of story.cluster.hosts) expect(story.do(name, "get k:killer")).toMatch(REFUSED);
     expect(outbreak.victims).toHaveLength(victims);
@@ -85,7 +85,7 @@ test("a killer write to a paxos keyspace is refused before any replica has it", 
 test("requests are shown only to those who may read everywhere", () => {
   const outbreak = new Outbreak("throw");
   outbreak.do("get k:killer");
-  const status = outbreak.story.host(outbreak.door).node!.status();
+  const status = outbreak.story.host(outbreak.entryNode).node!.status();
   const seenWith = (keyspace: string): unknown =>
     visibleStatus(status, new Access("u", [{ keyspace, role: "read" }])).quarantine!.cases.length;
   expect(["*", "default"].map(seenWith)).toEqual([1, 0]);
@@ -115,7 +115,8 @@ describe("a killer write in a log", () => {
     "%s, %s: is skipped by all replicas, also in replays",
     (replication, kill) => {
       const outbreak = new Outbreak(kill, { replication });
-      for (const key of ["before", "killer", "after"]) outbreak.story.ask(outbreak.door, `incr k:${key}`);
+      for (const key of ["before", "killer", "after"])
+        outbreak.story.ask(outbreak.entryNode, `incr k:${key}`);
       outbreak.supervise(8);
       expect(outbreak.do("incr k:killer")).toMatch(REFUSED);
       // Active replicas may all run it at the same moment.
@@ -143,7 +144,7 @@ describe("a killer write in a log", () => {
   test("in a transaction over shards undoes all of it", () => {
     const outbreak = new Outbreak("throw");
     const transaction = "msetnx k:killer 1 k:two 2 elsewhere 3";
-    outbreak.story.ask(outbreak.door, transaction);
+    outbreak.story.ask(outbreak.entryNode, transaction);
     outbreak.supervise(8);
     expect(outbreak.do(transaction)).toMatch(REFUSED);
     expect(["k:two", "elsewhere"].map((key) => outbreak.do(`incr ${key}`))).toEqual([1, 1]);
@@ -209,7 +210,7 @@ describe("an innocent request", () => {
   test("is not even suspected when kill -9 hits it, as a hot one, on two nodes in a row", () => {
     const outbreak = new Outbreak(null);
     for (let round = 0; round < 2; round++) {
-      for (let i = 0; i < 600; i++) outbreak.story.ask(outbreak.door, "set k:killer v");
+      for (let i = 0; i < 600; i++) outbreak.story.ask(outbreak.entryNode, "set k:killer v");
       outbreak.story.pass(500);
       outbreak.kill = () => (outbreak.victims.length < 2 * (round + 1) ? "abort" : null);
       outbreak.do("set k:killer v");
@@ -261,7 +262,7 @@ test.each(seeds(extent({ gate: 1, soak: 6 })))(
       outbreak.kill = () => (random.chance(chance) ? kill : null);
       const copies = Array.from({ length: 3 }, () => {
         story.pass(random.between(0, 2));
-        return story.ask(outbreak.door, `incr k:${i}killer`);
+        return story.ask(outbreak.entryNode, `incr k:${i}killer`);
       });
       story.pass(random.pick([2, 10, 500]));
       if (random.chance(0.4))

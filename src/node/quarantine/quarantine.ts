@@ -11,21 +11,21 @@ import type { CommandCall } from "../../data/engine/contract.ts";
 import type { Operation } from "../../data/shard/batch.ts";
 import type { Replica } from "../replication/replica.ts";
 import type { Request } from "../replication/request.ts";
-import type { Testimony } from "../catalog/quarantine.ts";
+import type { QuarantineReport } from "../catalog/quarantine.ts";
 import { type Catalog, clusterVersion } from "../catalog/state.ts";
 import { encodeJsonFrame } from "../requests/frames.ts";
 import type { QuarantineOptions } from "./black-box.ts";
-import { Clerk, type ClerkHost } from "./clerk.ts";
+import { DocketStore, type DocketStoreHost } from "./docket-store.ts";
 import { describeQuarantine, type QuarantineInfo } from "./describe.ts";
-import { Lookout } from "./lookout.ts";
+import { Detector } from "./detector.ts";
 import { QUARANTINE_VERSION, type QuarantineMessage } from "./messages.ts";
 import { identify, isRefusable } from "./operations.ts";
-import { type SentryHost, ShardSentry } from "./shard-sentry.ts";
+import { type GuardHost, ShardGuard } from "./shard-guard.ts";
 import { Suspicions } from "./suspicions.ts";
 import { watchedCheck } from "./watched-runs.ts";
 import { failureReply } from "../../data/engine/failures.ts";
 
-export interface QuarantineHost extends Omit<ClerkHost, "onChange"> {
+export interface QuarantineHost extends Omit<DocketStoreHost, "onChange"> {
   readonly logger: Logger;
   readonly transport: Transport;
   readonly options: QuarantineOptions;
@@ -39,7 +39,7 @@ export interface QuarantineHost extends Omit<ClerkHost, "onChange"> {
 }
 
 /** If a lost peer left more requests than this unanswered, being one of them is no evidence. */
-const MOST_UNANSWERED = 8;
+const MAX_UNANSWERED = 8;
 
 const AWAITING_VERDICT = failureReply(
   "overloaded",
@@ -49,29 +49,29 @@ const AWAITING_VERDICT = failureReply(
 export class Quarantine {
   readonly counters = { refused: 0 };
   readonly #host: QuarantineHost;
-  readonly #clerk: Clerk;
+  readonly #docketStore: DocketStore;
   readonly #suspicions: Suspicions;
-  readonly #lookout: Lookout;
-  readonly #sentryHost: SentryHost;
-  readonly #sentries = new Map<GroupId, ShardSentry>();
+  readonly #detector: Detector;
+  readonly #guardHost: GuardHost;
+  readonly #guards = new Map<GroupId, ShardGuard>();
   #isReviewDue = false;
   #isStopped = false;
 
   constructor(host: QuarantineHost) {
     this.#host = host;
     const onChange = (): void => this.#reviewSoon();
-    this.#clerk = new Clerk({ ...host, onChange });
+    this.#docketStore = new DocketStore({ ...host, onChange });
     this.#suspicions = new Suspicions(host.clock, onChange);
     const parts = {
       ...host,
-      clerk: this.#clerk,
+      docketStore: this.#docketStore,
       suspicions: this.#suspicions,
-      testify: (testimonies: readonly Testimony[]) => this.#testify(testimonies),
+      testify: (testimonies: readonly QuarantineReport[]) => this.#testify(testimonies),
     };
-    this.#lookout = new Lookout({ ...parts, tell: (message) => this.#tell(message) });
-    this.#sentryHost = {
+    this.#detector = new Detector({ ...parts, tell: (message) => this.#tell(message) });
+    this.#guardHost = {
       ...parts,
-      lookout: this.#lookout,
+      detector: this.#detector,
       counters: this.counters,
       mayHold: () => Math.max(host.committedVersion, clusterVersion(host.catalog())) >= QUARANTINE_VERSION,
     };
@@ -79,31 +79,31 @@ export class Quarantine {
 
   /** Before any replica runs. Throws `DiskError` if what was kept is damaged. */
   start(): void {
-    this.#clerk.start();
-    this.#lookout.start();
+    this.#docketStore.start();
+    this.#detector.start();
   }
 
-  sentry(group: GroupId): ShardSentry {
-    const sentry = this.#sentries.get(group) ?? new ShardSentry(this.#sentryHost, group);
-    this.#sentries.set(group, sentry);
-    return sentry;
+  quarantineGuard(group: GroupId): ShardGuard {
+    const quarantineGuard = this.#guards.get(group) ?? new ShardGuard(this.#guardHost, group);
+    this.#guards.set(group, quarantineGuard);
+    return quarantineGuard;
   }
 
   onDeleted(group: GroupId): void {
-    this.#sentries.delete(group);
-    if (this.#lookout.fellAt?.group === group) this.#lookout.fellAt = null;
+    this.#guards.delete(group);
+    if (this.#detector.fellAt?.group === group) this.#detector.fellAt = null;
   }
 
   check({ spec, args }: CommandCall): Failure | null {
     const operation = { kind: "command", spec, args } as const;
     // Unlike a run, a check cannot be delayed.
     if (this.#suspicions.isAwaitingVerdict(operation)) return AWAITING_VERDICT;
-    return watchedCheck(this.#sentryHost, operation);
+    return watchedCheck(this.#guardHost, operation);
   }
 
   /** Returns true if the request was refused, and thereby answered. */
   refuses(request: Request): boolean {
-    const verdict = this.#clerk.quarantined.find(request.operation);
+    const verdict = this.#docketStore.quarantined.find(request.operation);
     if (verdict === undefined) return false;
     this.counters.refused++;
     request.giveUp("quarantined", refusalOf(verdict));
@@ -116,17 +116,19 @@ export class Quarantine {
    */
   delays({ operation, write, group }: Request): boolean {
     if (this.#suspicions.onTrial.find(operation) !== undefined) return true;
-    return write && this.#clerk.expected.holds.length > 0 && this.#sentries.get(group)?.isStopped === true;
+    return (
+      write && this.#docketStore.expected.holds.length > 0 && this.#guards.get(group)?.isStopped === true
+    );
   }
 
   follow(catalog: Catalog): void {
-    this.#clerk.follow(catalog);
+    this.#docketStore.follow(catalog);
   }
 
   onMessage(from: NodeId, message: QuarantineMessage): void {
     switch (message.type) {
       case "testimony":
-        this.#clerk.add(message.testimonies);
+        this.#docketStore.add(message.testimonies);
         break;
       case "unanswered":
         // Only the sender has lost this node.
@@ -146,7 +148,7 @@ export class Quarantine {
 
   onPeerUp(peer: NodeId): void {
     this.#suspicions.onPeerUp(peer);
-    const testimonies = this.#clerk.tellable;
+    const testimonies = this.#docketStore.tellable;
     if (testimonies.length > 0) this.#tell({ type: "testimony", testimonies }, [peer]);
   }
 
@@ -156,9 +158,9 @@ export class Quarantine {
     if (!options.enabled) return;
     const distinct = new Set<string>();
     for (const operation of unanswered)
-      if (isRefusable(operation) && distinct.add(identify(operation)).size > MOST_UNANSWERED) break;
+      if (isRefusable(operation) && distinct.add(identify(operation)).size > MAX_UNANSWERED) break;
     const fingerprints = [...distinct].filter((each) => !this.#suspicions.harmless.has(each));
-    if (fingerprints.length > 0 && distinct.size <= MOST_UNANSWERED) {
+    if (fingerprints.length > 0 && distinct.size <= MAX_UNANSWERED) {
       const at = Math.floor(clock.wall());
       const victim = this.#host.catalog().nodes.find(({ id }) => id === peer)?.name ?? `node ${peer}`;
       const incident: Incident = { victim, event: `${name}.${at}`, at, harm: "death", evidence: "bystander" };
@@ -170,26 +172,26 @@ export class Quarantine {
 
   sweep(): void {
     this.#suspicions.sweep();
-    this.#lookout.sweep();
+    this.#detector.sweep();
     // A replica may have got past a hold, by completing the entry or by a snapshot.
-    if (this.#clerk.docket.holds.some(({ ruling }) => ruling === null)) this.#review();
-    this.#clerk.sweep();
+    if (this.#docketStore.docket.holds.some(({ ruling }) => ruling === null)) this.#review();
+    this.#docketStore.sweep();
   }
 
   describe(): QuarantineInfo {
-    return describeQuarantine(this.#host.catalog(), this.#clerk.expected, this.#host.clock.wall());
+    return describeQuarantine(this.#host.catalog(), this.#docketStore.expected, this.#host.clock.wall());
   }
 
   get notes(): number {
-    return this.#lookout.notes;
+    return this.#detector.notes;
   }
 
   stop(): void {
     this.#isStopped = true;
   }
 
-  #testify(own: readonly Testimony[]): void {
-    const testimonies = this.#clerk.add(own);
+  #testify(own: readonly QuarantineReport[]): void {
+    const testimonies = this.#docketStore.add(own);
     if (testimonies.length > 0) this.#tell({ type: "testimony", testimonies });
   }
 
@@ -212,21 +214,24 @@ export class Quarantine {
   }
 
   #review(): void {
-    for (const fingerprint of this.#clerk.quarantined.fingerprints()) this.#suspicions.forget(fingerprint);
-    for (const [group, sentry] of this.#sentries) {
-      const replica = sentry.isStopped ? this.#host.replica(group) : undefined;
-      sentry.reconsider();
+    for (const fingerprint of this.#docketStore.quarantined.fingerprints())
+      this.#suspicions.forget(fingerprint);
+    for (const [group, quarantineGuard] of this.#guards) {
+      const replica = quarantineGuard.isStopped ? this.#host.replica(group) : undefined;
+      quarantineGuard.reconsider();
       if (replica !== undefined) this.#host.schedule(replica);
     }
     this.#reportApplied();
-    this.#clerk.file();
+    this.#docketStore.file();
   }
 
   #reportApplied(): void {
-    for (const { ruling, group, index, stamp, owner, fingerprint } of this.#clerk.docket.holds) {
+    for (const { ruling, group, index, stamp, owner, fingerprint } of this.#docketStore.docket.holds) {
       if (ruling !== null || (owner !== null && owner !== this.#host.self)) continue;
       if ((this.#host.replica(group)?.appliedIndex ?? 0) < index) continue;
-      this.#clerk.add([{ type: "quarantine-applied", write: { group, index, stamp, owner, fingerprint } }]);
+      this.#docketStore.add([
+        { type: "quarantine-applied", write: { group, index, stamp, owner, fingerprint } },
+      ]);
     }
   }
 }

@@ -38,7 +38,7 @@ const NOTES = 64;
  * After repeated deaths of this node, up to `NOTES` to this power are noted: the poison request may be far
  * down a log.
  */
-const MOST_ESCALATION = 3;
+const MAX_ESCALATION = 3;
 /** How long a trial keeps others waiting if its peer does not return. */
 const LOST_TRIAL_MS = 30_000;
 /**
@@ -48,7 +48,7 @@ const LOST_TRIAL_MS = 30_000;
 const TRIAL_MS = 4000;
 /** A restarted peer reports the cause of its death within this time. */
 const TESTIFY_MS = 2000;
-const MOST_HINTS = 256;
+const MAX_HINTS = 256;
 
 export class Suspicions {
   readonly #clock: Clock;
@@ -72,7 +72,7 @@ export class Suspicions {
   }
 
   alert(deaths = 1): void {
-    const notes = Math.max(NOTES ** Math.min(deaths, MOST_ESCALATION), this.#alert?.notes ?? 0);
+    const notes = Math.max(NOTES ** Math.min(deaths, MAX_ESCALATION), this.#alert?.notes ?? 0);
     this.#alert = { until: this.#clock.now() + ALERT_MS, notes, used: new Map() };
   }
 
@@ -97,7 +97,7 @@ export class Suspicions {
     for (const fingerprint of fingerprints) {
       const isVouchedFor = incident.evidence === "bystander" && this.harmless.has(fingerprint);
       const isOutweighed = this.#hints.get(fingerprint)?.incident.evidence === "noted";
-      if (!isVouchedFor && !isOutweighed && this.#hints.size < MOST_HINTS)
+      if (!isVouchedFor && !isOutweighed && this.#hints.size < MAX_HINTS)
         this.#hints.set(fingerprint, { incident, until });
     }
     this.#changed();

@@ -6,16 +6,16 @@ import type { LoadedRange } from "../../core/records.ts";
 import type { Failure } from "../../core/reply.ts";
 import type { Batch, BatchObserver, Operation } from "../../data/shard/batch.ts";
 import { failureReply } from "../../data/engine/failures.ts";
-import type { AnyStep, BatchState, Stepped } from "../replication/hosting/sentry.ts";
-import type { Clerk } from "./clerk.ts";
-import type { Applying, Lookout } from "./lookout.ts";
+import type { AnyStep, BatchState, Stepped } from "../replication/hosting/quarantine-guard.ts";
+import type { DocketStore } from "./docket-store.ts";
+import type { Applying, Detector } from "./detector.ts";
 import { identify } from "./operations.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import { refuseMalformed } from "../requests/commands.ts";
 
 export interface RunsHost {
-  readonly lookout: Lookout;
-  readonly clerk: Clerk;
+  readonly detector: Detector;
+  readonly docketStore: DocketStore;
   readonly counters: { refused: number };
 }
 
@@ -29,15 +29,15 @@ function refuse({ counters }: RunsHost, verdict: Accusation): Failure {
  * every node.
  */
 export function watchedCheck(host: RunsHost, operation: Operation & CommandCall): Failure | null {
-  const verdict = host.clerk.quarantined.find(operation);
+  const verdict = host.docketStore.quarantined.find(operation);
   if (verdict !== undefined) return refuse(host, verdict);
   try {
-    host.lookout.enter(operation, null, "check");
+    host.detector.enter(operation, null, "check");
     const refusal = refuseMalformed(operation);
-    host.lookout.leave(false);
+    host.detector.leave(false);
     return refusal;
   } catch (error) {
-    const accusation = host.lookout.threw(error);
+    const accusation = host.detector.threw(error);
     if (accusation === null) throw error;
     return refuse(host, accusation);
   }
@@ -57,18 +57,18 @@ export class WatchedRead<Step extends AnyStep> implements Stepped<Step> {
   }
 
   next(loaded?: readonly LoadedRange[]): Step {
-    const { lookout, clerk } = this.#host;
+    const { detector, docketStore } = this.#host;
     // The read may have passed the router before the verdict.
-    const verdict = clerk.quarantined.find(this.#operation);
+    const verdict = docketStore.quarantined.find(this.#operation);
     if (verdict !== undefined) return this.#refuse(verdict);
     try {
-      lookout.enter(this.#operation, null);
+      detector.enter(this.#operation, null);
       const step = this.#run.next(loaded);
-      lookout.leave(step.type === "done");
+      detector.leave(step.type === "done");
       return step;
     } catch (error) {
       // A read changes nothing, so the process can go on. A broken invariant stops its replica, as always.
-      const accusation = lookout.threw(error);
+      const accusation = detector.threw(error);
       if (accusation === null || error instanceof InvariantError) throw error;
       return this.#refuse(accusation);
     }
@@ -80,14 +80,14 @@ export class WatchedRead<Step extends AnyStep> implements Stepped<Step> {
 }
 
 export class WatchedBatch<Step extends AnyStep> implements Stepped<Step>, BatchObserver {
-  readonly #lookout: Lookout;
+  readonly #detector: Detector;
   readonly #applying: Applying;
   readonly #operations: readonly Operation[];
   readonly #run: Stepped<Step>;
   #done = 0;
 
-  constructor(lookout: Lookout, applying: Applying, batch: Batch, state: BatchState<Step>) {
-    this.#lookout = lookout;
+  constructor(detector: Detector, applying: Applying, batch: Batch, state: BatchState<Step>) {
+    this.#detector = detector;
     this.#applying = applying;
     this.#operations = batch.operations;
     this.#run = state.start(batch, this);
@@ -97,24 +97,24 @@ export class WatchedBatch<Step extends AnyStep> implements Stepped<Step>, BatchO
     try {
       this.#enter();
       const step = this.#run.next(loaded);
-      this.#lookout.leave(false);
+      this.#detector.leave(false);
       return step;
     } catch (error) {
       // The state in memory is half changed: only a replay from disk restores it.
-      this.#lookout.threw(error);
+      this.#detector.threw(error);
       throw error;
     }
   }
 
   onOperationDone(): void {
-    this.#lookout.leave(true);
+    this.#detector.leave(true);
     this.#done++;
     this.#enter();
   }
 
   #enter(): void {
     if (this.#done < this.#operations.length)
-      this.#lookout.enter(this.#operations[this.#done]!, this.#applying);
+      this.#detector.enter(this.#operations[this.#done]!, this.#applying);
   }
 }
 

@@ -7,13 +7,8 @@ import type { Clock } from "../../core/world.ts";
 import { type KeyRange, type RangeFigures, spanOfRange } from "../../core/placement/layout.ts";
 import { chooseMove, decideRanges, rangeOf } from "../../core/placement/ranges.ts";
 import type { Span } from "../../core/placement/spans.ts";
-import {
-  MOST_BOUNDARY_BYTES,
-  MOST_RANGES,
-  type RangedKeyspace,
-  type RangeRequest,
-} from "../catalog/ranges.ts";
-import { change, type Errand } from "./errand.ts";
+import { MAX_BOUNDARY_BYTES, MAX_RANGES, type RangedKeyspace, type RangeRequest } from "../catalog/ranges.ts";
+import { change, type BackgroundTask } from "./background-task.ts";
 import { measure, type Measurement } from "./measure.ts";
 import { LOAD_WINDOW_MS, RecentTraffic, type TrafficReport } from "./traffic.ts";
 
@@ -25,7 +20,7 @@ const MERGE_AFTER_MS = 60_000;
  * second.
  */
 const REST_FACTOR = 50;
-const SHORTEST_REST_MS = 1000;
+const MIN_REST_MS = 1000;
 /**
  * Without writes, a range is measured this often: its keys may expire, or a report of writes may have been
  * lost.
@@ -64,7 +59,7 @@ export class Balancer {
   }
 
   /** The next thing to do, while nothing moves; null: nothing. */
-  next(keyspace: RangedKeyspace): Errand | null {
+  next(keyspace: RangedKeyspace): BackgroundTask | null {
     const { name, layout, limits } = keyspace;
     const now = this.#clock.now();
     this.#known = layout.ranges.map((_, i) => {
@@ -94,7 +89,7 @@ export class Balancer {
     );
   }
 
-  *#measure({ name, groups, layout }: RangedKeyspace, index: number, load: number): Errand {
+  *#measure({ name, groups, layout }: RangedKeyspace, index: number, load: number): BackgroundTask {
     const known = this.#known[index]!;
     const { shard, figures } = layout.ranges[index]!;
     const { written } = known;
@@ -102,13 +97,13 @@ export class Balancer {
     known.size = yield* measure(groups[shard]!, known);
     known.written -= written;
     known.measuredAt = this.#clock.now();
-    this.#restUntil = known.measuredAt + Math.max(SHORTEST_REST_MS, REST_FACTOR * (known.measuredAt - began));
+    this.#restUntil = known.measuredAt + Math.max(MIN_REST_MS, REST_FACTOR * (known.measuredAt - began));
     const { keys, bytes } = known.size;
     if (figures?.keys !== keys || figures.bytes !== bytes)
       yield* tell(name, [[known.from, { keys, bytes, load }]]);
   }
 
-  #tellLoads({ name, layout }: RangedKeyspace, loads: readonly number[], now: Millis): Errand | null {
+  #tellLoads({ name, layout }: RangedKeyspace, loads: readonly number[], now: Millis): BackgroundTask | null {
     const newsOf = ({ from, figures }: KeyRange, i: number): [string, RangeFigures][] =>
       Math.abs(loads[i]! - figures!.load) > NOTABLE * figures!.load
         ? [[from, { ...figures!, load: loads[i]! }]]
@@ -148,8 +143,8 @@ export class Balancer {
       if (action.type === "merge") return [{ type: "range-merge", ...at(action.next) }];
       const fits =
         action.type === "split" &&
-        ranges.length < MOST_RANGES &&
-        at(action.at).key.length <= MOST_BOUNDARY_BYTES;
+        ranges.length < MAX_RANGES &&
+        at(action.at).key.length <= MAX_BOUNDARY_BYTES;
       return fits ? [{ type: "range-split", ...at(action.at) }] : [];
     });
     const move = chooseMove(ranges, shards, rules);
@@ -158,11 +153,11 @@ export class Balancer {
     return requests.find((request) => !this.#asked.has(JSON.stringify(request)));
   }
 
-  *#ask(request: RangeRequest): Errand {
+  *#ask(request: RangeRequest): BackgroundTask {
     this.#asked.set(JSON.stringify(request), this.#clock.now());
     yield* change(request);
   }
 }
 
-const tell = (name: string, figures: readonly [string, RangeFigures][]): Errand =>
+const tell = (name: string, figures: readonly [string, RangeFigures][]): BackgroundTask =>
   change({ type: "range-figures", name, figures });

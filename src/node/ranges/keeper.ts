@@ -7,11 +7,11 @@ import type { Layout } from "../../core/placement/layout.ts";
 import { isRanged, type RangedKeyspace } from "../catalog/ranges.ts";
 import type { RoutingTable } from "../requests/routing-table.ts";
 import { Balancer } from "./balancer.ts";
-import { type ErrandHost, runErrand } from "./errand.ts";
+import { type BackgroundTaskHost, runBackgroundTask } from "./background-task.ts";
 import { takeStep } from "./mover.ts";
 import type { TrafficReport } from "./traffic.ts";
 
-export interface KeeperHost extends ErrandHost {
+export interface KeeperHost extends BackgroundTaskHost {
   table(): RoutingTable;
   /** This node leads the system group. */
   decides(): boolean;
@@ -64,8 +64,8 @@ export class RangeKeeper {
     if (this.#busy.has(id)) return;
     const balancer = this.#balancers.get(id) ?? new Balancer(host.clock);
     this.#balancers.set(id, balancer);
-    const errand = hasStep(layout) ? takeStep(keyspace) : balancer.next(keyspace);
-    if (errand === null) return;
+    const task = hasStep(layout) ? takeStep(keyspace) : balancer.next(keyspace);
+    if (task === null) return;
     const isWanted = (): boolean => {
       const present = host.table().keyspaceOfGroup(id)?.layout;
       return (
@@ -76,7 +76,7 @@ export class RangeKeeper {
       );
     };
     this.#busy.add(id);
-    runErrand(host, errand, isWanted, () => {
+    runBackgroundTask(host, task, isWanted, () => {
       this.#busy.delete(id);
       this.tend();
     });

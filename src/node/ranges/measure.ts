@@ -6,7 +6,7 @@ import { binaryString } from "../../core/bytes.ts";
 import type { GroupId } from "../../core/ids.ts";
 import type { Sizes } from "../../data/shard/ranges/scans.ts";
 import { type Span, unitOf } from "../../core/placement/spans.ts";
-import { type Errand, insist, rest } from "./errand.ts";
+import { type BackgroundTask, insist, rest } from "./background-task.ts";
 
 const PAGE_KEYS = 1000;
 /**
@@ -35,7 +35,7 @@ interface SizedPage {
   readonly expires: boolean;
 }
 
-export function* lastKeys(group: GroupId, { from, to }: Span): Errand<SizedPage> {
+export function* lastKeys(group: GroupId, { from, to }: Span): BackgroundTask<SizedPage> {
   const [[more, expiring, names, bytes, records]] = yield* insist<Sizes>(
     group,
     ".range-sizes",
@@ -71,7 +71,7 @@ export interface Measurement {
   readonly expires: boolean;
 }
 
-export function* measure(group: GroupId, span: Span): Errand<Measurement> {
+export function* measure(group: GroupId, span: Span): BackgroundTask<Measurement> {
   const total = { keys: 0, bytes: 0, isBulky: false, expires: false };
   const marks: { readonly at: string; readonly above: number }[] = [];
   let unit = { name: "", bytes: 0, records: 0 };

@@ -13,7 +13,7 @@ import type { ExportedElements, ExportedKeys } from "../../data/shard/ranges/tra
 import type { Move } from "../../core/placement/layout.ts";
 import { isEmpty, type Span, unitOf } from "../../core/placement/spans.ts";
 import type { RangedKeyspace } from "../catalog/ranges.ts";
-import { ask, change, type Errand, insist, rest } from "./errand.ts";
+import { ask, change, type BackgroundTask, insist, rest } from "./background-task.ts";
 import { lastKeys } from "./measure.ts";
 
 const SLICE = { bytes: 1024 * 1024, records: 4000, collections: 128 } as const;
@@ -30,7 +30,7 @@ interface Passage {
 }
 
 /** Ends early on a failure or if another mover is ahead; the caller then rereads the layout. */
-export function* takeStep({ name, groups, limits, layout }: RangedKeyspace): Errand {
+export function* takeStep({ name, groups, limits, layout }: RangedKeyspace): BackgroundTask {
   const { step, move, flushes } = layout;
   const present = { name, group: groups[0]!, step };
   if (flushes[0] === step) for (const group of groups) yield* insist(group, ".range-flush", step);
@@ -51,7 +51,7 @@ export function* takeStep({ name, groups, limits, layout }: RangedKeyspace): Err
   return yield* change({ type: "range-stepped", ...present });
 }
 
-function* freeze(passage: Passage, { from, reached }: Move): Errand<Span | null> {
+function* freeze(passage: Passage, { from, reached }: Move): BackgroundTask<Span | null> {
   const [expected] = yield* ask(passage.target, ".range-expect");
   if (expected instanceof Failure && expected.code !== "disk-full") return null;
   const wanted = expected instanceof Failure ? NO_KEYS : yield* lastSlice(passage, { from, to: reached });
@@ -66,7 +66,7 @@ function* freeze(passage: Passage, { from, reached }: Move): Errand<Span | null>
 }
 
 /** Ends before the key that would make it too large, so that nobody else waits for a large collection. */
-function* lastSlice({ source, bytes }: Passage, span: Span): Errand<Span> {
+function* lastSlice({ source, bytes }: Passage, span: Span): BackgroundTask<Span> {
   const { keys, more } = yield* lastKeys(source, span);
   const room: Record<keyof typeof SLICE, number> = {
     bytes,
@@ -86,8 +86,8 @@ function* lastSlice({ source, bytes }: Passage, span: Span): Errand<Span> {
 /**
  * Afterwards the target has all of it: an export is refused only after another mover has copied everything.
  */
-function* copy({ step, source, target, bytes }: Passage, slice: Span): Errand {
-  const store = (...parcels: Args): Errand<unknown> =>
+function* copy({ step, source, target, bytes }: Passage, slice: Span): BackgroundTask {
+  const store = (...parcels: Args): BackgroundTask<unknown> =>
     insist(target, ".range-import", step, slice.from, slice.to, ...parcels);
   for (let from: Uint8Array | null = EMPTY; from !== null;) {
     const page: ExportedKeys | null = (yield* insist<ExportedKeys | null>(
@@ -118,7 +118,7 @@ function* copy({ step, source, target, bytes }: Passage, slice: Span): Errand {
 }
 
 /** Answers a log index from which on the target serves the slice. */
-function* handOver({ step, source, target }: Passage): Errand<number | null> {
+function* handOver({ step, source, target }: Passage): BackgroundTask<number | null> {
   const [released] = yield* insist<readonly number[] | null>(source, ".range-release", step);
   if (released === null) return null;
   const [, seen] = yield* insist(target, ".range-adopt", step, source, ...released);

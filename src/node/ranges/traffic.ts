@@ -2,7 +2,7 @@
 import type { Millis } from "../../core/machine.ts";
 import { rangeOf } from "../../core/placement/ranges.ts";
 import { includes, type Span, unitOf } from "../../core/placement/spans.ts";
-import { MOST_BOUNDARY_BYTES, type RangedKeyspace } from "../catalog/ranges.ts";
+import { MAX_BOUNDARY_BYTES, type RangedKeyspace } from "../catalog/ranges.ts";
 
 const SAMPLES = 64;
 /** Load is the mean over so long. */
@@ -34,7 +34,7 @@ export class TrafficSampler {
       this.#tallies.set(name, (tally = { requests: 0, units: [], written: new Map() }));
     const place =
       ++tally.requests <= SAMPLES ? tally.units.length : Math.floor(this.#random() * tally.requests);
-    if (place < SAMPLES) tally.units[place] = unitOf(key).slice(0, name.length + 1 + MOST_BOUNDARY_BYTES);
+    if (place < SAMPLES) tally.units[place] = unitOf(key).slice(0, name.length + 1 + MAX_BOUNDARY_BYTES);
     if (writtenBytes === 0) return;
     const { from } = ranges[rangeOf(ranges, key)]!;
     tally.written.set(from, (tally.written.get(from) ?? 0) + writtenBytes);

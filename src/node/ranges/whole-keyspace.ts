@@ -19,15 +19,15 @@ import { intersection, isEmpty, restOf, spanOfKeyspace } from "../../core/placem
 import type { CallOptions } from "../api.ts";
 import { isRanged, notRanged, type RangedKeyspace } from "../catalog/ranges.ts";
 import { onEach } from "../requests/on-each.ts";
-import type { ErrandHost } from "./errand.ts";
+import type { BackgroundTaskHost } from "./background-task.ts";
 import { DROPPED, type RangeRouting, type RoutingHost } from "./routing.ts";
 import { NOT_HERE } from "../../data/shard/ranges/ownership.ts";
 
-type Host = RoutingHost & Pick<ErrandHost, "change">;
+type Host = RoutingHost & Pick<BackgroundTaskHost, "change">;
 type Done = (reply: Reply) => void;
 
 /** A page ends after so many ranges, however few keys they have. */
-const MOST_PARTS = 16;
+const MAX_RANGES_PER_PAGE = 16;
 
 const LISTED_TYPES: ReadonlyMap<string, string> = new Map([
   [".locks", "lock"],
@@ -149,7 +149,7 @@ export class WholeKeyspace {
       const keyspace = this.#host.table().keyspaceOfGroup(groups[0]!);
       if (!isRanged(keyspace)) return answered(DROPPED);
       if (isEmpty(rest)) return answered([null, keys, values]);
-      if (keys.length >= scan.limit || parts >= MOST_PARTS || bytes > SCAN_PAGE_BYTES / 2)
+      if (keys.length >= scan.limit || parts >= MAX_RANGES_PER_PAGE || bytes > SCAN_PAGE_BYTES / 2)
         return answered([binaryBytes(reverse ? rest.to : rest.from), keys, values]);
       const part = firstPart(keyspace.layout, rest, reverse);
       const group = groups[shardAt(keyspace.layout, part.from)]!;

@@ -16,7 +16,7 @@ import { salvageMerging } from "./merging.ts";
 import { bestCopy } from "./ordered-logs.ts";
 import { OrderedShard } from "./ordered.ts";
 import { salvagePerKey } from "./per-key.ts";
-import { Sieve, withTestimonyOf } from "./quarantined.ts";
+import { Sieve, withReportsOf } from "./quarantined.ts";
 import { settleRanges } from "./ranges.ts";
 import type { Remains, Salvaged } from "./salvaged.ts";
 import { blankBench, type Survivor, takeCopies } from "./survivor.ts";
@@ -54,7 +54,7 @@ export async function newestCatalog(survivors: readonly Survivor[]): Promise<Cat
       () => applier.apply(index, command),
       () => applier.meta(),
     );
-  return withTestimonyOf(survivors, applier.catalog);
+  return withReportsOf(survivors, applier.catalog);
 }
 
 export async function examine(

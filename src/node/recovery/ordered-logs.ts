@@ -12,7 +12,7 @@ import { configuration } from "../../protocols/raft/configuration.ts";
 import { recover as recoverRaft } from "../../protocols/raft/recovery.ts";
 import type { RelayRecord } from "../../protocols/relay/messages.ts";
 import { recover as recoverRelay } from "../../protocols/relay/recovery.ts";
-import { nextReign } from "../../protocols/relay/terms.ts";
+import { nextTerm } from "../../protocols/relay/terms.ts";
 import { PROTOCOLS } from "../replication/protocols.ts";
 import { formatOf } from "../replication/record-formats.ts";
 import type { Rebirth } from "./salvaged.ts";
@@ -64,7 +64,7 @@ const underViews = (codec: {
       : { start: start.index, startTerm: start.runs.at(-1)?.term ?? 0, entries, committed: 0 };
   },
   first({ floor }) {
-    const term = nextReign(0, 1);
+    const term = nextTerm(0, 1);
     return [
       codec.encodeRecord({ type: "term", term }),
       codec.encodeRecord({ type: "log-start", index: floor, runs: [{ term, last: floor }], isVoid: false }),

@@ -12,7 +12,7 @@ import { OperationContext } from "../../data/shard/operation-context.ts";
 import { decodeShardState, encodeShardState, type ShardState } from "../../data/engine/shard-state.ts";
 import { claimOf } from "../../data/shard/transactions/holds.ts";
 import type { Step } from "../../data/shard/transactions/steps.ts";
-import type { Stepped } from "../replication/hosting/sentry.ts";
+import type { Stepped } from "../replication/hosting/quarantine-guard.ts";
 import { bestCopy, firstLog, type OrderedCopy } from "./ordered-logs.ts";
 import { namesOf, type Rebirth, type Remains, type Salvaged } from "./salvaged.ts";
 import type { Workbench } from "./workbench.ts";

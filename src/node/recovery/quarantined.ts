@@ -4,21 +4,21 @@
 import type { GroupId } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/machine.ts";
 import type { Batch } from "../../data/shard/batch.ts";
-import { EMPTY_DOCKET, type Hold, withTestimony } from "../catalog/quarantine.ts";
+import { EMPTY_DOCKET, type Hold, withReport } from "../catalog/quarantine.ts";
 import type { Catalog } from "../catalog/state.ts";
 import { describeOperation, identify, WatchList } from "../quarantine/operations.ts";
-import { stampOf } from "../quarantine/shard-sentry.ts";
+import { stampOf } from "../quarantine/shard-guard.ts";
 import { skipping } from "../quarantine/watched-runs.ts";
 import type { Case } from "../quarantine/judging/cases.ts";
 import type { Fingerprint } from "../quarantine/judging/fingerprint.ts";
-import type { AnyStep, BatchState, Stepped } from "../replication/hosting/sentry.ts";
+import type { AnyStep, BatchState, Stepped } from "../replication/hosting/quarantine-guard.ts";
 import type { Survivor } from "./survivor.ts";
 
 /**
  * Adds the reports that only the nodes have: a poison request may have cost the system group its majority
  * before it was reported.
  */
-export function withTestimonyOf(survivors: readonly Survivor[], catalog: Catalog): Catalog {
+export function withReportsOf(survivors: readonly Survivor[], catalog: Catalog): Catalog {
   const kept = survivors.flatMap(({ quarantine }) => quarantine ?? []);
   if (kept.length === 0) return catalog;
   const newest = kept.reduce(
@@ -27,7 +27,7 @@ export function withTestimonyOf(survivors: readonly Survivor[], catalog: Catalog
   );
   const quarantine = kept
     .flatMap(({ unfiled }) => unfiled)
-    .reduce((docket, testimony) => withTestimony(catalog, docket, testimony), newest);
+    .reduce((docket, testimony) => withReport(catalog, docket, testimony), newest);
   return { ...catalog, quarantine };
 }
 

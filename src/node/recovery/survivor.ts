@@ -7,7 +7,7 @@ import { DiskError, type World } from "../../core/world.ts";
 import type { EstablishedIdentity } from "../cluster/formation.ts";
 import { DEFAULT_NODE_LIMITS } from "../options.ts";
 import type { BlackBox } from "../quarantine/black-box.ts";
-import { type Kept, readKept } from "../quarantine/clerk.ts";
+import { type Kept, readKept } from "../quarantine/docket-store.ts";
 import { type OpenStorage, openStorage } from "../storage/open-storage.ts";
 import { type Fence, readFence } from "../../io/storage/fence.ts";
 import { readIdentity, type StoredIdentity } from "../../io/storage/identity.ts";

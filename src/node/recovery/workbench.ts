@@ -2,7 +2,7 @@
 import type { GroupId } from "../../core/ids.ts";
 import type { LoadedRange, LoadedRecord, RangeRequest } from "../../core/records.ts";
 import type { Done } from "../../core/world.ts";
-import type { Stepped } from "../replication/hosting/sentry.ts";
+import type { Stepped } from "../replication/hosting/quarantine-guard.ts";
 import type { ShardRecords } from "../../io/storage/state/records.ts";
 import type { SnapshotHandle } from "../../io/storage/state/snapshot-export.ts";
 import type { StateStore } from "../../io/storage/state/state-store.ts";
@@ -17,7 +17,7 @@ type Interruption =
   | { readonly type: "pause" };
 
 const PAGE = 1000;
-const MOST_UNFLUSHED_BYTES = 32 * 1024 * 1024;
+const MAX_UNFLUSHED_BYTES = 32 * 1024 * 1024;
 
 export class Workbench {
   readonly records: ShardRecords;
@@ -71,7 +71,7 @@ export class Workbench {
 
   /** Bounds the memory of changes: a snapshot waits until the store has them. */
   async keepUp(): Promise<void> {
-    if (this.#state.overlayBytes() > MOST_UNFLUSHED_BYTES) (await this.snapshot()).release();
+    if (this.#state.overlayBytes() > MAX_UNFLUSHED_BYTES) (await this.snapshot()).release();
   }
 
   snapshot(): Promise<SnapshotHandle> {

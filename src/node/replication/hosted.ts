@@ -22,7 +22,7 @@ export interface Hosted {
    */
   readonly membersBy: "log" | "views" | "acceptors" | "themselves";
   /** Whether the group is quiesced: it does no work until a request arrives. */
-  readonly isAsleep: boolean;
+  readonly isQuiesced: boolean;
   /** Other replicas no longer need the log before this index. */
   readonly neededFrom: LogIndex;
   /** `canLog`: whether this node's disk accepts writes. */

@@ -12,9 +12,9 @@ import type { MergingReplica } from "./merging/merging-replica.ts";
 import type { AdminOutcome, OrderedReplica } from "./log/ordered-replica.ts";
 import type { PaxosReplica } from "./per-key/paxos-replica.ts";
 import type { Persister } from "./hosting/persister.ts";
-import type { Crowd } from "./hosting/crowd.ts";
+import type { ActiveGroupCounter } from "./hosting/active-groups.ts";
 import type { Pulse } from "./hosting/pulse.ts";
-import type { Sentry } from "./hosting/sentry.ts";
+import type { QuarantineGuard } from "./hosting/quarantine-guard.ts";
 
 export type Replica = OrderedReplica | MergingReplica | PaxosReplica;
 
@@ -27,7 +27,7 @@ export interface ReplicaHost {
   readonly logger: Logger;
   readonly persister: Persister;
   readonly pulses: ReadonlyMap<string, Pulse>;
-  readonly crowd: Crowd;
+  readonly crowd: ActiveGroupCounter;
   readonly elections: Elections;
   /** The event-loop lag of this node and its peers, by which answers are delayed. */
   lateness(): Millis;
@@ -80,7 +80,7 @@ export interface ReplicaHost {
   maxValueBytes(group: GroupId): number;
   /** For `BatchHeader.clusterVersion`. */
   clusterVersion(): number;
-  sentry(group: GroupId): Sentry;
+  quarantineGuard(group: GroupId): QuarantineGuard;
 }
 
 /** The additional services needed to open a replica. */

@@ -8,7 +8,7 @@ import { shortageOf } from "./availability.ts";
 import type { ClusterView, ReplicaView, ShardView } from "./cluster-view.ts";
 
 /** Under load followers are always a few entries behind. */
-export const MOST_BEHIND = 2000;
+export const MAX_LAG_ENTRIES = 2000;
 
 interface Need {
   readonly reason: string;
@@ -32,7 +32,7 @@ function isCurrent(shard: ShardView, { node, role, lag, failed }: ReplicaView): 
   if (failed !== null || role === "unreachable" || role === "catching up") return false;
   const { ordered, views } = promisesOf(shard.replication);
   if (views && shard.voters?.includes(node) !== true) return false;
-  return !ordered || (lag !== null && lag <= MOST_BEHIND);
+  return !ordered || (lag !== null && lag <= MAX_LAG_ENTRIES);
 }
 
 /** Null: every shard of which the node has a replica is served without it. */

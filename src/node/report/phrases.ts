@@ -1,17 +1,17 @@
 /** Parts of sentences about a cluster, which stay short however large it is. */
 
 export const SYSTEM_KEYSPACE = "(system)";
-const MOST_NAMED = 5;
+const MAX_NAMED = 5;
 
 export function listOf(items: readonly (string | number)[]): string {
-  if (items.length > MOST_NAMED) return `${items.slice(0, 3).join(", ")} and ${items.length - 3} more`;
+  if (items.length > MAX_NAMED) return `${items.slice(0, 3).join(", ")} and ${items.length - 3} more`;
   return items.length < 2 ? items.join("") : `${items.slice(0, -1).join(", ")} and ${items.at(-1)!}`;
 }
 
 /** Begins a sentence. */
 export function shardsOf(keyspace: string, shards: readonly number[]): string {
   if (keyspace === SYSTEM_KEYSPACE) return "The system group";
-  if (shards.length > MOST_NAMED) return `${shards.length} shards of ${keyspace}`;
+  if (shards.length > MAX_NAMED) return `${shards.length} shards of ${keyspace}`;
   return `${shards.length === 1 ? "Shard" : "Shards"} ${listOf([...shards].sort((a, b) => a - b))} of ${keyspace}`;
 }
 

@@ -11,7 +11,7 @@ type Found = Pick<Obstacle, "problem" | "reason">;
  * How long a node without leaders still counts as ready. Elections take under a second, or two on a busy
  * machine; if they counted, each would take all nodes out of a load balancer at once.
  */
-const ELECTION_PATIENCE_MS = 5000;
+const ELECTION_GRACE_MS = 5000;
 
 export class Readiness {
   #found: Found | null = null;
@@ -22,7 +22,7 @@ export class Readiness {
     if (found?.problem !== this.#found?.problem) this.#since = now;
     this.#found = found;
     const milliseconds = Math.round(now - this.#since);
-    if (found === null || (found.problem === "no-leader" && milliseconds < ELECTION_PATIENCE_MS)) return null;
+    if (found === null || (found.problem === "no-leader" && milliseconds < ELECTION_GRACE_MS)) return null;
     return { ...found, milliseconds };
   }
 }

@@ -11,8 +11,8 @@ import { type ForwardedResponse, ResponseFrameBuilder } from "./frames.ts";
 
 const RETRY_MS = 10;
 /** Beyond these, refused frames are dropped, and their requests run into their deadlines. */
-const MOST_HELD_MS = 5000;
-const MOST_HELD_BYTES = 64 * 1024 * 1024;
+const MAX_HELD_MS = 5000;
+const MAX_HELD_BYTES = 64 * 1024 * 1024;
 
 interface AnswersHost {
   readonly clock: Clock;
@@ -61,7 +61,7 @@ export class Answers {
 
   #send(to: NodeId, frame: Uint8Array): void {
     if (!this.#held.has(to) && this.#host.send(to, frame)) return;
-    if (this.#heldBytes > MOST_HELD_BYTES) return;
+    if (this.#heldBytes > MAX_HELD_BYTES) return;
     const held = this.#held.get(to) ?? [];
     held.push({ frame, since: this.#host.clock.now() });
     this.#held.set(to, held);
@@ -69,7 +69,7 @@ export class Answers {
   }
 
   #offerAgain(to: NodeId, held: Held[]): void {
-    const oldest = this.#host.clock.now() - MOST_HELD_MS;
+    const oldest = this.#host.clock.now() - MAX_HELD_MS;
     while (held.length > 0 && (held[0]!.since < oldest || this.#host.send(to, held[0]!.frame)))
       this.#heldBytes -= held.shift()!.frame.length;
     if (held.length === 0) this.#held.delete(to);

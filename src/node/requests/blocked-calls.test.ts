@@ -1,6 +1,6 @@
 /** Stories of calls that wait, in virtual time. */
 import { expect, test } from "vitest";
-import { LONGEST_SILENCE_MS } from "../../core/key-waits.ts";
+import { MAX_SILENCE_MS } from "../../core/key-waits.ts";
 import { Failure } from "../../core/reply.ts";
 import { Story } from "../../sim/stories.testkit.ts";
 import { block, followers } from "./blocked-calls.testkit.ts";
@@ -11,7 +11,7 @@ test("waiters at any node are served in order, also after the leader was lost", 
   let token = story.do("n1", "lock.acquire l first 60000") as number;
   const waiters = hosts.map((host) => block(story, host, `lock.acquire l ${host} 60000 block 0`));
   story.leaderOf("l").crash();
-  story.pass(2 * LONGEST_SILENCE_MS);
+  story.pass(2 * MAX_SILENCE_MS);
   for (const [i, waiter] of waiters.entries()) {
     expect(waiters.slice(i).flatMap(({ answers }) => answers)).toEqual([]);
     story.do(hosts[0]!, `lock.release l ${token}`);

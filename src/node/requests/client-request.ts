@@ -15,7 +15,7 @@ import { isAllOrNothing } from "../../data/shard/transactions/perform.ts";
 export type ClientRequest<Call extends NumberedCall = CommandCall> = Omit<ForwardedRequest<Call>, "id">;
 
 /** Caps the timeout that a client may request. */
-const LONGEST_TIMEOUT_MS = 600_000;
+const MAX_TIMEOUT_MS = 600_000;
 
 /** Calls back exactly once, possibly before returning. The endpoint must have checked authorization. */
 export function runClientRequest(node: KvorumNode, request: ClientRequest, done: ReplyCallback): void {
@@ -31,7 +31,7 @@ export function runClientRequest(node: KvorumNode, request: ClientRequest, done:
     atLeast,
     decider: group,
     traceparent: request.traceparent,
-    timeout: Math.min(timeout, LONGEST_TIMEOUT_MS),
+    timeout: Math.min(timeout, MAX_TIMEOUT_MS),
   };
   if (envelope !== undefined) options.envelope = envelope;
   if (maxStaleness !== null) options.maxStaleness = maxStaleness;

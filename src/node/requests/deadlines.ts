@@ -7,7 +7,7 @@ import type { Clock } from "../../core/world.ts";
 import type { Request } from "../replication/request.ts";
 
 const SWEEP_INTERVAL_MS = 25;
-const MOST_IDLE_QUEUES = 4;
+const MAX_IDLE_QUEUES = 4;
 
 /**
  * Requests in arrival order. A power-of-two ring buffer, since turnover is constant and the size fairly
@@ -116,7 +116,7 @@ export class Deadlines {
         queue.shift();
       }
       // Drop only idle queues, which would pile up if every request had a different timeout.
-      if (queue.first === undefined && this.#queues.size > MOST_IDLE_QUEUES) this.#queues.delete(ticks);
+      if (queue.first === undefined && this.#queues.size > MAX_IDLE_QUEUES) this.#queues.delete(ticks);
     }
   }
 }

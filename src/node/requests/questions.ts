@@ -41,14 +41,14 @@ export class Questions<Question extends { readonly to: NodeId }> {
     return this.#open.get(id);
   }
 
-  /** Returns the question's number. Without `patience` the caller handles timeouts itself. */
-  add(question: Question, patience: Millis = Infinity): number {
+  /** Returns the question's number. Without `timeout` the caller handles timeouts itself. */
+  add(question: Question, timeout: Millis = Infinity): number {
     const id = ++this.#last;
     this.#open.set(id, question);
-    if (patience < Infinity)
+    if (timeout < Infinity)
       this.#timers.set(
         id,
-        this.#clock.setTimer(patience, () => this.#giveUp(id, "late")),
+        this.#clock.setTimer(timeout, () => this.#giveUp(id, "late")),
       );
     return id;
   }

@@ -41,7 +41,7 @@ import { watchAnew } from "./watch-anew.ts";
 import type { Commit } from "../transactions/attempt.ts";
 import type { Shards } from "../transactions/shards.ts";
 import type { Quarantine } from "../quarantine/quarantine.ts";
-import type { ErrandHost } from "../ranges/errand.ts";
+import type { BackgroundTaskHost } from "../ranges/background-task.ts";
 import { RangeRouting, type RoutingHost } from "../ranges/routing.ts";
 import { WholeKeyspace } from "../ranges/whole-keyspace.ts";
 import { Meter } from "../report/meter.ts";
@@ -69,7 +69,7 @@ export interface RequestsHost {
    * Refuses an operation on that many shards unless every member understands it and this node knows its
    * keyspaces. Call only while there is a router.
    */
-  refuseNovelty(operation: Operation, shards: number): Failure | null;
+  refuseUnsupported(operation: Operation, shards: number): Failure | null;
   /**
    * A shard has refused its part of a command, which was split by `table`: its keys have changed their
    * keyspace.
@@ -77,7 +77,7 @@ export interface RequestsHost {
   retryPart(call: CommandCall, options: CallOptions, table: RoutingTable, done: ReplyCallback): void;
   random(): number;
   /** Only while there is a router. */
-  readonly change: ErrandHost["change"];
+  readonly change: BackgroundTaskHost["change"];
   /** A transaction over several shards. Only while there is a router. */
   commit(commit: Commit, done: ReplyCallback): void;
 }
@@ -338,7 +338,7 @@ export class Requests {
     else {
       const decider = options.decider ?? deciderOf(table, calls, groups);
       const shards = this.#shardsFor(options);
-      const tooNew = this.#host.refuseNovelty(transaction, groups.length);
+      const tooNew = this.#host.refuseUnsupported(transaction, groups.length);
       if (tooNew !== null) this.#answer(tooNew, done);
       else this.#commit({ transaction, groupOf, groups, decider, deadline, ack, shards }, answered);
     }
@@ -436,7 +436,7 @@ export class Requests {
     done: ReplyCallback,
     { leaderOnly = false, isStep = false }: Manner = AS_USUAL,
   ): void {
-    const tooNew = this.#host.refuseNovelty(operation, 1);
+    const tooNew = this.#host.refuseUnsupported(operation, 1);
     if (tooNew !== null) {
       this.#answer(tooNew, done);
       return;

@@ -110,7 +110,7 @@ const RETRY_INTERVAL_MS = 20;
  * How long a write waits for earlier ones sent to a former leader: enough for a live leader to answer,
  * without waiting out a dead one.
  */
-const PATIENCE_OF_WRITES_MS = 250;
+const EARLIER_WRITES_TIMEOUT_MS = 250;
 
 export class Router {
   readonly #host: RouterHost;
@@ -350,7 +350,7 @@ export class Router {
     if (lane === undefined || lane.peer === to || lane.open === 0 || request.forwarded) return false;
     const now = this.#host.clock.now();
     lane.blockedAt ??= now;
-    if (now - lane.blockedAt > PATIENCE_OF_WRITES_MS) return false;
+    if (now - lane.blockedAt > EARLIER_WRITES_TIMEOUT_MS) return false;
     this.#park(request);
     return true;
   }

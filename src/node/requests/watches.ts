@@ -48,7 +48,7 @@ export interface WatchesHost {
 /** How soon a replica elsewhere is asked again, and how soon a moved or dropped shard is noticed. */
 const TICK_MS = 50;
 /** The maximum number of concurrent requests to other replicas. */
-const MOST_ASKED = 64;
+const MAX_REMOTE_POLLS = 64;
 /**
  * A watch outlasts an election, also on a busy machine. Counted in ticks, so a pause of this process is no
  * silence.
@@ -248,7 +248,7 @@ export class Watches {
   }
 
   #askNext(): void {
-    while (this.#asked < MOST_ASKED) {
+    while (this.#asked < MAX_REMOTE_POLLS) {
       const [watcher] = this.#toAsk;
       if (watcher === undefined) return;
       this.#toAsk.delete(watcher);

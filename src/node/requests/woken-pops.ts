@@ -10,9 +10,9 @@ import type { CommandCall } from "../../data/engine/contract.ts";
 import { keysOf } from "../transactions/rounds.ts";
 
 /** A move may wake the next waiter, but on a busy key there is always a next one. */
-const MOST_ROUNDS = 3;
+const MAX_ROUNDS = 3;
 /** An attempt may be waiting for a leader. */
-const LONGEST_ROUND_MS = 50;
+const MAX_ROUND_MS = 50;
 
 export class WokenPops {
   readonly #clock: Clock;
@@ -38,7 +38,7 @@ export class WokenPops {
     return this.#behind.size > 0 && this.#readsBehind(call) !== undefined;
   }
 
-  after(call: CommandCall, run: () => void, rounds = MOST_ROUNDS): void {
+  after(call: CommandCall, run: () => void, rounds = MAX_ROUNDS): void {
     const reads = this.#readsBehind(call);
     if (reads === undefined || rounds === 0) return run();
     const resume = (): void => {
@@ -47,7 +47,7 @@ export class WokenPops {
       // Runs after the watches, which wake the waiters on a move's destination.
       this.#clock.setTimer(0, () => this.after(call, run, rounds - 1));
     };
-    const timer = this.#clock.setTimer(LONGEST_ROUND_MS, resume);
+    const timer = this.#clock.setTimer(MAX_ROUND_MS, resume);
     reads.add(resume);
   }
 

@@ -61,12 +61,12 @@ export type Ending =
   | { readonly type: "again"; readonly why: Failure; readonly floor: number };
 
 /** Each round tries all earlier writes again. */
-const MOST_ROUNDS = 256;
+const MAX_ROUNDS = 256;
 
 const GIVEN_UP = failureReply("no-leader", "A shard of the transaction did not answer in time.");
 const TOO_MANY_ROUNDS = failureReply(
   "too-large",
-  `More than ${MOST_ROUNDS} commands over several shards depend on each other in this transaction.`,
+  `More than ${MAX_ROUNDS} commands over several shards depend on each other in this transaction.`,
 );
 const TOO_MANY_BYTES = failureReply(
   "too-large",
@@ -190,7 +190,7 @@ export class Attempt {
       refusal ??= replies.find((reply) => reply instanceof Failure);
     if (refusal !== undefined) this.#refuse(refusal);
     else if (this.#rounds.left.length === 0) this.#decide();
-    else if (++this.#extensions > MOST_ROUNDS) this.#refuse(TOO_MANY_ROUNDS);
+    else if (++this.#extensions > MAX_ROUNDS) this.#refuse(TOO_MANY_ROUNDS);
     else {
       const hands = this.#rounds.deal();
       const extend = { type: "extend", id: this.#id } as const;

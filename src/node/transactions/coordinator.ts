@@ -9,8 +9,8 @@ import { finishAt, insist, type Shards } from "./shards.ts";
  * How long participants wait for a coordinator that seems to be up; doubled after an attempt that took
  * longer.
  */
-export const PATIENCE_MS = 2000;
-const LONGEST_PATIENCE_MS = 32_000;
+export const COORDINATOR_TIMEOUT_MS = 2000;
+const MAX_COORDINATOR_TIMEOUT_MS = 32_000;
 const RETRY_MS = 20;
 /** Decisions finished within this interval are forgotten in one step. */
 const FORGET_MS = 100;
@@ -20,18 +20,18 @@ export class Coordinator {
   readonly counters = { committed: 0, failed: 0, repeated: 0 };
   readonly #shards: Shards;
   readonly #self: NodeId;
-  readonly #life: number;
+  readonly #incarnation: number;
   #stamp = 0;
   readonly #finished = new Map<GroupId, AttemptId[]>();
 
-  constructor(shards: Shards, self: NodeId, life: number) {
+  constructor(shards: Shards, self: NodeId, incarnation: number) {
     this.#shards = shards;
     this.#self = self;
-    this.#life = life;
+    this.#incarnation = incarnation;
   }
 
   commit(commit: Commit, done: ReplyCallback): void {
-    this.#attempt(commit, { inOrder: false, patience: PATIENCE_MS }, done);
+    this.#attempt(commit, { inOrder: false, patience: COORDINATOR_TIMEOUT_MS }, done);
   }
 
   #attempt(commit: Commit, tactics: Tactics, done: ReplyCallback): void {
@@ -39,7 +39,7 @@ export class Coordinator {
     const { clock } = shards;
     // The clock only keeps the stamps of different nodes close: any number above the decider's floor will do.
     this.#stamp = Math.max(this.#stamp + 1, Math.floor(clock.wall()) * 1000);
-    const id = attemptId(this.#stamp, this.#self, this.#life);
+    const id = attemptId(this.#stamp, this.#self, this.#incarnation);
     const began = clock.now();
     new Attempt(shards, id, commit, (ending) => {
       if (ending.type === "committed") {
@@ -62,7 +62,7 @@ export class Coordinator {
       }
       this.counters.repeated++;
       const wasSlow = clock.now() - began > tactics.patience;
-      const patience = Math.min(LONGEST_PATIENCE_MS, tactics.patience * (wasSlow ? 2 : 1));
+      const patience = Math.min(MAX_COORDINATOR_TIMEOUT_MS, tactics.patience * (wasSlow ? 2 : 1));
       const again = (): void => this.#attempt(commit, { inOrder: true, patience }, done);
       if (code === "contended") again();
       else clock.setTimer(RETRY_MS, again);

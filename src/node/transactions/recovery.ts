@@ -7,7 +7,7 @@ import type { Millis } from "../../core/machine.ts";
 import { Failure } from "../../core/reply.ts";
 import type { OpenTransactions } from "../../data/shard/transactions/open.ts";
 import { type AttemptId, coordinatorOf, VERDICT } from "../../data/shard/transactions/steps.ts";
-import { PATIENCE_MS } from "./coordinator.ts";
+import { COORDINATOR_TIMEOUT_MS } from "./coordinator.ts";
 import { finishAt, insist, type Shards } from "./shards.ts";
 
 export interface RecoveryHost {
@@ -18,7 +18,7 @@ export interface RecoveryHost {
 
 const TICK_MS = 50;
 /** A decision blocks nothing, and its coordinator may still ask for it. */
-const KEEP_DECISION_MS = 5 * PATIENCE_MS;
+const KEEP_DECISION_MS = 5 * COORDINATOR_TIMEOUT_MS;
 
 interface Sighting {
   readonly since: Millis;

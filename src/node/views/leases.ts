@@ -65,7 +65,7 @@ export type Lease = Extract<LeaseMessage, { readonly type: "lease" }>;
 /** The maximum difference between the clock rates of two nodes. */
 const MAX_DRIFT = 0.05;
 /** Renewals without an answer that are remembered. */
-const MOST_ASKED = 16;
+const MAX_PENDING_RENEWALS = 16;
 
 /** What a node knows of its own lease. */
 export class HeldLease {
@@ -110,7 +110,7 @@ export class HeldLease {
   renew(now: Millis, failed: readonly GroupId[], idle: boolean): Renewal {
     const id = ++this.#lastId;
     this.#asked.set(id, now);
-    this.#asked.delete(id - MOST_ASKED);
+    this.#asked.delete(id - MAX_PENDING_RENEWALS);
     return { type: "renew", id, failed, resigned: [...this.#resigned.values()], stops: this.#stops, idle };
   }
 
@@ -130,7 +130,7 @@ export class HeldLease {
 
 /** The system group leader's record of the leases that it has granted, and of the nodes that asked. */
 export class GivenLeases {
-  readonly #patience: Millis;
+  readonly #gracePeriod: Millis;
   readonly #since: Millis;
   readonly #until = new Map<NodeId, Millis>();
   readonly #heard = new Map<NodeId, Millis>();
@@ -146,10 +146,10 @@ export class GivenLeases {
    */
   readonly #releases = new Map<NodeId, Map<GroupId, Millis>>();
 
-  /** `patience`: how long a reachable node may go without renewing before it counts as gone. */
-  constructor(now: Millis, patience: Millis) {
+  /** `gracePeriod`: how long a reachable node may go without renewing before it counts as gone. */
+  constructor(now: Millis, gracePeriod: Millis) {
     this.#since = now;
-    this.#patience = patience;
+    this.#gracePeriod = gracePeriod;
   }
 
   /** Returns true if the node has given something up. */
@@ -212,7 +212,7 @@ export class GivenLeases {
   }
 
   /** The node to which `node` transfers its place in this view, or null. */
-  heirOf(node: NodeId, group: GroupId, epoch: number): NodeId | null {
+  transfereeOf(node: NodeId, group: GroupId, epoch: number): NodeId | null {
     const resigned = this.#said.get(node)?.resigned ?? [];
     return resigned.find((each) => each.group === group && each.epoch === epoch)?.to ?? null;
   }
@@ -237,7 +237,7 @@ export class GivenLeases {
   isGone(node: NodeId, now: Millis, isUp: boolean): boolean {
     if (this.#said.get(node)?.stops === true) return true;
     if (now <= (this.#until.get(node) ?? -Infinity)) return false;
-    const isSilent = now > (this.#heard.get(node) ?? this.#since) + this.#patience;
+    const isSilent = now > (this.#heard.get(node) ?? this.#since) + this.#gracePeriod;
     return !isUp || (isSilent && !this.#sleeping.has(node));
   }
 }

@@ -12,14 +12,14 @@ interface Given {
   readonly wanted?: readonly NodeId[];
   readonly gone?: readonly NodeId[];
   readonly released?: readonly NodeId[];
-  readonly heir?: NodeId;
+  readonly transferee?: NodeId;
   /** Pairs of nodes. */
   readonly broken?: readonly (readonly NodeId[])[];
 }
 
 const next = (
   present: GroupView,
-  { wanted = ids(1, 2, 3), gone = [], released = [], broken = [], heir }: Given,
+  { wanted = ids(1, 2, 3), gone = [], released = [], broken = [], transferee }: Given,
 ): View | "halt" | null =>
   nextView(present, {
     wanted,
@@ -28,7 +28,7 @@ const next = (
     isBroken: (a, b) => broken.some((pair) => pair.includes(a) && pair.includes(b)),
     isSound: (a, b) => !broken.some((pair) => pair.includes(a) && pair.includes(b)),
     hasRejoinedUnheard: () => false,
-    heir: heir ?? null,
+    transferee: transferee ?? null,
   });
 
 const change = (view: GroupView, command: ViewCommand, ack: Ack = "all"): GroupView =>
@@ -63,10 +63,10 @@ test("too few are left to be sure of what was acknowledged: nobody goes on", () 
 });
 
 test("given a first member that gives its place up, then its heir has it, or, if that cannot be, it gets it back in a later view", () => {
-  const heir = nodeId(3);
-  expect(next(FIRST, { heir })).toMatchObject({ epoch: 2, members: ids(3, 1, 2), learners: [] });
-  expect(next(FIRST, { heir, gone: ids(3) })).toMatchObject({ members: ids(1, 2), learners: ids(3) });
-  expect(next(FIRST, { heir: nodeId(4) })).toMatchObject({ epoch: 2, members: ids(1, 2, 3) });
+  const transferee = nodeId(3);
+  expect(next(FIRST, { transferee })).toMatchObject({ epoch: 2, members: ids(3, 1, 2), learners: [] });
+  expect(next(FIRST, { transferee, gone: ids(3) })).toMatchObject({ members: ids(1, 2), learners: ids(3) });
+  expect(next(FIRST, { transferee: nodeId(4) })).toMatchObject({ epoch: 2, members: ids(1, 2, 3) });
 });
 
 test("who returns becomes the last member once it has caught up, not before", () => {

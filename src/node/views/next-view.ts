@@ -19,7 +19,7 @@ export interface ViewFacts {
   /**
    * The node to which the first member, which has stopped answering, transfers its place; null if it stays.
    */
-  readonly heir: NodeId | null;
+  readonly transferee: NodeId | null;
 }
 
 /**
@@ -27,12 +27,14 @@ export interface ViewFacts {
  * until the members that the view leaves out have no lease (V4).
  */
 export function nextView(present: GroupView, facts: ViewFacts): View | "halt" | null {
-  const { wanted, isGone, isBroken, isSound, heir } = facts;
+  const { wanted, isGone, isBroken, isSound, transferee } = facts;
   const chosen = chooseMembers(present, facts);
   if (!present.established && mayBeEstablished(present, chosen, facts)) return null;
   if (chosen === null) return "halt";
   const members =
-    heir !== null && chosen.includes(heir) ? [heir, ...chosen.filter((node) => node !== heir)] : chosen;
+    transferee !== null && chosen.includes(transferee)
+      ? [transferee, ...chosen.filter((node) => node !== transferee)]
+      : chosen;
   const learners = wanted.filter((node) => !members.includes(node));
   const { barred: wereBarred = [] } = present;
   const barred = learners.filter((node) =>
@@ -44,7 +46,7 @@ export function nextView(present: GroupView, facts: ViewFacts): View | "halt" | 
     isSame(members, present.members) && isSame(learners, present.learners) && isSame(barred, wereBarred);
   // A member that resigned answers again only in a later view, so make one even if no other can take its
   // place.
-  if (heir === null && isUnchanged) return null;
+  if (transferee === null && isUnchanged) return null;
   const recruits = members.filter((node) => !present.basis.includes(node));
   return {
     epoch: present.epoch + 1,

@@ -13,7 +13,7 @@ import type { Views } from "./views.ts";
  * The maximum wait for writes in flight. The replica then resumes or, if its node is stopping, leaves its
  * views anyway.
  */
-const PATIENCE_MS: Millis = 250;
+const DRAIN_TIMEOUT_MS: Millis = 250;
 
 /** Another member becomes the first one. */
 export function handOverPlace(
@@ -71,6 +71,6 @@ function drain(replica: OrderedReplica, clock: Clock, done: (isDrained: boolean)
     // Not from within its own step.
     clock.defer(() => done(isDrained));
   };
-  const timer = clock.setTimer(PATIENCE_MS, () => finish(false));
+  const timer = clock.setTimer(DRAIN_TIMEOUT_MS, () => finish(false));
   replica.drain(() => finish(true));
 }

@@ -49,7 +49,7 @@ const RENEW_MS = 75;
 /** After this long without requests to any group with views, lease renewal stops, as Raft groups quiesce. */
 const SLEEP_AFTER_MS = 2000;
 /** As long as the longest lease. */
-const PATIENCE_MS = 300;
+const RENEWAL_GRACE_MS = 300;
 
 type Changes<Type extends ViewCommand["type"]> = Extract<
   ViewCommand,
@@ -356,7 +356,7 @@ export class Views {
 
   #beginLeading(now: Millis): GivenLeases {
     this.#links = new Links(now);
-    return new GivenLeases(now, PATIENCE_MS);
+    return new GivenLeases(now, RENEWAL_GRACE_MS);
   }
 
   #awaken(given: GivenLeases, now: Millis): void {
@@ -429,7 +429,7 @@ export class Views {
         isSound: (a, b) => this.#links.isSound(group, a, b),
         hasRejoinedUnheard: (node) =>
           minimum !== undefined && members.includes(node) && given.isUnheard(node, group, epoch),
-        heir: given.heirOf(members[0]!, group, epoch),
+        transferee: given.transfereeOf(members[0]!, group, epoch),
       });
       if (view === null) {
         if (halted !== undefined) halts.push({ group, epoch, halted: null });

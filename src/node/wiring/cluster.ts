@@ -69,7 +69,7 @@ export function createLeaderships(running: Running): Leaderships {
     isBusy: (node) => loads.isBusy(clock.now(), node),
     distance: zoneDistance((id) => table().catalog.nodes.find((node) => node.id === id)?.zone),
     holds: (group) => running.replicas.get(group) !== undefined,
-    isCalm: () => !running.elections.isCrowded && running.lateness() === 0,
+    isCalm: () => !running.elections.isBacklogged && running.lateness() === 0,
   });
 }
 

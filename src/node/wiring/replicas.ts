@@ -8,7 +8,7 @@ import type { HistoryLimits } from "../../data/engine/history.ts";
 import { internalCall } from "../../data/shard/internal-call.ts";
 import type { Applier } from "../replication/hosting/applier.ts";
 import { DEFAULT_RAFT_OPTIONS } from "../../protocols/raft/options.ts";
-import { Crowd } from "../replication/hosting/crowd.ts";
+import { ActiveGroupCounter } from "../replication/hosting/active-groups.ts";
 import { sharedPulses } from "../replication/hosting/pulse.ts";
 import { describeLost } from "../replication/log/lost-writes.ts";
 import type { OrderedReplica } from "../replication/log/ordered-replica.ts";
@@ -42,7 +42,7 @@ export function replicaSetHost(running: Running): ReplicaSetHost {
     logger,
     persister,
     pulses: sharedPulses(clock),
-    crowd: new Crowd(clock, options.raft.sleepAfter ?? DEFAULT_RAFT_OPTIONS.sleepAfter),
+    crowd: new ActiveGroupCounter(clock, options.raft.sleepAfter ?? DEFAULT_RAFT_OPTIONS.sleepAfter),
     elections: running.elections,
     lateness: () => running.lateness(),
     self: identity.node,
@@ -67,8 +67,8 @@ export function replicaSetHost(running: Running): ReplicaSetHost {
     leaseUntil: (group) => running.views.leaseUntil(group),
     onViewReport: (replica, report) => onViewReport(running, replica, report),
     handOver: (replica, to, done) => handOverPlace(replica, to, running.views, clock, done),
-    sentry: (group) => running.quarantine.sentry(group),
-    onOpened: (replica) => running.quarantine.sentry(replica.group).onOpened(replica),
+    quarantineGuard: (group) => running.quarantine.quarantineGuard(group),
+    onOpened: (replica) => running.quarantine.quarantineGuard(replica.group).onOpened(replica),
     onDeleted: (replica) => {
       running.quarantine.onDeleted(replica.group);
       onDeleted(replica);
@@ -147,7 +147,7 @@ function createApplier(running: Running, group: GroupId, records: ShardRecords):
         "the log time was ahead of the clock, and is set back",
       ),
     history,
-    sentry: running.quarantine.sentry(group),
+    quarantineGuard: running.quarantine.quarantineGuard(group),
     onChanges: () => watches.onChanges(group),
     onOpenTransactions: () => running.recovery.watch(group),
     propose: (call, done) => {

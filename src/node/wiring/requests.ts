@@ -7,7 +7,7 @@ import type { GroupId } from "../../core/ids.ts";
 import type { World } from "../../core/world.ts";
 import type { History } from "../../data/engine/history.ts";
 import { committedVersion, DEFAULT_KEYSPACE } from "../catalog/state.ts";
-import { noveltyOf, refuseNovelty } from "../cluster/upgrade.ts";
+import { requiredVersionOf, refuseUnsupported } from "../cluster/upgrade.ts";
 import type { NodeState } from "../node-state.ts";
 import type { NodeOptions } from "../options.ts";
 import type { PrefixRouting } from "../prefixes/routing.ts";
@@ -28,11 +28,12 @@ export function requestsHost(
     requestTimeout: options.requestTimeout,
     maxInFlight: options.limits.maxInFlight,
     tracer: options.tracer,
-    refuseNovelty: (operation, shards) => {
+    refuseUnsupported: (operation, shards) => {
       const { catalog, clusterVersion } = state.table;
-      const novelty = clusterVersion >= ownVersion ? null : noveltyOf(operation, shards, clusterVersion);
-      if (novelty === null) return state.running!.administration.announced.refuse(operation);
-      return refuseNovelty(catalog, novelty, (node) => state.running!.versionOf(node));
+      const requirement =
+        clusterVersion >= ownVersion ? null : requiredVersionOf(operation, shards, clusterVersion);
+      if (requirement === null) return state.running!.administration.announced.refuse(operation);
+      return refuseUnsupported(catalog, requirement, (node) => state.running!.versionOf(node));
     },
     retryPart: (...part) => prefixes.retryPart(...part),
     quarantine: () => state.running?.quarantine,

@@ -10,7 +10,7 @@ import type { NodeId } from "../../core/ids.ts";
 import type { LogIndex, PlainData } from "../../core/machine.ts";
 import type { TimeAlone } from "../../core/ordered.ts";
 import { onMessage as onLogMessage, reportSynchronised, retry, waitsForAnswer } from "../primary/primary.ts";
-import { copiedUpTo } from "../primary/reign.ts";
+import { copiedUpTo } from "../primary/primary-state.ts";
 import { replicaStatus, roleOf } from "../primary/status.ts";
 import { continueTakeover } from "../primary/takeover.ts";
 import { checkpointOf } from "../relay/checkpoint.ts";
@@ -60,8 +60,8 @@ export class Active extends RelayMachine<ActiveVocabulary, Member> {
   }
 
   peersLag(): ReadonlyMap<NodeId, number> {
-    const { reign, peers, log } = this.replica;
-    if (reign === null) return new Map();
+    const { primaryState, peers, log } = this.replica;
+    if (primaryState === null) return new Map();
     return new Map([...peers].map(([peer, { match }]) => [peer, Math.max(0, log.lastIndex - match)]));
   }
 
@@ -85,7 +85,7 @@ export class Active extends RelayMachine<ActiveVocabulary, Member> {
       "M2: open requests of two terms",
     );
     invariant(
-      r.reign === null || r.log.lastIndex === r.reign.start + present.delivered,
+      r.primaryState === null || r.log.lastIndex === r.primaryState.start + present.delivered,
       "M3: the first member's log is not the order",
     );
     invariant(present.backlogBytes <= r.options.maxInflightBytes, "M4: the backlog is over its bound");
@@ -128,7 +128,7 @@ function onMessage(r: Member, from: NodeId, m: ActiveMessage): void {
   switch (m.type) {
     case "cast":
       // No replica can resend what the first member drops, so it ignores the message and the sender retries.
-      if (r.reign !== null && isSwamped(r)) return;
+      if (r.primaryState !== null && isSwamped(r)) return;
       if (m.term === r.term) r.present.multicast?.receive(from, m.message);
       return;
     case "result":
@@ -151,7 +151,7 @@ function onMessage(r: Member, from: NodeId, m: ActiveMessage): void {
 function settle(r: Member): void {
   if (r.takeover !== null) continueTakeover(r, r.takeover);
   joinMulticast(r);
-  const { present, reign, start } = r;
+  const { present, primaryState, start } = r;
   present.unsynced.acknowledge(r.out.durableIndex);
   appendDelivered(r);
   if (start !== null && present.multicast !== null) {
@@ -162,10 +162,10 @@ function settle(r: Member): void {
   // Sending a mark can make the priorities of others stable.
   appendDelivered(r);
   serveReads(r);
-  if (reign !== null) {
+  if (primaryState !== null) {
     r.alone.look(r.now, r.commitIndex, copiedUpTo(r));
     // Writes never wait for a learner: it gets the rest during the takeover of the view that it joins.
-    if (r.ready) tendLearners(r, reign, reign.start);
+    if (r.ready) tendLearners(r, primaryState, primaryState.start);
     spreadCommit(r);
   }
   reportSynchronised(r);

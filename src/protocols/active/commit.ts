@@ -17,7 +17,7 @@ export function announceProgress(r: Member, start: LogIndex): void {
   if (match < start || !(hasSynced || hasLogged)) return;
   const { members } = r.view!;
   // Each member knows its own log and the sequencer's, which are a majority of three.
-  const isImplied = options.order === "sequencer" && (majorityIn(r.view!) <= 2 || r.reign !== null);
+  const isImplied = options.order === "sequencer" && (majorityIn(r.view!) <= 2 || r.primaryState !== null);
   const isForAll = (hasSynced && present.announced.match < present.lastUniform) || (hasLogged && !isImplied);
   const have = { type: "have", term, round: 0, match, last, commit, isVoid: false } as const;
   present.announced = have;

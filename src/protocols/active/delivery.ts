@@ -40,7 +40,7 @@ export function appendDelivered(r: Member): void {
   if (backlog.length === 0) return;
   // The first member may have fed us some of them already.
   const lacking = start === null ? Infinity : start + present.delivered - r.log.lastIndex;
-  if (lacking > backlog.length || r.installing || (r.reign === null && isSwamped(r))) {
+  if (lacking > backlog.length || r.installing || (r.primaryState === null && isSwamped(r))) {
     // No one waits for this member: it gets the dropped entries from the first member's log, at its own pace.
     while (present.backlogBytes > r.options.maxInflightBytes)
       present.backlogBytes -= entryBytes(backlog.shift()!);
@@ -54,7 +54,7 @@ export function appendDelivered(r: Member): void {
 function append(r: Member, entries: readonly LogEntry[]): void {
   const before = r.log.lastIndex;
   r.append(entries);
-  if (r.reign === null) return;
+  if (r.primaryState === null) return;
   // Count the entries as sent to members that keep up. A member that lacks them is caught up like a learner.
   for (const member of r.view!.members) {
     const progress = r.peers.get(member);

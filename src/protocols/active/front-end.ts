@@ -6,7 +6,7 @@ import type { ActiveInput, Result } from "./messages.ts";
 
 /** Refuses the requests, so that the host redirects them to the first member. */
 export function refuse(r: Member, ids: readonly RequestId[]): void {
-  const leader = r.reign === null ? r.leader : null;
+  const leader = r.primaryState === null ? r.leader : null;
   for (const id of ids) r.reply(id, { ok: false, error: "not-leader", leader });
 }
 
@@ -14,7 +14,7 @@ export function propose(r: Member, input: Extract<ActiveInput, { readonly type: 
   const { id, command, ack = "primary", barrier: isBarrier = false } = input;
   const { requests, options } = r;
   const { multicast, barriers } = r.present;
-  if (!r.isFrontEnd || (isBarrier && r.reign === null)) {
+  if (!r.isFrontEnd || (isBarrier && r.primaryState === null)) {
     refuse(r, [id]);
     return;
   }
@@ -53,7 +53,7 @@ export function markReads(r: Member): void {
   if (!questions.areAny || !r.isFrontEnd || present.marking.length > 0) return;
   const ids = questions.takeAll();
   // No member is ahead of the sequencer.
-  if (r.reign !== null && r.options.order === "sequencer")
+  if (r.primaryState !== null && r.options.order === "sequencer")
     present.marked.push({ place: present.delivered, ids });
   else if (present.multicast!.isFull) for (const id of ids) r.reply(id, { ok: false, error: "overloaded" });
   else {

@@ -53,7 +53,7 @@ export class TermState {
 export const isUniform = (entry: LogEntry): boolean => entry.kind !== "command" || entry.ticket!.uniform;
 
 /**
- * An active replica. Only the view's first member has a `reign`: it begins terms and catches up lagging
+ * An active replica. Only the view's first member has a `primaryState`: it begins terms and catches up lagging
  * members.
  */
 export class Member extends Replica<Outbox<ActiveVocabulary>> {
@@ -88,7 +88,7 @@ export class Member extends Replica<Outbox<ActiveVocabulary>> {
   }
 
   override get ready(): boolean {
-    return this.reign !== null && this.appliedIndex >= this.reign.start;
+    return this.primaryState !== null && this.appliedIndex >= this.primaryState.start;
   }
 
   override enterTerm(term: number): void {

@@ -6,13 +6,13 @@ import type { View } from "../../core/views.ts";
 import type { BroadcastMessage } from "../broadcast/index.ts";
 import { beginTakeover } from "../primary/takeover.ts";
 import { onView, retreat } from "../primary/view.ts";
-import { firstTermOf, nextReign } from "../relay/terms.ts";
+import { firstTermOf, nextTerm } from "../relay/terms.ts";
 import { deliver } from "./delivery.ts";
 import type { Member } from "./member.ts";
 import { Multicast } from "./multicast.ts";
 
 export function enterView(r: Member, view: View): void {
-  if (view.epoch > r.epoch) r.reign = null;
+  if (view.epoch > r.epoch) r.primaryState = null;
   onView(r, view);
 }
 
@@ -50,7 +50,7 @@ function askToRejoin(r: Member): void {
 }
 
 export function onRejoin(r: Member): void {
-  if (r.reign === null && r.takeover === null) return;
-  retreat(r, nextReign(r.term, r.epoch));
+  if (r.primaryState === null && r.takeover === null) return;
+  retreat(r, nextTerm(r.term, r.epoch));
   beginTakeover(r);
 }

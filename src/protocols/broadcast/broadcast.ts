@@ -21,7 +21,7 @@ import type { BroadcastEffect, BroadcastInput, BroadcastMessage, Position } from
 import { type BroadcastOptions, checkBroadcastOptions } from "./options.ts";
 import { advance } from "./order.ts";
 import { Participant } from "./participant.ts";
-import { expire, keepBound } from "./patience.ts";
+import { expire, keepBound } from "./timeouts.ts";
 import { compare, forget, onStatus } from "./repair.ts";
 import { checkParticipant, heldBack, participantStatus } from "./status.ts";
 import { install, tryToJoin } from "./view.ts";

@@ -28,7 +28,7 @@ export interface Surroundings {
   readonly order: Order;
   find(position: Position): Sequence | undefined;
   readonly sequencer: Member | null;
-  readonly reign: Sequence | undefined;
+  readonly orderLane: Sequence | undefined;
   readonly isSettled: boolean;
 }
 
@@ -43,8 +43,8 @@ export function waitingFor(item: Item, sequence: Sequence, around: Surroundings)
       waits.push({ type: "cause", position: cause });
   }
   if (around.order !== "total") return waits;
-  const next = nextPlace(around.reign);
-  if (isPlaced(item, around.reign)) {
+  const next = nextPlace(around.orderLane);
+  if (isPlaced(item, around.orderLane)) {
     if (next !== null && !isPlaceOf(next, item)) waits.push({ type: "turn", position: next });
   } else if (!around.isSettled) waits.push({ type: "settlement" });
   else if (around.sequencer !== null) waits.push({ type: "sequencer", sequencer: around.sequencer });
@@ -74,20 +74,20 @@ function inWords(waits: WaitingFor): string {
 const isPlaceOf = (place: Position, { origin, number }: Item): boolean =>
   place.node === origin.node && place.since === origin.since && place.number === number;
 
-function isPlaced(item: Item, reign: Sequence | undefined): boolean {
-  if (reign === undefined) return false;
-  for (const { item: order } of reign.kept.values())
+function isPlaced(item: Item, orderLane: Sequence | undefined): boolean {
+  if (orderLane === undefined) return false;
+  for (const { item: order } of orderLane.kept.values())
     if (
       order.lane === "order" &&
-      order.number > reign.delivered &&
+      order.number > orderLane.delivered &&
       order.places.some((place) => isPlaceOf(place, item))
     )
       return true;
   return false;
 }
 
-function nextPlace(reign: Sequence | undefined): Position | null {
-  const next = reign?.kept.get(reign.delivered + 1)?.item;
-  if (reign === undefined || next === undefined || next.lane !== "order") return null;
-  return next.places[reign.followed] ?? null;
+function nextPlace(orderLane: Sequence | undefined): Position | null {
+  const next = orderLane?.kept.get(orderLane.delivered + 1)?.item;
+  if (orderLane === undefined || next === undefined || next.lane !== "order") return null;
+  return next.places[orderLane.followed] ?? null;
 }

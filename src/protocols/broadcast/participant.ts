@@ -47,7 +47,7 @@ export class Participant {
   /** Whether this member delivers and publishes (R9). */
   joined = false;
   /** The view in which the current sequencer took over. */
-  reignSince = 0;
+  sequencerSince = 0;
   statuses = 0;
   now: Millis = 0;
   started = false;

@@ -6,7 +6,7 @@ import type { DataItem, Participant } from "./participant.ts";
 import type { Sequence } from "./sequence.ts";
 
 /** The order lane that is followed now: that of the first sequencer whose places are not all followed. */
-export function reignOf(p: Participant): Sequence | undefined {
+export function currentOrderLane(p: Participant): Sequence | undefined {
   return p
     .lane("order")
     .sort((a, b) => a.origin.since - b.origin.since || a.origin.node - b.origin.node)
@@ -16,7 +16,7 @@ export function reignOf(p: Participant): Sequence | undefined {
 /** The sequencer numbers what can be delivered, and follows its own numbers like everybody else. */
 export function place(p: Participant): boolean {
   const own = p.own("order");
-  if (own === undefined || reignOf(p) !== own || p.unsettled()) return false;
+  if (own === undefined || currentOrderLane(p) !== own || p.unsettled()) return false;
   if (p.isReliable && own.have - own.stable >= p.options.maxUnstable) return false;
   const placed = new Map<Sequence, number>();
   const upTo = (sequence: Sequence) => placed.get(sequence) ?? sequence.delivered;
@@ -46,7 +46,7 @@ function nextPlace(
   let number = upTo(sequence) + 1;
   if (!p.isReliable) {
     const later = [...sequence.kept.keys()].filter(
-      (one) => one >= number && sequence.kept.get(one)!.item.epoch >= p.reignSince,
+      (one) => one >= number && sequence.kept.get(one)!.item.epoch >= p.sequencerSince,
     );
     number = Math.min(...later);
   }
@@ -56,22 +56,22 @@ function nextPlace(
 
 /** Delivers by the numbers of the sequencer. */
 export function follow(p: Participant): boolean {
-  const reign = reignOf(p);
-  if (reign === undefined) return false;
+  const orderLane = currentOrderLane(p);
+  if (orderLane === undefined) return false;
   let isMoved = false;
   for (;;) {
-    const item = reign.kept.get(reign.delivered + 1)?.item;
+    const item = orderLane.kept.get(orderLane.delivered + 1)?.item;
     if (item === undefined || item.lane !== "order") return isMoved;
-    for (; reign.followed < item.places.length; reign.followed++) {
-      if (!followOne(p, item.places[reign.followed]!)) return isMoved;
+    for (; orderLane.followed < item.places.length; orderLane.followed++) {
+      if (!followOne(p, item.places[orderLane.followed]!)) return isMoved;
       isMoved = true;
     }
-    reign.followed = 0;
-    reign.delivered += 1;
+    orderLane.followed = 0;
+    orderLane.delivered += 1;
     isMoved = true;
     if (!p.isReliable) {
-      reign.giveUp(reign.delivered);
-      reign.kept.delete(item.number);
+      orderLane.giveUp(orderLane.delivered);
+      orderLane.kept.delete(item.number);
     }
   }
 }

@@ -3,7 +3,7 @@ import { invariant } from "../../core/assert.ts";
 import type { PlainData } from "../../core/machine.ts";
 import { describe, type HeldBack, waitingFor } from "./held-back.ts";
 import type { Participant } from "./participant.ts";
-import { reignOf } from "./sequencer.ts";
+import { currentOrderLane } from "./sequencer.ts";
 
 /** The hold-back queue: what came and is not delivered yet, and what each waits for. */
 export function heldBack(p: Participant): readonly HeldBack[] {
@@ -20,7 +20,7 @@ export function heldBack(p: Participant): readonly HeldBack[] {
           order: p.options.order,
           find: (position) => p.find(position, "data"),
           sequencer: p.members[0] ?? null,
-          reign: reignOf(p),
+          orderLane: currentOrderLane(p),
           isSettled: !p.unsettled(),
         }),
       });

@@ -15,7 +15,7 @@ export function install(p: Participant, view: View): void {
   p.members = [...view.members].sort((a, b) => a.since - b.since || a.node - b.node);
   if (self === null) return;
   const first = p.members[0]!;
-  if (sequencer === undefined || !sameMember(sequencer, first)) p.reignSince = view.epoch;
+  if (sequencer === undefined || !sameMember(sequencer, first)) p.sequencerSince = view.epoch;
   p.joined ||=
     !p.isReliable || p.options.order === "none" || p.members.every(({ since }) => self.since <= since);
   p.peers = new Map(

@@ -1,7 +1,7 @@
 /** The head of the chain: begins a term and orders proposals. */
 import { invariant } from "../../core/assert.ts";
 import type { RequestId } from "../../core/ids.ts";
-import { nextReign } from "../relay/terms.ts";
+import { nextTerm } from "../relay/terms.ts";
 import type { Link } from "./link.ts";
 
 /**
@@ -10,7 +10,7 @@ import type { Link } from "./link.ts";
  */
 export function beginTerm(r: Link): void {
   invariant(!r.isVoid, "who has no state cannot be the head");
-  r.enterTerm(nextReign(r.term, r.view!.epoch));
+  r.enterTerm(nextTerm(r.term, r.view!.epoch));
   r.leader = r.id;
   r.headship = { start: r.log.lastIndex + 1 };
   r.append([{ kind: "noop", term: r.term }]);

@@ -14,7 +14,7 @@ import type { LogIndex, Millis, PlainData } from "../../core/machine.ts";
 import {
   type GroupMembers,
   type LastExchange,
-  LONGEST_SHORT_DELTA,
+  MAX_SHORT_DELTA_BYTES,
   type MergingCounts,
   type MergingEffect,
   type MergingInput,
@@ -254,7 +254,7 @@ export class Gossip implements MergingMachine<GossipMessage, MergingRecord, Goss
       this.#begin(index, index, delta);
       return;
     }
-    const longest = Math.min(LONGEST_SHORT_DELTA, this.#options.maxRumorBytes);
+    const longest = Math.min(MAX_SHORT_DELTA_BYTES, this.#options.maxRumorBytes);
     if (this.#news !== null && this.#news.size + delta.size > longest) this.#spreadNews();
     if (this.#news === null) this.#rumor({ type: "expect" });
     const news = (this.#news ??= { first: index, last: index, deltas: [], size: 0 });

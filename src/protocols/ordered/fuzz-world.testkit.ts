@@ -11,9 +11,9 @@ import type { OrderedHost } from "./host.testkit.ts";
 import { seededRandom } from "./seeded-random.testkit.ts";
 
 /** Rule H6. */
-const SHORTEST_TIMER_MS = 1;
+const MIN_TIMER_MS = 1;
 
-const MOST_STEPS = 400_000;
+const MAX_STEPS = 400_000;
 
 /** What goes wrong in every history; chances are per event of their kind. */
 export interface WorldMix {
@@ -219,7 +219,7 @@ export abstract class FuzzWorld<V extends OrderedVocabulary, H extends OrderedHo
   // ---- what hosts ask for
 
   protected noteStep(host: OrderedHost<V>, input: Input<V>, effects: readonly Effect<V>[]): void {
-    if (++this.steps > MOST_STEPS) throw new InvariantError("livelock: too many steps");
+    if (++this.steps > MAX_STEPS) throw new InvariantError("livelock: too many steps");
     const what =
       input.type === "message"
         ? `${(input.message as { readonly type: string }).type} from ${input.from}`
@@ -248,7 +248,7 @@ export abstract class FuzzWorld<V extends OrderedVocabulary, H extends OrderedHo
     const node = this.nodes.get(host.id)!;
     const serial = ++node.timerSerial;
     node.timers.set(timer, serial);
-    const delay = Math.max(SHORTEST_TIMER_MS, min + this.random() * (max - min));
+    const delay = Math.max(MIN_TIMER_MS, min + this.random() * (max - min));
     this.onNode(node, delay / node.rate, () => {
       if (node.timers.get(timer) === serial) this.step(node, { type: "timer", timer });
     });

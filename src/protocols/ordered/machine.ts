@@ -32,8 +32,8 @@ export abstract class LogMachine<
   protected abstract take(input: Input<V>): void;
 
   abstract get role(): string;
-  abstract get isImpatient(): boolean;
-  abstract get isAsleep(): boolean;
+  abstract get isReadyToCampaign(): boolean;
+  abstract get isQuiesced(): boolean;
   abstract get configuration(): Members;
   abstract peersLag(): ReadonlyMap<NodeId, number>;
   abstract status(): PlainData;

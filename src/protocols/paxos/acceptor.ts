@@ -13,8 +13,8 @@ import {
 import type { Site } from "./site.ts";
 
 /** Beyond these limits, requests from other nodes are dropped. The senders retry. */
-const MOST_UNSYNCED_BYTES = 64 * 1024 * 1024;
-const MOST_LISTINGS = 64;
+const MAX_UNSYNCED_BYTES = 64 * 1024 * 1024;
+const MAX_LISTINGS = 64;
 
 const ACCEPTED: Answer = { type: "accepted" };
 
@@ -37,7 +37,7 @@ export class Acceptor {
   take(from: NodeId, { life, id }: Tag, question: Question): void {
     const site = this.#site;
     const { journal } = site;
-    if (from !== site.options.id && journal.unsyncedBytes > MOST_UNSYNCED_BYTES) return;
+    if (from !== site.options.id && journal.unsyncedBytes > MAX_UNSYNCED_BYTES) return;
     if (question.type === "list") this.#list(from, { life, id }, question.from, question.limit);
     else if (question.type === "forget") this.#forget(question.key, question.ballot);
     else {
@@ -98,7 +98,7 @@ export class Acceptor {
     const isRepeated = [...this.#listings.values()].some(
       (open) => open.from === from && open.life === tag.life && open.id === tag.id,
     );
-    if (isRepeated || this.#listings.size >= MOST_LISTINGS) return;
+    if (isRepeated || this.#listings.size >= MAX_LISTINGS) return;
     this.#listings.set(++this.#lastListing, { from, ...tag });
     this.#site.load({ type: "load-slots", id: this.#lastListing, from: start, limit });
   }

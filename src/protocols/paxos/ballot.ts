@@ -33,8 +33,8 @@ export const isPrepared = ({ round }: Ballot): boolean => round > 0 && round % 2
 
 /** A lead large enough to pass the few accepts that a rival may have in flight. */
 const LEAD = 8;
-const MOST_DOUBLINGS = 7;
+const MAX_DOUBLINGS = 7;
 
 /** A round above `round`, by a margin that grows with the proposer's losses. */
 export const roundAbove = (round: number, losses: number): number =>
-  round - (round % 2) + LEAD * 2 ** Math.min(losses, MOST_DOUBLINGS);
+  round - (round % 2) + LEAD * 2 ** Math.min(losses, MAX_DOUBLINGS);

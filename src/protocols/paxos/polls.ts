@@ -31,11 +31,11 @@ interface Poll {
   repeatAt: Millis;
 }
 
-const LEAST_PATIENCE_MS = 10;
-const MOST_PATIENCE_MS = 1000;
+const MIN_PHASE_TIMEOUT_MS = 10;
+const MAX_PHASE_TIMEOUT_MS = 1000;
 /** In phase timeouts. */
 const FIRST_REPETITION = 4;
-const LONGEST_SILENCE_MS = 1000;
+const MAX_SILENCE_MS = 1000;
 /** A large value is given time to arrive before it is sent again. */
 const BYTES_PER_MS = 10_000;
 
@@ -57,8 +57,8 @@ export class Polls {
   }
 
   /** The phase timeout: long enough for one phase of a healthy proposer. */
-  get patience(): Millis {
-    return Math.min(MOST_PATIENCE_MS, Math.max(LEAST_PATIENCE_MS, 2 * this.#roundTrip));
+  get phaseTimeout(): Millis {
+    return Math.min(MAX_PHASE_TIMEOUT_MS, Math.max(MIN_PHASE_TIMEOUT_MS, 2 * this.#roundTrip));
   }
 
   /** Never calls back before it returns. */
@@ -97,7 +97,7 @@ export class Polls {
       poll.refusing.push(from);
       poll.refusedFor = higher(poll.refusedFor, answer.promised);
       // Shorten the deadline: the acceptor with the deciding answer may be dead without anyone knowing.
-      poll.until = Math.min(poll.until, this.#site.now + this.patience);
+      poll.until = Math.min(poll.until, this.#site.now + this.phaseTimeout);
     } else {
       poll.agreeing.push(from);
       poll.answers.push(answer);
@@ -153,12 +153,12 @@ export class Polls {
 
   /** Updates the round-trip estimate. Samples are capped, as a partition says little about normal latency. */
   #measure(took: Millis): void {
-    this.#roundTrip += (Math.min(took, 4 * this.patience) - this.#roundTrip) / 8;
+    this.#roundTrip += (Math.min(took, 4 * this.phaseTimeout) - this.#roundTrip) / 8;
   }
 
   #askSilent(poll: Poll): void {
     const { now, everyone } = this.#site;
-    const silence = Math.min(LONGEST_SILENCE_MS, FIRST_REPETITION * this.patience + now - poll.openedAt);
+    const silence = Math.min(MAX_SILENCE_MS, FIRST_REPETITION * this.phaseTimeout + now - poll.openedAt);
     poll.repeatAt = now + silence + sizeOf(poll.question) / BYTES_PER_MS;
     for (const node of everyone) if (!hasAnswered(poll, node)) this.#ask(node, poll.id, poll.question);
   }

@@ -63,13 +63,13 @@ interface Lane<Command, Result> {
   mustWrite: boolean;
 }
 
-const MOST_JOBS_IN_ROUND = 1024;
-const MOST_YIELDS = 2;
+const MAX_JOBS_PER_ROUND = 1024;
+const MAX_YIELDS = 2;
 /** In phase timeouts. */
-const LONGEST_YIELD = 4;
+const MAX_YIELD_TIMEOUTS = 4;
 export const CHORE_TIMEOUT_MS = 10_000;
 /** How many abandoned proposals are remembered individually. */
-const MOST_UNDECIDED = 1024;
+const MAX_UNDECIDED = 1024;
 const NOTHING = new Uint8Array(0);
 
 export class Proposer<Command, Result> implements Refresher {
@@ -123,11 +123,11 @@ export class Proposer<Command, Result> implements Refresher {
     for (const lane of this.#lanes.values()) {
       if (!this.#dropOverdue(lane) || lane.yieldsUntil === null) continue;
       if (site.now >= lane.yieldsUntil || !site.isUp(lane.rival.node)) {
-        lane.yields = MOST_YIELDS;
+        lane.yields = MAX_YIELDS;
         this.#again(lane);
       }
     }
-    if (this.#undecided.size > this.#lanes.size + MOST_UNDECIDED) this.dropReservations();
+    if (this.#undecided.size > this.#lanes.size + MAX_UNDECIDED) this.dropReservations();
   }
 
   beginRounds(): void {
@@ -150,9 +150,9 @@ export class Proposer<Command, Result> implements Refresher {
     }
     const rival = (lane.rival = higher(lane.rival, slot?.promised ?? NO_BALLOT));
     const isBusy = isPrepared(rival) && rival.node !== site.options.id && site.isUp(rival.node);
-    if (isBusy && lane.yields < MOST_YIELDS) {
+    if (isBusy && lane.yields < MAX_YIELDS) {
       lane.yields++;
-      lane.yieldsUntil = site.now + this.#polls.patience * Math.min(++lane.losses, LONGEST_YIELD);
+      lane.yieldsUntil = site.now + this.#polls.phaseTimeout * Math.min(++lane.losses, MAX_YIELD_TIMEOUTS);
     } else this.#prepare(lane, roundAbove(Math.max(highestRound, rival.round), lane.losses), slot);
   }
 
@@ -316,7 +316,7 @@ export class Proposer<Command, Result> implements Refresher {
 /** The jobs of the next round, which always include those of earlier attempts. */
 function firstJobs<Command, Result>({ jobs }: Lane<Command, Result>): readonly Job<Command, Result>[] {
   const first: Job<Command, Result>[] = [];
-  for (const job of jobs) if (first.push(job) === MOST_JOBS_IN_ROUND) break;
+  for (const job of jobs) if (first.push(job) === MAX_JOBS_PER_ROUND) break;
   return first;
 }
 

@@ -11,9 +11,9 @@ import type { Site } from "./site.ts";
 import { together } from "./together.ts";
 
 /** Slots that fall due within this time share one sweep. */
-const SHORTEST_REST_MS = 50;
+const MIN_REST_MS = 50;
 /** Bounded, because the wall clock may be changed meanwhile. */
-const LONGEST_REST_MS = 60_000;
+const MAX_REST_MS = 60_000;
 
 export class Sweep {
   readonly #heap: Heap;
@@ -71,7 +71,7 @@ export class Sweep {
   }
 
   #rest(): void {
-    const delay = Math.min(LONGEST_REST_MS, Math.max(SHORTEST_REST_MS, this.#due - this.#cutoff));
+    const delay = Math.min(MAX_REST_MS, Math.max(MIN_REST_MS, this.#due - this.#cutoff));
     this.#site.setTimer(this.#heap, delay);
   }
 

@@ -15,9 +15,9 @@ import { together } from "./together.ts";
 type Purpose = "move" | "catch-up" | "level";
 
 const RETRY_MS = 200;
-const MOST_TRIES = 3;
+const MAX_TRIES = 3;
 /** Catching up is not urgent: after each page it rests twice as long as that took, up to this. */
-const LONGEST_REST_MS = 2000;
+const MAX_REST_MS = 2000;
 
 /** Merges the listings into a page, up to the key through which all of them are complete. */
 function pageOf(listings: readonly Listing[]): Page {
@@ -126,7 +126,7 @@ export class Walks {
 
   #walk(purpose: Purpose, epoch: number, from: string, tries: number, done: (ok: boolean) => void): void {
     const { journal, options, now } = this.#site;
-    if (journal.acceptors.epoch !== epoch || tries > MOST_TRIES) return done(false);
+    if (journal.acceptors.epoch !== epoch || tries > MAX_TRIES) return done(false);
     const need = purpose === "level" ? "all" : "quorum-with-self";
     this.page(from, options.pageKeys, need, now + CHORE_TIMEOUT_MS, (page) => {
       if (page === null) return this.#walk(purpose, epoch, from, tries + 1, done);
@@ -139,7 +139,7 @@ export class Walks {
           else if (purpose !== "catch-up") this.#walk(purpose, epoch, page.next, 1, done);
           else {
             this.#afterRest = () => this.#walk(purpose, epoch, page.next!, 1, done);
-            this.#site.setTimer("page", Math.min(LONGEST_REST_MS, 2 * (this.#site.now - now)));
+            this.#site.setTimer("page", Math.min(MAX_REST_MS, 2 * (this.#site.now - now)));
           }
         },
       );

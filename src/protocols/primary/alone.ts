@@ -6,7 +6,7 @@ import type { LogIndex, Millis } from "../../core/machine.ts";
 import type { TimeAlone } from "../../core/ordered.ts";
 
 /** How many recent samples are kept. */
-const MOST = 200;
+const MAX_SAMPLES = 200;
 
 export class Alone {
   #committed: LogIndex = 0;
@@ -34,7 +34,7 @@ export class Alone {
 
   #add(time: Millis): void {
     this.#times[this.#next] = time;
-    this.#next = (this.#next + 1) % MOST;
+    this.#next = (this.#next + 1) % MAX_SAMPLES;
   }
 
   /** Null: nothing was written lately. */

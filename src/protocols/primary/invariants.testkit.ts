@@ -34,7 +34,7 @@ export interface Acknowledged {
   readonly line: string;
   readonly ack: Ack;
   /** The term in which it was acknowledged. */
-  readonly reign: number;
+  readonly ackedInTerm: number;
 }
 
 export class Invariants {
@@ -133,9 +133,9 @@ export class Invariants {
   #checkComplete(host: TestHost, seen: Seen): void {
     const view = this.#views.get(epochOf(seen.term));
     if (view?.members[0] !== host.id) fail(`${host.id} reigns in a view that is not its own`);
-    for (const { index, term, line, ack, reign } of this.safe.values()) {
+    for (const { index, term, line, ack, ackedInTerm } of this.safe.values()) {
       // In a view that is long over a replica may still become primary. It will never commit anything.
-      if (reign < seen.term && seen.memory.termAt(index) !== term)
+      if (ackedInTerm < seen.term && seen.memory.termAt(index) !== term)
         fail(`${line} is lost: ${ack} had it, and primary ${host.id} lacks ${index}`);
     }
   }
@@ -182,8 +182,8 @@ export class Invariants {
   synchronised(epoch: number): void {
     for (const id of this.#views.get(epoch)!.members) {
       const { disk } = this.#seen.get(id)!;
-      for (const { index, term, reign, line } of this.safe.values()) {
-        if (epochOf(reign) < epoch && disk.termAt(index) !== term)
+      for (const { index, term, ackedInTerm, line } of this.safe.values()) {
+        if (epochOf(ackedInTerm) < epoch && disk.termAt(index) !== term)
           fail(`view ${epoch} is synchronised, and ${id} lacks ${line}`);
       }
     }
@@ -200,12 +200,12 @@ export class Invariants {
   }
 
   applied(host: TestHost, entry: Committed<PrimaryVocabulary>): void {
-    const { memory, disk, term: reign } = this.#of(host);
+    const { memory, disk, term: ackedInTerm } = this.#of(host);
     const term = memory.termAt(entry.index);
     if (disk.termAt(entry.index) !== term) fail(`${host.id} applies ${entry.index} before it is durable`);
     const safe = this.safe.get(entry.index);
     // Who has not heard of a later view may apply what it lost there, and answers nobody.
-    if (safe !== undefined && safe.reign <= reign && safe.line !== entryLine(entry))
+    if (safe !== undefined && safe.ackedInTerm <= ackedInTerm && safe.line !== entryLine(entry))
       fail(`${host.id} applies ${entryLine(entry)} at ${entry.index}, where ${safe.line} was acknowledged`);
   }
 
@@ -214,8 +214,8 @@ export class Invariants {
     const ack = this.#ackOf(line);
     // Who reigned before may learn from the next one that it is done.
     if (host.primary!.role === "leader") this.#checkDurable(host, index, ack);
-    const { memory, term: reign } = this.#of(host);
-    const done = { index, term: memory.termAt(index)!, line, ack, reign };
+    const { memory, term: ackedInTerm } = this.#of(host);
+    const done = { index, term: memory.termAt(index)!, line, ack, ackedInTerm };
     this.acknowledged.push(done);
     if (!this.outlasts(ack)) return;
     const other = this.safe.get(index);

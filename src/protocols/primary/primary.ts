@@ -28,7 +28,7 @@ import { epochOf } from "../relay/terms.ts";
 import type { PrimaryInput, PrimaryMessage, PrimaryRecord, PrimaryVocabulary } from "./messages.ts";
 import type { PrimaryOptions } from "./options.ts";
 import { onAnswer, onQuestion, serveReads } from "./reads.ts";
-import { advanceCommit, copiedUpTo, isSynchronised, propose } from "./reign.ts";
+import { advanceCommit, copiedUpTo, isSynchronised, propose } from "./primary-state.ts";
 import { Replica } from "./replica.ts";
 import { checkReplica, replicaStatus, type Role, roleOf } from "./status.ts";
 import { askOthers, continueTakeover, onAsk, onFetch, onTell } from "./takeover.ts";
@@ -65,14 +65,14 @@ export class Primary extends RelayMachine<PrimaryVocabulary, Replica<Outbox<Prim
   }
 
   peersLag(): ReadonlyMap<NodeId, number> {
-    const { reign, peers, log } = this.replica;
-    if (reign === null) return new Map();
+    const { primaryState, peers, log } = this.replica;
+    if (primaryState === null) return new Map();
     return new Map([...peers].map(([peer, { match }]) => [peer, log.lastIndex - match]));
   }
 
   timeAlone(): TimeAlone | null {
-    const { reign, alone, now } = this.replica;
-    return reign === null ? null : alone.describe(now);
+    const { primaryState, alone, now } = this.replica;
+    return primaryState === null ? null : alone.describe(now);
   }
 
   status(): PlainData {
@@ -141,14 +141,14 @@ export function onMessage(r: Replica, from: NodeId, m: PrimaryMessage): void {
       if (m.term === r.term) onAnswer(r, m);
       return;
     default:
-      onReigning(r, from, m);
+      onPrimaryMessage(r, from, m);
   }
 }
 
 /**
  * Handles a message from the view's primary, its successor, or the member that the successor fetches from.
  */
-function onReigning(
+function onPrimaryMessage(
   r: Replica,
   from: NodeId,
   m: Extract<PrimaryMessage, { readonly type: "ask" | "fetch" | "follow" | "append" | "snapshot" }>,
@@ -156,7 +156,7 @@ function onReigning(
   // Ignore messages from an earlier incarnation of the primary.
   if (m.term < r.term) return;
   if (m.term > r.term) {
-    invariant(r.reign === null, `two primaries in view ${r.epoch}: ${r.id} and ${from}`);
+    invariant(r.primaryState === null, `two primaries in view ${r.epoch}: ${r.id} and ${from}`);
     retreat(r, m.term);
     r.leader = from;
   }
@@ -191,17 +191,17 @@ export function retry(r: Replica): void {
   greet(r);
   if (r.leader !== null) r.questions.repeat(r, r.leader);
   askTheSilent(r);
-  if (r.reign !== null) repeatReports(r, r.reign);
+  if (r.primaryState !== null) repeatReports(r, r.primaryState);
 }
 
 /** Runs at the end of each step: does the work that it enabled, and arms the retry timer if needed. */
 function settle(r: Replica): void {
   if (r.takeover !== null) continueTakeover(r, r.takeover);
-  const { reign } = r;
-  if (reign !== null) {
-    advanceCommit(r, reign);
+  const { primaryState } = r;
+  if (primaryState !== null) {
+    advanceCommit(r, primaryState);
     r.alone.look(r.now, r.commitIndex, copiedUpTo(r));
-    if (r.ready) tendLearners(r, reign, r.commitIndex);
+    if (r.ready) tendLearners(r, primaryState, r.commitIndex);
     spreadCommitSoon(r);
   }
   reportSynchronised(r);
@@ -220,7 +220,7 @@ const isNew = (view: View | null): boolean => view !== null && !view.established
 
 export function waitsForAnswer(r: Replica): boolean {
   if (r.takeover !== null || waitsForPrimary(r) || r.questions.areOpen) return true;
-  if (r.reign !== null && (isNew(r.view) || r.reign.reported.size > 0)) return true;
+  if (r.primaryState !== null && (isNew(r.view) || r.primaryState.reported.size > 0)) return true;
   for (const progress of r.peers.values()) if (lacks(r, progress)) return true;
   return false;
 }

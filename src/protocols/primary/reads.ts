@@ -16,7 +16,7 @@ export function serveReads(r: Replica): void {
   if (r.ready) r.out.emit({ type: "read-ready", ids: questions.takeAll(), index: r.commitIndex });
   else if (r.follows && roleOf(r) === "backup") questions.ask(r, r.leader!);
   else {
-    const leader = r.reign === null ? r.leader : null;
+    const leader = r.primaryState === null ? r.leader : null;
     for (const id of questions.takeAll()) r.reply(id, { ok: false, error: "not-leader", leader });
   }
 }

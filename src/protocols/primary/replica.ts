@@ -12,7 +12,7 @@ import { Relay } from "../relay/relay.ts";
 import { Alone } from "./alone.ts";
 import type { PrimaryVocabulary } from "./messages.ts";
 import type { PrimaryOptions } from "./options.ts";
-import type { Reign } from "./reign.ts";
+import type { PrimaryState } from "./primary-state.ts";
 import type { Takeover } from "./takeover.ts";
 
 export class Replica<Out extends Outlet<PrimaryVocabulary> = Outlet<PrimaryVocabulary>> extends Relay<Out> {
@@ -22,7 +22,7 @@ export class Replica<Out extends Outlet<PrimaryVocabulary> = Outlet<PrimaryVocab
    * Set while this replica is the primary, which replicates to all others. Any other replica sends its log
    * only to a successor that needs it.
    */
-  reign: Reign | null = null;
+  primaryState: PrimaryState | null = null;
   /** The default acknowledgement level of proposals. */
   ack: Ack;
   readonly alone = new Alone();
@@ -34,11 +34,11 @@ export class Replica<Out extends Outlet<PrimaryVocabulary> = Outlet<PrimaryVocab
 
   /** Whether this replica is the primary and has committed everything acknowledged before its term. */
   get ready(): boolean {
-    return this.reign !== null && this.commitIndex >= this.reign.start;
+    return this.primaryState !== null && this.commitIndex >= this.primaryState.start;
   }
 
   get tends(): Learners | null {
-    return this.reign;
+    return this.primaryState;
   }
 
   get source(): NodeId | null {
@@ -55,7 +55,7 @@ export class Replica<Out extends Outlet<PrimaryVocabulary> = Outlet<PrimaryVocab
 
   hears(from: NodeId): boolean {
     // The member that we fetched from may not know yet that we are the primary.
-    if (this.reign !== null) return false;
+    if (this.primaryState !== null) return false;
     if (this.takeover !== null) return this.takeover.source === from;
     if (this.view?.epoch === this.epoch && this.view.members[0] !== from) return false;
     this.leader = from;

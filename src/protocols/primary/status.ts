@@ -9,7 +9,7 @@ import type { Replica } from "./replica.ts";
 export type Role = "leader" | "successor" | "backup" | "learner" | "outsider";
 
 export function roleOf(r: Replica): Role {
-  if (r.reign !== null) return "leader";
+  if (r.primaryState !== null) return "leader";
   if (r.takeover !== null) return "successor";
   const { view } = r;
   if (view?.epoch !== r.epoch) return "outsider";
@@ -50,16 +50,19 @@ export function replicaStatus(r: Replica): Readonly<Record<string, PlainData>> {
 /** Invariants of one replica, by the letters of SPEC.md. Those between replicas are the test bench's. */
 export function checkReplica(r: Replica): void {
   checkRelay(r);
-  const { log, reign, takeover, view } = r;
-  invariant(reign === null || takeover === null, "R1: it reigns, and is about to");
-  if (reign !== null || takeover !== null) {
+  const { log, primaryState, takeover, view } = r;
+  invariant(primaryState === null || takeover === null, "R1: it reigns, and is about to");
+  if (primaryState !== null || takeover !== null) {
     invariant(view?.epoch === epochOf(r.term), "R2: it reigns in another view than its term's");
     invariant(view.members[0] === r.id, "R3: only the first member reigns");
   }
-  invariant((reign !== null) === (r.leader === r.id), "R4: a primary knows itself, and only a primary does");
-  if (reign === null) return;
+  invariant(
+    (primaryState !== null) === (r.leader === r.id),
+    "R4: a primary knows itself, and only a primary does",
+  );
+  if (primaryState === null) return;
   invariant(!r.isVoid && r.incoming === null, "R5: a primary has its state");
-  invariant(log.lastIndex >= reign.start && log.lastTerm === r.term, "R6: its last entry is its own");
+  invariant(log.lastIndex >= primaryState.start && log.lastTerm === r.term, "R6: its last entry is its own");
   for (const [peer, progress] of r.peers) {
     invariant(progress.match < progress.next, `P1: peer ${peer} is sent what it has`);
     invariant(progress.match <= log.lastIndex, `P2: peer ${peer} has more than the primary`);

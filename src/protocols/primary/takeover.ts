@@ -12,7 +12,7 @@ import type { NodeId } from "../../core/ids.ts";
 import { dismissPeers, feed, meet } from "../relay/feeding.ts";
 import { Progress } from "../relay/progress.ts";
 import type { MessageOf } from "./messages.ts";
-import { beginReign, meetEverybody } from "./reign.ts";
+import { becomePrimary, meetEverybody } from "./primary-state.ts";
 import type { Replica } from "./replica.ts";
 
 export interface Takeover {
@@ -78,7 +78,7 @@ export function continueTakeover(r: Replica, takeover: Takeover): void {
     r.incoming = null;
     meetEverybody(r);
   }
-  if (r.view!.established) beginReign(r);
+  if (r.view!.established) becomePrimary(r);
 }
 
 function chooseSource(r: Replica, takeover: Takeover): void {

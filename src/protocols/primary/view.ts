@@ -2,8 +2,8 @@
 import type { NodeId } from "../../core/ids.ts";
 import type { View } from "../../core/views.ts";
 import { dismissPeers, meet } from "../relay/feeding.ts";
-import { firstTermOf, nextReign } from "../relay/terms.ts";
-import { beginReign, meetEverybody } from "./reign.ts";
+import { firstTermOf, nextTerm } from "../relay/terms.ts";
+import { becomePrimary, meetEverybody } from "./primary-state.ts";
 import type { Replica } from "./replica.ts";
 import { beginTakeover } from "./takeover.ts";
 
@@ -20,16 +20,16 @@ export function onView(r: Replica, view: View): void {
     return;
   }
   // A primary that continues in the very next view has the most advanced log: only it has appended.
-  const goesOn = r.reign !== null && view.epoch === r.epoch + 1;
+  const goesOn = r.primaryState !== null && view.epoch === r.epoch + 1;
   const primary = view.members[0]!;
   r.view = view;
   r.reportedSynchronised = false;
   if (primary === r.id) {
-    const term = nextReign(r.term, view.epoch);
+    const term = nextTerm(r.term, view.epoch);
     if (goesOn) {
       r.enterTerm(term);
       meetEverybody(r);
-      beginReign(r);
+      becomePrimary(r);
     } else {
       retreat(r, term);
       beginTakeover(r);
@@ -43,7 +43,7 @@ export function onView(r: Replica, view: View): void {
 
 /** Steps down on seeing a later term. */
 export function retreat(r: Replica, term: number): void {
-  r.reign = null;
+  r.primaryState = null;
   r.takeover = null;
   r.leader = null;
   dismissPeers(r);

@@ -33,7 +33,7 @@ interface Peer {
   readonly examine: AnswerTime;
   /** The kinds of request that had to go to others instead; cleared when the peer answers. */
   readonly late: Set<Question>;
-  isSpared: boolean;
+  isDeferred: boolean;
   /** Until then it may lack what was held back. */
   lacksUntil: Millis;
   comparesUntil: Millis;
@@ -73,7 +73,10 @@ export class Peers {
   rank(): void {
     const { now, holders } = this.#host;
     for (const id of this.#peers.keys()) if (!holders.includes(id)) this.#peers.delete(id);
-    this.#order = this.#sorted(({ late, isSpared, store }) => [late.has("store"), store.rank(now, isSpared)]);
+    this.#order = this.#sorted(({ late, isDeferred, store }) => [
+      late.has("store"),
+      store.rank(now, isDeferred),
+    ]);
   }
 
   /** The holders that can be deferred for a write that `needed` others must acknowledge. */
@@ -82,8 +85,8 @@ export class Peers {
     const { now } = this.#host;
     return this.#order.filter((id, at) => {
       const peer = this.#of(id);
-      peer.isSpared = at >= needed;
-      if (!peer.isSpared || now < peer.comparesUntil) return false;
+      peer.isDeferred = at >= needed;
+      if (!peer.isDeferred || now < peer.comparesUntil) return false;
       peer.lacksUntil = now + 2 * this.#spareDelay;
       return true;
     });
@@ -99,7 +102,7 @@ export class Peers {
   }
 
   /** The time after which an answer from these peers counts as late. */
-  patience(what: Question, asked: Iterable<NodeId>): Millis {
+  lateAfter(what: Question, asked: Iterable<NodeId>): Millis {
     let usual = 0;
     for (const id of asked) usual = Math.max(usual, this.#of(id)[what].mean);
     return Math.min(Math.max(LATE * usual, SOONEST_MS), LATEST_MS);
@@ -141,7 +144,7 @@ export class Peers {
     let peer = this.#peers.get(id);
     if (peer === undefined) {
       const times = { store: new AnswerTime(), examine: new AnswerTime() };
-      peer = { ...times, late: new Set(), isSpared: false, lacksUntil: 0, comparesUntil: 0 };
+      peer = { ...times, late: new Set(), isDeferred: false, lacksUntil: 0, comparesUntil: 0 };
       this.#peers.set(id, peer);
     }
     return peer;

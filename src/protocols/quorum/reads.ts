@@ -103,7 +103,7 @@ export class PendingReads {
     };
     this.#reads.set(id, read);
     for (const peer of others.slice(0, needed)) this.#ask(read, peer);
-    this.#arm(this.#peers.patience("examine", read.asked.keys()));
+    this.#arm(this.#peers.lateAfter("examine", read.asked.keys()));
   }
 
   /** Widens the reads whose answers are late to the other holders. */
@@ -112,7 +112,7 @@ export class PendingReads {
     const { now } = this.#host;
     for (const read of this.#reads.values()) {
       if (read.phase !== "asking" || read.isWide) continue;
-      const left = read.since + this.#peers.patience("examine", read.asked.keys()) - now;
+      const left = read.since + this.#peers.lateAfter("examine", read.asked.keys()) - now;
       if (left > 0) {
         this.#arm(left);
         return;

@@ -138,7 +138,7 @@ export class PendingWrites {
     if (write.spared.length === 0) return;
     this.#held.push(write);
     this.#arm("spared", this.#options.spareDelay);
-    if (write.request !== null) this.#arm("late-writes", this.#peers.patience("store", write.store.keys()));
+    if (write.request !== null) this.#arm("late-writes", this.#peers.lateAfter("store", write.store.keys()));
   }
 
   /** Sends all held-back writes. */
@@ -173,7 +173,7 @@ export class PendingWrites {
     const waiting = this.#held.find(({ request }) => request !== null);
     if (waiting === undefined) return;
     const { since, stored, store } = waiting;
-    const left = since + this.#peers.patience("store", store.keys()) - this.#host.now;
+    const left = since + this.#peers.lateAfter("store", store.keys()) - this.#host.now;
     if (left > 0) {
       this.#arm("late-writes", left);
       return;

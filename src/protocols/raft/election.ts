@@ -12,7 +12,7 @@ import type { MessageOf } from "./messages.ts";
 import { voteOutcome } from "./quorum.ts";
 import type { Replica } from "./replica.ts";
 import { becomeFollower, electionTimeoutIsOver, forgetLeader, setLeader, waitForElection } from "./roles.ts";
-import { wake } from "./sleep.ts";
+import { wake } from "./quiescence.ts";
 
 export function onElectionTimer(r: Replica): void {
   if (r.role === "leader" || !electionTimeoutIsOver(r)) return;

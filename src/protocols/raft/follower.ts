@@ -6,7 +6,7 @@ import type { MessageOf } from "./messages.ts";
 import { repeatQuestion } from "./reads.ts";
 import type { Replica } from "./replica.ts";
 import { followLeader, standByLeader } from "./roles.ts";
-import { fallAsleep, waitsForOutcome } from "./sleep.ts";
+import { quiesce, waitsForOutcome } from "./quiescence.ts";
 
 export function onAppend(r: Replica, from: NodeId, m: MessageOf<"append">): void {
   followLeader(r, from, m.term);
@@ -98,7 +98,7 @@ export function onSleep(r: Replica, from: NodeId, m: MessageOf<"sleep">): void {
     repeatQuestion(r);
     if (r.log.lastIndex !== m.commit || r.matchedIndex < m.commit || r.appliedIndex < m.commit) return;
     if (r.incoming !== null || waitsForOutcome(r)) return;
-    fallAsleep(r, from);
+    quiesce(r, from);
   }
   r.sleptIn = m.round;
   r.out.sendAfterState(from, { type: "asleep", term: r.term, round: m.round });

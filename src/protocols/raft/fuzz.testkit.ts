@@ -71,7 +71,7 @@ export class FuzzCluster extends FuzzWorld<RaftVocabulary, TestHost> implements 
     lastCampaign: 0,
   };
   #quietUntil: Millis = 0;
-  #isCrowded = false;
+  #isOverGroupLimit = false;
 
   constructor(seed: number, mix: FuzzMix = mixOf(seed)) {
     super(seed, mix);
@@ -122,15 +122,19 @@ export class FuzzCluster extends FuzzWorld<RaftVocabulary, TestHost> implements 
       this.log("nobody asks");
     });
     this.every(mix.crowdEvery ?? 0, () => {
-      this.#isCrowded = !this.#isCrowded;
-      this.log(this.#isCrowded ? "a crowd comes" : "the crowd goes");
+      this.#isOverGroupLimit = !this.#isOverGroupLimit;
+      this.log(this.#isOverGroupLimit ? "a crowd comes" : "the crowd goes");
     });
     this.every(mix.writeEvery, () => this.#write());
     this.every(mix.readEvery, () => this.#read());
   }
 
   protected override step(node: Node, input: RaftInput, now?: Millis): void {
-    super.step(node, input.type === "timer" && this.#isCrowded ? { ...input, crowd: Infinity } : input, now);
+    super.step(
+      node,
+      input.type === "timer" && this.#isOverGroupLimit ? { ...input, crowd: Infinity } : input,
+      now,
+    );
   }
 
   protected crashed({ host }: Node): void {
@@ -227,7 +231,7 @@ export class FuzzCluster extends FuzzWorld<RaftVocabulary, TestHost> implements 
   }
 
   override cancelTimer(host: TestHost, timer: RaftTimer): void {
-    if (timer === "heartbeat" && host.raft?.isAsleep === true) this.#counts.sleeps++;
+    if (timer === "heartbeat" && host.raft?.isQuiesced === true) this.#counts.sleeps++;
     super.cancelTimer(host, timer);
   }
 
@@ -239,7 +243,7 @@ export class FuzzCluster extends FuzzWorld<RaftVocabulary, TestHost> implements 
       const { life } = other;
       let silentSince: Millis | null = null;
       const look = (): void => {
-        if (host.raft?.isAsleep !== true) {
+        if (host.raft?.isQuiesced !== true) {
           // A leader offers sleep: who is not there need not answer.
           if (!other.host.alive) this.step(node, { type: "unreachable", peer });
           return;
@@ -249,7 +253,7 @@ export class FuzzCluster extends FuzzWorld<RaftVocabulary, TestHost> implements 
         const isGone = other.life !== life || !other.host.alive;
         if (isGone || (silentSince !== null && this.now - silentSince > 400)) {
           this.step(node, { type: "unreachable", peer });
-          if (host.raft.isAsleep && host.raft.leader === peer)
+          if (host.raft.isQuiesced && host.raft.leader === peer)
             throw new InvariantError(`${host.id} sleeps on without its leader's node`);
         } else this.onNode(node, 20 + this.random() * 100, look);
       };

@@ -6,7 +6,7 @@ import type { RaftMessage } from "./messages.ts";
 import type { Raft } from "./raft.ts";
 
 /** Nodes of earlier versions cannot quiesce and keep expecting heartbeats. */
-const SLEEP_SINCE_VERSION = 2;
+const QUIESCE_SINCE_VERSION = 2;
 
 /** Adapts a Raft machine to the host's protocol interface. */
 export const hosted = (machine: Raft): OrderedProtocol => ({
@@ -16,5 +16,5 @@ export const hosted = (machine: Raft): OrderedProtocol => ({
   logsAreComplete: false,
   hasViews: false,
   asksToRead: (message) => (message as RaftMessage).type === "read-index",
-  sinceVersion: (message) => ((message as RaftMessage).type === "sleep" ? SLEEP_SINCE_VERSION : 0),
+  sinceVersion: (message) => ((message as RaftMessage).type === "sleep" ? QUIESCE_SINCE_VERSION : 0),
 });

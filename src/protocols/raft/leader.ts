@@ -2,7 +2,14 @@
 import { invariant } from "../../core/assert.ts";
 import type { NodeId, RequestId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
-import { dozeAfterLoneWrite, dozeOff, lookAtCrowd, noteCrowd, noteProposal, skipsBeat } from "./crowd.ts";
+import {
+  dozeAfterLoneWrite,
+  quiesceEarly,
+  scheduleLimitCheck,
+  noteActiveGroups,
+  noteProposal,
+  skipsBeat,
+} from "./active-group-limit.ts";
 import { Leadership } from "./leadership.ts";
 import type { MessageOf } from "./messages.ts";
 import { dropLeavers, leaveJoint, syncProgress } from "./membership.ts";
@@ -21,11 +28,11 @@ import {
   sendAppends,
   hasCommitNews,
   spreadCommit,
-  tendSpared,
+  flushDeferred,
 } from "./replication.ts";
 import type { Replica } from "./replica.ts";
 import { becomeFollower, setLeader } from "./roles.ts";
-import { offerSleep, onAsleep, sleepWithAll } from "./sleep.ts";
+import { offerQuiesce, onAsleep, maybeQuiesceLeader } from "./quiescence.ts";
 import { driveSnapshot, giveUpOnSilentPeer } from "./snapshot-sender.ts";
 import { driveTransfer, handsOver, repeatTimeoutNow, retire } from "./transfer.ts";
 
@@ -118,47 +125,47 @@ export function onHeartbeatResponse(
   sendAppends(r, lead, from, progress);
 }
 
-export function onMemberAsleep(r: Replica, lead: Leadership, from: NodeId, m: MessageOf<"asleep">): void {
+export function onMemberQuiesced(r: Replica, lead: Leadership, from: NodeId, m: MessageOf<"asleep">): void {
   if (contact(r, lead, from, m.round) !== undefined) onAsleep(lead, from, m);
 }
 
 /** Handles the heartbeat timer: checks the quorum, drops stale work, and sends heartbeats. */
-export function onHeartbeatTimer(r: Replica, late: Millis, crowd: number): void {
+export function onHeartbeatTimer(r: Replica, late: Millis, activeGroups: number): void {
   const { lead } = r;
   if (lead === null) return;
   const { checkQuorum, electionTimeoutMax } = r.options;
   // After a local stall, process queued messages before treating the peers as silent.
   const stalled = r.now - lead.beatAt > electionTimeoutMax / 2;
   lead.beatAt = r.now;
-  const patience = electionTimeoutMax + STEPS_OF_ANSWER * late;
-  if (checkQuorum && !stalled && quorumHeardAt(r, lead) < r.now - patience) {
+  const timeout = electionTimeoutMax + STEPS_OF_ANSWER * late;
+  if (checkQuorum && !stalled && quorumHeardAt(r, lead) < r.now - timeout) {
     becomeFollower(r, r.term, null);
     return;
   }
-  noteCrowd(r, lead, crowd);
-  if (awaitsSleepers(r, lead, late) || skipsBeat(lead)) {
+  noteActiveGroups(r, lead, activeGroups);
+  if (awaitsQuiesceAcks(r, lead, late) || skipsBeat(lead)) {
     r.setTimer("heartbeat", r.options.heartbeatInterval, r.options.heartbeatInterval);
     return;
   }
   for (const [peer, progress] of lead.progress) giveUpOnSilentPeer(r, peer, progress);
   dropLeavers(r, lead, true);
-  if (dozeOff(r, lead)) return;
+  if (quiesceEarly(r, lead)) return;
   broadcastHeartbeat(r, lead);
   repeatTimeoutNow(r, lead);
   r.setTimer("heartbeat", r.options.heartbeatInterval, r.options.heartbeatInterval);
-  offerSleep(r, lead);
+  offerQuiesce(r, lead);
 }
 
 /**
  * Whether to delay the heartbeat: it would wake followers that accepted the quiesce offer before the others
  * can answer. The delay is shorter when reads are waiting.
  */
-function awaitsSleepers(r: Replica, lead: Leadership, late: Millis): boolean {
+function awaitsQuiesceAcks(r: Replica, lead: Leadership, late: Millis): boolean {
   if (lead.sleepers === null || lead.round !== lead.offeredIn) return false;
   const { heartbeatInterval, electionTimeoutMin } = r.options;
-  const patience =
+  const timeout =
     lead.confirming === null ? electionTimeoutMin / 2 + STEPS_OF_ANSWER * late : heartbeatInterval;
-  return r.now - lead.busyAt < patience;
+  return r.now - lead.busyAt < timeout;
 }
 
 /**
@@ -170,7 +177,7 @@ export function onPeerUnreachable(r: Replica, lead: Leadership, peer: NodeId): v
   if (progress === undefined) return;
   progress.absent = true;
   if (progress.state === "replicate") progress.becomeProbe(progress.match + 1);
-  tendSpared(r, lead);
+  flushDeferred(r, lead);
 }
 
 /** Delays the commit notification, so that it does not wake followers in the middle of the next write. */
@@ -185,8 +192,8 @@ function spreadCommitSoon(r: Replica, lead: Leadership): void {
 
 export function onSpareTimer(r: Replica): void {
   if (r.lead === null) return;
-  r.lead.spareTimerSet = false;
-  tendSpared(r, r.lead);
+  r.lead.deferTimerSet = false;
+  flushDeferred(r, r.lead);
 }
 
 export function onCommitTimer(r: Replica): void {
@@ -209,8 +216,8 @@ export function settle(r: Replica): void {
   retire(r, lead);
   driveTransfer(r, lead);
   if (r.lead === null) return;
-  sleepWithAll(r, lead);
-  lookAtCrowd(r, lead);
+  maybeQuiesceLeader(r, lead);
+  scheduleLimitCheck(r, lead);
 }
 
 /** Only entries of the own term are committed by counting; earlier ones along with them (5.4.2, figure 8). */

@@ -34,7 +34,7 @@ export class Leadership {
   /** Peers will be told of the commit index when the `commit` timer fires. */
   commitTimerSet = false;
   /** The deferred followers are chosen again when the `spare` timer fires. */
-  spareTimerSet = false;
+  deferTimerSet = false;
 
   /** Rounds of contact: see `Append.round`. `roundTimes[i]` is when round `firstRound + i` was opened. */
   round = 0;
@@ -58,8 +58,8 @@ export class Leadership {
   /**
    * Whether the node is above its active-group limit (active-group-limit.ts), and when that was last checked.
    */
-  isCrowded = false;
-  crowdSeenAt: Millis = Number.NEGATIVE_INFINITY;
+  isOverGroupLimit = false;
+  limitCheckedAt: Millis = Number.NEGATIVE_INFINITY;
   proposedAt: Millis = Number.NEGATIVE_INFINITY;
   /** The last proposal followed a pause, above the active-group limit, with no quiesce offer since. */
   isLoneWrite = false;

@@ -74,7 +74,7 @@ export const DEFAULT_RAFT_OPTIONS: Omit<RaftOptions, "id"> = {
 export const UNREACHABLE_SPREAD_MS = 50;
 
 /** A peer silent for this many election timeouts loses the snapshot that is held for it. */
-export const SNAPSHOT_PATIENCE_TIMEOUTS = 20;
+export const SNAPSHOT_HOLD_TIMEOUTS = 20;
 
 /** Throws `InvariantError`: options are checked where users give them; here a bad one is a defect. */
 export function checkOptions(options: RaftOptions): void {

@@ -52,7 +52,7 @@ export class Progress {
   lossCheck: { readonly round: number; readonly sentUpTo: LogIndex } | null = null;
   transfer: SnapshotTransfer | null = null;
   /** The peer is not needed for a majority, so its appends are deferred (deferral.ts). */
-  spared = false;
+  deferred = false;
   /** Entries up to this index are sent without delay even if the peer is deferred. */
   dueUpTo: LogIndex = 0;
   /** Since when entries beyond `dueUpTo` have been held back. */

@@ -15,7 +15,7 @@ import type { NodeId } from "../../core/ids.ts";
 import type { LogIndex, PlainData, Millis } from "../../core/machine.ts";
 import { LogMachine } from "../ordered/machine.ts";
 import type { Configuration } from "./configuration.ts";
-import { onCrowdTimer, sleepsOverQuestion } from "./crowd.ts";
+import { onLimitCheckTimer, staysQuiescedForRead } from "./active-group-limit.ts";
 import {
   campaign,
   onElectionTimer,
@@ -32,7 +32,7 @@ import {
   onAppendRejected,
   onHeartbeatResponse,
   onHeartbeatTimer,
-  onMemberAsleep,
+  onMemberQuiesced,
   onPeerUnreachable,
   propose,
   settle,
@@ -47,7 +47,7 @@ import { Replica } from "./replica.ts";
 import type { Role } from "./replica.ts";
 import { becomeFollower, onLeaderUnreachable, waitForElection } from "./roles.ts";
 import { onInstallSnapshot, onSnapshotStored } from "./snapshot-receiver.ts";
-import { onPeerReachable, sleepsOver, stir, stirForRead } from "./sleep.ts";
+import { onPeerReachable, staysQuiesced, noteActivity, noteReadActivity } from "./quiescence.ts";
 import { onSnapshotChunk, onSnapshotFailed, onSnapshotResponse } from "./snapshot-sender.ts";
 import { checkReplica, replicaStatus } from "./status.ts";
 import { onTransferTimer, requestTransfer } from "./transfer.ts";
@@ -89,13 +89,13 @@ export class Raft extends LogMachine<RaftVocabulary, Replica> {
   }
 
   /** Whether the fixed part of the election timeout is over, so that the next timer starts a campaign. */
-  get isImpatient(): boolean {
+  get isReadyToCampaign(): boolean {
     const { electionPhase, promotable } = this.replica;
     return electionPhase === "draw" && promotable;
   }
 
   /** Whether the replica is quiesced: no timer runs and no lease is held until the next request. */
-  get isAsleep(): boolean {
+  get isQuiesced(): boolean {
     return this.replica.asleep;
   }
 
@@ -169,19 +169,19 @@ function take(r: Replica, input: RaftInput): void {
       onMessage(r, input.from, input.message);
       return;
     case "wake":
-      if (input.reachable === undefined) stir(r);
+      if (input.reachable === undefined) noteActivity(r);
       else onPeerReachable(r, input.reachable);
       return;
     case "propose":
-      stir(r);
+      noteActivity(r);
       propose(r, input.id, input.command);
       return;
     case "read":
-      stirForRead(r);
+      noteReadActivity(r);
       requestRead(r, input.id, input.lease);
       return;
     case "admin":
-      stir(r);
+      noteActivity(r);
       if (input.request.type === "transfer") requestTransfer(r, input.id, input.request.to);
       else requestChange(r, input.id, input.request.voters, input.request.learners);
       return;
@@ -190,7 +190,7 @@ function take(r: Replica, input: RaftInput): void {
       else if (input.timer === "heartbeat") onHeartbeatTimer(r, input.late ?? 0, input.crowd ?? 1);
       else if (input.timer === "transfer") onTransferTimer(r);
       else if (input.timer === "spare") onSpareTimer(r);
-      else if (input.timer === "crowd") onCrowdTimer(r, input.crowd ?? 1);
+      else if (input.timer === "crowd") onLimitCheckTimer(r, input.crowd ?? 1);
       else onCommitTimer(r);
       return;
     case "persisted":
@@ -238,7 +238,7 @@ function onMessage(r: Replica, from: NodeId, m: RaftMessage): void {
     case "snapshot":
       // These messages come from a leader. Tell a leader of an older term that it is stale.
       if (m.term < r.term) r.out.sendAfterState(from, { type: "stale-term", term: r.term });
-      else if (sleepsOver(r, m)) return;
+      else if (staysQuiesced(r, m)) return;
       else if (m.type === "append") onAppend(r, from, m);
       else if (m.type === "heartbeat") onHeartbeat(r, from, m);
       else if (m.type === "commit") onCommit(r, from, m);
@@ -277,10 +277,10 @@ function onAnswer(r: Replica, from: NodeId, m: Answer): void {
     case "stale-term":
       return;
     case "asleep":
-      if (lead !== null) onMemberAsleep(r, lead, from, m);
+      if (lead !== null) onMemberQuiesced(r, lead, from, m);
       return;
     case "read-index":
-      if (m.term < r.term || !sleepsOverQuestion(r, from)) stir(r);
+      if (m.term < r.term || !staysQuiescedForRead(r, from)) noteActivity(r);
       onReadIndex(r, from, m);
       return;
     case "read-index-response":

@@ -10,15 +10,15 @@
  */
 import type { NodeId, RequestId } from "../../core/ids.ts";
 import type { LogIndex, Millis } from "../../core/machine.ts";
-import { confirmByOffer, renewLease } from "./crowd.ts";
+import { confirmByOffer, renewLease } from "./active-group-limit.ts";
 import type { Leadership } from "./leadership.ts";
 import type { MessageOf, ReadId } from "./messages.ts";
 import { quorumValue } from "./quorum.ts";
 import { broadcastHeartbeat, sendAppends } from "./replication.ts";
 import type { Replica } from "./replica.ts";
 import { failForwardedReads } from "./roles.ts";
-import { sleepOn } from "./sleep.ts";
-import { noteReads } from "./sparing.ts";
+import { quiesceAgain } from "./quiescence.ts";
+import { noteReads } from "./deferral.ts";
 
 export function requestRead(r: Replica, id: RequestId, lease: boolean | "needed"): void {
   const { lead, forwarded } = r;
@@ -91,7 +91,7 @@ function askLeader(r: Replica): void {
   if (forwarded.asked !== null || forwarded.waiting.length === 0 || r.leader === null) return;
   const waiting = forwarded.waiting;
   forwarded.waiting = [];
-  if (forwarded.lastRead === 0) r.beginLife();
+  if (forwarded.lastRead === 0) r.beginIncarnation();
   forwarded.asked = {
     read: ++forwarded.lastRead,
     lease: waiting.every((read) => read.lease),
@@ -133,7 +133,7 @@ export function onReadIndexResponse(
   r.applyCommitted();
   r.out.emit({ type: "read-ready", ids: asked.ids, index: message.index });
   askLeader(r);
-  sleepOn(r, from, message.index);
+  quiesceAgain(r, from, message.index);
 }
 
 // ---- a follower's question at the leader

@@ -145,7 +145,7 @@ export class Replica extends LogReplica<RaftOptions, Outbox<RaftVocabulary>> {
   }
 
   /** Starts a new incarnation, which is durable before `sendAfterState` sends anything. */
-  beginLife(): void {
+  beginIncarnation(): void {
     this.life++;
     this.#recordHardState();
   }

@@ -8,7 +8,7 @@ import type { Progress } from "./progress.ts";
 import { quorumValue } from "./quorum.ts";
 import type { Replica } from "./replica.ts";
 import { abandonSnapshot, startSnapshot } from "./snapshot-sender.ts";
-import { chooseSpared, holdsBack } from "./sparing.ts";
+import { chooseDeferred, holdsBack } from "./deferral.ts";
 
 /**
  * Appends open a round of their own this many times per heartbeat interval: under load, leases stay fresh.
@@ -153,8 +153,8 @@ export function broadcastAppends(r: Replica, lead: Leadership): void {
 }
 
 /** Chooses the deferred followers again, and sends the entries that have waited long enough. */
-export function tendSpared(r: Replica, lead: Leadership): void {
-  for (const [peer, progress] of chooseSpared(r, lead)) sendAppends(r, lead, peer, progress);
+export function flushDeferred(r: Replica, lead: Leadership): void {
+  for (const [peer, progress] of chooseDeferred(r, lead)) sendAppends(r, lead, peer, progress);
 }
 
 /** The peer's log equals ours up to `match`, durably: go on from there. */

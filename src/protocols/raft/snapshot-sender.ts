@@ -10,7 +10,7 @@ import type { NodeId } from "../../core/ids.ts";
 import type { SnapshotChunk, SnapshotId } from "../../core/machine.ts";
 import { sameBytes, sameSnapshot } from "../ordered/snapshots.ts";
 import type { MessageOf } from "./messages.ts";
-import { SNAPSHOT_PATIENCE_TIMEOUTS } from "./options.ts";
+import { SNAPSHOT_HOLD_TIMEOUTS } from "./options.ts";
 import type { Progress } from "./progress.ts";
 import type { Replica } from "./replica.ts";
 
@@ -121,7 +121,7 @@ export function driveSnapshot(r: Replica, peer: NodeId, progress: Progress): voi
 /** Releases the snapshot of a peer that stays silent, since holding it costs the host resources. */
 export function giveUpOnSilentPeer(r: Replica, peer: NodeId, progress: Progress): void {
   if (progress.transfer === null) return;
-  if (r.now - progress.lastHeard <= SNAPSHOT_PATIENCE_TIMEOUTS * r.options.electionTimeoutMax) return;
+  if (r.now - progress.lastHeard <= SNAPSHOT_HOLD_TIMEOUTS * r.options.electionTimeoutMax) return;
   abandonSnapshot(r, peer, progress);
   progress.becomeProbe(progress.match + 1);
 }

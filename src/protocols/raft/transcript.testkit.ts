@@ -145,7 +145,7 @@ class RaftTranscript extends TranscriptRunner<RaftVocabulary, TestHost> implemen
     }
     const commit = `commit ${raft.commitIndex} of (${raft.logStart}, ${raft.lastIndex}]`;
     this.say(
-      `${host.id} ${raft.isAsleep ? "sleeping " : ""}${raft.role}${raft.isReady ? " ready" : ""} term ${raft.term} leader ${raft.leader ?? "-"} ${commit}` +
+      `${host.id} ${raft.isQuiesced ? "sleeping " : ""}${raft.role}${raft.isReady ? " ready" : ""} term ${raft.term} leader ${raft.leader ?? "-"} ${commit}` +
         ` config ${describeConfiguration(raft.configuration)}`,
     );
   }

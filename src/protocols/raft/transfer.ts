@@ -6,7 +6,7 @@
 import type { NodeId, RequestId } from "../../core/ids.ts";
 import type { Leadership } from "./leadership.ts";
 import type { Replica } from "./replica.ts";
-import { tendSpared } from "./replication.ts";
+import { flushDeferred } from "./replication.ts";
 import { becomeFollower } from "./roles.ts";
 
 export function requestTransfer(r: Replica, id: RequestId, to: NodeId): void {
@@ -29,7 +29,7 @@ function startTransfer(r: Replica, lead: Leadership, to: NodeId, retiring: boole
   const readyAt = Math.max(r.now, lead.leasePromisedUntil);
   const deadline = readyAt + r.options.electionTimeoutMax;
   lead.transfer = { to, readyAt, deadline, retiring, sent: false };
-  tendSpared(r, lead);
+  flushDeferred(r, lead);
   const wait = (readyAt > r.now ? readyAt : deadline) - r.now;
   r.setTimer("transfer", wait, wait);
 }

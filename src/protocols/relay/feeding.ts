@@ -6,7 +6,7 @@ import type { NodeId } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/machine.ts";
 import { entryBytes } from "../ordered/log.ts";
 import type { MessageOf } from "./messages.ts";
-import { SNAPSHOT_PATIENCE_RETRIES } from "./options.ts";
+import { SNAPSHOT_HOLD_RETRIES } from "./options.ts";
 import { Progress } from "./progress.ts";
 import type { Relay } from "./relay.ts";
 import { abandonSnapshot, driveSnapshot, startSnapshot } from "./snapshot-sender.ts";
@@ -206,7 +206,7 @@ export function askTheSilent(r: Relay): void {
     const isBehind = progress.state === "meet" || progress.match < r.out.durableIndex;
     progress.stalls = isBehind ? progress.stalls + 1 : 0;
     if (!lacks(r, progress) || progress.silence++ === 0) continue;
-    if (progress.silence > SNAPSHOT_PATIENCE_RETRIES && progress.transfer !== null) {
+    if (progress.silence > SNAPSHOT_HOLD_RETRIES && progress.transfer !== null) {
       abandonSnapshot(r, peer, progress);
       progress.state = "meet";
     }

@@ -137,7 +137,7 @@ export abstract class FuzzViews<V extends OrderedVocabulary, H extends OrderedHo
     for (const { host: other } of this.nodes.values()) {
       if (other.state.join("\n") !== host.state.join("\n"))
         throw new InvariantError(`${other.id} does not end with the state of ${host.id}`);
-      if (!other.machine!.isAsleep) throw new InvariantError(`${other.id} has a timer, and nothing to do`);
+      if (!other.machine!.isQuiesced) throw new InvariantError(`${other.id} has a timer, and nothing to do`);
     }
   }
 }

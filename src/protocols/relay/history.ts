@@ -12,7 +12,7 @@ export interface Run {
 }
 
 /** A replica that missed more terms than this finds no common prefix, and starts from scratch. */
-const MOST_RUNS = 1024;
+const MAX_RUNS = 1024;
 
 export class History {
   #runs: Run[];
@@ -47,7 +47,7 @@ export class History {
   extend(term: number, last: LogIndex): void {
     if (term === this.lastTerm) this.#runs.pop();
     this.#runs.push({ term, last });
-    if (this.#runs.length > MOST_RUNS) this.#runs.shift();
+    if (this.#runs.length > MAX_RUNS) this.#runs.shift();
   }
 
   /** The history of the log up to `index`. */

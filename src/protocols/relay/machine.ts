@@ -13,9 +13,9 @@ export abstract class RelayMachine<
   R extends Relay<Outbox<V>>,
 > extends LogMachine<V, R> {
   /** Always false: these protocols hold no elections. */
-  readonly isImpatient = false;
+  readonly isReadyToCampaign = false;
 
-  get isAsleep(): boolean {
+  get isQuiesced(): boolean {
     return this.replica.timers.size === 0;
   }
 

@@ -39,7 +39,7 @@ export const DEFAULT_RELAY_OPTIONS: Omit<RelayOptions, "id"> = {
 };
 
 /** The host releases the snapshot of a peer that has been silent for this many retries. */
-export const SNAPSHOT_PATIENCE_RETRIES = 100;
+export const SNAPSHOT_HOLD_RETRIES = 100;
 
 /** A member that gets no further for so many retries is reported as stalled (V8 of core/views.ts). */
 export const STALLED_MEMBER_RETRIES = 40;

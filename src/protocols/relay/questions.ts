@@ -15,7 +15,7 @@ export class Questions {
   /** Counts the incarnations that have asked questions. An answer to an earlier incarnation may be stale. */
   life: number;
   /** The write that makes this incarnation durable; null until its first question. */
-  #lifeWrite: WriteId | null = null;
+  #incarnationWrite: WriteId | null = null;
   #last = 0;
   #asked: Asked | null = null;
   #waiting: RequestId[] = [];
@@ -54,9 +54,9 @@ export class Questions {
   /** Sends a question, unless one is in flight. */
   ask(r: Relay, of: NodeId): void {
     if (this.#asked !== null || this.#waiting.length === 0) return;
-    if (this.#lifeWrite === null) {
+    if (this.#incarnationWrite === null) {
       this.life++;
-      this.#lifeWrite = r.out.record({ type: "life", life: this.life });
+      this.#incarnationWrite = r.out.record({ type: "life", life: this.life });
     }
     this.#asked = { question: ++this.#last, ids: this.#waiting };
     this.#waiting = [];
@@ -68,7 +68,7 @@ export class Questions {
     if (this.#asked === null) return;
     const { term } = r;
     const message = { type: "question", term, life: this.life, question: this.#asked.question } as const;
-    r.out.sendAfterWrite(of, message, this.#lifeWrite!);
+    r.out.sendAfterWrite(of, message, this.#incarnationWrite!);
   }
 
   /** Returns the reads that this answer serves; none if it belongs to another question. */

@@ -5,16 +5,16 @@
  */
 import { invariant } from "../../core/assert.ts";
 
-const REIGNS_PER_VIEW = 65_536;
+const TERMS_PER_VIEW = 65_536;
 
 /** The epoch of the view that the term belongs to. */
-export const epochOf = (term: number): number => Math.floor(term / REIGNS_PER_VIEW);
+export const epochOf = (term: number): number => Math.floor(term / TERMS_PER_VIEW);
 
 /** The lowest term of a view. It has no primary: members use it until they hear from theirs. */
-export const firstTermOf = (epoch: number): number => epoch * REIGNS_PER_VIEW;
+export const firstTermOf = (epoch: number): number => epoch * TERMS_PER_VIEW;
 
 /** The next term in the view of this epoch, for a node that has seen the term `seen`. */
-export function nextReign(seen: number, epoch: number): number {
+export function nextTerm(seen: number, epoch: number): number {
   const term = Math.max(seen, firstTermOf(epoch)) + 1;
   invariant(epochOf(term) === epoch, `view ${epoch} has had too many reigns`);
   return term;

@@ -111,7 +111,7 @@ export abstract class RelayTranscript<V extends OrderedVocabulary, H extends Ord
     }
     const ready = machine.isReady ? " ready" : "";
     const commit = `commit ${machine.commitIndex} of (${machine.logStart}, ${machine.lastIndex}]`;
-    const asleep = machine.isAsleep ? ", no timer" : "";
+    const asleep = machine.isQuiesced ? ", no timer" : "";
     this.say(
       `${id} ${machine.role}${ready} term ${termWord(machine.term)} leader ${machine.leader ?? "-"} ${commit}${asleep}`,
     );

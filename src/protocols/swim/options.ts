@@ -86,7 +86,7 @@ export const PLAIN_SWIM = {
 } as const satisfies Partial<SwimOptions>;
 
 /** An envelope with the longest addresses and a record that must go with it. */
-const LEAST_MESSAGE_BYTES = 1024;
+const MIN_MESSAGE_BYTES = 1024;
 
 /** Throws `InvariantError`: options come from the program, not from peers. */
 export function checkOptions(options: SwimOptions): void {
@@ -104,5 +104,5 @@ export function checkOptions(options: SwimOptions): void {
   invariant(options.syncInterval > 0, "lists are compared now and then");
   invariant(options.reconnectPeriods >= 1, "dead members are tried again now and then");
   invariant(options.maxMembers >= 1, "there is a member: this one");
-  invariant(options.maxMessageBytes >= LEAST_MESSAGE_BYTES, "a message has at least 1024 bytes");
+  invariant(options.maxMessageBytes >= MIN_MESSAGE_BYTES, "a message has at least 1024 bytes");
 }

@@ -6,19 +6,19 @@ import { BackupError, Interruption } from "./errors.ts";
 export interface Supervision {
   readonly signal: AbortSignal;
   /** How long a step is retried after its first failure, in milliseconds. */
-  readonly patience: number;
+  readonly retryForMs: number;
   onRetry(reason: string): void;
   onProgress(task: string, amount?: Amount): void;
 }
 
 const RETRY_MS = 250;
-const LONGEST_RETRY_MS = 5000;
+const MAX_RETRY_MS = 5000;
 
 export async function persist<T>(
   supervision: Supervision,
   work: (attempt: number) => Promise<T>,
 ): Promise<T> {
-  const { signal, patience } = supervision;
+  const { signal, retryForMs } = supervision;
   let deadline: number | undefined;
   for (let attempt = 1; ; attempt++) {
     signal.throwIfAborted();
@@ -26,11 +26,11 @@ export async function persist<T>(
       return await work(attempt);
     } catch (error) {
       if (!(error instanceof Interruption)) throw error;
-      deadline ??= performance.now() + patience;
+      deadline ??= performance.now() + retryForMs;
       if (performance.now() >= deadline)
         throw new BackupError(error.message, "`kvorum status` shows what the cluster lacks.");
       supervision.onRetry(error.message);
-      await sleep(Math.min(RETRY_MS * 2 ** attempt, LONGEST_RETRY_MS), undefined, { signal });
+      await sleep(Math.min(RETRY_MS * 2 ** attempt, MAX_RETRY_MS), undefined, { signal });
     }
   }
 }

@@ -7,17 +7,17 @@ import { MAX_OPERATION_BYTES } from "../../core/sizes.ts";
 import type { LoadedRecord } from "../../core/records.ts";
 import { linkTo, type Piece, readPiece, writePiece } from "../../data/shard/backup/pieces.ts";
 
-const LEAST_BYTES = 32 * 1024;
+const MIN_BYTES = 32 * 1024;
 /** The average number of bytes by which a chunk exceeds the minimum size. */
 const FURTHER_BYTES = 96 * 1024;
 const ENOUGH_BYTES = 512 * 1024;
 /** Also bounds the records in a chunk, and with them the work of one command. */
 const BYTES_PER_RECORD = 16;
 
-export const MOST_CHUNK_BYTES = MAX_OPERATION_BYTES + 2 * ENOUGH_BYTES;
+export const MAX_CHUNK_BYTES = MAX_OPERATION_BYTES + 2 * ENOUGH_BYTES;
 
 export function encodeChunk(pieces: readonly Piece[]): Uint8Array {
-  const writer = new ByteWriter(LEAST_BYTES + FURTHER_BYTES);
+  const writer = new ByteWriter(MIN_BYTES + FURTHER_BYTES);
   for (const piece of pieces) {
     writer.binary(piece.key);
     writePiece(writer, piece);
@@ -76,8 +76,7 @@ export class Chunker {
   #count(hash: number, length: number): void {
     const bytes = length + BYTES_PER_RECORD;
     this.#bytes += bytes;
-    this.#isDue ||=
-      this.#bytes >= ENOUGH_BYTES || (this.#bytes >= LEAST_BYTES && hash % FURTHER_BYTES < bytes);
+    this.#isDue ||= this.#bytes >= ENOUGH_BYTES || (this.#bytes >= MIN_BYTES && hash % FURTHER_BYTES < bytes);
   }
 
   #close(key: string, header: Uint8Array | null): void {

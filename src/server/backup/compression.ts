@@ -1,7 +1,7 @@
 /** Gzip compression of backup chunks. */
 import { promisify } from "node:util";
 import { gunzip, gzip } from "node:zlib";
-import { MOST_CHUNK_BYTES } from "./chunks.ts";
+import { MAX_CHUNK_BYTES } from "./chunks.ts";
 
 const chunkSize = 128 * 1024;
 
@@ -9,4 +9,4 @@ export const compress = (chunk: Uint8Array): Promise<Buffer> =>
   promisify(gzip)(chunk, { level: 3, chunkSize });
 
 export const decompress = (packed: Uint8Array): Promise<Buffer> =>
-  promisify(gunzip)(packed, { maxOutputLength: MOST_CHUNK_BYTES, chunkSize });
+  promisify(gunzip)(packed, { maxOutputLength: MAX_CHUNK_BYTES, chunkSize });

@@ -7,7 +7,7 @@ import type { Manifest } from "./manifest.ts";
 export const HIGHEST_FLOOR = 2 ** 39;
 
 /** Allows for clock skew. */
-const LEAST_AGE_MS = 60_000;
+const MIN_AGE_MS = 60_000;
 
 /**
  * The first rate exceeds what a shard can reach. The number space is too small to sustain it, but a later
@@ -26,7 +26,7 @@ const RATES = [
  */
 export function floorOf({ keyspaces, time }: Pick<Manifest, "keyspaces" | "time">, now: number): number {
   const commandNumber = Math.max(0, ...keyspaces.map((saved) => saved.commandNumber));
-  const age = Math.max(now - time, 0) + LEAST_AGE_MS;
+  const age = Math.max(now - time, 0) + MIN_AGE_MS;
   const skipped = RATES.reduce(
     (sum, { commandsPerMs, most }) => sum + Math.min(age * commandsPerMs, most),
     0,

@@ -3,7 +3,7 @@
  *
  *     "kvorum backup 1\n" | (length u32 | SHA-256 | compressed chunk)* | length u32 | 32 zeros | manifest
  */
-import { MOST_CHUNK_BYTES } from "./chunks.ts";
+import { MAX_CHUNK_BYTES } from "./chunks.ts";
 import { compress } from "./compression.ts";
 import { BackupError, damaged } from "./errors.ts";
 import { decodeManifest, encodeManifest } from "./manifest.ts";
@@ -13,7 +13,7 @@ const NAME = "kvorum backup ";
 const MAGIC = `${NAME}1\n`;
 const HEAD_BYTES = 36;
 const MANIFEST = "0".repeat(64);
-const MOST_MANIFEST_BYTES = 512 * 1024 * 1024;
+const MAX_MANIFEST_BYTES = 512 * 1024 * 1024;
 
 export function streamSink(write: (bytes: Uint8Array) => Promise<void>): Sink {
   const sent = new Set<string>();
@@ -75,7 +75,7 @@ export async function unpackStream(
   for (;;) {
     const head = await exactly(HEAD_BYTES);
     const [length, hash] = [head.readUInt32BE(), head.toString("hex", 4)];
-    if (length > (hash === MANIFEST ? MOST_MANIFEST_BYTES : 2 * MOST_CHUNK_BYTES))
+    if (length > (hash === MANIFEST ? MAX_MANIFEST_BYTES : 2 * MAX_CHUNK_BYTES))
       throw damaged(`${name} has a frame of ${length} bytes`);
     const body = await exactly(length);
     if (hash === MANIFEST) {

@@ -5,7 +5,7 @@ import type { NodeId } from "../../core/ids.ts";
 import { Failure } from "../../core/reply.ts";
 import type { Clock, TimerHandle } from "../../core/world.ts";
 import { directoryCalls } from "../../data/types/directory/calls.ts";
-import { LONGEST_MS } from "../../data/types/directory/limits.ts";
+import { MAX_DURATION_MS } from "../../data/types/directory/limits.ts";
 import { fromReply, type Lease } from "../../data/types/directory/replies.ts";
 
 type Condition = "running" | "cut off" | "paused" | "dead";
@@ -24,7 +24,7 @@ export class TestProcess {
     this.#inner = inner;
     this.clock = {
       // A killed process sees all its leases as expired.
-      now: () => clock.now() + (this.#condition === "dead" ? LONGEST_MS : 0),
+      now: () => clock.now() + (this.#condition === "dead" ? MAX_DURATION_MS : 0),
       defer: (task) => clock.defer(() => this.#run(task)),
       setTimer: (delay, fire) => {
         const timer = clock.setTimer(this.#condition === "dead" ? 0 : delay, () =>

@@ -12,9 +12,9 @@ import type { RoutingTable } from "../../node/requests/routing-table.ts";
 import type { Request } from "../../node/replication/request.ts";
 import { type RowName, rowOfKey } from "./layout.ts";
 
-const MOST_KEYS = { write: 32, read: 1000 };
+const MAX_KEYS = { write: 32, read: 1000 };
 /** Below `STEPS`. */
-export const MOST_COMMANDS = 1000;
+export const MAX_COMMANDS = 1000;
 
 const refusal = (what: string, why: string): Failure =>
   new Failure(
@@ -50,8 +50,8 @@ export function rowsOf(
     return [...rows, session(Number(binaryString(operation.args[0]!)))];
 
   const calls = callsOf(operation);
-  if (calls.length > MOST_COMMANDS)
-    return failureReply("too-large", `A transaction in etcd has at most ${MOST_COMMANDS} commands.`);
+  if (calls.length > MAX_COMMANDS)
+    return failureReply("too-large", `A transaction in etcd has at most ${MAX_COMMANDS} commands.`);
   const refused = calls.map(refusalOf).find(Boolean);
   if (refused) return refused;
   const keys = [
@@ -60,10 +60,10 @@ export function rowsOf(
   ];
   const distinct = new Set(keys.map((key) => binaryString(key)));
   const access = write ? "write" : "read";
-  if (distinct.size > MOST_KEYS[access])
+  if (distinct.size > MAX_KEYS[access])
     return failureReply(
       "too-large",
-      `A ${access} in etcd names at most ${MOST_KEYS[access]} keys, and this one has ${distinct.size}.`,
+      `A ${access} in etcd names at most ${MAX_KEYS[access]} keys, and this one has ${distinct.size}.`,
     );
   const isAtHome = (key: Uint8Array): boolean => {
     const { name, replication } = table.keyspaceOfKey(key)!;

@@ -34,7 +34,7 @@ const TEND_MS = 500;
 const IDLE_FEED_MS = 10_000;
 const CATCH_UP_MS = 30_000;
 /** The limit on concurrent whole-keyspace commands, each of which uses its own connection. */
-const MOST_WHOLE = 256;
+const MAX_KEYSPACE_COMMANDS = 256;
 
 const WHOLE: Readonly<Record<string, WholeCommand>> = {
   ".scan": scan,
@@ -73,7 +73,7 @@ export class EtcdEngine implements ExternalEngine {
     const table = this.#host.table();
     const { name, limits } = table.keyspaceOfGroup(group)!;
     const isWhole = operation.kind === "command" && Object.hasOwn(WHOLE, operation.spec.name);
-    if (this.#waiting() >= this.#settings.maxWaiting || (isWhole && this.#whole >= MOST_WHOLE))
+    if (this.#waiting() >= this.#settings.maxWaiting || (isWhole && this.#whole >= MAX_KEYSPACE_COMMANDS))
       return request.giveUp("overloaded", `${this.#waiting()} requests wait for etcd.`);
     if (isWhole) {
       this.#whole++;
@@ -87,7 +87,7 @@ export class EtcdEngine implements ExternalEngine {
     }
     const rows = rowsOf(request, name, table);
     if (rows instanceof Failure) return request.succeed(rows, 0);
-    const lane = (): Lane => new Lane(name, this.#store, this.#host.sentry(group));
+    const lane = (): Lane => new Lane(name, this.#store, this.#host.quarantineGuard(group));
     const lanes = this.#lanes.get(group) ?? { reads: lane(), writes: lane() };
     this.#lanes.set(group, lanes);
     lanes[request.write ? "writes" : "reads"].add({ request, rows, maxValueBytes: limits.maxValueBytes });

@@ -20,7 +20,7 @@ export interface Member {
   readonly token?: string;
 }
 
-const MOST_MESSAGE_BYTES = 64 * 1024 * 1024;
+const MAX_MESSAGE_BYTES = 64 * 1024 * 1024;
 
 /**
  * gRPC's invalid argument, permission denied and unauthenticated. Excludes "resource exhausted": a write that
@@ -86,13 +86,13 @@ async function* linesOf(response: IncomingMessage): AsyncGenerator<string, void>
       if (at > 0 && line !== "") yield line;
       line = at > 0 ? piece : line + piece;
     }
-    if (line.length > MOST_MESSAGE_BYTES) throw tooMuchRead();
+    if (line.length > MAX_MESSAGE_BYTES) throw tooMuchRead();
   }
   if (line !== "") yield line;
 }
 
 /** That many bytes fill a message, in base64. */
-export const MOST_READ_BYTES = (MOST_MESSAGE_BYTES / 4) * 3;
+export const MAX_READ_BYTES = (MAX_MESSAGE_BYTES / 4) * 3;
 
 export const tooMuchRead = (): KvorumError =>
   new KvorumError("too-large", "One request reads at most 48 MiB from etcd.");

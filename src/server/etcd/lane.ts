@@ -7,14 +7,14 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { KvorumError } from "../../core/errors.ts";
 import type { Reply } from "../../core/reply.ts";
 import { callsOf } from "../../data/shard/batch.ts";
-import type { Sentry } from "../../node/replication/hosting/sentry.ts";
+import type { QuarantineGuard } from "../../node/replication/hosting/quarantine-guard.ts";
 import type { Request } from "../../node/replication/request.ts";
-import { MOST_COMMANDS } from "./admission.ts";
+import { MAX_COMMANDS } from "./admission.ts";
 import { Draft } from "./draft.ts";
 import { EtcdError } from "./http.ts";
 import type { RowName } from "./layout.ts";
-import { MOST_OPS } from "./messages.ts";
-import { MOST_ROWS, type Snapshot, type Store } from "./store.ts";
+import { MAX_OPS } from "./messages.ts";
+import { MAX_ROWS, type Snapshot, type Store } from "./store.ts";
 
 interface Job {
   readonly request: Request;
@@ -29,15 +29,15 @@ const COMMIT_ATTEMPTS = 3;
 export class Lane {
   readonly #keyspace: string;
   readonly #store: Store;
-  readonly #sentry: Sentry;
+  readonly #quarantineGuard: QuarantineGuard;
   readonly #queue: Job[] = [];
   /** Requests, with those of the round under way. */
   size = 0;
 
-  constructor(keyspace: string, store: Store, sentry: Sentry) {
+  constructor(keyspace: string, store: Store, quarantineGuard: QuarantineGuard) {
     this.#keyspace = keyspace;
     this.#store = store;
-    this.#sentry = sentry;
+    this.#quarantineGuard = quarantineGuard;
   }
 
   add(job: Job): void {
@@ -68,9 +68,7 @@ export class Lane {
         for (const { length } of args) bytes += length;
       }
       return (
-        paths.size + opened > (write ? MOST_ROWS : MOST_OPS) ||
-        commands > MOST_COMMANDS ||
-        bytes > ROUND_BYTES
+        paths.size + opened > (write ? MAX_ROWS : MAX_OPS) || commands > MAX_COMMANDS || bytes > ROUND_BYTES
       );
     });
     return first < 0 ? this.#queue.length : Math.max(1, first);
@@ -121,7 +119,7 @@ export class Lane {
   #run(draft: Draft, { request, maxValueBytes }: Job): Reply {
     const { operation } = request;
     const run = { next: () => ({ type: "done", reply: draft.run(operation, maxValueBytes) }) };
-    const { type, reply } = this.#sentry
+    const { type, reply } = this.#quarantineGuard
       .read(operation, run, (refusal) => ({ type: "refused", reply: refusal }))
       .next();
     if (type === "refused") request.succeed(reply, 0);

@@ -6,7 +6,7 @@ import { typeName } from "../../data/engine/header.ts";
 import { matcher, parseStep } from "../../data/commands/scans.ts";
 import { keyOfRow, rowOfKey } from "./layout.ts";
 import { within } from "./messages.ts";
-import { chunks, MOST_ROWS, type Store } from "./store.ts";
+import { chunks, MAX_ROWS, type Store } from "./store.ts";
 
 const PAGE_KEYS = 1000;
 
@@ -56,7 +56,7 @@ async function keysFrom(
 /** Type and expiry are stored with the values, which may be large, so read only a few at a time. */
 async function living(store: Store, keys: readonly string[], type: string): Promise<Uint8Array[]> {
   const result: Uint8Array[] = [];
-  for (const some of chunks(keys, MOST_ROWS))
+  for (const some of chunks(keys, MAX_ROWS))
     for (const { name, row } of (await store.load(some.map(rowOfKey))).found)
       if (row !== null && (type === "" || typeName(row.head) === type))
         result.push(binaryBytes(keyOfRow(name)));

@@ -56,7 +56,7 @@ export interface WatchResponse {
 }
 
 /** etcd's default for `--max-txn-ops`. */
-export const MOST_OPS = 128;
+export const MAX_OPS = 128;
 
 /** Keys are binary strings. */
 export const only = (key: string): Range => ({ key: btoa(key) });

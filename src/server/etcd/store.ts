@@ -2,7 +2,7 @@
 import { u64 } from "../../data/engine/header.ts";
 import type { ChangeEvent } from "../../data/engine/history.ts";
 import type { Gateway, Outcome } from "./gateway.ts";
-import { MOST_READ_BYTES, tooMuchRead } from "./http.ts";
+import { MAX_READ_BYTES, tooMuchRead } from "./http.ts";
 import {
   decodeRow,
   encodeChanges,
@@ -15,7 +15,7 @@ import {
 import {
   type Compare,
   get,
-  MOST_OPS,
+  MAX_OPS,
   notWrittenAfter,
   only,
   type Op,
@@ -27,7 +27,7 @@ import {
 } from "./messages.ts";
 
 /** A row takes up to three of etcd's 128 operations, and the events of a keyspace one. */
-export const MOST_ROWS = 40;
+export const MAX_ROWS = 40;
 
 export interface Found {
   readonly name: RowName;
@@ -69,7 +69,7 @@ export class Store {
       const { time, found } = snapshot;
       const due = found.filter(({ row }) => row !== null && row.expires !== 0 && row.expires <= time);
       if (due.length === 0) return snapshot;
-      for (const some of chunks(due, MOST_ROWS))
+      for (const some of chunks(due, MAX_ROWS))
         await this.commit({ ...snapshot, found: some }, expiryOf(some));
     }
   }
@@ -128,7 +128,7 @@ export class Store {
   /** Removes some rows that have expired. True: there are more. */
   async sweep(keyspace: string): Promise<boolean> {
     const folder = this.paths.folder(keyspace, "due");
-    const range = { ...only(folder), range_end: btoa(folder + u64(this.#wall())), limit: MOST_ROWS };
+    const range = { ...only(folder), range_end: btoa(folder + u64(this.#wall())), limit: MAX_ROWS };
     const { revision, ranges } = await this.gateway.read([range]);
     const { kvs = [], more = false } = ranges[0]!;
     if (kvs.length === 0) return false;
@@ -151,12 +151,12 @@ export class Store {
     let bytes = 0;
     // An empty transaction would not be linearizable.
     const paths = names.length === 0 ? [this.paths.changes("")] : names.map((name) => this.paths.row(name));
-    for (const some of chunks(paths, MOST_OPS)) {
+    for (const some of chunks(paths, MAX_OPS)) {
       const outcome = await this.gateway.read(some.map((path) => ({ ...only(path), revision })));
       revision ||= outcome.revision;
       ranges.push(...outcome.ranges);
       for (const { kvs } of outcome.ranges) bytes += Buffer.byteLength(kvs?.[0]?.value ?? "", "base64");
-      if (bytes > MOST_READ_BYTES) throw tooMuchRead();
+      if (bytes > MAX_READ_BYTES) throw tooMuchRead();
     }
     return snapshotOf(names, { revision, ranges }, this.#wall());
   }

@@ -5,7 +5,7 @@ import type { Logger } from "../../core/world.ts";
 import { isHeldByOthers } from "../../io/world/platform/files.ts";
 import { volumeOf } from "../../io/world/platform/volume.ts";
 
-const LEAST_PAUSE_MS = 20_000;
+const MIN_PAUSE_MS = 20_000;
 /** So that walking takes the same small share of a core in a directory of any size. */
 const PAUSE_PER_FILE_MS = 100;
 const BLOCK_BYTES = 512;
@@ -52,7 +52,7 @@ export function watchDiskUsage(directory: string, log: Logger): DiskUsage {
       if (bytes !== null) log.warn({ problem: String(error) }, "the data directory cannot be measured");
       bytes = null;
     }
-    const pause = Math.max(LEAST_PAUSE_MS, files * PAUSE_PER_FILE_MS);
+    const pause = Math.max(MIN_PAUSE_MS, files * PAUSE_PER_FILE_MS);
     if (!isStopped) timer = setTimeout(() => void look(), pause).unref();
   }
 

@@ -78,8 +78,8 @@ test("any node gives the history of all, wakes no group for it, and leaves gaps 
     story.pass(2000);
     return history;
   };
-  const isAsleep = (): boolean => !JSON.stringify(node.status().replicas).includes('"asleep":false');
-  story.until("all groups sleep", isAsleep, 300_000);
+  const isQuiesced = (): boolean => !JSON.stringify(node.status().replicas).includes('"asleep":false');
+  story.until("all groups sleep", isQuiesced, 300_000);
   node.takeVitals();
   expect((await gather()).total).toMatchObject({
     nodes: [3, null],
@@ -89,7 +89,7 @@ test("any node gives the history of all, wakes no group for it, and leaves gaps 
     readP99: [expect.closeTo(1, 1), null],
     readP999: [expect.closeTo(100, -1), null],
   });
-  expect(isAsleep()).toBe(true);
+  expect(isQuiesced()).toBe(true);
 
   story.host("n3").crash();
   expect((await gather()).nodes).toMatchObject([

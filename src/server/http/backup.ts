@@ -2,7 +2,7 @@
 import type { IncomingMessage } from "node:http";
 import type { FastifyInstance, FastifyRequest } from "fastify";
 import { z } from "zod";
-import { MOST_CHUNK_BYTES } from "../backup/chunks.ts";
+import { MAX_CHUNK_BYTES } from "../backup/chunks.ts";
 import {
   changesSchema,
   cutRequestSchema,
@@ -43,7 +43,7 @@ interface Definition<Input> {
 }
 
 const NOTHING = z.strictObject({});
-const BODY = { bytes: MOST_CHUNK_BYTES, of: "a restore" };
+const BODY = { bytes: MAX_CHUNK_BYTES, of: "a restore" };
 
 function post<Input>(name: string, definition: Definition<Input>): Route {
   const { summary, input, takesChunk = false, answer } = definition;

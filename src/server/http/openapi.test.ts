@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { FakeNode } from "../resp/fake-node.testkit.ts";
-import { Door } from "./data/door.testkit.ts";
+import { TestEndpoint } from "./data/endpoint.testkit.ts";
 import { buildApp } from "./http-server.ts";
 import { type OpenApi, openApi } from "./openapi.ts";
 
@@ -9,9 +9,9 @@ function ignore(): void {
   /* nobody reads it */
 }
 
-let door: Door;
+let door: TestEndpoint;
 beforeAll(async () => {
-  door = await Door.open();
+  door = await TestEndpoint.open();
 });
 afterAll(() => door.close());
 

@@ -32,13 +32,13 @@ export function httpProblem(...given: Parameters<typeof refusal>): HttpProblem {
   return new HttpProblem(status, body);
 }
 
-const MOST_ISSUES = 20;
+const MAX_ISSUES = 20;
 
 /** One sentence that names the fields that are wrong; `whole` stands for the value itself. */
 export function issuesOf(error: z.ZodError, whole: string): string {
-  const more = error.issues.length - MOST_ISSUES;
+  const more = error.issues.length - MAX_ISSUES;
   return error.issues
-    .slice(0, MOST_ISSUES)
+    .slice(0, MAX_ISSUES)
     .map(({ path, message }) => `${path.length === 0 ? whole : path.join(".")}: ${message}`)
     .concat(more > 0 ? `and ${more} more` : [])
     .join("; ");

@@ -3,8 +3,8 @@ import { z } from "zod";
 import {
   EVIDENCE,
   HARMS,
-  MOST_INCIDENTS,
-  MOST_REQUEST_CHARACTERS,
+  MAX_INCIDENTS,
+  MAX_REQUEST_CHARACTERS,
 } from "../../node/quarantine/judging/cases.ts";
 import { FINGERPRINT } from "../../node/quarantine/judging/fingerprint.ts";
 
@@ -24,8 +24,8 @@ const incident = z.strictObject({
 const accusation = z.strictObject({
   fingerprint,
   service: name,
-  request: z.string().max(MOST_REQUEST_CHARACTERS),
-  incidents: z.array(incident).min(1).max(MOST_INCIDENTS),
+  request: z.string().max(MAX_REQUEST_CHARACTERS),
+  incidents: z.array(incident).min(1).max(MAX_INCIDENTS),
   until: time,
 });
 

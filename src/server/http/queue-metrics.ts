@@ -17,13 +17,13 @@ const TOTAL_HELP: Readonly<Record<Total, string>> = {
   dead: "Jobs that became dead letters. `kvorum queue peek QUEUE --state dead` shows why.",
 };
 
-const MOST_LABEL_BYTES = 128;
+const MAX_LABEL_BYTES = 128;
 
 /** A key that is long or no plain text is shortened, and kept distinct by a digest. */
 export function labelOf(key: Uint8Array): string {
-  const text = Buffer.from(key.subarray(0, MOST_LABEL_BYTES)).toString();
+  const text = Buffer.from(key.subarray(0, MAX_LABEL_BYTES)).toString();
   const plain = text.replace(/\p{Cc}/gu, "?");
-  if (key.length <= MOST_LABEL_BYTES && isUtf8(key) && plain === text) return text;
+  if (key.length <= MAX_LABEL_BYTES && isUtf8(key) && plain === text) return text;
   return `${plain}~${createHash("sha256").update(key).digest("hex").slice(0, 12)}`;
 }
 

@@ -29,10 +29,10 @@ export interface MachinePlan {
 const OWN_RESP_DISTANCE = 4;
 /** Shards of the initial keyspace per founding process. */
 const SHARDS_PER_PROCESS = 4;
-const FEWEST_SHARDS = 8;
-const MOST_SHARDS = 1024;
-const MOST_REPLICAS = 3;
-const LONGEST_NAME = 63;
+const MIN_SHARDS = 8;
+const MAX_SHARDS = 1024;
+const MAX_REPLICAS = 3;
+const MAX_NAME_LENGTH = 63;
 
 /** `n1`, then `n1.2`, `n1.3`, … */
 export const processName = (machine: string, number: number): string =>
@@ -47,7 +47,7 @@ export const processesDirectory = (dataDir: string): string => join(dataDir, "pr
 
 export function planProcesses(options: ServerOptions): MachinePlan {
   const { founders, machines } = founding(options);
-  const replicas = options.defaultReplicas ?? Math.min(MOST_REPLICAS, machines);
+  const replicas = options.defaultReplicas ?? Math.min(MAX_REPLICAS, machines);
   const processes = numbers(options).map((number): ServerOptions => {
     const name = processName(options.name, number);
     return {
@@ -102,10 +102,10 @@ export function planProblems(options: ServerOptions): readonly Contradiction[] {
     });
   }
   const last = processName(options.name, options.processes);
-  if (last.length > LONGEST_NAME) {
+  if (last.length > MAX_NAME_LENGTH) {
     found.push({
       options: ["processes", "name"],
-      problem: `the last process would be called ${last}, which is longer than ${LONGEST_NAME} characters`,
+      problem: `the last process would be called ${last}, which is longer than ${MAX_NAME_LENGTH} characters`,
       advice: "choose a shorter name",
     });
   }
@@ -197,8 +197,8 @@ function firstClash(options: ServerOptions): string | null {
   const taken = new Map<number, string>();
   if (options.respPort !== 0) taken.set(options.respPort, "the shared RESP port");
   for (const number of numbers(options)) {
-    for (const [door, port] of Object.entries(portsOf(options, number))) {
-      const use = `${door} of ${processName(options.name, number)}`;
+    for (const [portName, port] of Object.entries(portsOf(options, number))) {
+      const use = `${portName} of ${processName(options.name, number)}`;
       if (port === null || port === 0) continue;
       if (port > 65_535) return `${use} would be ${port}, which is no port`;
       const other = taken.get(port);
@@ -210,7 +210,7 @@ function firstClash(options: ServerOptions): string | null {
 }
 
 const shardsFor = (founders: number): number =>
-  Math.min(MOST_SHARDS, Math.max(FEWEST_SHARDS, SHARDS_PER_PROCESS * founders));
+  Math.min(MAX_SHARDS, Math.max(MIN_SHARDS, SHARDS_PER_PROCESS * founders));
 
 const numbers = ({ processes }: ServerOptions): readonly number[] =>
   Array.from({ length: processes }, (_, index) => index + 1);

@@ -2,7 +2,7 @@
 import type { Millis } from "../../core/machine.ts";
 
 const FIRST_MS = 250;
-const LONGEST_MS = 30_000;
+const MAX_MS = 30_000;
 /** A process that has served for this long counts as healthy. */
 const WELL_AFTER_MS = 60_000;
 
@@ -13,7 +13,7 @@ export class RestartDelay {
   after(servedFor: Millis): Millis {
     if (servedFor >= WELL_AFTER_MS) this.#next = FIRST_MS;
     const delay = this.#next;
-    this.#next = Math.min(LONGEST_MS, delay * 2);
+    this.#next = Math.min(MAX_MS, delay * 2);
     return delay;
   }
 }

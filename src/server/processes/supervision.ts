@@ -9,7 +9,7 @@ import type { RunningServer } from "../start-server.ts";
 import type { FromProcess, ToProcess } from "./channel.ts";
 
 /** How long an orphaned process may take to shut down gracefully before it exits anyway. */
-const ORPHANS_PATIENCE_MS = 10_000;
+const ORPHAN_GRACE_MS = 10_000;
 
 export class Supervision {
   readonly options: ServerOptions;
@@ -22,7 +22,7 @@ export class Supervision {
     process.on("message", (message: ToProcess, socket: unknown) => {
       if (message.type === "client") this.#take(socket as Socket | undefined);
     });
-    process.once("disconnect", () => setTimeout(() => process.exit(1), ORPHANS_PATIENCE_MS).unref());
+    process.once("disconnect", () => setTimeout(() => process.exit(1), ORPHAN_GRACE_MS).unref());
   }
 
   /** Resolves when the supervisor has said what to run. Rejects when there is none, or it is gone. */

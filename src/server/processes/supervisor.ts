@@ -21,7 +21,7 @@ export interface SupervisorSettings {
 }
 
 /** How long processes may take to finish in-flight requests and transfer leaderships. */
-const CLOSE_PATIENCE_MS = 10_000;
+const CLOSE_GRACE_MS = 10_000;
 
 export class Supervisor {
   /** Where the shared port is. */
@@ -68,7 +68,7 @@ export class Supervisor {
   /** Stops all processes, killing those that do not stop in time. Returns true if all stopped gracefully. */
   async close(): Promise<boolean> {
     this.#port.close();
-    const orderly = await Promise.all(this.#processes.map((process) => process.stop(CLOSE_PATIENCE_MS)));
+    const orderly = await Promise.all(this.#processes.map((process) => process.stop(CLOSE_GRACE_MS)));
     return !orderly.includes(false);
   }
 }

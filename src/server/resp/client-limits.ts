@@ -2,13 +2,13 @@
 import type { ParserLimits } from "./parser.ts";
 
 /** As in Redis: enough to log in. */
-const STRANGERS_BULK_BYTES = 16 * 1024;
-const STRANGERS_COMMAND_BYTES = 64 * 1024;
+const UNAUTHENTICATED_BULK_BYTES = 16 * 1024;
+const UNAUTHENTICATED_COMMAND_BYTES = 64 * 1024;
 
 /** The server's current limits, reduced until the client has logged in. */
 export class ClientLimits implements ParserLimits {
   /** Whether the client still had to log in, as of the last read. */
-  isStranger = true;
+  needsLogin = true;
   readonly #server: ParserLimits;
 
   constructor(server: ParserLimits) {
@@ -17,11 +17,11 @@ export class ClientLimits implements ParserLimits {
 
   get maxBulkBytes(): number {
     const { maxBulkBytes } = this.#server;
-    return this.isStranger ? Math.min(maxBulkBytes, STRANGERS_BULK_BYTES) : maxBulkBytes;
+    return this.needsLogin ? Math.min(maxBulkBytes, UNAUTHENTICATED_BULK_BYTES) : maxBulkBytes;
   }
 
   get maxCommandBytes(): number {
     const { maxCommandBytes } = this.#server;
-    return this.isStranger ? Math.min(maxCommandBytes, STRANGERS_COMMAND_BYTES) : maxCommandBytes;
+    return this.needsLogin ? Math.min(maxCommandBytes, UNAUTHENTICATED_COMMAND_BYTES) : maxCommandBytes;
   }
 }

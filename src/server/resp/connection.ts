@@ -388,7 +388,7 @@ export class Connection implements MultiClient {
     this.#slots.push(slot);
     this.#inputBytes += bytes;
     this.#held = [];
-    this.#limits.isStranger = false;
+    this.#limits.needsLogin = false;
   }
 
   #answerLater(slot: LaterSlot, reply: Output): void {
@@ -522,7 +522,7 @@ export class Connection implements MultiClient {
     if (this.#ending || this.#closed) return;
     this.lastActiveAt = Date.now();
     this.server.stats.bytesIn += chunk.length;
-    this.#limits.isStranger = this.#held === null && this.access === null;
+    this.#limits.needsLogin = this.#held === null && this.access === null;
     this.#guarded(() => this.#parser.feed(chunk));
     this.#settle();
   }

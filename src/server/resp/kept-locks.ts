@@ -6,7 +6,7 @@ import { internalCall } from "../../data/shard/internal-call.ts";
 import { renewalPeriod } from "../../data/types/lock/limits.ts";
 import type { CallOptions, KvorumNode } from "../../node/api.ts";
 
-const MOST_KEPT = 1000;
+const MAX_KEPT_LOCKS = 1000;
 
 interface Kept {
   /** Key, token, ttl. */
@@ -37,8 +37,8 @@ export class KeptLocks {
   ): void {
     const args = given.map((arg) => Uint8Array.from(arg));
     const id = idOf(args);
-    if (this.#kept.size >= MOST_KEPT && !this.#kept.has(id)) {
-      done(new Failure(`ERR a connection keeps at most ${MOST_KEPT} locks`));
+    if (this.#kept.size >= MAX_KEPT_LOCKS && !this.#kept.has(id)) {
+      done(new Failure(`ERR a connection keeps at most ${MAX_KEPT_LOCKS} locks`));
       return;
     }
     const renewal = internalCall("lock.renew", ...args);

@@ -7,7 +7,7 @@ import type { CommandCall } from "../../data/engine/contract.ts";
 import { HOME_KEY, routingKeyOf } from "../../data/scripts/scope.ts";
 import type { KvorumNode } from "../../node/api.ts";
 
-const MOST_REMEMBERED = 1000;
+const MAX_REMEMBERED = 1000;
 
 export class ScriptCalls {
   #sent: Set<string> | undefined;
@@ -20,7 +20,7 @@ export class ScriptCalls {
     const id = `${group} ${binaryString(call.args[0]!.subarray(0, 40))}`;
     const sent = (this.#sent ??= new Set());
     if (sent.has(id)) return true;
-    if (sent.size === MOST_REMEMBERED) sent.clear();
+    if (sent.size === MAX_REMEMBERED) sent.clear();
     sent.add(id);
     return false;
   }

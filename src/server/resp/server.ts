@@ -29,7 +29,7 @@ import { inPeriods } from "../../io/world/in-periods.ts";
 import { Connection, type ConnectionHost } from "./connection.ts";
 import { CursorTable } from "./cursors.ts";
 import { newStats, type RespOptions, type RespStats } from "./options.ts";
-import type { Command, DataCommand, Door } from "./session.ts";
+import type { Command, DataCommand, EndpointInfo } from "./session.ts";
 import { SESSION_COMMANDS } from "./session/index.ts";
 import { Shared } from "./shared.ts";
 import { runSingle, type SingleCommand } from "./single-command.ts";
@@ -79,7 +79,7 @@ const IDLE_SWEEPS = 4;
 const SUBSCRIBERS_SWEEP_MS = 1000;
 
 export function createRespServer(settings: RespServerSettings): RespServer {
-  return new RespDoor(settings);
+  return new RespEndpoint(settings);
 }
 
 /** One table for all servers of a process: commands are immutable. */
@@ -110,9 +110,9 @@ function dataCommand(spec: CommandSpec): DataCommand {
   };
 }
 
-class RespDoor implements RespServer, ConnectionHost {
+class RespEndpoint implements RespServer, ConnectionHost {
   readonly node: KvorumNode;
-  readonly door: Door;
+  readonly door: EndpointInfo;
   readonly log: Logger;
   readonly options: RespOptions;
   readonly stats: RespStats = newStats();

@@ -104,7 +104,7 @@ export interface Session {
 }
 
 /** The kind of port through which clients connected. */
-export interface Door {
+export interface EndpointInfo {
   /**
    * On a cluster port, the keyspace of the slot map unless the client chooses another. Null on a plain port.
    */
@@ -114,7 +114,7 @@ export interface Door {
 
 export interface ServerContext {
   readonly node: KvorumNode;
-  readonly door: Door;
+  readonly door: EndpointInfo;
   readonly log: Logger;
   readonly options: RespOptions;
   readonly stats: RespStats;
@@ -231,11 +231,11 @@ export type Command = SessionCommand | DataCommand;
 /** The name that Redis shows for clients and in statistics, including any subcommand (`client|list`). */
 export function fullName(command: Command, args: Args): string {
   if (command.subcommands === undefined || args[0] === undefined) return command.name;
-  const subcommand = binaryString(args[0].subarray(0, LONGEST_SUBCOMMAND)).toLowerCase();
+  const subcommand = binaryString(args[0].subarray(0, MAX_SUBCOMMAND_LENGTH)).toLowerCase();
   return command.subcommands.has(subcommand) ? `${command.name}|${subcommand}` : command.name;
 }
 
-const LONGEST_SUBCOMMAND = 32;
+const MAX_SUBCOMMAND_LENGTH = 32;
 
 export interface CommandCatalog {
   /** By name in any case; undefined when there is none. */

@@ -2,7 +2,7 @@
 import type { AdminRequest, AdminResult, KvorumNode } from "../../node/api.ts";
 import type { Grant } from "../../node/catalog/users.ts";
 import type { Access, Need } from "./access.ts";
-import type { Door } from "./audit.ts";
+import type { EndpointKind } from "./audit.ts";
 import { TooBusyError } from "./password.ts";
 import type { Security } from "./security.ts";
 import { UNDECIDED_ACCESS, whyUndecided } from "./starting.ts";
@@ -25,7 +25,7 @@ export interface AskedBy {
   /** What the caller may do now; null: its login is no longer valid. */
   readonly access: Access | null;
   readonly address: string;
-  readonly door: Door;
+  readonly door: EndpointKind;
 }
 
 export async function administer(

@@ -42,7 +42,7 @@ interface Place {
 const FREE_PAIR = 5;
 const FREE_ALONE = 50;
 const FIRST_WAIT_MS = 1_000;
-const LONGEST_WAIT_MS = 60_000;
+const MAX_WAIT_MS = 60_000;
 /** Failures are forgotten after this long without another. */
 const FORGET_MS = 15 * 60_000;
 const REMEMBERED = 10_000;
@@ -121,7 +121,7 @@ function fail(place: Place, now: number): () => void {
   const { counts, key, free } = place;
   const before = counts.get(key);
   const failures = failuresAt(place, now) + 1;
-  const wait = failures < free ? 0 : Math.min(FIRST_WAIT_MS * 2 ** (failures - free), LONGEST_WAIT_MS);
+  const wait = failures < free ? 0 : Math.min(FIRST_WAIT_MS * 2 ** (failures - free), MAX_WAIT_MS);
   const after: Count = { failures, until: now + wait, lastAt: now };
   counts.set(key, after);
   return () => {

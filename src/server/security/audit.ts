@@ -6,7 +6,7 @@
 import type { Logger } from "../../core/world.ts";
 import { BoundedMap } from "./bounded-map.ts";
 
-export type Door = "resp" | "http";
+export type EndpointKind = "resp" | "http";
 
 const REPEAT_MS = 60_000;
 const REMEMBERED = 1_000;
@@ -26,25 +26,25 @@ export class Audit {
     this.#now = now;
   }
 
-  loggedIn(user: string, address: string, door: Door): void {
+  loggedIn(user: string, address: string, door: EndpointKind): void {
     this.#repeated("info", { audit: "login", user, address, door }, "logged in");
   }
 
   /** `user` null: there is none by the name that was given. */
-  loginFailed(user: string | null, address: string, door: Door): void {
+  loginFailed(user: string | null, address: string, door: EndpointKind): void {
     this.#log.warn({ audit: "login-failed", user: user ?? "(unknown)", address, door }, "a login failed");
   }
 
-  loginHeldUp(user: string | null, address: string, door: Door): void {
+  loginHeldUp(user: string | null, address: string, door: EndpointKind): void {
     const fields = { audit: "login-held-up", user: user ?? "(unknown)", address, door };
     this.#repeated("warn", fields, "too many failed logins: attempts are refused for a while");
   }
 
-  refused(user: string, address: string, door: Door, what: string): void {
+  refused(user: string, address: string, door: EndpointKind, what: string): void {
     this.#repeated("warn", { audit: "refused", user, address, door, what }, "refused for lack of a role");
   }
 
-  changed(user: string | null, address: string, door: Door, change: object, outcome: string): void {
+  changed(user: string | null, address: string, door: EndpointKind, change: object, outcome: string): void {
     const fields = { audit: "change", user: user ?? "(no login)", address, door, ...change, outcome };
     this.#log.info(fields, "an administrative change");
   }

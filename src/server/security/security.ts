@@ -13,7 +13,7 @@ import type { CatalogUser } from "../../node/catalog/users.ts";
 import type { KvorumNode } from "../../node/api.ts";
 import { Access, FULL_ACCESS } from "./access.ts";
 import { Attempts } from "./attempts.ts";
-import { Audit, type Door } from "./audit.ts";
+import { Audit, type EndpointKind } from "./audit.ts";
 import { BoundedMap } from "./bounded-map.ts";
 import { MAX_PASSWORD_BYTES, Passwords, TooBusyError } from "./password.ts";
 import { UNDECIDED_ACCESS } from "./starting.ts";
@@ -67,7 +67,7 @@ interface Login {
   readonly password: Uint8Array;
   readonly fingerprint: string;
   readonly address: string;
-  readonly door: Door;
+  readonly door: EndpointKind;
 }
 
 interface Known {
@@ -144,7 +144,12 @@ export class Security {
   }
 
   /** Takes equally long for users who exist and those who do not. */
-  async authenticate(name: string, password: Uint8Array, address: string, door: Door): Promise<LoginOutcome> {
+  async authenticate(
+    name: string,
+    password: Uint8Array,
+    address: string,
+    door: EndpointKind,
+  ): Promise<LoginOutcome> {
     const hadUsers = this.#directory().size > 0;
     if (!hadUsers) await this.awaitUsers();
     if (!this.isLoading) return this.#check(name, password, address, door);
@@ -156,7 +161,12 @@ export class Security {
     return this.isLoading ? LOADING : this.#check(name, password, address, door);
   }
 
-  async #check(name: string, password: Uint8Array, address: string, door: Door): Promise<LoginOutcome> {
+  async #check(
+    name: string,
+    password: Uint8Array,
+    address: string,
+    door: EndpointKind,
+  ): Promise<LoginOutcome> {
     const user = this.#directory().get(name)?.user ?? null;
     const fingerprint = this.#fingerprint(name, password, user);
     const same = this.#underWay.get(fingerprint);

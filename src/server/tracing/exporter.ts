@@ -36,7 +36,7 @@ interface Setback {
 
 const RETRYABLE: ReadonlySet<number> = new Set([429, 502, 503, 504]);
 const BACKOFF_MS = [250, 1000, 4000];
-const LONGEST_BACKOFF_MS = 60_000;
+const MAX_BACKOFF_MS = 60_000;
 const WARN_EVERY_MS = 60_000;
 const CLOSE_GRACE_MS = 1000;
 
@@ -110,7 +110,7 @@ export class Exporter {
       await finished(response.resume());
       const { statusCode = 0, headers } = response;
       if (statusCode >= 200 && statusCode < 300) return null;
-      const asked = Math.min(LONGEST_BACKOFF_MS, 1000 * Number(headers["retry-after"]) || 0);
+      const asked = Math.min(MAX_BACKOFF_MS, 1000 * Number(headers["retry-after"]) || 0);
       return { problem: `HTTP ${statusCode}`, retryAfter: RETRYABLE.has(statusCode) ? asked : null };
     } catch (error) {
       const { message, code } = error as NodeJS.ErrnoException;

@@ -8,7 +8,7 @@ import type { Sampling } from "./tracer.ts";
 
 const DEFAULT_RATIO = 0.001;
 const PATH = "/v1/traces";
-const LONGEST_MS = 3_600_000;
+const MAX_MS = 3_600_000;
 const SAMPLERS = [
   "parentbased_traceidratio",
   "parentbased_always_on",
@@ -130,8 +130,8 @@ export function tracingSettings(
       cert: variables.file(variables.otlp("CLIENT_CERTIFICATE")),
       key: variables.file(variables.otlp("CLIENT_KEY")),
     },
-    timeout: variables.number(variables.otlp("TIMEOUT"), 10_000, 1, LONGEST_MS),
-    delay: variables.number("OTEL_BSP_SCHEDULE_DELAY", 5000, 1, LONGEST_MS),
+    timeout: variables.number(variables.otlp("TIMEOUT"), 10_000, 1, MAX_MS),
+    delay: variables.number("OTEL_BSP_SCHEDULE_DELAY", 5000, 1, MAX_MS),
     queueSize,
     batchSize: Math.min(queueSize, variables.number("OTEL_BSP_MAX_EXPORT_BATCH_SIZE", 512, 1, 8192)),
     resource: {

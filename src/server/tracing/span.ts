@@ -25,10 +25,10 @@ export interface Span extends Context {
 const TRACEPARENT = /^(?!ff)([\da-f]{2})-(?!0{32})([\da-f]{32})-(?!0{16})([\da-f]{16})-([\da-f]{2})($|-)/;
 
 /** The ids are slices of the text, so each queued span keeps all of it in memory. */
-const LONGEST_TRACEPARENT = 512;
+const MAX_TRACEPARENT_LENGTH = 512;
 
 export function parseTraceparent(text: string): (Context & { readonly sampled: boolean }) | null {
-  if (text.length > LONGEST_TRACEPARENT) return null;
+  if (text.length > MAX_TRACEPARENT_LENGTH) return null;
   const [, version, traceId, spanId, flags, more] = TRACEPARENT.exec(text) ?? [];
   // Only later versions may have more fields.
   if (version === undefined || (version === "00" && more !== "")) return null;

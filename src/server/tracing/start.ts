@@ -7,7 +7,7 @@ import { Exporter } from "./exporter.ts";
 import { tracingSettings } from "./settings.ts";
 import { SpanTracer } from "./tracer.ts";
 
-const MOST_DRIFT_MS = 2;
+const MAX_DRIFT_MS = 2;
 
 /** `Date.now` is too coarse for spans, and `performance.now` alone misses steps of the system's clock. */
 function preciseWallClock(): () => Millis {
@@ -15,8 +15,7 @@ function preciseWallClock(): () => Millis {
   return () => {
     // On both sides, so that a pause between the readings is not taken for drift.
     const [before, wall, after] = [performance.now(), Date.now(), performance.now()];
-    if (wall < origin + before - MOST_DRIFT_MS || wall > origin + after + MOST_DRIFT_MS)
-      origin = wall - after;
+    if (wall < origin + before - MAX_DRIFT_MS || wall > origin + after + MAX_DRIFT_MS) origin = wall - after;
     return origin + after;
   };
 }

@@ -30,7 +30,7 @@ interface Sink extends Pick<Tracer, "counters"> {
 }
 
 /** A request without a leader is tried again every 20 ms. */
-const MOST_STAGES = 32;
+const MAX_STAGES = 32;
 
 const errorOf = (reply: Reply): string | null =>
   reply instanceof Failure ? (reply.code ?? "command") : null;
@@ -136,7 +136,7 @@ class Stages implements RequestTrace {
   enter(stage: Stage, peer?: NodeId): void {
     if (this.#stage?.name === stage) return;
     this.#leave(null);
-    if (++this.#count > MOST_STAGES) this.#whole.attributes["kvorum.truncated"] = 1;
+    if (++this.#count > MAX_STAGES) this.#whole.attributes["kvorum.truncated"] = 1;
     else if (peer === undefined) this.#stage = this.#tracer.open(this.#whole, stage, "internal", {});
     else {
       const name = this.#table.catalog.nodes.find(({ id }) => id === peer)?.name ?? `node ${peer}`;

@@ -28,7 +28,7 @@ interface Open {
 }
 
 /** The limit on concurrent watches per client. */
-const MOST_WATCHES = 512;
+const MAX_WATCHES = 512;
 /** If nothing matches, progress is reported at this interval of revisions, which bounds the client's lag. */
 const QUIET_REVISIONS = 500;
 /** Whether a client may still read is asked with each change, and this often while there are none. */
@@ -57,8 +57,8 @@ export class AttachedWatches {
       this.#end(number, refusal, "", from);
       return;
     }
-    if (this.#open.size >= MOST_WATCHES) {
-      this.#end(number, "overloaded", `A connection has at most ${MOST_WATCHES} watches.`, from);
+    if (this.#open.size >= MAX_WATCHES) {
+      this.#end(number, "overloaded", `A connection has at most ${MAX_WATCHES} watches.`, from);
       return;
     }
     if (crossings !== true && node.keyspaceSpec(Buffer.from(`${keyspace}:`))?.placement === "range") {

@@ -12,9 +12,9 @@ import type { Evidence } from "./verdict.ts";
 export type Decide = (operations: readonly Operation[]) => Decision;
 
 /** How many decisions may be spent on making the explanation shorter. */
-const MOST_DECISIONS = 300;
+const MAX_DECISIONS = 300;
 /** Limits the total operations over all decisions, since a decision's cost is proportional to them. */
-const MOST_WORK = 400_000;
+const MAX_DECIDED_OPERATIONS = 400_000;
 
 /**
  * Explains a rejection. Every extension of a rejected history is rejected too, so bisection finds the
@@ -104,14 +104,14 @@ function describeCore({ tooEarly }: Core, shown: readonly Operation[]): readonly
       : `whenever the others take effect (${tooEarly} of them could have helped, but were over too early)`;
   return [
     `${these}, ${others}:`,
-    ...shown.slice(0, MOST_SHOWN).map((operation) => `- ${describeOperation(operation)}`),
-    ...(shown.length > MOST_SHOWN ? [`- ... and ${shown.length - MOST_SHOWN} more`] : []),
+    ...shown.slice(0, MAX_SHOWN).map((operation) => `- ${describeOperation(operation)}`),
+    ...(shown.length > MAX_SHOWN ? [`- ... and ${shown.length - MAX_SHOWN} more`] : []),
     "",
     ...drawDiagram(shown),
   ];
 }
 
-const MOST_SHOWN = 24;
+const MAX_SHOWN = 24;
 
 /** The history as it looked right after this line. */
 function historyUntil(operations: readonly Operation[], line: number): readonly Operation[] {
@@ -164,7 +164,7 @@ function shrink(operations: readonly Operation[], decide: Decide): Core {
     for (let size = acknowledged().length >> 1; size >= 1; size >>= 1) {
       const candidates = acknowledged();
       for (let from = 0; from < candidates.length; from += size) {
-        if (decisions >= MOST_DECISIONS || work >= MOST_WORK) return;
+        if (decisions >= MAX_DECISIONS || work >= MAX_DECIDED_OPERATIONS) return;
         const dropped = new Set(candidates.slice(from, from + size));
         const rest = current.flatMap((operation) =>
           dropped.has(operation) ? replace(operation) : [operation],
@@ -177,7 +177,7 @@ function shrink(operations: readonly Operation[], decide: Decide): Core {
   };
   giveUp((operation) => (READS.has(operation.f) ? [] : [forgotten(operation)]));
   const contradicting = acknowledged();
-  if (contradicting.length <= MOST_SHOWN) return { essential: contradicting, tooEarly: 0 };
+  if (contradicting.length <= MAX_SHOWN) return { essential: contradicting, tooEarly: 0 };
   decisions = 0;
   work = 0;
   giveUp(() => []);

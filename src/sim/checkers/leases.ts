@@ -18,7 +18,7 @@ import { firstBehind, type Tokened } from "./mutual-exclusion.ts";
 import { ACCEPTED, refused, undecided, type Verdict, worst } from "./verdict.ts";
 
 /** The minimum lease duration in any history. */
-export const SHORTEST_TTL_MS = 500;
+export const MIN_TTL_MS = 500;
 
 /** A violation, and the operations that show it. */
 export type Finding = readonly [string, ...Operation[]] | null;
@@ -96,7 +96,7 @@ export function checkWrites(
   return (
     found(
       "the writes of holders who exclude each other have both landed",
-      crowd(landed, grants, () => 0),
+      conflictingHolders(landed, grants, () => 0),
     ) ?? found("a write has landed that began after the lock had passed on", firstBehind(exclusive, landed))
   );
 }
@@ -113,7 +113,7 @@ export function checkBeliefs(
   }));
   return found(
     "owners who exclude each other both believe that they hold it",
-    crowd(signs, grants, clocksApart),
+    conflictingHolders(signs, grants, clocksApart),
   );
 }
 
@@ -121,7 +121,7 @@ export function checkBeliefs(
  * Finds simultaneous holders that conflict. Locks are granted in token order, so a smaller token that appears
  * later either holds the lock now or was overtaken; this also checks the order of waiters.
  */
-function crowd(
+function conflictingHolders(
   signs: readonly Sign[],
   grants: readonly Tokened[],
   tolerance: (at: number) => number,
@@ -151,7 +151,7 @@ function checkPlaces(of: Of, clocksApart: (at: Millis) => Millis): Finding {
     const now = place.operation.completed;
     // A waiter that is granted the lock unknowingly gets the lease it requested, which may be shorter than
     // that of a queue position.
-    const inTime = now - sent + clocksApart(now) < SHORTEST_TTL_MS;
+    const inTime = now - sent + clocksApart(now) < MIN_TTL_MS;
     if (last !== undefined && last.token !== place.token && inTime)
       return found("a waiter has lost its place", [last, place]);
     waiters.set(owner, { last: place, sent: last?.operation.completed ?? sent });

@@ -102,7 +102,7 @@ function checkElements(part: Part, last: Operation, f: "add" | "append"): Verdic
   if (lost.length > 0) {
     return refused(
       `${part.label} lost ${lost.length} acknowledged ${lost.length === 1 ? "write" : "writes"}`,
-      [...lost.slice(0, MOST_SHOWN).map(describeOperation), "missing in:", describeOperation(last)],
+      [...lost.slice(0, MAX_SHOWN).map(describeOperation), "missing in:", describeOperation(last)],
       [...lost, last],
     );
   }
@@ -126,7 +126,7 @@ function checkElements(part: Part, last: Operation, f: "add" | "append"): Verdic
   return ACCEPTED;
 }
 
-const MOST_SHOWN = 10;
+const MAX_SHOWN = 10;
 
 /** The value comes from a write that no acknowledged one, begun after it had ended, has replaced. */
 function checkRegister(part: Part, last: Operation): Verdict {

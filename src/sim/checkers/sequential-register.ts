@@ -38,16 +38,16 @@ interface Registers {
 
 const INITIAL = token(null);
 /** Violations show up in the first few rounds. */
-const MOST_ROUNDS = 20;
+const MAX_ROUNDS = 20;
 /** Limit on operations × chains. */
-const MOST_MEMORY = 20_000_000;
+const MAX_MEMORY_CELLS = 20_000_000;
 
 /** True: no order of these operations exists. False: there may be one, or these rules do not apply. */
 export function refuteSequentialRegisters(operations: readonly Operation[]): boolean {
   const registers = registersOf(operations);
   if (registers === null || registers === "impossible") return registers === "impossible";
-  if (registers.nodes.length * registers.chains > MOST_MEMORY) return false;
-  for (let round = 0; round < MOST_ROUNDS; round++) {
+  if (registers.nodes.length * registers.chains > MAX_MEMORY_CELLS) return false;
+  for (let round = 0; round < MAX_ROUNDS; round++) {
     if (!close(registers)) return true;
     if (!derive(registers)) return false;
   }

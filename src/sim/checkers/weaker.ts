@@ -67,7 +67,7 @@ export function setByElement(operations: readonly Operation[]): readonly Operati
       elements.set(token(operation.input), operation.input);
     }
   }
-  if (reads * elements.size > MOST_QUESTIONS) return [];
+  if (reads * elements.size > MAX_QUESTIONS) return [];
   return operations.flatMap((operation) => {
     if (operation.f !== "read") return [operation];
     const op = compileSetOp(operation);
@@ -79,7 +79,7 @@ export function setByElement(operations: readonly Operation[]): readonly Operati
   });
 }
 
-const MOST_QUESTIONS = 1_000_000;
+const MAX_QUESTIONS = 1_000_000;
 
 /** Splits a map by key: a transaction becomes one operation on each of its keys. */
 export function kvByKey(operations: readonly Operation[]): readonly Operation[] {

@@ -14,7 +14,7 @@ import { percent, table } from "./table.ts";
 
 const SIZES = [10, 100, 1000];
 /** Beyond this, whole nodes and all connections of a full mesh are too much for one process. */
-const MOST_WHOLE = 100;
+const MAX_WHOLE_NODES = 100;
 const BETWEEN_NODES = ["full", "subset"] as const;
 const MESSAGES = 300;
 const CLIENTS = 10;
@@ -36,7 +36,7 @@ export function measureMesh(
     }),
   );
   const clients = sizes
-    .filter((nodes) => nodes <= MOST_WHOLE)
+    .filter((nodes) => nodes <= MAX_WHOLE_NODES)
     .flatMap((nodes) =>
       MESHES.map((mesh) => {
         say(`clients of ${nodes} nodes: ${mesh}`);
@@ -75,7 +75,7 @@ export function measureMesh(
 
 function betweenNodes(nodes: number, mesh: Mesh): { readonly links: number; readonly row: Row } {
   const victims = [nodeId(nodes), nodeId(nodes - 1)] as const;
-  const swim = mesh === "subset" || nodes <= MOST_WHOLE;
+  const swim = mesh === "subset" || nodes <= MAX_WHOLE_NODES;
   const trial = new MeshTrial({ nodes, mesh, seed: 1, swim, ...(swim ? {} : { sample: victims }) });
   const { processes, random, scheduler, catalog } = trial;
   const all = [...processes.keys()];

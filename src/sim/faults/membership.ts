@@ -7,8 +7,8 @@ import type { SimulatedCluster } from "../simulated-cluster.ts";
 import type { SimulatedHost } from "../simulated-host.ts";
 import { commandCall } from "../workloads/workload.ts";
 
-const FEWEST_NODES = 3;
-const MOST_NODES = 6;
+const MIN_NODES = 3;
+const MAX_NODES = 6;
 const POLL_MS = 500;
 
 export class MembershipFaults {
@@ -18,11 +18,11 @@ export class MembershipFaults {
   /** Keyspaces that wait to be dropped. */
   #dropping = 0;
   /** A cluster that starts with more than usual may grow too. */
-  readonly #mostNodes: number;
+  readonly #maxNodes: number;
 
   constructor(cluster: SimulatedCluster) {
     this.#cluster = cluster;
-    this.#mostNodes = Math.max(MOST_NODES, cluster.hosts.length + 1);
+    this.#maxNodes = Math.max(MAX_NODES, cluster.hosts.length + 1);
   }
 
   get settled(): boolean {
@@ -32,7 +32,7 @@ export class MembershipFaults {
   /** Adds a machine and returns its name; null if the cluster is at its maximum size. */
   add(): string | null {
     const { hosts } = this.#cluster;
-    if (hosts.length >= this.#mostNodes) return null;
+    if (hosts.length >= this.#maxNodes) return null;
     const host = this.#cluster.addHost();
     host.start();
     return host.name;
@@ -41,7 +41,7 @@ export class MembershipFaults {
   /** Returns false if the removal is skipped. The machine is switched off once it holds no replica. */
   remove(host: SimulatedHost): boolean {
     const id = host.node?.status().id;
-    if (this.#cluster.hosts.length <= FEWEST_NODES || id === undefined || id === null) return false;
+    if (this.#cluster.hosts.length <= MIN_NODES || id === undefined || id === null) return false;
     this.#leaving.add(host);
     this.#administer({ type: "node-remove", node: host.name }, host, (result) => {
       if (result?.ok !== true && this.#isListed(host)) this.#leaving.delete(host);

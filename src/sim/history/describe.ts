@@ -42,12 +42,12 @@ function milliseconds(time: number): number {
   return Math.round(time * 1000) / 1000;
 }
 
-const LONGEST_VALUE = 60;
+const MAX_VALUE_CHARS = 60;
 
 /** JSON, shortened in the middle: the last elements of a list are the interesting ones. */
 export function describeValue(value: HistoryValue): string {
   const text = JSON.stringify(value);
-  if (text.length <= LONGEST_VALUE) return text;
-  const half = (LONGEST_VALUE - 5) >> 1;
+  if (text.length <= MAX_VALUE_CHARS) return text;
+  const half = (MAX_VALUE_CHARS - 5) >> 1;
   return `${text.slice(0, half)} ... ${text.slice(-half)}`;
 }

@@ -14,7 +14,7 @@ export type Command =
 const PART = /(?:(?<=\s)"(?:\\.|[^"\\])*"|(?<=\s)'(?:\\.|[^'\\])*'|[^;])+/g;
 
 /** A negative count repeats members, so a small value could make a huge reply. */
-const MOST_DRAWS = 1000;
+const MAX_DRAWS = 1000;
 
 export function parseCommand(line: string): Command {
   const parts = (line.match(PART) ?? []).map(wordsOf).filter((words) => words.length > 0);
@@ -49,7 +49,7 @@ function callOf(words: readonly Uint8Array[]): CommandCall {
   if (spec.script !== undefined) throw new PlaygroundError("The playground runs no scripts.");
   const args = words.slice(1);
   if (!admitsArguments(spec.arity, args.length)) throw new PlaygroundError(`Write ${shown} ${spec.syntax}`);
-  if (/^[shz]rand/.test(name) && args[1] !== undefined && Number(textOf(args[1])) < -MOST_DRAWS)
-    throw new PlaygroundError(`In the playground ${shown} draws at most ${MOST_DRAWS} times.`);
+  if (/^[shz]rand/.test(name) && args[1] !== undefined && Number(textOf(args[1])) < -MAX_DRAWS)
+    throw new PlaygroundError(`In the playground ${shown} draws at most ${MAX_DRAWS} times.`);
   return { spec, args };
 }

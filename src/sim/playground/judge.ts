@@ -39,8 +39,8 @@ const JUDGED: ReadonlySet<string> = new Set(
 
 const BUDGET = { steps: 50_000, memory: 1_000_000 };
 /** The budget of one check with its explanation, which runs between two frames. A command costs 50 steps. */
-const MOST_STEPS = 500_000;
-const MOST_QUOTED = 4;
+const MAX_STEPS = 500_000;
+const MAX_QUOTED = 4;
 
 class TooMuchWork extends Error {}
 
@@ -66,7 +66,7 @@ export function judge(operations: readonly OperationView[], setup: Setup): Judge
       : ` Not checked, for commands that the checker does not cover: ${skipped.join(", ")}.`;
   if (checked.length === 0)
     return undecided(note.trim() || "There is no answered read or write to check yet.");
-  const work = { left: MOST_STEPS };
+  const work = { left: MAX_STEPS };
   const initial = initialKeys(setup);
   let isDecided = true;
   for (const part of checked) {
@@ -174,12 +174,12 @@ function modelOf(
 }
 
 function explain(culprits: readonly Seen[]): string {
-  const clauses = culprits.slice(-MOST_QUOTED).map(({ client, result, command, invokedAt }, i, quoted) => {
+  const clauses = culprits.slice(-MAX_QUOTED).map(({ client, result, command, invokedAt }, i, quoted) => {
     const when = i === 0 ? "" : quoted[i - 1]!.completedAt! <= invokedAt ? "after that " : "meanwhile ";
     return `${when}${client} got ${result} for ${command}`;
   });
   const earlier =
-    culprits.length > MOST_QUOTED
+    culprits.length > MAX_QUOTED
       ? `Of ${culprits.length} operations that contradict each other, the last: `
       : "";
   return `${earlier}${clauses.join("; ")}. No single copy that runs each operation once could have answered so.`;

@@ -13,7 +13,7 @@ import { bytesOf, textOf } from "./text.ts";
 
 const VERSION = 1;
 /** More than any history within the limits needs. */
-const LONGEST = 1_000_000;
+const MAX_LINK_CHARS = 1_000_000;
 const TYPES = Object.keys(ACTION_FIELDS) as readonly Action["type"][];
 
 export function encodeHistory({ setup, actions }: History): string {
@@ -47,7 +47,7 @@ export function encodeHistory({ setup, actions }: History): string {
 /** Throws `PlaygroundError`. */
 export function decodeHistory(text: string): History {
   const damaged = new PlaygroundError("This link is damaged: was all of it copied?");
-  if (text.length > LONGEST || text.length % 4 === 1 || /[^\w-]/.test(text)) throw damaged;
+  if (text.length > MAX_LINK_CHARS || text.length % 4 === 1 || /[^\w-]/.test(text)) throw damaged;
   try {
     const history = readHistory(
       new ByteReader(binaryBytes(atob(text.replaceAll("-", "+").replaceAll("_", "/")))),

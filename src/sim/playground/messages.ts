@@ -54,12 +54,12 @@ const HEARTBEATS: ReadonlySet<string> = new Set([
   "asleep",
   "status",
 ]);
-const MOST_ELEMENTS = 64;
+const MAX_ELEMENTS = 64;
 
 function plain(value: unknown): PlainData {
   if (value instanceof Uint8Array) return `${value.length} bytes`;
   if (value instanceof Uint32Array) return `${value.length / 2} hashes`;
-  if (Array.isArray(value)) return value.slice(0, MOST_ELEMENTS).map(plain);
+  if (Array.isArray(value)) return value.slice(0, MAX_ELEMENTS).map(plain);
   return typeof value === "object" && value !== null ? plainFields(value) : ((value ?? null) as PlainData);
 }
 
@@ -140,7 +140,7 @@ const BY_PROTOCOL: Readonly<Record<OwnReplication, (bytes: Uint8Array, nameOf: N
     const [first, ...others] = paxosCodec.decodeMessage(bytes).parts.map((part) => paxos(part, nameOf));
     if (first === undefined) return housekeeping("acceptors", {});
     if (others.length === 0) return first;
-    const more = others.slice(0, MOST_ELEMENTS).map(({ label }) => label);
+    const more = others.slice(0, MAX_ELEMENTS).map(({ label }) => label);
     return { ...first, label: `${first.label} +${others.length}`, fields: { ...first.fields, more } };
   },
 };
@@ -226,7 +226,7 @@ function merging(message: GossipMessage | QuorumMessage, nameOf: NameOf): Wordin
 }
 
 function deltaTexts(bytes: Uint8Array): readonly string[] {
-  return atOnce(decodeDelta(bytes)).items.slice(0, MOST_ELEMENTS).map(itemText);
+  return atOnce(decodeDelta(bytes)).items.slice(0, MAX_ELEMENTS).map(itemText);
 }
 
 function itemText({ address, kind, store }: Item): string {

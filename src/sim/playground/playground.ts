@@ -15,7 +15,7 @@ import { bytesOf } from "./text.ts";
 import { replicasAt } from "./world.ts";
 
 /** How far a step looks ahead for the next event. */
-const LONGEST_STEP_MS = 5000;
+const MAX_STEP_MS = 5000;
 
 /** How many items there are before the first that fails the test, by bisection. */
 function countWhile<T>(items: readonly T[], test: (item: T) => boolean): number {
@@ -84,7 +84,7 @@ export class Playground {
 
   /** Advances to the next event. Returns false if five seconds pass without one. */
   step(background = false): boolean {
-    return this.#forwardUntil(({ isNews }) => background || isNews, LONGEST_STEP_MS);
+    return this.#forwardUntil(({ isNews }) => background || isNews, MAX_STEP_MS);
   }
 
   stepBack(background = false): boolean {

@@ -7,13 +7,13 @@ import { binaryBytes } from "../../core/bytes.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import { LeaseKeeper } from "../../client/locks/lease-keeper.ts";
-import { MOST_HOLDERS } from "../../data/types/lock/limits.ts";
+import { MAX_HOLDERS } from "../../data/types/lock/limits.ts";
 import type { Actor, Stage } from "../actor.ts";
-import { SHORTEST_TTL_MS } from "../checkers/leases.ts";
+import { MIN_TTL_MS } from "../checkers/leases.ts";
 import { commandCall, type PlannedOperation } from "../workloads/workload.ts";
 import { ClientProcess } from "./client-process.ts";
 
-export const PERMITS = [1, 1, 1, 2, 2, 2, MOST_HOLDERS];
+export const PERMITS = [1, 1, 1, 2, 2, 2, MAX_HOLDERS];
 
 /** A lock's list is in a different shard than the lock, even with only two shards. */
 export const listOf = (lock: string): string => `${lock}.entries`;
@@ -68,7 +68,7 @@ export class Contender implements Actor {
       key,
       owner,
       permits,
-      ttl: random.integer(SHORTEST_TTL_MS, 3 * SHORTEST_TTL_MS),
+      ttl: random.integer(MIN_TTL_MS, 3 * MIN_TTL_MS),
       acquired: this.#stage.invoke("acquire", key, [owner, permits]),
       done: () => {
         if (this.#round !== round) return;
@@ -160,7 +160,7 @@ export class Contender implements Actor {
     const { random, cluster } = this.#stage;
     const { key, owner, permits } = round;
     const { node, clock } = random.pick(cluster.hosts);
-    const words = [owner, SHORTEST_TTL_MS, "PERMITS", permits, "BLOCK", random.integer(1, 3000)];
+    const words = [owner, MIN_TTL_MS, "PERMITS", permits, "BLOCK", random.integer(1, 3000)];
     const abandon = cluster.scheduler.after(node === null ? 0 : ABANDON_AFTER_MS, round.done);
     clock?.deliver(() =>
       node?.block(commandCall("lock.acquire", key, ...words.map(String)), {}, (token) => {

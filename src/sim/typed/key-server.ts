@@ -9,7 +9,7 @@ import { Remote } from "../../client/directory/remote.ts";
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Actor, Stage } from "../actor.ts";
-import { SHORTEST_TTL_MS } from "../checkers/leases.ts";
+import { MIN_TTL_MS } from "../checkers/leases.ts";
 import { ClientProcess } from "./client-process.ts";
 import { fencedWrite } from "./contender.ts";
 
@@ -46,7 +46,7 @@ export class KeyServer implements Actor {
       process.kill();
       done();
     };
-    const ttl = random.integer(SHORTEST_TTL_MS, 3 * SHORTEST_TTL_MS);
+    const ttl = random.integer(MIN_TTL_MS, 3 * MIN_TTL_MS);
     const terms = {
       url: random.pick(SERVER_NAMES),
       instance: String(this.#stage.unique()),

@@ -31,7 +31,7 @@ const ASK_AGAIN_MS = 150;
 /** How often a connection checks that the remote process is still alive. */
 const WATCH_MS = 50;
 /** A machine without power sends nothing, so its connections take up to this long to time out. */
-const LONGEST_SILENCE_MS = 3_000;
+const MAX_SILENCE_MS = 3_000;
 
 interface Pending {
   readonly request: ClientRequest;
@@ -225,7 +225,7 @@ export class SimulatedClientTransport implements ClientTransport {
       if (connection.state === "closed") return;
       if (this.#hostOf(connection.name)?.clock === connection.clock) this.#watch(connection);
       else {
-        const silence = this.#random.chance(0.5) ? 0 : this.#random.between(0, LONGEST_SILENCE_MS);
+        const silence = this.#random.chance(0.5) ? 0 : this.#random.between(0, MAX_SILENCE_MS);
         this.#later(silence, () => this.#break(connection));
       }
     });

@@ -23,8 +23,8 @@ import { SimulatedClientTransport } from "./simulated-client-transport.ts";
 /** One reply for each call, or the one failure; null when the guard did not hold. */
 type Replies = readonly Reply[] | null;
 
-const SHORTEST_TIMEOUT_MS = 50;
-const LONGEST_TIMEOUT_MS = 10_000;
+const MIN_TIMEOUT_MS = 50;
+const MAX_TIMEOUT_MS = 10_000;
 const ABORTED = 0.03;
 const STARTED_ANEW = 0.01;
 const HEDGED = 0.3;
@@ -40,7 +40,7 @@ export class TypedClient {
   readonly #name: string;
   readonly #ack: Ack | null;
   readonly #usesKeys: boolean;
-  #life = 0;
+  #incarnation = 0;
   #transport!: SimulatedClientTransport;
   #driver!: ClientDriver;
   #healed = false;
@@ -67,7 +67,7 @@ export class TypedClient {
 
   /** The session for read-your-writes. A restarted client has a new one. */
   get session(): string {
-    return `${this.#name}.${this.#life}`;
+    return `${this.#name}.${this.#incarnation}`;
   }
 
   /** Ends the network's faults, and the users' aborts and short deadlines. */
@@ -94,8 +94,8 @@ export class TypedClient {
   }
 
   #start(): void {
-    this.#life++;
-    const random = this.#random.fork(this.#life);
+    this.#incarnation++;
+    const random = this.#random.fork(this.#incarnation);
     const faults = drawClientNetwork(random.fork("faults"));
     this.#transport = new SimulatedClientTransport(this.#cluster, random.fork("network"), faults);
     if (this.#healed) this.#transport.heal();
@@ -182,9 +182,7 @@ export class TypedClient {
     const driver = this.#driver;
     const { scheduler } = this.#cluster;
     const isHasty = !this.#healed && random.chance(0.3);
-    const timeout = isHasty
-      ? random.between(SHORTEST_TIMEOUT_MS, LONGEST_TIMEOUT_MS / 10)
-      : LONGEST_TIMEOUT_MS / 3;
+    const timeout = isHasty ? random.between(MIN_TIMEOUT_MS, MAX_TIMEOUT_MS / 10) : MAX_TIMEOUT_MS / 3;
     const id = driver.submit({ deadline: scheduler.now() + timeout, ...call }, done);
     if (!this.#healed && random.chance(ABORTED))
       scheduler.after(random.between(0, 100), () => driver.abort(id, "the user left"));

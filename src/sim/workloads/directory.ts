@@ -6,7 +6,7 @@
 import { commandNamed } from "../../data/commands/commands.ts";
 import { binaryBytes } from "../../core/bytes.ts";
 import { type DirectoryCall, directoryCalls } from "../../data/types/directory/calls.ts";
-import { SHORTEST_TTL_MS } from "../checkers/leases.ts";
+import { MIN_TTL_MS } from "../checkers/leases.ts";
 import { checkOwners } from "../checkers/owners.ts";
 import type { HistoryValue } from "../history/event.ts";
 import { fencedWrite } from "../typed/contender.ts";
@@ -49,10 +49,7 @@ export const directory: MakeWorkload = (prefix) => {
       const [key, server, roll] = [pick(dice, keys), pick(dice, SERVER_NAMES), dice.next()];
       const recent = tokens.get(key)!.slice(-4);
       if (roll < (vacant ? 0.2 : 0.01))
-        return planned(
-          key,
-          directoryCalls.join({ url: `mute${unique}`, ttl: SHORTEST_TTL_MS, shares: true }),
-        );
+        return planned(key, directoryCalls.join({ url: `mute${unique}`, ttl: MIN_TTL_MS, shares: true }));
       if (roll < 0.5 || recent.length === 0) return lookup(key);
       if (roll < 0.7) return fencedWrite(key, pick(dice, recent), unique, name);
       // The first key is shared and never moved, which would be refused.

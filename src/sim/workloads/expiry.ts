@@ -10,7 +10,7 @@ import { readRegister, writeRegister } from "./registers.ts";
 import { commandCall, numberedKeys, pick, type MakeWorkload, type PlannedOperation } from "./workload.ts";
 
 const EXPIRING = "x";
-const LONGEST_MS = 1500;
+const MAX_TTL_MS = 1500;
 /** Wall clocks jump by up to ten seconds, and the log's time waits until the clock has caught up with it. */
 const SETTLE_MS = 25_000;
 
@@ -36,7 +36,7 @@ export const expiry: MakeWorkload = (prefix) => {
       if (dice.next() < 0.6) return readRegister(key);
       // A permanent value overwrites an expiring one and must not inherit its deadline.
       if (dice.next() < 0.3) return writeRegister(key, `v${unique}`);
-      const milliseconds = 1 + Math.floor(dice.next() * LONGEST_MS);
+      const milliseconds = 1 + Math.floor(dice.next() * MAX_TTL_MS);
       return expiring(key, `${EXPIRING}${unique}.${milliseconds}`, milliseconds);
     },
     lastRead: readRegister,
@@ -59,7 +59,7 @@ function everythingExpired(operations: readonly Operation[], keys: readonly stri
   const left = lastReads.filter((read) => read?.outcome === "ok" && String(read.output).startsWith(EXPIRING));
   if (left.length > 0) {
     return refused(
-      `values that live ${LONGEST_MS} ms at most are still there ${SETTLE_MS} ms later`,
+      `values that live ${MAX_TTL_MS} ms at most are still there ${SETTLE_MS} ms later`,
       left.map((read) => describeOperation(read!)),
       left.map((read) => read!),
     );

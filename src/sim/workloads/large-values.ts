@@ -12,7 +12,7 @@ import {
   type PlannedOperation,
 } from "./workload.ts";
 
-const MOST_BYTES = 200_000;
+const MAX_VALUE_BYTES = 200_000;
 
 /** Builds a value from its name and size, such that a lost or reordered part is detected. */
 function valueOf(name: string): string {
@@ -42,12 +42,12 @@ export const largeValues: MakeWorkload = (prefix) => {
     model: "register",
     keys,
     pause: 150,
-    valueBytes: MOST_BYTES,
+    valueBytes: MAX_VALUE_BYTES,
     plan(dice, unique) {
       const key = pick(dice, keys);
       if (dice.next() < 0.4) return read(key);
       // Cubing makes most values moderate while covering all sizes.
-      const name = `v${unique}:${100 + Math.floor(dice.next() ** 3 * MOST_BYTES)}`;
+      const name = `v${unique}:${100 + Math.floor(dice.next() ** 3 * MAX_VALUE_BYTES)}`;
       return {
         f: "write",
         key,

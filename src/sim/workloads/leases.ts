@@ -3,7 +3,7 @@
  * These clients neither wait nor renew, and use long-expired tokens. In a simulation, contenders with the
  * real lease keeper join them.
  */
-import { checkLeases, SHORTEST_TTL_MS } from "../checkers/leases.ts";
+import { checkLeases, MIN_TTL_MS } from "../checkers/leases.ts";
 import type { HistoryKey } from "../history/event.ts";
 import { Contender, fencedWrite, listOf, PERMITS } from "../typed/contender.ts";
 import {
@@ -31,7 +31,7 @@ export const leases: MakeWorkload = (prefix) => {
     f: "acquire",
     key,
     value: [owner, permits],
-    calls: [commandCall("lock.acquire", key, owner, String(SHORTEST_TTL_MS), "PERMITS", String(permits))],
+    calls: [commandCall("lock.acquire", key, owner, String(MIN_TTL_MS), "PERMITS", String(permits))],
     output(replies) {
       const token = replies![0] as number;
       granted.get(key)!.push(token);

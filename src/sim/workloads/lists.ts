@@ -15,7 +15,7 @@ import {
 } from "./workload.ts";
 
 const LISTS = 6;
-const MOST_STEPS = 5;
+const MAX_STEPS = 5;
 
 const read = (key: string): ListStep => ["r", key, null];
 
@@ -53,10 +53,10 @@ export const lists: MakeWorkload = (prefix) => {
     pause: 20,
     plan(dice, unique) {
       const keys = numberedKeys(generations.prefixOf(unique), LISTS);
-      const length = pick(dice, [1, 1, 1, 2, 2, 3, MOST_STEPS]);
+      const length = pick(dice, [1, 1, 1, 2, 2, 3, MAX_STEPS]);
       const steps = Array.from({ length }, (_, i): ListStep => {
         const key = pick(dice, keys);
-        return dice.next() < 0.5 ? read(key) : ["a", key, unique * MOST_STEPS + i];
+        return dice.next() < 0.5 ? read(key) : ["a", key, unique * MAX_STEPS + i];
       });
       const watched = dice.next() < 0.2 ? [pick(dice, keys)] : [];
       return byEitherClient(dice, transaction(steps, watched), steps[0]![1]);

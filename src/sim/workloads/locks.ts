@@ -14,7 +14,7 @@ import {
   type PlannedOperation,
 } from "./workload.ts";
 
-const LIFE_MS = 400;
+const LOCK_TTL_MS = 400;
 
 const lockKey = (key: string): string => `${key}.holder`;
 const tokenKey = (key: string): string => `${key}.token`;
@@ -30,7 +30,7 @@ export const locks: MakeWorkload = (prefix) => {
     key,
     value: null,
     calls: [
-      commandCall("set", lockKey(key), holder, "PX", String(LIFE_MS)),
+      commandCall("set", lockKey(key), holder, "PX", String(LOCK_TTL_MS)),
       commandCall("incr", tokenKey(key)),
     ],
     guard: { key: lockKey(key), expected: null },

@@ -8,7 +8,7 @@ import { MapReply, type Reply } from "../../core/reply.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import { internalCall } from "../../data/shard/internal-call.ts";
 import { type QueueCall, queueCalls } from "../../data/types/queue/calls.ts";
-import { JOB_STATES, MOST_AT_ONCE, MOST_COUNTED } from "../../data/types/queue/limits.ts";
+import { JOB_STATES, MAX_JOBS_PER_COMMAND, MAX_COUNT } from "../../data/types/queue/limits.ts";
 import { jobOf, pageOf, takenOf } from "../../data/types/queue/replies.ts";
 import { MAX_LEAD_MS } from "../../data/engine/rewinds.ts";
 import { type Audit, checkJobs, type Lease, type OpenJob } from "../checkers/jobs.ts";
@@ -25,7 +25,7 @@ const OPEN_STATES = JOB_STATES.filter((state) => state !== "completed");
 const GROUPS = ["", "", "", "a", "b", "c", "d"];
 const LEASES_MS = [40, 200, 600];
 /** Producers hold back beyond this, so that an audit sees all open jobs in one page. */
-const MOST_OPEN = 150;
+const MAX_OPEN_JOBS = 150;
 /** The probabilities of a worker's faults before each of its steps. */
 const DIES = 0.05;
 const STALLS = 0.15;
@@ -78,13 +78,15 @@ class Business {
     const choice = dice.next();
     if (choice < 0.02) return this.audit();
     if (choice < 0.04) return this.#step("retry", null, queueCalls.retry());
-    if (choice < 0.27 && this.#open < MOST_OPEN) return this.#enqueue(dice, unique);
+    if (choice < 0.27 && this.#open < MAX_OPEN_JOBS) return this.#enqueue(dice, unique);
     const worker = choice < 0.4 ? undefined : this.#nextWorker(dice);
     return worker === undefined ? this.#take(dice) : this.#work(dice, worker, unique);
   }
 
   audit(): PlannedOperation {
-    const lists = OPEN_STATES.map((state) => this.#call(queueCalls.list(state, { count: MOST_AT_ONCE })));
+    const lists = OPEN_STATES.map((state) =>
+      this.#call(queueCalls.list(state, { count: MAX_JOBS_PER_COMMAND })),
+    );
     return {
       f: "audit",
       key: this.key,
@@ -107,7 +109,7 @@ class Business {
       {
         data: binaryBytes(job),
         // A dead letter would lose its place in a group.
-        ...(group === "" ? { attempts: 2 } : { group, attempts: MOST_COUNTED }),
+        ...(group === "" ? { attempts: 2 } : { group, attempts: MAX_COUNT }),
         priority: pick(dice, [0, 0, 5]),
         delay: pick(dice, [0, 0, 0, 100]),
         backoff: 10,

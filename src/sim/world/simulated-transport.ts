@@ -27,7 +27,7 @@ import {
   type SimulatedProcess,
   type Wire,
 } from "./simulated-connection.ts";
-import { Whereabouts } from "../../io/transport/whereabouts.ts";
+import { AddressCandidates } from "../../io/transport/address-candidates.ts";
 
 /** The TCP transport's options that apply in simulation. */
 export type SimulatedOptions = Pick<
@@ -294,7 +294,7 @@ export class SimulatedTransport
 
 class SimulatedLink {
   readonly peer: NodeId;
-  readonly #where: Whereabouts;
+  readonly #where: AddressCandidates;
   #address: Address;
   readonly #owner: SimulatedTransport;
   #state: "waiting" | "connecting" | "up" | "stopped" = "waiting";
@@ -310,7 +310,7 @@ class SimulatedLink {
 
   constructor(peer: NodeId, listed: Peer, owner: SimulatedTransport) {
     this.peer = peer;
-    this.#where = new Whereabouts(listed);
+    this.#where = new AddressCandidates(listed);
     this.#address = this.#where.address;
     this.#owner = owner;
     this.#backoff = owner.wire.options.backoffMin;

@@ -5,7 +5,7 @@ export const DIRECTORY_BUGS: readonly PlantedBug[] = [
   {
     name: "move-does-not-wait-for-the-owner",
     breaks: "A move gives the key to its next owner before the old one has released it.",
-    file: "tenures.ts",
+    file: "ownership.ts",
     find: `recall(directory, held, target?.lease);`,
     replace: `vacate(directory, held);`,
     scenarios: ["directory"],
@@ -30,8 +30,8 @@ export const DIRECTORY_BUGS: readonly PlantedBug[] = [
     name: "sharer-passes-the-fence",
     breaks: "An owner of a shared key can write.",
     file: "views.ts",
-    find: `if (tenure.owners === 1) return OK;`,
-    replace: `if (tenure.owners >= 1) return OK;`,
+    find: "if (ownership.owners === 1) return OK;",
+    replace: "if (ownership.owners >= 1) return OK;",
     scenarios: ["directory"],
   },
   {

@@ -144,7 +144,7 @@ export const ELECTION_BUGS: readonly PlantedBug[] = [
   {
     name: "lease-of-a-sleeper",
     breaks: "A leader that wakes up takes its lease for fresh, though it has heard nobody while it slept.",
-    file: "sleep.ts",
+    file: "quiescence.ts",
     find: `for (const progress of lead.progress.values()) progress.lastHeard = r.now;`,
     replace: `for (const progress of lead.progress.values()) progress.lastHeard = lead.confirmedAt = r.now;`,
     scenarios: ["raft"],

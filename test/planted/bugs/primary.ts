@@ -43,8 +43,8 @@ export const PRIMARY_BUGS: readonly PlantedBug[] = [
   {
     name: "reported-learner-not-counted",
     breaks: "After a learner was reported, entries are committed without it.",
-    file: "reign.ts",
-    find: `  for (const learner of reign.counted) index = Math.min(index, r.peers.get(learner)!.match);
+    file: "primary-state.ts",
+    find: `  for (const learner of primaryState.counted) index = Math.min(index, r.peers.get(learner)!.match);
 `,
     replace: "",
     scenarios,
@@ -76,7 +76,7 @@ export const PRIMARY_BUGS: readonly PlantedBug[] = [
   {
     name: "all-is-a-majority",
     breaks: "What asks for all members is committed with a majority of them.",
-    file: "reign.ts",
+    file: "primary-state.ts",
     find: `return { primary, majority, all: matches[matches.length - 1]! };`,
     replace: `return { primary, majority, all: majority };`,
     scenarios,
@@ -125,7 +125,7 @@ export const PRIMARY_BUGS: readonly PlantedBug[] = [
   {
     name: "commits-before-established",
     breaks: "A primary commits in a view that is not established yet.",
-    file: "reign.ts",
+    file: "primary-state.ts",
     find: `if (!r.view!.established || r.commitIndex === r.log.lastIndex) return;`,
     replace: `if (r.commitIndex === r.log.lastIndex) return;`,
     scenarios,
@@ -133,7 +133,7 @@ export const PRIMARY_BUGS: readonly PlantedBug[] = [
   {
     name: "synchronised-too-early",
     breaks: "A view is reported as ready to be established when a majority of its members has everything.",
-    file: "reign.ts",
+    file: "primary-state.ts",
     find: `durableAt(r).all >=`,
     replace: `durableAt(r).majority >=`,
     scenarios,

@@ -31,7 +31,7 @@ export const PROMISE_BUGS: readonly PlantedBug[] = [
     name: "ready-without-a-majority",
     breaks: "A node that is cut off stays ready, so that load balancers go on sending clients to it.",
     file: "readiness.ts",
-    find: `milliseconds < ELECTION_PATIENCE_MS`,
+    find: "milliseconds < ELECTION_GRACE_MS",
     replace: `true`,
     scenarios: ["lasting-isolation"],
   },

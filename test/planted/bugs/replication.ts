@@ -37,9 +37,9 @@ export const REPLICATION_BUGS: readonly PlantedBug[] = [
   {
     name: "spared-for-good",
     breaks: "A follower that others make a majority without is never sent what was held back for it.",
-    file: "sparing.ts",
-    find: `    if (progress.spared && now - heldSince < NEARLY * r.options.spareDelay) lookSoon(r, lead);`,
-    replace: `    if (progress.spared) lookSoon(r, lead);`,
+    file: "deferral.ts",
+    find: "    if (progress.deferred && now - heldSince < NEARLY * r.options.spareDelay) lookSoon(r, lead);",
+    replace: "    if (progress.deferred) lookSoon(r, lead);",
     scenarios: ["raft"],
   },
   {
@@ -47,7 +47,7 @@ export const REPLICATION_BUGS: readonly PlantedBug[] = [
     breaks: "What is held back for a follower counts as stored there.",
     file: "leader.ts",
     find: `id === r.id ? r.out.durableIndex : (lead.progress.get(id)?.match ?? 0),`,
-    replace: `id === r.id || lead.progress.get(id)?.spared === true ? r.out.durableIndex : (lead.progress.get(id)?.match ?? 0),`,
+    replace: `id === r.id || lead.progress.get(id)?.deferred === true ? r.out.durableIndex : (lead.progress.get(id)?.match ?? 0),`,
     scenarios: ["raft"],
   },
   {

@@ -10,7 +10,7 @@ export interface Completion {
   readonly line: string;
 }
 
-const MOST_COMPLETIONS = 8;
+const MAX_COMPLETIONS = 8;
 
 const normal = (line: string): string => line.trimStart().replace(/\s+/g, " ").toUpperCase();
 
@@ -29,7 +29,7 @@ export function completions(manual: Manual, line: string): readonly Completion[]
     )
     .map(({ name, summary }) => ({ word: name, summary, line: `${name} ` }));
   const begun = /\S+ .* ([A-Z_]+)$/.exec(typed.slice(-200))?.[1];
-  if (commands.length > 0 || begun === undefined) return commands.slice(0, MOST_COMPLETIONS);
+  if (commands.length > 0 || begun === undefined) return commands.slice(0, MAX_COMPLETIONS);
   return [...new Set(entryFor(manual, line)?.syntax.match(/\b[A-Z_]{2,}\b/g))]
     .filter((word) => word.startsWith(begun))
     .map((word) => ({ word, summary: "", line: `${line.slice(0, -begun.length)}${word} ` }));

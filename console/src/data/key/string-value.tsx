@@ -12,7 +12,7 @@ import { Siblings } from "./siblings.tsx";
 import { ChangedMeanwhile, ValueField, ValueView } from "./value-field.tsx";
 
 /** A larger file would stall the tab before any keyspace could refuse it. */
-const MOST_UPLOAD_BYTES = 64 * 1024 * 1024;
+const MAX_UPLOAD_BYTES = 64 * 1024 * 1024;
 
 interface StringProps {
   readonly target: Target;
@@ -47,8 +47,8 @@ export function StringValue({ target, value, siblings }: StringProps): ReactNode
   const upload = (file: File): Promise<boolean> =>
     run(
       async () => {
-        if (file.size > MOST_UPLOAD_BYTES)
-          throw new Error(`A file may have ${formatBytes(MOST_UPLOAD_BYTES)} at most.`);
+        if (file.size > MAX_UPLOAD_BYTES)
+          throw new Error(`A file may have ${formatBytes(MAX_UPLOAD_BYTES)} at most.`);
         const base64 = btoa(binaryString(new Uint8Array(await file.arrayBuffer())));
         await edit(target, { op: "setValue", value: { base64 }, was: value.digest });
         setOwn(null);

@@ -7,7 +7,7 @@ import type { Shown } from "./calls.ts";
 import { HexView, JsonView } from "./viewers.tsx";
 
 const FORMATS: Readonly<Record<Format, string>> = { text: "Text", json: "JSON", hex: "Hex" };
-const MOST_ROWS = 16;
+const MAX_ROWS = 16;
 
 interface ValueFieldProps {
   readonly label: string;
@@ -37,7 +37,7 @@ export function ValueField({
       setRefused({ draft, why: (error as Error).message });
     }
   };
-  const lines = Math.max(3, draft.text.split("\n", MOST_ROWS).length, Math.ceil(draft.text.length / 50));
+  const lines = Math.max(3, draft.text.split("\n", MAX_ROWS).length, Math.ceil(draft.text.length / 50));
   return (
     <div className="field">
       <div className="data-spread">
@@ -72,7 +72,7 @@ export function ValueField({
           label={label}
           hideLabel
           mono
-          rows={Math.min(lines, MOST_ROWS)}
+          rows={Math.min(lines, MAX_ROWS)}
           isReadOnly={isReadOnly}
           value={draft.text}
           onChange={(text) => onChange({ ...draft, text, isTouched: true })}

@@ -4,7 +4,7 @@
 
 const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|[{}[\],:]|[^\s"{}[\],:]+/g;
 /** Indenting without a bound would take quadratic space. */
-const DEEPEST_INDENT = 20;
+const MAX_INDENT = 20;
 
 /** Returns why the text is not JSON, or null if it is. */
 export function jsonProblem(text: string): string | null {
@@ -39,7 +39,7 @@ export function linesOf(json: string): JsonLine[] {
     if (closes && !isFirst) open.pop()!.end = lines.length;
     if (follows === ",") open.at(-1)!.size++;
     if (follows === undefined || follows === "," || isFirst !== closes)
-      lines.push({ depth: Math.min(open.length, DEEPEST_INDENT), tokens: [] });
+      lines.push({ depth: Math.min(open.length, MAX_INDENT), tokens: [] });
     lines.at(-1)!.tokens.push(token);
     follows = token;
   }

@@ -67,7 +67,7 @@ export interface Load {
   /** After the warm-up. Null: no limit. */
   readonly requests: number | null;
   /** How long the last answers are waited for. */
-  readonly patience: Millis;
+  readonly gracePeriod: Millis;
 }
 
 export interface LoadEnd {
@@ -89,7 +89,7 @@ interface Slot {
 }
 
 /** The backlog is not counted beyond this, which would take too long. */
-const MOST_BACKLOG = 10_000_000;
+const MAX_BACKLOG = 10_000_000;
 
 export class LoadGenerator {
   readonly #load: Load;
@@ -193,7 +193,7 @@ export class LoadGenerator {
     if (this.#stopped !== null) return;
     const stopped = Math.min(this.#clock.now(), this.#end);
     this.#stopped = { measuredFrom: this.#measuredFrom, stopped, interrupted, ...this.#backlog(stopped) };
-    this.#timer(this.#load.patience, () => this.#over());
+    this.#timer(this.#load.gracePeriod, () => this.#over());
     // Finish asynchronously, after the caller has returned.
     if (this.#inFlight === 0) this.#timer(0, () => this.#over());
   }
@@ -203,7 +203,7 @@ export class LoadGenerator {
     if (arrivals === null || this.#left <= 0) return { backlog: 0, backlogAge: 0 };
     const backlogAge = Math.max(0, stopped - arrivals.due);
     let backlog = 0;
-    for (; arrivals.due < stopped && backlog < Math.min(this.#left, MOST_BACKLOG); backlog++)
+    for (; arrivals.due < stopped && backlog < Math.min(this.#left, MAX_BACKLOG); backlog++)
       arrivals.advance();
     return { backlog, backlogAge };
   }

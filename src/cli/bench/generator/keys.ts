@@ -9,7 +9,7 @@ export type KeyChooser = () => number;
 const ZIPFIAN_EXPONENT = 0.99;
 
 /** The products of `scrambled` have to be whole numbers that JavaScript holds exactly. */
-export const MOST_KEYS = 50_000_000;
+export const MAX_KEYS = 50_000_000;
 
 export function keyChooser(distribution: Distribution, keys: number, chance: Chance): KeyChooser {
   if (distribution === "uniform") return () => below(chance, keys);

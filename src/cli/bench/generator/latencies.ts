@@ -6,13 +6,17 @@ import { createHistogram, type RecordableHistogram } from "node:perf_hooks";
 import type { Millis } from "../../../core/machine.ts";
 
 const NS_PER_MS = 1e6;
-const LONGEST_NS = 3.6e12;
+const MAX_LATENCY_NS = 3.6e12;
 
 export class Latencies {
-  readonly #histogram: RecordableHistogram = createHistogram({ lowest: 1, highest: LONGEST_NS, figures: 3 });
+  readonly #histogram: RecordableHistogram = createHistogram({
+    lowest: 1,
+    highest: MAX_LATENCY_NS,
+    figures: 3,
+  });
 
   record(latency: Millis): void {
-    this.#histogram.record(Math.min(LONGEST_NS, Math.max(1, Math.round(latency * NS_PER_MS))));
+    this.#histogram.record(Math.min(MAX_LATENCY_NS, Math.max(1, Math.round(latency * NS_PER_MS))));
   }
 
   addAll(other: Latencies): void {

@@ -110,7 +110,7 @@ export function fakeRun(
     warmup,
     duration,
     requests,
-    patience: 5_000,
+    gracePeriod: 5_000,
   };
   const recorder = new Recorder({
     start,

@@ -28,8 +28,8 @@ const ROLES = [
 ] as const;
 type Role = (typeof ROLES)[number] | "pass" | "drop";
 
-const MOST_REMEMBERED = 1000;
-const LONGEST_REMEMBERED = 64;
+const MAX_CACHED_NAMES = 1000;
+const MAX_CACHED_NAME_LENGTH = 64;
 
 export class FieldFilter {
   readonly #dropped: RegExp | null;
@@ -87,8 +87,8 @@ export class FieldFilter {
     const lower = name.toLowerCase();
     const drops = HOP_BY_HOP.includes(lower) || this.#dropped?.test(lower.replaceAll("_", "-")) === true;
     const role = ROLES.find((one) => one === lower) ?? (drops ? "drop" : "pass");
-    if (this.#roles.size >= MOST_REMEMBERED) this.#roles.clear();
-    if (name.length <= LONGEST_REMEMBERED) this.#roles.set(name, role);
+    if (this.#roles.size >= MAX_CACHED_NAMES) this.#roles.clear();
+    if (name.length <= MAX_CACHED_NAME_LENGTH) this.#roles.set(name, role);
     return role;
   }
 }

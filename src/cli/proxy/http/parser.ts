@@ -5,7 +5,7 @@
  */
 import { createRequire } from "node:module";
 
-export const MOST_HEAD_BYTES = 32 * 1024;
+export const MAX_HEAD_BYTES = 32 * 1024;
 
 export interface Head {
   /** HTTP/1.1, rather than 1.0. */
@@ -135,7 +135,7 @@ export class Parser {
   }
 
   #reset(): void {
-    this.#native.initialize(HTTPParser[this.#kind], {}, MOST_HEAD_BYTES, 0);
+    this.#native.initialize(HTTPParser[this.#kind], {}, MAX_HEAD_BYTES, 0);
     this.#sequel = "body";
     this.#isInMessage = false;
   }

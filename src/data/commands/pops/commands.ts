@@ -20,13 +20,13 @@ import type { Pop } from "./pop.ts";
 import { notYetOf, type TurnReply } from "./turns.ts";
 
 /** Bounded because each attempt writes a wait-queue entry for every key. */
-const MOST_KEYS = 1000;
+const MAX_KEYS = 1000;
 
 const MOVES: ReadonlySet<string> = new Set(["blmove", "brpoplpush"]);
 
 const NO_TIMEOUT = new Failure("ERR timeout is not a float or out of range");
 const NEGATIVE_TIMEOUT = new Failure("ERR timeout is negative");
-const TOO_MANY_KEYS = new Failure(`ERR a command can wait for at most ${MOST_KEYS} keys`);
+const TOO_MANY_KEYS = new Failure(`ERR a command can wait for at most ${MAX_KEYS} keys`);
 const NO_POP = new Failure("ERR that is no pop");
 
 function timeoutOf({ timeoutAt }: Form, args: Args): Millis | Failure {
@@ -41,7 +41,7 @@ function timeoutOf({ timeoutAt }: Form, args: Args): Millis | Failure {
 function parse(form: Form, args: Args, apart: boolean): Pop | Failure {
   const pop = form.parse(args, apart);
   if (pop instanceof Failure || form.timeoutAt === null) return pop;
-  return pop.sources.length > MOST_KEYS ? TOO_MANY_KEYS : (failureOrNull(timeoutOf(form, args)) ?? pop);
+  return pop.sources.length > MAX_KEYS ? TOO_MANY_KEYS : (failureOrNull(timeoutOf(form, args)) ?? pop);
 }
 
 function blockingOf(form: Form, args: Args, newWaiter: () => string): Blocking | null {

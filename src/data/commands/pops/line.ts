@@ -40,7 +40,7 @@ const rankKey = (rank: number): Uint8Array => binaryBytes(u64(rank));
 const ownerOf = (waiter: Uint8Array): string => binaryString(waiter.subarray(0, OWNER_LENGTH));
 
 /** Wait queues beyond this limit are not migrated with their keys; their waiters enqueue again. */
-const MOST_LINES = 10_000;
+const MAX_LINES = 10_000;
 
 /** One record for each wait queue of these keys; pass its id to `Line.named`. */
 export const linesWithin = ({ from, to }: Span): RangeRequest[] =>
@@ -48,7 +48,7 @@ export const linesWithin = ({ from, to }: Span): RangeRequest[] =>
     space: SPACE,
     from: start + from,
     to: start + to,
-    limit: MOST_LINES,
+    limit: MAX_LINES,
   }));
 
 export const hasLine = (records: RecordReader, kind: LineKind, key: string): boolean =>

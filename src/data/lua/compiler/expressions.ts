@@ -23,7 +23,7 @@ const NUMERIC = new Map<string, readonly [string, (a: string, b: string) => stri
   ["<=", ["lessOrEqual", (a, b) => `${a}<=${b}`]],
   ["negate", ["negate", (a) => `-${a}`]],
 ]);
-const LONGEST_ARRAY_LITERAL = 8;
+const MAX_ARRAY_LITERAL_LENGTH = 8;
 export const CALL_STEPS = 4;
 
 export function truth({ code, type }: Operand): string {
@@ -215,7 +215,7 @@ export class Expressions {
   #table(fields: readonly Field[]): string {
     const out = this.#out;
     const listed = fields.filter(({ key }) => key === undefined).length;
-    if (listed === fields.length && listed <= LONGEST_ARRAY_LITERAL && !isMultiple(fields.at(-1)?.value)) {
+    if (listed === fields.length && listed <= MAX_ARRAY_LITERAL_LENGTH && !isMultiple(fields.at(-1)?.value)) {
       return `construct(${arrayOf(this.list(fields.map(({ value }) => value)))})`;
     }
     const list = listed > 0 ? out.compute("[]") : undefined;

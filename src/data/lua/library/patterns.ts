@@ -83,7 +83,7 @@ function parseRepetition(text: string, at: number, set: ByteSet, items: Item[]):
 
 /** A run pays for a pattern once. A cache that outlived it would make the cost depend on earlier runs. */
 const parsed = perRun(() => new Map<string, Pattern>());
-const LONGEST_KEPT = 256;
+const MAX_CACHED_BYTES = 256;
 
 function parse(text: string): Pattern {
   charge(8 + (text.length >> 3));
@@ -95,7 +95,7 @@ function parse(text: string): Pattern {
   let at: number | string = 0;
   while (typeof at === "number" && at < text.length) at = parseItem(text, at, pattern);
   if (typeof at === "string") pattern.items.push({ kind: "fault", message: at });
-  if (text.length <= LONGEST_KEPT) parsed().set(text, pattern);
+  if (text.length <= MAX_CACHED_BYTES) parsed().set(text, pattern);
   return pattern;
 }
 

@@ -5,12 +5,12 @@ import { decompose, isNegative, ldexp } from "./binary.ts";
 const NUMERAL =
   /([-+]?)(?:0x(?=\.?[\da-f])([\da-f]*)(?:\.([\da-f]*))?(?:p([-+]?\d+))?|((?:\d+(?:\.\d*)?|\.\d+)(?:e[-+]?\d+)?)|(inf(?:inity)?)|nan)/iy;
 /** Bounds what the regular expression may have to keep for backtracking. */
-const LONGEST_NUMERAL = 4096;
+const MAX_NUMERAL_LENGTH = 4096;
 
 /** The longest number that starts at `start`. */
 export function scanNumber(text: string, start: number): [value: number, end: number] | undefined {
   NUMERAL.lastIndex = 0;
-  const found = NUMERAL.exec(text.slice(start, start + LONGEST_NUMERAL));
+  const found = NUMERAL.exec(text.slice(start, start + MAX_NUMERAL_LENGTH));
   if (found === null) return undefined;
   const [whole, sign, hex, fraction = "", exponent = "0", decimal, infinite] = found;
   let value = infinite === undefined ? NaN : Infinity;

@@ -5,7 +5,7 @@ import { allocate, charge, fail, type Frame, STRING_BYTES } from "./state.ts";
 import { keyProblem, LuaTable, READ_ONLY, type Value } from "./table.ts";
 import { failOnType, isTable, isTrue, metamethod, toNumber, toText, typeOf } from "./values.ts";
 
-const LONGEST_METATABLE_CHAIN = 100;
+const MAX_METATABLE_CHAIN = 100;
 
 export function field(frame: Frame, at: number, object: Value, name: string): Value {
   const value = isTable(object) ? object.getField(name, frame.sites[at]!) : undefined;
@@ -23,7 +23,7 @@ export function index(frame: Frame, at: number, object: Value, key: Value): Valu
 
 export function lookUp(start: Value, key: Value): Value {
   let object = start;
-  for (let hops = 0; hops < LONGEST_METATABLE_CHAIN; hops++) {
+  for (let hops = 0; hops < MAX_METATABLE_CHAIN; hops++) {
     charge(2);
     const value = isTable(object) ? object.get(key) : undefined;
     if (value !== undefined) return value;
@@ -53,7 +53,7 @@ export function assign(frame: Frame, at: number, object: Value, key: Value, valu
 
 function store(start: Value, key: Value, value: Value): void {
   let object = start;
-  for (let hops = 0; hops < LONGEST_METATABLE_CHAIN; hops++) {
+  for (let hops = 0; hops < MAX_METATABLE_CHAIN; hops++) {
     charge(2);
     const handler = metamethod(object, "__newindex");
     if (isTable(object)) {

@@ -19,7 +19,7 @@ const ENTRY_BYTES = 96;
 /** So many keys are searched faster than a Map is made. */
 const SCANNED_KEYS = 8;
 /** V8 hashes longer strings by their length alone, so that a look-up may compare all of them. */
-const LONGEST_HASHED = 16_383;
+const MAX_HASHED_LENGTH = 16_383;
 const NO_ENTRIES: Value[] = [];
 
 /** Traversal visits the array part, then the other keys in the order of their insertion. */
@@ -127,7 +127,7 @@ export class LuaTable {
   private find(key: Value): number {
     const { entries, positions } = this;
     if (typeof key === "string" && key.length > SHORT_STRING) {
-      charge((key.length >> 4) * (key.length > LONGEST_HASHED ? 1 + (entries.length >> 4) : 1));
+      charge((key.length >> 4) * (key.length > MAX_HASHED_LENGTH ? 1 + (entries.length >> 4) : 1));
     }
     if (positions !== undefined) return positions.get(key) ?? -1;
     for (let at = 0; at < entries.length; at += 2) if (entries[at] === key) return at;

@@ -17,12 +17,12 @@ export const SESSION_IDLE_MS = 60_000;
 /** So many stay however idle they are, while the key exists. */
 const KEPT_SESSIONS = 8;
 /** Limit on sessions, and on idempotency keys: all of them are replicated with every change. */
-export const MOST_RECEIPTS = 1000;
-const MOST_BYTES = 1024 * 1024;
+export const MAX_RECEIPTS = 1000;
+const MAX_BYTES = 1024 * 1024;
 
 const FULL = failureReply(
   "overloaded",
-  `A key of a paxos keyspace remembers at most ${MOST_RECEIPTS} idempotency keys and 1 MiB of replies: choose a shorter lifetime.`,
+  `A key of a paxos keyspace remembers at most ${MAX_RECEIPTS} idempotency keys and 1 MiB of replies: choose a shorter lifetime.`,
 );
 
 interface Session {
@@ -108,10 +108,10 @@ export class Receipts {
         this.#bytes -= reply.length;
       }
     }
-    const kept = keyExists && this.#bytes <= MOST_BYTES ? KEPT_SESSIONS : 0;
+    const kept = keyExists && this.#bytes <= MAX_BYTES ? KEPT_SESSIONS : 0;
     for (const [token, session] of this.#sessions) {
       const { size } = this.#sessions;
-      if (size > MOST_RECEIPTS || (size > kept && session.idleAt <= wall)) {
+      if (size > MAX_RECEIPTS || (size > kept && session.idleAt <= wall)) {
         this.#acknowledge(session, Infinity);
         this.#sessions.delete(token);
         this.floor = Math.max(this.floor, token);
@@ -129,7 +129,7 @@ export class Receipts {
     const kept = session.replies.get(sequence);
     if (kept !== undefined) return decodeKept(kept, 0);
     if (sequence >= session.acknowledged + SESSION_WINDOW) return failureReply("overloaded");
-    if (this.#bytes > MOST_BYTES) return FULL;
+    if (this.#bytes > MAX_BYTES) return FULL;
     const reply = run();
     session.replies.set(sequence, this.#counted(encodeKept("", reply)));
     session.idleAt = wall + SESSION_IDLE_MS;
@@ -143,7 +143,7 @@ export class Receipts {
     const known = this.#keyed.get(name);
     if (known !== undefined)
       return known.digest === digest ? decodeKept(known.reply, 0) : failureReply("idempotency-mismatch");
-    if (this.#keyed.size >= MOST_RECEIPTS || this.#bytes > MOST_BYTES) return FULL;
+    if (this.#keyed.size >= MAX_RECEIPTS || this.#bytes > MAX_BYTES) return FULL;
     const reply = run();
     this.#keyed.set(name, { expires: wall + lifetime, digest, reply: this.#counted(encodeKept("", reply)) });
     return reply;

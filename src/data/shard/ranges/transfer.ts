@@ -22,7 +22,7 @@ import { begin, during, LOOK, numberArg, spanArg, STEP } from "./define.ts";
 
 type Entries = LoadedRange["entries"];
 
-const MOST_RECORDS = 8 * PIECE;
+const MAX_RECORDS = 8 * PIECE;
 
 /** The kinds of part. A part's owner is nothing, the collection's key, or the wait queue's id. */
 const PART = { headers: 0, elements: 1, places: 2 } as const;
@@ -109,7 +109,7 @@ const exportKeys = readCommand({
     const headers = {
       space: context.shard.keySpace,
       ...rest,
-      limit: MOST_RECORDS,
+      limit: MAX_RECORDS,
       bytes: numberArg(args, 1),
     };
     return [headers, ...(rest.from === slice.from ? linesWithin(slice) : [])];
@@ -149,7 +149,7 @@ const exportElements = readCommand({
     return headers.map((header, i) => ({
       space: elementSpace(header!),
       from: keyArg(args, 2 * i + 3),
-      limit: Math.ceil(MOST_RECORDS / length),
+      limit: Math.ceil(MAX_RECORDS / length),
       bytes: Math.ceil(numberArg(args, 1) / length),
     }));
   },
@@ -199,7 +199,7 @@ function importPart(
 function rangesOfPurge(_records: unknown, args: Args, context: ShardContext): readonly RangeRequest[] {
   const slice = during(context, args, "released")?.slice;
   if (slice === undefined) return NOTHING_TO_LOAD;
-  return [{ space: context.shard.keySpace, ...slice, limit: MOST_RECORDS }, ...linesWithin(slice)];
+  return [{ space: context.shard.keySpace, ...slice, limit: MAX_RECORDS }, ...linesWithin(slice)];
 }
 
 /** `step` answers 1 while something is left. */

@@ -6,7 +6,7 @@ import { MAX_VALUE_BYTES } from "../../../core/sizes.ts";
 import { admitsArguments, failureOrNull, keyArg } from "../../engine/arguments.ts";
 import type { Args, CommandSpec, ReadCommand } from "../../engine/contract.ts";
 import { firstKey, readCommand, writeCommand } from "../../engine/define.ts";
-import { isCutShort, MOST_ELEMENTS, NOTHING_TO_LOAD, wholeCollection } from "../../engine/elements.ts";
+import { isCutShort, MAX_ELEMENTS, NOTHING_TO_LOAD, wholeCollection } from "../../engine/elements.ts";
 import { VALUE_TOO_LARGE } from "../../engine/failures.ts";
 import {
   copyOf,
@@ -107,7 +107,7 @@ export function partCommand(find: (name: string) => CommandSpec | undefined): Co
 function refuseExport(collection: Header): Failure | null {
   if (givesFences(collection) || headerType(collection) === QUEUE)
     return new Failure(`WRONGTYPE A ${typeName(collection)} cannot be brought to another shard`);
-  return elementCount(collection) > MOST_ELEMENTS ? TOO_LARGE_TO_MOVE : null;
+  return elementCount(collection) > MAX_ELEMENTS ? TOO_LARGE_TO_MOVE : null;
 }
 
 /** header | count varint | (id | value) × count, each with its length; null without the key. */

@@ -41,7 +41,7 @@ export function namedKeys(operation: Operation): Claim {
   return reads.length + writes.length === 0 ? NO_CLAIM : { reads, writes };
 }
 
-export interface Obstacle<Holder> {
+export interface Blocker<Holder> {
   readonly key: string;
   readonly holder: Holder;
 }
@@ -82,7 +82,7 @@ export class Holds<Holder> {
     return first(this.#writers.get(key) ?? this.#readers.get(key));
   }
 
-  obstacleTo(claim: Claim): Obstacle<Holder> | null {
+  blockerOf(claim: Claim): Blocker<Holder> | null {
     if (claim === NO_CLAIM || this.size === 0) return null;
     const any =
       claim === EVERYTHING ? (first(this.#writers.keys()) ?? first(this.#readers.keys())) : undefined;

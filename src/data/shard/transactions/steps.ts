@@ -10,7 +10,8 @@ import { decodeEnvelope, encodeEnvelope, type Envelope } from "../delivery.ts";
 /** Identifies one commit attempt: its stamp, the coordinating node, and that node's incarnation. */
 export type AttemptId = `${number}.${number}.${number}`;
 
-export const attemptId = (stamp: number, node: NodeId, life: number): AttemptId => `${stamp}.${node}.${life}`;
+export const attemptId = (stamp: number, node: NodeId, incarnation: number): AttemptId =>
+  `${stamp}.${node}.${incarnation}`;
 export const stampOf = (id: AttemptId): number => Number.parseInt(id, 10);
 export const coordinatorOf = (id: AttemptId): NodeId => nodeId(Number(id.split(".")[1]));
 

@@ -7,29 +7,29 @@ import {
   DEFAULT_HANDOVER_MS,
   DEFAULT_TTL_MS,
   type DirectorySettings,
-  LONGEST_MS,
-  MOST_HOT_KEYS,
-  MOST_KEY_BYTES,
-  MOST_NAME_BYTES,
-  SHORTEST_MS,
+  MAX_DURATION_MS,
+  MAX_HOT_KEYS,
+  MAX_KEY_BYTES,
+  MAX_NAME_BYTES,
+  MIN_DURATION_MS,
 } from "./limits.ts";
 import type { HotKey, Registration } from "./records.ts";
-import type { Release } from "./tenures.ts";
+import type { Release } from "./ownership.ts";
 
 /** UTF-8 only: other bytes would make two keys one in a client that decodes them. */
-export function text(words: Words, what: string, mostBytes = MOST_NAME_BYTES): string {
+export function text(words: Words, what: string, mostBytes = MAX_NAME_BYTES): string {
   const given = words.text(what, mostBytes);
   return /[^ -~]/.test(given) && invalidUtf8(binaryBytes(given)) !== null
     ? refuse(`${what} must be UTF-8`)
     : given;
 }
 
-export const keyWord = (words: Words): string => text(words, "a key of a directory", MOST_KEY_BYTES);
+export const keyWord = (words: Words): string => text(words, "a key of a directory", MAX_KEY_BYTES);
 export const nameWord = (words: Words): string => text(words, "the name of a server");
 export const serial = (words: Words, what: string): number => words.integer(what, 0, Number.MAX_SAFE_INTEGER);
 
-const millis = (words: Words, what: string, least = SHORTEST_MS): number =>
-  words.integer(`${what}, in milliseconds,`, least, LONGEST_MS);
+const millis = (words: Words, what: string, least = MIN_DURATION_MS): number =>
+  words.integer(`${what}, in milliseconds,`, least, MAX_DURATION_MS);
 
 function decimal(words: Words, what: string, least: number, most: number): number {
   const given = words.text(what, 64);
@@ -106,7 +106,7 @@ export const parseRenewal = (words: Words): Renewal => ({
     drain: flag,
     hot: () =>
       Array.from(
-        { length: words.integer("the number of hot keys", 0, MOST_HOT_KEYS) },
+        { length: words.integer("the number of hot keys", 0, MAX_HOT_KEYS) },
         (): HotKey => [serial(words, "a token"), decimal(words, "a key's fraction of the load", 0, 1)],
       ),
   }),

@@ -20,7 +20,7 @@ import {
   type Released,
   type ServerInfo,
 } from "./replies.ts";
-import type { Release } from "./tenures.ts";
+import type { Release } from "./ownership.ts";
 
 export interface DirectoryCall<R> {
   readonly name: Extract<CommandName, `directory.${string}`>;

@@ -22,13 +22,13 @@ import {
   text,
 } from "./arguments.ts";
 import { Directory } from "./directory.ts";
-import { BATCH, MOST_KEYS, MOST_OWNERS, type ServerStatus } from "./limits.ts";
+import { BATCH, MAX_KEYS, MAX_OWNERS, type ServerStatus } from "./limits.ts";
 import { rebalance } from "./rebalance.ts";
 import { fromReply, toReply } from "./replies.ts";
 import { report, withdraw } from "./reports.ts";
 import { confirm, endLeases, holderOf, join, renew, serverNamed, setStatus } from "./servers.ts";
 import { advance, expire } from "./settle.ts";
-import { assign, move, release, share } from "./tenures.ts";
+import { assign, move, release, share } from "./ownership.ts";
 import {
   changesAfter,
   info,
@@ -286,7 +286,7 @@ const ofOperators: readonly CommandSpec[] = [
     arity: 4,
     parse: (words) => ({
       key: keyWord(words),
-      owners: words.integer("the number of owners", 1, MOST_OWNERS),
+      owners: words.integer("the number of owners", 1, MAX_OWNERS),
     }),
     run(directory, { key, owners }) {
       share(directory, key, owners);
@@ -301,7 +301,7 @@ const ofOperators: readonly CommandSpec[] = [
     syntax: "key [BUDGET keys]",
     summary: "Start moving keys from servers above their share of the load to those below",
     arity: -2,
-    parse: (words) => options(words, { budget: () => words.integer("a budget of keys", 0, MOST_KEYS) }),
+    parse: (words) => options(words, { budget: () => words.integer("a budget of keys", 0, MAX_KEYS) }),
     run: (directory, { budget }) => rebalance(directory, budget),
   }),
   write({

@@ -11,7 +11,7 @@ import { refuse } from "../../engine/argument-reader.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { Tree } from "../../engine/tree/tree.ts";
 import { DEFAULT_SETTINGS, KEPT_CHANGES } from "./limits.ts";
-import { type Entry, Index, type Root, type Server, Table, type Tenure } from "./records.ts";
+import { type Entry, Index, type Root, type Server, Table, type Ownership } from "./records.ts";
 
 /**
  * No command takes more serial numbers, so a directory that is deleted and recreated starts above all that it
@@ -45,7 +45,7 @@ export class Directory {
   readonly draft: Draft;
   readonly root: Root;
   readonly servers: Table<number, Server>;
-  readonly tenures: Table<number, Tenure>;
+  readonly ownerships: Table<number, Ownership>;
   readonly entries: Table<string, Entry>;
   readonly owned: Index;
   /** Orders that their server has not confirmed. */
@@ -74,7 +74,7 @@ export class Directory {
     this.#roots = new Table(draft, "m");
     this.root = this.#roots.find("") ?? newRoot(0);
     this.servers = new Table(draft, "s");
-    this.tenures = new Table(draft, "t");
+    this.ownerships = new Table(draft, "t");
     this.entries = new Table(draft, "k");
     this.owned = new Index(draft, "T");
     this.orders = new Index(draft, "O");
@@ -131,8 +131,8 @@ export class Directory {
     return this.members().find((server) => server.name === name && server.status !== "replaced");
   }
 
-  tenuresOf(key: string): Tenure[] {
-    return this.entries.find(key)?.tokens.map((token) => this.tenures.get(token)) ?? [];
+  ownershipsOf(key: string): Ownership[] {
+    return this.entries.find(key)?.tokens.map((token) => this.ownerships.get(token)) ?? [];
   }
 
   /** Tells caches that the key has other owners. */
@@ -151,7 +151,7 @@ export class Directory {
   save(records: RecordWriter): void {
     const { draft, context, changes } = this;
     if (changes.size > KEPT_CHANGES) changes.removeAt(0, changes.size - KEPT_CHANGES);
-    for (const table of [this.#roots, this.servers, this.tenures, this.entries]) table.flush();
+    for (const table of [this.#roots, this.servers, this.ownerships, this.entries]) table.flush();
     if (!draft.changed) return;
     const old = this.#header;
     // Frees an expired key of this name.

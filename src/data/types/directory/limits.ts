@@ -1,27 +1,27 @@
 /** The bounds and defaults of directories, which shards enforce and clients plan by. */
-export const MOST_SERVERS = 1000;
-export const MOST_KEYS = 10_000_000;
-export const MOST_KEY_BYTES = 1024;
+export const MAX_SERVERS = 1000;
+export const MAX_KEYS = 10_000_000;
+export const MAX_KEY_BYTES = 1024;
 /** Size limit of names, URLs and zones. */
-export const MOST_NAME_BYTES = 256;
+export const MAX_NAME_BYTES = 256;
 /** Owners of a shared key. */
-export const MOST_OWNERS = 8;
+export const MAX_OWNERS = 8;
 /** Keys in one command or reply; also the handovers that a drain or a rebalancing has under way. */
 export const BATCH = 256;
 /**
  * Drains and rebalancings pause while a server has more unconfirmed orders, because the keys in them are not
  * being served.
  */
-export const MOST_BACKLOG = 2 * BATCH;
+export const MAX_BACKLOG = 2 * BATCH;
 /** A batch ends once it carries so much state. */
 export const BATCH_BYTES = 1024 * 1024;
 /** The busiest keys of a server, which it reports one by one. */
-export const MOST_HOT_KEYS = 16;
+export const MAX_HOT_KEYS = 16;
 /** A cache that falls further behind starts over. */
 export const KEPT_CHANGES = 16_384;
 
-export const SHORTEST_MS = 100;
-export const LONGEST_MS = 86_400_000;
+export const MIN_DURATION_MS = 100;
+export const MAX_DURATION_MS = 86_400_000;
 export const DEFAULT_TTL_MS = 5000;
 export const DEFAULT_HANDOVER_MS = 5000;
 

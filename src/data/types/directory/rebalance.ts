@@ -3,11 +3,11 @@
  * and replanning would overshoot.
  */
 import type { Directory } from "./directory.ts";
-import { BATCH, MOST_BACKLOG } from "./limits.ts";
-import type { Server, Tenure, Transfer } from "./records.ts";
-import { recall } from "./tenures.ts";
+import { BATCH, MAX_BACKLOG } from "./limits.ts";
+import type { Server, Ownership, Transfer } from "./records.ts";
+import { recall } from "./ownership.ts";
 
-const MOST_HOT_MOVES = 128;
+const MAX_HOT_MOVES = 128;
 /** Absorbs rounding where a quotient should be whole. */
 const EPSILON = 1e-9;
 
@@ -16,7 +16,7 @@ interface Standing {
   readonly share: number;
   /** Its load beyond its share, after the moves that are planned so far. */
   surplus: number;
-  readonly hot: readonly { readonly tenure: Tenure; readonly load: number }[];
+  readonly hot: readonly { readonly ownership: Ownership; readonly load: number }[];
   /** The other keys, and the mean load of one. */
   readonly coldKeys: number;
   readonly coldLoad: number;
@@ -24,7 +24,7 @@ interface Standing {
 
 const sum = (numbers: readonly number[]): number => numbers.reduce((a, b) => a + b, 0);
 
-const isMovable = ({ owners, recall }: Tenure): boolean => owners === 1 && recall === undefined;
+const isMovable = ({ owners, recall }: Ownership): boolean => owners === 1 && recall === undefined;
 
 /** Keys that are on their way, or planned to be. */
 export const moving = ({ root, recalls }: Directory): number =>
@@ -38,8 +38,8 @@ function standings(directory: Directory): Standing[] {
   const perWeight = sum(up.map(loadOf)) / sum(up.map(({ weight }) => weight));
   return up.map((server) => {
     const hot = (reported ? server.hot : []).flatMap(([token, fraction]) => {
-      const tenure = directory.tenures.find(token);
-      return tenure?.lease === server.lease ? [{ tenure, load: fraction * server.load }] : [];
+      const ownership = directory.ownerships.find(token);
+      return ownership?.lease === server.lease ? [{ ownership, load: fraction * server.load }] : [];
     });
     const share = perWeight * server.weight;
     const coldKeys = server.keys - hot.length;
@@ -56,11 +56,11 @@ function moveHotKeys(directory: Directory, all: readonly Standing[], budget: num
   let moved = 0;
   let to = fullestFirst(all).at(-1)!;
   for (const from of fullestFirst(all)) {
-    for (const { tenure, load } of from.hot) {
+    for (const { ownership, load } of from.hot) {
       if (moved === budget) return moved;
       const helps = load > 0 && (to.surplus + load) / to.share < from.surplus / from.share - EPSILON;
-      if (!helps || from.surplus < load / 2 || !isMovable(tenure)) continue;
-      recall(directory, tenure, to.server.lease);
+      if (!helps || from.surplus < load / 2 || !isMovable(ownership)) continue;
+      recall(directory, ownership, to.server.lease);
       from.surplus -= load;
       to.surplus += load;
       to = fullestFirst(all).at(-1)!;
@@ -100,7 +100,7 @@ export function rebalance(directory: Directory, most?: number): number {
   const all = standings(directory);
   if (all.every(({ surplus, share }) => Math.abs(surplus) <= tolerance * share)) return 0;
   const budget = most ?? Math.ceil(churn * root.keys - EPSILON);
-  let left = budget - moveHotKeys(directory, all, Math.min(budget, MOST_HOT_MOVES));
+  let left = budget - moveHotKeys(directory, all, Math.min(budget, MAX_HOT_MOVES));
   const wanted = coldTransfers(all);
   const scale = Math.min(1, left / sum(wanted.map(({ count }) => count)));
   for (const transfer of wanted) {
@@ -122,11 +122,12 @@ export function advanceTransfers(directory: Directory): void {
       transfers.shift();
       continue;
     }
-    if (directory.orders.count(transfer.to) > MOST_BACKLOG) return;
+    if (directory.orders.count(transfer.to) > MAX_BACKLOG) return;
     transfer.after = next.token;
-    const tenure = directory.tenures.get(next.token);
-    if (!isMovable(tenure) || (from.load > 0 && from.hot.some(([token]) => token === next.token))) continue;
-    recall(directory, tenure, transfer.to);
+    const ownership = directory.ownerships.get(next.token);
+    if (!isMovable(ownership) || (from.load > 0 && from.hot.some(([token]) => token === next.token)))
+      continue;
+    recall(directory, ownership, transfer.to);
     if (--transfer.count === 0) transfers.shift();
   }
 }

@@ -80,7 +80,7 @@ export interface Server extends Registration {
 export const PARKED = 0;
 
 /** One server's ownership of one key. */
-export interface Tenure {
+export interface Ownership {
   readonly token: number;
   readonly key: string;
   readonly lease: number;

@@ -4,7 +4,7 @@ import type { Report, Server } from "./records.ts";
 import { setStatus } from "./servers.ts";
 
 /** Reports kept per server; the oldest are dropped. */
-const MOST_REPORTS = 32;
+const MAX_REPORTS = 32;
 
 const recent = ({ now, root }: Directory, { reports }: Server): Report[] =>
   reports.filter(({ at }) => at + root.settings.shunFor > now);
@@ -40,7 +40,7 @@ export function report(directory: Directory, server: Server, reporter: string, z
   const { root, now } = directory;
   const { shunAt, shunFor } = root.settings;
   withdraw(directory, server, reporter);
-  server.reports = [...server.reports, { reporter, zone: zone.toLowerCase(), at: now }].slice(-MOST_REPORTS);
+  server.reports = [...server.reports, { reporter, zone: zone.toLowerCase(), at: now }].slice(-MAX_REPORTS);
   if (server.status !== "up" || shunAt === 0 || suspicions(directory)(server) < shunAt) return;
   // Whatever clients say, at least half of the servers stay.
   const shunned = directory.members().filter(({ status }) => status === "shunned").length;

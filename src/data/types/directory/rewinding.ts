@@ -11,7 +11,7 @@ export function rewindDirectory(
   rewind: Rewind,
 ): void {
   const directory = new Directory(records, context, key, rewind.to);
-  const { root, servers, recalls, tenures } = directory;
+  const { root, servers, recalls, ownerships } = directory;
   root.due = rewind.setBack(root.due);
   root.rebalancedAt = rewind.setBack(root.rebalancedAt);
   for (const lease of root.leases) {
@@ -21,8 +21,8 @@ export function rewindDirectory(
     server.shunnedUntil = rewind.setBack(server.shunnedUntil);
     server.reports = server.reports.map((report) => ({ ...report, at: rewind.setBack(report.at) }));
     for (const { token } of recalls.list(lease, 0, recalls.count(lease))) {
-      const tenure = tenures.get(token);
-      tenure.recall = { ...tenure.recall!, at: rewind.setBack(tenure.recall!.at) };
+      const ownership = ownerships.get(token);
+      ownership.recall = { ...ownership.recall!, at: rewind.setBack(ownership.recall!.at) };
     }
   }
   // Clients that wait for the end of a lease have to ask again when that is.

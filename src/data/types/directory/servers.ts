@@ -5,9 +5,9 @@ import type { Millis } from "../../../core/machine.ts";
 import { Failure } from "../../../core/reply.ts";
 import { refuse, shown } from "../../engine/argument-reader.ts";
 import { type Directory, NEVER } from "./directory.ts";
-import { BATCH, MOST_SERVERS, type ServerStatus } from "./limits.ts";
+import { BATCH, MAX_SERVERS, type ServerStatus } from "./limits.ts";
 import type { Registration, Server } from "./records.ts";
-import { dropState } from "./tenures.ts";
+import { dropState } from "./ownership.ts";
 
 export const holderOf = (directory: Directory, lease: number): Server =>
   directory.leased(lease) ??
@@ -41,8 +41,8 @@ export function join(directory: Directory, registration: Registration, lost: num
   const { name, instance, ttl } = registration;
   const old = directory.named(name);
   if (old !== undefined && instance !== "" && old.instance === instance && old.lease !== lost) return old;
-  if (root.leases.length >= MOST_SERVERS)
-    refuse(new Failure(`ERR A directory has at most ${MOST_SERVERS} servers.`, "too-large"));
+  if (root.leases.length >= MAX_SERVERS)
+    refuse(new Failure(`ERR A directory has at most ${MAX_SERVERS} servers.`, "too-large"));
   // The old process may still be at work, so its lease runs on.
   if (old !== undefined) setStatus(directory, old, "replaced");
   const lease = directory.nextSerial();
@@ -69,7 +69,7 @@ export function join(directory: Directory, registration: Registration, lost: num
 /** Since when the server has kept a key that it should have released. */
 function owesSince(directory: Directory, { lease, status, keys, progressAt }: Server): Millis {
   const [oldest] = directory.recalls.list(lease, 0, 1);
-  const recalled = oldest === undefined ? NEVER : directory.tenures.get(oldest.token).recall!.at;
+  const recalled = oldest === undefined ? NEVER : directory.ownerships.get(oldest.token).recall!.at;
   return Math.min(recalled, status !== "up" && keys > 0 ? progressAt : NEVER);
 }
 
@@ -92,7 +92,7 @@ export function confirm(directory: Directory, server: Server, cursor: number): v
   for (const { serial, token } of directory.orders.list(server.lease, 0, 4 * BATCH)) {
     if (serial > server.seen) break;
     directory.orders.delete(server.lease, serial);
-    dropState(directory, directory.tenures.get(token));
+    dropState(directory, directory.ownerships.get(token));
   }
 }
 

@@ -4,11 +4,11 @@
  */
 import type { Millis } from "../../../core/machine.ts";
 import { type Directory, NEVER } from "./directory.ts";
-import { BATCH, BATCH_BYTES, LONGEST_MS } from "./limits.ts";
+import { BATCH, BATCH_BYTES, MAX_DURATION_MS } from "./limits.ts";
 import { advanceTransfers, rebalance } from "./rebalance.ts";
 import { PARKED } from "./records.ts";
 import { endLeases, setStatus } from "./servers.ts";
-import { stateOf, vacate } from "./tenures.ts";
+import { stateOf, vacate } from "./ownership.ts";
 
 function nextDue({ root, servers }: Directory): Millis {
   return root.leases.reduce((due, lease) => {
@@ -48,9 +48,9 @@ export function advance(directory: Directory): void {
     const [first] = directory.owned.list(lease, 0, 1);
     if (first === undefined) directory.servers.delete(directory.servers.get(root.ended.shift()!).lease);
     else {
-      const tenure = directory.tenures.get(first.token);
-      bytes += stateOf(directory, tenure)?.length ?? 0;
-      vacate(directory, tenure);
+      const ownership = directory.ownerships.get(first.token);
+      bytes += stateOf(directory, ownership)?.length ?? 0;
+      vacate(directory, ownership);
     }
   }
   const { rebalanceEvery } = root.settings;
@@ -67,5 +67,5 @@ export function dueIn(directory: Directory): Millis {
   if (orphaned(directory) !== undefined) return 0;
   const clock = Math.floor(directory.context.clock);
   const due = directory.root.due > clock ? directory.root.due : nextDue(directory);
-  return Math.max(0, Math.min(LONGEST_MS, due - clock));
+  return Math.max(0, Math.min(MAX_DURATION_MS, due - clock));
 }

@@ -20,17 +20,17 @@ import type {
 } from "./replies.ts";
 import { suspicions } from "./reports.ts";
 import { dueIn } from "./settle.ts";
-import { stateOf } from "./tenures.ts";
+import { stateOf } from "./ownership.ts";
 
 export function placement(directory: Directory, key: string): Placement {
-  const tenures = directory.tenuresOf(key);
+  const ownerships = directory.ownershipsOf(key);
   const owners: Owner[] = [];
-  for (const { lease, token, owners: count } of tenures) {
+  for (const { lease, token, owners: count } of ownerships) {
     const server = directory.leased(lease);
     if (server === undefined) continue;
     owners.push({ name: server.name, url: server.url, zone: server.zone, lease, token, shared: count > 1 });
   }
-  return { key, owners, moving: tenures.some(({ recall }) => recall !== undefined) };
+  return { key, owners, moving: ownerships.some(({ recall }) => recall !== undefined) };
 }
 
 export const placements = (directory: Directory, keys: Iterable<string>): Placements => ({
@@ -82,10 +82,10 @@ export function ordersAfter(directory: Directory, server: Server, after: number)
   let cursor = server.latest;
   let bytes = 0;
   for (const { serial, token } of directory.orders.list(server.lease, Math.max(after, server.seen), BATCH)) {
-    const tenure = directory.tenures.get(token);
+    const ownership = directory.ownerships.get(token);
     const action = serial === token ? "acquire" : "release";
-    const state = action === "acquire" ? (stateOf(directory, tenure) ?? null) : null;
-    orders.push({ action, key: tenure.key, token, owners: tenure.owners, state });
+    const state = action === "acquire" ? (stateOf(directory, ownership) ?? null) : null;
+    orders.push({ action, key: ownership.key, token, owners: ownership.owners, state });
     bytes += state?.length ?? 0;
     if (orders.length < BATCH && bytes < BATCH_BYTES) continue;
     cursor = serial;
@@ -123,7 +123,7 @@ export function keysAfter(
   for (const { lease } of servers) {
     if (lease < lastLease) continue;
     for (const { token } of directory.owned.list(lease, lease === lastLease ? lastToken : 0, count)) {
-      keys.push(placement(directory, directory.tenures.get(token).key));
+      keys.push(placement(directory, directory.ownerships.get(token).key));
       if (keys.length === count) return { keys, cursor: `${lease}-${token}` };
     }
   }
@@ -132,9 +132,9 @@ export function keysAfter(
 
 /** LOCK.CHECK of a directory. */
 export function checkToken(directory: Directory, token: number): Reply {
-  const tenure = directory.tenures.find(token);
-  if (tenure === undefined || directory.leased(tenure.lease) === undefined)
+  const ownership = directory.ownerships.find(token);
+  if (ownership === undefined || directory.leased(ownership.lease) === undefined)
     return new Failure(`FENCED Token ${token} owns no key of the directory.`, "fenced");
-  if (tenure.owners === 1) return OK;
+  if (ownership.owners === 1) return OK;
   return new Failure(`FENCED Token ${token} is of a shared key, whose owners only read.`, "fenced");
 }

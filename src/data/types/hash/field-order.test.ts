@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { Shard } from "../../data.testkit.ts";
-import { MOST_ORDERED_FIELDS } from "./field-order.ts";
+import { MAX_ORDERED_FIELDS } from "./field-order.ts";
 
 const fields = (shard: Shard, key: string): unknown => shard.run("hkeys", key);
 
@@ -21,8 +21,8 @@ test("a small hash answers its fields in the order in which they came, whatever 
 
 test("a large hash keeps no order, also not when it is small again", () => {
   const shard = new Shard();
-  for (let i = MOST_ORDERED_FIELDS; i >= 0; i--) shard.run("hset", "h", `f${String(i).padStart(3, "0")}`, i);
-  const names = Array.from({ length: MOST_ORDERED_FIELDS + 1 }, (_, i) => `f${String(i).padStart(3, "0")}`);
+  for (let i = MAX_ORDERED_FIELDS; i >= 0; i--) shard.run("hset", "h", `f${String(i).padStart(3, "0")}`, i);
+  const names = Array.from({ length: MAX_ORDERED_FIELDS + 1 }, (_, i) => `f${String(i).padStart(3, "0")}`);
   expect(fields(shard, "h")).toEqual(names);
   shard.run("hdel", "h", ...names.slice(3));
   shard.run("hset", "h", "a", 1);

@@ -13,7 +13,7 @@ import { bodyOffset, elementCount, type Header, readU32, writeU32 } from "../../
 type Entries = LoadedRange["entries"];
 
 /** Redis' hash-max-listpack-entries in its own configuration file. */
-export const MOST_ORDERED_FIELDS = 128;
+export const MAX_ORDERED_FIELDS = 128;
 
 const COLLECTION_BYTES = 16;
 
@@ -36,7 +36,7 @@ export function orderOf(header: Header): number[] {
 /** The header of a hash whose number of fields is right already, after these came and went. */
 export function withFields(header: Header, added: readonly string[], removed: readonly string[]): Header {
   const from = orderOffset(header);
-  if (elementCount(header) > MOST_ORDERED_FIELDS)
+  if (elementCount(header) > MAX_ORDERED_FIELDS)
     return header.length === from ? header : header.slice(0, from);
   if (added.length + removed.length === 0) return header;
   const order = orderOf(header);
@@ -55,7 +55,7 @@ export function withFields(header: Header, added: readonly string[], removed: re
  * Scratch table for `inOrder`: open addressing from a name's hash to its 1-based position. A Map takes five
  * times as long.
  */
-const places = new Uint8Array(4 * MOST_ORDERED_FIELDS);
+const places = new Uint8Array(4 * MAX_ORDERED_FIELDS);
 const slotOf = (hash: number): number => hash & (places.length - 1);
 
 /** `entries`: all fields of the hash, in byte order. */

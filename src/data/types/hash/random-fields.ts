@@ -5,7 +5,7 @@ import { Failure, type Reply } from "../../../core/reply.ts";
 import { failureOrNull, optionName, signedCountArg } from "../../engine/arguments.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { firstKey, readCommand } from "../../engine/define.ts";
-import { MOST_ELEMENTS, NOTHING_TO_LOAD } from "../../engine/elements.ts";
+import { MAX_ELEMENTS, NOTHING_TO_LOAD } from "../../engine/elements.ts";
 import { COUNT_TOO_LARGE, OUT_OF_RANGE, SYNTAX_ERROR } from "../../engine/failures.ts";
 import { findHash } from "./hashes.ts";
 import { elementCount, elementSpace } from "../../engine/header.ts";
@@ -45,7 +45,7 @@ function ranges(records: RecordReader, args: Args, context: ShardContext): reado
   if (options instanceof Failure || hash === undefined || hash instanceof Failure) return NOTHING_TO_LOAD;
   const size = elementCount(hash);
   const wanted = Math.min(size, Math.max(options.count ?? 1, 1));
-  if (options.count === 0 || wanted > MOST_ELEMENTS) return NOTHING_TO_LOAD;
+  if (options.count === 0 || wanted > MAX_ELEMENTS) return NOTHING_TO_LOAD;
   return sampleRanges(elementSpace(hash), size, wanted, () => context.random());
 }
 
@@ -64,7 +64,7 @@ function* hrandfield(records: RecordReader, args: Args, context: ShardContext): 
     const chosen = chooseOne(sample, random);
     return chosen === undefined ? null : binaryBytes(chosen.id);
   }
-  if (Math.min(Math.abs(count), count > 0 ? elementCount(hash) : Infinity) > MOST_ELEMENTS)
+  if (Math.min(Math.abs(count), count > 0 ? elementCount(hash) : Infinity) > MAX_ELEMENTS)
     return COUNT_TOO_LARGE;
   const chosen =
     count > 0 ? chooseDistinct(sample, count, random) : yield* chooseRepeatedly(sample, -count, random);

@@ -15,7 +15,7 @@ import type { ShardContext } from "../../engine/shard-state.ts";
 import { isWork, type Work } from "../../engine/work.ts";
 import { hexBytes, isHex, sameBytes, unhex } from "./hashes.ts";
 import { Damage, Ledger, type StoredEntry } from "./ledger.ts";
-import { MOST_APPEND_BYTES, MOST_CHECKED, MOST_ENTRIES, MOST_ENTRY_BYTES, PAGE_BYTES } from "./limits.ts";
+import { MAX_APPEND_BYTES, MAX_CHECKED_ENTRIES, MAX_ENTRIES, MAX_ENTRY_BYTES, PAGE_BYTES } from "./limits.ts";
 import { consistencyProof, inclusionProof } from "./merkle.ts";
 
 interface Definition<Request> extends CommandFacts {
@@ -150,11 +150,11 @@ const append = ledgerWrite(
       }
       let bytes = 0;
       for (const { length } of values) {
-        atMost(MOST_ENTRY_BYTES, length, "An entry of a ledger", "bytes");
+        atMost(MAX_ENTRY_BYTES, length, "An entry of a ledger", "bytes");
         bytes += length;
       }
-      atMost(MOST_ENTRIES, values.length, "One append", "entries");
-      atMost(MOST_APPEND_BYTES, bytes, "One append", "bytes");
+      atMost(MAX_ENTRIES, values.length, "One append", "entries");
+      atMost(MAX_APPEND_BYTES, bytes, "One append", "bytes");
       return { values, ifSize };
     },
   },
@@ -196,7 +196,7 @@ const range = ledgerRead(
   },
   (ledger, [start, stop]) => {
     const from = Math.max(0, fromEnd(start, ledger.size));
-    return page(ledger, from, Math.min(fromEnd(stop, ledger.size) + 1, ledger.size, from + MOST_ENTRIES));
+    return page(ledger, from, Math.min(fromEnd(stop, ledger.size) + 1, ledger.size, from + MAX_ENTRIES));
   },
 );
 
@@ -222,7 +222,7 @@ const prove = ledgerRead(
     parse: (words) =>
       words.accept("from")
         ? { old: words.integer("FROM", ...ANY), ...numbers(words, { size: ANY }) }
-        : { old: null, index: readIndex(words), ...numbers(words, { size: ANY, count: [1, MOST_ENTRIES] }) },
+        : { old: null, index: readIndex(words), ...numbers(words, { size: ANY, count: [1, MAX_ENTRIES] }) },
   },
   (ledger, request) => {
     const size = within(ledger, request.size);
@@ -246,9 +246,9 @@ const verify = ledgerRead(
     syntax: "key [FROM index] [COUNT count]",
     summary: "Recomputes the hashes of up to 10,000 entries, and names the first that does not fit",
     arity: -2,
-    parse: (words) => numbers(words, { from: ANY, count: [1, MOST_CHECKED] }),
+    parse: (words) => numbers(words, { from: ANY, count: [1, MAX_CHECKED_ENTRIES] }),
   },
-  function* (ledger, { from = 0, count = MOST_CHECKED }): Work {
+  function* (ledger, { from = 0, count = MAX_CHECKED_ENTRIES }): Work {
     const report = (state: string, index: number, problem: Reply): Reply => {
       const fields = { state: binaryBytes(state), index, size: ledger.size, problem };
       return new MapReply(Object.entries(fields).map(([name, value]) => [binaryBytes(name), value]));

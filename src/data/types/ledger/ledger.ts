@@ -16,7 +16,7 @@ import type { ShardContext } from "../../engine/shard-state.ts";
 import { allocate } from "../../engine/slab.ts";
 import { PIECE, PIECE_BYTES, type Work } from "../../engine/work.ts";
 import { entryHash, type Hash, HASH_BYTES, NO_HASH, sameBytes } from "./hashes.ts";
-import { MOST_CHECKED_BYTES } from "./limits.ts";
+import { MAX_CHECKED_BYTES } from "./limits.ts";
 import { addLeaf, peaksOf, type PerfectHashes, rootOf } from "./merkle.ts";
 import { WRONG_HASH, WRONG_LINK } from "./verify.ts";
 
@@ -146,7 +146,7 @@ export class Ledger {
     let index = from;
     for (
       let bytes = 0, pauseAt = PIECE_BYTES;
-      index < Math.min(this.size, from + count) && bytes < MOST_CHECKED_BYTES;
+      index < Math.min(this.size, from + count) && bytes < MAX_CHECKED_BYTES;
       index++
     ) {
       const { previous, hashes, data } = this.entry(index);

@@ -3,7 +3,7 @@ import { binaryString } from "../../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Failure } from "../../../core/reply.ts";
 import { Draft } from "../../engine/draft.ts";
-import { findCollection, MOST_ELEMENTS } from "../../engine/elements.ts";
+import { findCollection, MAX_ELEMENTS } from "../../engine/elements.ts";
 import { COUNT_TOO_LARGE } from "../../engine/failures.ts";
 import { elementCount, type Header, LIST } from "../../engine/header.ts";
 import { elementSpaceToWrite, findKeyToWrite, storeCollection } from "../../engine/keys.ts";
@@ -14,7 +14,7 @@ import { endsPiece } from "../../engine/work.ts";
 export type End = "left" | "right";
 
 /** Size limit of one reply, as for other collections. */
-const MOST_BYTES = 64 * 1024 * 1024;
+const MAX_BYTES = 64 * 1024 * 1024;
 
 /** One command's view of a list. Nothing is written before `save`. */
 export class List {
@@ -53,13 +53,13 @@ export class List {
   }
 
   *slice(from: number, count: number): Generator<void, Uint8Array[] | Failure, unknown> {
-    if (count > MOST_ELEMENTS) return COUNT_TOO_LARGE;
+    if (count > MAX_ELEMENTS) return COUNT_TOO_LARGE;
     const found: Uint8Array[] = [];
     let bytes = 0;
     for (const place = this.elements.at(from); found.length < count; place.move(1)) {
       const element = place.value();
       bytes += element.length;
-      if (bytes > MOST_BYTES) return COUNT_TOO_LARGE;
+      if (bytes > MAX_BYTES) return COUNT_TOO_LARGE;
       if (endsPiece(found.push(element))) yield;
     }
     return found;

@@ -6,13 +6,7 @@ import { optionName } from "../../engine/arguments.ts";
 import type { Args } from "../../engine/contract.ts";
 import { SYNTAX_ERROR } from "../../engine/failures.ts";
 import { parseInteger } from "../../engine/numbers.ts";
-import {
-  LONGEST_LEASE_MS,
-  MOST_HOLDERS,
-  MOST_LOCK_VALUE_BYTES,
-  MOST_OWNER_BYTES,
-  SHORTEST_LEASE_MS,
-} from "./limits.ts";
+import { MAX_LEASE_MS, MAX_HOLDERS, MAX_LOCK_VALUE_BYTES, MAX_OWNER_BYTES, MIN_LEASE_MS } from "./limits.ts";
 
 interface Options {
   permits?: number;
@@ -34,7 +28,7 @@ function wholeNumber(arg: Uint8Array, what: string, least: number, most = Number
 }
 
 const ttlArg = (arg: Uint8Array): Millis | Failure =>
-  wholeNumber(arg, "the ttl of a lock, in milliseconds,", SHORTEST_LEASE_MS, LONGEST_LEASE_MS);
+  wholeNumber(arg, "the ttl of a lock, in milliseconds,", MIN_LEASE_MS, MAX_LEASE_MS);
 
 function parseOptions(args: Args, from: number, known: readonly (keyof Options)[]): Options | Failure {
   const options: Options = {};
@@ -43,19 +37,19 @@ function parseOptions(args: Args, from: number, known: readonly (keyof Options)[
     const name = known.find((option) => option === (word === "shared" ? "permits" : word));
     if (name === undefined || name in options) return SYNTAX_ERROR;
     if (word === "shared") {
-      options.permits = MOST_HOLDERS;
+      options.permits = MAX_HOLDERS;
       continue;
     }
     const arg = args[++at];
     if (arg === undefined) return SYNTAX_ERROR;
     if (name === "after") options.after = binaryString(arg);
     else if (name === "value") {
-      if (arg.length > MOST_LOCK_VALUE_BYTES) return VALUE_TOO_LARGE;
+      if (arg.length > MAX_LOCK_VALUE_BYTES) return VALUE_TOO_LARGE;
       options.value = arg;
     } else {
       const number =
         name === "permits"
-          ? wholeNumber(arg, "permits", 1, MOST_HOLDERS)
+          ? wholeNumber(arg, "permits", 1, MAX_HOLDERS)
           : wholeNumber(arg, "the time to block, in milliseconds,", 0);
       if (number instanceof Failure) return number;
       // BLOCK 0 waits for ever, as in Redis.
@@ -66,14 +60,14 @@ function parseOptions(args: Args, from: number, known: readonly (keyof Options)[
 }
 
 const VALUE_TOO_LARGE = new Failure(
-  `ERR The value of a lock has at most ${MOST_LOCK_VALUE_BYTES} bytes.`,
+  `ERR The value of a lock has at most ${MAX_LOCK_VALUE_BYTES} bytes.`,
   "too-large",
 );
 
 export function parseOwner(args: Args): string | Failure {
   const { length } = args[1]!;
-  if (length > 0 && length <= MOST_OWNER_BYTES) return binaryString(args[1]!);
-  return new Failure(`ERR the owner of a lock has 1 to ${MOST_OWNER_BYTES} bytes`);
+  if (length > 0 && length <= MAX_OWNER_BYTES) return binaryString(args[1]!);
+  return new Failure(`ERR the owner of a lock has 1 to ${MAX_OWNER_BYTES} bytes`);
 }
 
 export const parseToken = (args: Args): number | Failure => wholeNumber(args[1]!, "a fencing token", 1);

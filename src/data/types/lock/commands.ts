@@ -13,7 +13,7 @@ import { DIRECTORY, headerType } from "../../engine/header.ts";
 import { EMPTY, findKey } from "../../engine/keys.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { type Claiming, parseClaim, parseInfo, parseOwner, parseRenewal, parseToken } from "./arguments.ts";
-import { MOST_WAITERS, placeLease } from "./limits.ts";
+import { MAX_WAITERS, placeLease } from "./limits.ts";
 import { Lock } from "./lock.ts";
 import type { Claim } from "./records.ts";
 import {
@@ -50,8 +50,8 @@ function claim(lock: Lock, asked: Claiming, time: number, waits: boolean): Stand
   if (own !== undefined && own.permits !== permits)
     return new Failure(`ERR ${shown(owner)} has claimed this lock in another mode; release it first`);
   if (own === undefined && (waits || lock.isFreeFor(permits))) {
-    if (lock.root.waiters >= MOST_WAITERS)
-      return new Failure(`ERR At most ${MOST_WAITERS} can wait for one lock.`, "too-large");
+    if (lock.root.waiters >= MAX_WAITERS)
+      return new Failure(`ERR At most ${MAX_WAITERS} can wait for one lock.`, "too-large");
     own = lock.add({ owner, permits, value: value ?? EMPTY }, ttl);
   }
   const held = own !== undefined && own.granted > 0;

@@ -2,13 +2,13 @@
 import type { Millis } from "../../../core/machine.ts";
 
 /** Also the permits of a shared (read) lock: further readers wait. */
-export const MOST_HOLDERS = 1000;
-export const MOST_WAITERS = 10_000;
-export const MOST_OWNER_BYTES = 256;
-export const MOST_LOCK_VALUE_BYTES = 8 * 1024;
+export const MAX_HOLDERS = 1000;
+export const MAX_WAITERS = 10_000;
+export const MAX_OWNER_BYTES = 256;
+export const MAX_LOCK_VALUE_BYTES = 8 * 1024;
 /** Also catches seconds that were given for milliseconds. */
-export const SHORTEST_LEASE_MS = 100;
-export const LONGEST_LEASE_MS = 7 * 86_400_000;
+export const MIN_LEASE_MS = 100;
+export const MAX_LEASE_MS = 7 * 86_400_000;
 
 /**
  * How long a waiter keeps its place without retrying: long enough for a failover, but not the hours that its

@@ -4,7 +4,7 @@ import { tries } from "../../../../test/extent.ts";
 import { binaryString } from "../../../core/bytes.ts";
 import { call, MapRecords, Shard, type Word } from "../../data.testkit.ts";
 import { checkRecords } from "../../engine/records.testkit.ts";
-import { MOST_WAITERS, placeLease } from "./limits.ts";
+import { MAX_WAITERS, placeLease } from "./limits.ts";
 import { infoOf, type Standing, standingOf } from "./replies.ts";
 
 const queue = (shard: Shard, owner: string, ttl = 5000, ...options: Word[]): Standing =>
@@ -94,9 +94,7 @@ test("a hand-over reads a few records however many wait, and the line has a boun
   }
   const shard = new Shard(new Counted());
   const token = acquire(shard, "ann");
-  shard.write(
-    ...Array.from({ length: MOST_WAITERS }, (_, i) => call(".lock-claim", "l", i, 500, "BLOCK", 0)),
-  );
+  shard.write(...Array.from({ length: MAX_WAITERS }, (_, i) => call(".lock-claim", "l", i, 500, "BLOCK", 0)));
   expect(shard.run(".lock-claim", "l", "late", 500, "BLOCK", 0)).toEqual(refusal("At most 10000"));
   reads = 0;
   shard.run("lock.release", "l", token);

@@ -14,9 +14,9 @@ import {
   DEFAULT_MAX_BACKOFF_MS,
   isFinished,
   LATEST_TIME,
-  LONGEST_MS,
-  MOST_ADDED,
-  MOST_COUNTED,
+  MAX_DURATION_MS,
+  MAX_ADDED_JOBS,
+  MAX_COUNT,
   TOP_PRIORITY,
 } from "./limits.ts";
 import { dataId, type Queue } from "./queue.ts";
@@ -40,10 +40,10 @@ export class GivenSettings implements Settings {
   read(option: string, words: Words): void {
     if (option === "priority") this.priority = words.integer("PRIORITY", -TOP_PRIORITY, TOP_PRIORITY);
     else if (option === "group") this.group = words.text("GROUP");
-    else if (option === "attempts") this.attempts = words.integer("ATTEMPTS", 1, MOST_COUNTED);
-    else if (option === "backoff") this.backoff = words.integer("BACKOFF", 0, LONGEST_MS);
-    else if (option === "maxbackoff") this.#maxBackoff = words.integer("MAXBACKOFF", 0, LONGEST_MS);
-    else if (option === "keep") this.keep = words.integer("KEEP", 0, LONGEST_MS);
+    else if (option === "attempts") this.attempts = words.integer("ATTEMPTS", 1, MAX_COUNT);
+    else if (option === "backoff") this.backoff = words.integer("BACKOFF", 0, MAX_DURATION_MS);
+    else if (option === "maxbackoff") this.#maxBackoff = words.integer("MAXBACKOFF", 0, MAX_DURATION_MS);
+    else if (option === "keep") this.keep = words.integer("KEEP", 0, MAX_DURATION_MS);
     else words.unexpected();
   }
 }
@@ -81,10 +81,10 @@ class Addition {
   #read(option: string, words: Words): void {
     if (option === "id") this.id = words.text("ID");
     else if (option === "replace") this.replace = true;
-    else if (option === "delay") this.delay = words.integer("DELAY", 0, LONGEST_MS);
+    else if (option === "delay") this.delay = words.integer("DELAY", 0, MAX_DURATION_MS);
     else if (option === "at") this.at = words.integer("AT", 0, LATEST_TIME);
     else if (option === "parent") this.parent = words.text("PARENT");
-    else if (option === "children") this.children = words.integer("CHILDREN", 0, MOST_ADDED - 1);
+    else if (option === "children") this.children = words.integer("CHILDREN", 0, MAX_ADDED_JOBS - 1);
     else if (option === "optional") this.optional = true;
     else this.settings.read(option, words);
   }
@@ -100,7 +100,7 @@ function parse(words: Words): Addition[] {
   const additions: Addition[] = [];
   const parents: Addition[] = [];
   do {
-    if (additions.length === MOST_ADDED) refuse(`one command adds at most ${MOST_ADDED} jobs`);
+    if (additions.length === MAX_ADDED_JOBS) refuse(`one command adds at most ${MAX_ADDED_JOBS} jobs`);
     const under = parents.at(-1);
     if (under !== undefined && --under.children === 0) parents.pop();
     const addition = new Addition(words, under);
@@ -169,7 +169,7 @@ function replace(queue: Queue, job: Job, addition: Addition): Status {
 function parentNamed(queue: Queue, id: string): Job {
   const parent = current(queue, id) ?? refuse(`there is no job ${shown(id)} to be the parent`);
   if (isFinished(parent.state)) refuse(`the parent ${shown(id)} is ${parent.state}`);
-  if (parent.children >= MOST_ADDED) refuse(`a job has at most ${MOST_ADDED} children`);
+  if (parent.children >= MAX_ADDED_JOBS) refuse(`a job has at most ${MAX_ADDED_JOBS} children`);
   return parent;
 }
 

@@ -14,7 +14,7 @@ import { QUEUE } from "../../engine/header.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { isWork, type Work } from "../../engine/work.ts";
 import { settle, settleUnfinished } from "./due.ts";
-import { MOST_AT_ONCE } from "./limits.ts";
+import { MAX_JOBS_PER_COMMAND } from "./limits.ts";
 import { Queue } from "./queue.ts";
 import { failureOf, orFailure, parsed, refuse, type Words } from "../../engine/argument-reader.ts";
 
@@ -101,7 +101,7 @@ export function queueRead<Request>(
           keyArg(args, 0),
           overview ? Math.floor(context.clock) : context.time,
         );
-        if (overview) settleUnfinished(queue, MOST_AT_ONCE);
+        if (overview) settleUnfinished(queue, MAX_JOBS_PER_COMMAND);
         return run(queue, parsed(parse, args));
       }),
   });

@@ -10,8 +10,8 @@ import {
   isFinished,
   JOB_STATES,
   type JobState,
-  MOST_ADDED,
-  MOST_AT_ONCE,
+  MAX_ADDED_JOBS,
+  MAX_JOBS_PER_COMMAND,
   TOTALS,
 } from "./limits.ts";
 import { childId, dataId, type Queue, resultId } from "./queue.ts";
@@ -74,14 +74,15 @@ function oldestAge({ trees, now }: Queue): number {
 /** Completed jobs up to here are forgotten, though no write has swept them yet. */
 const lastForgotten = ({ now }: Queue): Entry => ({ rank: now + 1, number: 0 });
 
-/** Exact unless there are more than `MOST_AT_ONCE` both of forgotten jobs and of kept ones. Reads no job. */
+/** Exact unless there are more than `MAX_JOBS_PER_COMMAND` both of forgotten jobs and of kept ones. Reads no job. */
 function keptCount(queue: Queue): number {
   const { completed } = queue.trees;
   if (completed.least > queue.now) return completed.size;
-  const kept = completed.after(lastForgotten(queue), MOST_AT_ONCE + 1).length;
-  if (kept <= MOST_AT_ONCE) return kept;
+  const kept = completed.after(lastForgotten(queue), MAX_JOBS_PER_COMMAND + 1).length;
+  if (kept <= MAX_JOBS_PER_COMMAND) return kept;
   return (
-    completed.size - completed.after(BEFORE_ALL, MOST_AT_ONCE).filter(({ rank }) => rank <= queue.now).length
+    completed.size -
+    completed.after(BEFORE_ALL, MAX_JOBS_PER_COMMAND).filter(({ rank }) => rank <= queue.now).length
   );
 }
 
@@ -110,7 +111,7 @@ function parseListing(words: Words): Listing {
   while (words.more) {
     const option = words.option();
     if (option === "count") {
-      listing.count = words.integer("COUNT", 1, MOST_AT_ONCE);
+      listing.count = words.integer("COUNT", 1, MAX_JOBS_PER_COMMAND);
     } else if (option === "cursor") {
       const [rank, number] = words.pair("a cursor");
       listing.cursor = { rank, number };
@@ -146,7 +147,7 @@ function list(queue: Queue, { state, cursor, count }: Listing): Reply {
 function children(queue: Queue, { id, from }: { readonly id: string; readonly from: number }): Reply {
   const parent = current(queue, id);
   if (parent === undefined) return [null, []];
-  const page = pageOf(Math.min(MOST_AT_ONCE, parent.children - from), (at) => {
+  const page = pageOf(Math.min(MAX_JOBS_PER_COMMAND, parent.children - from), (at) => {
     const reader = new ByteReader(queue.draft.get(childId(parent, from + at)));
     return mapOf({
       id: reader.binary(),
@@ -222,7 +223,7 @@ export const inspectingCommands: readonly CommandSpec[] = [
     arity: -3,
     parse: (words) => ({
       id: words.text("an id"),
-      from: words.accept("cursor") ? words.integer("CURSOR", 0, MOST_ADDED) : 0,
+      from: words.accept("cursor") ? words.integer("CURSOR", 0, MAX_ADDED_JOBS) : 0,
     }),
     run: children,
   }),

@@ -25,19 +25,19 @@ export const DEFAULT_KEEP_MS = 300_000;
 /** Priorities go from minus this to this. */
 export const TOP_PRIORITY = 100;
 /** Ten years: the limit for delays, backoffs, retention and periods. */
-export const LONGEST_MS = 3650 * 86_400_000;
-export const LONGEST_LEASE_MS = 86_400_000;
+export const MAX_DURATION_MS = 3650 * 86_400_000;
+export const MAX_LEASE_MS = 86_400_000;
 /** The year 2200, which leaves room for the priority in a rank. */
 export const LATEST_TIME = 7_258_118_400_000;
 /** Upper bound for attempts and for a queue's configured limits. */
-export const MOST_COUNTED = 1_000_000;
+export const MAX_COUNT = 1_000_000;
 
 /** Size limit of ids, group names and schedule names. */
-export const MOST_NAME_BYTES = 256;
+export const MAX_NAME_BYTES = 256;
 /** Size limit of a job's progress and error, which are rewritten with its state. */
-export const MOST_NOTE_BYTES = 2048;
+export const MAX_NOTE_BYTES = 2048;
 /** Jobs that one command adds, and children of one job. */
-export const MOST_ADDED = 10_000;
+export const MAX_ADDED_JOBS = 10_000;
 /** Jobs that any other command deals with. */
-export const MOST_AT_ONCE = 1000;
-export const MOST_SCHEDULES = 1000;
+export const MAX_JOBS_PER_COMMAND = 1000;
+export const MAX_SCHEDULES = 1000;

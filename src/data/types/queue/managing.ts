@@ -4,13 +4,13 @@ import type { CommandSpec } from "../../engine/contract.ts";
 import { noWords, queueWrite } from "./define.ts";
 import { current, settle } from "./due.ts";
 import { remove, revive } from "./lifecycle.ts";
-import { type JobState, LONGEST_MS, MOST_AT_ONCE, MOST_COUNTED } from "./limits.ts";
+import { type JobState, MAX_DURATION_MS, MAX_JOBS_PER_COMMAND, MAX_COUNT } from "./limits.ts";
 import type { Queue } from "./queue.ts";
 import { readIds, type Words } from "../../engine/argument-reader.ts";
 import type { Work } from "../../engine/work.ts";
 
 function retry(queue: Queue, ids: readonly string[]): Reply {
-  settle(queue, MOST_AT_ONCE);
+  settle(queue, MAX_JOBS_PER_COMMAND);
   const { dead } = queue.trees;
   let retried = 0;
   for (const id of ids) {
@@ -20,7 +20,7 @@ function retry(queue: Queue, ids: readonly string[]): Reply {
     retried++;
   }
   if (ids.length === 0)
-    for (; retried < MOST_AT_ONCE && dead.size > 0; retried++) revive(queue, queue.job(dead.first));
+    for (; retried < MAX_JOBS_PER_COMMAND && dead.size > 0; retried++) revive(queue, queue.job(dead.first));
   return [retried, dead.size];
 }
 
@@ -40,11 +40,11 @@ const DRAIN_ORDER: readonly JobState[] = ["blocked", "delayed", "waiting", "acti
 const NOT_STARTED = DRAIN_ORDER.slice(0, 3);
 
 function drain(queue: Queue, given: readonly JobState[]): Reply {
-  settle(queue, MOST_AT_ONCE);
+  settle(queue, MAX_JOBS_PER_COMMAND);
   const states = given.length === 0 ? NOT_STARTED : DRAIN_ORDER.filter((state) => given.includes(state));
   const trees = states.map((state) => queue.trees[state]);
   let removed = 0;
-  for (let work = 0; work < MOST_AT_ONCE; removed++) {
+  for (let work = 0; work < MAX_JOBS_PER_COMMAND; removed++) {
     const tree = trees.find(({ size }) => size > 0);
     if (tree === undefined) break;
     work += remove(queue, queue.job(tree.first));
@@ -68,10 +68,10 @@ function parseLimits(words: Words): Limits {
   while (words.more) {
     const option = words.option();
     if (option === "concurrency") {
-      limits.concurrency = words.integer("CONCURRENCY", 0, MOST_COUNTED);
+      limits.concurrency = words.integer("CONCURRENCY", 0, MAX_COUNT);
     } else if (option === "rate") {
-      limits.rate = words.integer("RATE", 0, MOST_COUNTED);
-      limits.per = words.integer("the period of RATE", limits.rate === 0 ? 0 : 1, LONGEST_MS);
+      limits.rate = words.integer("RATE", 0, MAX_COUNT);
+      limits.per = words.integer("the period of RATE", limits.rate === 0 ? 0 : 1, MAX_DURATION_MS);
     } else {
       words.unexpected();
     }

@@ -12,15 +12,15 @@ import { numberedId } from "../../engine/draft.ts";
 import { mapOf } from "./inspecting.ts";
 import { readSettings, type Settings, writer, writeSettings } from "./job.ts";
 import { create, place } from "./lifecycle.ts";
-import { LONGEST_MS, MOST_NAME_BYTES, MOST_SCHEDULES } from "./limits.ts";
+import { MAX_DURATION_MS, MAX_NAME_BYTES, MAX_SCHEDULES } from "./limits.ts";
 import type { Queue } from "./queue.ts";
 import { BEFORE_ALL } from "./tree.ts";
 import { refuse, shown, type Words } from "../../engine/argument-reader.ts";
 import { offsetsOf } from "./zones.ts";
 
 /** Schedules fired by one take. */
-const MOST_FIRED = 32;
-const MOST_OFFSETS_BYTES = 4096;
+const MAX_FIRED = 32;
+const MAX_OFFSETS_BYTES = 4096;
 
 interface Schedule {
   readonly name: string;
@@ -77,7 +77,7 @@ function timeAfter({ cron, every, offsets, nextAt }: Schedule, now: number): num
  */
 export function fireSchedules(queue: Queue): void {
   const { schedules, draft, now } = queue;
-  for (let left = MOST_FIRED; left > 0 && schedules.least <= now; left--) {
+  for (let left = MAX_FIRED; left > 0 && schedules.least <= now; left--) {
     const number = schedules.first;
     const schedule = load(queue, number);
     if (queue.find(schedule.lastJob)?.token !== 0) {
@@ -96,7 +96,7 @@ export function fireSchedules(queue: Queue): void {
 /** Rewinds schedules to the queue's time: a due run stays due, and the others are recomputed from now. */
 export function rewindSchedules(queue: Queue, rewind: Rewind): void {
   const { schedules, draft, now } = queue;
-  for (const { rank, number } of schedules.after(BEFORE_ALL, MOST_SCHEDULES)) {
+  for (const { rank, number } of schedules.after(BEFORE_ALL, MAX_SCHEDULES)) {
     const schedule = load(queue, number);
     const next = rank <= rewind.from ? now : timeAfter({ ...schedule, nextAt: now }, now);
     if (next >= rank) continue;
@@ -129,9 +129,9 @@ function parse(words: Words): Request {
   while (words.more) {
     const option = words.option();
     if (option === "cron") schedule.cron = words.text("CRON");
-    else if (option === "every") schedule.every = words.integer("EVERY", 1, LONGEST_MS);
+    else if (option === "every") schedule.every = words.integer("EVERY", 1, MAX_DURATION_MS);
     else if (option === "tz") schedule.zone = words.text("TZ");
-    else if (option === "offsets") schedule.offsets = words.text("OFFSETS", MOST_OFFSETS_BYTES);
+    else if (option === "offsets") schedule.offsets = words.text("OFFSETS", MAX_OFFSETS_BYTES);
     else settings.read(option, words);
   }
   const { cron, every, zone, offsets } = schedule;
@@ -148,7 +148,7 @@ function withOffsets(args: Args, now: number): Args {
   const placeOf = (option: string): number =>
     args.findLastIndex((arg, at) => at >= 3 && at % 2 === 1 && optionName(arg) === option);
   const zone = placeOf("tz") < 0 || placeOf("offsets") >= 0 ? undefined : args[placeOf("tz") + 1];
-  const offsets = zone === undefined ? null : offsetsOf(binaryString(zone.subarray(0, MOST_NAME_BYTES)), now);
+  const offsets = zone === undefined ? null : offsetsOf(binaryString(zone.subarray(0, MAX_NAME_BYTES)), now);
   return offsets === null ? args : [...args, binaryBytes("offsets"), binaryBytes(offsets)];
 }
 
@@ -167,7 +167,7 @@ function declare(queue: Queue, { schedule, data }: Request): Reply {
   const { schedules, draft, now } = queue;
   checkSize(queue, "the schedule's data", data);
   const old = unschedule(queue, schedule.name);
-  if (schedules.size >= MOST_SCHEDULES) refuse(`a queue has at most ${MOST_SCHEDULES} schedules`);
+  if (schedules.size >= MAX_SCHEDULES) refuse(`a queue has at most ${MAX_SCHEDULES} schedules`);
   const isSame = old?.cron === schedule.cron && old.every === schedule.every && old.zone === schedule.zone;
   schedule.nextAt =
     isSame && (old.every > 0 || old.nextAt <= now)
@@ -211,7 +211,7 @@ export const scheduleCommands: readonly CommandSpec[] = [
     arity: 2,
     parse: noWords,
     run: (queue) =>
-      queue.schedules.after(BEFORE_ALL, MOST_SCHEDULES).map(({ number }) => {
+      queue.schedules.after(BEFORE_ALL, MAX_SCHEDULES).map(({ number }) => {
         const { name, cron, every, zone, nextAt } = load(queue, number);
         return mapOf({ name, cron, every: every === 0 ? null : every, tz: zone, "next-at": nextAt });
       }),

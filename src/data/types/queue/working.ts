@@ -6,12 +6,18 @@ import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import { Failure, OK, type Reply, Status } from "../../../core/reply.ts";
 import type { Blocking } from "../../engine/blocking.ts";
 import type { CommandSpec } from "../../engine/contract.ts";
-import { MOST_REPLY_BYTES } from "../../engine/remembered.ts";
+import { MAX_REMEMBERED_REPLY_BYTES } from "../../engine/remembered.ts";
 import { checkSize, queueWrite } from "./define.ts";
 import { dueIn, nextStart, settle } from "./due.ts";
 import type { Job } from "./job.ts";
 import { complete, extend, fail, release, start } from "./lifecycle.ts";
-import { DEFAULT_LEASE_MS, LONGEST_LEASE_MS, LONGEST_MS, MOST_AT_ONCE, MOST_NOTE_BYTES } from "./limits.ts";
+import {
+  DEFAULT_LEASE_MS,
+  MAX_LEASE_MS,
+  MAX_DURATION_MS,
+  MAX_JOBS_PER_COMMAND,
+  MAX_NOTE_BYTES,
+} from "./limits.ts";
 import { dataId, type Queue } from "./queue.ts";
 import { takenOf } from "./replies.ts";
 import { fireSchedules } from "./schedules.ts";
@@ -32,8 +38,8 @@ function parseTake(words: Words): Take {
   const request: Take = { count: 1, lease: DEFAULT_LEASE_MS, wait: null };
   while (words.more) {
     const option = words.option();
-    if (option === "count") request.count = words.integer("COUNT", 1, MOST_AT_ONCE);
-    else if (option === "lease") request.lease = words.integer("LEASE", 1, LONGEST_LEASE_MS);
+    if (option === "count") request.count = words.integer("COUNT", 1, MAX_JOBS_PER_COMMAND);
+    else if (option === "lease") request.lease = words.integer("LEASE", 1, MAX_LEASE_MS);
     else if (option === "block") request.wait = words.wait();
     else words.unexpected();
   }
@@ -48,7 +54,7 @@ function take(queue: Queue, { count, lease }: Take): Reply {
   const jobs: Reply[] = [];
   // Keep the reply small enough for a session to store; the jobs of a lost reply would have to wait for their
   // leases to expire.
-  let room = MOST_REPLY_BYTES;
+  let room = MAX_REMEMBERED_REPLY_BYTES;
   while (jobs.length < count && nextStart(queue) <= queue.now) {
     const job = queue.job(queue.trees.waiting.first);
     const { group, attempts } = job.settings;
@@ -137,7 +143,7 @@ function parseFail(words: Words): Fail {
     const option = words.option();
     if (option === "error") request.error = shortened(words.bytes("ERROR"));
     else if (request.delay !== undefined) words.unexpected();
-    else if (option === "delay") request.delay = words.integer("DELAY", 0, LONGEST_MS);
+    else if (option === "delay") request.delay = words.integer("DELAY", 0, MAX_DURATION_MS);
     else if (option === "dead") request.delay = Infinity;
     else words.unexpected();
   }
@@ -146,8 +152,8 @@ function parseFail(words: Words): Fail {
 
 /** A failure is never refused for the length of its message. The cut is between two characters of UTF-8. */
 function shortened(error: Uint8Array): string {
-  let end = MOST_NOTE_BYTES;
-  while (end > MOST_NOTE_BYTES - 3 && (error[end] ?? 0) >> 6 === 2) end--;
+  let end = MAX_NOTE_BYTES;
+  while (end > MAX_NOTE_BYTES - 3 && (error[end] ?? 0) >> 6 === 2) end--;
   return binaryString(error.subarray(0, end));
 }
 
@@ -220,7 +226,7 @@ export const workingCommands: readonly CommandSpec[] = [
     guard: true,
     parse: (words) => ({
       receipts: words.rest(readReceipt, "delay"),
-      delay: words.accept("delay") ? words.integer("DELAY", 0, LONGEST_MS) : 0,
+      delay: words.accept("delay") ? words.integer("DELAY", 0, MAX_DURATION_MS) : 0,
     }),
     run(queue, { receipts, delay }) {
       if (receipts.length === 0) refuse("a receipt is missing");
@@ -239,7 +245,7 @@ export const workingCommands: readonly CommandSpec[] = [
     housekeeping: true,
     quiet: true,
     parse: (words) => ({
-      lease: words.integer("the lease", 1, LONGEST_LEASE_MS),
+      lease: words.integer("the lease", 1, MAX_LEASE_MS),
       receipts: words.rest(readReceipt),
     }),
     run: (queue, { lease, receipts }) =>
@@ -258,7 +264,7 @@ export const workingCommands: readonly CommandSpec[] = [
     guard: true,
     parse: (words) => ({
       receipt: readReceipt(words),
-      progress: words.text("the progress", MOST_NOTE_BYTES),
+      progress: words.text("the progress", MAX_NOTE_BYTES),
     }),
     run(queue, { receipt, progress }) {
       const job = leased(queue, receipt);

@@ -7,7 +7,7 @@ import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { firstKey, readCommand, writeCommand } from "../../engine/define.ts";
 import { CANNOT_MERGE } from "../../engine/cannot-merge.ts";
 import { removes } from "../../engine/key-events.ts";
-import { findCollection, MOST_ELEMENTS, NOTHING_TO_LOAD } from "../../engine/elements.ts";
+import { findCollection, MAX_ELEMENTS, NOTHING_TO_LOAD } from "../../engine/elements.ts";
 import { COUNT_TOO_LARGE, SYNTAX_ERROR } from "../../engine/failures.ts";
 import { elementCount, elementSpace, SET } from "../../engine/header.ts";
 import { removeKey } from "../../engine/keys.ts";
@@ -44,7 +44,7 @@ function loadSample(
   if (count instanceof Failure || set === undefined || set instanceof Failure) return NOTHING_TO_LOAD;
   const size = elementCount(set);
   const wanted = Math.min(size, Math.max(count ?? 1, 1));
-  if (count === 0 || wanted > MOST_ELEMENTS) return NOTHING_TO_LOAD;
+  if (count === 0 || wanted > MAX_ELEMENTS) return NOTHING_TO_LOAD;
   return sampleRanges(elementSpace(set), size, wanted, () => context.random());
 }
 
@@ -56,7 +56,7 @@ function* spop(records: RecordWriter, args: Args, context: ShardContext): Work {
   if (set instanceof Failure) return set;
   if (set === undefined || count === 0) return count === null ? null : NO_MEMBERS;
   const size = elementCount(set);
-  if (Math.min(size, count ?? 1) > MOST_ELEMENTS) return COUNT_TOO_LARGE;
+  if (Math.min(size, count ?? 1) > MAX_ELEMENTS) return COUNT_TOO_LARGE;
 
   const popped = chooseDistinct(sampleOf(context.loaded), count ?? 1, () => context.random());
   if (popped.length === size) removeKey(records, context, key, set);
@@ -87,7 +87,7 @@ function* srandmember(records: RecordReader, args: Args, context: ShardContext):
     const chosen = chooseOne(sample, random);
     return chosen === undefined ? null : binaryBytes(chosen.id);
   }
-  if (Math.min(Math.abs(count), count > 0 ? elementCount(set) : Infinity) > MOST_ELEMENTS)
+  if (Math.min(Math.abs(count), count > 0 ? elementCount(set) : Infinity) > MAX_ELEMENTS)
     return COUNT_TOO_LARGE;
   const chosen =
     count > 0 ? chooseDistinct(sample, count, random) : yield* chooseRepeatedly(sample, -count, random);

@@ -12,7 +12,7 @@ import { CANNOT_MERGE } from "../../engine/cannot-merge.ts";
 import {
   findCollection,
   isCutShort,
-  MOST_ELEMENTS,
+  MAX_ELEMENTS,
   NOTHING_TO_LOAD,
   wholeCollection,
 } from "../../engine/elements.ts";
@@ -148,7 +148,7 @@ function rangesOf(
   const sets = findOperands(records, context, keys);
   if (sets instanceof Failure) return NOTHING_TO_LOAD;
   const needed = operation.needs(sets);
-  return totalSize(needed) > MOST_ELEMENTS ? NOTHING_TO_LOAD : needed.map(wholeCollection);
+  return totalSize(needed) > MAX_ELEMENTS ? NOTHING_TO_LOAD : needed.map(wholeCollection);
 }
 
 function* evaluate(
@@ -159,7 +159,7 @@ function* evaluate(
 ): Generator<void, readonly string[] | Failure, unknown> {
   const sets = findOperands(records, context, keys);
   if (sets instanceof Failure) return sets;
-  if (totalSize(operation.needs(sets)) > MOST_ELEMENTS || isCutShort(context)) return COLLECTION_TOO_LARGE;
+  if (totalSize(operation.needs(sets)) > MAX_ELEMENTS || isCutShort(context)) return COLLECTION_TOO_LARGE;
   const loaded = context.loaded.map(({ entries }) => entries.map(({ id }) => id));
   return yield* operation.combine(records, sets, loaded);
 }

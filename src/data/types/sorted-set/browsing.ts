@@ -6,7 +6,7 @@ import { Failure, type Reply } from "../../../core/reply.ts";
 import { failureOrNull, keyArg } from "../../engine/arguments.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { firstKey, readCommand } from "../../engine/define.ts";
-import { MOST_ELEMENTS, NOTHING_TO_LOAD } from "../../engine/elements.ts";
+import { MAX_ELEMENTS, NOTHING_TO_LOAD } from "../../engine/elements.ts";
 import { COUNT_TOO_LARGE } from "../../engine/failures.ts";
 import { parseDraw } from "../hash/random-fields.ts";
 import { matcher, parseStep, stepSize } from "../../commands/scans.ts";
@@ -22,7 +22,7 @@ import { Gathered, MEMBER, openSortedSet, type SortedSet } from "./sorted-set.ts
 function* draw(set: SortedSet, count: number, context: ShardContext): Work<Scored[] | Failure> {
   const { size } = set;
   if (size === 0 || count >= size) return yield* set.entries();
-  if (Math.abs(count) > MOST_ELEMENTS) return COUNT_TOO_LARGE;
+  if (Math.abs(count) > MAX_ELEMENTS) return COUNT_TOO_LARGE;
   const drawn = new Gathered();
   // Fisher and Yates, keeping only the ranks that have moved.
   const moved = new Map<number, number>();

@@ -6,7 +6,7 @@ import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import type { RangeRequest, RecordReader } from "../../../core/records.ts";
 import { Failure } from "../../../core/reply.ts";
 import type { Args } from "../../engine/contract.ts";
-import { MOST_ELEMENTS, NOTHING_TO_LOAD, wholeCollection } from "../../engine/elements.ts";
+import { MAX_ELEMENTS, NOTHING_TO_LOAD, wholeCollection } from "../../engine/elements.ts";
 import { COLLECTION_TOO_LARGE, WRONG_TYPE } from "../../engine/failures.ts";
 import { elementCount, type Header, headerType, SET, SORTED_SET } from "../../engine/header.ts";
 import { findKey } from "../../engine/keys.ts";
@@ -85,7 +85,7 @@ export function openOperands(
   const named = walked(operands).filter((operand) => operand instanceof PlainSet);
   const sets = [...new Set(named)];
   sets.forEach((set, place) => (set.place = place));
-  const fits = named.reduce((sum, { size }) => sum + size, 0) <= MOST_ELEMENTS;
+  const fits = named.reduce((sum, { size }) => sum + size, 0) <= MAX_ELEMENTS;
   return { operands, ranges: fits ? sets.map(({ header }) => wholeCollection(header)) : NOTHING_TO_LOAD };
 }
 

@@ -3,7 +3,7 @@ import { binaryString } from "../../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Failure } from "../../../core/reply.ts";
 import { Draft } from "../../engine/draft.ts";
-import { findCollection, MOST_ELEMENTS } from "../../engine/elements.ts";
+import { findCollection, MAX_ELEMENTS } from "../../engine/elements.ts";
 import { COUNT_TOO_LARGE } from "../../engine/failures.ts";
 import {
   elementCount,
@@ -32,7 +32,7 @@ import type { Ranked, Span } from "./spans.ts";
 /** Before a member in the id of its record. These come last in the space. */
 export const MEMBER = "m";
 /** No command reads more of members at once. */
-const MOST_BYTES = 64 * 1024 * 1024;
+const MAX_BYTES = 64 * 1024 * 1024;
 
 const idOf = (member: Uint8Array): string => MEMBER + binaryString(member);
 const scoreAt = ({ page, index }: Cursor): number => decodeScore(page.bytes, page.keyStart(index));
@@ -125,7 +125,7 @@ export class SortedSet implements Ranked {
   }
 
   *entries(span: Span = { from: 0, count: this.size }, reverse = false): Work<Scored[] | Failure> {
-    if (span.count > MOST_ELEMENTS) return COUNT_TOO_LARGE;
+    if (span.count > MAX_ELEMENTS) return COUNT_TOO_LARGE;
     const found = new Gathered();
     yield* this.visit(span, reverse, (entry) => found.add(entry));
     return found.result;
@@ -189,7 +189,7 @@ export class Gathered<T extends Scored = Scored> {
   }
 
   get fits(): boolean {
-    return this.#bytes <= MOST_BYTES && this.entries.length <= MOST_ELEMENTS;
+    return this.#bytes <= MAX_BYTES && this.entries.length <= MAX_ELEMENTS;
   }
 
   get result(): T[] | Failure {

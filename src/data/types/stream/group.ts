@@ -12,7 +12,7 @@ import { incremented, type Stream } from "./stream.ts";
 import { collect, type Walk } from "./walks.ts";
 
 /** A consumer's name is stored with each of its deliveries. */
-const LONGEST_NAME = 1024;
+const MAX_NAME_BYTES = 1024;
 
 export interface Consumer {
   readonly name: Uint8Array;
@@ -184,8 +184,8 @@ export class Group {
   }
 
   #numberFor(name: Uint8Array): number {
-    if (name.length > LONGEST_NAME)
-      refuse(`ERR the name of a group or consumer has at most ${LONGEST_NAME} bytes`);
+    if (name.length > MAX_NAME_BYTES)
+      refuse(`ERR the name of a group or consumer has at most ${MAX_NAME_BYTES} bytes`);
     return this.stream.newNumber();
   }
 }

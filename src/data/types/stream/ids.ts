@@ -8,7 +8,7 @@ export const ID_BYTES = 16;
 export const LAST_SEQUENCE = (1n << 64n) - 1n;
 export const LAST_ID: Id = (1n << 128n) - 1n;
 
-const LONGEST_TEXT = 127;
+const MAX_TEXT_BYTES = 127;
 const FORM = /^[ \t-\r]*\+?(\d+)(?:-[ \t-\r]*\+?(\d+))?$/;
 const INVALID = "ERR Invalid stream ID specified as stream command argument";
 
@@ -22,7 +22,7 @@ export const isSign = (arg: Uint8Array, sign: string): boolean =>
 
 /** `sequence` stands in for one that is left out. */
 export function parseId(arg: Uint8Array, sequence = 0n): Id | undefined {
-  const parts = arg.length > LONGEST_TEXT ? null : FORM.exec(binaryString(arg));
+  const parts = arg.length > MAX_TEXT_BYTES ? null : FORM.exec(binaryString(arg));
   if (parts === null) return undefined;
   const high = BigInt(parts[1]!);
   const low = BigInt(parts[2] ?? sequence);

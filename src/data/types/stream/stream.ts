@@ -4,7 +4,7 @@ import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import type { Args } from "../../engine/contract.ts";
 import { Draft } from "../../engine/draft.ts";
-import { findCollection, MOST_ELEMENTS } from "../../engine/elements.ts";
+import { findCollection, MAX_ELEMENTS } from "../../engine/elements.ts";
 import { COUNT_TOO_LARGE } from "../../engine/failures.ts";
 import { elementCount, type Header, newCollectionHeader, STREAM, withCount } from "../../engine/header.ts";
 import {
@@ -22,7 +22,7 @@ import { refuse } from "./refusals.ts";
 import { collect, type Walk } from "./walks.ts";
 
 const SUMMARY = "S";
-const MOST_REPLY_BYTES = 64 * 1024 * 1024;
+const MAX_STREAM_REPLY_BYTES = 64 * 1024 * 1024;
 
 /** Clients can set counters to anything, and replies hold safe integers. */
 export const incremented = (counter: number): number => Math.min(counter + 1, Number.MAX_SAFE_INTEGER);
@@ -58,7 +58,7 @@ export class Streams {
   /** Counts one more element of the reply against its bounds. */
   charge(bytes: number): void {
     this.#bytes += bytes;
-    if (++this.#elements > MOST_ELEMENTS || this.#bytes > MOST_REPLY_BYTES) refuse(COUNT_TOO_LARGE);
+    if (++this.#elements > MAX_ELEMENTS || this.#bytes > MAX_STREAM_REPLY_BYTES) refuse(COUNT_TOO_LARGE);
   }
 
   *save(records: RecordWriter): Work<void> {

@@ -14,7 +14,7 @@ import { answering, type Plan } from "../../shard/transactions/plans.ts";
 import { atOnce, charge, isPieceFull, type Work } from "../../engine/work.ts";
 
 /** Cells of the table: the work that one call may cost. Enough for the longest numbers, of 4,933 digits. */
-const MOST_CELLS = 25_000_000;
+const MAX_CELLS = 25_000_000;
 
 const CELLS_PER_STEP = 128;
 const CELLS_PER_FILL = 1024 * CELLS_PER_STEP;
@@ -76,7 +76,7 @@ const lcsApart = (args: Args): Plan => ({
 function* compare(a: Uint8Array, b: Uint8Array, args: Args): Work {
   const options = parseOptions(args);
   if (options instanceof Failure) return options;
-  if ((a.length + 1) * (b.length + 1) > MOST_CELLS) return TOO_MUCH_WORK;
+  if ((a.length + 1) * (b.length + 1) > MAX_CELLS) return TOO_MUCH_WORK;
 
   const lengths = yield* lengthTable(a, b);
   const total = lengths.at(-1)!;
@@ -98,7 +98,7 @@ const LENGTH = Uint8Array.from("len", (char) => char.charCodeAt(0));
 /** Row i, column j: the length for the first i bytes of `a` and the first j of `b`. */
 function* lengthTable(a: Uint8Array, b: Uint8Array): Work<Uint16Array> {
   const width = b.length + 1;
-  // No length exceeds that of the shorter string, which is at most the root of MOST_CELLS.
+  // No length exceeds that of the shorter string, which is at most the root of MAX_CELLS.
   const table = new Uint16Array((a.length + 1) * width);
   for (let at = width; at < table.length; at += CELLS_PER_FILL) {
     const end = Math.min(table.length, at + CELLS_PER_FILL);

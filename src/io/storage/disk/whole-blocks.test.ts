@@ -2,12 +2,12 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { tries } from "../../../../test/extent.ts";
 import { lengthOf } from "../../../core/pieces.ts";
-import { BLOCK_BYTES, MOST_BYTES, OWN_BYTES, WholeBlocks } from "./whole-blocks.ts";
+import { BLOCK_BYTES, MAX_BYTES, OWN_BYTES, WholeBlocks } from "./whole-blocks.ts";
 
 const filled = (length: number, byte: number): Uint8Array => new Uint8Array(length).fill(byte);
 
 test("appends of any size that fits become whole blocks, also over an end mark", () => {
-  const blocks = new WholeBlocks(4 * MOST_BYTES);
+  const blocks = new WholeBlocks(4 * MAX_BYTES);
   let position = 0;
   for (const length of [512, 48, 3536, 4096, 200_000, 8]) {
     const written = blocks.around([filled(length, 1)], position)!;
@@ -19,15 +19,15 @@ test("appends of any size that fits become whole blocks, also over an end mark",
 });
 
 test("what is too long, would make the file longer, or has something behind it is written as it is", () => {
-  const blocks = new WholeBlocks(2 * MOST_BYTES + 100);
-  expect(blocks.around([filled(MOST_BYTES + 1, 1)], 0)).toBe(null);
-  expect(blocks.around([filled(10, 1)], 2 * MOST_BYTES)).toBe(null);
+  const blocks = new WholeBlocks(2 * MAX_BYTES + 100);
+  expect(blocks.around([filled(MAX_BYTES + 1, 1)], 0)).toBe(null);
+  expect(blocks.around([filled(10, 1)], 2 * MAX_BYTES)).toBe(null);
   blocks.note([filled(100, 1)], 0);
   expect(blocks.around([filled(10, 1)], 0)).toBe(null);
 });
 
 test("the memory for large writes serves one file at a time", () => {
-  const [one, other] = [new WholeBlocks(MOST_BYTES), new WholeBlocks(MOST_BYTES)];
+  const [one, other] = [new WholeBlocks(MAX_BYTES), new WholeBlocks(MAX_BYTES)];
   const large = (byte: number): Uint8Array[] => [filled(OWN_BYTES + 1, byte)];
   const { bytes } = one.around(large(1), 0)!;
   expect(other.around([filled(OWN_BYTES, 2)], 0)).not.toBe(null);

@@ -13,7 +13,7 @@ export const BLOCK_BYTES = 4096;
 /** Writes up to this size use the file's own buffer. */
 export const OWN_BYTES = 256 * 1024;
 /** The size of a log segment. */
-export const MOST_BYTES = 16 * 1024 * 1024;
+export const MAX_BYTES = 16 * 1024 * 1024;
 
 const blockOf = (position: number): number => position - (position % BLOCK_BYTES);
 
@@ -50,7 +50,7 @@ export class WholeBlocks {
     const end = position + lengthOf(pieces);
     const to = blockOf(end + BLOCK_BYTES - 1);
     const isKnown = end >= this.#end && (from === blockOf(this.#end) || from === position);
-    if (!isKnown || to > this.#fileBytes || to - from > MOST_BYTES) return null;
+    if (!isKnown || to > this.#fileBytes || to - from > MAX_BYTES) return null;
     const memory = this.#memoryFor(to - from);
     if (memory === null) return null;
     let at = position - from;
@@ -72,7 +72,7 @@ export class WholeBlocks {
     if (length <= OWN_BYTES) return (this.#memory ??= alignedBytes(OWN_BYTES));
     if (shared.user !== null) return null;
     shared.user = this;
-    return (shared.memory ??= alignedBytes(MOST_BYTES));
+    return (shared.memory ??= alignedBytes(MAX_BYTES));
   }
 
   /** Must be called for every write to the file, of any kind, after `around` was called for it. */

@@ -6,12 +6,13 @@
 /** LevelDB memory-maps this many tables, which then need no descriptor. */
 const MAPPED = 1000;
 /** Some 16 GiB of state. Each takes about 32 KiB of memory. */
-const MOST = 8192;
+const MAX_OPEN_TABLES = 8192;
 /** The tables' share of the process's descriptors; the rest is for connections. */
 const SHARE = 1 / 8;
 
 /** How many descriptors tables may take, out of the `limit` of the process. */
-export const tableDescriptors = (limit: number): number => Math.min(MOST - MAPPED, Math.floor(limit * SHARE));
+export const tableDescriptors = (limit: number): number =>
+  Math.min(MAX_OPEN_TABLES - MAPPED, Math.floor(limit * SHARE));
 
 /** If the system's limit is unknown, only memory-mapped tables are kept open. */
 export const openTablesUnder = (limit: number | null): number => MAPPED + tableDescriptors(limit ?? 0);

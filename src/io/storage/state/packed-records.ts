@@ -26,19 +26,19 @@ const WAS_READ = 1;
 const ALIGNMENT = 8;
 const BLOCK_BYTES = 64 * 1024;
 /** Copying a larger one for each reader costs more than an object of its own. */
-const LARGEST_ENTRY = 4096;
+const MAX_ENTRY_BYTES = 4096;
 /** A place is 31 bits: the block, and the offset in it in units of ALIGNMENT. */
 const OFFSET_BITS = 13;
-const MOST_BLOCKS = 2 ** (31 - OFFSET_BITS);
+const MAX_BLOCKS = 2 ** (31 - OFFSET_BITS);
 
 /** A bucket is the hashes of its slots, 0 for a free one, and then their places. */
 const SLOTS = 16;
 const BUCKET_WORDS = 2 * SLOTS;
 const BUCKET_BYTES = 4 * BUCKET_WORDS;
 /** Tables grow one at a time, and stay small enough that growing causes no noticeable pause. */
-const MOST_BUCKETS = 4096;
+const MAX_BUCKETS = 4096;
 /** The lowest bits of a hash choose the bucket, those above them the table. */
-const BUCKET_BITS = Math.log2(MOST_BUCKETS);
+const BUCKET_BITS = Math.log2(MAX_BUCKETS);
 /** The tables get this part of the memory at most. */
 const TABLE_SHARE = 1 / 8;
 
@@ -68,12 +68,12 @@ export class PackedRecords {
   constructor(limitBytes: number) {
     const buckets = 2 ** Math.floor(Math.log2(Math.max(1, (limitBytes * TABLE_SHARE) / BUCKET_BYTES)));
     const none = new Int32Array(0);
-    this.#tables = Array.from({ length: Math.ceil(buckets / MOST_BUCKETS) }, () => none);
-    this.#mostTableWords = Math.min(buckets, MOST_BUCKETS) * BUCKET_WORDS;
+    this.#tables = Array.from({ length: Math.ceil(buckets / MAX_BUCKETS) }, () => none);
+    this.#mostTableWords = Math.min(buckets, MAX_BUCKETS) * BUCKET_WORDS;
     const left = Math.max(0, limitBytes - buckets * BUCKET_BYTES);
     this.#blockBytes = Math.min(BLOCK_BYTES, Math.floor(left / 4));
-    this.#mostBlocks = Math.min(MOST_BLOCKS, Math.floor(left / Math.max(1, this.#blockBytes)));
-    this.#largestEntry = Math.min(LARGEST_ENTRY, Math.floor(this.#blockBytes / 2));
+    this.#mostBlocks = Math.min(MAX_BLOCKS, Math.floor(left / Math.max(1, this.#blockBytes)));
+    this.#largestEntry = Math.min(MAX_ENTRY_BYTES, Math.floor(this.#blockBytes / 2));
   }
 
   get bytes(): number {

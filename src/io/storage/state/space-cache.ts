@@ -13,10 +13,10 @@ type Entries = LoadedRange["entries"];
 
 /** An object, a string and two typed arrays. */
 const ENTRY_OVERHEAD = 400;
-const MOST_ENTRIES = 1000;
-const MOST_BYTES = 1024 * 1024;
+const MAX_ENTRIES = 1000;
+const MAX_BYTES = 1024 * 1024;
 /** Each write copies the list, which is worthwhile only while the space is being read. */
-const MOST_UNREAD_WRITES = 32;
+const MAX_UNREAD_WRITES = 32;
 
 interface Cached {
   /** Immutable, because readers keep references to it. */
@@ -49,9 +49,9 @@ export class SpaceCache {
     const arrive = (range: LoadedRange | undefined): void => {
       if (this.#loads.get(space) !== arrive) return;
       this.drop(space);
-      if (range === undefined || range.more || range.entries.length > MOST_ENTRIES) return;
+      if (range === undefined || range.more || range.entries.length > MAX_ENTRIES) return;
       const bytes = range.entries.reduce((sum, { id, value }) => sum + costOf(id, value), SPACE_OVERHEAD);
-      if (bytes > MOST_BYTES) return;
+      if (bytes > MAX_BYTES) return;
       const entries = range.entries.map(({ id, value }) => toKeep(id, value));
       this.#cached.add(space, { entries, bytes, unreadWrites: 0 });
     };
@@ -63,14 +63,14 @@ export class SpaceCache {
     if (this.#cached.isEmpty && this.#loads.size === 0) return;
     this.#loads.delete(space);
     const cached = this.#cached.take(space);
-    if (cached === undefined || cached.unreadWrites === MOST_UNREAD_WRITES) return;
+    if (cached === undefined || cached.unreadWrites === MAX_UNREAD_WRITES) return;
     const at = placeOf(cached.entries, id);
     const old = cached.entries[at]?.id === id ? cached.entries[at] : undefined;
     const bytes = cached.bytes + (value ? costOf(id, value) : 0) - (old ? costOf(id, old.value) : 0);
-    if (bytes > MOST_BYTES) return;
+    if (bytes > MAX_BYTES) return;
     const added = value === null ? [] : [toKeep(id, value)];
     const entries = cached.entries.toSpliced(at, old ? 1 : 0, ...added);
-    if (entries.length <= MOST_ENTRIES)
+    if (entries.length <= MAX_ENTRIES)
       this.#cached.add(space, { entries, bytes, unreadWrites: cached.unreadWrites + 1 });
   }
 

@@ -47,9 +47,9 @@ export interface Case extends Accusation {
   readonly dismissed: readonly Incident[];
 }
 
-export const MOST_CASES = 256;
-export const MOST_INCIDENTS = 8;
-export const MOST_REQUEST_CHARACTERS = 200;
+export const MAX_CASES = 256;
+export const MAX_INCIDENTS = 8;
+export const MAX_REQUEST_CHARACTERS = 200;
 export const DEFAULT_RELEASE_AFTER: Millis = 3_600_000;
 
 const isSame = (a: Incident, b: Incident): boolean => a.victim === b.victim && a.event === b.event;
@@ -71,7 +71,7 @@ export function accuse(cases: readonly Case[], accusation: Accusation): readonly
     .filter((incident) => !dismissed.some((old) => isSame(old, incident)))
     .sort((a, b) => weightOf(b) - weightOf(a))
     .filter((incident, at, all) => all.findIndex((other) => isSame(other, incident)) === at)
-    .slice(0, MOST_INCIDENTS);
+    .slice(0, MAX_INCIDENTS);
   if (incidents.every((incident) => before.includes(incident))) return cases;
   const state = convicts(incidents) ? "quarantined" : "suspected";
   const judged: Case = {
@@ -82,7 +82,7 @@ export function accuse(cases: readonly Case[], accusation: Accusation): readonly
     until: Math.max(until, accusation.until),
   };
   const next = [...current.filter((other) => other !== known), judged];
-  if (next.length <= MOST_CASES) return next;
+  if (next.length <= MAX_CASES) return next;
   const dropped = next.find((other) => other.state !== "quarantined") ?? next[0];
   return dropped === judged ? cases : next.filter((other) => other !== dropped);
 }
@@ -98,7 +98,7 @@ function dismiss(cases: readonly Case[], isMeant: (each: Case) => boolean): read
   const at = cases.findIndex(isMeant);
   const found = cases[at];
   if (found === undefined) return cases;
-  const dismissed = [...found.incidents, ...found.dismissed].slice(0, MOST_INCIDENTS);
+  const dismissed = [...found.incidents, ...found.dismissed].slice(0, MAX_INCIDENTS);
   return cases.with(at, { ...found, state: "released", incidents: [], dismissed });
 }
 

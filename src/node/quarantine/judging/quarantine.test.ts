@@ -6,7 +6,7 @@ import {
   acquit,
   type Case,
   type Incident,
-  MOST_CASES,
+  MAX_CASES,
   openCases,
   release,
   withFinding,
@@ -66,9 +66,9 @@ describe("cases", () => {
   });
 
   test("suspects do not crowd out a verdict", () => {
-    const suspects = Array.from({ length: 2 * MOST_CASES }, (_, i) => against("a", "bystander", `r${i}`));
+    const suspects = Array.from({ length: 2 * MAX_CASES }, (_, i) => against("a", "bystander", `r${i}`));
     const cases = [against("a", "proof"), ...suspects].reduce(accuse, NONE);
-    expect(cases).toHaveLength(MOST_CASES);
+    expect(cases).toHaveLength(MAX_CASES);
     expect(cases[0]).toMatchObject({ request: "x", state: "quarantined" });
   });
 });

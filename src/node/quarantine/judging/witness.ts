@@ -11,7 +11,7 @@ import {
   DEFAULT_RELEASE_AFTER,
   type Finding,
   type Incident,
-  MOST_REQUEST_CHARACTERS,
+  MAX_REQUEST_CHARACTERS,
   withFinding,
 } from "./cases.ts";
 import type { Fingerprint } from "./fingerprint.ts";
@@ -39,8 +39,8 @@ export type Admission =
  * Suspects per lost server. The oldest unanswered requests are taken, as those behind a poison request never
  * ran.
  */
-const MOST_SUSPECTS = 32;
-const MOST_UNFILED = 1024;
+const MAX_SUSPECTS = 32;
+const MAX_UNFILED = 1024;
 const SUSPECTED_MS = 600_000;
 const REMEMBERED_ANSWERS = 10_000;
 /** A harmless request may become harmful, so an answer vouches for it for only one to two times this long. */
@@ -130,12 +130,12 @@ export class Witness {
       const wasTried = this.#trials.get(passage) === true;
       this.abandoned(passage);
       if (this.#answered.has(fingerprint)) continue;
-      if (!wasTried && (accused.has(fingerprint) || accused.size >= MOST_SUSPECTS)) continue;
+      if (!wasTried && (accused.has(fingerprint) || accused.size >= MAX_SUSPECTS)) continue;
       accused.add(fingerprint);
       const accusation = {
         fingerprint,
         service: this.#service,
-        request: passage.request.slice(0, MOST_REQUEST_CHARACTERS),
+        request: passage.request.slice(0, MAX_REQUEST_CHARACTERS),
         incidents: [{ ...loss, evidence: wasTried ? "noted" : "bystander" }],
         until: loss.at + (wasTried ? this.#releaseAfter : Math.min(this.#releaseAfter, SUSPECTED_MS)),
       } as const;
@@ -144,7 +144,7 @@ export class Witness {
   }
 
   #find(finding: Finding): void {
-    this.#unfiled = [...this.#unfiled, finding].slice(-MOST_UNFILED);
+    this.#unfiled = [...this.#unfiled, finding].slice(-MAX_UNFILED);
     this.#know(withFinding([...this.#cases.values()], finding));
   }
 

@@ -4,7 +4,7 @@ import type { LoadedRange, RangeRequest } from "../../../core/records.ts";
 import type { Reply } from "../../../core/reply.ts";
 import type { Operation } from "../../../data/shard/batch.ts";
 import type { WatchedKey } from "../../../data/engine/contract.ts";
-import type { Obstacle } from "../../../data/shard/transactions/holds.ts";
+import type { Blocker } from "../../../data/shard/transactions/holds.ts";
 import type { Prepared } from "../../../data/shard/transactions/open.ts";
 import type { AttemptId } from "../../../data/shard/transactions/steps.ts";
 
@@ -41,7 +41,7 @@ export interface Applier {
    */
   readonly commandNumber?: number;
   readonly floor?: number;
-  /** If false, the command and all later ones have to wait (`Sentry`). */
+  /** If false, the command and all later ones have to wait (`QuarantineGuard`). */
   admits?(index: LogIndex, command: Uint8Array): boolean;
   /** Starts a committed command, one at a time. `known`: its operations, if this node proposed it. */
   apply(index: LogIndex, command: Uint8Array, known: readonly Operation[] | null): Run;
@@ -53,7 +53,7 @@ export interface Applier {
   /** Transactions over several shards that hold keys here. */
   readonly prepared: ReadonlyMap<AttemptId, Prepared>;
   /** The prepared transactions that block a read. `waited`: the read has waited before. */
-  obstaclesTo(read: Operation, now: Millis, waited: boolean): readonly Obstacle<AttemptId>[];
+  blockersOf(read: Operation, now: Millis, waited: boolean): readonly Blocker<AttemptId>[];
   /** Whether the key has been written since it had that version, as far as the log is applied. */
   isOutdated?(watched: WatchedKey): boolean;
   /** State to persist besides the records. It is stored atomically with the applied index. */

@@ -4,7 +4,7 @@ import type { Clock, Random, TimerHandle } from "../../../core/world.ts";
 import type { Pulse } from "./pulse.ts";
 
 /** The minimum delay. A remaining delay may be a rounding error, which no clock would ever get past. */
-const SHORTEST_TIMER_MS = 1;
+const MIN_TIMER_MS = 1;
 
 /**
  * The named timers of one machine. Setting a timer replaces it, and the host draws its delay (rule H6 of
@@ -27,7 +27,7 @@ export class MachineTimers<Name extends string> {
 
   set(name: Name, min: Millis, max: Millis): void {
     this.#timers.get(name)?.cancel();
-    const delay = Math.max(SHORTEST_TIMER_MS, min + (max - min) * this.#random.next());
+    const delay = Math.max(MIN_TIMER_MS, min + (max - min) * this.#random.next());
     const fire = (): void => {
       this.#timers.delete(name);
       this.#fired(name);

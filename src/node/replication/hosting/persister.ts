@@ -47,7 +47,7 @@ const RETRY_FULL_MS = 250;
 /** At a lag of 1, the log takes 10 MiB a second. */
 const PAUSE_PER_BYTE: Millis = 100 / (1024 * 1024);
 /** Caps the pause, which delays votes and small writes too. */
-const LONGEST_PAUSE: Millis = 1000;
+const MAX_PAUSE_MS: Millis = 1000;
 /** A flush that ends meanwhile shortens the pause. */
 const PAUSE_STEP: Millis = 25;
 
@@ -146,8 +146,7 @@ export class Persister {
 
   #pauseAfter(bytes: number, since: Millis): void {
     const { clock } = this.#host;
-    const left =
-      since + Math.min(LONGEST_PAUSE, bytes * PAUSE_PER_BYTE * this.#host.stateLag()) - clock.now();
+    const left = since + Math.min(MAX_PAUSE_MS, bytes * PAUSE_PER_BYTE * this.#host.stateLag()) - clock.now();
     this.#isPaused = left >= 1;
     if (!this.#isPaused) return;
     clock.setTimer(Math.min(left, PAUSE_STEP), () => {

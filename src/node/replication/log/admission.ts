@@ -20,18 +20,18 @@ import type { Request } from "../request.ts";
  * No write waits longer for a key, or for a key that has been held this long: a shard of that transaction is
  * down then.
  */
-const LONGEST_WAIT_MS = 3000;
+const MAX_WAIT_MS = 3000;
 /** Waiting writes are reviewed about once a second. */
 const NEXT_LOOK_MS = 1100;
 /** Longer than keys are held through a failover. */
-const SHORTEST_WAIT_MS = 800;
+const MIN_WAIT_MS = 800;
 
 /**
  * Also true shortly before the deadline, whose error would be indefinite at another node and would name no
  * key.
  */
 export const hasWaitedEnough = ({ deadline }: Request, since: Millis, now: Millis): boolean =>
-  now - since > (deadline - now < NEXT_LOOK_MS ? SHORTEST_WAIT_MS : LONGEST_WAIT_MS);
+  now - since > (deadline - now < NEXT_LOOK_MS ? MIN_WAIT_MS : MAX_WAIT_MS);
 
 export interface AdmissionHost {
   readonly clock: Clock;
@@ -54,10 +54,10 @@ interface Waiter {
 /**
  * If the log is far ahead of the state, as after a restart, only this many entries at its end are scanned.
  */
-const MOST_ENTRIES = 256;
+const MAX_ENTRIES = 256;
 
 export function operationsAfter({ log }: OrderedMachine, applied: LogIndex): Operation[] {
-  const from = Math.max(applied, log.startIndex, log.lastIndex - MOST_ENTRIES);
+  const from = Math.max(applied, log.startIndex, log.lastIndex - MAX_ENTRIES);
   return log.entries
     .slice(from - log.startIndex)
     .flatMap((entry) => (entry.kind === "command" ? decodeBatch(entry.command).operations : []));
@@ -99,9 +99,9 @@ export class Admission {
     const { envelope, serial } = request.operation;
     const isInLine =
       serial !== undefined || (step === undefined && envelope === undefined && claim !== NO_CLAIM);
-    const held = this.#held.obstacleTo(claim);
+    const held = this.#held.blockerOf(claim);
     const key =
-      (held ?? this.#wanted.obstacleTo(claim))?.key ??
+      (held ?? this.#wanted.blockerOf(claim))?.key ??
       (isInLine ? this.#lines.get(request.origin) : undefined);
     request.heldKey = key ?? null;
     if (key === undefined) {

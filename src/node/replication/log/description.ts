@@ -20,6 +20,6 @@ export function describeReplica(replica: OrderedReplica): ReplicaDescription {
     lag: replica.isLeader
       ? Object.fromEntries([...machine.peersLag()].map(([node, lag]) => [String(node), lag]))
       : {},
-    detail: { asleep: replica.isAsleep },
+    detail: { asleep: replica.isQuiesced },
   };
 }

@@ -5,12 +5,12 @@ import { SimulatedRandom } from "../../../sim/simulated-random.ts";
 import { Elections } from "./elections.ts";
 
 /** `count` groups whose timeouts end now; `begun` has when each campaigned. */
-function crowd(count: number, lag: number) {
+function dueElections(count: number, lag: number) {
   const scheduler = new Scheduler();
   const elections = new Elections(new SimulatedClock(scheduler), new SimulatedRandom(1), () => lag);
   const begun = new Map<number, number>();
   const groups = Array.from({ length: count }, (_, group) => ({
-    isImpatient: true,
+    isReadyToCampaign: true,
     campaign: () => void begun.set(group, scheduler.now()),
   }));
   for (const group of groups) elections.enter(group);
@@ -19,25 +19,25 @@ function crowd(count: number, lag: number) {
 }
 
 test("given hundreds of groups without a leader, then their elections begin fifty at a time, in no order that others share", () => {
-  const { scheduler, elections, begun, at } = crowd(333, 0);
+  const { scheduler, elections, begun, at } = dueElections(333, 0);
   expect(at(0)).toBe(50);
-  expect(elections.isCrowded).toBe(true);
+  expect(elections.isBacklogged).toBe(true);
   scheduler.run(1000);
   expect([at(25), at(50), at(125), at(150)]).toEqual([50, 50, 50, 33]);
-  expect(elections.isCrowded).toBe(false);
+  expect(elections.isBacklogged).toBe(false);
   const order = [...begun.keys()].slice(50);
   expect(order).not.toEqual([...order].sort((a, b) => a - b));
 });
 
 test("given a node whose event loop is late, then it waits so much longer before it begins more", () => {
-  const { scheduler, at } = crowd(120, 400);
+  const { scheduler, at } = dueElections(120, 400);
   scheduler.run(2000);
   expect([at(0), at(425), at(850)]).toEqual([50, 50, 20]);
 });
 
 test("given groups that hear of a leader while they wait, then they let the others go first", () => {
-  const { scheduler, begun, groups } = crowd(120, 0);
-  for (const group of groups.slice(50, 100)) group.isImpatient = false;
+  const { scheduler, begun, groups } = dueElections(120, 0);
+  for (const group of groups.slice(50, 100)) group.isReadyToCampaign = false;
   scheduler.run(25);
   expect(begun.size).toBe(70);
   scheduler.run(1000);

@@ -14,7 +14,7 @@ interface Candidate {
    * Whether the election timeout has expired. Becomes false if a leader is heard while the candidate is
    * queued.
    */
-  readonly isImpatient: boolean;
+  readonly isReadyToCampaign: boolean;
   campaign(): void;
 }
 
@@ -33,7 +33,7 @@ export class Elections {
   }
 
   /** Whether more elections are due than may start. */
-  get isCrowded(): boolean {
+  get isBacklogged(): boolean {
     return this.#waiting.length > 0;
   }
 
@@ -58,7 +58,7 @@ export class Elections {
   #goOn(): void {
     this.#pausing = false;
     this.#begun = 0;
-    const waiting = this.#waiting.filter(({ isImpatient }) => isImpatient);
+    const waiting = this.#waiting.filter(({ isReadyToCampaign }) => isReadyToCampaign);
     this.#waiting = [];
     // Other nodes campaign for the same groups, and a random order makes collisions less likely.
     for (let left = Math.min(AT_ONCE, waiting.length); left > 0; left--) {

@@ -12,7 +12,7 @@ import { bootstrap, recover } from "../../../protocols/raft/recovery.ts";
 import type { Applier } from "../hosting/applier.ts";
 import { OrderedReplica } from "./ordered-replica.ts";
 import type { PersistSink } from "../hosting/persister.ts";
-import { Crowd } from "../hosting/crowd.ts";
+import { ActiveGroupCounter } from "../hosting/active-groups.ts";
 import { sharedPulses } from "../hosting/pulse.ts";
 import { Request } from "../request.ts";
 
@@ -35,7 +35,7 @@ function alone(applied: (command: Uint8Array, known: readonly Operation[] | null
     },
     read: () => ({ next: () => ({ type: "done", replies: [OK] }) }),
     prepared: new Map(),
-    obstaclesTo: () => [],
+    blockersOf: () => [],
     meta: () => new Uint8Array(0),
     restore: () => undefined,
     close: () => undefined,
@@ -48,7 +48,7 @@ function alone(applied: (command: Uint8Array, known: readonly Operation[] | null
     clock,
     random: { next: () => 0, bytes: (length: number) => new Uint8Array(length) },
     pulses: sharedPulses(clock),
-    crowd: new Crowd(clock, DEFAULT_RAFT_OPTIONS.sleepAfter),
+    crowd: new ActiveGroupCounter(clock, DEFAULT_RAFT_OPTIONS.sleepAfter),
     persister: { add: (sink: PersistSink, id: WriteId) => writes.push([sink, id]) },
     schedule: () => undefined,
     lateness: () => 0,

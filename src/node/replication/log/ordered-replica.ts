@@ -321,7 +321,7 @@ export class OrderedReplica implements Hosted {
   take(request: Request): void {
     const origin = request.origin ?? this.#host.self;
     // The forwarding member has woken up, and would consider a leader that stays quiesced to be lost.
-    if (origin !== this.#host.self && this.isAsleep && this.configuration.voters.includes(origin))
+    if (origin !== this.#host.self && this.isQuiesced && this.configuration.voters.includes(origin))
       this.wake();
     if (request.write) {
       this.demand.write(origin);
@@ -351,8 +351,8 @@ export class OrderedReplica implements Hosted {
   }
 
   /** Whether the group is quiesced: it has been idle for a while, and runs no timers. */
-  get isAsleep(): boolean {
-    return this.#machine.isAsleep;
+  get isQuiesced(): boolean {
+    return this.#machine.isQuiesced;
   }
 
   start(): void {
@@ -360,8 +360,8 @@ export class OrderedReplica implements Hosted {
   }
 
   /** Whether the expiry of the election timeout would start an election. */
-  get isImpatient(): boolean {
-    return this.#failure === null && this.#machine.isImpatient;
+  get isReadyToCampaign(): boolean {
+    return this.#failure === null && this.#machine.isReadyToCampaign;
   }
 
   campaign(): void {
@@ -370,7 +370,7 @@ export class OrderedReplica implements Hosted {
 
   /** Called when this node forwards a request to the leader, which is silent while the group is quiesced. */
   wake(): void {
-    if (this.isAsleep) this.step({ type: "wake" });
+    if (this.isQuiesced) this.step({ type: "wake" });
     this.#needLease();
   }
 
@@ -488,7 +488,7 @@ export class OrderedReplica implements Hosted {
     this.step({ type: "unreachable", peer });
     // An active leader would step down. A quiesced one would let the followers on its side of a partition
     // believe that all is well.
-    if (this.isAsleep && this.#hasLostMajority) this.wake();
+    if (this.isQuiesced && this.#hasLostMajority) this.wake();
   }
 
   /** The end of a turn: what it collected goes to the machine, as one proposal and one read. */

@@ -15,19 +15,19 @@ import type { ApplyQueue } from "./apply-queue.ts";
 import type { LeaseGate } from "./lease-gate.ts";
 import type { Runs } from "./runs.ts";
 import type { Unfinished } from "./unfinished.ts";
-import { heldSentence, type Obstacle } from "../../../data/shard/transactions/holds.ts";
+import { heldSentence, type Blocker } from "../../../data/shard/transactions/holds.ts";
 import type { AttemptId } from "../../../data/shard/transactions/steps.ts";
 import { hasWaitedEnough } from "./admission.ts";
 import { PendingMap } from "../../../core/pending-map.ts";
 
 /** How long a linearizable read waits for this replica to catch up. */
-const PATIENCE_MS = 500;
+const CATCH_UP_TIMEOUT_MS = 500;
 
 /**
  * Reads that may load from disk concurrently on a node, though each replica may always have one. More would
  * use more memory, make none faster, and stall the node while they start.
  */
-const MOST_LOADING = 4;
+const MAX_LOADING = 4;
 
 /** After this long, the remaining reads wait for the next turn, so that many slow ones do not add up. */
 const MAX_SERVING_MS = 20;
@@ -58,7 +58,7 @@ interface WaitingReads {
   readonly asked: Millis | null;
   readonly reads: readonly Request[];
   /** Transactions that hold keys of the read, and have to end first. */
-  readonly obstacles?: readonly Obstacle<AttemptId>[];
+  readonly obstacles?: readonly Blocker<AttemptId>[];
 }
 
 /** Whether the read accepts any state, even one that lacks acknowledged transactions. */
@@ -242,11 +242,11 @@ export class Reads {
 
   /** How many more reads may load. Waiting reads resume when a load of this replica finishes. */
   get #roomToLoad(): number {
-    const room = MOST_LOADING - Math.max(this.#loading, this.#records.loadsAtNode);
+    const room = MAX_LOADING - Math.max(this.#loading, this.#records.loadsAtNode);
     return this.#loading === 0 ? Math.max(1, room) : room;
   }
 
-  #obstacleAmong(obstacles: WaitingReads["obstacles"]): Obstacle<AttemptId> | undefined {
+  #blockerAmong(obstacles: WaitingReads["obstacles"]): Blocker<AttemptId> | undefined {
     return obstacles?.find(({ holder }) => this.#applier.prepared.has(holder));
   }
 
@@ -256,7 +256,7 @@ export class Reads {
 
   #isServed(waiting: WaitingReads): boolean {
     const { logTime, obstacles } = waiting;
-    if (this.#obstacleAmong(obstacles) !== undefined) return false;
+    if (this.#blockerAmong(obstacles) !== undefined) return false;
     const index = this.#awaitedIndex(waiting);
     return index <= this.#queue.appliedIndex && logTime <= this.#applier.logTime;
   }
@@ -291,11 +291,7 @@ export class Reads {
         if (request.settled) continue;
         request.heldKey = null;
         if (this.#applier.prepared.size > 0 && !takesAnyState(request)) {
-          const obstacles = this.#applier.obstaclesTo(
-            request.operation,
-            now,
-            waiting.obstacles !== undefined,
-          );
+          const obstacles = this.#applier.blockersOf(request.operation, now, waiting.obstacles !== undefined);
           if (obstacles.length > 0) {
             request.heldKey = obstacles[0]!.key;
             this.#waiting.push({ ...waiting, obstacles, reads: [request] });
@@ -421,15 +417,15 @@ export class Reads {
   #refuseHeld(): void {
     const now = this.#host.clock.now();
     for (const { obstacles, reads, since } of this.#waiting) {
-      const obstacle = this.#obstacleAmong(obstacles);
-      if (obstacle !== undefined && hasWaitedEnough(reads[0]!, since, now))
-        reads[0]!.giveUp("contended", heldSentence(obstacle.key));
+      const blocker = this.#blockerAmong(obstacles);
+      if (blocker !== undefined && hasWaitedEnough(reads[0]!, since, now))
+        reads[0]!.giveUp("contended", heldSentence(blocker.key));
     }
   }
 
   /** A follower that catches up, by a snapshot for example, may take minutes: its leader can answer now. */
   #passOn(): void {
-    const before = this.#host.clock.now() - PATIENCE_MS;
+    const before = this.#host.clock.now() - CATCH_UP_TIMEOUT_MS;
     const isLate = (waiting: WaitingReads): boolean => !this.#isServed(waiting) && waiting.since < before;
     const late = this.#waiting.filter(isLate);
     if (late.length === 0) return;

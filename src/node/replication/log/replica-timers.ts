@@ -16,7 +16,7 @@ const STEPS_OF_ELECTION = 3;
 const BACKOFF_MS: readonly Millis[] = [0, 0, 0, 250, 500, 1000, 2000];
 
 /** A leader sets the first timer while active, and the second when it gets a request but stays quiesced. */
-const tellsOfCrowd = (timer: string): boolean => timer === "heartbeat" || timer === "crowd";
+const carriesGroupCount = (timer: string): boolean => timer === "heartbeat" || timer === "crowd";
 
 export class ReplicaTimers extends MachineTimers<string> {
   readonly #replica: OrderedReplica;
@@ -27,10 +27,10 @@ export class ReplicaTimers extends MachineTimers<string> {
 
   constructor(replica: OrderedReplica, host: ReplicaHost) {
     super(host.clock, host.random, host.pulses, (timer) => {
-      if (timer === "election" && replica.isImpatient) host.elections.enter(replica);
+      if (timer === "election" && replica.isReadyToCampaign) host.elections.enter(replica);
       else {
         // An older node that does not support quiescence would just miss its heartbeats.
-        const crowd = tellsOfCrowd(timer) && host.clusterVersion() >= 4 ? host.crowd.size : 0;
+        const crowd = carriesGroupCount(timer) && host.clusterVersion() >= 4 ? host.crowd.size : 0;
         replica.step({ type: "timer", timer, late: host.lateness(), crowd });
       }
     });
@@ -41,7 +41,7 @@ export class ReplicaTimers extends MachineTimers<string> {
 
   override set(timer: string, min: Millis, max: Millis): void {
     if (timer !== "election") {
-      if (tellsOfCrowd(timer)) this.#countedIn = this.#host.crowd.count(this.#countedIn);
+      if (carriesGroupCount(timer)) this.#countedIn = this.#host.crowd.count(this.#countedIn);
       super.set(timer, min, max);
       return;
     }

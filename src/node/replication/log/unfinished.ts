@@ -11,7 +11,7 @@ import type { CommandCall } from "../../../data/engine/contract.ts";
 import { sealOf } from "./seal.ts";
 
 /** Keys that were applied long ago are forgotten when there are so many. */
-const MOST_KEYS = 10_000;
+const MAX_KEYS = 10_000;
 
 export class Unfinished {
   readonly #machine: OrderedMachine;
@@ -57,7 +57,7 @@ export class Unfinished {
     }
     this.#seenUpTo = log.lastIndex;
     this.#seenTerm = log.lastTerm;
-    if (this.#changes.size > MOST_KEYS) {
+    if (this.#changes.size > MAX_KEYS) {
       for (const [key, index] of this.#changes) if (index <= applied) this.#changes.delete(key);
     }
   }

@@ -32,14 +32,14 @@ import type { Hosted, Place } from "../hosted.ts";
 import type { ReplicaHost } from "../replica.ts";
 import type { Request } from "../request.ts";
 import { Stepper } from "../hosting/stepper.ts";
-import type { Sentry } from "../hosting/sentry.ts";
+import type { QuarantineGuard } from "../hosting/quarantine-guard.ts";
 import { Expiry } from "./expiry.ts";
 import { Reads } from "./reads.ts";
 import { Turns } from "./turns.ts";
 import { Writes } from "./writes.ts";
 
 /** Messages that a stand-in buffers while it opens its state. */
-const MOST_EARLY_MESSAGES = 32;
+const MAX_EARLY_MESSAGES = 32;
 
 /** Whether a peer fails on long answers, as release 0.1.0 does. Version 0 means that it is unreachable. */
 const failsOnLongAnswers = (version: number): boolean => version > 0 && version < 4;
@@ -68,7 +68,7 @@ export class MergingReplica implements Hosted {
   readonly group: GroupId;
   readonly leader = null;
   readonly isLeader = false;
-  readonly isAsleep = false;
+  readonly isQuiesced = false;
   readonly membersBy = "themselves";
   /** No log is needed: a lagging replica catches up by comparing states. */
   readonly neededFrom = Infinity;
@@ -82,7 +82,7 @@ export class MergingReplica implements Hosted {
   readonly #stepper: Stepper<Input, Effect>;
   readonly #timers: MachineTimers<string>;
   readonly #outlet: Outlet;
-  readonly #sentry: Sentry;
+  readonly #quarantineGuard: QuarantineGuard;
   readonly #turns: Turns;
   readonly #writes: Writes;
   readonly #reads: Reads;
@@ -113,7 +113,7 @@ export class MergingReplica implements Hosted {
     this.#host = host;
     this.#protocol = protocol;
     this.#state = state;
-    this.#sentry = host.sentry(group);
+    this.#quarantineGuard = host.quarantineGuard(group);
     this.#records = records;
     this.#members = members;
     this.#quorums = quorums;
@@ -143,7 +143,7 @@ export class MergingReplica implements Hosted {
       clock: host.clock,
       state,
       turns: this.#turns,
-      sentry: this.#sentry,
+      quarantineGuard: this.#quarantineGuard,
       r: quorums.r,
       appliedIndex: () => this.#appliedIndex,
       mayShare: () => !this.#members.holders.some((node) => failsOnLongAnswers(host.versionOf(node))),
@@ -278,7 +278,7 @@ export class MergingReplica implements Hosted {
    */
   onMessage(from: NodeId, bytes: Uint8Array): void {
     if (!this.#opened) {
-      if (!this.#members.holders.includes(this.#host.self) && this.#early.length < MOST_EARLY_MESSAGES)
+      if (!this.#members.holders.includes(this.#host.self) && this.#early.length < MAX_EARLY_MESSAGES)
         this.#early.push({ from, bytes: Uint8Array.from(bytes) });
       return;
     }
@@ -420,7 +420,7 @@ export class MergingReplica implements Hosted {
     return (
       entry.type !== "command" ||
       entry.index <= this.#appliedIndex ||
-      this.#sentry.admits(entry.index, entry.command)
+      this.#quarantineGuard.admits(entry.index, entry.command)
     );
   }
 
@@ -430,7 +430,7 @@ export class MergingReplica implements Hosted {
     switch (entry.type) {
       case "command": {
         const proposal = entry.request === null ? undefined : this.#writes.proposal(entry.request);
-        const run = this.#sentry.apply(
+        const run = this.#quarantineGuard.apply(
           entry.index,
           decodeBatch(entry.command, proposal?.operations ?? null),
           this.#state,

@@ -55,10 +55,10 @@ interface Gathering {
  * One differing item makes the whole question be sent, merged and repaired, and each item takes a place in
  * the scoped causal context.
  */
-const MOST_ITEMS = 16;
-const MOST_BYTES = 4096;
+const MAX_ITEMS = 16;
+const MAX_BYTES = 4096;
 /** A read that accessed more bytes is run again instead of keeping its reply. */
-const LONGEST_KEPT = 16 << 10;
+const MAX_KEPT_BYTES = 16 << 10;
 
 export class Questions {
   readonly #parts: QuestionParts;
@@ -75,8 +75,7 @@ export class Questions {
 
   /** Must be called within the look (turns.ts) in which the read ran. */
   add(read: WideRead, r: number, trace: Trace, alone: boolean): void {
-    const isShort =
-      trace.scopes.length === 0 && trace.points.length <= MOST_ITEMS && trace.bytes <= MOST_BYTES;
+    const isShort = trace.scopes.length === 0 && trace.points.length <= MAX_ITEMS && trace.bytes <= MAX_BYTES;
     if (alone || !isShort || (this.#gathering === null && !this.#parts.mayShare())) {
       this.#ask([read], r, trace);
       return;
@@ -154,8 +153,8 @@ export class Questions {
     return (
       gathering.r === r &&
       gathering.index === this.#parts.appliedIndex() &&
-      gathering.trace.points.length + points.length <= MOST_ITEMS &&
-      gathering.trace.bytes + bytes <= MOST_BYTES
+      gathering.trace.points.length + points.length <= MAX_ITEMS &&
+      gathering.trace.bytes + bytes <= MAX_BYTES
     );
   }
 
@@ -171,7 +170,7 @@ export class Questions {
     const id = parts.newRequest();
     this.#asked.set(id, reads);
     parts.turns.see(parts.state.describe(trace), ({ what, digest, bytes }) => {
-      if (bytes > LONGEST_KEPT) for (const read of reads) read.reply = undefined;
+      if (bytes > MAX_KEPT_BYTES) for (const read of reads) read.reply = undefined;
       parts.ask(id, r, what, digest);
     });
   }

@@ -10,14 +10,14 @@ import { eventsOf, type Seen } from "../../../core/seen.ts";
 import type { Clock } from "../../../core/world.ts";
 import type { Operation } from "../../../data/shard/batch.ts";
 import { isSameReading, type MergingShard, type ReadRun } from "../../../data/merging/index.ts";
-import type { Sentry } from "../hosting/sentry.ts";
+import type { QuarantineGuard } from "../hosting/quarantine-guard.ts";
 import type { Request } from "../request.ts";
 import { type QuestionParts, Questions, type WideRead } from "./questions.ts";
 import type { Turns } from "./turns.ts";
 
 interface Parts extends QuestionParts {
   readonly clock: Clock;
-  readonly sentry: Sentry;
+  readonly quarantineGuard: QuarantineGuard;
   /** The default read quorum. */
   readonly r: number;
 }
@@ -25,7 +25,7 @@ interface Parts extends QuestionParts {
 /** Limits the rounds of a read that accesses new items after each answer. */
 const MAX_ROUNDS = 4;
 /** How long a read waits for this replica to catch up with its session. */
-const PATIENCE_OF_READS_MS = 500;
+const CATCH_UP_TIMEOUT_MS = 500;
 
 export class Reads {
   /** Counts session reads for which this replica did not catch up in time. */
@@ -88,7 +88,7 @@ export class Reads {
     read: Extract<Operation, { readonly kind: "command" }>,
     trace: boolean,
   ): ReadRun {
-    return this.#parts.sentry.read(
+    return this.#parts.quarantineGuard.read(
       read,
       this.#state.read(read, Math.floor(this.#clock.wall()), trace),
       (reply) => {
@@ -124,7 +124,7 @@ export class Reads {
       const events = eventsOf(request.atLeast)!;
       if (request.settled) continue;
       if (this.#state.summary.covers(events)) this.read(request);
-      else if (this.#clock.now() - since > PATIENCE_OF_READS_MS) {
+      else if (this.#clock.now() - since > CATCH_UP_TIMEOUT_MS) {
         this.tooFarBehind++;
         request.fail("behind");
       } else this.#behind.push({ request, since });

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { Failure } from "../../../core/reply.ts";
 import { PEER_VERSION } from "../../../core/world.ts";
-import { MOST_RECEIPTS, SESSION_IDLE_MS } from "../../../data/shard/per-key/receipts.ts";
+import { MAX_RECEIPTS, SESSION_IDLE_MS } from "../../../data/shard/per-key/receipts.ts";
 import type { CallOptions } from "../../api.ts";
 import { compareReplicas } from "../../../sim/compare-replicas.ts";
 import { plain, Story } from "../../../sim/stories.testkit.ts";
@@ -243,12 +243,12 @@ test("a key remembers a bounded number of idempotency keys, for their lifetime",
   const keyed = (i: number): CallOptions => ({
     envelope: { kind: "idempotency", key: Uint8Array.of(i >> 8, i), lifetime: 2000 },
   });
-  story.many(MOST_RECEIPTS, (i) => ["n1", "incr p:n", keyed(i)]);
+  story.many(MAX_RECEIPTS, (i) => ["n1", "incr p:n", keyed(i)]);
   expect(story.do("n2", "incr p:n", keyed(4))).toBe(5);
   expect(story.do("n2", "decr p:n", keyed(4))).toMatch(/idempotency/i);
-  expect(story.do("n2", "incr p:n", keyed(MOST_RECEIPTS))).toMatch(/at most 1000/);
+  expect(story.do("n2", "incr p:n", keyed(MAX_RECEIPTS))).toMatch(/at most 1000/);
   story.pass(2100);
-  expect(story.do("n2", "incr p:n", keyed(4))).toBe(MOST_RECEIPTS + 1);
+  expect(story.do("n2", "incr p:n", keyed(4))).toBe(MAX_RECEIPTS + 1);
 });
 
 test("it cannot be chosen before all nodes have committed to a version that knows it", () => {

@@ -41,7 +41,7 @@ export class PaxosReplica implements Hosted {
   readonly leader = null;
   readonly isLeader = false;
   /** Always quiesced: CASPaxos has no heartbeats, and needs nothing from the controller. */
-  readonly isAsleep = true;
+  readonly isQuiesced = true;
   /** A proposer needs no state: it serves from its first moment. */
   readonly isWaiting = false;
   readonly membersBy = "acceptors";
@@ -331,11 +331,12 @@ export class PaxosReplica implements Hosted {
 
 /** The quarantine guard treats all commands as reads: they run only at their proposer, and are in no log. */
 function interpreterOf(host: ReplicaHost, group: GroupId, floor: () => number): KeyInterpreter {
-  const sentry = host.sentry(group);
+  const quarantineGuard = host.quarantineGuard(group);
   return new KeyInterpreter({
     floor,
     maxValueBytes: () => host.maxValueBytes(group),
-    guard: (operation, run) => sentry.read(operation, { next: () => lastStep(run()) }, lastStep).next().reply,
+    guard: (operation, run) =>
+      quarantineGuard.read(operation, { next: () => lastStep(run()) }, lastStep).next().reply,
   });
 }
 

@@ -27,7 +27,7 @@ export interface Shard {
 
 const PAGE_KEYS = 1000;
 /** A larger shard is not counted key by key: DBSIZE answers what this replica holds. */
-const MOST_COUNTED = 10_000;
+const MAX_COUNTED_KEYS = 10_000;
 
 export function runOnShard(shard: Shard, call: CommandCall, done: (reply: Reply) => void): void {
   const { spec, args } = call;
@@ -40,7 +40,7 @@ export function runOnShard(shard: Shard, call: CommandCall, done: (reply: Reply)
     case ".scan":
       return scan(shard, call, done);
     case ".dbsize": {
-      if (shard.mayBeStale || shard.counts.slots > MOST_COUNTED) return done(shard.counts.keys);
+      if (shard.mayBeStale || shard.counts.slots > MAX_COUNTED_KEYS) return done(shard.counts.keys);
       let count = 0;
       const add: Visit = (keys, goOn) => {
         count += keys.length;

@@ -21,7 +21,7 @@ import { accessOf, currentKeyspaces, titleOf } from "./shards.ts";
 import type { Chunks } from "./snapshot-chunks.ts";
 
 /** An additional cut evicts the least recently read one, whose reader has probably died. */
-const MOST_CUTS = 8;
+const MAX_CUTS = 8;
 
 interface OpenCut {
   /** Identifies the cut to holders, which are contacted before its time is known. */
@@ -79,7 +79,7 @@ export class Backups implements BackupEndpoint {
   async #open(id: string, cut: Pick<OpenCut, "name" | "parts" | "feed">): Promise<void> {
     const timer = setTimeout(() => this.#cuts.delete(id), IDLE_MS).unref();
     this.#cuts.set(id, { ...cut, timer, keptAt: performance.now() });
-    if (this.#cuts.size > MOST_CUTS) await this.release(this.#cuts.keys().next().value!);
+    if (this.#cuts.size > MAX_CUTS) await this.release(this.#cuts.keys().next().value!);
   }
 
   #use(id: string): OpenCut {

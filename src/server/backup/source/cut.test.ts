@@ -25,7 +25,12 @@ test("wherever a transaction overtakes the cut, and although nobody pauses, it i
     replicas: [nodeId(1)],
     leader: null,
   }));
-  const patient = { signal: new AbortController().signal, patience: Infinity, onRetry() {}, onProgress() {} };
+  const patient = {
+    signal: new AbortController().signal,
+    retryForMs: Infinity,
+    onRetry() {},
+    onProgress() {},
+  };
   for (let decided = 0; decided < 14; decided++) {
     for (const finished of [decided, decided + 20]) {
       let step = 0;

@@ -7,7 +7,7 @@ import { type Cutter, NoMoment, type OrderedSnapshot, type Snapshot } from "./cu
 import type { Chunks } from "./snapshot-chunks.ts";
 
 /** After this many attempts a new cut is more likely to succeed, since it may choose other replicas. */
-const MOST_ATTEMPTS = 5;
+const MAX_ATTEMPTS = 5;
 
 export interface Step {
   /** Null: the shards came to no common moment. The changes wait for the next step. */
@@ -53,7 +53,7 @@ export class Feed {
       ];
       return { time, pauseMilliseconds, changes };
     } catch (error) {
-      if (!(error instanceof NoMoment) || ++this.#attempt > MOST_ATTEMPTS) throw error;
+      if (!(error instanceof NoMoment) || ++this.#attempt > MAX_ATTEMPTS) throw error;
       return { time: null, pauseMilliseconds: error.pauseMilliseconds, changes: [] };
     }
   }

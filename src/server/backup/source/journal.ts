@@ -10,7 +10,7 @@ import { ITEMS } from "../../../data/merging/items.ts";
 import type { ReplicaRecords } from "../../../node/backup-access.ts";
 import { Layer } from "../../../io/storage/state/layer.ts";
 
-const MOST_MIB = 128;
+const MAX_MIB = 128;
 const IDLE_MS = 120_000;
 
 /** Shared by all journals of a node. */
@@ -18,7 +18,7 @@ export interface Budget {
   bytes: number;
 }
 
-export const newBudget = (): Budget => ({ bytes: MOST_MIB * 1024 * 1024 });
+export const newBudget = (): Budget => ({ bytes: MAX_MIB * 1024 * 1024 });
 
 export class Journal {
   readonly #current: () => ReplicaRecords | null;
@@ -46,7 +46,7 @@ export class Journal {
     this.#untap = records.tap((space, id, value) => {
       if (!isKeySpace(space) && !isElementSpace(space) && space !== ITEMS) return;
       budget.bytes -= this.#open.set(space, id, value);
-      if (budget.bytes < 0) this.release(`more than ${MOST_MIB} MiB of them were waiting at one node`);
+      if (budget.bytes < 0) this.release(`more than ${MAX_MIB} MiB of them were waiting at one node`);
     });
   }
 

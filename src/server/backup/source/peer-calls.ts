@@ -10,7 +10,7 @@ import type { KvorumNode } from "../../../node/api.ts";
 
 const TOPIC = "backup";
 const SLICE_BYTES = 1024 * 1024;
-const LONGEST_POLL_MS = 50;
+const MAX_POLL_MS = 50;
 const TIMEOUT_MS = 20_000;
 
 interface Question<Call> {
@@ -53,7 +53,7 @@ export class PeerCalls<Call extends object> {
         const answer = await this.#ask(to, { id, call, from: slices.length * SLICE_BYTES });
         if (answer === null && peer()?.up !== true) throw failure("is down");
         if (answer?.error !== undefined) throw failure(`says: ${answer.error}`);
-        if (answer?.slice === undefined) await sleep(Math.min(polls, LONGEST_POLL_MS));
+        if (answer?.slice === undefined) await sleep(Math.min(polls, MAX_POLL_MS));
         else {
           slices.push(Buffer.from(answer.slice, "base64"));
           if (slices.at(-1)!.length < SLICE_BYTES) return Buffer.concat(slices);

@@ -29,7 +29,7 @@ import { accessOf, ask, currentKeyspaces, errorOf, replyOf, scan, succeeded } fr
 
 const CALLS_AT_ONCE = 128;
 const MOVE_POLL_MS = 25;
-const MOVE_PATIENCE_MS = 5000;
+const MOVE_TIMEOUT_MS = 5000;
 
 const FATES = Object.keys(FATE) as (keyof typeof FATE)[];
 
@@ -99,7 +99,7 @@ export class Restores implements RestoreEndpoint {
   async keys(destination: Destination, chunk: Uint8Array): Promise<Tally> {
     const tally = emptyTally();
     const writer = new ByteWriter(1024, { slabs: true });
-    const deadline = performance.now() + MOVE_PATIENCE_MS;
+    const deadline = performance.now() + MOVE_TIMEOUT_MS;
     /** Answers the pieces that have to wait for a move. */
     const send = async ([shard, pieces]: readonly [ShardInfo, readonly Piece[]]): Promise<
       readonly Piece[]

@@ -1,12 +1,12 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { FakeNode } from "../../resp/fake-node.testkit.ts";
-import { Door } from "../data/door.testkit.ts";
+import { TestEndpoint } from "../data/endpoint.testkit.ts";
 
 let node: FakeNode;
-let door: Door;
+let door: TestEndpoint;
 beforeEach(async () => {
   node = new FakeNode();
-  door = await Door.open(node);
+  door = await TestEndpoint.open(node);
 });
 afterEach(() => door.close());
 

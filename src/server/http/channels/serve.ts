@@ -15,7 +15,7 @@ import { Listening, messageEvent } from "./listening.ts";
 import { pageOfSubscriptions, subscriptionsPage, subscriptionsQuery } from "./subscriptions.ts";
 import { refuseGlobs } from "../../../data/engine/glob.ts";
 
-const MOST_STREAMS = 256;
+const MAX_STREAMS = 256;
 /** The largest message fits in base64. */
 const MESSAGE_BODY = { bytes: 2 << 20, of: "a message" };
 
@@ -112,8 +112,8 @@ function serveListening(app: FastifyInstance, node: KvorumNode, authentication: 
     if (tooLong !== null) throw problemOf(tooLong);
     const failure = await new Promise<Failure | null>((done) => node.channels.join(name, done));
     if (failure !== null) throw problemOf(failure);
-    if (open.size >= MOST_STREAMS)
-      throw problem("overloaded", `At most ${MOST_STREAMS} can listen to a node's channels over HTTP.`);
+    if (open.size >= MAX_STREAMS)
+      throw problem("overloaded", `At most ${MAX_STREAMS} can listen to a node's channels over HTTP.`);
     const stream = beginStream(reply);
     if (stream.destroyed) return;
     const listening = new Listening(node.channels, { name, isPattern, rate }, stream);

@@ -14,7 +14,7 @@ import {
 import { cutAt, SHOWN_BYTES } from "../data/browsing/shown.ts";
 import { integerOf, type JsonBytes, jsonOf } from "../data/inputs.ts";
 
-const MOST_ELEMENTS = 2000;
+const MAX_ELEMENTS = 2000;
 
 export const replyJson = z.unknown().meta({
   description:
@@ -24,7 +24,7 @@ export const replyJson = z.unknown().meta({
 type Json = null | JsonBytes | { integer: number | string } | { status: string } | { error: string } | Json[];
 
 export function jsonOfReply(whole: Reply): { readonly reply: Json; readonly cut: boolean } {
-  let elements = MOST_ELEMENTS;
+  let elements = MAX_ELEMENTS;
   let bytes = SHOWN_BYTES;
   let cut = false;
   const bulk = (value: Uint8Array): JsonBytes => {
@@ -56,7 +56,7 @@ export function jsonOfReply(whole: Reply): { readonly reply: Json; readonly cut:
     if (reply instanceof Failure) return { error: line(reply.message) };
     if (reply instanceof Double) return replyText(reply);
     if (reply instanceof NestedMap) return array(reply.pairs);
-    if (reply instanceof MapReply) return array(reply.pairs.slice(0, MOST_ELEMENTS).flat());
+    if (reply instanceof MapReply) return array(reply.pairs.slice(0, MAX_ELEMENTS).flat());
     return array(reply instanceof SetReply ? reply.members : reply);
   };
   return { reply: convert(whole), cut };

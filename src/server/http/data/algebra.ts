@@ -7,7 +7,7 @@ import { type Checked, type DataRoute, decodeName, route } from "./route.ts";
 import { ENTRIES } from "./sorted-sets.ts";
 
 const VERBS = { union: "union", intersection: "inter", difference: "diff" } as const;
-const MOST_SOURCES = 1000;
+const MAX_SOURCES = 1000;
 
 const how = z
   .enum(["union", "intersection", "difference"])
@@ -19,7 +19,7 @@ const aggregate = z
 
 /** A query parameter that may be given several times. */
 const repeated = <Item extends z.ZodType>(item: Item) =>
-  z.preprocess((given) => (typeof given === "string" ? [given] : given), z.array(item).max(MOST_SOURCES));
+  z.preprocess((given) => (typeof given === "string" ? [given] : given), z.array(item).max(MAX_SOURCES));
 
 const QUERY = {
   ...READING,
@@ -28,7 +28,7 @@ const QUERY = {
     description: "Once for each further key, encoded like the first.",
   }),
 };
-const BODY = { how, sources: bounded(MOST_SOURCES, z.array(bytes).min(1)) };
+const BODY = { how, sources: bounded(MAX_SOURCES, z.array(bytes).min(1)) };
 
 const READ = {
   method: "GET",

@@ -8,16 +8,16 @@ import { bytes, WRITING } from "./inputs.ts";
 import { callOf, expectedVersion, operationAt, resultOf, RESULTS } from "./operations.ts";
 import { type DataRoute, route } from "./route.ts";
 
-const MOST_OPERATIONS = 1000;
+const MAX_OPERATIONS = 1000;
 
 const body = z.strictObject({
   operations: z
     .array(operationAt({ key: bytes }))
     .min(1)
-    .max(MOST_OPERATIONS),
+    .max(MAX_OPERATIONS),
   if: z
     .array(z.strictObject({ key: bytes, version: expectedVersion }))
-    .max(MOST_OPERATIONS)
+    .max(MAX_OPERATIONS)
     .default([])
     .meta({ description: "Keys and the versions that they must still have." }),
 });

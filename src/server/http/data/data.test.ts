@@ -5,22 +5,22 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { binaryBytes } from "../../../core/bytes.ts";
 import { failureReply } from "../../../data/engine/failures.ts";
 import { FakeNode } from "../../resp/fake-node.testkit.ts";
-import { Door } from "./door.testkit.ts";
+import { TestEndpoint } from "./endpoint.testkit.ts";
 
 let node: FakeNode;
-let door: Door;
+let endpoint: TestEndpoint;
 beforeAll(async () => {
   node = new FakeNode({ maxValueBytes: 100_000 });
-  door = await Door.open(node);
+  endpoint = await TestEndpoint.open(node);
 });
-afterAll(() => door.close());
+afterAll(() => endpoint.close());
 
 describe("values", () => {
   it("are stored as bytes, and answered as the same bytes, never as a page of this origin", async () => {
     const bytes = Uint8Array.of(0, 255, 10, 13, 128);
-    const put = await door.ask("PUT", "/default/keys/raw", bytes, { "content-type": "text/html" });
+    const put = await endpoint.ask("PUT", "/default/keys/raw", bytes, { "content-type": "text/html" });
     expect(put.status).toBe(204);
-    const got = await fetch(`${door.url}/v1/keyspaces/default/keys/raw`);
+    const got = await fetch(`${endpoint.url}/v1/keyspaces/default/keys/raw`);
     expect(new Uint8Array(await got.arrayBuffer())).toEqual(bytes);
     expect(got.headers.get("content-type")).toBe("application/octet-stream");
     expect(got.headers.get("x-content-type-options")).toBe("nosniff");
@@ -28,18 +28,18 @@ describe("values", () => {
   });
 
   it("may be JSON: refused when they are not what they are labelled, labelled when asked for", async () => {
-    const bad = await door.ask("PUT", "/default/keys/doc", "{", { "content-type": "application/json" });
+    const bad = await endpoint.ask("PUT", "/default/keys/doc", "{", { "content-type": "application/json" });
     expect([bad.status, bad.code()]).toEqual([400, "bad-request"]);
-    await door.ask("PUT", "/default/keys/doc", { balance: 10 });
-    const got = await door.ask("GET", "/default/keys/doc", undefined, { accept: "application/json" });
+    await endpoint.ask("PUT", "/default/keys/doc", { balance: 10 });
+    const got = await endpoint.ask("GET", "/default/keys/doc", undefined, { accept: "application/json" });
     expect([got.headers.get("content-type"), got.json()]).toEqual(["application/json", { balance: 10 }]);
-    await door.ask("PUT", "/default/keys/doc", "no JSON");
-    const not = await door.ask("GET", "/default/keys/doc", undefined, { accept: "application/json" });
+    await endpoint.ask("PUT", "/default/keys/doc", "no JSON");
+    const not = await endpoint.ask("GET", "/default/keys/doc", undefined, { accept: "application/json" });
     expect([not.status, not.code()]).toEqual([406, "not-acceptable"]);
   });
 
   it("that do not exist are a definite 404, and may be empty", async () => {
-    const missing = await door.ask("GET", "/default/keys/nobody");
+    const missing = await endpoint.ask("GET", "/default/keys/nobody");
     expect([missing.status, missing.json()]).toEqual([
       404,
       {
@@ -51,39 +51,39 @@ describe("values", () => {
         },
       },
     ]);
-    await door.ask("PUT", "/default/keys/empty");
-    const empty = await door.ask("GET", "/default/keys/empty");
+    await endpoint.ask("PUT", "/default/keys/empty");
+    const empty = await endpoint.ask("GET", "/default/keys/empty");
     expect([empty.status, empty.text]).toEqual([200, ""]);
   });
 
   it("have keys of any bytes: slashes, spaces, percent signs, and what is no UTF-8", async () => {
     for (const key of ["a/b", "a b", "100%", "ключ", "a/", "{tag}?x#y", "."]) {
       const path = `/default/keys/${key === "." ? "%2E%2F" : encodeURIComponent(key)}`;
-      await door.ask("PUT", path, `value of ${key}`);
-      expect((await door.ask("GET", path)).text).toBe(`value of ${key}`);
+      await endpoint.ask("PUT", path, `value of ${key}`);
+      expect((await endpoint.ask("GET", path)).text).toBe(`value of ${key}`);
     }
     const encoded = Buffer.from([0xff, 0x00]).toString("base64url");
-    await door.ask("PUT", `/default/keys/${encoded}?keyEncoding=base64url`, "binary");
-    const listed = await door.ask("GET", "/default/keys?limit=1000");
+    await endpoint.ask("PUT", `/default/keys/${encoded}?keyEncoding=base64url`, "binary");
+    const listed = await endpoint.ask("GET", "/default/keys?limit=1000");
     expect((listed.json() as { keys: unknown[] }).keys).toContainEqual({ base64: "/wA=" });
-    expect((await door.ask("GET", `/default/keys/${encoded}?keyEncoding=base64url`)).text).toBe("binary");
+    expect((await endpoint.ask("GET", `/default/keys/${encoded}?keyEncoding=base64url`)).text).toBe("binary");
   });
 
   it("are those that Redis clients see: the keyspace's name stands before the key", async () => {
-    await door.ask("PUT", "/other/keys/1", "one");
-    expect((await door.ask("GET", "/other/keys/1")).text).toBe("one");
-    expect((await door.ask("GET", "/other/keys")).json()).toEqual({ keys: ["1"], cursor: null });
-    const wrong = await door.ask("GET", "/default/keys/other:1");
+    await endpoint.ask("PUT", "/other/keys/1", "one");
+    expect((await endpoint.ask("GET", "/other/keys/1")).text).toBe("one");
+    expect((await endpoint.ask("GET", "/other/keys")).json()).toEqual({ keys: ["1"], cursor: null });
+    const wrong = await endpoint.ask("GET", "/default/keys/other:1");
     expect([wrong.status, wrong.text]).toEqual([400, expect.stringContaining("/v1/keyspaces/other")]);
-    const unknown = await door.ask("GET", "/nothing/keys/1");
+    const unknown = await endpoint.ask("GET", "/nothing/keys/1");
     expect([unknown.status, unknown.code()]).toEqual([404, "unknown-keyspace"]);
-    const unknownPut = await door.ask("PUT", "/nothing/keys/1", "x");
+    const unknownPut = await endpoint.ask("PUT", "/nothing/keys/1", "x");
     expect([unknownPut.status, unknownPut.code()]).toEqual([404, "unknown-keyspace"]);
   });
 
   it("are refused above the keyspace's limit, announced or not; in JSON there is room for the largest", async () => {
-    expect((await door.ask("PUT", "/default/keys/big", "x".repeat(100_000))).status).toBe(204);
-    const big = await door.ask("PUT", "/default/keys/big", "x".repeat(100_001));
+    expect((await endpoint.ask("PUT", "/default/keys/big", "x".repeat(100_000))).status).toBe(204);
+    const big = await endpoint.ask("PUT", "/default/keys/big", "x".repeat(100_001));
     expect([big.status, big.code()]).toEqual([413, "too-large"]);
     const chunks = new ReadableStream({
       start(controller) {
@@ -91,7 +91,7 @@ describe("values", () => {
         controller.close();
       },
     });
-    const chunked = await fetch(`${door.url}/v1/keyspaces/default/keys/big`, {
+    const chunked = await fetch(`${endpoint.url}/v1/keyspaces/default/keys/big`, {
       method: "PUT",
       body: chunks,
       duplex: "half",
@@ -99,14 +99,14 @@ describe("values", () => {
     expect(chunked.status).toBe(413);
     const put = (value: unknown) => ({ operations: [{ op: "put", key: "big", value }] });
     const base64 = Buffer.alloc(100_000, "x").toString("base64");
-    expect((await door.ask("POST", "/default/batch", put({ base64 }))).status).toBe(200);
-    expect((await door.ask("GET", "/default/keys/big")).text).toBe("x".repeat(100_000));
-    const json = await door.ask("POST", "/default/batch", put("x".repeat(200_000)));
+    expect((await endpoint.ask("POST", "/default/batch", put({ base64 }))).status).toBe(200);
+    expect((await endpoint.ask("GET", "/default/keys/big")).text).toBe("x".repeat(100_000));
+    const json = await endpoint.ask("POST", "/default/batch", put("x".repeat(200_000)));
     expect([json.status, json.code()]).toEqual([413, "too-large"]);
   });
 
   it("that are refused are read to their end: who still sends gets the answer, not a broken connection", async () => {
-    const socket = connect(Number(new URL(door.url).port), "127.0.0.1");
+    const socket = connect(Number(new URL(endpoint.url).port), "127.0.0.1");
     let answer = "";
     socket.on("data", (chunk) => (answer += chunk.toString()));
     const length = 20_000_000;
@@ -122,21 +122,21 @@ describe("values", () => {
 
   it("come unpacked, or are refused: what they say is stored, not how it was sent", async () => {
     const packed = { "content-encoding": "gzip" };
-    await door.ask("PUT", "/default/keys/packed", gzipSync("hello"), packed);
-    expect((await door.ask("GET", "/default/keys/packed")).text).toBe("hello");
-    const bomb = await door.ask("PUT", "/default/keys/packed", gzipSync(Buffer.alloc(5_000_000)), packed);
+    await endpoint.ask("PUT", "/default/keys/packed", gzipSync("hello"), packed);
+    expect((await endpoint.ask("GET", "/default/keys/packed")).text).toBe("hello");
+    const bomb = await endpoint.ask("PUT", "/default/keys/packed", gzipSync(Buffer.alloc(5_000_000)), packed);
     expect([bomb.status, bomb.code()]).toEqual([413, "too-large"]);
-    expect((await door.ask("PUT", "/default/keys/packed", "plain", packed)).status).toBe(400);
-    const other = await door.ask("PUT", "/default/keys/packed", "x", { "content-encoding": "zstd" });
+    expect((await endpoint.ask("PUT", "/default/keys/packed", "plain", packed)).status).toBe(400);
+    const other = await endpoint.ask("PUT", "/default/keys/packed", "x", { "content-encoding": "zstd" });
     expect([other.status, other.code()]).toEqual([415, "unsupported-media-type"]);
-    expect((await door.ask("GET", "/default/keys/packed")).text).toBe("hello");
+    expect((await endpoint.ask("GET", "/default/keys/packed")).text).toBe("hello");
   });
 
   it("come labelled as they are wanted, if that is true of them", async () => {
-    await door.ask("PUT", "/default/keys/doc", { a: 1 });
-    await door.ask("PUT", "/default/keys/word", "no JSON");
+    await endpoint.ask("PUT", "/default/keys/doc", { a: 1 });
+    await endpoint.ask("PUT", "/default/keys/word", "no JSON");
     const typeOf = async (key: string, accept: string): Promise<unknown> => {
-      const { status, headers } = await door.ask("GET", `/default/keys/${key}`, undefined, { accept });
+      const { status, headers } = await endpoint.ask("GET", `/default/keys/${key}`, undefined, { accept });
       return status === 200 ? headers.get("content-type") : status;
     };
     const axios = "application/json, text/plain, */*";
@@ -151,60 +151,64 @@ describe("values", () => {
 
 describe("compare-and-set", () => {
   it("writes only over the version that was read", async () => {
-    const first = await door.ask("PUT", "/default/keys/cas", "1");
+    const first = await endpoint.ask("PUT", "/default/keys/cas", "1");
     const tag = first.headers.get("etag")!;
-    const second = await door.ask("PUT", "/default/keys/cas", "2", { "if-match": tag });
+    const second = await endpoint.ask("PUT", "/default/keys/cas", "2", { "if-match": tag });
     expect(second.status).toBe(204);
-    const late = await door.ask("PUT", "/default/keys/cas", "3", { "if-match": tag });
+    const late = await endpoint.ask("PUT", "/default/keys/cas", "3", { "if-match": tag });
     expect([late.status, late.code()]).toEqual([412, "precondition-failed"]);
-    expect((await door.ask("GET", "/default/keys/cas")).text).toBe("2");
-    expect((await door.ask("DELETE", "/default/keys/cas", undefined, { "if-match": tag })).status).toBe(412);
+    expect((await endpoint.ask("GET", "/default/keys/cas")).text).toBe("2");
+    expect((await endpoint.ask("DELETE", "/default/keys/cas", undefined, { "if-match": tag })).status).toBe(
+      412,
+    );
     const present = second.headers.get("etag")!;
-    const deleted = await door.ask("DELETE", "/default/keys/cas", undefined, { "if-match": present });
+    const deleted = await endpoint.ask("DELETE", "/default/keys/cas", undefined, { "if-match": present });
     expect([deleted.status, deleted.json()]).toEqual([200, { deleted: true }]);
-    await door.ask("PUT", "/default/keys/cas", "again");
-    expect((await door.ask("PUT", "/default/keys/cas", "4", { "if-match": present })).status).toBe(412);
+    await endpoint.ask("PUT", "/default/keys/cas", "again");
+    expect((await endpoint.ask("PUT", "/default/keys/cas", "4", { "if-match": present })).status).toBe(412);
   });
 
   it("creates only, replaces only, and knows what the caller has", async () => {
     const path = "/default/keys/once";
-    expect((await door.ask("PUT", path, "x", { "if-match": "*" })).status).toBe(412);
-    expect((await door.ask("DELETE", path, undefined, { "if-match": "*" })).status).toBe(412);
-    const created = await door.ask("PUT", path, "x", { "if-none-match": "*" });
+    expect((await endpoint.ask("PUT", path, "x", { "if-match": "*" })).status).toBe(412);
+    expect((await endpoint.ask("DELETE", path, undefined, { "if-match": "*" })).status).toBe(412);
+    const created = await endpoint.ask("PUT", path, "x", { "if-none-match": "*" });
     expect(created.status).toBe(204);
-    expect((await door.ask("PUT", path, "y", { "if-none-match": "*" })).status).toBe(412);
-    expect((await door.ask("PUT", path, "z", { "if-match": "*" })).status).toBe(204);
-    const etag = (await door.ask("GET", path)).headers.get("etag")!;
-    const known = await door.ask("GET", path, undefined, { "if-none-match": `"1", ${etag}` });
+    expect((await endpoint.ask("PUT", path, "y", { "if-none-match": "*" })).status).toBe(412);
+    expect((await endpoint.ask("PUT", path, "z", { "if-match": "*" })).status).toBe(204);
+    const etag = (await endpoint.ask("GET", path)).headers.get("etag")!;
+    const known = await endpoint.ask("GET", path, undefined, { "if-none-match": `"1", ${etag}` });
     expect([known.status, known.text]).toEqual([304, ""]);
   });
 
   it("takes one strong tag", async () => {
     const path = "/default/keys/tags";
-    const put = await door.ask("PUT", path, "x");
+    const put = await endpoint.ask("PUT", path, "x");
     const etag = put.headers.get("etag")!;
-    const weak = await door.ask("PUT", path, "y", { "if-match": `W/${etag}` });
+    const weak = await endpoint.ask("PUT", path, "y", { "if-match": `W/${etag}` });
     expect([weak.status, weak.text]).toEqual([412, expect.stringContaining("leave W/ out")]);
-    expect((await door.ask("PUT", path, "y", { "if-match": '"1", "2"' })).status).toBe(400);
-    expect((await door.ask("PUT", path, "y", { "if-match": etag, "if-none-match": "*" })).status).toBe(400);
-    expect((await door.ask("GET", path)).text).toBe("x");
+    expect((await endpoint.ask("PUT", path, "y", { "if-match": '"1", "2"' })).status).toBe(400);
+    expect((await endpoint.ask("PUT", path, "y", { "if-match": etag, "if-none-match": "*" })).status).toBe(
+      400,
+    );
+    expect((await endpoint.ask("GET", path)).text).toBe("x");
   });
 });
 
 describe("expiry", () => {
   it("is set with the value or later, shown in milliseconds, kept or removed", async () => {
     const path = "/default/keys/session";
-    await door.ask("PUT", `${path}?ttl=1h`, "x");
+    await endpoint.ask("PUT", `${path}?ttl=1h`, "x");
     const ttl = async (): Promise<number | null> => {
-      const header = (await door.ask("GET", path)).headers.get("kvorum-ttl");
+      const header = (await endpoint.ask("GET", path)).headers.get("kvorum-ttl");
       return header === null ? null : Number(header);
     };
     expect(await ttl()).toBeGreaterThan(3_590_000);
-    await door.ask("PUT", `${path}?keepTtl=true`, "y");
+    await endpoint.ask("PUT", `${path}?keepTtl=true`, "y");
     expect(await ttl()).toBeLessThanOrEqual(3_600_000);
-    expect((await door.ask("POST", `${path}/expire`, { ttl: null })).json()).toEqual({ changed: true });
+    expect((await endpoint.ask("POST", `${path}/expire`, { ttl: null })).json()).toEqual({ changed: true });
     expect(await ttl()).toBeNull();
-    expect((await door.ask("POST", `${path}/expire`, { ttl: 60_000 })).json()).toEqual({ changed: true });
+    expect((await endpoint.ask("POST", `${path}/expire`, { ttl: 60_000 })).json()).toEqual({ changed: true });
     expect(await ttl()).toBeLessThanOrEqual(60_000);
   });
 });
@@ -212,7 +216,7 @@ describe("expiry", () => {
 describe("a duration", () => {
   it("has a unit, or is of milliseconds; the answer names what it was taken for", async () => {
     const understood = async (ttl: string): Promise<string | null> =>
-      (await door.ask("PUT", `/default/keys/t?ttl=${ttl}`, "x")).headers.get("kvorum-expires-in");
+      (await endpoint.ask("PUT", `/default/keys/t?ttl=${ttl}`, "x")).headers.get("kvorum-expires-in");
     const given = ["30", "500ms", "30s", "5m", "90m", "2h", "36h", "7d"];
     expect(await Promise.all(given.map(understood))).toEqual([
       "30ms",
@@ -224,15 +228,17 @@ describe("a duration", () => {
       "36h",
       "7d",
     ]);
-    const later = await door.ask("POST", "/default/keys/t/expire", { ttl: 2_000 });
+    const later = await endpoint.ask("POST", "/default/keys/t/expire", { ttl: 2_000 });
     expect(later.headers.get("kvorum-expires-in")).toBe("2s");
-    expect((await door.ask("GET", "/default/keys/t")).headers.get("kvorum-expires-in")).toMatch(/^\d+m?s$/);
+    expect((await endpoint.ask("GET", "/default/keys/t")).headers.get("kvorum-expires-in")).toMatch(
+      /^\d+m?s$/,
+    );
   });
 });
 
 describe("names that URLs cannot hold", () => {
   it("never read another resource, and are given in base64url", async () => {
-    await door.ask("POST", "/default/maps/m/set", { fields: [{ name: "f", value: "1" }] });
+    await endpoint.ask("POST", "/default/maps/m/set", { fields: [{ name: "f", value: "1" }] });
     // fetch sends /keys/ and /maps/m/ for these.
     for (const path of [
       "/default/keys/.",
@@ -240,7 +246,7 @@ describe("names that URLs cannot hold", () => {
       "/default/keys//",
       "/default/sets/s/",
     ]) {
-      const answer = await door.ask("GET", path);
+      const answer = await endpoint.ask("GET", path);
       expect([path, answer.status, answer.text]).toEqual([
         path,
         400,
@@ -252,17 +258,17 @@ describe("names that URLs cannot hold", () => {
       ["..", "Li4="],
       ["", "="],
     ] as const) {
-      await door.ask("PUT", `/default/keys/${encoded}?keyEncoding=base64url`, `named ${name}`);
-      const batch = await door.ask("POST", "/default/batch", { operations: [{ op: "get", key: name }] });
+      await endpoint.ask("PUT", `/default/keys/${encoded}?keyEncoding=base64url`, `named ${name}`);
+      const batch = await endpoint.ask("POST", "/default/batch", { operations: [{ op: "get", key: name }] });
       expect(batch.json()).toEqual({ results: [{ value: `named ${name}` }] });
     }
   });
 });
 
 describe("JSON that is sent", () => {
-  const members = async (): Promise<unknown> => (await door.ask("GET", "/default/sets/names")).json();
+  const members = async (): Promise<unknown> => (await endpoint.ask("GET", "/default/sets/names")).json();
   const add = (body: string | Uint8Array, type?: string) =>
-    door.ask("POST", "/default/sets/names/add", body, type === undefined ? {} : { "content-type": type });
+    endpoint.ask("POST", "/default/sets/names/add", body, type === undefined ? {} : { "content-type": type });
   const body = '{"members":["Zoë"]}';
 
   it("is read in the encoding that it has, or refused with the cause", async () => {
@@ -281,7 +287,7 @@ describe("JSON that is sent", () => {
     const wrong = await add(Buffer.from(body, "latin1"), json);
     expect([wrong.status, wrong.text]).toEqual([400, expect.stringContaining("is not UTF-8 (byte 0xEB")]);
     expect((await add(Buffer.from(body), `${json}; charset=nonsense`)).status).toBe(400);
-    const stored = await door.ask("PUT", "/default/keys/x", Buffer.from('"Zoë"', "latin1"), {
+    const stored = await endpoint.ask("PUT", "/default/keys/x", Buffer.from('"Zoë"', "latin1"), {
       "content-type": json,
     });
     expect([stored.status, stored.text]).toEqual([400, expect.stringContaining("not JSON in UTF-8")]);
@@ -289,12 +295,12 @@ describe("JSON that is sent", () => {
 
   it("may be nothing where nothing is needed, whatever type the nothing has", async () => {
     for (const type of ["application/x-www-form-urlencoded", "application/json"]) {
-      const answer = await door.ask("POST", "/default/counters/nothing/increment", "", {
+      const answer = await endpoint.ask("POST", "/default/counters/nothing/increment", "", {
         "content-type": type,
       });
       expect([type, answer.status]).toEqual([type, 200]);
     }
-    const needed = await door.ask("POST", "/default/sets/names/add", "", {
+    const needed = await endpoint.ask("POST", "/default/sets/names/add", "", {
       "content-type": "application/json",
     });
     expect([needed.status, needed.text]).toEqual([400, expect.stringContaining("the body is empty")]);
@@ -304,40 +310,40 @@ describe("JSON that is sent", () => {
 describe("counters, sets and maps", () => {
   it("count, beyond what a JSON number holds", async () => {
     const path = "/default/counters/likes";
-    expect((await door.ask("GET", path)).json()).toEqual({ value: 0 });
-    expect((await door.ask("POST", `${path}/increment`)).json()).toEqual({ value: 1 });
-    expect((await door.ask("POST", `${path}/increment`, { by: -3 })).json()).toEqual({ value: -2 });
-    const large = await door.ask("POST", `${path}/increment`, { by: "9223372036854775807" });
+    expect((await endpoint.ask("GET", path)).json()).toEqual({ value: 0 });
+    expect((await endpoint.ask("POST", `${path}/increment`)).json()).toEqual({ value: 1 });
+    expect((await endpoint.ask("POST", `${path}/increment`, { by: -3 })).json()).toEqual({ value: -2 });
+    const large = await endpoint.ask("POST", `${path}/increment`, { by: "9223372036854775807" });
     expect(large.json()).toEqual({ value: "9223372036854775805" });
-    expect((await door.ask("GET", path)).json()).toEqual({ value: "9223372036854775805" });
-    expect((await door.ask("POST", `${path}/increment`, { by: "9223372036854775807" })).status).toBe(400);
+    expect((await endpoint.ask("GET", path)).json()).toEqual({ value: "9223372036854775805" });
+    expect((await endpoint.ask("POST", `${path}/increment`, { by: "9223372036854775807" })).status).toBe(400);
   });
 
   it("hold distinct members", async () => {
     const path = "/default/sets/friends";
-    expect((await door.ask("POST", `${path}/add`, { members: ["a", "b", "a"] })).json()).toEqual({
+    expect((await endpoint.ask("POST", `${path}/add`, { members: ["a", "b", "a"] })).json()).toEqual({
       added: 2,
     });
-    expect((await door.ask("GET", path)).json()).toEqual({ members: ["a", "b"], cursor: null });
-    expect((await door.ask("GET", `${path}/members/a`)).json()).toEqual({ member: true });
-    expect((await door.ask("GET", `${path}/members/c`)).json()).toEqual({ member: false });
-    expect((await door.ask("POST", `${path}/remove`, { members: ["a", "c"] })).json()).toEqual({
+    expect((await endpoint.ask("GET", path)).json()).toEqual({ members: ["a", "b"], cursor: null });
+    expect((await endpoint.ask("GET", `${path}/members/a`)).json()).toEqual({ member: true });
+    expect((await endpoint.ask("GET", `${path}/members/c`)).json()).toEqual({ member: false });
+    expect((await endpoint.ask("POST", `${path}/remove`, { members: ["a", "c"] })).json()).toEqual({
       removed: 1,
     });
-    const page = await door.ask("GET", "/default/keys/friends");
+    const page = await endpoint.ask("GET", "/default/keys/friends");
     expect([page.status, page.code()]).toEqual([409, "wrong-type"]);
-    expect((await door.ask("POST", "/default/maps/friends/set", FIELDS)).status).toBe(409);
+    expect((await endpoint.ask("POST", "/default/maps/friends/set", FIELDS)).status).toBe(409);
   });
 
   it("map fields to bytes", async () => {
     const path = "/default/maps/user";
-    expect((await door.ask("POST", `${path}/set`, FIELDS)).json()).toEqual({ added: 2 });
-    expect((await door.ask("GET", path)).json()).toEqual({ ...FIELDS, cursor: null });
-    expect((await door.ask("PUT", `${path}/fields/age`, "41")).status).toBe(204);
-    expect((await door.ask("POST", `${path}/fields/age/increment`)).json()).toEqual({ value: 42 });
-    expect((await door.ask("GET", `${path}/fields/age`)).text).toBe("42");
-    expect((await door.ask("GET", `${path}/fields/none`)).status).toBe(404);
-    expect((await door.ask("POST", `${path}/remove`, { fields: ["age", "x"] })).json()).toEqual({
+    expect((await endpoint.ask("POST", `${path}/set`, FIELDS)).json()).toEqual({ added: 2 });
+    expect((await endpoint.ask("GET", path)).json()).toEqual({ ...FIELDS, cursor: null });
+    expect((await endpoint.ask("PUT", `${path}/fields/age`, "41")).status).toBe(204);
+    expect((await endpoint.ask("POST", `${path}/fields/age/increment`)).json()).toEqual({ value: 42 });
+    expect((await endpoint.ask("GET", `${path}/fields/age`)).text).toBe("42");
+    expect((await endpoint.ask("GET", `${path}/fields/none`)).status).toBe(404);
+    expect((await endpoint.ask("POST", `${path}/remove`, { fields: ["age", "x"] })).json()).toEqual({
       removed: 1,
     });
   });
@@ -352,14 +358,14 @@ const FIELDS = {
 
 describe("pages", () => {
   it("list every key once, by prefix and type, over all shards", async () => {
-    for (let i = 0; i < 57; i++) await door.ask("PUT", `/default/keys/page${i}`, "x");
-    await door.ask("POST", "/default/sets/page-set/add", { members: ["m"] });
+    for (let i = 0; i < 57; i++) await endpoint.ask("PUT", `/default/keys/page${i}`, "x");
+    await endpoint.ask("POST", "/default/sets/page-set/add", { members: ["m"] });
     const all = async (query: string): Promise<unknown[]> => {
       const keys: unknown[] = [];
       let cursor: string | null = "";
       while (cursor !== null) {
         const after: string = cursor === "" ? "" : `&cursor=${cursor}`;
-        const page = (await door.ask("GET", `/default/keys?${query}${after}`)).json() as {
+        const page = (await endpoint.ask("GET", `/default/keys?${query}${after}`)).json() as {
           keys: unknown[];
           cursor: string | null;
         };
@@ -374,17 +380,17 @@ describe("pages", () => {
     expect([keys.length, new Set(keys)]).toEqual([57, new Set(expected)]);
     expect(await all("limit=7&prefix=page&type=set")).toEqual(["page-set"]);
     expect((await all("limit=7&prefix=page5")).length).toBe(8);
-    const forged = await door.ask("GET", "/default/keys?cursor=k999.");
+    const forged = await endpoint.ask("GET", "/default/keys?cursor=k999.");
     expect([forged.status, forged.text]).toEqual([400, expect.stringContaining("cursor")]);
   });
 
   it("walk a large set", async () => {
     const members = Array.from({ length: 250 }, (_, i) => `m${i}`);
-    await door.ask("POST", "/default/sets/large/add", { members });
+    await endpoint.ask("POST", "/default/sets/large/add", { members });
     const seen: string[] = [];
     let query = "limit=100";
     for (let page = 0; page < 3; page++) {
-      const body = (await door.ask("GET", `/default/sets/large?${query}`)).json() as {
+      const body = (await endpoint.ask("GET", `/default/sets/large?${query}`)).json() as {
         members: string[];
         cursor: string | null;
       };
@@ -409,7 +415,7 @@ describe("batches", () => {
       { op: "removeField", key: "{b}map", field: "f" },
       { op: "delete", key: "{b}1" },
     ];
-    const done = await door.ask("POST", "/other/batch", { operations });
+    const done = await endpoint.ask("POST", "/other/batch", { operations });
     expect([done.status, done.json()]).toEqual([
       200,
       {
@@ -432,17 +438,17 @@ describe("batches", () => {
   it("are refused over several shards, and done only while versions are what they were", async () => {
     const [a, b] = FakeNode.apart();
     const put = (key: string): object => ({ op: "put", key, value: "x" });
-    const apart = await door.ask("POST", "/default/batch", { operations: [put(a), put(b)] });
+    const apart = await endpoint.ask("POST", "/default/batch", { operations: [put(a), put(b)] });
     expect([apart.status, apart.code()]).toEqual([409, "cross-shard"]);
 
     const lock = { if: [{ key: "{l}lock", version: null }], operations: [put("{l}lock"), put("{l}data")] };
-    expect((await door.ask("POST", "/default/batch", lock)).status).toBe(200);
-    expect((await door.ask("POST", "/default/batch", lock)).status).toBe(412);
-    const etag = (await door.ask("GET", "/default/keys/%7Bl%7Dlock")).headers.get("etag")!;
+    expect((await endpoint.ask("POST", "/default/batch", lock)).status).toBe(200);
+    expect((await endpoint.ask("POST", "/default/batch", lock)).status).toBe(412);
+    const etag = (await endpoint.ask("GET", "/default/keys/%7Bl%7Dlock")).headers.get("etag")!;
     const version = Number(etag.slice(1, -1));
     const swap = { if: [{ key: "{l}lock", version }], operations: [put("{l}lock")] };
-    expect((await door.ask("POST", "/default/batch", swap)).status).toBe(200);
-    expect((await door.ask("POST", "/default/batch", swap)).status).toBe(412);
+    expect((await endpoint.ask("POST", "/default/batch", swap)).status).toBe(200);
+    expect((await endpoint.ask("POST", "/default/batch", swap)).status).toBe(412);
   });
 });
 
@@ -463,7 +469,7 @@ describe("what is wrong with a request", () => {
     ["POST", "/default/batch", { operations: [{ op: "destroy", key: "a" }] }, /operations\.0\.op/],
     ["GET", "/default/keys/a!?keyEncoding=base64url", undefined, /key: "a!" is not base64url/],
   ])("is named: %s %s", async (method, path, body, message) => {
-    const answer = await door.ask(method, path, body);
+    const answer = await endpoint.ask(method, path, body);
     expect(answer.status).toBe(400);
     expect(answer.json()).toMatchObject({
       error: { code: "bad-request", message: expect.stringMatching(message), definite: true },
@@ -471,21 +477,21 @@ describe("what is wrong with a request", () => {
   });
 
   it("is a wrong method, a form, or a bad header", async () => {
-    const wrong = await door.ask("POST", "/default/keys/a", {});
+    const wrong = await endpoint.ask("POST", "/default/keys/a", {});
     expect([wrong.status, wrong.headers.get("allow")]).toEqual([405, "DELETE, GET, HEAD, PUT"]);
-    const form = await door.ask("POST", "/default/sets/s/add", "members=a", {
+    const form = await endpoint.ask("POST", "/default/sets/s/add", "members=a", {
       "content-type": "application/x-www-form-urlencoded",
     });
     expect(form.status).toBe(415);
-    const header = await door.ask("GET", "/default/keys/a", undefined, { "kvorum-timeout": "long" });
+    const header = await endpoint.ask("GET", "/default/keys/a", undefined, { "kvorum-timeout": "long" });
     expect([header.status, header.text]).toEqual([400, expect.stringContaining("Kvorum-Timeout")]);
-    const key = await door.ask("PUT", "/default/keys/a", "x", { "idempotency-key": "a b" });
+    const key = await endpoint.ask("PUT", "/default/keys/a", "x", { "idempotency-key": "a b" });
     expect([key.status, key.text]).toEqual([400, expect.stringContaining("Idempotency-Key")]);
   });
 
   it("is told with its certainty: what may have happened is never called a failure", async () => {
     node.failure = failureReply("timeout", "No answer in 5 s.");
-    const answer = await door.ask("POST", "/default/counters/c/increment");
+    const answer = await endpoint.ask("POST", "/default/counters/c/increment");
     node.failure = null;
     expect([answer.status, answer.json()]).toEqual([
       504,
@@ -503,22 +509,22 @@ describe("what is wrong with a request", () => {
 
 describe("what a request carries to the node", () => {
   it("is its timeout, its consistency and its idempotency key", async () => {
-    await door.ask("GET", "/default/keys/a?consistency=stale&timeout=2s");
+    await endpoint.ask("GET", "/default/keys/a?consistency=stale&timeout=2s");
     expect(node.lastOptions).toEqual({ consistency: "stale", timeout: 2000 });
-    await door.ask("GET", "/default/keys/a?consistency=stale&maxStaleness=250ms");
+    await endpoint.ask("GET", "/default/keys/a?consistency=stale&maxStaleness=250ms");
     expect(node.lastOptions).toEqual({ consistency: "stale", maxStaleness: 250 });
-    await door.ask("POST", "/default/counters/c/increment?ack=all");
+    await endpoint.ask("POST", "/default/counters/c/increment?ack=all");
     expect(node.lastOptions).toEqual({ ack: "all" });
-    const wrong = await door.ask("POST", "/default/counters/c/increment?ack=most");
+    const wrong = await endpoint.ask("POST", "/default/counters/c/increment?ack=most");
     expect([wrong.status, wrong.text]).toEqual([400, expect.stringContaining("ack")]);
-    const contradiction = await door.ask("GET", "/default/keys/a?maxStaleness=250ms");
+    const contradiction = await endpoint.ask("GET", "/default/keys/a?maxStaleness=250ms");
     expect([contradiction.status, contradiction.text]).toEqual([
       400,
       expect.stringContaining("maxStaleness"),
     ]);
-    await door.ask("GET", "/default/keys/a", undefined, { "kvorum-timeout": "300ms" });
+    await endpoint.ask("GET", "/default/keys/a", undefined, { "kvorum-timeout": "300ms" });
     expect(node.lastOptions).toEqual({ timeout: 300 });
-    await door.ask("POST", "/default/counters/c/increment", undefined, {
+    await endpoint.ask("POST", "/default/counters/c/increment", undefined, {
       "idempotency-key": "k-1",
       "idempotency-expires": "1d",
     });
@@ -533,7 +539,7 @@ describe("web pages of other origins", () => {
 
   it("are kept out, and let in where corsOrigins names them, for the data only", async () => {
     const preflight = { "access-control-request-method": "PUT" };
-    const invited = await door.ask(
+    const invited = await endpoint.ask(
       "OPTIONS",
       "/default/keys/a",
       undefined,
@@ -542,7 +548,7 @@ describe("web pages of other origins", () => {
     expect(invited.status).toBe(204);
     expect(invited.headers.get("access-control-allow-origin")).toBe("https://app.example");
     expect(invited.headers.get("access-control-allow-methods")).toContain("PUT");
-    const put = await door.ask("PUT", "/default/keys/a", "x", asked("https://app.example"));
+    const put = await endpoint.ask("PUT", "/default/keys/a", "x", asked("https://app.example"));
     expect([put.status, put.headers.get("access-control-allow-origin")]).toEqual([
       204,
       "https://app.example",
@@ -551,13 +557,13 @@ describe("web pages of other origins", () => {
     expect(put.headers.get("vary")).toContain("origin");
 
     for (const origin of ["https://evil.example", "https://app.example.evil.example", "null"]) {
-      const stranger = await door.ask("OPTIONS", "/default/keys/a", undefined, asked(origin, preflight));
+      const stranger = await endpoint.ask("OPTIONS", "/default/keys/a", undefined, asked(origin, preflight));
       expect([stranger.status, stranger.headers.get("access-control-allow-origin")]).toEqual([403, null]);
-      expect((await door.ask("PUT", "/default/keys/a", "y", asked(origin))).status).toBe(403);
-      const read = await door.ask("GET", "/default/keys/a", undefined, asked(origin));
+      expect((await endpoint.ask("PUT", "/default/keys/a", "y", asked(origin))).status).toBe(403);
+      const read = await endpoint.ask("GET", "/default/keys/a", undefined, asked(origin));
       expect(read.headers.get("access-control-allow-origin")).toBeNull();
     }
-    const admin = await fetch(`${door.url}/v1/admin`, {
+    const admin = await fetch(`${endpoint.url}/v1/admin`, {
       method: "POST",
       headers: { origin: "https://app.example", "content-type": "application/json" },
       body: JSON.stringify({ type: "keyspace-drop", name: "default" }),

@@ -30,7 +30,7 @@ const INDEXES: Readonly<Record<string, string>> = {
 };
 
 /** The limit on scan steps per request. With sparse keys, a page may therefore be shorter than its limit. */
-const MOST_STEPS = 16;
+const MAX_STEPS = 16;
 
 interface Position {
   /** The number of its group: never used again, whatever becomes of the keyspace. */
@@ -90,7 +90,7 @@ async function keyPage(
   const filters = indexed ? [] : [new Uint8Array(0), Buffer.from(type)];
   const keys: Uint8Array[] = [];
   let position = query.cursor === undefined ? start(keyspace) : parseCursor(keyspace, query.cursor);
-  for (let steps = 0; position !== null && keys.length < query.limit && steps < MOST_STEPS; steps++) {
+  for (let steps = 0; position !== null && keys.length < query.limit && steps < MAX_STEPS; steps++) {
     const from = Buffer.compare(position.from, prefix) < 0 ? prefix : position.from;
     const count = query.limit - keys.length;
     const call = [from, Buffer.from(String(count)), ...filters];

@@ -1,6 +1,6 @@
 /** Ledgers: appending, reading, and proofs for callers that verify by themselves. */
 import { z } from "zod";
-import { MOST_CHECKED, MOST_ENTRIES } from "../../../data/types/ledger/limits.ts";
+import { MAX_CHECKED_ENTRIES, MAX_ENTRIES } from "../../../data/types/ledger/limits.ts";
 import {
   appendedOf,
   checkStepOf,
@@ -39,8 +39,8 @@ export const ledgerOperations = {
   appendToLedger: operationKind({
     takes: {
       data: z.union(
-        [bytes, bounded(MOST_ENTRIES, z.array(bytes).min(1))],
-        `expected text, { "base64": "…" }, or a list of 1 to ${MOST_ENTRIES} of them`,
+        [bytes, bounded(MAX_ENTRIES, z.array(bytes).min(1))],
+        `expected text, { "base64": "…" }, or a list of 1 to ${MAX_ENTRIES} of them`,
       ),
       ifSize: z.int().min(0).optional().describe("Only while the ledger has so many entries."),
     },
@@ -177,7 +177,7 @@ const verify = route(
     query: {
       ...READING,
       from: whole.default(0).describe("The first index."),
-      count: whole.optional().describe(`At most ${MOST_CHECKED}, the default.`),
+      count: whole.optional().describe(`At most ${MAX_CHECKED_ENTRIES}, the default.`),
     },
     answers: answering("If the state is `damaged`, `index` is the first entry that does not fit.", {
       state: z.enum(["ok", "more", "damaged"]),

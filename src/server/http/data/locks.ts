@@ -1,7 +1,7 @@
 /** Locks, and with them elections and ephemeral keys: docs/LOCKS.md. */
 import { z } from "zod";
 import { binaryString } from "../../../core/bytes.ts";
-import { MOST_HOLDERS } from "../../../data/types/lock/limits.ts";
+import { MAX_HOLDERS } from "../../../data/types/lock/limits.ts";
 import { infoOf } from "../../../data/types/lock/replies.ts";
 import { block, commandCall, malformed, read, write } from "./calls.ts";
 import { bytes, bytesOut, COMMON, cursorOut, jsonDuration, jsonOf, wait } from "./inputs.ts";
@@ -35,7 +35,7 @@ const acquire = route(
       owner: z.string().meta({ description: "A name that no other contender uses." }),
       ttl,
       shared: z.boolean().default(false).meta({ description: "A read lock." }),
-      permits: z.int().min(1).max(MOST_HOLDERS).optional().meta({ description: "A semaphore for so many." }),
+      permits: z.int().min(1).max(MAX_HOLDERS).optional().meta({ description: "A semaphore for so many." }),
       value,
     }),
     answers: {

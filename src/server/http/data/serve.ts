@@ -39,10 +39,10 @@ export function serveData(app: FastifyInstance, node: KvorumNode, authentication
         const body = await readBody(payload, request.headers, limit);
         return takesBytes || body instanceof HttpProblem ? body : parseJson(body, request.headers);
       });
-      const door = { node, authentication, polls };
+      const endpoint = { node, authentication, polls };
       for (const route of DATA_ROUTES)
-        if ((route.body === "bytes") === takesBytes) add(inner, door, urlOf(route.path), route);
-      if (!takesBytes) add(inner, door, transactionRoute.path, transactionRoute);
+        if ((route.body === "bytes") === takesBytes) add(inner, endpoint, urlOf(route.path), route);
+      if (!takesBytes) add(inner, endpoint, transactionRoute.path, transactionRoute);
     });
   }
   serveWatches(app, node, authentication);
@@ -101,7 +101,7 @@ function serveWatches(app: FastifyInstance, node: KvorumNode, authentication: Au
   });
 }
 
-interface Door {
+interface RouteContext {
   readonly node: KvorumNode;
   readonly authentication: Authentication;
   /** Callbacks that end the pending long polls. */
@@ -110,7 +110,7 @@ interface Door {
 
 function add(
   app: FastifyInstance,
-  { node, authentication, polls }: Door,
+  { node, authentication, polls }: RouteContext,
   url: string,
   route: DataRoute,
 ): void {

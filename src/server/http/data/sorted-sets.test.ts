@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { Door } from "./door.testkit.ts";
+import { TestEndpoint } from "./endpoint.testkit.ts";
 
 const BOARD = "/other/sorted-sets/board";
 const ENTRIES = [
@@ -9,16 +9,16 @@ const ENTRIES = [
   { member: "c", score: 1e21 },
 ];
 
-let door: Door;
-const get = async (path: string): Promise<unknown> => (await door.ask("GET", BOARD + path)).json();
+let endpoint: TestEndpoint;
+const get = async (path: string): Promise<unknown> => (await endpoint.ask("GET", BOARD + path)).json();
 const post = async (path: string, body: object): Promise<unknown> =>
-  (await door.ask("POST", BOARD + path, body)).json();
+  (await endpoint.ask("POST", BOARD + path, body)).json();
 
 beforeEach(async () => {
-  door = await Door.open();
+  endpoint = await TestEndpoint.open();
   await post("/add", { entries: ENTRIES });
 });
-afterEach(() => door.close());
+afterEach(() => endpoint.close());
 
 test("ranges, scores and ranks", async () => {
   expect(await get("")).toEqual({ entries: ENTRIES });
@@ -26,8 +26,10 @@ test("ranges, scores and ranks", async () => {
   expect(await get("/count?min=(0.1&max=+inf")).toEqual({ count: 2 });
   expect([await get("/members/b"), await get("/members/x")]).toEqual([{ score: 2 }, { score: null }]);
   expect([await get("/members/b/rank"), await get("/members/x/rank")]).toEqual([{ rank: 2 }, { rank: null }]);
-  expect((await door.ask("GET", "/other/keys?type=sorted-set")).json()).toMatchObject({ keys: ["board"] });
-  expect((await door.ask("GET", `${BOARD}?min=`)).text).toContain("expected a score");
+  expect((await endpoint.ask("GET", "/other/keys?type=sorted-set")).json()).toMatchObject({
+    keys: ["board"],
+  });
+  expect((await endpoint.ask("GET", `${BOARD}?min=`)).text).toContain("expected a score");
 });
 
 test("changes, alone and in a batch", async () => {
@@ -37,7 +39,7 @@ test("changes, alone and in a batch", async () => {
   expect(await post("/pop", { order: "desc" })).toEqual({ entries: [ENTRIES[3]] });
   expect(await post("/remove-range", { min: 0, max: "(2" })).toEqual({ removed: 1 });
   const operations = [{ op: "incrementScore", key: "board", member: "b" }];
-  expect((await door.ask("POST", "/other/batch", { operations })).json()).toEqual({
+  expect((await endpoint.ask("POST", "/other/batch", { operations })).json()).toEqual({
     results: [{ score: 3 }],
   });
   expect(await post("/remove", { members: ["b", "c"] })).toEqual({ removed: 1 });
@@ -70,7 +72,9 @@ test("places", async () => {
 });
 
 test("combinations", async () => {
-  await door.ask("POST", "/other/sorted-sets/{other:board}2/add", { entries: [{ member: "b", score: 5 }] });
+  await endpoint.ask("POST", "/other/sorted-sets/{other:board}2/add", {
+    entries: [{ member: "b", score: 5 }],
+  });
   const other = "{other:board}2";
   expect(await get(`/combine?how=intersection&with=${other}&weights=1&weights=10`)).toEqual({
     entries: [{ member: "b", score: 52 }],

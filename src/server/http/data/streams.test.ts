@@ -1,34 +1,34 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { Door } from "./door.testkit.ts";
+import { TestEndpoint } from "./endpoint.testkit.ts";
 
 const LOG = "/other/streams/log";
 const fields = [{ field: "ä", value: { base64: "/w==" } }];
 const entries = (...times: number[]) => ({ entries: times.map((time) => ({ id: `${time}-0`, fields })) });
 
-let door: Door;
-const get = async (path: string): Promise<unknown> => (await door.ask("GET", LOG + path)).json();
+let endpoint: TestEndpoint;
+const get = async (path: string): Promise<unknown> => (await endpoint.ask("GET", LOG + path)).json();
 const post = async (path: string, body: object): Promise<unknown> =>
-  (await door.ask("POST", LOG + path, body)).json();
+  (await endpoint.ask("POST", LOG + path, body)).json();
 
 beforeEach(async () => {
-  door = await Door.open();
+  endpoint = await TestEndpoint.open();
   for (const id of "1234") await post("/append", { id, fields, keep: 3 });
 });
-afterEach(() => door.close());
+afterEach(() => endpoint.close());
 
 test("ranges, long polls and removals", async () => {
   expect(await get("")).toEqual(entries(2, 3, 4));
   expect(await get("?order=desc&before=4-0&limit=1")).toEqual(entries(3));
   expect(await get("?after=now&wait=5ms")).toEqual(entries());
   const polled = get("?after=4-0&wait=25s");
-  await door.ask("POST", "/other/batch", {
+  await endpoint.ask("POST", "/other/batch", {
     operations: [{ op: "appendEntry", key: "log", id: "5", fields }],
   });
   expect(await polled).toEqual(entries(5));
   expect(await post("/trim", { before: "4" })).toEqual({ removed: 2 });
   expect(await post("/remove", { ids: ["5-0", "9-0"] })).toEqual({ removed: 1 });
   expect(await get("/count")).toEqual({ count: 1 });
-  expect((await door.ask("POST", `${LOG}/trim`, {})).text).toContain("either keep or before");
+  expect((await endpoint.ask("POST", `${LOG}/trim`, {})).text).toContain("either keep or before");
 });
 
 test("a group", async () => {

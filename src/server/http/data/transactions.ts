@@ -11,7 +11,7 @@ import { callOf, expectedVersion, operationAt, resultOf, RESULTS } from "./opera
 import { type DataRoute, keyIn, route } from "./route.ts";
 
 /** They are checked in one piece, while the node does nothing else. */
-const MOST_OPERATIONS = 20_000;
+const MAX_OPERATIONS = 20_000;
 
 /** In an atomic transaction every version of an absent key stands for "absent". */
 const ABSENT = 1;
@@ -36,8 +36,8 @@ export const transactionRoute: DataRoute = route(
     query: WRITING,
     headers: ["idempotency-key", "kvorum-fence"],
     body: z.strictObject({
-      operations: bounded(MOST_OPERATIONS, z.array(operationAt(place)).min(1)),
-      if: bounded(MOST_OPERATIONS, z.array(z.strictObject({ ...place, version })))
+      operations: bounded(MAX_OPERATIONS, z.array(operationAt(place)).min(1)),
+      if: bounded(MAX_OPERATIONS, z.array(z.strictObject({ ...place, version })))
         .default([])
         .meta({ description: "Keys and the versions that they must still have." }),
       fence: fence.optional(),

@@ -3,16 +3,16 @@ import { connect } from "node:net";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { FakeNode } from "../../resp/fake-node.testkit.ts";
 import { SYSTEM_GROUP } from "../../../core/ids.ts";
-import { Door } from "./door.testkit.ts";
+import { TestEndpoint } from "./endpoint.testkit.ts";
 import { formatPositions, parsePositions } from "./positions.ts";
 
 let node: FakeNode;
-let door: Door;
+let endpoint: TestEndpoint;
 beforeEach(async () => {
   node = new FakeNode({ shards: 4, firstGroup: 1 });
-  door = await Door.open(node);
+  endpoint = await TestEndpoint.open(node);
 });
-afterEach(() => door.close());
+afterEach(() => endpoint.close());
 
 interface Event {
   readonly event: string;
@@ -37,7 +37,7 @@ class Reader {
   static async open(path: string, headers: Record<string, string> = {}): Promise<Reader> {
     const abort = new AbortController();
     return new Reader(
-      await fetch(`${door.url}/v1/keyspaces${path}`, { headers, signal: abort.signal }),
+      await fetch(`${endpoint.url}/v1/keyspaces${path}`, { headers, signal: abort.signal }),
       abort,
     );
   }
@@ -90,11 +90,11 @@ test("a stream tells the changes of every shard, keys as callers know them, valu
   const reader = await openStarted("/default/watch");
   expect(reader.response.headers.get("content-type")).toBe("text/event-stream; charset=utf-8");
   expect(reader.response.headers.get("x-accel-buffering")).toBe("no");
-  await door.ask("PUT", "/default/keys/a", "1");
-  await door.ask("POST", "/default/counters/n/increment", { by: 5 });
-  await door.ask("POST", "/default/sets/s/add", { members: ["m"] });
-  await door.ask("PUT", "/default/keys/bytes", new Uint8Array([255]));
-  await door.ask("DELETE", "/default/keys/a");
+  await endpoint.ask("PUT", "/default/keys/a", "1");
+  await endpoint.ask("POST", "/default/counters/n/increment", { by: 5 });
+  await endpoint.ask("POST", "/default/sets/s/add", { members: ["m"] });
+  await endpoint.ask("PUT", "/default/keys/bytes", new Uint8Array([255]));
+  await endpoint.ask("DELETE", "/default/keys/a");
   expect((await reader.changes(5)).sort()).toEqual([
     "delete a",
     "set a 1",
@@ -108,7 +108,7 @@ test("a stream tells the changes of every shard, keys as callers know them, valu
 test("a batch is one event, and a prefix leaves out the rest", async () => {
   const reader = await openStarted("/default/watch?prefix={t}a");
   const put = (key: string) => ({ op: "put", key, value: "x" });
-  await door.ask("POST", "/default/batch", { operations: [put("{t}a1"), put("{t}b1"), put("{t}a2")] });
+  await endpoint.ask("POST", "/default/batch", { operations: [put("{t}a1"), put("{t}b1"), put("{t}a2")] });
   const event = await reader.next();
   expect(event).toMatchObject({
     event: "change",
@@ -125,11 +125,11 @@ test("a batch is one event, and a prefix leaves out the rest", async () => {
 test("Last-Event-ID goes on after that event at every shard, without a gap or a duplicate", async () => {
   const keys = Array.from({ length: 12 }, (_, i) => `k${i}`);
   const first = await openStarted("/default/watch");
-  for (const key of keys) await door.ask("PUT", `/default/keys/${key}`, "1");
+  for (const key of keys) await endpoint.ask("PUT", `/default/keys/${key}`, "1");
   const told = await first.changes(5);
   const id = first.lastId!;
   first.close();
-  for (const key of keys) await door.ask("PUT", `/default/keys/${key}`, "2");
+  for (const key of keys) await endpoint.ask("PUT", `/default/keys/${key}`, "2");
   const second = await openStarted("/default/watch", { "last-event-id": id });
   told.push(...(await second.changes(19)));
   expect([...told].sort()).toEqual(keys.flatMap((key) => [`set ${key} 1`, `set ${key} 2`]).sort());
@@ -140,13 +140,13 @@ test("Last-Event-ID goes on after that event at every shard, without a gap or a 
 });
 
 test("who comes back too late is told which shard to read again, and the stream goes on", async () => {
-  await door.close();
+  await endpoint.close();
   node = new FakeNode({ shards: 1, history: { bytes: 1e6, changes: 3 } });
-  door = await Door.open(node);
+  endpoint = await TestEndpoint.open(node);
   const reader = await Reader.open("/default/watch");
   const { id } = (await reader.next())!;
   reader.close();
-  for (let i = 0; i < 10; i++) await door.ask("PUT", "/default/keys/a", String(i));
+  for (let i = 0; i < 10; i++) await endpoint.ask("PUT", "/default/keys/a", String(i));
   const late = await Reader.open("/default/watch", { "last-event-id": id! });
   expect((await late.next())?.event).toBe("start");
   expect(await late.next()).toMatchObject({
@@ -165,7 +165,7 @@ test("who comes back too late is told which shard to read again, and the stream 
 
 test("positions of shards that are gone count as missed changes; what is no position is refused", async () => {
   const elsewhere = new FakeNode({ shards: 2, firstGroup: 50 });
-  const other = await Door.open(elsewhere);
+  const other = await TestEndpoint.open(elsewhere);
   const response = await fetch(`${other.url}/v1/keyspaces/default/watch`);
   const { value } = await response.body!.getReader().read();
   const id = /^id: (.*)$/m.exec(new TextDecoder().decode(value))![1]!;
@@ -173,16 +173,16 @@ test("positions of shards that are gone count as missed changes; what is no posi
   const reader = await openStarted("/default/watch", { "last-event-id": id });
   expect((await reader.next())?.event).toBe("compacted");
   reader.close();
-  const refused = await door.ask("GET", "/default/watch?from=nonsense!");
+  const refused = await endpoint.ask("GET", "/default/watch?from=nonsense!");
   expect([refused.status, refused.code()]).toEqual([400, "bad-request"]);
-  expect((await door.ask("GET", "/nowhere/watch")).status).toBe(404);
+  expect((await endpoint.ask("GET", "/nowhere/watch")).status).toBe(404);
 });
 
 test("a position of another cluster counts as missed changes; an older one, without a tag, is taken", async () => {
   const first = await openStarted("/default/watch");
   const positions = new Map(parsePositions(first.lastId!));
   first.close();
-  await door.ask("PUT", "/default/keys/a", "1");
+  await endpoint.ask("PUT", "/default/keys/a", "1");
   const foreign = await openStarted(`/default/watch?from=${formatPositions(positions.set(SYSTEM_GROUP, 7))}`);
   expect(await foreign.next()).toMatchObject({ event: "compacted", data: { shard: 0 } });
   foreign.close();
@@ -194,12 +194,12 @@ test("a position of another cluster counts as missed changes; an older one, with
 
 test("a reader that stops reading pauses its watches: the node buffers little, and tells it everything once it reads", async () => {
   const value = "v".repeat(60_000);
-  const { port } = new URL(door.url);
+  const { port } = new URL(endpoint.url);
   const socket = connect(Number(port), "127.0.0.1");
   socket.write("GET /v1/keyspaces/default/watch HTTP/1.1\r\nHost: localhost\r\n\r\n");
   await new Promise((resolve) => socket.once("data", resolve));
   socket.pause();
-  for (let i = 0; i < 300; i++) await door.ask("PUT", "/default/keys/a", `${value}${i}`);
+  for (let i = 0; i < 300; i++) await endpoint.ask("PUT", "/default/keys/a", `${value}${i}`);
   // The history forgot most of it meanwhile, and so nothing else held it either.
   const chunks: Buffer[] = [];
   await new Promise<void>((resolve) => {
@@ -217,12 +217,12 @@ test("a reader that stops reading pauses its watches: the node buffers little, a
 });
 
 test("too many watches are refused before the stream begins; a closed stream makes room", async () => {
-  await door.close();
+  await endpoint.close();
   node = new FakeNode({ shards: 4, maxWatches: 8 });
-  door = await Door.open(node);
+  endpoint = await TestEndpoint.open(node);
   const first = await openStarted("/default/watch");
   await openStarted("/default/watch");
-  const refused = await door.ask("GET", "/default/watch");
+  const refused = await endpoint.ask("GET", "/default/watch");
   expect([refused.status, refused.code()]).toEqual([503, "overloaded"]);
   expect(node.watches.count).toBe(8);
   first.close();
@@ -231,9 +231,9 @@ test("too many watches are refused before the stream begins; a closed stream mak
 });
 
 test("a browser comes back after what passes: any status but 200 would end its EventSource for good", async () => {
-  await door.close();
+  await endpoint.close();
   node = new FakeNode({ shards: 4, maxWatches: 3 });
-  door = await Door.open(node);
+  endpoint = await TestEndpoint.open(node);
   const browser = { accept: "text/event-stream" };
   const reader = await Reader.open("/default/watch", browser);
   expect([reader.response.status, reader.response.headers.get("content-type")]).toEqual([
@@ -242,12 +242,12 @@ test("a browser comes back after what passes: any status but 200 would end its E
   ]);
   expect(await reader.next()).toMatchObject({ event: "end", data: { code: "overloaded", definite: true } });
   expect(await reader.next()).toBe(null);
-  expect((await door.ask("GET", "/nowhere/watch", undefined, browser)).status).toBe(404);
+  expect((await endpoint.ask("GET", "/nowhere/watch", undefined, browser)).status).toBe(404);
 });
 
 test("a door that closes ends its streams with the reason", async () => {
   const reader = await openStarted("/default/watch");
-  const closing = door.close();
+  const closing = endpoint.close();
   expect(await reader.next()).toMatchObject({ event: "end", data: { code: "closing", definite: true } });
   expect(await reader.next()).toBe(null);
   await closing;

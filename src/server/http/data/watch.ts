@@ -15,7 +15,7 @@ import { malformed } from "./calls.ts";
 import { bytesOut, jsonOf } from "./inputs.ts";
 import { formatPositions, parsePositions, type Positions } from "./positions.ts";
 import { check, type RouteInfo } from "./route.ts";
-import { CROSSING_RETRY_MS, tellableUpTo } from "../../../core/crossings.ts";
+import { CROSSING_RETRY_MS, deliverableUpTo } from "../../../core/crossings.ts";
 import { Failure } from "../../../core/reply.ts";
 import { internalCall } from "../../../data/shard/internal-call.ts";
 import { block, EVENT_STREAM, HEARTBEAT_MS, RETRY_MS } from "../event-stream.ts";
@@ -219,7 +219,7 @@ export class WatchStream {
         this.#checkOpened();
       },
       onEvents: (events, upTo) => {
-        const end = tellableUpTo(events, upTo, (other) => this.#positions.get(other) ?? 0);
+        const end = deliverableUpTo(events, upTo, (other) => this.#positions.get(other) ?? 0);
         for (const event of events) if (event.revision <= end) this.#tell(shard, event);
         this.#positions.set(group, end);
         if (end === upTo) return;

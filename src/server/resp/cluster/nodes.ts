@@ -2,14 +2,14 @@
 import type { Address } from "../../../core/world.ts";
 import type { NodeInfo } from "../../../node/api.ts";
 import { parseAddress } from "../../notation.ts";
-import type { Door, ServerContext } from "../session.ts";
+import type { EndpointInfo, ServerContext } from "../session.ts";
 import type { ClusterNode } from "./slot-map.ts";
 
 /**
  * The address of another node's endpoint of the same kind, or null. Clients of the cluster port are sent only
  * to cluster ports, and clients that requested redirects on a plain port only to plain ports.
  */
-export const addressFor = ({ resp, cluster = "" }: NodeInfo, door: Door): Address | null =>
+export const addressFor = ({ resp, cluster = "" }: NodeInfo, door: EndpointInfo): Address | null =>
   parseAddress(door.keyspace === null ? resp : cluster);
 
 /** The nodes that can be reported to this endpoint's clients. */

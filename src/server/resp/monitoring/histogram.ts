@@ -2,7 +2,7 @@
 const STEPS = 16;
 /** Up to 2^32 microseconds, which is over an hour. */
 const DOUBLINGS = 32;
-const LONGEST = 2 ** DOUBLINGS - 1;
+const MAX_MICROSECONDS = 2 ** DOUBLINGS - 1;
 
 export class Histogram {
   readonly #counts = new Uint32Array(DOUBLINGS * STEPS);
@@ -36,7 +36,7 @@ export class Histogram {
 }
 
 function placeOf(microseconds: number): number {
-  const whole = Math.min(Math.max(Math.ceil(microseconds), 1), LONGEST);
+  const whole = Math.min(Math.max(Math.ceil(microseconds), 1), MAX_MICROSECONDS);
   if (whole < STEPS) return whole;
   const doubling = 31 - Math.clz32(whole);
   return (doubling - 3) * STEPS + (whole >>> (doubling - 4)) - STEPS;

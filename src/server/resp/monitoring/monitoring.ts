@@ -18,7 +18,7 @@ export interface CommandStats {
 }
 
 /** Error prefixes come from the store and are few; this bounds memory in case they are not. */
-const MOST_ERRORS = 128;
+const MAX_ERRORS = 128;
 
 export class Monitoring {
   readonly slowlog = new Slowlog();
@@ -64,7 +64,7 @@ export class Monitoring {
     const end = message.indexOf(" ");
     const word = end < 0 ? message : message.slice(0, end);
     const count = this.errors.get(word);
-    if (count !== undefined || this.errors.size < MOST_ERRORS) this.errors.set(word, (count ?? 0) + 1);
+    if (count !== undefined || this.errors.size < MAX_ERRORS) this.errors.set(word, (count ?? 0) + 1);
   }
 
   #statsOf(name: string): CommandStats {

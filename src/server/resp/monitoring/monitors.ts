@@ -5,7 +5,7 @@ import type { Args } from "../../../data/engine/contract.ts";
 import type { Command, Session } from "../session.ts";
 
 /** The limit on argument bytes in one line. */
-const MOST_BYTES = 16 * 1024;
+const MAX_BYTES = 16 * 1024;
 /** Commands whose arguments may contain passwords. */
 const REDACTED: ReadonlySet<string> = new Set(["auth", "hello", "acl", "config"]);
 const ESCAPES: Readonly<Record<string, string>> = {
@@ -24,7 +24,7 @@ const quoted = (text: string): string => `"${text.replaceAll(/["\\]|[^ -~]/g, es
 
 function wordsOf(args: Args): string[] {
   const words: string[] = [];
-  let room = MOST_BYTES;
+  let room = MAX_BYTES;
   for (const arg of args) {
     words.push(binaryString(arg.subarray(0, room)));
     room -= arg.length + 1;

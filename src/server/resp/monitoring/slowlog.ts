@@ -14,11 +14,11 @@ export interface SlowCommand {
   readonly clientName: string;
 }
 
-const MOST_WORDS = 32;
-const MOST_BYTES = 128;
-const LONGEST = 10_000;
+const MAX_WORDS = 32;
+const MAX_BYTES = 128;
+const MAX_ENTRIES = 10_000;
 /** On a busy node every command is slow, so old entries are evicted in batches of this size. */
-const MOST_EXTRA = 128;
+const MAX_EXTRA_ENTRIES = 128;
 const REDACTED = Buffer.from("(redacted)");
 
 /**
@@ -52,7 +52,7 @@ export class Slowlog {
   }
 
   /** The maximum length of the log, which bounds its memory. */
-  static readonly LONGEST = LONGEST;
+  static readonly MAX_ENTRIES = MAX_ENTRIES;
 
   set limit(limit: number) {
     this.#copy();
@@ -88,7 +88,7 @@ export class Slowlog {
       clientName: client.name,
     });
     if (noted === 1) setTimeout(() => this.#copy(), COPY_AFTER_MS).unref();
-    else if (noted > this.#limit + MOST_EXTRA) this.#trim(this.#noted);
+    else if (noted > this.#limit + MAX_EXTRA_ENTRIES) this.#trim(this.#noted);
   }
 
   #copy(): void {
@@ -111,7 +111,7 @@ function wordsOf(name: string, args: Args): readonly Uint8Array[] {
   const words = [...wordsOfName(name)];
   const lower = name.toLowerCase();
   if (lower === "auth" || lower === "hello") return [...words, ...args.map(() => REDACTED)];
-  const shown = words.length + args.length > MOST_WORDS ? MOST_WORDS - 1 - words.length : args.length;
+  const shown = words.length + args.length > MAX_WORDS ? MAX_WORDS - 1 - words.length : args.length;
   for (let i = 0; i < shown; i++) words.push(shortened(args[i]!));
   if (shown < args.length) words.push(Buffer.from(`... (${args.length - shown} more arguments)`));
   return words;
@@ -131,9 +131,9 @@ function wordsOfName(name: string): readonly Uint8Array[] {
 
 /** A copy: an argument is a view of all that was read with it. */
 function shortened(arg: Uint8Array): Uint8Array {
-  if (arg.length <= MOST_BYTES) return new Uint8Array(arg);
+  if (arg.length <= MAX_BYTES) return new Uint8Array(arg);
   return Buffer.concat([
-    arg.subarray(0, MOST_BYTES),
-    Buffer.from(`... (${arg.length - MOST_BYTES} more bytes)`),
+    arg.subarray(0, MAX_BYTES),
+    Buffer.from(`... (${arg.length - MAX_BYTES} more bytes)`),
   ]);
 }

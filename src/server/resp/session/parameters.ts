@@ -143,8 +143,8 @@ const KNOWN: Readonly<Record<string, Parameter>> = {
   timeout: option("idleTimeout", [0, 2_147_483], 1000),
   "tracking-table-max-keys": number(
     [0, MOST],
-    ({ server }) => server.shared.tracking.mostKeys,
-    ({ server }, value) => (server.shared.tracking.mostKeys = value),
+    ({ server }) => server.shared.tracking.maxKeys,
+    ({ server }, value) => (server.shared.tracking.maxKeys = value),
   ),
 };
 

@@ -9,8 +9,8 @@ import { bulk, bulks, type Subcommand, word } from "../values.ts";
 import { isSameUser, Tracker, type TrackingSettings } from "./tracker.ts";
 
 const MODES = ["bcast", "optin", "optout"];
-const MOST_PREFIXES = 256;
-const MOST_PREFIX_BYTES = 1024;
+const MAX_PREFIXES = 256;
+const MAX_PREFIX_BYTES = 1024;
 
 const cannotSwitch = (what: string): string =>
   `You can't switch ${what} before disabling tracking for this client, and then re-enabling it with a different mode.`;
@@ -50,8 +50,8 @@ function modeProblem({ flags, prefixes }: TrackingSettings, old: ReadonlySet<str
 }
 
 function prefixProblem(added: readonly string[], old: readonly string[]): string | null {
-  if (added.length + old.length > MOST_PREFIXES || added.some(({ length }) => length > MOST_PREFIX_BYTES))
-    return `A client can track ${MOST_PREFIXES} prefixes of up to ${MOST_PREFIX_BYTES} bytes`;
+  if (added.length + old.length > MAX_PREFIXES || added.some(({ length }) => length > MAX_PREFIX_BYTES))
+    return `A client can track ${MAX_PREFIXES} prefixes of up to ${MAX_PREFIX_BYTES} bytes`;
   for (const [at, prefix] of added.entries()) {
     const other = [...old, ...added.slice(at + 1)].find(
       (each) => each.startsWith(prefix) || prefix.startsWith(each),

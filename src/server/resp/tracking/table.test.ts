@@ -8,7 +8,7 @@ const KEY = binaryBytes("k");
 /** Room to name three short keys. */
 const LIMITS = { maxSubscriberBytes: 2000 };
 
-async function tracked(mostBytes?: number) {
+async function tracked(maxBytes?: number) {
   const shard = { leader: 1 as number | null, listener: null as WatchListener | null };
   const node = {
     keyspaces: () => [{ replication: "raft", shardList: [{ group: 1 }] }],
@@ -19,7 +19,7 @@ async function tracked(mostBytes?: number) {
       return { close: () => (shard.listener = null) };
     },
   };
-  const table = new TrackingTable(node as unknown as KvorumNode, LIMITS, mostBytes);
+  const table = new TrackingTable(node as unknown as KvorumNode, LIMITS, maxBytes);
   const { cache, heard } = joined(table);
   shard.listener!.onStart(0);
   await new Promise((done) => void setImmediate(done));

@@ -16,37 +16,37 @@ export interface Cache {
 
 type Limits = Pick<RespOptions, "maxSubscriberBytes">;
 
-const MOST_BYTES = 64 * 1024 * 1024;
+const MAX_BYTES = 64 * 1024 * 1024;
 /** The total weight of keys invalidated by name in one turn, which may happen during an election. */
-const MOST_NAMED_BYTES = 4 * 1024 * 1024;
+const MAX_NAMED_BYTES = 4 * 1024 * 1024;
 /** The cost of tracking one key for one client; at least the size of its invalidation message. */
 const weightOf = (key: string): number => key.length + 256;
 
 export class TrackingTable {
   readonly #node: KvorumNode;
   readonly #limits: Limits;
-  readonly #mostBytes: number;
+  readonly #maxBytes: number;
   readonly #keysOf = new Map<Cache, Set<string>>();
   readonly #broadcasts = new Set<Cache>();
   /** Oldest first. */
   readonly #readers = new Map<string, Set<Cache>>();
   #bytes = 0;
-  #mostKeys = 1_000_000;
+  #maxKeys = 1_000_000;
   #feed: Feed | null = null;
 
-  constructor(node: KvorumNode, limits: Limits, mostBytes = MOST_BYTES) {
+  constructor(node: KvorumNode, limits: Limits, maxBytes = MAX_BYTES) {
     this.#node = node;
     this.#limits = limits;
-    this.#mostBytes = Math.min(mostBytes, MOST_BYTES);
+    this.#maxBytes = Math.min(maxBytes, MAX_BYTES);
   }
 
   /** 0: only their bytes are bounded. */
-  get mostKeys(): number {
-    return this.#mostKeys;
+  get maxKeys(): number {
+    return this.#maxKeys;
   }
 
-  set mostKeys(most: number) {
-    this.#mostKeys = most;
+  set maxKeys(most: number) {
+    this.#maxKeys = most;
     this.#makeRoom();
   }
 
@@ -100,9 +100,7 @@ export class TrackingTable {
   }
 
   #isOver(share: number): boolean {
-    return (
-      this.#bytes > this.#mostBytes * share || this.keys > Math.ceil((this.#mostKeys || Infinity) * share)
-    );
+    return this.#bytes > this.#maxBytes * share || this.keys > Math.ceil((this.#maxKeys || Infinity) * share);
   }
 
   has(cache: Cache, key: string): boolean {
@@ -136,7 +134,7 @@ export class TrackingTable {
    * one client, which too many names would disconnect.
    */
   anyMayHaveChanged(): void {
-    let room = Math.min(MOST_NAMED_BYTES, this.#limits.maxSubscriberBytes / 2);
+    let room = Math.min(MAX_NAMED_BYTES, this.#limits.maxSubscriberBytes / 2);
     for (const [cache, keys] of this.#forgetAll()) {
       let weight = 0;
       for (const key of keys) weight += weightOf(key);

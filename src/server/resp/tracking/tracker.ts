@@ -42,7 +42,7 @@ const BROKEN = bulk("tracking-redir-broken");
 const SURE_WRITES = new Set(["setex", "psetex", "mset", "hset", "hmset", "incr", "decr", "incrby", "decrby"]);
 const UNSURE_OPTIONS = new Set(["NX", "XX", "EXAT", "PXAT"]);
 /** Keys whose reports are still to be skipped. */
-const MOST_OWN_WRITES = 10_000;
+const MAX_OWN_WRITES = 10_000;
 
 const isSureWrite = ({ command: { name }, args }: Call): boolean =>
   name === "set" ? !args.slice(2).some((arg) => UNSURE_OPTIONS.has(word(arg))) : SURE_WRITES.has(name);
@@ -174,7 +174,7 @@ export class Tracker implements Cache {
   }
 
   #writing(keys: readonly string[], isSure: boolean): void {
-    if (isSure && this.settings.flags.has("noloop") && this.#ownWrites.size < MOST_OWN_WRITES) {
+    if (isSure && this.settings.flags.has("noloop") && this.#ownWrites.size < MAX_OWN_WRITES) {
       for (const key of this.#ofInterest(keys))
         if (this.#table.covers(binaryBytes(key)))
           this.#ownWrites.set(key, (this.#ownWrites.get(key) ?? 0) + 1);

@@ -120,7 +120,7 @@ export function setModel(operations: readonly Operation[]): Model<SetState, SetO
   };
 
   const elementReads = ops.filter((op) => op.kind === "read" && op.elements !== null).length;
-  const isTraced = elementReads * elements.length <= MOST_TRACED;
+  const isTraced = elementReads * elements.length <= MAX_TRACED;
 
   return {
     init: intern.empty,
@@ -186,7 +186,7 @@ export function setModel(operations: readonly Operation[]): Model<SetState, SetO
 }
 
 /** Limit on reads × elements. Above it, the search does not track which presence values are still needed. */
-const MOST_TRACED = 3_000_000;
+const MAX_TRACED = 3_000_000;
 
 /** The values of a set are the presence (`+x`) or absence (`-x`) of each element. */
 function presence(

@@ -23,7 +23,7 @@ const DENSE = 0;
 const SPARSE = 1;
 const DENSE_BYTES = HEAD_BYTES + (REGISTERS * 6) / 8;
 /** Redis' default for hll-sparse-max-bytes. */
-const MOST_SPARSE_BYTES = 3000;
+const MAX_SPARSE_BYTES = 3000;
 const HIGHEST_SPARSE_RANK = 32;
 
 /** Cost in steps of one pass over the registers. */
@@ -92,7 +92,7 @@ function sparseSketch(registers: Uint8Array): Uint8Array | null {
     const more = to - from - 1;
     if (more >= 0x40) writer.u8(0x40 | (more >> 8));
     writer.u8(rank === 0 ? more & 0xff : 0x80 | ((rank - 1) << 2) | more);
-    if (rank > HIGHEST_SPARSE_RANK || writer.length > MOST_SPARSE_BYTES) return null;
+    if (rank > HIGHEST_SPARSE_RANK || writer.length > MAX_SPARSE_BYTES) return null;
   }
   return writer.finish();
 }

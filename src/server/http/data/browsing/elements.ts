@@ -7,7 +7,7 @@ import { type Ask, type KeyType, show, shown, siblings, siblingsOf } from "./sho
 import { literalPrefix } from "./walk.ts";
 
 const PAGE_BYTES = 1024 * 1024;
-const MOST_READS = 24;
+const MAX_READS = 24;
 /** Reads begin small and double, as the size of elements is not known beforehand. */
 const FIRST_READ = 8;
 const LARGEST_READ = 1000;
@@ -142,7 +142,7 @@ export async function elementPage(
   let from: Uint8Array | null = fromCursor(cursor);
   let bytes = 0;
   const isFull = (): boolean => elements.length === limit || bytes >= PAGE_BYTES;
-  for (let reads = 0; from !== null && reads < MOST_READS && !isFull(); reads++) {
+  for (let reads = 0; from !== null && reads < MAX_READS && !isFull(); reads++) {
     const { rows, next }: Rows = await reader(from, Math.min(FIRST_READ * 2 ** reads, LARGEST_READ));
     for (const row of rows) {
       if (isFull()) return { elements, cursor: cursorOf(row.at) };

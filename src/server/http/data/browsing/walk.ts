@@ -14,11 +14,11 @@ import { type Checked, decodeName } from "../route.ts";
 import { keyType } from "./shown.ts";
 
 /** Per request: the approximate limit on keys examined, and the limit on key bytes kept. */
-const MOST_KEYS = 40_000;
-const MOST_BYTES = 8 * 1024 * 1024;
+const MAX_KEYS = 40_000;
+const MAX_BYTES = 8 * 1024 * 1024;
 /** Keys per read. Other requests are served between reads. */
 const STEP_KEYS = 1000;
-const LEAST_STEP_KEYS = 16;
+const MIN_STEP_KEYS = 16;
 const SHARDS_AT_ONCE = 8;
 /** What skipping a folder counts as, since each shard needs another read for it. */
 const SKIP_KEYS = 100;
@@ -77,8 +77,8 @@ export async function walk(
   const prefix = literalPrefix(pattern);
   const resumed = binaryString(addressing.insidePrefix(fromCursor(query.cursor)));
   const hidden = addressing.insidePrefix(new Uint8Array(0)).length;
-  const share = Math.ceil(Math.min(2 * wanted, MOST_KEYS / 4) / keyspace.shardList.length);
-  const step = Math.min(Math.max(share, LEAST_STEP_KEYS), STEP_KEYS);
+  const share = Math.ceil(Math.min(2 * wanted, MAX_KEYS / 4) / keyspace.shardList.length);
+  const step = Math.min(Math.max(share, MIN_STEP_KEYS), STEP_KEYS);
   const from = resumed < prefix ? prefix : resumed;
   const lanes = new Set<Lane>(keyspace.shardList.map(({ group }) => ({ group, from, step })));
   const found: string[] = [];
@@ -128,7 +128,7 @@ export async function walk(
     if (folds) lanes.forEach(skipFolder);
     const last = [...lanes].reduce((a, b) => (b.from < a.from ? b : a));
     const isEnough = found.length >= wanted && before(last.from).length >= wanted;
-    if (isEnough || spent.isGone || spent.keys >= MOST_KEYS || spent.bytes >= MOST_BYTES)
+    if (isEnough || spent.isGone || spent.keys >= MAX_KEYS || spent.bytes >= MAX_BYTES)
       return stretch(last.from);
     await advance(last);
   }

@@ -1,7 +1,7 @@
 /** Directory routes for the servers of a service: leases, and the keys that they gain and lose. */
 import { z } from "zod";
 import { directoryCalls } from "../../../../data/types/directory/calls.ts";
-import { BATCH, MOST_BACKLOG, MOST_HOT_KEYS } from "../../../../data/types/directory/limits.ts";
+import { BATCH, MAX_BACKLOG, MAX_HOT_KEYS } from "../../../../data/types/directory/limits.ts";
 import { block } from "../calls.ts";
 import { bounded, bytes, bytesOut, jsonDuration, jsonOf } from "../inputs.ts";
 import { ask } from "../queues/define.ts";
@@ -85,7 +85,7 @@ export const directoryServerRoutes: readonly DataRoute[] = [
       lease: serial,
       seen: serial.optional().describe("The cursor up to which it has its orders."),
       load,
-      hot: bounded(MOST_HOT_KEYS, z.array(z.strictObject({ token: serial, fraction: z.number() })))
+      hot: bounded(MAX_HOT_KEYS, z.array(z.strictObject({ token: serial, fraction: z.number() })))
         .optional()
         .describe("Its busiest keys, each with its fraction of the load."),
       drain: z.boolean().optional().describe("It wants no more keys."),
@@ -107,7 +107,7 @@ export const directoryServerRoutes: readonly DataRoute[] = [
         released: z.int(),
         backlog: z
           .int()
-          .describe(`The most unconfirmed orders of any server: slow a drain down above ${MOST_BACKLOG}.`),
+          .describe(`The most unconfirmed orders of any server: slow a drain down above ${MAX_BACKLOG}.`),
       }),
     ],
   }),

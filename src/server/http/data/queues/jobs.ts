@@ -1,7 +1,7 @@
 /** Queue routes for producers: adding jobs and following their outcome. */
 import { z } from "zod";
 import { queueCalls } from "../../../../data/types/queue/calls.ts";
-import { CHILD_STATES, MOST_ADDED } from "../../../../data/types/queue/limits.ts";
+import { CHILD_STATES, MAX_ADDED_JOBS } from "../../../../data/types/queue/limits.ts";
 import { enqueuedOf } from "../../../../data/types/queue/replies.ts";
 import { problem } from "../../problems.ts";
 import { block, read, write } from "../calls.ts";
@@ -32,7 +32,7 @@ const enqueue = action("jobs", {
 const enqueueMany = action("bulk", {
   id: "enqueueMany",
   summary: "Add several jobs, all or none",
-  body: z.strictObject({ jobs: bounded(MOST_ADDED, z.array(z.strictObject(NEW_JOB)).min(1)) }),
+  body: z.strictObject({ jobs: bounded(MAX_ADDED_JOBS, z.array(z.strictObject(NEW_JOB)).min(1)) }),
   call: ({ jobs }) => queueCalls.add(jobs),
   answer: {
     description: "Their ids, in order.",

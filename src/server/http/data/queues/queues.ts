@@ -1,7 +1,7 @@
 /** Queue routes for operators. */
 import { z } from "zod";
 import { queueCalls } from "../../../../data/types/queue/calls.ts";
-import { MOST_AT_ONCE } from "../../../../data/types/queue/limits.ts";
+import { MAX_JOBS_PER_COMMAND } from "../../../../data/types/queue/limits.ts";
 import type { QueueStats } from "../../../../data/types/queue/replies.ts";
 import { read } from "../calls.ts";
 import { bounded, bytesOut, cursorOut, type JsonBytes, READING } from "../inputs.ts";
@@ -80,7 +80,9 @@ export const queueRoutes: readonly DataRoute[] = [
     id: "retryJobs",
     summary: "Start dead letters over",
     body: optionalBody({
-      ids: bounded(MOST_AT_ONCE, z.array(text).min(1)).optional().describe("Default: the oldest thousand."),
+      ids: bounded(MAX_JOBS_PER_COMMAND, z.array(text).min(1))
+        .optional()
+        .describe("Default: the oldest thousand."),
     }),
     call: ({ ids }) => queueCalls.retry(ids),
     answer: {
@@ -93,7 +95,7 @@ export const queueRoutes: readonly DataRoute[] = [
     id: "drainQueue",
     summary: "Remove up to a thousand jobs",
     body: optionalBody({
-      states: bounded(MOST_AT_ONCE, z.array(state).min(1))
+      states: bounded(MAX_JOBS_PER_COMMAND, z.array(state).min(1))
         .optional()
         .describe("Default: waiting, delayed and blocked."),
     }),

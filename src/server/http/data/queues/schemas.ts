@@ -1,6 +1,6 @@
 /** Jobs and queues in JSON. The commands check the bounds that are not stated here. */
 import { z } from "zod";
-import { JOB_STATES, MOST_ADDED, TOP_PRIORITY, TOTALS } from "../../../../data/types/queue/limits.ts";
+import { JOB_STATES, MAX_ADDED_JOBS, TOP_PRIORITY, TOTALS } from "../../../../data/types/queue/limits.ts";
 import type { JobInfo } from "../../../../data/types/queue/replies.ts";
 import { bounded, bytes, bytesOut, type JsonBytes, jsonOf, parseDuration } from "../inputs.ts";
 
@@ -46,7 +46,7 @@ export const NEW_JOB = {
   ...JOB,
   replace: z.boolean().optional().describe("With `id`: the newest data always runs."),
   parent: text.optional().describe("The id of an unfinished job that has to wait for this one."),
-  children: bounded(MOST_ADDED - 1, z.array(z.strictObject(JOB)))
+  children: bounded(MAX_ADDED_JOBS - 1, z.array(z.strictObject(JOB)))
     .optional()
     .describe("It starts when they are completed."),
 };

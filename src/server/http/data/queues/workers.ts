@@ -1,7 +1,7 @@
 /** For workers: taking jobs, and all that needs a receipt. */
 import { z } from "zod";
 import { queueCalls } from "../../../../data/types/queue/calls.ts";
-import { DEFAULT_LEASE_MS, MOST_AT_ONCE } from "../../../../data/types/queue/limits.ts";
+import { DEFAULT_LEASE_MS, MAX_JOBS_PER_COMMAND } from "../../../../data/types/queue/limits.ts";
 import { block } from "../calls.ts";
 import { bounded, bytes, bytesOut, COMMON, jsonDuration, jsonOf, wait } from "../inputs.ts";
 import { operationKind } from "../operation-kind.ts";
@@ -32,7 +32,7 @@ const take = route(
       "With `wait` it answers as soon as there is a job, and takes no `Idempotency-Key`. The jobs of a lost answer return when their lease ends.",
     query: { ...COMMON, wait: wait.optional() },
     headers: ["idempotency-key"],
-    body: optionalBody({ count: z.int().min(1).max(MOST_AT_ONCE).default(1), lease }),
+    body: optionalBody({ count: z.int().min(1).max(MAX_JOBS_PER_COMMAND).default(1), lease }),
     answers: {
       200: {
         description: "Up to `count` jobs and 64 KiB, or one larger job, or none.",
@@ -64,7 +64,7 @@ export const workerRoutes: readonly DataRoute[] = [
   action("renew", {
     id: "renewJobs",
     summary: "Extend leases",
-    body: z.strictObject({ receipts: bounded(MOST_AT_ONCE, z.array(receipt).min(1)), lease }),
+    body: z.strictObject({ receipts: bounded(MAX_JOBS_PER_COMMAND, z.array(receipt).min(1)), lease }),
     call: (body) => queueCalls.renew(body.lease, body.receipts),
     answer: {
       description: "For each receipt, whether its lease still held. Stop working on the others.",

@@ -8,14 +8,14 @@ import { rendezvousWinner } from "../../../core/placement/rendezvous.ts";
 import { copyOf } from "../../engine/header.ts";
 import { refuse, shown } from "../../engine/argument-reader.ts";
 import type { Directory } from "./directory.ts";
-import { MOST_KEYS } from "./limits.ts";
-import { type Entry, PARKED, type Server, type Tenure } from "./records.ts";
+import { MAX_KEYS } from "./limits.ts";
+import { type Entry, PARKED, type Server, type Ownership } from "./records.ts";
 
 /**
  * A key is dropped after this many consecutive owners failed to acquire it, so that a bad state does not
  * circulate for ever.
  */
-const MOST_FAILURES = 3;
+const MAX_FAILURES = 3;
 
 interface Succession {
   readonly state?: Uint8Array | undefined;
@@ -35,22 +35,22 @@ export interface Release {
 
 const stateId = (token: number): string => `v${token}`;
 
-export const stateOf = ({ draft }: Directory, { token, hasState }: Tenure): Uint8Array | undefined =>
+export const stateOf = ({ draft }: Directory, { token, hasState }: Ownership): Uint8Array | undefined =>
   hasState === true ? draft.get(stateId(token)) : undefined;
 
-export function dropState({ draft }: Directory, tenure: Tenure): void {
-  if (tenure.hasState === true) draft.delete(stateId(tenure.token));
-  delete tenure.hasState;
+export function dropState({ draft }: Directory, ownership: Ownership): void {
+  if (ownership.hasState === true) draft.delete(stateId(ownership.token));
+  delete ownership.hasState;
 }
 
 function grant(directory: Directory, key: string, entry: Entry, server?: Server, state?: Uint8Array): void {
   const token = directory.nextSerial();
   const lease = server?.lease ?? PARKED;
-  const tenure = directory.tenures.add(token, { token, key, lease, owners: entry.owners });
+  const ownership = directory.ownerships.add(token, { token, key, lease, owners: entry.owners });
   entry.tokens.push(token);
   directory.owned.add(lease, token, token);
   if (state !== undefined) {
-    tenure.hasState = true;
+    ownership.hasState = true;
     directory.draft.create(stateId(token), state);
   }
   if (server === undefined) return;
@@ -59,17 +59,17 @@ function grant(directory: Directory, key: string, entry: Entry, server?: Server,
   directory.orders.add(lease, token, token);
 }
 
-function remove(directory: Directory, tenure: Tenure): void {
-  const { token, key, lease } = tenure;
+function remove(directory: Directory, ownership: Ownership): void {
+  const { token, key, lease } = ownership;
   const entry = directory.entries.get(key);
   entry.tokens = entry.tokens.filter((other) => other !== token);
-  dropState(directory, tenure);
-  directory.tenures.delete(token);
+  dropState(directory, ownership);
+  directory.ownerships.delete(token);
   directory.owned.delete(lease, token);
   directory.orders.delete(lease, token);
-  if (tenure.recall !== undefined) {
-    directory.orders.delete(lease, tenure.recall.order);
-    directory.recalls.delete(lease, tenure.recall.order);
+  if (ownership.recall !== undefined) {
+    directory.orders.delete(lease, ownership.recall.order);
+    directory.recalls.delete(lease, ownership.recall.order);
   }
   if (lease !== PARKED) directory.servers.get(lease).keys--;
   directory.noteChange(key);
@@ -85,7 +85,7 @@ function forgetIfUnowned(directory: Directory, key: string): void {
 /** Gives the key the owners that it lacks. */
 function fill(directory: Directory, key: string, { state, to, from }: Succession): void {
   const entry = directory.entries.get(key);
-  const present = directory.tenuresOf(key);
+  const present = directory.ownershipsOf(key);
   // Exclusive and shared owners never overlap: all of the old kind go first.
   if (present.some(({ owners }) => owners !== entry.owners)) return;
   let free = directory.up();
@@ -108,31 +108,28 @@ function fill(directory: Directory, key: string, { state, to, from }: Succession
 }
 
 /** Clears an ownership that is parked, or whose lease has ended. */
-export function vacate(directory: Directory, tenure: Tenure): void {
-  const server = directory.servers.find(tenure.lease);
+export function vacate(directory: Directory, ownership: Ownership): void {
+  const server = directory.servers.find(ownership.lease);
   // A server that has confirmed a state may have changed it since.
-  const state = tenure.token > (server?.seen ?? 0) ? stateOf(directory, tenure) : undefined;
-  const to = tenure.recall?.to;
-  remove(directory, tenure);
+  const state = ownership.token > (server?.seen ?? 0) ? stateOf(directory, ownership) : undefined;
+  const to = ownership.recall?.to;
+  remove(directory, ownership);
   if (server !== undefined) directory.root.totals.orphaned++;
   if (server?.ended === "forget" && state === undefined && to === undefined)
-    forgetIfUnowned(directory, tenure.key);
-  else fill(directory, tenure.key, { state, to });
+    forgetIfUnowned(directory, ownership.key);
+  else fill(directory, ownership.key, { state, to });
 }
 
 /** Afterwards the key has an owner whose lease runs, unless no server is up. */
 export function assign(directory: Directory, key: string, to?: number): void {
   if (directory.up().length === 0) return;
-  for (const tenure of directory.tenuresOf(key))
-    if (directory.leased(tenure.lease) === undefined) vacate(directory, tenure);
+  for (const ownership of directory.ownershipsOf(key))
+    if (directory.leased(ownership.lease) === undefined) vacate(directory, ownership);
   if (directory.entries.find(key) !== undefined) return;
   const { root } = directory;
-  if (root.keys >= MOST_KEYS)
+  if (root.keys >= MAX_KEYS)
     refuse(
-      new Failure(
-        `ERR A directory has at most ${MOST_KEYS} keys: let servers forget idle ones.`,
-        "too-large",
-      ),
+      new Failure(`ERR A directory has at most ${MAX_KEYS} keys: let servers forget idle ones.`, "too-large"),
     );
   root.keys++;
   root.totals.assigned++;
@@ -141,16 +138,16 @@ export function assign(directory: Directory, key: string, to?: number): void {
 }
 
 /** Orders the owner to release the key. */
-export function recall(directory: Directory, tenure: Tenure, to?: number): void {
-  if (tenure.recall !== undefined) {
-    tenure.recall.to = to;
+export function recall(directory: Directory, ownership: Ownership, to?: number): void {
+  if (ownership.recall !== undefined) {
+    ownership.recall.to = to;
     return;
   }
   const order = directory.nextSerial();
-  tenure.recall = { order, at: directory.now, to };
-  directory.servers.get(tenure.lease).latest = order;
-  directory.orders.add(tenure.lease, order, tenure.token);
-  directory.recalls.add(tenure.lease, order, tenure.token);
+  ownership.recall = { order, at: directory.now, to };
+  directory.servers.get(ownership.lease).latest = order;
+  directory.orders.add(ownership.lease, order, ownership.token);
+  directory.recalls.add(ownership.lease, order, ownership.token);
 }
 
 /** False: the token is not, or no longer, this server's. So a release can be repeated. */
@@ -159,8 +156,8 @@ export function release(
   server: Server,
   { token, state, forget, failed }: Release,
 ): boolean {
-  const tenure = directory.tenures.find(token);
-  if (tenure?.lease !== server.lease) return false;
+  const ownership = directory.ownerships.find(token);
+  if (ownership?.lease !== server.lease) return false;
   const { maxValueBytes } = directory.context;
   if (state !== undefined && state.length > maxValueBytes)
     refuse(
@@ -169,14 +166,18 @@ export function release(
         "too-large",
       ),
     );
-  const entry = directory.entries.get(tenure.key);
+  const entry = directory.entries.get(ownership.key);
   entry.failures = failed === true ? entry.failures + 1 : 0;
   server.progressAt = directory.now;
-  remove(directory, tenure);
-  if (forget === true || entry.failures >= MOST_FAILURES) forgetIfUnowned(directory, tenure.key);
+  remove(directory, ownership);
+  if (forget === true || entry.failures >= MAX_FAILURES) forgetIfUnowned(directory, ownership.key);
   else {
     directory.root.totals.moved++;
-    fill(directory, tenure.key, { state: state && copyOf(state), to: tenure.recall?.to, from: server.lease });
+    fill(directory, ownership.key, {
+      state: state && copyOf(state),
+      to: ownership.recall?.to,
+      from: server.lease,
+    });
   }
   return true;
 }
@@ -188,16 +189,16 @@ export function move(directory: Directory, key: string, target: Server | undefin
   if (target !== undefined && target.status !== "up")
     noServer(`${shown(target.name)} is ${target.status}, and takes no keys.`);
   assign(directory, key, target?.lease);
-  const [tenure] = directory.tenuresOf(key);
+  const [ownership] = directory.ownershipsOf(key);
   if (
-    tenure === undefined ||
-    (target === undefined && directory.up().every(({ lease }) => lease === tenure.lease))
+    ownership === undefined ||
+    (target === undefined && directory.up().every(({ lease }) => lease === ownership.lease))
   )
     return noServer("No other server is up.");
   if (directory.entries.get(key).owners > 1)
     refuse(`${shown(key)} is shared: give it one owner before moving it`);
-  if (tenure.lease !== target?.lease || tenure.recall !== undefined)
-    for (const held of directory.tenuresOf(key)) recall(directory, held, target?.lease);
+  if (ownership.lease !== target?.lease || ownership.recall !== undefined)
+    for (const held of directory.ownershipsOf(key)) recall(directory, held, target?.lease);
 }
 
 /** All present owners release the key, so that each of the next ones begins with its state. */
@@ -205,11 +206,11 @@ export function share(directory: Directory, key: string, wanted: number): void {
   if (directory.up().length === 0) noServer("No server is up.");
   assign(directory, key);
   const entry = directory.entries.get(key);
-  const present = directory.tenuresOf(key);
+  const present = directory.ownershipsOf(key);
   if (wanted > 1 && !present.every(({ lease }) => directory.servers.get(lease).shares))
     refuse(`the owner of ${shown(key)} does not allow shared keys`);
   const owners = Math.max(1, Math.min(wanted, directory.up().filter(({ shares }) => shares).length));
   if (owners === entry.owners && owners === present.length) return;
   entry.owners = owners;
-  for (const tenure of present) recall(directory, tenure, tenure.lease);
+  for (const ownership of present) recall(directory, ownership, ownership.lease);
 }

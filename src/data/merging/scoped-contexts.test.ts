@@ -2,7 +2,7 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { call } from "../data.testkit.ts";
 import { Replica } from "./merging.testkit.ts";
-import { Hearsay, MAX_SAID, MAX_SCOPES } from "./hearsay.ts";
+import { ScopedContexts, MAX_CONTEXTS, MAX_SCOPES } from "./scoped-contexts.ts";
 import { contextOf } from "./lattices/index.ts";
 import { binaryString } from "../../core/bytes.ts";
 import { replicaId } from "../../core/ids.ts";
@@ -106,19 +106,19 @@ test("however late events come: what was removed where a scope came from is neve
 });
 
 test("what is remembered is bounded: the oldest is forgotten", () => {
-  const hearsay = new Hearsay();
+  const scopedContexts = new ScopedContexts();
   const about = (n: number) => [
     { space: "items" as const, from: `${n}`.padStart(4, "0"), to: `${n}`.padStart(4, "0") + "\0" },
   ];
   const known = (n: number) => contextOf([{ replica: replicaId(1), counter: 2 * n + 2 }]);
-  for (let n = 0; n < 100; n++) hearsay.remember(about(n), [], known(n));
-  expect(hearsay.size).toBe(MAX_SAID);
-  expect(hearsay.knows("0099", { replica: replicaId(1), counter: 200 })).toBe(true);
-  expect(hearsay.knows("0000", { replica: replicaId(1), counter: 2 })).toBe(false);
-  for (let n = 0; n < 1000; n++) hearsay.remember(about(2 * n), [], known(n));
-  expect(hearsay.scopes).toBeLessThanOrEqual(MAX_SCOPES);
-  hearsay.settle(
+  for (let n = 0; n < 100; n++) scopedContexts.remember(about(n), [], known(n));
+  expect(scopedContexts.size).toBe(MAX_CONTEXTS);
+  expect(scopedContexts.knows("0099", { replica: replicaId(1), counter: 200 })).toBe(true);
+  expect(scopedContexts.knows("0000", { replica: replicaId(1), counter: 2 })).toBe(false);
+  for (let n = 0; n < 1000; n++) scopedContexts.remember(about(2 * n), [], known(n));
+  expect(scopedContexts.scopes).toBeLessThanOrEqual(MAX_SCOPES);
+  scopedContexts.settle(
     contextOf(Array.from({ length: 3000 }, (_, i) => ({ replica: replicaId(1), counter: i + 1 }))),
   );
-  expect(hearsay.size).toBe(0);
+  expect(scopedContexts.size).toBe(0);
 });

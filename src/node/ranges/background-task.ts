@@ -14,7 +14,7 @@ import type { ReplyCallback } from "../api.ts";
 import type { CatalogResult } from "../catalog/commands.ts";
 import type { RangeCommand } from "../catalog/ranges.ts";
 
-export interface ErrandHost {
+export interface BackgroundTaskHost {
   readonly clock: Clock;
   readonly logger: Logger;
   ask(group: GroupId, call: CommandCall, done: ReplyCallback): void;
@@ -22,7 +22,11 @@ export interface ErrandHost {
 }
 
 /** A background task, which yields the operations that it waits for. */
-export type Errand<T = void> = Generator<(host: ErrandHost, resume: () => void) => void, T, void>;
+export type BackgroundTask<T = void> = Generator<
+  (host: BackgroundTaskHost, resume: () => void) => void,
+  T,
+  void
+>;
 
 type Word = Uint8Array | string | number;
 
@@ -30,22 +34,24 @@ const FIRST_RETRY_MS = 5;
 const LAST_RETRY_MS = 250;
 
 /** Runs a task, abandoning it at any point once it is no longer wanted. `ended` is called in either case. */
-export function runErrand(
-  host: ErrandHost,
-  errand: Errand,
+export function runBackgroundTask(
+  host: BackgroundTaskHost,
+  task: BackgroundTask,
   isWanted: () => boolean,
   ended: () => void,
 ): void {
   const resume = (): void =>
     host.clock.defer(() => {
-      const step = isWanted() ? errand.next() : errand.return();
+      const step = isWanted() ? task.next() : task.return();
       if (step.done === true) ended();
       else step.value(host, resume);
     });
   resume();
 }
 
-export function* awaited<T>(start: (host: ErrandHost, done: (result: T) => void) => void): Errand<T> {
+export function* awaited<T>(
+  start: (host: BackgroundTaskHost, done: (result: T) => void) => void,
+): BackgroundTask<T> {
   let outcome: T;
   yield (host, resume) =>
     start(host, (result) => {
@@ -55,23 +61,29 @@ export function* awaited<T>(start: (host: ErrandHost, done: (result: T) => void)
   return outcome!;
 }
 
-export function* rest(time: Millis): Errand {
+export function* rest(time: Millis): BackgroundTask {
   yield ({ clock }, resume) => void clock.setTimer(time, resume);
 }
 
 /** After a failure this only pauses: the next task is derived from the layout at that time. */
-export function* change(command: RangeCommand): Errand {
+export function* change(command: RangeCommand): BackgroundTask {
   const { ok } = yield* awaited<CatalogResult>((host, done) => host.change(command, done));
   if (!ok) yield* rest(LAST_RETRY_MS);
 }
 
-export function ask(group: GroupId, name: string, ...words: readonly Word[]): Errand<[Reply, Seen | null]> {
+export function ask(
+  group: GroupId,
+  name: string,
+  ...words: readonly Word[]
+): BackgroundTask<[Reply, Seen | null]> {
   const args = words.map((word) => (word instanceof Uint8Array ? word : binaryBytes(String(word))));
   return awaited((host, done) => host.ask(group, internalCall(name, ...args), (...answer) => done(answer)));
 }
 
 /** Asks until the shard answers. */
-export function* insist<T extends Reply>(...question: Parameters<typeof ask>): Errand<[T, Seen | null]> {
+export function* insist<T extends Reply>(
+  ...question: Parameters<typeof ask>
+): BackgroundTask<[T, Seen | null]> {
   for (let pause = FIRST_RETRY_MS; ; pause *= 2) {
     const [reply, seen] = yield* ask(...question);
     if (!(reply instanceof Failure)) return [reply as T, seen];

@@ -5,7 +5,7 @@ import type { Item } from "./messages.ts";
 import { advance } from "./order.ts";
 import type { Participant } from "./participant.ts";
 import type { Kept, Sequence } from "./sequence.ts";
-import { reignOf } from "./sequencer.ts";
+import { currentOrderLane } from "./sequencer.ts";
 
 export function expire(p: Participant): void {
   for (;;) {
@@ -78,7 +78,7 @@ function releasePlaced(p: Participant, sequence: Sequence, item: Item): void {
     return;
   }
   const first = sequence.firstHeld()!.item;
-  if (sequence !== reignOf(p)) {
+  if (sequence !== currentOrderLane(p)) {
     // These numbers come from a member that is not, or not yet, the sequencer in this view.
     p.passOver(sequence, first.number);
   } else if (first.number > sequence.delivered + 1) {

@@ -1,12 +1,12 @@
 /** Combines the hubs' reports on nodes without a direct connection. A node is down if no hub reaches it. */
 import type { NodeId } from "../../core/ids.ts";
 import { MESH_SINCE } from "../../core/mesh.ts";
-import type { Testimony } from "./packet.ts";
+import type { LivenessReport } from "./packet.ts";
 
-export class Witnesses {
+export class HubReports {
   /** The minimum peer protocol version of the nodes on the ring. */
   version = MESH_SINCE;
-  readonly #heard = new Map<NodeId, Testimony>();
+  readonly #heard = new Map<NodeId, LivenessReport>();
   /** Null until a hub has reported. */
   #down: ReadonlySet<NodeId> | null = null;
 
@@ -14,8 +14,8 @@ export class Witnesses {
     return this.#down?.has(node) === false;
   }
 
-  hear(hub: NodeId, testimony: Testimony): void {
-    this.#heard.set(hub, testimony);
+  hear(hub: NodeId, report: LivenessReport): void {
+    this.#heard.set(hub, report);
   }
 
   forget(hub: NodeId): void {

@@ -21,7 +21,7 @@ export interface Answered {
   readonly code: () => unknown;
 }
 
-export class Door {
+export class TestEndpoint {
   readonly url: string;
   readonly #server: HttpServer;
 
@@ -31,9 +31,9 @@ export class Door {
     this.url = `http://127.0.0.1:${port}`;
   }
 
-  static async open(node: KvorumNode = new FakeNode({ maxValueBytes: 100_000 })): Promise<Door> {
+  static async open(node: KvorumNode = new FakeNode({ maxValueBytes: 100_000 })): Promise<TestEndpoint> {
     const options = { host: "127.0.0.1", port: 0, allowedHosts: [], corsOrigins: ["https://app.example"] };
-    return new Door(await startHttpServer(node, options, quiet));
+    return new TestEndpoint(await startHttpServer(node, options, quiet));
   }
 
   close(): Promise<void> {

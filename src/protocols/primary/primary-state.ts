@@ -8,7 +8,7 @@ import type { Learners } from "../relay/learners.ts";
 import { Asked, type Durable } from "./asked.ts";
 import type { Replica } from "./replica.ts";
 
-export class Reign implements Learners {
+export class PrimaryState implements Learners {
   /** The index of this term's first entry. Nothing is committed until that entry is. */
   readonly start: LogIndex;
   readonly asked: Asked;
@@ -27,20 +27,20 @@ export class Reign implements Learners {
   }
 }
 
-export function beginReign(r: Replica): void {
+export function becomePrimary(r: Replica): void {
   invariant(!r.isVoid, "who has no state cannot reign");
   r.takeover = null;
   r.leader = r.id;
   // A continuing primary keeps the acknowledgement levels of its entries.
-  const reign = new Reign(
+  const primaryState = new PrimaryState(
     r.log.lastIndex + 1,
-    r.reign?.asked ?? new Asked(),
-    r.reign?.inherited ?? r.log.lastIndex,
+    r.primaryState?.asked ?? new Asked(),
+    r.primaryState?.inherited ?? r.log.lastIndex,
   );
-  r.reign = reign;
+  r.primaryState = primaryState;
   r.append([{ kind: "noop", term: r.term }]);
   // Where one member is enough for the next view (V4), a majority that has something may be gone by then.
-  reign.asked.add(r.log.lastIndex, r.ack === "majority" ? "majority" : "all");
+  primaryState.asked.add(r.log.lastIndex, r.ack === "majority" ? "majority" : "all");
   r.alone.begin(r.log.lastIndex);
   feedAll(r);
 }
@@ -55,13 +55,13 @@ export function meetEverybody(r: Replica): void {
 }
 
 export function propose(r: Replica, id: RequestId, command: Uint8Array, ack: Ack): void {
-  const { reign } = r;
-  if (reign === null) {
+  const { primaryState } = r;
+  if (primaryState === null) {
     r.reply(id, { ok: false, error: "not-leader", leader: r.leader });
     return;
   }
   if (!r.appendProposal(id, command)) return;
-  reign.asked.add(r.log.lastIndex, ack);
+  primaryState.asked.add(r.log.lastIndex, ack);
   // The others write in parallel with our own disk: nothing here waits for it.
   feedAll(r);
 }
@@ -70,12 +70,12 @@ export function propose(r: Replica, id: RequestId, command: Uint8Array, ack: Ack
  * Commits the longest prefix whose entries have their required acknowledgements. The local disk and nearly
  * caught-up learners are always required.
  */
-export function advanceCommit(r: Replica, reign: Reign): void {
+export function advanceCommit(r: Replica, primaryState: PrimaryState): void {
   if (!r.view!.established || r.commitIndex === r.log.lastIndex) return;
-  let index = reign.asked.satisfied(durableAt(r));
-  for (const learner of reign.counted) index = Math.min(index, r.peers.get(learner)!.match);
-  if (index < reign.start || index <= r.commitIndex) return;
-  reign.asked.committed(index);
+  let index = primaryState.asked.satisfied(durableAt(r));
+  for (const learner of primaryState.counted) index = Math.min(index, r.peers.get(learner)!.match);
+  if (index < primaryState.start || index <= r.commitIndex) return;
+  primaryState.asked.committed(index);
   r.commitTo(index);
   r.applyCommitted();
 }
@@ -98,8 +98,9 @@ export const copiedUpTo = (r: Replica): LogIndex =>
  * cannot know.
  */
 export function isSynchronised(r: Replica): boolean {
-  if (r.takeover?.shares !== true && r.reign === null) return false;
+  if (r.takeover?.shares !== true && r.primaryState === null) return false;
   return (
-    durableAt(r).all >= (r.reign === null ? r.log.lastIndex : Math.max(r.commitIndex, r.reign.inherited))
+    durableAt(r).all >=
+    (r.primaryState === null ? r.log.lastIndex : Math.max(r.commitIndex, r.primaryState.inherited))
   );
 }

@@ -9,7 +9,7 @@ import type { Clock } from "../../../core/world.ts";
  *
  * Each group counts once per period, and a period's count holds until the next period is over.
  */
-export class Crowd {
+export class ActiveGroupCounter {
   readonly #clock: Clock;
   readonly #length: Millis;
   #period = 0;

@@ -13,10 +13,10 @@ import type { Incarnation } from "./handshake.ts";
  * How often incarnations must alternate to prove a duplicate: a dead process may have a `hello` or two in
  * flight.
  */
-const PROOF = 3;
+const RETURNS_TO_CONFIRM = 3;
 const REMEMBERED = 16;
 
-export class Lives {
+export class DuplicateNodeDetector {
   /** The incarnation currently accepted for the node. */
   #current: Incarnation | null = null;
   /** The previous incarnation, if it may still have been alive when the current one connected. */
@@ -29,10 +29,10 @@ export class Lives {
    * `connected`: whether the previous incarnation's connection still appears open. Returns false if this
    * incarnation is rejected permanently.
    */
-  admit(life: Incarnation, connected: boolean): boolean {
-    if (this.#refused.includes(life)) return false;
-    if (life === this.#current) return true;
-    if (life === this.#rival) return this.#back(life);
+  admit(incarnation: Incarnation, connected: boolean): boolean {
+    if (this.#refused.includes(incarnation)) return false;
+    if (incarnation === this.#current) return true;
+    if (incarnation === this.#rival) return this.#back(incarnation);
     if (connected) {
       this.#rival = this.#current;
     } else {
@@ -40,26 +40,26 @@ export class Lives {
       this.#refuse(this.#rival);
       this.#rival = null;
     }
-    this.#current = life;
+    this.#current = incarnation;
     this.#isCurrentFirst = this.#rival === null;
     this.#returns = 0;
     return true;
   }
 
-  #back(life: Incarnation): boolean {
+  #back(incarnation: Incarnation): boolean {
     this.#rival = this.#current;
-    this.#current = life;
+    this.#current = incarnation;
     this.#isCurrentFirst = !this.#isCurrentFirst;
-    if (++this.#returns < PROOF) return true;
-    const [first, later] = this.#isCurrentFirst ? [life, this.#rival] : [this.#rival, life];
+    if (++this.#returns < RETURNS_TO_CONFIRM) return true;
+    const [first, later] = this.#isCurrentFirst ? [incarnation, this.#rival] : [this.#rival, incarnation];
     this.#refuse(later);
     this.#current = first;
     this.#rival = null;
     this.#isCurrentFirst = true;
-    return life === first;
+    return incarnation === first;
   }
 
-  #refuse(life: Incarnation | null): void {
-    if (life !== null) this.#refused = [life, ...this.#refused].slice(0, REMEMBERED);
+  #refuse(incarnation: Incarnation | null): void {
+    if (incarnation !== null) this.#refused = [incarnation, ...this.#refused].slice(0, REMEMBERED);
   }
 }

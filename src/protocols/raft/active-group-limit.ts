@@ -12,7 +12,7 @@ import type { Millis } from "../../core/machine.ts";
 import type { Leadership } from "./leadership.ts";
 import type { Replica } from "./replica.ts";
 import { openRound, sendHeartbeat } from "./replication.ts";
-import { hasEverything, isIdle, isQuiet, offer, wake } from "./sleep.ts";
+import { hasEverything, isIdle, isQuiet, offer, wake } from "./quiescence.ts";
 
 /**
  * A group with shorter pauses between writes stays active even above the limit, so that its followers notice
@@ -29,30 +29,32 @@ const isPause = (r: Replica, since: Millis): boolean =>
 const LOOKS = 2;
 
 /** Records how many groups on this node were recently active or received requests. */
-export function noteCrowd(r: Replica, lead: Leadership, crowd: number): void {
-  lead.isCrowded = crowd > r.options.mostAwake && r.options.sleepAfter !== Number.POSITIVE_INFINITY;
-  lead.crowdSeenAt = r.now;
+export function noteActiveGroups(r: Replica, lead: Leadership, activeGroups: number): void {
+  lead.isOverGroupLimit =
+    activeGroups > r.options.mostAwake && r.options.sleepAfter !== Number.POSITIVE_INFINITY;
+  lead.limitCheckedAt = r.now;
 }
 
 /**
  * A leader that always quiesces at once never heartbeats, so a local timer refreshes its active-group count.
  */
-export function lookAtCrowd(r: Replica, lead: Leadership): void {
-  if (!r.asleep || !lead.isCrowded || r.now - lead.crowdSeenAt < r.options.sleepAfter / LOOKS) return;
-  lead.crowdSeenAt = r.now;
+export function scheduleLimitCheck(r: Replica, lead: Leadership): void {
+  if (!r.asleep || !lead.isOverGroupLimit || r.now - lead.limitCheckedAt < r.options.sleepAfter / LOOKS)
+    return;
+  lead.limitCheckedAt = r.now;
   r.setTimer("crowd", r.options.heartbeatInterval, r.options.heartbeatInterval);
 }
 
-export function onCrowdTimer(r: Replica, crowd: number): void {
-  if (r.lead !== null) noteCrowd(r, r.lead, crowd);
+export function onLimitCheckTimer(r: Replica, activeGroups: number): void {
+  if (r.lead !== null) noteActiveGroups(r, r.lead, activeGroups);
 }
 
 /**
  * Offers to quiesce instead of heartbeating: it costs the same and saves all rounds until the next request.
  * Returns false if heartbeats are needed.
  */
-export function dozeOff(r: Replica, lead: Leadership): boolean {
-  if (!lead.isCrowded) return false;
+export function quiesceEarly(r: Replica, lead: Leadership): boolean {
+  if (!lead.isOverGroupLimit) return false;
   if (!lead.wasOfferTaken) {
     // A follower that declines to quiesce answers only heartbeats.
     lead.wasOfferTaken = true;
@@ -75,7 +77,7 @@ function offerInNewRound(r: Replica, lead: Leadership): void {
 // ---- writes
 
 export function noteProposal(r: Replica, lead: Leadership): void {
-  lead.isLoneWrite = lead.isCrowded && isPause(r, lead.proposedAt);
+  lead.isLoneWrite = lead.isOverGroupLimit && isPause(r, lead.proposedAt);
   lead.proposedAt = r.now;
 }
 
@@ -98,8 +100,8 @@ export function dozeAfterLoneWrite(r: Replica, lead: Leadership): void {
 // ---- reads
 
 /** Whether the leader can stay quiesced while it answers this peer's read-index request. */
-export function sleepsOverQuestion(r: Replica, from: NodeId): boolean {
-  const progress = r.lead?.isCrowded === true ? r.lead.progress.get(from) : undefined;
+export function staysQuiescedForRead(r: Replica, from: NodeId): boolean {
+  const progress = r.lead?.isOverGroupLimit === true ? r.lead.progress.get(from) : undefined;
   return progress !== undefined && !progress.absent && hasEverything(r, progress);
 }
 
@@ -107,7 +109,7 @@ export function sleepsOverQuestion(r: Replica, from: NodeId): boolean {
 export function confirmByOffer(r: Replica, lead: Leadership): boolean {
   const isDrowsy = r.asleep || lead.sleepers !== null;
   wake(r);
-  if (!lead.isCrowded || !isDrowsy || !isQuiet(r, lead)) return false;
+  if (!lead.isOverGroupLimit || !isDrowsy || !isQuiet(r, lead)) return false;
   offerInNewRound(r, lead);
   return true;
 }

@@ -8,26 +8,31 @@ import type { Fingerprint } from "./judging/fingerprint.ts";
 import type { Failure } from "../../core/reply.ts";
 import type { Clock } from "../../core/world.ts";
 import { type Batch, decodeBatch, type Operation } from "../../data/shard/batch.ts";
-import type { AnyStep, BatchState, Sentry, Stepped } from "../replication/hosting/sentry.ts";
+import type {
+  AnyStep,
+  BatchState,
+  QuarantineGuard,
+  Stepped,
+} from "../replication/hosting/quarantine-guard.ts";
 import type { Replica } from "../replication/replica.ts";
-import { type Hold, holdOf, type LoggedWrite, type Testimony } from "../catalog/quarantine.ts";
-import type { Clerk } from "./clerk.ts";
-import type { Applying, Site } from "./lookout.ts";
+import { type Hold, holdOf, type LoggedWrite, type QuarantineReport } from "../catalog/quarantine.ts";
+import type { DocketStore } from "./docket-store.ts";
+import type { Applying, Site } from "./detector.ts";
 import type { Suspicions } from "./suspicions.ts";
 import { type RunsHost, skipping, WatchedBatch, WatchedRead } from "./watched-runs.ts";
 
-export interface SentryHost extends RunsHost {
+export interface GuardHost extends RunsHost {
   readonly clock: Clock;
   readonly self: NodeId;
-  readonly clerk: Clerk;
+  readonly docketStore: DocketStore;
   readonly suspicions: Suspicions;
   /** False while some nodes run a version that does not support holds. */
   mayHold(): boolean;
-  testify(testimonies: readonly Testimony[]): void;
+  testify(testimonies: readonly QuarantineReport[]): void;
 }
 
-export class ShardSentry implements Sentry {
-  readonly #host: SentryHost;
+export class ShardGuard implements QuarantineGuard {
+  readonly #host: GuardHost;
   readonly #group: GroupId;
   #owner: NodeId | null = null;
   /** Entries up to this index, or proposed up to this time, may have been applied by an earlier process. */
@@ -39,7 +44,7 @@ export class ShardSentry implements Sentry {
   readonly #holds = new Map<LogIndex, readonly Hold[]>();
   #allHolds: readonly Hold[] | null = null;
 
-  constructor(host: SentryHost, group: GroupId) {
+  constructor(host: GuardHost, group: GroupId) {
     this.#host = host;
     this.#group = group;
   }
@@ -61,15 +66,15 @@ export class ShardSentry implements Sentry {
 
   admits(index: LogIndex, command: Uint8Array): boolean {
     if (index === this.#stoppedAt) return false;
-    const { clerk, suspicions } = this.#host;
+    const { docketStore, suspicions } = this.#host;
     const isPlain =
-      clerk.quarantined.isEmpty && suspicions.onTrial.isEmpty && this.#holdsAt(index) === undefined;
+      docketStore.quarantined.isEmpty && suspicions.onTrial.isEmpty && this.#holdsAt(index) === undefined;
     this.#stoppedAt = isPlain || this.#examine(index, decodeBatch(command)) ? null : index;
     return this.#stoppedAt === null;
   }
 
   #examine(index: LogIndex, batch: Batch): boolean {
-    const { clerk, suspicions } = this.#host;
+    const { docketStore, suspicions } = this.#host;
     const holds = this.#holdsOf(index, batch);
     const open = new Set(holds.flatMap(({ ruling, fingerprint }) => (ruling === null ? fingerprint : [])));
     const fell = this.#fellAt();
@@ -78,7 +83,7 @@ export class ShardSentry implements Sentry {
     // A replay may contain harmless copies from before the request became harmful.
     if (this.#host.mayHold() && (fellHere || this.#isUntouched(index, batch))) {
       for (const operation of batch.operations) {
-        const fingerprint = clerk.quarantined.find(operation)?.fingerprint;
+        const fingerprint = docketStore.quarantined.find(operation)?.fingerprint;
         if (fingerprint === undefined) continue;
         const ruling = holds.find((hold) => hold.fingerprint === fingerprint)?.ruling;
         if (ruling === undefined || (ruling === "run" && fellByRuling)) open.add(fingerprint);
@@ -89,7 +94,7 @@ export class ShardSentry implements Sentry {
       return false;
     }
     // A restart must find the ruling that was followed.
-    if (holds.length > 0 && !clerk.isKept) return false;
+    if (holds.length > 0 && !docketStore.isKept) return false;
     return batch.operations.every((operation) => suspicions.onTrial.find(operation) === undefined);
   }
 
@@ -103,7 +108,8 @@ export class ShardSentry implements Sentry {
       }),
       lastPledges: (fingerprint) => (this.#host.mayHold() ? [this.#pledge(index, batch, fingerprint)] : []),
     };
-    const start = (rest: Batch): Stepped<Step> => new WatchedBatch(this.#host.lookout, applying, rest, state);
+    const start = (rest: Batch): Stepped<Step> =>
+      new WatchedBatch(this.#host.detector, applying, rest, state);
     if (this.#holdsAt(index) === undefined) return start(batch);
     const skipped = this.#holdsOf(index, batch).flatMap(({ ruling, fingerprint }) =>
       ruling === "skip" ? fingerprint : [],
@@ -119,7 +125,7 @@ export class ShardSentry implements Sentry {
     return new WatchedRead(this.#host, operation, run, refused);
   }
 
-  #pledge(index: LogIndex, batch: Batch, fingerprint: Fingerprint): Testimony {
+  #pledge(index: LogIndex, batch: Batch, fingerprint: Fingerprint): QuarantineReport {
     const write: LoggedWrite = {
       group: this.#group,
       index,
@@ -127,7 +133,7 @@ export class ShardSentry implements Sentry {
       owner: this.#owner,
       fingerprint,
     };
-    const hold = holdOf(this.#host.clerk.expected, write);
+    const hold = holdOf(this.#host.docketStore.expected, write);
     const pledge = { node: this.#host.self, untouched: this.#isUntouched(index, batch) };
     return { type: "quarantine-pledge", write, round: hold === undefined ? 0 : runsOf(hold), pledge };
   }
@@ -146,7 +152,7 @@ export class ShardSentry implements Sentry {
   }
 
   #fellAt(): Site | null {
-    const { fellAt } = this.#host.lookout;
+    const { fellAt } = this.#host.detector;
     return fellAt?.group === this.#group ? fellAt : null;
   }
 
@@ -155,7 +161,7 @@ export class ShardSentry implements Sentry {
   }
 
   #holdsAt(index: LogIndex): readonly Hold[] | undefined {
-    const { holds } = this.#host.clerk.expected;
+    const { holds } = this.#host.docketStore.expected;
     if (holds !== this.#allHolds) {
       this.#allHolds = holds;
       this.#holds.clear();

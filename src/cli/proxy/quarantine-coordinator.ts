@@ -3,7 +3,7 @@
  * shares its findings with the cluster.
  */
 import type { Logger } from "../../core/world.ts";
-import { type Case, type Finding, MOST_REQUEST_CHARACTERS } from "../../node/quarantine/judging/cases.ts";
+import { type Case, type Finding, MAX_REQUEST_CHARACTERS } from "../../node/quarantine/judging/cases.ts";
 import { type Fingerprint, fingerprintOf } from "../../node/quarantine/judging/fingerprint.ts";
 import { type Admission, type Passage, Witness } from "../../node/quarantine/judging/witness.ts";
 import type { ProxyOptions } from "./options.ts";
@@ -17,7 +17,7 @@ export interface Docket {
   cases(): Promise<readonly Case[]>;
 }
 
-export class Court {
+export class QuarantineCoordinator {
   readonly witness: Witness;
   readonly #service: string;
   readonly #options: ProxyOptions;
@@ -51,7 +51,7 @@ export class Court {
     ];
     if (bytes > 0) parts.push(Buffer.concat(pieces, Math.min(bytes, buffer)));
     const query = target.indexOf("?");
-    const path = target.slice(0, query < 0 ? MOST_REQUEST_CHARACTERS : query);
+    const path = target.slice(0, query < 0 ? MAX_REQUEST_CHARACTERS : query);
     return { fingerprint: fingerprintOf(0, parts), request: `${head.method} ${path}`, server: server.name };
   }
 

@@ -21,7 +21,7 @@ export interface BatchState<Step> {
   start(batch: Batch, observer?: BatchObserver): Stepped<Step>;
 }
 
-export interface Sentry {
+export interface QuarantineGuard {
   /**
    * If false, the entry and all later ones have to wait. The replica is scheduled when that may have changed.
    */

@@ -5,20 +5,20 @@
  */
 import { parseStored } from "../../core/formats.ts";
 import type { Millis } from "../../core/machine.ts";
-import { type Case, MOST_CASES, openCases } from "./judging/cases.ts";
+import { type Case, MAX_CASES, openCases } from "./judging/cases.ts";
 import type { Clock } from "../../core/world.ts";
-import { type Docket, EMPTY_DOCKET, type Testimony, withTestimony } from "../catalog/quarantine.ts";
+import { type Docket, EMPTY_DOCKET, type QuarantineReport, withReport } from "../catalog/quarantine.ts";
 import type { Catalog } from "../catalog/state.ts";
 import type { BlackBox } from "./black-box.ts";
 import { WatchList } from "./operations.ts";
 
-export interface ClerkHost {
+export interface DocketStoreHost {
   readonly clock: Clock;
   readonly box: BlackBox;
   /** Instance id of the data directory. State saved by another instance is ignored. */
   readonly instance: string;
   catalog(): Catalog;
-  file(testimony: Testimony, done: (isAccepted: boolean) => void): void;
+  file(testimony: QuarantineReport, done: (isAccepted: boolean) => void): void;
   onChange(): void;
 }
 
@@ -26,7 +26,7 @@ const FORMAT = 1;
 
 export interface Kept {
   readonly docket: Docket;
-  readonly unfiled: readonly Testimony[];
+  readonly unfiled: readonly QuarantineReport[];
 }
 
 /** Throws `DiskError`. */
@@ -35,11 +35,11 @@ export function readKept(box: Pick<BlackBox, "kept">, instance: string): Kept | 
   return text === null ? null : parseStored<Kept>(text, `quarantine-${instance}`, FORMAT);
 }
 
-export class Clerk {
-  readonly #host: ClerkHost;
+export class DocketStore {
+  readonly #host: DocketStoreHost;
   /** The docket as committed in the catalog. Only its rulings count. */
   docket = EMPTY_DOCKET;
-  unfiled: readonly Testimony[] = [];
+  unfiled: readonly QuarantineReport[] = [];
   /** The docket with the unfiled reports applied. */
   expected = EMPTY_DOCKET;
   quarantined = new WatchList<Case>();
@@ -50,9 +50,9 @@ export class Clerk {
   #nextEnd: Millis = Infinity;
   #isFiling = false;
   #keptContent = "";
-  readonly #accepted = new WeakSet<Testimony>();
+  readonly #accepted = new WeakSet<QuarantineReport>();
 
-  constructor(host: ClerkHost) {
+  constructor(host: DocketStoreHost) {
     this.#host = host;
   }
 
@@ -68,21 +68,21 @@ export class Clerk {
    * Adds reports, which take effect locally at once. Returns those that may be sent to peers: never a pledge
    * that a restart would forget.
    */
-  add(testimonies: readonly Testimony[]): readonly Testimony[] {
+  add(testimonies: readonly QuarantineReport[]): readonly QuarantineReport[] {
     const catalog = this.#host.catalog();
     const known = new Set(this.unfiled.map((each) => JSON.stringify(each)));
     const news = testimonies.filter(
       (each) =>
-        !known.has(JSON.stringify(each)) && withTestimony(catalog, this.expected, each) !== this.expected,
+        !known.has(JSON.stringify(each)) && withReport(catalog, this.expected, each) !== this.expected,
     );
     if (news.length === 0) return news;
     const all = [...this.unfiled, ...news];
-    this.unfiled = all.filter((each, at) => "write" in each || at >= all.length - MOST_CASES);
+    this.unfiled = all.filter((each, at) => "write" in each || at >= all.length - MAX_CASES);
     this.#update();
     return this.tellable.filter((each) => news.includes(each));
   }
 
-  get tellable(): readonly Testimony[] {
+  get tellable(): readonly QuarantineReport[] {
     return this.unfiled.filter(({ type }) => this.isKept || type !== "quarantine-pledge");
   }
 
@@ -126,11 +126,11 @@ export class Clerk {
   #derive(): void {
     const catalog = this.#host.catalog();
     const now = this.#host.clock.wall();
-    const unfiled: Testimony[] = [];
+    const unfiled: QuarantineReport[] = [];
     this.expected = this.docket;
     for (const testimony of this.unfiled) {
       if ("accusation" in testimony && testimony.accusation.until <= now) continue;
-      const next = withTestimony(catalog, this.expected, testimony);
+      const next = withReport(catalog, this.expected, testimony);
       if (next !== this.expected) unfiled.push(testimony);
       // Take rulings only from the catalog: a ruling that is merely expected must not make a later pledge
       // look redundant.

@@ -8,7 +8,7 @@ import type { Address, Peer } from "../../core/world.ts";
 export const isSameAddress = (one: Address, other: Address): boolean =>
   one.host === other.host && one.port === other.port;
 
-export class Whereabouts {
+export class AddressCandidates {
   #listed: Peer;
   #said: Address | null = null;
   #places: readonly Address[];

@@ -3,16 +3,16 @@ import type { RecordReader } from "../../../core/records.ts";
 import type { Operation } from "../batch.ts";
 import { expireAt } from "../../engine/header.ts";
 import type { ShardState } from "../../engine/shard-state.ts";
-import { claimOf, NO_CLAIM, type Obstacle } from "./holds.ts";
+import { claimOf, NO_CLAIM, type Blocker } from "./holds.ts";
 import type { AttemptId, Claim } from "./steps.ts";
 
-export function obstacleTo(
+export function blockerOf(
   records: RecordReader,
   shard: ShardState,
   claim: Claim,
   now: number,
-): Obstacle<AttemptId> | null {
-  return shard.transactions.holds.obstacleTo(claim) ?? dueAndHeld(records, shard, claim, now);
+): Blocker<AttemptId> | null {
+  return shard.transactions.holds.blockerOf(claim) ?? dueAndHeld(records, shard, claim, now);
 }
 
 /** A held key does not expire: expiry is a write, and must not be visible before the holder has finished. */
@@ -21,7 +21,7 @@ function dueAndHeld(
   { transactions, keySpace, logTime }: ShardState,
   { reads }: Claim,
   now: number,
-): Obstacle<AttemptId> | null {
+): Blocker<AttemptId> | null {
   for (const key of reads) {
     const holder = transactions.holds.holderOf(key);
     if (holder === undefined) continue;
@@ -37,13 +37,13 @@ function dueAndHeld(
  * a single-key read ignores later transactions and so cannot starve; a multi-key read cannot, as it could see
  * what followed them.
  */
-export function obstaclesToRead(
+export function blockersOfRead(
   records: RecordReader,
   shard: ShardState,
   read: Operation,
   now: number,
   waited: boolean,
-): readonly Obstacle<AttemptId>[] {
+): readonly Blocker<AttemptId>[] {
   const claim = claimOf(read);
   if (claim === NO_CLAIM) {
     // Listing prepared parts must not wait for them to finish. A hand-over has already waited for those of
@@ -59,7 +59,7 @@ export function obstaclesToRead(
       ]) => (writes.length === 0 ? [] : [{ key: writes[0]!, holder }]),
     );
   }
-  const find = waited && claim.reads.length === 1 ? dueAndHeld : obstacleTo;
-  const obstacle = find(records, shard, claim, now);
-  return obstacle === null ? [] : [obstacle];
+  const find = waited && claim.reads.length === 1 ? dueAndHeld : blockerOf;
+  const blocker = find(records, shard, claim, now);
+  return blocker === null ? [] : [blocker];
 }

@@ -9,7 +9,7 @@ import { tlsProblem } from "../core/tls-problems.ts";
 import { CliError, codeOf, EXIT, messageOf } from "./failure.ts";
 import { type Remote, remote } from "./login.ts";
 
-export type Door = "resp" | "http" | "encrypted" | "plain" | "unknown";
+export type ListenerKind = "resp" | "http" | "encrypted" | "plain" | "unknown";
 
 const PROBE_TIMEOUT_MS = 3_000;
 /** A request to an HTTP port; to a RESP port it is GET with too many arguments, which does nothing. */
@@ -29,18 +29,18 @@ export function openSocket({ host, port }: Address, { ca, encrypted, identity }:
   return socket.setNoDelay(true);
 }
 
-async function doorAt(address: Address): Promise<Door> {
+async function listenerAt(address: Address): Promise<ListenerKind> {
   const { encrypted } = remote();
-  const door = doorOf(await answerOf(openSocket(address), encrypted ? "secureConnect" : "connect"));
-  if (door !== "unknown") return door;
+  const listener = listenerOf(await answerOf(openSocket(address), encrypted ? "secureConnect" : "connect"));
+  if (listener !== "unknown") return listener;
   if (encrypted) {
-    const plain = doorOf(await answerOf(connect(address), "connect"));
+    const plain = listenerOf(await answerOf(connect(address), "connect"));
     return plain === "unknown" ? "unknown" : "plain";
   }
   return (await speaksTls(address)) ? "encrypted" : "unknown";
 }
 
-function doorOf(answer: string): Door {
+function listenerOf(answer: string): ListenerKind {
   if (answer.startsWith("HTTP/")) return "http";
   return /^[-+:$*]/.test(answer) ? "resp" : "unknown";
 }
@@ -83,7 +83,7 @@ export class NotReady extends Error {
 
 /** What is at an address instead of what was expected. */
 export interface Finding {
-  readonly door: Door;
+  readonly listener: ListenerKind;
   /** Completes "no node answers at X (…)". */
   readonly why: string;
   /** Nothing appears to be listening. */
@@ -94,17 +94,17 @@ export interface Finding {
 
 export async function whatIsThere(error: unknown, address: Address): Promise<Finding> {
   const why = whyUnreachable(error);
-  if (error instanceof NotReady) return { door: "unknown", why, absent: false, notReady: true };
+  if (error instanceof NotReady) return { listener: "unknown", why, absent: false, notReady: true };
   const code = codeOf(error);
   if (code === "ECONNREFUSED" || code === "ENOTFOUND" || (error as Error).name === "TimeoutError")
-    return { door: "unknown", why, absent: true };
-  const door = await doorAt(address);
-  const silent = door === "unknown" && tlsProblem(error) === null;
-  return { door, why: silent ? SILENT : (REMEDIES[door] ?? why), absent: false };
+    return { listener: "unknown", why, absent: true };
+  const listener = await listenerAt(address);
+  const silent = listener === "unknown" && tlsProblem(error) === null;
+  return { listener, why: silent ? SILENT : (REMEDIES[listener] ?? why), absent: false };
 }
 
 const SILENT = "it ends the connection without a word; is it the port for other nodes?";
-const REMEDIES: Partial<Record<Door, string>> = {
+const REMEDIES: Partial<Record<ListenerKind, string>> = {
   encrypted:
     "it expects TLS: name the authority of its certificate with --ca FILE (KVORUM_CA), and in a URL write https:// or kvorums://",
   plain: "it has no TLS: leave out --ca (KVORUM_CA), and in a URL write http:// or kvorum://",

@@ -23,21 +23,21 @@ import {
 import { decodeScopes, encodeScopes, type Scope } from "./delta.ts";
 import { indexId } from "./items.ts";
 
-interface Said {
+interface ScopedContext {
   /** Sorted and disjoint. */
   readonly scopes: readonly Scope[];
   readonly context: CausalContext;
 }
 
-export const MAX_SAID = 32;
+export const MAX_CONTEXTS = 32;
 /** Limit on the scopes of all entries together. */
 export const MAX_SCOPES = 512;
 /** A sender that is still catching up has a large dot cloud; then only its version vector is kept. */
 const MAX_CLOUD = 64;
 
-export class Hearsay {
+export class ScopedContexts {
   /** The oldest first. */
-  #said: Said[] = [];
+  #said: ScopedContext[] = [];
 
   get size(): number {
     return this.#said.length;
@@ -68,7 +68,7 @@ export class Hearsay {
     const again = this.#said.find((said) => equal(said.context, context));
     const said = { scopes: united([...(again?.scopes ?? []), ...about]), context };
     this.#said = [...this.#said.filter((one) => one !== again && !replaces(said, one)), said];
-    while (this.size > MAX_SAID || this.scopes > MAX_SCOPES) this.#said.shift();
+    while (this.size > MAX_CONTEXTS || this.scopes > MAX_SCOPES) this.#said.shift();
   }
 
   /** Drops the entries that the replica's own context now covers. */
@@ -90,7 +90,8 @@ export class Hearsay {
       const scopes = decodeScopes(reader);
       this.#said.push({ scopes, context: causalContexts.decode(reader) });
     }
-    if (this.size > MAX_SAID || this.scopes > MAX_SCOPES) throw new CodecError("hearsay beyond its bound");
+    if (this.size > MAX_CONTEXTS || this.scopes > MAX_SCOPES)
+      throw new CodecError("hearsay beyond its bound");
   }
 }
 
@@ -118,7 +119,7 @@ const equal = (a: CausalContext, b: CausalContext): boolean =>
   causalContexts.leq(a, b) && causalContexts.leq(b, a);
 
 /** Whether the newer entry subsumes the older one. */
-const replaces = (newer: Said, older: Said): boolean =>
+const replaces = (newer: ScopedContext, older: ScopedContext): boolean =>
   causalContexts.leq(older.context, newer.context) &&
   older.scopes.every((old) => newer.scopes.some((scope) => encloses(scope, old)));
 

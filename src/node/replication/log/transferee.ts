@@ -5,7 +5,7 @@ import type { OrderedReplica } from "./ordered-replica.ts";
 /**
  * Picks the leadership transferee: the connected voter that is least behind. Returns null if there is none.
  */
-export function fittestHeir(replica: OrderedReplica, isUp: (node: NodeId) => boolean): NodeId | null {
+export function bestTransferee(replica: OrderedReplica, isUp: (node: NodeId) => boolean): NodeId | null {
   let best: NodeId | null = null;
   let bestLag = Number.POSITIVE_INFINITY;
   for (const [node, lag] of replica.machine.peersLag()) {

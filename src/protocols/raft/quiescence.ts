@@ -20,7 +20,7 @@ import type { Replica } from "./replica.ts";
 import { waitForElection } from "./roles.ts";
 
 /** Notes a request to the group, and wakes the replica. */
-export function stir(r: Replica): void {
+export function noteActivity(r: Replica): void {
   if (r.lead !== null) {
     r.lead.busyAt = r.now;
     r.lead.sleepers = null;
@@ -30,19 +30,19 @@ export function stir(r: Replica): void {
 }
 
 /** Notes a read. A quiesced follower wakes only far enough to detect a leader that does not answer. */
-export function stirForRead(r: Replica): void {
+export function noteReadActivity(r: Replica): void {
   if (r.lead === null) {
     if (!r.asleep) return;
     wake(r);
     r.halfAwake = true;
-  } else if (!r.lead.isCrowded) stir(r);
+  } else if (!r.lead.isOverGroupLimit) noteActivity(r);
 }
 
 /** Quiesces again after a read-index response, which the leader may have sent while quiesced. */
-export function sleepOn(r: Replica, leader: NodeId, commit: LogIndex): void {
+export function quiesceAgain(r: Replica, leader: NodeId, commit: LogIndex): void {
   if (!r.halfAwake || r.log.lastIndex !== commit) return;
   waitForElection(r);
-  fallAsleep(r, leader);
+  quiesce(r, leader);
 }
 
 /**
@@ -71,7 +71,7 @@ export function wake(r: Replica): void {
 }
 
 /** After a round of heartbeats, a leader that has been idle long enough offers to quiesce. */
-export function offerSleep(r: Replica, lead: Leadership): void {
+export function offerQuiesce(r: Replica, lead: Leadership): void {
   // The heartbeat has woken the followers that accepted the last offer.
   lead.sleepers = null;
   const { sleepAfter } = r.options;
@@ -128,7 +128,7 @@ export function onAsleep(lead: Leadership, from: NodeId, m: MessageOf<"asleep">)
 }
 
 /** Quiesces the leader once all reachable members have quiesced and form a quorum. */
-export function sleepWithAll(r: Replica, lead: Leadership): void {
+export function maybeQuiesceLeader(r: Replica, lead: Leadership): void {
   const { sleepers } = lead;
   // A later round has woken them.
   if (sleepers === null || lead.round !== lead.offeredIn) return;
@@ -141,7 +141,10 @@ export function sleepWithAll(r: Replica, lead: Leadership): void {
 }
 
 /** Whether a quiesced replica ignores the message: it predates the offer, or is late or duplicated. */
-export function sleepsOver(r: Replica, m: Extract<RaftMessage, { readonly type: LeaderMessage }>): boolean {
+export function staysQuiesced(
+  r: Replica,
+  m: Extract<RaftMessage, { readonly type: LeaderMessage }>,
+): boolean {
   if (!r.asleep || r.lead !== null || m.term !== r.term) return false;
   return "round" in m ? m.round <= r.sleptIn : m.type === "commit" && m.commit <= r.commitIndex;
 }
@@ -149,7 +152,7 @@ export function sleepsOver(r: Replica, m: Extract<RaftMessage, { readonly type: 
 type LeaderMessage = "append" | "heartbeat" | "commit" | "sleep" | "snapshot";
 
 /** Quiesces the replica, as far as a follower's pending read-index requests allow. */
-export function fallAsleep(r: Replica, leader: NodeId): void {
+export function quiesce(r: Replica, leader: NodeId): void {
   r.halfAwake = r.forwarded.asked !== null;
   if (r.halfAwake) return;
   r.asleep = true;

@@ -1,7 +1,7 @@
 /** Bugs of the RESP door. */
 import type { PlantedBug } from "../bug.ts";
 
-export const DOOR_BUGS: readonly PlantedBug[] = [
+export const RESP_BUGS: readonly PlantedBug[] = [
   {
     name: "reply-to-wrong-request",
     breaks: "Replies are sent as they become ready: a pipelined request gets the reply of another one.",

@@ -11,14 +11,14 @@ import type { Fingerprint } from "./judging/fingerprint.ts";
 import { Recent } from "./judging/recent.ts";
 import { type Clock, DiskError, type Logger } from "../../core/world.ts";
 import type { Operation } from "../../data/shard/batch.ts";
-import type { Testimony } from "../catalog/quarantine.ts";
+import type { QuarantineReport } from "../catalog/quarantine.ts";
 import type { BlackBox, Interrupts, QuarantineOptions, Stage } from "./black-box.ts";
-import type { Clerk } from "./clerk.ts";
+import type { DocketStore } from "./docket-store.ts";
 import type { QuarantineMessage } from "./messages.ts";
 import { describeOperation, identify, isRefusable, partsOf } from "./operations.ts";
 import type { Suspicions } from "./suspicions.ts";
 
-export interface LookoutHost {
+export interface DetectorHost {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly box: BlackBox;
@@ -27,11 +27,11 @@ export interface LookoutHost {
   readonly instance: string;
   /** Identifies this incarnation of the node. */
   readonly life: number;
-  readonly clerk: Clerk;
+  readonly docketStore: DocketStore;
   readonly suspicions: Suspicions;
   /** Both calls get their data out of the process before they return. */
   tell(message: QuarantineMessage): void;
-  testify(testimonies: readonly Testimony[]): void;
+  testify(testimonies: readonly QuarantineReport[]): void;
 }
 
 /** The log entry that is being applied. */
@@ -47,7 +47,7 @@ export interface Site {
 export interface Applying {
   site(): Site;
   /** Returns the pledges for a write of this entry that this process will never complete. */
-  lastPledges(fingerprint: Fingerprint): readonly Testimony[];
+  lastPledges(fingerprint: Fingerprint): readonly QuarantineReport[];
 }
 
 interface Note {
@@ -76,8 +76,8 @@ const SLOW_MS = 50;
 const SAMPLE = 251;
 const SAMPLED_BYTES = 4096;
 
-export class Lookout implements Interrupts {
-  readonly #host: LookoutHost;
+export class Detector implements Interrupts {
+  readonly #host: DetectorHost;
   readonly #box: BlackBox;
   readonly #slowButHarmless = new Recent<Fingerprint>(1024);
   /** Operations whose check was noted once and did no harm. */
@@ -93,14 +93,14 @@ export class Lookout implements Interrupts {
   /** Where the previous process died. */
   fellAt: Site | null = null;
 
-  constructor(host: LookoutHost) {
+  constructor(host: DetectorHost) {
     this.#host = host;
     this.#box = host.box;
   }
 
   /** Must be called before any replica runs. */
   start(): void {
-    const { instance, logger, suspicions, clerk } = this.#host;
+    const { instance, logger, suspicions, docketStore } = this.#host;
     const note = JSON.parse(this.#box.takeNote() ?? "null") as Note | null;
     if (note?.instance === instance) {
       const { deaths, accusation, site = null } = note;
@@ -112,7 +112,7 @@ export class Lookout implements Interrupts {
           { fingerprint: accusation.fingerprint, request: accusation.request },
           "the previous process ended while it ran a request",
         );
-        clerk.add([{ type: "quarantine-accuse", accusation }]);
+        docketStore.add([{ type: "quarantine-accuse", accusation }]);
       }
     }
     this.#note();
@@ -128,8 +128,8 @@ export class Lookout implements Interrupts {
     this.#stage = stage;
     this.#operation = operation;
     this.#applying = applying;
-    const { suspicions, clerk } = this.#host;
-    if (suspicions.isAlert || !suspicions.hinted.isEmpty || !clerk.suspected.isEmpty)
+    const { suspicions, docketStore } = this.#host;
+    if (suspicions.isAlert || !suspicions.hinted.isEmpty || !docketStore.suspected.isEmpty)
       this.#consider(operation);
     this.#box.enter(operation, this, stage);
   }
@@ -186,9 +186,9 @@ export class Lookout implements Interrupts {
   }
 
   #consider(operation: Operation): void {
-    const { suspicions, clerk } = this.#host;
+    const { suspicions, docketStore } = this.#host;
     const isCheck = this.#stage === "check";
-    const isSuspect = (this.#hintAt(operation) ?? clerk.suspected.find(operation)) !== undefined;
+    const isSuspect = (this.#hintAt(operation) ?? docketStore.suspected.find(operation)) !== undefined;
     if (
       !isSuspect &&
       (!suspicions.takesNote(operation, this.#stage) || suspicions.harmless.has(identify(operation)))
@@ -238,7 +238,8 @@ export class Lookout implements Interrupts {
 
   #announce(care: Care): void {
     const { fingerprint, incidents } = care.accusation;
-    const isDecisive = incidents.length > 1 || this.#host.clerk.suspected.get(fingerprint) !== undefined;
+    const isDecisive =
+      incidents.length > 1 || this.#host.docketStore.suspected.get(fingerprint) !== undefined;
     care.isAnnounced = true;
     this.#host.tell({
       type: "trial",
@@ -249,7 +250,7 @@ export class Lookout implements Interrupts {
   #endCare({ accusation, isAnnounced, isSlow, isProven }: Care, isDone: boolean): void {
     this.#note();
     this.#care = null;
-    const { suspicions, clerk } = this.#host;
+    const { suspicions, docketStore } = this.#host;
     const { fingerprint } = accusation;
     const hasSurvived = isDone && !isProven;
     if (isAnnounced)
@@ -262,7 +263,7 @@ export class Lookout implements Interrupts {
     const incidents = accusation.incidents.slice(0, -1).filter(({ evidence }) => evidence === "noted");
     if (incidents.length > 0)
       this.#host.testify([{ type: "quarantine-refute", accusation: { ...accusation, incidents } }]);
-    else if (clerk.suspected.get(fingerprint) !== undefined)
+    else if (docketStore.suspected.get(fingerprint) !== undefined)
       this.#host.testify([{ type: "quarantine-acquit", fingerprint }]);
   }
 

@@ -3,7 +3,7 @@
  * entry to the young one; when that is full, the old one is dropped as a whole. Only `age` evicts, so callers
  * can rely on finding an entry again until then.
  */
-export class Ages<Value> {
+export class GenerationalCache<Value> {
   readonly #limit: number;
   #young = new Map<string, Value>();
   #old = new Map<string, Value>();

@@ -29,20 +29,20 @@ export function holdsBack(r: Replica, lead: Leadership, progress: Progress): boo
   if (r.options.spareDelay === 0 || lead.isLoneWrite) return false;
   if (progress.state !== "replicate" || progress.next > r.log.lastIndex) return false;
   lookSoon(r, lead);
-  if (!progress.spared || progress.next <= progress.dueUpTo) return false;
+  if (!progress.deferred || progress.next <= progress.dueUpTo) return false;
   progress.heldSince ??= r.now;
   return true;
 }
 
 function lookSoon(r: Replica, lead: Leadership): void {
-  if (lead.spareTimerSet) return;
-  lead.spareTimerSet = true;
+  if (lead.deferTimerSet) return;
+  lead.deferTimerSet = true;
   const delay = r.options.spareDelay / LOOKS;
   r.setTimer("spare", delay, delay);
 }
 
 /** Chooses the deferred followers. Returns the peers that must be sent their missing entries now. */
-export function chooseSpared(r: Replica, lead: Leadership): readonly (readonly [NodeId, Progress])[] {
+export function chooseDeferred(r: Replica, lead: Leadership): readonly (readonly [NodeId, Progress])[] {
   const { now, configuration } = r;
   const ranked = rankPeers(lead, now);
   const prompt = new Map<NodeId, boolean>().set(r.id, true);
@@ -50,11 +50,11 @@ export function chooseSpared(r: Replica, lead: Leadership): readonly (readonly [
   for (const { id, progress } of ranked) {
     const isThere = progress.state === "replicate" && !progress.absent;
     const isWanted = lead.transfer !== null || progress.leavingUntil !== null || now < progress.readsUntil;
-    progress.spared = isThere && !isWanted && voteOutcome(configuration, prompt) === "won";
-    if (isThere && !progress.spared) prompt.set(id, true);
+    progress.deferred = isThere && !isWanted && voteOutcome(configuration, prompt) === "won";
+    if (isThere && !progress.deferred) prompt.set(id, true);
     const { heldSince } = progress;
     if (heldSince === null) continue;
-    if (progress.spared && now - heldSince < NEARLY * r.options.spareDelay) lookSoon(r, lead);
+    if (progress.deferred && now - heldSince < NEARLY * r.options.spareDelay) lookSoon(r, lead);
     else {
       progress.heldSince = null;
       progress.dueUpTo = r.log.lastIndex;
@@ -62,7 +62,7 @@ export function chooseSpared(r: Replica, lead: Leadership): readonly (readonly [
     }
   }
   // A deferred peer may have to replace one that does not answer.
-  if (r.log.lastIndex > r.commitIndex && ranked.some(({ progress }) => progress.spared)) lookSoon(r, lead);
+  if (r.log.lastIndex > r.commitIndex && ranked.some(({ progress }) => progress.deferred)) lookSoon(r, lead);
   return due;
 }
 
@@ -76,7 +76,7 @@ interface Ranked {
 function rankPeers(lead: Leadership, now: Millis): readonly Ranked[] {
   const ranked: Ranked[] = [];
   for (const [id, progress] of lead.progress) {
-    const peer = { id, progress, rank: progress.answerTime.rank(now, progress.spared) };
+    const peer = { id, progress, rank: progress.answerTime.rank(now, progress.deferred) };
     let at = ranked.length;
     for (; at > 0 && compare(peer, ranked[at - 1]!) < 0; at--) ranked[at] = ranked[at - 1]!;
     ranked[at] = peer;
@@ -85,10 +85,10 @@ function rankPeers(lead: Leadership, now: Millis): readonly Ranked[] {
 }
 
 const compare = (a: Ranked, b: Ranked): number =>
-  a.rank - b.rank || Number(a.progress.spared) - Number(b.progress.spared) || a.id - b.id;
+  a.rank - b.rank || Number(a.progress.deferred) - Number(b.progress.deferred) || a.id - b.id;
 
 /** The peer serves reads: it needs to be up to date. */
 export function noteReads(r: Replica, progress: Progress): void {
   progress.readsUntil = r.now + READS_LAST_MS;
-  progress.spared = false;
+  progress.deferred = false;
 }
