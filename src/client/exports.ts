@@ -24,14 +24,14 @@ export type { ReleaseReason } from "./directory/holdings.ts";
 export type { HotKeys, ServingStatus } from "./directory/member.ts";
 export type { Ownership, ServeHandlers, ServeOptions } from "./directory/service.ts";
 export type { Serving } from "./directory/serving.ts";
-export type { DirectorySettings, ServerStatus } from "../data/types/directory/limits.ts";
+export type { DirectorySettings, ServerStatus } from "../api/types/directory/limits.ts";
 export type {
   DirectoryInfo,
   DirectoryServer,
   Owner,
   Placement,
   ServerInfo,
-} from "../data/types/directory/replies.ts";
+} from "../api/types/directory/replies.ts";
 export type { ClientRuntime } from "./driver.ts";
 export type { Operation } from "./calls/operation.ts";
 export type { BatchOptions, BatchResults } from "./keyspaces/batch.ts";
@@ -98,7 +98,7 @@ export type { LedgerCondition, LedgerOperations } from "./ledger/operations.ts";
 export { type Receipt, verifyReceipt } from "./ledger/receipts.ts";
 export { TamperedError } from "./ledger/tampered-error.ts";
 export type { HeadStore } from "./ledger/trusted-heads.ts";
-export { type LedgerHead, verifyConsistency } from "../data/types/ledger/verify.ts";
+export { type LedgerHead, verifyConsistency } from "../api/types/ledger/verify.ts";
 export { list, type ListOf } from "./lists/declare.ts";
 export type { ListKeyspace, MoveOptions, PopOptions } from "./lists/keyspace.ts";
 export type { ListEnd, ListOperations, ListRange } from "./lists/operations.ts";
@@ -131,7 +131,7 @@ export type {
   StreamQuery,
   StreamRange,
 } from "./streams/operations.ts";
-export type { PendingEntry, StreamGroup } from "../data/types/stream/replies.ts";
+export type { PendingEntry, StreamGroup } from "../api/types/stream/replies.ts";
 export type { Fence } from "./transactions/fence.ts";
 export type { TransactionOptions } from "./transactions/transact.ts";
 export type * from "./transport.ts";
@@ -143,8 +143,8 @@ export type {
   NewJob,
   QueueLimits,
   ScheduleOptions,
-} from "../data/types/queue/calls.ts";
-export type { JobState } from "../data/types/queue/limits.ts";
+} from "../api/types/queue/calls.ts";
+export type { JobState } from "../api/types/queue/limits.ts";
 export type {
   Child,
   Enqueued,
@@ -152,7 +152,7 @@ export type {
   JobPage,
   QueueStats,
   ScheduleInfo,
-} from "../data/types/queue/replies.ts";
+} from "../api/types/queue/replies.ts";
 export type { ConsumeOptions, Consumer } from "./queues/consumer.ts";
 export { queue, type QueueOf, type QueueOptions } from "./queues/declare.ts";
 export type { QueueInTransaction } from "./queues/enqueue.ts";

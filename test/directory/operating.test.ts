@@ -1,6 +1,6 @@
 /** A service that takes part over HTTP alone, `kvorum directory`, and the metrics. The tests build on each other. */
 import { expect, test } from "vitest";
-import type { Changes, Lease, Orders, Placements } from "../../src/data/types/directory/replies.ts";
+import type { Changes, Lease, Orders, Placements } from "../../src/api/types/directory/replies.ts";
 import { directoryRoutes } from "../../src/server/http/data/directories/routes.ts";
 import { as, served } from "../queues/served.testkit.ts";
 

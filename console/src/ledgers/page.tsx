@@ -1,6 +1,6 @@
 /** The Ledgers page: the list of ledgers, and the entries of one. */
 import type { ReactNode } from "react";
-import { headText } from "../../../src/data/types/ledger/verify.ts";
+import { headText } from "../../../src/api/types/ledger/verify.ts";
 import { call, type Output, useApi } from "../api/index.ts";
 import {
   asking,

@@ -1,7 +1,7 @@
 /** Ledger verification: a replica recomputes its hashes, and the typed client's code checks proofs here. */
 import { type ReactNode, useEffect, useMemo, useState } from "react";
 import { verifyReceipt } from "../../../src/client/ledger/receipts.ts";
-import { headText, parseHead, verifyConsistency } from "../../../src/data/types/ledger/verify.ts";
+import { headText, parseHead, verifyConsistency } from "../../../src/api/types/ledger/verify.ts";
 import { call, useApi } from "../api/index.ts";
 import { asking, Block, type Keyed, lineOf, Lookup } from "../listing/index.ts";
 import {

@@ -1,6 +1,6 @@
 /** The Locks page: the list of locks, and the holders of one. */
 import type { ReactNode } from "react";
-import { MAX_HOLDERS } from "../../../src/data/types/lock/limits.ts";
+import { MAX_HOLDERS } from "../../../src/api/types/lock/limits.ts";
 import { call, type Output, useApi } from "../api/index.ts";
 import {
   counted,

@@ -1,6 +1,6 @@
 /** The jobs of a queue in one state. */
 import type { ReactNode } from "react";
-import type { JobState } from "../../../src/data/types/queue/limits.ts";
+import type { JobState } from "../../../src/api/types/queue/limits.ts";
 import { call, type Output, useApi } from "../api/index.ts";
 import {
   asking,

@@ -1,6 +1,6 @@
 /** The Queues page: the list of queues, and the detail of one. */
 import type { ReactNode } from "react";
-import { JOB_STATES } from "../../../src/data/types/queue/limits.ts";
+import { JOB_STATES } from "../../../src/api/types/queue/limits.ts";
 import { call, type Output, useApi } from "../api/index.ts";
 import {
   counted,

@@ -1,7 +1,7 @@
 /** `kvorum directory`: who serves which key, and moving keys between servers. */
 import type { Command } from "commander";
-import type { DirectorySettings } from "../../data/types/directory/limits.ts";
-import type { DirectoryInfo, Placement, ServerInfo } from "../../data/types/directory/replies.ts";
+import type { DirectorySettings } from "../../api/types/directory/limits.ts";
+import type { DirectoryInfo, Placement, ServerInfo } from "../../api/types/directory/replies.ts";
 import type { CliContext } from "../context.ts";
 import { listDirectories, polled, RemoteDirectory } from "../directories/remote.ts";
 import { directoriesText, directoryText, placementsText, settingsText } from "../directories/text.ts";

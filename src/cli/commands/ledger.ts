@@ -5,7 +5,7 @@ import { pipeline } from "node:stream/promises";
 import { createGzip } from "node:zlib";
 import type { Command } from "commander";
 import { type Receipt, verifyReceipt } from "../../client/ledger/receipts.ts";
-import { headText, type LedgerHead, parseHead } from "../../data/types/ledger/verify.ts";
+import { headText, type LedgerHead, parseHead } from "../../api/types/ledger/verify.ts";
 import { ambiguity, parseNumber } from "../../server/notation.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, codeOf, messageOf, usage } from "../failure.ts";

@@ -2,7 +2,7 @@
 import type { Command } from "commander";
 import { KvorumError } from "../../core/errors.ts";
 import type { Logger } from "../../core/world.ts";
-import { MAX_NAME_BYTES } from "../../data/types/directory/limits.ts";
+import { MAX_NAME_BYTES } from "../../api/types/directory/limits.ts";
 import { ReverseProxy } from "../proxy/proxy.ts";
 import { formatAddress } from "../../server/notation.ts";
 import type { CliContext } from "../context.ts";

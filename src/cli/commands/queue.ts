@@ -1,7 +1,7 @@
 /** `kvorum queue`: ls, peek, retry, drain, pause, resume. */
 import type { Command } from "commander";
-import { JOB_STATES, type JobState, MAX_JOBS_PER_COMMAND } from "../../data/types/queue/limits.ts";
-import type { Round } from "../../data/types/queue/replies.ts";
+import { JOB_STATES, type JobState, MAX_JOBS_PER_COMMAND } from "../../api/types/queue/limits.ts";
+import type { Round } from "../../api/types/queue/replies.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, oneOf, usage } from "../failure.ts";
 import { subcommands } from "../help.ts";

@@ -1,6 +1,6 @@
 /** Accesses a cluster's directories by the names that users type. */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { DirectoryInfo, Placement } from "../../data/types/directory/replies.ts";
+import type { DirectoryInfo, Placement } from "../../api/types/directory/replies.ts";
 import { DEFAULT_KEYSPACE } from "../../node/catalog/state.ts";
 import type { ListedDirectory } from "../../server/http/data/directories/routes.ts";
 import { CliError } from "../failure.ts";

@@ -1,6 +1,6 @@
 /** Directories for a terminal. */
-import type { DirectorySettings } from "../../data/types/directory/limits.ts";
-import type { DirectoryInfo, Placement } from "../../data/types/directory/replies.ts";
+import type { DirectorySettings } from "../../api/types/directory/limits.ts";
+import type { DirectoryInfo, Placement } from "../../api/types/directory/replies.ts";
 import { oneLine } from "../queues/text.ts";
 import type { Style } from "../text/style.ts";
 import { type Column, table } from "../text/table.ts";

@@ -1,6 +1,6 @@
 /** `kvorum ledger append`: any number of lines, in as few steps as their size allows. */
-import { MAX_ENTRIES, MAX_ENTRY_BYTES } from "../../data/types/ledger/limits.ts";
-import type { Appended } from "../../data/types/ledger/replies.ts";
+import { MAX_ENTRIES, MAX_ENTRY_BYTES } from "../../api/types/ledger/limits.ts";
+import type { Appended } from "../../api/types/ledger/replies.ts";
 import { CliError, usage } from "../failure.ts";
 import type { RemoteLedger } from "./remote.ts";
 import { entriesText } from "./verify.ts";

@@ -1,6 +1,6 @@
 /** Recomputes a whole ledger here, from a file or from a cluster, and trusts neither. */
 import { type JsonEntry, rawEntry, type Receipt, verifyReceipt } from "../../client/ledger/receipts.ts";
-import { Audit, headText, isHead, type LedgerHead, sameHead } from "../../data/types/ledger/verify.ts";
+import { Audit, headText, isHead, type LedgerHead, sameHead } from "../../api/types/ledger/verify.ts";
 import { CliError, usage } from "../failure.ts";
 import { FORMAT, type Found } from "./export-file.ts";
 import type { RemoteLedger } from "./remote.ts";

@@ -1,5 +1,5 @@
 /** An export: one JSON object with the head, then one for each entry. */
-import { MAX_ENTRY_BYTES } from "../../data/types/ledger/limits.ts";
+import { MAX_ENTRY_BYTES } from "../../api/types/ledger/limits.ts";
 
 export const FORMAT = "kvorum-ledger-1";
 

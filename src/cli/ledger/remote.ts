@@ -1,7 +1,7 @@
 /** The ledgers of a cluster, over HTTP. */
 import type { JsonEntry } from "../../client/ledger/receipts.ts";
-import { MAX_ENTRIES } from "../../data/types/ledger/limits.ts";
-import { isHead, type LedgerHead } from "../../data/types/ledger/verify.ts";
+import { MAX_ENTRIES } from "../../api/types/ledger/limits.ts";
+import { isHead, type LedgerHead } from "../../api/types/ledger/verify.ts";
 import { DEFAULT_KEYSPACE } from "../../node/catalog/state.ts";
 import type { JsonBytes } from "../../server/http/data/inputs.ts";
 import { CliError } from "../failure.ts";

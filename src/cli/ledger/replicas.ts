@@ -3,8 +3,8 @@
  * compared.
  */
 import type { GroupId } from "../../core/ids.ts";
-import type { CheckStep } from "../../data/types/ledger/replies.ts";
-import { sameHead } from "../../data/types/ledger/verify.ts";
+import type { CheckStep } from "../../api/types/ledger/replies.ts";
+import { sameHead } from "../../api/types/ledger/verify.ts";
 import type { NodeStatus } from "../../node/api.ts";
 import { CliError } from "../failure.ts";
 import { lookUp, urlOfHost, verifyShard } from "../http-client.ts";

@@ -1,5 +1,5 @@
 /** `kvorum ledger verify`: of a file, of a ledger in a cluster, or of one against the other. */
-import { headText, type LedgerHead } from "../../data/types/ledger/verify.ts";
+import { headText, type LedgerHead } from "../../api/types/ledger/verify.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../failure.ts";
 import { oneLine } from "../queues/text.ts";

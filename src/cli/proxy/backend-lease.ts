@@ -9,9 +9,9 @@ import type { Remote } from "../../client/directory/remote.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Logger } from "../../core/world.ts";
-import { directoryCalls } from "../../data/types/directory/calls.ts";
-import { BATCH } from "../../data/types/directory/limits.ts";
-import type { Placement } from "../../data/types/directory/replies.ts";
+import { directoryCalls } from "../../api/types/directory/calls.ts";
+import { BATCH } from "../../api/types/directory/limits.ts";
+import type { Placement } from "../../api/types/directory/replies.ts";
 import type { Backend, ProxyOptions } from "./options.ts";
 import type { Upstream } from "./upstream.ts";
 

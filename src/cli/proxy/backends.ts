@@ -3,8 +3,8 @@
  * and a handover waits for in-flight requests.
  */
 import type { Millis } from "../../core/machine.ts";
-import { DEFAULT_HANDOVER_MS } from "../../data/types/directory/limits.ts";
-import type { Owner } from "../../data/types/directory/replies.ts";
+import { DEFAULT_HANDOVER_MS } from "../../api/types/directory/limits.ts";
+import type { Owner } from "../../api/types/directory/replies.ts";
 import type { BackendLease } from "./backend-lease.ts";
 import type { Server } from "./servers.ts";
 

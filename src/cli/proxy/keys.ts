@@ -1,5 +1,5 @@
 /** Finds the key of a request. */
-import { MAX_KEY_BYTES } from "../../data/types/directory/limits.ts";
+import { MAX_KEY_BYTES } from "../../api/types/directory/limits.ts";
 import { valuesOf } from "./http/fields.ts";
 import { badRequest, type Refusal } from "./refusal.ts";
 

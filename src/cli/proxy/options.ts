@@ -1,7 +1,7 @@
 /** The settings of a proxy. Each is a flag of `kvorum proxy`, and docs/PROXY.md explains them. */
 import type { Millis } from "../../core/machine.ts";
 import type { Address } from "../../core/world.ts";
-import { DEFAULT_TTL_MS } from "../../data/types/directory/limits.ts";
+import { DEFAULT_TTL_MS } from "../../api/types/directory/limits.ts";
 import { DEFAULT_RELEASE_AFTER } from "../../node/quarantine/judging/cases.ts";
 import type { KeySource } from "./keys.ts";
 

@@ -1,5 +1,5 @@
 /** A client's request: validated, buffered up to a limit, and re-serialised for a server. */
-import type { Owner } from "../../data/types/directory/replies.ts";
+import type { Owner } from "../../api/types/directory/replies.ts";
 import { FieldFilter, type Fields, framingOf, UPGRADE_LINES, valuesOf } from "./http/fields.ts";
 import type { Output } from "./http/output.ts";
 import type { Head } from "./http/parser.ts";

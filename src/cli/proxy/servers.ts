@@ -3,7 +3,7 @@ import { createSecureContext, type SecureContext } from "node:tls";
 import type { Directory } from "../../client/directory/directory.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Logger } from "../../core/world.ts";
-import type { DirectoryServer } from "../../data/types/directory/replies.ts";
+import type { DirectoryServer } from "../../api/types/directory/replies.ts";
 import type { ProxyOptions } from "./options.ts";
 import { Upstream } from "./upstream.ts";
 

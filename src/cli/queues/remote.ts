@@ -1,8 +1,8 @@
 /** Accesses a cluster's queues by the names that users type. */
 import { promisesOf } from "../../core/replications.ts";
-import { DEFAULT_QUEUE } from "../../data/types/queue/calls.ts";
-import { type JobState, MAX_JOBS_PER_COMMAND } from "../../data/types/queue/limits.ts";
-import type { QueueStats, Round } from "../../data/types/queue/replies.ts";
+import { DEFAULT_QUEUE } from "../../api/types/queue/calls.ts";
+import { type JobState, MAX_JOBS_PER_COMMAND } from "../../api/types/queue/limits.ts";
+import type { QueueStats, Round } from "../../api/types/queue/replies.ts";
 import { DEFAULT_KEYSPACE } from "../../node/catalog/state.ts";
 import type { ListedQueue } from "../../server/http/data/queues/queues.ts";
 import type { JsonJob } from "../../server/http/data/queues/schemas.ts";

@@ -1,6 +1,6 @@
 /** Queues and jobs for a terminal. */
-import { JOB_STATES, type JobState } from "../../data/types/queue/limits.ts";
-import type { QueueStats } from "../../data/types/queue/replies.ts";
+import { JOB_STATES, type JobState } from "../../api/types/queue/limits.ts";
+import type { QueueStats } from "../../api/types/queue/replies.ts";
 import type { JsonBytes } from "../../server/http/data/inputs.ts";
 import type { JsonJob } from "../../server/http/data/queues/schemas.ts";
 import { quote } from "../resp/format-reply.ts";

@@ -1,15 +1,15 @@
 /** The public API of a directory: docs/DIRECTORY.md. */
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
-import { type DirectoryCall, directoryCalls } from "../../data/types/directory/calls.ts";
-import type { DirectorySettings } from "../../data/types/directory/limits.ts";
+import { type DirectoryCall, directoryCalls } from "../../api/types/directory/calls.ts";
+import type { DirectorySettings } from "../../api/types/directory/limits.ts";
 import type {
   DirectoryInfo,
   DirectoryServer,
   Owner,
   Placement,
   ServerInfo,
-} from "../../data/types/directory/replies.ts";
+} from "../../api/types/directory/replies.ts";
 import type { Caller } from "../calls/caller.ts";
 import { type Bounds, BOUNDS } from "../calls/options.ts";
 import { isTransient, waitFor } from "../watch/waiting.ts";

@@ -1,6 +1,6 @@
 /** Errors of routing a request to a key's owner. */
 import { KvorumError } from "../../core/errors.ts";
-import type { Owner } from "../../data/types/directory/replies.ts";
+import type { Owner } from "../../api/types/directory/replies.ts";
 
 /** `not-mine`: definite. The request was not begun. */
 export class NotMineError extends KvorumError {

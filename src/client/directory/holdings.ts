@@ -13,7 +13,7 @@
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { TimerHandle } from "../../core/world.ts";
-import type { Order } from "../../data/types/directory/replies.ts";
+import type { Order } from "../../api/types/directory/replies.ts";
 import type { ClientRuntime } from "../driver.ts";
 import type { ServerLease } from "./server-lease.ts";
 

@@ -12,9 +12,9 @@
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { TimerHandle } from "../../core/world.ts";
-import { directoryCalls, type Joining } from "../../data/types/directory/calls.ts";
-import { BATCH, type ServerStatus } from "../../data/types/directory/limits.ts";
-import type { Lease, Order } from "../../data/types/directory/replies.ts";
+import { directoryCalls, type Joining } from "../../api/types/directory/calls.ts";
+import { BATCH, type ServerStatus } from "../../api/types/directory/limits.ts";
+import type { Lease, Order } from "../../api/types/directory/replies.ts";
 import { isTransient, STOP_WAIT_MS } from "../watch/waiting.ts";
 import { type Holding, Holdings, type Service } from "./holdings.ts";
 import { type Remote, RETRY_MS } from "./remote.ts";

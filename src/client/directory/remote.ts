@@ -1,9 +1,9 @@
 /**
- * Sends the calls of `data/types/directory/calls.ts` to a directory's key. Uses callbacks for the simulator.
+ * Sends the calls of `api/types/directory/calls.ts` to a directory's key. Uses callbacks for the simulator.
  */
 import type { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
-import type { DirectoryCall } from "../../data/types/directory/calls.ts";
+import type { DirectoryCall } from "../../api/types/directory/calls.ts";
 import type { ClientDriver } from "../driver.ts";
 import { encodeText } from "../schema/codec.ts";
 

@@ -5,12 +5,12 @@
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { TimerHandle } from "../../core/world.ts";
-import type { Renewal } from "../../data/types/directory/arguments.ts";
-import { type DirectoryCall, directoryCalls } from "../../data/types/directory/calls.ts";
-import { BATCH, BATCH_BYTES, MAX_BACKLOG } from "../../data/types/directory/limits.ts";
-import type { Lease, Orders } from "../../data/types/directory/replies.ts";
-import type { Release } from "../../data/types/directory/ownership.ts";
-import { renewalPeriod } from "../../data/types/lock/limits.ts";
+import type { Renewal } from "../../api/types/directory/calls.ts";
+import { type DirectoryCall, directoryCalls } from "../../api/types/directory/calls.ts";
+import { BATCH, BATCH_BYTES, MAX_BACKLOG } from "../../api/types/directory/limits.ts";
+import type { Lease, Orders } from "../../api/types/directory/replies.ts";
+import type { Release } from "../../api/types/directory/calls.ts";
+import { renewalPeriod } from "../../api/types/lock/limits.ts";
 import { isTransient } from "../watch/waiting.ts";
 import { PACE_MS, Poller } from "./poller.ts";
 import { type Remote, RETRY_MS } from "./remote.ts";

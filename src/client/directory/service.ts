@@ -1,7 +1,7 @@
 /** The options and handlers of a server in a directory. */
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
-import { DEFAULT_HANDOVER_MS, DEFAULT_TTL_MS } from "../../data/types/directory/limits.ts";
+import { DEFAULT_HANDOVER_MS, DEFAULT_TTL_MS } from "../../api/types/directory/limits.ts";
 import type { RealAbortSignal } from "../calls/abort-signal.ts";
 import { type Codec, json } from "../schema/codec.ts";
 import type { Fence } from "../transactions/fence.ts";

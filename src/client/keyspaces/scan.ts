@@ -8,7 +8,7 @@ import type { ReadOptions } from "../calls/options.ts";
 import { arrayOf, bytesOf, bytesOrNull } from "../calls/replies.ts";
 import type { StoredType } from "./keyspace.ts";
 import type { Names } from "./names.ts";
-import { scanArgs, type ScanPage } from "../../data/shard/ranges/scan-call.ts";
+import { scanArgs, type ScanPage } from "../../api/scan-call.ts";
 import { intersection, restOf, spanOfPrefix } from "../../core/placement/spans.ts";
 import type { OptionNames } from "../calls/check-options.ts";
 

@@ -4,9 +4,9 @@
  * use.
  */
 import { KvorumError } from "../../core/errors.ts";
-import { sameBytes } from "../../data/types/ledger/hashes.ts";
-import { MAX_ENTRIES } from "../../data/types/ledger/limits.ts";
-import type { Inclusion } from "../../data/types/ledger/replies.ts";
+import { sameBytes } from "../../api/types/ledger/hashes.ts";
+import { MAX_ENTRIES } from "../../api/types/ledger/limits.ts";
+import type { Inclusion } from "../../api/types/ledger/replies.ts";
 import {
   Audit,
   type EntryFacts,
@@ -17,7 +17,7 @@ import {
   type RawEntry,
   sameHead,
   verifyConsistency,
-} from "../../data/types/ledger/verify.ts";
+} from "../../api/types/ledger/verify.ts";
 import type { Caller } from "../calls/caller.ts";
 import { type Args, checkedCount, type Operation } from "../calls/operation.ts";
 import { type Bounds, BOUNDS, type ConditionalWriteOptions } from "../calls/options.ts";

@@ -7,8 +7,8 @@ import {
   headOf,
   type Inclusion,
   inclusionOf,
-} from "../../data/types/ledger/replies.ts";
-import type { LedgerHead } from "../../data/types/ledger/verify.ts";
+} from "../../api/types/ledger/replies.ts";
+import type { LedgerHead } from "../../api/types/ledger/verify.ts";
 import { type Args, checkedCount, type Operation, word } from "../calls/operation.ts";
 import { isOne } from "../calls/replies.ts";
 import { encodedAll } from "../keyspaces/encoded.ts";

@@ -7,7 +7,7 @@ import {
   type LedgerHead,
   type RawEntry,
   sameHead,
-} from "../../data/types/ledger/verify.ts";
+} from "../../api/types/ledger/verify.ts";
 import { decodeText } from "../schema/codec.ts";
 
 export interface JsonEntry extends EntryFacts {

@@ -1,6 +1,6 @@
 /** The last head of each ledger that a client has verified. */
 import { KvorumError } from "../../core/errors.ts";
-import { headText, type LedgerHead, parseHead } from "../../data/types/ledger/verify.ts";
+import { headText, type LedgerHead, parseHead } from "../../api/types/ledger/verify.ts";
 import { nameText } from "../calls/name-text.ts";
 
 /** Storage like `localStorage`. It is synchronous, so that a head is compared and replaced atomically. */

@@ -4,7 +4,7 @@
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Reply } from "../../core/reply.ts";
-import { notYetOf, waiterNames } from "../../data/commands/pops/turns.ts";
+import { notYetOf, waiterNames } from "../../api/types/list/turns.ts";
 import { KEEPS_OUTCOME } from "../calls/abort-signal.ts";
 import type { Caller } from "../calls/caller.ts";
 import { word } from "../calls/operation.ts";

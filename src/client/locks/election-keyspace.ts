@@ -1,5 +1,5 @@
 /** Elections: the leader is the holder of an exclusive lock, with a value for those who observe it. */
-import type { LockFields } from "../../data/types/lock/replies.ts";
+import type { LockFields } from "../../api/types/lock/replies.ts";
 import type { ReadOptions } from "../calls/options.ts";
 import type { Values } from "../schema/values.ts";
 import {

@@ -4,7 +4,7 @@ import { isCutOff } from "../../core/cut-off.ts";
 import { KvorumError } from "../../core/errors.ts";
 import { SOON } from "../../core/key-waits.ts";
 import type { Millis } from "../../core/machine.ts";
-import type { LockFields } from "../../data/types/lock/replies.ts";
+import type { LockFields } from "../../api/types/lock/replies.ts";
 import { BOUNDS, type ReadOptions } from "../calls/options.ts";
 import { CompactedError } from "../errors.ts";
 import { PAGE_OPTIONS, type ScanOptions } from "../keyspaces/scan.ts";

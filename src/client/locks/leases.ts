@@ -2,7 +2,7 @@
 import { binaryString } from "../../core/bytes.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
-import { infoOf, type LockFields, observeAgain } from "../../data/types/lock/replies.ts";
+import { infoOf, type LockFields, observeAgain } from "../../api/types/lock/replies.ts";
 import type { AbortSignalLike } from "../calls/abort-signal.ts";
 import type { Caller } from "../calls/caller.ts";
 import { Operation } from "../calls/operation.ts";

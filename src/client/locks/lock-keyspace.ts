@@ -1,7 +1,7 @@
 /** Mutexes, read/write locks and semaphores: docs/LOCKS.md. */
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
-import { MAX_HOLDERS } from "../../data/types/lock/limits.ts";
+import { MAX_HOLDERS } from "../../api/types/lock/limits.ts";
 import type { ReadOptions, WriteOptions } from "../calls/options.ts";
 import type { ScanOptions } from "../keyspaces/scan.ts";
 import { LEASE_OPTIONS, type LeaseOptions, type Leases, type Waiting, WAITING_OPTIONS } from "./leases.ts";

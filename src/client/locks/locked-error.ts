@@ -1,6 +1,6 @@
 /** The error for a lock that could not be acquired. */
 import { KvorumError } from "../../core/errors.ts";
-import { heldBy, type Standing } from "../../data/types/lock/replies.ts";
+import { heldBy, type Standing } from "../../api/types/lock/replies.ts";
 
 /** Decodes bytes for display, replacing invalid UTF-8. */
 export const readable = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);

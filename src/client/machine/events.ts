@@ -1,6 +1,7 @@
 /** What a session has seen of a shard that merges: the causal contexts of nodes' answers, joined. */
 import { binaryString } from "../../core/bytes.ts";
-import { causalContexts, fromBytes, toBytes } from "../../data/merging/lattices/index.ts";
+import { causalContexts } from "../../core/lattices/causal-context.ts";
+import { fromBytes, toBytes } from "../../core/lattices/lattice.ts";
 
 export const NO_EVENTS = new Uint8Array(0);
 

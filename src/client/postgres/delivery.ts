@@ -15,7 +15,7 @@ import { decodeText, encodeText } from "../schema/codec.ts";
 import { parseJson } from "../schema/exact-json.ts";
 import { KvorumError } from "../../core/errors.ts";
 import { MapReply, type Reply } from "../../core/reply.ts";
-import { type NewJob, queueCalls } from "../../data/types/queue/calls.ts";
+import { type NewJob, queueCalls } from "../../api/types/queue/calls.ts";
 import type { Claim, OutboxTables, Refusals, Row } from "./outbox-tables.ts";
 
 /** A queue of the typed client, such as `db.jobs` or `db.jobs.named("eu")`. */

@@ -9,7 +9,7 @@ import type { Job } from "../queues/job.ts";
 import { canonicalJson } from "../schema/canonical-json.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
-import { MAX_DURATION_MS } from "../../data/types/queue/limits.ts";
+import { MAX_DURATION_MS } from "../../api/types/queue/limits.ts";
 import {
   checkName,
   DURABLY,

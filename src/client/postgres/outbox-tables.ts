@@ -4,8 +4,8 @@
  * application has given to `pg`.
  */
 import { escapeLiteral, type Pool, type QueryResultRow } from "pg";
-import { LATEST_TIME, MAX_NAME_BYTES, TOP_PRIORITY } from "../../data/types/queue/limits.ts";
-import { DEFAULT_QUEUE } from "../../data/types/queue/calls.ts";
+import { LATEST_TIME, MAX_NAME_BYTES, TOP_PRIORITY } from "../../api/types/queue/limits.ts";
+import { DEFAULT_QUEUE } from "../../api/types/queue/calls.ts";
 import { DURABLY, readCommitted, type TableNames } from "./sql.ts";
 
 /** The NOTIFY channel of all outboxes. The payload is the queue's key. */

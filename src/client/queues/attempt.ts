@@ -1,8 +1,8 @@
 /** One attempt at a job: from being taken until it has an outcome and its handler, if any, has ended. */
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
-import { type Ack, type FailOptions, type QueueCall, queueCalls } from "../../data/types/queue/calls.ts";
-import type { Child, TakenJob } from "../../data/types/queue/replies.ts";
+import { type Ack, type FailOptions, type QueueCall, queueCalls } from "../../api/types/queue/calls.ts";
+import type { Child, TakenJob } from "../../api/types/queue/replies.ts";
 import type { RealAbortSignal } from "../calls/abort-signal.ts";
 import type { TransactionOptions } from "../transactions/transact.ts";
 import { isTransient } from "../watch/waiting.ts";

@@ -9,8 +9,8 @@
 import { KvorumError } from "../../core/errors.ts";
 import type { NotYet } from "../../core/key-waits.ts";
 import type { Millis } from "../../core/machine.ts";
-import { type QueueCall, queueCalls } from "../../data/types/queue/calls.ts";
-import { DEFAULT_LEASE_MS, MAX_LEASE_MS, MAX_JOBS_PER_COMMAND } from "../../data/types/queue/limits.ts";
+import { type QueueCall, queueCalls } from "../../api/types/queue/calls.ts";
+import { DEFAULT_LEASE_MS, MAX_LEASE_MS, MAX_JOBS_PER_COMMAND } from "../../api/types/queue/limits.ts";
 import { type AbortSignalLike, KEEPS_OUTCOME, onAbort } from "../calls/abort-signal.ts";
 import type { ClientDriver } from "../driver.ts";
 import { isTransient, STOP_WAIT_MS, waitFor } from "../watch/waiting.ts";

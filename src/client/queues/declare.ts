@@ -1,5 +1,5 @@
 /** Declares a queue among a client's keyspaces: `jobs: queue<T>()`. */
-import { DEFAULT_QUEUE, type JobSettings } from "../../data/types/queue/calls.ts";
+import { DEFAULT_QUEUE, type JobSettings } from "../../api/types/queue/calls.ts";
 import type { Codec } from "../schema/codec.ts";
 import type {
   CheckedOptions,

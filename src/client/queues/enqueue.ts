@@ -1,8 +1,8 @@
 /** Converts the application's jobs to the commands that enqueue them. */
 import { KvorumError } from "../../core/errors.ts";
-import { type JobOptions, type NewJob, queueCalls } from "../../data/types/queue/calls.ts";
-import { MAX_JOBS_PER_COMMAND } from "../../data/types/queue/limits.ts";
-import type { Enqueued } from "../../data/types/queue/replies.ts";
+import { type JobOptions, type NewJob, queueCalls } from "../../api/types/queue/calls.ts";
+import { MAX_JOBS_PER_COMMAND } from "../../api/types/queue/limits.ts";
+import type { Enqueued } from "../../api/types/queue/replies.ts";
 import type { WriteOptions } from "../calls/options.ts";
 import type { TransactionScope } from "../transactions/scope.ts";
 import { type Declared, Remote } from "./remote.ts";

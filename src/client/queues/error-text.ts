@@ -1,5 +1,5 @@
 /** Formats what a handler threw as the error text stored with its job. */
-import { MAX_NOTE_BYTES } from "../../data/types/queue/limits.ts";
+import { MAX_NOTE_BYTES } from "../../api/types/queue/limits.ts";
 
 /** The maximum number of nested errors to include. */
 const MAX_ERRORS = 12;

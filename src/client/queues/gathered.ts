@@ -1,5 +1,5 @@
 /** Batches the requests of one event loop turn into one command. */
-import { MAX_JOBS_PER_COMMAND } from "../../data/types/queue/limits.ts";
+import { MAX_JOBS_PER_COMMAND } from "../../api/types/queue/limits.ts";
 import type { ClientRuntime } from "../driver.ts";
 
 type Clock = ClientRuntime["clock"];

@@ -8,8 +8,8 @@ import {
   queueCalls,
   type QueueLimits,
   type ScheduleOptions,
-} from "../../data/types/queue/calls.ts";
-import { isFinished, type JobState } from "../../data/types/queue/limits.ts";
+} from "../../api/types/queue/calls.ts";
+import { isFinished, type JobState } from "../../api/types/queue/limits.ts";
 import type {
   Enqueued,
   JobInfo,
@@ -17,7 +17,7 @@ import type {
   QueueStats,
   Round,
   ScheduleInfo,
-} from "../../data/types/queue/replies.ts";
+} from "../../api/types/queue/replies.ts";
 import type { AbortSignalLike } from "../calls/abort-signal.ts";
 import {
   BOUNDS,

@@ -6,7 +6,7 @@ import type {
   NewJob,
   QueueLimits,
   ScheduleOptions,
-} from "../../data/types/queue/calls.ts";
+} from "../../api/types/queue/calls.ts";
 import { checkOptions, type OptionNames } from "../calls/check-options.ts";
 import { BOUNDS } from "../calls/options.ts";
 import type { ConsumeOptions } from "./consumer.ts";

@@ -1,6 +1,6 @@
-/** One queue in the cluster: sends the calls of `data/types/queue/calls.ts` to its key. */
+/** One queue in the cluster: sends the calls of `api/types/queue/calls.ts` to its key. */
 import type { WriteName } from "../../api/command-ids.ts";
-import type { JobSettings, QueueCall } from "../../data/types/queue/calls.ts";
+import type { JobSettings, QueueCall } from "../../api/types/queue/calls.ts";
 import type { Caller } from "../calls/caller.ts";
 import { Operation } from "../calls/operation.ts";
 import type { ReadOptions, WriteOptions } from "../calls/options.ts";

@@ -1,12 +1,7 @@
 /** A keyspace with a stream for each key. */
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
-import {
-  groupsOf,
-  onlyStream,
-  type PendingEntry,
-  type StreamGroup,
-} from "../../data/types/stream/replies.ts";
+import { groupsOf, onlyStream, type PendingEntry, type StreamGroup } from "../../api/types/stream/replies.ts";
 import type { Caller } from "../calls/caller.ts";
 import { word } from "../calls/operation.ts";
 import {

@@ -8,7 +8,7 @@ import {
   type PendingEntry,
   pendingOf,
   type RawEntry,
-} from "../../data/types/stream/replies.ts";
+} from "../../api/types/stream/replies.ts";
 import { type Args, checkedCount, type Operation, word } from "../calls/operation.ts";
 import { isOne, numberOf, textOf } from "../calls/replies.ts";
 import { InvalidValueError } from "../errors.ts";

@@ -2,7 +2,7 @@
 import { binaryString } from "../../core/bytes.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
-import { notYetOf, waiterNames } from "../../data/commands/pops/turns.ts";
+import { notYetOf, waiterNames } from "../../api/types/list/turns.ts";
 import type { Caller } from "../calls/caller.ts";
 import { word } from "../calls/operation.ts";
 import type { Bounds } from "../calls/options.ts";

@@ -10,7 +10,7 @@ import {
   MAX_DURATION_MS,
   MAX_JOBS_PER_COMMAND,
   MAX_NAME_BYTES,
-} from "../types/queue/limits.ts";
+} from "../../api/types/queue/limits.ts";
 
 /** Thrown to abort a command that has not changed anything. */
 class Refusal extends Error {

@@ -3,6 +3,7 @@
  * Headers are read in place: the functions take the record itself, so a GET parses two bytes and copies
  * nothing.
  */
+import { readU64, writeU64 } from "../../core/big-endian.ts";
 import { binaryBytes } from "../../core/bytes.ts";
 import { allocate } from "./slab.ts";
 
@@ -240,25 +241,4 @@ function u32(value: number): string {
 /** Eight bytes as a binary string: sorts as the number does. */
 export function u64(value: number): string {
   return u32(Math.floor(value / TWO_32)) + u32(value % TWO_32);
-}
-
-/** An integer below 2^53. */
-export function readU64(bytes: Uint8Array, at: number): number {
-  return readU32(bytes, at) * TWO_32 + readU32(bytes, at + 4);
-}
-
-export function readU32(bytes: Uint8Array, at: number): number {
-  return ((bytes[at]! << 24) | (bytes[at + 1]! << 16) | (bytes[at + 2]! << 8) | bytes[at + 3]!) >>> 0;
-}
-
-export function writeU64(bytes: Uint8Array, at: number, value: number): void {
-  writeU32(bytes, at, Math.floor(value / TWO_32));
-  writeU32(bytes, at + 4, value >>> 0);
-}
-
-export function writeU32(bytes: Uint8Array, at: number, value: number): void {
-  bytes[at] = value >>> 24;
-  bytes[at + 1] = value >>> 16;
-  bytes[at + 2] = value >>> 8;
-  bytes[at + 3] = value;
 }

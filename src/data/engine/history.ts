@@ -17,7 +17,8 @@
  * collection than all the rest of a write.
  */
 import { binaryString } from "../../core/bytes.ts";
-import { bodyOffset, copyOf, type Header, isCollection, readU32, stringValue, writeU32 } from "./header.ts";
+import { bodyOffset, copyOf, type Header, isCollection, stringValue } from "./header.ts";
+import { readU32, writeU32 } from "../../core/big-endian.ts";
 import type { Crossing } from "../../core/crossings.ts";
 
 /** The cause of a key's change, for watchers that request it. */

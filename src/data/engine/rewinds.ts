@@ -4,7 +4,7 @@
  */
 import type { ByteReader, ByteWriter } from "../../core/bytes.ts";
 import type { Millis } from "../../core/machine.ts";
-import { readU64, writeU64 } from "./header.ts";
+import { readU64, writeU64 } from "../../core/big-endian.ts";
 
 /** A log time at most this far ahead of the leader's clock is not rewound; the clock catches up. */
 export const MAX_LEAD_MS = 5000;

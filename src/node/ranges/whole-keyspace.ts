@@ -11,7 +11,7 @@ import type { CommandCall } from "../../data/engine/contract.ts";
 import { failureReply } from "../../data/engine/failures.ts";
 import { internalCall } from "../../data/shard/internal-call.ts";
 import { EMPTY } from "../../data/engine/keys.ts";
-import { type Scan, scanArgs, scanOf, type ScanPage } from "../../data/shard/ranges/scan-call.ts";
+import { type Scan, scanArgs, scanOf, type ScanPage } from "../../api/scan-call.ts";
 import { SCAN_PAGE_BYTES, type Standing } from "../../data/shard/ranges/scans.ts";
 import { matcher, stepSize } from "../../data/commands/scans.ts";
 import { firstPart, shardAt } from "../../core/placement/layout.ts";

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { REPLICATIONS } from "../../core/replications.ts";
 import { MapReply } from "../../core/reply.ts";
-import { fromReply, type Lease } from "../../data/types/directory/replies.ts";
+import { fromReply, type Lease } from "../../api/types/directory/replies.ts";
 import { handoverOf } from "../catalog/handovers.ts";
 import { commandCall } from "../../sim/workloads/workload.ts";
 import { readFence } from "../../io/storage/fence.ts";

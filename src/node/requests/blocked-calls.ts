@@ -6,7 +6,7 @@ import type { Clock } from "../../core/world.ts";
 import type { Blocking, NamedCall } from "../../data/engine/blocking.ts";
 import { commandNamed } from "../../data/commands/commands.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
-import { waiterNames } from "../../data/commands/pops/turns.ts";
+import { waiterNames } from "../../api/types/list/turns.ts";
 import type { BlockOptions, KvorumNode } from "../api.ts";
 import { refuseMalformed } from "./commands.ts";
 import { failureReply } from "../../data/engine/failures.ts";

@@ -1,7 +1,7 @@
 /** Readers that wait for streams, in virtual time. */
 import { expect, test } from "vitest";
 import { MapReply, type Reply } from "../../core/reply.ts";
-import { entriesOf } from "../../data/types/stream/replies.ts";
+import { entriesOf } from "../../api/types/stream/replies.ts";
 import { plain, Story } from "../../sim/stories.testkit.ts";
 import { commandCall } from "../../sim/workloads/workload.ts";
 import { block, followers } from "./blocked-calls.testkit.ts";

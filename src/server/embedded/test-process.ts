@@ -4,9 +4,9 @@ import type { ChannelLinkListener, ClientCommand, ClientTransport } from "../../
 import type { NodeId } from "../../core/ids.ts";
 import { Failure } from "../../core/reply.ts";
 import type { Clock, TimerHandle } from "../../core/world.ts";
-import { directoryCalls } from "../../data/types/directory/calls.ts";
-import { MAX_DURATION_MS } from "../../data/types/directory/limits.ts";
-import { fromReply, type Lease } from "../../data/types/directory/replies.ts";
+import { directoryCalls } from "../../api/types/directory/calls.ts";
+import { MAX_DURATION_MS } from "../../api/types/directory/limits.ts";
+import { fromReply, type Lease } from "../../api/types/directory/replies.ts";
 
 type Condition = "running" | "cut off" | "paused" | "dead";
 

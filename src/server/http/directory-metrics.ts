@@ -1,7 +1,7 @@
 /** The part of `/metrics` that is about directories. */
 import { Counter, Gauge, type Registry } from "prom-client";
-import { SERVER_STATUSES, type Total, TOTALS } from "../../data/types/directory/limits.ts";
-import type { DirectoryInfo } from "../../data/types/directory/replies.ts";
+import { SERVER_STATUSES, type Total, TOTALS } from "../../api/types/directory/limits.ts";
+import type { DirectoryInfo } from "../../api/types/directory/replies.ts";
 import type { Access } from "../security/access.ts";
 import { labelOf } from "./queue-metrics.ts";
 import { type Survey, SURVEY_LIMITS } from "./survey.ts";

@@ -1,6 +1,6 @@
 /** The part of `/metrics` that is about ledgers. */
 import { Gauge, type Registry } from "prom-client";
-import type { LedgerHead } from "../../data/types/ledger/verify.ts";
+import type { LedgerHead } from "../../api/types/ledger/verify.ts";
 import type { Access } from "../security/access.ts";
 import { labelOf } from "./queue-metrics.ts";
 import { type Survey, SURVEY_LIMITS } from "./survey.ts";

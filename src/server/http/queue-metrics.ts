@@ -2,8 +2,8 @@
 import { isUtf8 } from "node:buffer";
 import { createHash } from "node:crypto";
 import { Counter, Gauge, type Registry } from "prom-client";
-import { JOB_STATES, type Total, TOTALS } from "../../data/types/queue/limits.ts";
-import type { QueueStats } from "../../data/types/queue/replies.ts";
+import { JOB_STATES, type Total, TOTALS } from "../../api/types/queue/limits.ts";
+import type { QueueStats } from "../../api/types/queue/replies.ts";
 import type { Access } from "../security/access.ts";
 import { type Survey, SURVEY_LIMITS } from "./survey.ts";
 

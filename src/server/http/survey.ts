@@ -4,9 +4,9 @@
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { Failure, type Reply } from "../../core/reply.ts";
-import { directoryCalls } from "../../data/types/directory/calls.ts";
-import { headOf } from "../../data/types/ledger/replies.ts";
-import { statsOf } from "../../data/types/queue/replies.ts";
+import { directoryCalls } from "../../api/types/directory/calls.ts";
+import { headOf } from "../../api/types/ledger/replies.ts";
+import { statsOf } from "../../api/types/queue/replies.ts";
 import type { KvorumNode, ReplicaStatus } from "../../node/api.ts";
 import { commandCall } from "./data/calls.ts";
 import { pageOf } from "./data/pages.ts";

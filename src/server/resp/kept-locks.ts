@@ -3,7 +3,7 @@ import { binaryString } from "../../core/bytes.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { Args } from "../../data/engine/contract.ts";
 import { internalCall } from "../../data/shard/internal-call.ts";
-import { renewalPeriod } from "../../data/types/lock/limits.ts";
+import { renewalPeriod } from "../../api/types/lock/limits.ts";
 import type { CallOptions, KvorumNode } from "../../node/api.ts";
 
 const MAX_KEPT_LOCKS = 1000;

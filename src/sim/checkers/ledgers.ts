@@ -16,7 +16,7 @@ import {
   type LedgerHead,
   type RawEntry,
   verifyConsistency,
-} from "../../data/types/ledger/verify.ts";
+} from "../../api/types/ledger/verify.ts";
 import { describeOperation } from "../history/describe.ts";
 import type { Operation } from "../history/event.ts";
 import { partitionByKey } from "./models/arguments.ts";

@@ -7,7 +7,7 @@ import type { RunStep } from "../../data/shard/apply.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import { stringValue } from "../../data/engine/header.ts";
 import { internalCall } from "../../data/shard/internal-call.ts";
-import { infoOf } from "../../data/types/lock/replies.ts";
+import { infoOf } from "../../api/types/lock/replies.ts";
 import type { ReadDone } from "../../data/merging/contract.ts";
 import type { OrderedReplica } from "../../node/replication/log/ordered-replica.ts";
 import type { MergingReplica } from "../../node/replication/merging/merging-replica.ts";

@@ -7,7 +7,7 @@ import { binaryBytes } from "../../core/bytes.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import { LeaseKeeper } from "../../client/locks/lease-keeper.ts";
-import { MAX_HOLDERS } from "../../data/types/lock/limits.ts";
+import { MAX_HOLDERS } from "../../api/types/lock/limits.ts";
 import type { Actor, Stage } from "../actor.ts";
 import { MIN_TTL_MS } from "../checkers/leases.ts";
 import { commandCall, type PlannedOperation } from "../workloads/workload.ts";

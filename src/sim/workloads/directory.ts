@@ -5,7 +5,7 @@
  */
 import { commandNamed } from "../../data/commands/commands.ts";
 import { binaryBytes } from "../../core/bytes.ts";
-import { type DirectoryCall, directoryCalls } from "../../data/types/directory/calls.ts";
+import { type DirectoryCall, directoryCalls } from "../../api/types/directory/calls.ts";
 import { MIN_TTL_MS } from "../checkers/leases.ts";
 import { checkOwners } from "../checkers/owners.ts";
 import type { HistoryValue } from "../history/event.ts";

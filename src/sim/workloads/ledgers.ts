@@ -9,8 +9,8 @@ import {
   entriesOf,
   extensionOf,
   inclusionOf,
-} from "../../data/types/ledger/replies.ts";
-import type { RawEntry } from "../../data/types/ledger/verify.ts";
+} from "../../api/types/ledger/replies.ts";
+import type { RawEntry } from "../../api/types/ledger/verify.ts";
 import { checkLedgers, type SeenEntry } from "../checkers/ledgers.ts";
 import type { HistoryValue } from "../history/event.ts";
 import {

@@ -7,9 +7,9 @@ import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { MapReply, type Reply } from "../../core/reply.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import { internalCall } from "../../data/shard/internal-call.ts";
-import { type QueueCall, queueCalls } from "../../data/types/queue/calls.ts";
-import { JOB_STATES, MAX_JOBS_PER_COMMAND, MAX_COUNT } from "../../data/types/queue/limits.ts";
-import { jobOf, pageOf, takenOf } from "../../data/types/queue/replies.ts";
+import { type QueueCall, queueCalls } from "../../api/types/queue/calls.ts";
+import { JOB_STATES, MAX_JOBS_PER_COMMAND, MAX_COUNT } from "../../api/types/queue/limits.ts";
+import { jobOf, pageOf, takenOf } from "../../api/types/queue/replies.ts";
 import { MAX_LEAD_MS } from "../../data/engine/rewinds.ts";
 import { type Audit, checkJobs, type Lease, type OpenJob } from "../checkers/jobs.ts";
 import {

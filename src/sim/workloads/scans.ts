@@ -3,7 +3,7 @@ import { binaryString } from "../../core/bytes.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import { internalCall } from "../../data/shard/internal-call.ts";
-import { scanArgs, type ScanPage } from "../../data/shard/ranges/scan-call.ts";
+import { scanArgs, type ScanPage } from "../../api/scan-call.ts";
 import { restOf, type Span } from "../../core/placement/spans.ts";
 import type { Actor, Stage } from "../actor.ts";
 import { checkScans } from "../checkers/scans.ts";

@@ -17,7 +17,7 @@ import { type Form, FORMS } from "./forms.ts";
 import { lineCommands } from "./line-commands.ts";
 import { atOnce, carryOut, inTurn } from "./plans.ts";
 import type { Pop } from "./pop.ts";
-import { notYetOf, type TurnReply } from "./turns.ts";
+import { notYetOf, type TurnReply } from "../../../api/types/list/turns.ts";
 
 /** Bounded because each attempt writes a wait-queue entry for every key. */
 const MAX_KEYS = 1000;

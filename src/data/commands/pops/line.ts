@@ -9,7 +9,7 @@ import { u64 } from "../../engine/header.ts";
 import { MAX_LEAD_MS } from "../../engine/rewinds.ts";
 import { Tree } from "../../engine/tree/tree.ts";
 import { inPieces, PIECE, type Work } from "../../engine/work.ts";
-import { OWNER_LENGTH, PLACE_LEASE_MS } from "./turns.ts";
+import { OWNER_LENGTH, PLACE_LEASE_MS } from "../../../api/types/list/turns.ts";
 import type { Span } from "../../../core/placement/spans.ts";
 
 const SPACE = "w";

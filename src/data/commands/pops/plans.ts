@@ -8,7 +8,7 @@ import { answering, type Plan, type Words } from "../../shard/transactions/plans
 import { endsPiece, isWork, type Work } from "../../engine/work.ts";
 import { TURN } from "./line-commands.ts";
 import type { Pop } from "./pop.ts";
-import type { TurnReply } from "./turns.ts";
+import type { TurnReply } from "../../../api/types/list/turns.ts";
 
 /** Pops what is available, ignoring waiters. */
 export const atOnce = (pop: Pop): Plan => ({

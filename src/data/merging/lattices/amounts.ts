@@ -1,7 +1,7 @@
 /** Counter amounts and their encoding. */
 import { type ByteReader, type ByteWriter, CodecError } from "../../../core/bytes.ts";
 import { KvorumError } from "../../../core/errors.ts";
-import type { Codec, Lattice } from "./lattice.ts";
+import type { Codec, Lattice } from "../../../core/lattices/lattice.ts";
 import { chain } from "./pointwise.ts";
 
 /**

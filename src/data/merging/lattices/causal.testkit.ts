@@ -11,10 +11,10 @@ import {
   EMPTY_CONTEXT,
   knows,
   nextDot,
-} from "./causal-context.ts";
+} from "../../../core/lattices/causal-context.ts";
 import type { DotStore, Mutation } from "./dot-store.ts";
-import { maps, texts } from "./encoding.ts";
-import { lattice, type Lattice } from "./lattice.ts";
+import { maps, texts } from "../../../core/lattices/encoding.ts";
+import { lattice, type Lattice } from "../../../core/lattices/lattice.ts";
 
 type DotMap<Inner> = ReadonlyMap<string, Inner>;
 

@@ -5,9 +5,9 @@
  * is needed.
  */
 import { CodecError } from "../../../core/bytes.ts";
-import { type CausalContext, compareDots, type Dot, knows } from "./causal-context.ts";
-import { counts, readPositive, replicas } from "./encoding.ts";
-import type { Codec, Lattice } from "./lattice.ts";
+import { type CausalContext, compareDots, type Dot, knows } from "../../../core/lattices/causal-context.ts";
+import { counts, readPositive, replicas } from "../../../core/lattices/encoding.ts";
+import type { Codec, Lattice } from "../../../core/lattices/lattice.ts";
 import { unit } from "./pointwise.ts";
 
 /** A kind of store; every operation on two stores sees the contexts that they stand in. */

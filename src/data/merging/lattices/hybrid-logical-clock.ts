@@ -9,8 +9,8 @@
 import { CodecError } from "../../../core/bytes.ts";
 import { invariant } from "../../../core/assert.ts";
 import type { ReplicaId } from "../../../core/ids.ts";
-import { counts, replicas } from "./encoding.ts";
-import type { Codec } from "./lattice.ts";
+import { counts, replicas } from "../../../core/lattices/encoding.ts";
+import type { Codec } from "../../../core/lattices/lattice.ts";
 
 /** A timestamp with its node. It is unique, since a node never makes the same stamp twice. */
 export interface Stamp {

@@ -5,9 +5,9 @@
  *
  * A removed element remains as a stamp; use the observed-remove set where that matters.
  */
-import { booleans, texts } from "./encoding.ts";
+import { booleans, texts } from "../../../core/lattices/encoding.ts";
 import { compareStamps, type Stamp, stamps } from "./hybrid-logical-clock.ts";
-import type { Lattice } from "./lattice.ts";
+import type { Lattice } from "../../../core/lattices/lattice.ts";
 import { type Joinable, pointwise } from "./pointwise.ts";
 
 /** The last operation on an element. */

@@ -4,8 +4,8 @@
  */
 import { CodecError } from "../../../core/bytes.ts";
 import { KvorumError } from "../../../core/errors.ts";
-import { nullable } from "./encoding.ts";
-import type { Codec, Lattice } from "./lattice.ts";
+import { nullable } from "../../../core/lattices/encoding.ts";
+import type { Codec, Lattice } from "../../../core/lattices/lattice.ts";
 import { chain } from "./pointwise.ts";
 
 export type Extremum = number | null;

@@ -2,8 +2,8 @@
  * The lattices that others are made of (Baquero et al. 2015, "Composition in state-based
  * replicated data types"): one point, the greater of two, and maps that join key by key.
  */
-import { maps } from "./encoding.ts";
-import { type Codec, lattice, type Lattice } from "./lattice.ts";
+import { maps } from "../../../core/lattices/encoding.ts";
+import { type Codec, lattice, type Lattice } from "../../../core/lattices/lattice.ts";
 
 /** One state: nothing to know. The value of a set's elements. */
 export const unit: Lattice<null> = lattice({

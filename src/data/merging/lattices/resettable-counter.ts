@@ -5,9 +5,9 @@
  * replica's whole subtotal: nothing is counted twice, but that replica's earlier additions come back.
  */
 import { addAmounts, type Amount, greatestAmount, negated, sumOf } from "./amounts.ts";
-import type { Dot } from "./causal-context.ts";
+import type { Dot } from "../../../core/lattices/causal-context.ts";
 import { appended, type DotFun, dotFun, type Mutation } from "./dot-store.ts";
-import { lattice } from "./lattice.ts";
+import { lattice } from "../../../core/lattices/lattice.ts";
 
 export interface Subtotal {
   readonly added: Amount;

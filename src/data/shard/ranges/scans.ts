@@ -19,7 +19,7 @@ import {
 import { stepSize } from "../../commands/scans.ts";
 import { LOOK, numberArg, spanArg } from "./define.ts";
 import { NOT_HERE } from "./ownership.ts";
-import { scanOf, type ScanPage } from "./scan-call.ts";
+import { scanOf, type ScanPage } from "../../../api/scan-call.ts";
 
 /** A page ends with the record that exceeds this. */
 export const SCAN_PAGE_BYTES = 512 * 1024;

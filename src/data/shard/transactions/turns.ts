@@ -6,7 +6,7 @@ import { OK } from "../../../core/reply.ts";
 import type { CommandSpec } from "../../engine/contract.ts";
 import { firstKey, writeCommand } from "../../engine/define.ts";
 import { Line } from "../../commands/pops/line.ts";
-import type { TurnReply } from "../../commands/pops/turns.ts";
+import type { TurnReply } from "../../../api/types/list/turns.ts";
 
 /** A turn that ends without a change of its key wakes nobody, so waiters also ask again after some time. */
 const RETRY_MS_PER_PLACE = 10;

@@ -12,9 +12,8 @@ import {
   MAX_KEY_BYTES,
   MAX_NAME_BYTES,
   MIN_DURATION_MS,
-} from "./limits.ts";
-import type { HotKey, Registration } from "./records.ts";
-import type { Release } from "./ownership.ts";
+} from "../../../api/types/directory/limits.ts";
+import type { HotKey, Registration, Release, Renewal } from "../../../api/types/directory/calls.ts";
 
 /** UTF-8 only: other bytes would make two keys one in a client that decodes them. */
 export function text(words: Words, what: string, mostBytes = MAX_NAME_BYTES): string {
@@ -88,14 +87,6 @@ export function parseJoin(words: Words): Registration & { readonly lost: number;
     lost: 0,
     ...given,
   };
-}
-
-export interface Renewal {
-  readonly lease: number;
-  readonly seen?: number | undefined;
-  readonly load?: number | undefined;
-  readonly drain?: boolean | undefined;
-  readonly hot?: readonly HotKey[] | undefined;
 }
 
 export const parseRenewal = (words: Words): Renewal => ({

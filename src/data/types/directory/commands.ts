@@ -22,9 +22,9 @@ import {
   text,
 } from "./arguments.ts";
 import { Directory } from "./directory.ts";
-import { BATCH, MAX_KEYS, MAX_OWNERS, type ServerStatus } from "./limits.ts";
+import { BATCH, MAX_KEYS, MAX_OWNERS, type ServerStatus } from "../../../api/types/directory/limits.ts";
 import { rebalance } from "./rebalance.ts";
-import { fromReply, toReply } from "./replies.ts";
+import { fromReply, toReply } from "../../../api/types/directory/replies.ts";
 import { report, withdraw } from "./reports.ts";
 import { confirm, endLeases, holderOf, join, renew, serverNamed, setStatus } from "./servers.ts";
 import { advance, expire } from "./settle.ts";
@@ -44,7 +44,7 @@ interface Definition<Request> extends CommandFacts {
   readonly arity: number;
   readonly summary: string;
   readonly parse: (words: Words) => Request;
-  /** Answers a value of `replies.ts`. */
+  /** Answers a value of `api/types/directory/replies.ts`. */
   readonly run: (directory: Directory, request: Request) => unknown;
 }
 

@@ -4,9 +4,9 @@ import { extent, tries } from "../../../../test/extent.ts";
 import { binaryBytes } from "../../../core/bytes.ts";
 import { checkRecords } from "../../engine/records.testkit.ts";
 import { PIECE } from "../../engine/work.ts";
-import { directoryCalls as calls } from "./calls.ts";
+import { directoryCalls as calls } from "../../../api/types/directory/calls.ts";
 import { TestDirectory } from "./directory.testkit.ts";
-import { KEPT_CHANGES } from "./limits.ts";
+import { KEPT_CHANGES } from "../../../api/types/directory/limits.ts";
 
 describe("placement", () => {
   test("is within 10% of even by weight, and a new server gets no more than its share", () => {

@@ -2,9 +2,13 @@
 import { binaryBytes } from "../../../core/bytes.ts";
 import { Failure } from "../../../core/reply.ts";
 import { call, Shard } from "../../data.testkit.ts";
-import { type DirectoryCall, directoryCalls as calls, type Joining } from "./calls.ts";
-import { BATCH } from "./limits.ts";
-import type { Order, Owner } from "./replies.ts";
+import {
+  type DirectoryCall,
+  directoryCalls as calls,
+  type Joining,
+} from "../../../api/types/directory/calls.ts";
+import { BATCH } from "../../../api/types/directory/limits.ts";
+import type { Order, Owner } from "../../../api/types/directory/replies.ts";
 
 export class TestDirectory extends Shard {
   /** A refusal is thrown. */

@@ -10,7 +10,7 @@ import { elementSpaceToWrite, findKeyToWrite, storeCollection, storeKeyQuietly }
 import { refuse } from "../../engine/argument-reader.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { Tree } from "../../engine/tree/tree.ts";
-import { DEFAULT_SETTINGS, KEPT_CHANGES } from "./limits.ts";
+import { DEFAULT_SETTINGS, KEPT_CHANGES } from "../../../api/types/directory/limits.ts";
 import { type Entry, Index, type Root, type Server, Table, type Ownership } from "./records.ts";
 
 /**

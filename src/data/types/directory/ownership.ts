@@ -2,13 +2,14 @@
  * Assigns and transfers keys. An ownership ends in only two ways: the owner releases it, or the owner's lease
  * ends.
  */
+import type { Release } from "../../../api/types/directory/calls.ts";
 import { binaryBytes } from "../../../core/bytes.ts";
 import { Failure } from "../../../core/reply.ts";
 import { rendezvousWinner } from "../../../core/placement/rendezvous.ts";
 import { copyOf } from "../../engine/header.ts";
 import { refuse, shown } from "../../engine/argument-reader.ts";
 import type { Directory } from "./directory.ts";
-import { MAX_KEYS } from "./limits.ts";
+import { MAX_KEYS } from "../../../api/types/directory/limits.ts";
 import { type Entry, PARKED, type Server, type Ownership } from "./records.ts";
 
 /**
@@ -22,15 +23,6 @@ interface Succession {
   /** The preferred lease for the key, and the one that gets it only if no other can. */
   readonly to?: number | undefined;
   readonly from?: number;
-}
-
-export interface Release {
-  readonly token: number;
-  readonly state?: Uint8Array | undefined;
-  /** The key gets no next owner until it is looked up again. */
-  readonly forget?: boolean;
-  /** The server could not take the key up. */
-  readonly failed?: boolean;
 }
 
 const stateId = (token: number): string => `v${token}`;

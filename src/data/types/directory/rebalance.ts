@@ -3,7 +3,7 @@
  * and replanning would overshoot.
  */
 import type { Directory } from "./directory.ts";
-import { BATCH, MAX_BACKLOG } from "./limits.ts";
+import { BATCH, MAX_BACKLOG } from "../../../api/types/directory/limits.ts";
 import type { Server, Ownership, Transfer } from "./records.ts";
 import { recall } from "./ownership.ts";
 

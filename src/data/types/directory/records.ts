@@ -1,10 +1,11 @@
 /** How a directory is stored: SPEC.md, "Records". Texts are binary strings, times are log time. */
+import type { HotKey, Registration } from "../../../api/types/directory/calls.ts";
 import { invariant } from "../../../core/assert.ts";
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import type { Millis } from "../../../core/machine.ts";
 import type { Draft } from "../../engine/draft.ts";
 import { Tree } from "../../engine/tree/tree.ts";
-import type { DirectorySettings, ServerStatus, Total } from "./limits.ts";
+import type { DirectorySettings, ServerStatus, Total } from "../../../api/types/directory/limits.ts";
 
 /** The remaining part of a rebalancing between two servers. */
 export interface Transfer {
@@ -40,21 +41,6 @@ export interface Report {
   readonly zone: string;
   readonly at: Millis;
 }
-
-export interface Registration {
-  readonly name: string;
-  readonly url: string;
-  readonly zone: string;
-  readonly weight: number;
-  readonly ttl: Millis;
-  readonly handover: Millis;
-  /** It takes shared keys. */
-  readonly shares: boolean;
-  /** Tells a repeated join from that of another process. */
-  readonly instance: string;
-}
-
-export type HotKey = readonly [token: number, fraction: number];
 
 export interface Server extends Registration {
   readonly lease: number;

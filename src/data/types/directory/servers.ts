@@ -5,8 +5,9 @@ import type { Millis } from "../../../core/machine.ts";
 import { Failure } from "../../../core/reply.ts";
 import { refuse, shown } from "../../engine/argument-reader.ts";
 import { type Directory, NEVER } from "./directory.ts";
-import { BATCH, MAX_SERVERS, type ServerStatus } from "./limits.ts";
-import type { Registration, Server } from "./records.ts";
+import { BATCH, MAX_SERVERS, type ServerStatus } from "../../../api/types/directory/limits.ts";
+import type { Registration } from "../../../api/types/directory/calls.ts";
+import type { Server } from "./records.ts";
 import { dropState } from "./ownership.ts";
 
 export const holderOf = (directory: Directory, lease: number): Server =>

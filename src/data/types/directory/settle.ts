@@ -4,7 +4,7 @@
  */
 import type { Millis } from "../../../core/machine.ts";
 import { type Directory, NEVER } from "./directory.ts";
-import { BATCH, BATCH_BYTES, MAX_DURATION_MS } from "./limits.ts";
+import { BATCH, BATCH_BYTES, MAX_DURATION_MS } from "../../../api/types/directory/limits.ts";
 import { advanceTransfers, rebalance } from "./rebalance.ts";
 import { PARKED } from "./records.ts";
 import { endLeases, setStatus } from "./servers.ts";

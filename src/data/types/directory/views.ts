@@ -2,7 +2,7 @@
 import { binaryString } from "../../../core/bytes.ts";
 import { Failure, OK, type Reply } from "../../../core/reply.ts";
 import type { Directory } from "./directory.ts";
-import { BATCH, BATCH_BYTES } from "./limits.ts";
+import { BATCH, BATCH_BYTES } from "../../../api/types/directory/limits.ts";
 import { moving } from "./rebalance.ts";
 import { PARKED, type Server } from "./records.ts";
 import type {
@@ -17,7 +17,7 @@ import type {
   PlacementPage,
   Placements,
   ServerInfo,
-} from "./replies.ts";
+} from "../../../api/types/directory/replies.ts";
 import { suspicions } from "./reports.ts";
 import { dueIn } from "./settle.ts";
 import { stateOf } from "./ownership.ts";

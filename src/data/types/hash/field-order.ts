@@ -8,7 +8,8 @@
  * places.
  */
 import type { LoadedRange } from "../../../core/records.ts";
-import { bodyOffset, elementCount, type Header, readU32, writeU32 } from "../../engine/header.ts";
+import { bodyOffset, elementCount, type Header } from "../../engine/header.ts";
+import { readU32, writeU32 } from "../../../core/big-endian.ts";
 
 type Entries = LoadedRange["entries"];
 

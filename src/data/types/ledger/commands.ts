@@ -13,10 +13,16 @@ import { findKeyToWrite, removeKey } from "../../engine/keys.ts";
 import { failureOf, orFailure, parsed, refuse, type Words } from "../../engine/argument-reader.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { isWork, type Work } from "../../engine/work.ts";
-import { hexBytes, isHex, sameBytes, unhex } from "./hashes.ts";
+import { hexBytes, isHex, sameBytes, unhex } from "../../../api/types/ledger/hashes.ts";
 import { Damage, Ledger, type StoredEntry } from "./ledger.ts";
-import { MAX_APPEND_BYTES, MAX_CHECKED_ENTRIES, MAX_ENTRIES, MAX_ENTRY_BYTES, PAGE_BYTES } from "./limits.ts";
-import { consistencyProof, inclusionProof } from "./merkle.ts";
+import {
+  MAX_APPEND_BYTES,
+  MAX_CHECKED_ENTRIES,
+  MAX_ENTRIES,
+  MAX_ENTRY_BYTES,
+  PAGE_BYTES,
+} from "../../../api/types/ledger/limits.ts";
+import { consistencyProof, inclusionProof } from "../../../api/types/ledger/merkle.ts";
 
 interface Definition<Request> extends CommandFacts {
   readonly arity: number;

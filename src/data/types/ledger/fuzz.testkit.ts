@@ -7,8 +7,20 @@ import { createHash } from "node:crypto";
 import type { Reply } from "../../../core/reply.ts";
 import { SimulatedRandom } from "../../../sim/simulated-random.ts";
 import { call, Shard, type Word } from "../../data.testkit.ts";
-import { appendedOf, checkStepOf, extensionOf, headOf, inclusionOf } from "./replies.ts";
-import { Audit, findMisfit, type LedgerHead, type RawEntry, verifyConsistency } from "./verify.ts";
+import {
+  appendedOf,
+  checkStepOf,
+  extensionOf,
+  headOf,
+  inclusionOf,
+} from "../../../api/types/ledger/replies.ts";
+import {
+  Audit,
+  findMisfit,
+  type LedgerHead,
+  type RawEntry,
+  verifyConsistency,
+} from "../../../api/types/ledger/verify.ts";
 
 const digest = (...parts: string[]): string =>
   createHash("sha256").update(parts.join(""), "hex").digest("hex");

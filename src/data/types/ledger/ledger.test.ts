@@ -3,7 +3,7 @@ import { publicCommands } from "../../commands/commands.ts";
 import { admitsArguments } from "../../engine/arguments.ts";
 import { call, type Plain, Shard } from "../../data.testkit.ts";
 import { checkRecords } from "../../engine/records.testkit.ts";
-import { checkStepOf } from "./replies.ts";
+import { checkStepOf } from "../../../api/types/ledger/replies.ts";
 
 let shard: Shard;
 let head: Plain;

@@ -7,18 +7,17 @@ import {
   type Header,
   LEDGER,
   newHeader,
-  readU64,
   u64,
-  writeU64,
 } from "../../engine/header.ts";
+import { readU64, writeU64 } from "../../../core/big-endian.ts";
 import { elementSpaceToWrite, storeKey } from "../../engine/keys.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { allocate } from "../../engine/slab.ts";
 import { PIECE, PIECE_BYTES, type Work } from "../../engine/work.ts";
-import { entryHash, type Hash, HASH_BYTES, NO_HASH, sameBytes } from "./hashes.ts";
-import { MAX_CHECKED_BYTES } from "./limits.ts";
-import { addLeaf, peaksOf, type PerfectHashes, rootOf } from "./merkle.ts";
-import { WRONG_HASH, WRONG_LINK } from "./verify.ts";
+import { entryHash, type Hash, HASH_BYTES, NO_HASH, sameBytes } from "../../../api/types/ledger/hashes.ts";
+import { MAX_CHECKED_BYTES } from "../../../api/types/ledger/limits.ts";
+import { addLeaf, peaksOf, type PerfectHashes, rootOf } from "../../../api/types/ledger/merkle.ts";
+import { WRONG_HASH, WRONG_LINK } from "../../../api/types/ledger/verify.ts";
 
 /** Longer data has a record of its own, so that a proof does not read the data of other entries. */
 const INLINE_BYTES = 1024;

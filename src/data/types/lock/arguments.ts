@@ -6,7 +6,13 @@ import { optionName } from "../../engine/arguments.ts";
 import type { Args } from "../../engine/contract.ts";
 import { SYNTAX_ERROR } from "../../engine/failures.ts";
 import { parseInteger } from "../../engine/numbers.ts";
-import { MAX_LEASE_MS, MAX_HOLDERS, MAX_LOCK_VALUE_BYTES, MAX_OWNER_BYTES, MIN_LEASE_MS } from "./limits.ts";
+import {
+  MAX_LEASE_MS,
+  MAX_HOLDERS,
+  MAX_LOCK_VALUE_BYTES,
+  MAX_OWNER_BYTES,
+  MIN_LEASE_MS,
+} from "../../../api/types/lock/limits.ts";
 
 interface Options {
   permits?: number;

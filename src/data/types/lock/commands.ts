@@ -13,7 +13,7 @@ import { DIRECTORY, headerType } from "../../engine/header.ts";
 import { EMPTY, findKey } from "../../engine/keys.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { type Claiming, parseClaim, parseInfo, parseOwner, parseRenewal, parseToken } from "./arguments.ts";
-import { MAX_WAITERS, placeLease } from "./limits.ts";
+import { MAX_WAITERS, placeLease } from "../../../api/types/lock/limits.ts";
 import { Lock } from "./lock.ts";
 import type { Claim } from "./records.ts";
 import {
@@ -25,7 +25,7 @@ import {
   type Standing,
   standingOf,
   standingReply,
-} from "./replies.ts";
+} from "../../../api/types/lock/replies.ts";
 
 /** An owner's name in an error, which terminals and logs show: escaped as redis-cli does it. */
 const shown = (owner: string): string =>

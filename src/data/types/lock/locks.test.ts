@@ -4,8 +4,8 @@ import { tries } from "../../../../test/extent.ts";
 import { binaryString } from "../../../core/bytes.ts";
 import { call, MapRecords, Shard, type Word } from "../../data.testkit.ts";
 import { checkRecords } from "../../engine/records.testkit.ts";
-import { MAX_WAITERS, placeLease } from "./limits.ts";
-import { infoOf, type Standing, standingOf } from "./replies.ts";
+import { MAX_WAITERS, placeLease } from "../../../api/types/lock/limits.ts";
+import { infoOf, type Standing, standingOf } from "../../../api/types/lock/replies.ts";
 
 const queue = (shard: Shard, owner: string, ttl = 5000, ...options: Word[]): Standing =>
   standingOf(shard.write(call(".lock-claim", "l", owner, ttl, "BLOCK", 0, ...options))[0]!);

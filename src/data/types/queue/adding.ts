@@ -18,7 +18,7 @@ import {
   MAX_ADDED_JOBS,
   MAX_COUNT,
   TOP_PRIORITY,
-} from "./limits.ts";
+} from "../../../api/types/queue/limits.ts";
 import { dataId, type Queue } from "./queue.ts";
 import { refuse, shown, type Words } from "../../engine/argument-reader.ts";
 

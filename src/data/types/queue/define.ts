@@ -14,7 +14,7 @@ import { QUEUE } from "../../engine/header.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { isWork, type Work } from "../../engine/work.ts";
 import { settle, settleUnfinished } from "./due.ts";
-import { MAX_JOBS_PER_COMMAND } from "./limits.ts";
+import { MAX_JOBS_PER_COMMAND } from "../../../api/types/queue/limits.ts";
 import { Queue } from "./queue.ts";
 import { failureOf, orFailure, parsed, refuse, type Words } from "../../engine/argument-reader.ts";
 

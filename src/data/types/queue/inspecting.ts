@@ -1,4 +1,4 @@
-/** The commands that read a queue. `replies.ts` decodes what they answer. */
+/** The commands that read a queue. `api/types/queue/replies.ts` decodes what they answer. */
 import { binaryBytes, ByteReader } from "../../../core/bytes.ts";
 import { MapReply, type Reply, Status } from "../../../core/reply.ts";
 import type { CommandSpec } from "../../engine/contract.ts";
@@ -13,9 +13,9 @@ import {
   MAX_ADDED_JOBS,
   MAX_JOBS_PER_COMMAND,
   TOTALS,
-} from "./limits.ts";
+} from "../../../api/types/queue/limits.ts";
 import { childId, dataId, type Queue, resultId } from "./queue.ts";
-import { jobOf } from "./replies.ts";
+import { jobOf } from "../../../api/types/queue/replies.ts";
 import { BEFORE_ALL, type Entry } from "./tree.ts";
 import { readIds, type Words } from "../../engine/argument-reader.ts";
 

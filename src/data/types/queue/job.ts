@@ -1,6 +1,6 @@
 /** The record of a job, without its data and result, which may be large and are written once. */
 import { ByteReader, ByteWriter } from "../../../core/bytes.ts";
-import { JOB_STATES, type JobState, TOP_PRIORITY } from "./limits.ts";
+import { JOB_STATES, type JobState, TOP_PRIORITY } from "../../../api/types/queue/limits.ts";
 
 /**
  * Settings of a job, given when it is added or by its schedule. Texts are binary strings; empty means none.

@@ -15,7 +15,7 @@
 import { SeededRandom } from "../../engine/random.ts";
 import { copyOf } from "../../engine/header.ts";
 import { Job, type Settings, writer } from "./job.ts";
-import { CHILD_STATES, type ChildState, type JobState } from "./limits.ts";
+import { CHILD_STATES, type ChildState, type JobState } from "../../../api/types/queue/limits.ts";
 import { childId, dataId, groupId, type Queue, resultId } from "./queue.ts";
 
 const LEASE_ENDED = "The lease ended: the worker died, stalled or was cut off.";

@@ -4,7 +4,12 @@ import type { CommandSpec } from "../../engine/contract.ts";
 import { noWords, queueWrite } from "./define.ts";
 import { current, settle } from "./due.ts";
 import { remove, revive } from "./lifecycle.ts";
-import { type JobState, MAX_DURATION_MS, MAX_JOBS_PER_COMMAND, MAX_COUNT } from "./limits.ts";
+import {
+  type JobState,
+  MAX_DURATION_MS,
+  MAX_JOBS_PER_COMMAND,
+  MAX_COUNT,
+} from "../../../api/types/queue/limits.ts";
 import type { Queue } from "./queue.ts";
 import { readIds, type Words } from "../../engine/argument-reader.ts";
 import type { Work } from "../../engine/work.ts";

@@ -3,8 +3,8 @@ import { expect, test } from "vitest";
 import { tries } from "../../../../test/extent.ts";
 import { binaryString } from "../../../core/bytes.ts";
 import { bytes, Shard } from "../../data.testkit.ts";
-import { type QueueCall, queueCalls } from "./calls.ts";
-import { JOB_STATES } from "./limits.ts";
+import { type QueueCall, queueCalls } from "../../../api/types/queue/calls.ts";
+import { JOB_STATES } from "../../../api/types/queue/limits.ts";
 import { Model, type ModelJob } from "./model.testkit.ts";
 import { TestQueue } from "./queues.testkit.ts";
 

@@ -1,6 +1,6 @@
 /** A page of a tree, searched in its record and copied when a command first changes it. */
 import { Slabs } from "../../../core/slabs.ts";
-import { readU32, writeU32 } from "../../engine/header.ts";
+import { readU32, writeU32 } from "../../../core/big-endian.ts";
 
 export const PAGE_ENTRIES = 32;
 

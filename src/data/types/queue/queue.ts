@@ -10,7 +10,7 @@ import { elementSpaceToWrite, findKeyToWrite, storeCollection, storeKeyQuietly }
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { Draft, numberedId } from "../../engine/draft.ts";
 import { isGeneratedId, Job, writer } from "./job.ts";
-import { type JobState, type Total, TOTALS } from "./limits.ts";
+import { type JobState, type Total, TOTALS } from "../../../api/types/queue/limits.ts";
 import { Tree } from "./tree.ts";
 
 const SUMMARY = "m";

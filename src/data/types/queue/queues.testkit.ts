@@ -4,9 +4,9 @@ import { binaryString } from "../../../core/bytes.ts";
 import { Failure } from "../../../core/reply.ts";
 import { call, type Plain, Shard, type Word } from "../../data.testkit.ts";
 import { checkRecords } from "../../engine/records.testkit.ts";
-import { type QueueCall, queueCalls } from "./calls.ts";
-import { JOB_STATES } from "./limits.ts";
-import type { TakenJob } from "./replies.ts";
+import { type QueueCall, queueCalls } from "../../../api/types/queue/calls.ts";
+import { JOB_STATES } from "../../../api/types/queue/limits.ts";
+import type { TakenJob } from "../../../api/types/queue/replies.ts";
 
 export class TestQueue extends Shard {
   /** A refusal is thrown. */

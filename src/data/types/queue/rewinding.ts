@@ -9,7 +9,7 @@ import { PIECE, type Work } from "../../engine/work.ts";
 import { open } from "./define.ts";
 import { type Job, PRIORITY_STEP } from "./job.ts";
 import { enter, lift, remove } from "./lifecycle.ts";
-import { JOB_STATES } from "./limits.ts";
+import { JOB_STATES } from "../../../api/types/queue/limits.ts";
 import type { Queue } from "./queue.ts";
 import { rewindSchedules } from "./schedules.ts";
 import { BEFORE_ALL, type Entry, type Tree } from "./tree.ts";

@@ -12,11 +12,11 @@ import { numberedId } from "../../engine/draft.ts";
 import { mapOf } from "./inspecting.ts";
 import { readSettings, type Settings, writer, writeSettings } from "./job.ts";
 import { create, place } from "./lifecycle.ts";
-import { MAX_DURATION_MS, MAX_NAME_BYTES, MAX_SCHEDULES } from "./limits.ts";
+import { MAX_DURATION_MS, MAX_NAME_BYTES, MAX_SCHEDULES } from "../../../api/types/queue/limits.ts";
 import type { Queue } from "./queue.ts";
 import { BEFORE_ALL } from "./tree.ts";
 import { refuse, shown, type Words } from "../../engine/argument-reader.ts";
-import { offsetsOf } from "./zones.ts";
+import { offsetsOf } from "../../../api/types/queue/zones.ts";
 
 /** Schedules fired by one take. */
 const MAX_FIRED = 32;

@@ -17,9 +17,9 @@ import {
   MAX_DURATION_MS,
   MAX_JOBS_PER_COMMAND,
   MAX_NOTE_BYTES,
-} from "./limits.ts";
+} from "../../../api/types/queue/limits.ts";
 import { dataId, type Queue } from "./queue.ts";
-import { takenOf } from "./replies.ts";
+import { takenOf } from "../../../api/types/queue/replies.ts";
 import { fireSchedules } from "./schedules.ts";
 import { refuse, type Words } from "../../engine/argument-reader.ts";
 

@@ -16,7 +16,8 @@ import { ByteReader, ByteWriter, CodecError } from "../../../core/bytes.ts";
 import { hash64 } from "../../../core/hash64.ts";
 import { NEVER } from "../../../core/per-key.ts";
 import type { LoadedRange, RangeRequest } from "../../../core/records.ts";
-import { copyOf, expiryId, readU32, splitExpiryId, u64, writeU32 } from "../../../data/engine/header.ts";
+import { copyOf, expiryId, splitExpiryId, u64 } from "../../../data/engine/header.ts";
+import { readU32, writeU32 } from "../../../core/big-endian.ts";
 import { EMPTY } from "../../../data/engine/keys.ts";
 import { readSlot, writeSlot } from "../../../protocols/paxos/codec.ts";
 import {

@@ -1,6 +1,6 @@
 /** Ledgers: appending, reading, and proofs for callers that verify by themselves. */
 import { z } from "zod";
-import { MAX_CHECKED_ENTRIES, MAX_ENTRIES } from "../../../data/types/ledger/limits.ts";
+import { MAX_CHECKED_ENTRIES, MAX_ENTRIES } from "../../../api/types/ledger/limits.ts";
 import {
   appendedOf,
   checkStepOf,
@@ -8,8 +8,8 @@ import {
   extensionOf,
   headOf,
   inclusionOf,
-} from "../../../data/types/ledger/replies.ts";
-import type { RawEntry } from "../../../data/types/ledger/verify.ts";
+} from "../../../api/types/ledger/replies.ts";
+import type { RawEntry } from "../../../api/types/ledger/verify.ts";
 import { httpProblem } from "../problems.ts";
 import { commandCall, read } from "./calls.ts";
 import { bounded, bytes, bytesOut, cursorOut, jsonOf, PAGING, READING } from "./inputs.ts";

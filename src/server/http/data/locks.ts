@@ -1,8 +1,8 @@
 /** Locks, and with them elections and ephemeral keys: docs/LOCKS.md. */
 import { z } from "zod";
 import { binaryString } from "../../../core/bytes.ts";
-import { MAX_HOLDERS } from "../../../data/types/lock/limits.ts";
-import { infoOf } from "../../../data/types/lock/replies.ts";
+import { MAX_HOLDERS } from "../../../api/types/lock/limits.ts";
+import { infoOf } from "../../../api/types/lock/replies.ts";
 import { block, commandCall, malformed, read, write } from "./calls.ts";
 import { bytes, bytesOut, COMMON, cursorOut, jsonDuration, jsonOf, wait } from "./inputs.ts";
 import { describedPage, LISTING } from "./keys.ts";

@@ -1,7 +1,7 @@
 /** Keyspaces that are placed by range: their keys in order, and their ranges. */
 import { z } from "zod";
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
-import { scanArgs, type ScanPage } from "../../../data/shard/ranges/scan-call.ts";
+import { scanArgs, type ScanPage } from "../../../api/scan-call.ts";
 import { notRanged } from "../../../node/catalog/ranges.ts";
 import { type Layout, spanOfRange } from "../../../core/placement/layout.ts";
 import { intersection, restOf, spanOfKeyspace, spanOfPrefix } from "../../../core/placement/spans.ts";

@@ -2,7 +2,7 @@
 import { z } from "zod";
 import { binaryString } from "../../../core/bytes.ts";
 import type { Reply } from "../../../core/reply.ts";
-import { claimsOf, entriesOf, groupsOf, onlyStream, pendingOf } from "../../../data/types/stream/replies.ts";
+import { claimsOf, entriesOf, groupsOf, onlyStream, pendingOf } from "../../../api/types/stream/replies.ts";
 import { block, commandCall, malformed, read } from "./calls.ts";
 import {
   bytes,

@@ -1,6 +1,6 @@
 /** Helpers shared by the directory routes. */
 import { z } from "zod";
-import type { DirectoryCall } from "../../../../data/types/directory/calls.ts";
+import type { DirectoryCall } from "../../../../api/types/directory/calls.ts";
 import { write } from "../calls.ts";
 import { COMMON, wait, WRITING } from "../inputs.ts";
 import { ask } from "../queues/define.ts";

@@ -1,8 +1,8 @@
 /** Directory routes for the clients and operators of a service. */
 import { z } from "zod";
-import { directoryCalls } from "../../../../data/types/directory/calls.ts";
-import { BATCH } from "../../../../data/types/directory/limits.ts";
-import type { DirectoryInfo } from "../../../../data/types/directory/replies.ts";
+import { directoryCalls } from "../../../../api/types/directory/calls.ts";
+import { BATCH } from "../../../../api/types/directory/limits.ts";
+import type { DirectoryInfo } from "../../../../api/types/directory/replies.ts";
 import { block, read } from "../calls.ts";
 import { bounded, bytesOut, cursorOut, type JsonBytes, jsonDuration, PAGING, READING } from "../inputs.ts";
 import { describedPage, LISTING } from "../keys.ts";

@@ -1,6 +1,6 @@
-/** The values of `data/types/directory/replies.ts`, for OpenAPI. */
+/** The values of `api/types/directory/replies.ts`, for OpenAPI. */
 import { z } from "zod";
-import { SERVER_STATUSES, TOTALS } from "../../../../data/types/directory/limits.ts";
+import { SERVER_STATUSES, TOTALS } from "../../../../api/types/directory/limits.ts";
 
 export const status = z.enum(SERVER_STATUSES);
 export const serial = z.int().min(0);

@@ -1,7 +1,7 @@
 /** Directory routes for the servers of a service: leases, and the keys that they gain and lose. */
 import { z } from "zod";
-import { directoryCalls } from "../../../../data/types/directory/calls.ts";
-import { BATCH, MAX_BACKLOG, MAX_HOT_KEYS } from "../../../../data/types/directory/limits.ts";
+import { directoryCalls } from "../../../../api/types/directory/calls.ts";
+import { BATCH, MAX_BACKLOG, MAX_HOT_KEYS } from "../../../../api/types/directory/limits.ts";
 import { block } from "../calls.ts";
 import { bounded, bytes, bytesOut, jsonDuration, jsonOf } from "../inputs.ts";
 import { ask } from "../queues/define.ts";

@@ -3,7 +3,7 @@ import { isUtf8 } from "node:buffer";
 import { z } from "zod";
 import type { Reply } from "../../../../core/reply.ts";
 import type { CommandCall } from "../../../../data/engine/contract.ts";
-import type { QueueCall } from "../../../../data/types/queue/calls.ts";
+import type { QueueCall } from "../../../../api/types/queue/calls.ts";
 import { commandCall, malformed, write } from "../calls.ts";
 import { WRITING } from "../inputs.ts";
 import { type Checked, type DataRoute, route } from "../route.ts";

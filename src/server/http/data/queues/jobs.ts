@@ -1,8 +1,8 @@
 /** Queue routes for producers: adding jobs and following their outcome. */
 import { z } from "zod";
-import { queueCalls } from "../../../../data/types/queue/calls.ts";
-import { CHILD_STATES, MAX_ADDED_JOBS } from "../../../../data/types/queue/limits.ts";
-import { enqueuedOf } from "../../../../data/types/queue/replies.ts";
+import { queueCalls } from "../../../../api/types/queue/calls.ts";
+import { CHILD_STATES, MAX_ADDED_JOBS } from "../../../../api/types/queue/limits.ts";
+import { enqueuedOf } from "../../../../api/types/queue/replies.ts";
 import { problem } from "../../problems.ts";
 import { block, read, write } from "../calls.ts";
 import { bounded, bytesOut, COMMON, cursorOut, PAGING, READING, wait, WRITING } from "../inputs.ts";

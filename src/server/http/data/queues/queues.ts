@@ -1,8 +1,8 @@
 /** Queue routes for operators. */
 import { z } from "zod";
-import { queueCalls } from "../../../../data/types/queue/calls.ts";
-import { MAX_JOBS_PER_COMMAND } from "../../../../data/types/queue/limits.ts";
-import type { QueueStats } from "../../../../data/types/queue/replies.ts";
+import { queueCalls } from "../../../../api/types/queue/calls.ts";
+import { MAX_JOBS_PER_COMMAND } from "../../../../api/types/queue/limits.ts";
+import type { QueueStats } from "../../../../api/types/queue/replies.ts";
 import { read } from "../calls.ts";
 import { bounded, bytesOut, cursorOut, type JsonBytes, READING } from "../inputs.ts";
 import { describedPage, LISTING } from "../keys.ts";

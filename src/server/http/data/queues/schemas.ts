@@ -1,7 +1,7 @@
 /** Jobs and queues in JSON. The commands check the bounds that are not stated here. */
 import { z } from "zod";
-import { JOB_STATES, MAX_ADDED_JOBS, TOP_PRIORITY, TOTALS } from "../../../../data/types/queue/limits.ts";
-import type { JobInfo } from "../../../../data/types/queue/replies.ts";
+import { JOB_STATES, MAX_ADDED_JOBS, TOP_PRIORITY, TOTALS } from "../../../../api/types/queue/limits.ts";
+import type { JobInfo } from "../../../../api/types/queue/replies.ts";
 import { bounded, bytes, bytesOut, type JsonBytes, jsonOf, parseDuration } from "../inputs.ts";
 
 export const text = z

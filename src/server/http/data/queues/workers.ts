@@ -1,7 +1,7 @@
 /** For workers: taking jobs, and all that needs a receipt. */
 import { z } from "zod";
-import { queueCalls } from "../../../../data/types/queue/calls.ts";
-import { DEFAULT_LEASE_MS, MAX_JOBS_PER_COMMAND } from "../../../../data/types/queue/limits.ts";
+import { queueCalls } from "../../../../api/types/queue/calls.ts";
+import { DEFAULT_LEASE_MS, MAX_JOBS_PER_COMMAND } from "../../../../api/types/queue/limits.ts";
 import { block } from "../calls.ts";
 import { bounded, bytes, bytesOut, COMMON, jsonDuration, jsonOf, wait } from "../inputs.ts";
 import { operationKind } from "../operation-kind.ts";

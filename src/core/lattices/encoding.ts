@@ -2,8 +2,8 @@
  * Codecs from which lattice encodings are built. Encodings are canonical: over-long numbers and unordered
  * keys are rejected as malformed, so equal states have equal bytes and digests.
  */
-import { type ByteReader, binaryString, CodecError } from "../../../core/bytes.ts";
-import { type ReplicaId, replicaId } from "../../../core/ids.ts";
+import { type ByteReader, binaryString, CodecError } from "../bytes.ts";
+import { type ReplicaId, replicaId } from "../ids.ts";
 import type { Codec } from "./lattice.ts";
 
 /** The least number that needs so many bytes. */

@@ -7,7 +7,7 @@
  * after the operation. Deltas may be lost, duplicated, delayed and reordered; a join of deltas is a delta.
  * States are immutable.
  */
-import { ByteReader, ByteWriter } from "../../../core/bytes.ts";
+import { ByteReader, ByteWriter } from "../bytes.ts";
 
 /**
  * Encodes and decodes a value. Decoding accepts exactly what encoding produces, and otherwise throws

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { expect, test } from "vitest";
 import { extent, seeds } from "../../../../test/extent.ts";
-import { ProofFuzz } from "./fuzz.testkit.ts";
+import { ProofFuzz } from "../../../data/types/ledger/fuzz.testkit.ts";
 import { type Hash, hex, nodeHash } from "./hashes.ts";
 import {
   addLeaf,

@@ -2,12 +2,11 @@
  * Caller-side helpers for directory commands: they build arguments from options and decode replies. Only the
  * commands validate.
  */
+import type { Millis } from "../../../core/machine.ts";
 import type { Reply } from "../../../core/reply.ts";
 import type { CommandName } from "../../../api/command-ids.ts";
-import { bytesOf, type Optional, whole, withOptions, type Word } from "../queue/calls.ts";
-import type { Renewal } from "./arguments.ts";
+import { bytesOf, type Optional, whole, withOptions, type Word } from "../call.ts";
 import type { DirectorySettings } from "./limits.ts";
-import type { Registration } from "./records.ts";
 import {
   type Changes,
   type DirectoryInfo,
@@ -20,7 +19,6 @@ import {
   type Released,
   type ServerInfo,
 } from "./replies.ts";
-import type { Release } from "./ownership.ts";
 
 export interface DirectoryCall<R> {
   readonly name: Extract<CommandName, `directory.${string}`>;
@@ -29,6 +27,38 @@ export interface DirectoryCall<R> {
   /** The arguments after the key. */
   readonly rest: readonly Uint8Array[];
   readonly decode: (reply: Reply) => R;
+}
+
+export interface Registration {
+  readonly name: string;
+  readonly url: string;
+  readonly zone: string;
+  readonly weight: number;
+  readonly ttl: Millis;
+  readonly handover: Millis;
+  /** It takes shared keys. */
+  readonly shares: boolean;
+  /** Tells a repeated join from that of another process. */
+  readonly instance: string;
+}
+
+export type HotKey = readonly [token: number, fraction: number];
+
+export interface Renewal {
+  readonly lease: number;
+  readonly seen?: number | undefined;
+  readonly load?: number | undefined;
+  readonly drain?: boolean | undefined;
+  readonly hot?: readonly HotKey[] | undefined;
+}
+
+export interface Release {
+  readonly token: number;
+  readonly state?: Uint8Array | undefined;
+  /** The key gets no next owner until it is looked up again. */
+  readonly forget?: boolean;
+  /** The server could not take the key up. */
+  readonly failed?: boolean;
 }
 
 export type Joining = { readonly url: string } & Optional<Registration & { lost: number; load: number }>;

@@ -2,10 +2,10 @@
  * Caller-side helpers for queue commands: they build arguments from options and decode replies. Only the
  * commands validate. Durations are milliseconds.
  */
-import { binaryBytes } from "../../../core/bytes.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { Reply } from "../../../core/reply.ts";
 import type { CommandName } from "../../../api/command-ids.ts";
+import { bytesOf, type Optional, whole, withOptions, type Word } from "../call.ts";
 import type { JobState } from "./limits.ts";
 import {
   childOf,
@@ -107,36 +107,6 @@ export interface Ack {
   readonly receipt: string;
   readonly result?: Uint8Array | undefined;
 }
-
-export type Optional<T> = { readonly [Name in keyof T]?: T[Name] | undefined };
-export type Word = string | number | Uint8Array;
-
-export function bytesOf(word: Word): Uint8Array {
-  if (word instanceof Uint8Array) return word;
-  const text = String(word);
-  if (/^[ -~]*$/.test(text)) return binaryBytes(text);
-  // Replacing it would make two ids one.
-  if (/\p{Surrogate}/u.test(text))
-    throw new KvorumError("bad-request", "UTF-8 cannot encode a lone surrogate.");
-  return new TextEncoder().encode(text);
-}
-
-/** Appends those that are given: a flag by its name, the others with their values. */
-export function withOptions(
-  words: Word[],
-  options: Readonly<Record<string, Word | boolean | null | undefined>>,
-): Word[] {
-  for (const name in options) {
-    const value = options[name] ?? false;
-    if (value === true) words.push(name);
-    else if (value !== false) words.push(name, value);
-  }
-  return words;
-}
-
-/** Computed durations have fractions. */
-export const whole = (ms: number | undefined): number | undefined =>
-  typeof ms === "number" ? Math.ceil(ms) : ms;
 
 const withSettings = (
   words: Word[],

@@ -6,8 +6,8 @@
  *
  * A replica that forgot its own events would reuse dots, so ids are never reused (`ReplicaId`).
  */
-import { type ByteReader, type ByteWriter, CodecError } from "../../../core/bytes.ts";
-import type { ReplicaId } from "../../../core/ids.ts";
+import { type ByteReader, type ByteWriter, CodecError } from "../bytes.ts";
+import type { ReplicaId } from "../ids.ts";
 import { counts, readPositive, replicas } from "./encoding.ts";
 import { lattice, type Lattice } from "./lattice.ts";
 
