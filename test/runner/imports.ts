@@ -9,14 +9,16 @@ const FOLDERS = ["src", "test", "console/src"];
 
 /** Paths from the root, sorted, with forward slashes. */
 export function testFiles(): string[] {
-  return FOLDERS.flatMap(filesIn).sort();
+  return FOLDERS.flatMap(filesIn)
+    .filter((path) => path.endsWith(".test.ts"))
+    .sort();
 }
 
-function filesIn(folder: string): string[] {
+export function filesIn(folder: string): string[] {
   return readdirSync(ROOT + folder, { withFileTypes: true }).flatMap((entry) => {
     const path = `${folder}/${entry.name}`;
     if (entry.isDirectory()) return entry.name === "node_modules" ? [] : filesIn(path);
-    return path.endsWith(".test.ts") ? [path] : [];
+    return [path];
   });
 }
 
@@ -30,4 +32,10 @@ export function importsOf(file: string, found = new Set<string>()): Set<string> 
     if (name.endsWith(".testkit.ts")) importsOf(name, found);
   }
   return found;
+}
+
+/** The modules that a file itself imports or re-exports, types included, by their paths from the root. */
+export function directImportsOf(file: string): string[] {
+  const found = readFileSync(ROOT + file, "utf8").matchAll(/(?:from |import\(|^import )"(\.\.?\/[^"]+)"/gm);
+  return [...found].map(([, specifier]) => posix.join(posix.dirname(file), specifier!));
 }
