@@ -1,7 +1,7 @@
 /** What commands show and change of a cluster. */
 import { afterEach, describe, expect, it } from "vitest";
 import { nodeId } from "../core/ids.ts";
-import type { NodeStatus } from "../node/api.ts";
+import type { NodeStatus } from "../api/status.ts";
 import { noMembership } from "../node/cluster/members.ts";
 import { fakeNode } from "../server/http/fake-node.testkit.ts";
 import { fakeProcess } from "./context.testkit.ts";

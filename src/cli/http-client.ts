@@ -1,7 +1,8 @@
 /** The HTTP client of the commands that inspect or administer a cluster. */
-import type { AdminResult, MembershipInfo, NodeStatus, Verification } from "../node/api.ts";
+import type { AdminResult, Verification } from "../api/admin.ts";
+import type { MembershipInfo, NodeStatus } from "../api/status.ts";
 import type { GroupId } from "../core/ids.ts";
-import type { Grant } from "../node/catalog/users.ts";
+import type { Grant } from "../api/users.ts";
 import type { Explanation } from "../node/report/explain.ts";
 import type { ExplainedLeader } from "../node/report/explain-leader.ts";
 import type { ListedLostFile } from "../server/http/lost-writes.ts";

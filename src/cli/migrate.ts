@@ -5,8 +5,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Amount } from "../core/amount.ts";
 import { isUnderWay } from "../core/migration.ts";
-import type { KeyspaceInfo } from "../node/api.ts";
-import type { MigrationTarget } from "../node/catalog/migration.ts";
+import type { KeyspaceInfo } from "../api/keyspaces.ts";
+import type { MigrationTarget } from "../api/admin.ts";
 import type { CliContext } from "./context.ts";
 import { CliError } from "./failure.ts";
 import { administer, reachNode } from "./http-client.ts";

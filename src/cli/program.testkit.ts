@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { createServer, type AddressInfo, type Server, type Socket } from "node:net";
 import { groupId, nodeId } from "../core/ids.ts";
-import type { LeadershipInfo } from "../node/api.ts";
+import type { LeadershipInfo } from "../api/status.ts";
 import { fakeNode, fakeStatus, type FakeNode } from "../server/http/fake-node.testkit.ts";
 import { startHttpServer } from "../server/http/http-server.ts";
 

@@ -1,5 +1,5 @@
 /** `kvorum keyspace promote`: shards that have lost their current replicas go on from the best one left. */
-import type { ReplicaStatus } from "../node/api.ts";
+import type { ReplicaStatus } from "../api/status.ts";
 import { outagesOf } from "../node/report/availability.ts";
 import type { ClusterView, ShardView } from "../node/report/cluster-view.ts";
 import { startingHolders } from "../node/report/in-sync.ts";

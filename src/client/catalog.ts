@@ -1,7 +1,7 @@
 /** Compares the keyspaces that the client declares with the cluster's catalog. */
 import { promisesOf } from "../core/replications.ts";
 import { KvorumError } from "../core/errors.ts";
-import { type KeyspaceInfo } from "../node/api.ts";
+import type { KeyspaceInfo } from "../api/keyspaces.ts";
 import type { Descriptor, KeyspaceOptions } from "./schema/keyspaces.ts";
 import type { KeyspaceDefinition, Topology } from "./transport.ts";
 

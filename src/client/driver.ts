@@ -6,7 +6,7 @@ import { unreachable } from "../core/assert.ts";
 import type { KvorumError } from "../core/errors.ts";
 import type { GroupId, NodeId } from "../core/ids.ts";
 import type { Clock, Random, TimerHandle } from "../core/world.ts";
-import type { WatchHandle } from "../node/api.ts";
+import type { WatchHandle } from "../api/watch.ts";
 import type { CallSpec } from "./machine/call.ts";
 import {
   ClientMachine,

@@ -11,14 +11,9 @@ import type { Reply } from "../core/reply.ts";
 import type { CommandName } from "../api/command-ids.ts";
 import type { Seen } from "../core/seen.ts";
 import type { Envelope } from "../data/shard/delivery.ts";
-import type {
-  AdminResult,
-  KeyspaceDeclaration,
-  KeyspaceInfo,
-  WatchHandle,
-  WatchListener,
-  WatchOptions,
-} from "../node/api.ts";
+import type { AdminResult } from "../api/admin.ts";
+import type { KeyspaceDeclaration, KeyspaceInfo } from "../api/keyspaces.ts";
+import type { WatchHandle, WatchListener, WatchOptions } from "../api/watch.ts";
 import type { TransactionMode } from "../data/shard/batch.ts";
 
 /** A command by its name in `src/data`, with its arguments. */

@@ -6,7 +6,7 @@ import type { GroupId } from "../core/ids.ts";
 import type { History } from "../data/engine/history.ts";
 import type { QuarantineGuard } from "./replication/hosting/quarantine-guard.ts";
 import type { Request } from "./replication/request.ts";
-import type { ExternalStatus } from "./api.ts";
+import type { ExternalStatus } from "../api/status.ts";
 import type { RoutingTable } from "./requests/routing-table.ts";
 
 export interface ExternalHost {

@@ -7,24 +7,11 @@ import type { TimeAlone } from "../core/ordered.ts";
 import type { World } from "../core/world.ts";
 import type { CommandCall, WatchedKey } from "../data/engine/contract.ts";
 import { runsAsScript } from "../data/scripts/scope.ts";
-import type {
-  AdminRequest,
-  AdminResult,
-  CallOptions,
-  KeyspaceInfo,
-  KvorumNode,
-  LeadershipInfo,
-  MembershipInfo,
-  NodeInfo,
-  NodeMetrics,
-  NodeStatus,
-  ReplyCallback,
-  KeyspaceSpec,
-  ShardInfo,
-  WatchHandle,
-  WatchListener,
-  WatchOptions,
-} from "./api.ts";
+import type { AdminRequest, AdminResult } from "../api/admin.ts";
+import type { CallOptions, KvorumNode, NodeMetrics, ReplyCallback } from "./api.ts";
+import type { LeadershipInfo, MembershipInfo, NodeInfo, NodeStatus } from "../api/status.ts";
+import type { KeyspaceInfo, KeyspaceSpec, ShardInfo } from "../api/keyspaces.ts";
+import type { WatchHandle, WatchListener, WatchOptions } from "../api/watch.ts";
 import type { BackupAccess } from "./backup-access.ts";
 import { EMPTY_CATALOG } from "./catalog/state.ts";
 import type { CatalogUser } from "./catalog/users.ts";

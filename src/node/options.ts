@@ -9,7 +9,7 @@ import { DEFAULT_SWIM_OPTIONS } from "../protocols/swim/index.ts";
 import type { SwimOptions } from "../protocols/swim/index.ts";
 import { SEAT_RULES, type SeatRules } from "../core/placement/leader-seat.ts";
 import type { LogView } from "../core/ordered.ts";
-import type { KeyspaceDeclaration } from "./api.ts";
+import type { KeyspaceDeclaration } from "../api/keyspaces.ts";
 import type { NodeAddresses } from "./catalog/state.ts";
 import type { ExternalEngine, ExternalHost } from "./external.ts";
 import type { InitialMember } from "./cluster/formation.ts";

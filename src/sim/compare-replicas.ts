@@ -1,5 +1,5 @@
 /** Compares the replicas of every shard of a healed simulated cluster, as `kvorum verify` does. */
-import type { AdminResult } from "../node/api.ts";
+import type { AdminResult } from "../api/admin.ts";
 import type { SimulatedCluster } from "./simulated-cluster.ts";
 
 const LIMIT_MS = 60_000;

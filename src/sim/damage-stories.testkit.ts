@@ -1,6 +1,6 @@
 /** Stories of nodes whose stored data are wrong, with any seed: nothing may be lost, and nobody may answer from what is wrong. */
 import type { GroupId } from "../core/ids.ts";
-import type { AdminResult } from "../node/api.ts";
+import type { AdminResult } from "../api/admin.ts";
 import { Story } from "./stories.testkit.ts";
 
 const KEYS = 40;

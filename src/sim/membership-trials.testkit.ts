@@ -2,7 +2,7 @@
  * Trials of membership from peer to peer in simulated clusters of five, each with one trouble: what every node holds of every
  * other is looked at four times a second. The bounds follow from SWIM's arithmetic; with five members a pass is four periods.
  */
-import type { MemberInfo } from "../node/api.ts";
+import type { MemberInfo } from "../api/status.ts";
 import { DEFAULT_MEMBERSHIP } from "../node/options.ts";
 import { link } from "../io/transport/network-faults.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";

@@ -4,7 +4,8 @@
  */
 import { invariant } from "../core/assert.ts";
 import { MapReply, SetReply } from "../core/reply.ts";
-import type { KeyspaceDeclaration, ReplicaStatus } from "../node/api.ts";
+import type { KeyspaceDeclaration } from "../api/keyspaces.ts";
+import type { ReplicaStatus } from "../api/status.ts";
 import { DEFAULT_GOSSIP_OPTIONS } from "../protocols/gossip/index.ts";
 import { DEFAULT_QUORUM_OPTIONS } from "../protocols/quorum/index.ts";
 import { partitions } from "../io/transport/network-faults.ts";

@@ -2,7 +2,7 @@
  * A simulated operator that keeps migrating a keyspace between protocols and cancels some of the migrations.
  */
 import { isUnderWay, type Migration } from "../core/migration.ts";
-import type { MigrationRequest, MigrationTarget } from "../node/catalog/migration.ts";
+import type { MigrationRequest, MigrationTarget } from "../api/admin.ts";
 import type { SimulatedCluster } from "./simulated-cluster.ts";
 import type { SimulatedRandom } from "./simulated-random.ts";
 

@@ -2,7 +2,7 @@
  * A simulated operator that keeps splitting, merging and moving a keyspace's ranges, at the keys that clients
  * use.
  */
-import type { RangeRequest } from "../node/catalog/ranges.ts";
+import type { RangeRequest } from "../api/admin.ts";
 import type { Layout } from "../core/placement/layout.ts";
 import { unitOf } from "../core/placement/spans.ts";
 import type { SimulatedCluster } from "./simulated-cluster.ts";

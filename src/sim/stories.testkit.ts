@@ -1,7 +1,8 @@
 /** For tests that tell a story of a simulated cluster: commands as text, answers as values, time at will. */
 import { type Reply, Failure, Status } from "../core/reply.ts";
 import { indexOf } from "../core/seen.ts";
-import type { AdminRequest, AdminResult, CallOptions } from "../node/api.ts";
+import type { AdminRequest, AdminResult } from "../api/admin.ts";
+import type { CallOptions } from "../node/api.ts";
 import { type ClusterOptions, SimulatedCluster } from "./simulated-cluster.ts";
 import type { SimulatedHost } from "./simulated-host.ts";
 import { commandCall } from "./workloads/workload.ts";

@@ -4,7 +4,7 @@
  */
 import { binaryBytes, binaryString } from "../core/bytes.ts";
 import type { GroupId } from "../core/ids.ts";
-import type { WatchHandle } from "../node/api.ts";
+import type { WatchHandle } from "../api/watch.ts";
 import type { Stream, ToldChange } from "./checkers/watches.ts";
 import type { SimulatedClock } from "./simulated-clock.ts";
 import type { SimulatedCluster } from "./simulated-cluster.ts";

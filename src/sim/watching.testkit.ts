@@ -1,7 +1,7 @@
 /** Watching in a simulated cluster, and writing down what was told. */
 import { binaryString } from "../core/bytes.ts";
 import type { GroupId } from "../core/ids.ts";
-import type { WatchEvent, WatchHandle, WatchOptions } from "../node/api.ts";
+import type { WatchEvent, WatchHandle, WatchOptions } from "../api/watch.ts";
 import type { Story } from "./stories.testkit.ts";
 
 export class Watching {

@@ -11,7 +11,7 @@ import { withPoint } from "../../src/cli/backup/choose.ts";
 import { withCluster } from "../../src/cli/backup/remote.ts";
 import { binaryString } from "../../src/core/bytes.ts";
 import { stringValue } from "../../src/data/engine/header.ts";
-import type { KeyspaceDeclaration } from "../../src/node/api.ts";
+import type { KeyspaceDeclaration } from "../../src/api/keyspaces.ts";
 import { sleep, TestCluster, type TestNode } from "../cluster/cluster.testkit.ts";
 import { extent } from "../extent.ts";
 import { WAIT_LIMIT_MS } from "../timeout.ts";

@@ -7,7 +7,8 @@ import { Redis } from "ioredis";
 import { freePorts } from "../../src/cli/chaos/free-ports.ts";
 import { redundancyMissing } from "../../src/cli/chaos/redundancy.ts";
 import { WAIT_LIMIT_MS } from "../timeout.ts";
-import type { AdminRequest, AdminResult, NodeStatus } from "../../src/node/api.ts";
+import type { AdminRequest, AdminResult } from "../../src/api/admin.ts";
+import type { NodeStatus } from "../../src/api/status.ts";
 import { MAIN } from "../runner/bundle.ts";
 
 export interface Ports {

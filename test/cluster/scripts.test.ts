@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import type { Redis } from "ioredis";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import type { KeyspaceDeclaration } from "../../src/node/api.ts";
+import type { KeyspaceDeclaration } from "../../src/api/keyspaces.ts";
 import { TestCluster } from "./cluster.testkit.ts";
 
 let cluster: TestCluster;

@@ -1,6 +1,6 @@
 /** The cluster's metrics over time. The URL holds the view, so a link shares it and Back undoes a zoom. */
 import { type ReactNode, useState } from "react";
-import type { NodeInfo } from "../../../src/node/api.ts";
+import type { NodeInfo } from "../../../src/api/status.ts";
 import { MAX_COMPARED_NODES, type MetricsHistory } from "../../../src/server/history/series.ts";
 import { useLive } from "../live/use-live.ts";
 import {

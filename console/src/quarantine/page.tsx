@@ -1,6 +1,7 @@
 /** The Quarantine page. */
 import type { ReactNode } from "react";
-import { deedsOf, type Incident } from "../../../src/node/quarantine/judging/cases.ts";
+import { deedsOf } from "../../../src/node/quarantine/judging/cases.ts";
+import type { Incident } from "../../../src/api/quarantine.ts";
 import { call, hasRole, type Output, useApi, useSession } from "../api/index.ts";
 import {
   DetailPage,

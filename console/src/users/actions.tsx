@@ -1,6 +1,6 @@
 /** Actions that add and change users. */
 import type { ReactNode } from "react";
-import { type Grant, ROLES } from "../../../src/node/catalog/users.ts";
+import { type Grant, ROLES } from "../../../src/api/users.ts";
 import { call, type Need, type Output, useSession } from "../api/index.ts";
 import { FormButton } from "../listing/index.ts";
 import { ActionButton, Button, Field, href, navigate, Notice, Select } from "../ui/index.ts";

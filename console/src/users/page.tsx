@@ -1,6 +1,6 @@
 /** The Users page: users and their roles. */
 import type { ReactNode } from "react";
-import type { Grant, Role } from "../../../src/node/catalog/users.ts";
+import type { Grant, Role } from "../../../src/api/users.ts";
 import { hasRole, useApi, useSession } from "../api/index.ts";
 import {
   DetailPage,

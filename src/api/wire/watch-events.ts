@@ -1,6 +1,6 @@
 /** Binary encoding of the watch events that a node sends to a client. */
 import { type ByteReader, type ByteWriter, CodecError } from "../../core/bytes.ts";
-import type { WatchEvent, WatchedChange } from "../../node/api.ts";
+import type { WatchEvent, WatchedChange } from "../watch.ts";
 import { groupId, SYSTEM_GROUP } from "../../core/ids.ts";
 
 const KINDS = ["set", "delete", "expire", "flush"] as const;

@@ -4,7 +4,7 @@ import type { NodeVersion } from "./generator/summary.ts";
 import type { BenchSettings } from "./generator/settings.ts";
 import { Failure } from "../../core/reply.ts";
 import type { Address } from "../../core/world.ts";
-import { type NodeInfo } from "../../node/api.ts";
+import type { NodeInfo } from "../../api/status.ts";
 import { formatAddress, parseAddress } from "../../server/notation.ts";
 import { CliError, usage } from "../failure.ts";
 import { fetchStatus, nodeUrls, reachNode, urlOfHost } from "../http-client.ts";

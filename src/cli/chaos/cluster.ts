@@ -10,7 +10,7 @@ import { isEmpty, lastWords } from "../dev/directory.ts";
 import { hostOf, type DevNode } from "../dev/layout.ts";
 import { NodeProcess } from "../dev/node-process.ts";
 import { administer, fetchStatus } from "../http-client.ts";
-import type { NodeStatus } from "../../node/api.ts";
+import type { NodeStatus } from "../../api/status.ts";
 import type { Place } from "./place.ts";
 import { redundancyMissing } from "./redundancy.ts";
 import type { Volume } from "./volumes.ts";

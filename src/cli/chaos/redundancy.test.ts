@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import type { GroupId, NodeId } from "../../core/ids.ts";
-import type { NodeStatus, ReplicaStatus } from "../../node/api.ts";
+import type { NodeStatus, ReplicaStatus } from "../../api/status.ts";
 import { redundancyMissing } from "./redundancy.ts";
 
 const id = (number: number): NodeId => number as NodeId;

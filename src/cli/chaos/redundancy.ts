@@ -1,6 +1,6 @@
 /** Checks that every shard has all its replicas, and that each has caught up. */
 import { promisesOf } from "../../core/replications.ts";
-import type { NodeStatus, ReplicaStatus } from "../../node/api.ts";
+import type { NodeStatus, ReplicaStatus } from "../../api/status.ts";
 import { MAX_LAG_ENTRIES } from "../../node/report/maintenance.ts";
 
 /** What is missing, in words; null: nothing. `statuses`: of all nodes, which are all ready. */

@@ -1,6 +1,6 @@
 /** `kvorum explain`: what a keyspace promises, and why its leaders sit where they sit. */
 import type { Command } from "commander";
-import type { KeyspaceInfo } from "../../node/api.ts";
+import type { KeyspaceInfo } from "../../api/keyspaces.ts";
 import { summaryOf } from "../../node/catalog/keyspace.ts";
 import { shardOfKey } from "../../core/placement/layout.ts";
 import type { CliContext } from "../context.ts";

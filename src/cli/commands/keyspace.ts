@@ -1,7 +1,8 @@
 /** `kvorum keyspace`: create, list, describe, alter, promote, drop. */
 import { ACKS, CONFLICTS, ALL_REPLICATIONS, isExternal, promisesOf } from "../../core/replications.ts";
 import type { Command } from "commander";
-import { type KeyspaceDeclaration, type KeyspaceInfo, type NodeInfo, PLACEMENTS } from "../../node/api.ts";
+import { type KeyspaceDeclaration, type KeyspaceInfo, PLACEMENTS } from "../../api/keyspaces.ts";
+import type { NodeInfo } from "../../api/status.ts";
 import { summaryOf } from "../../node/catalog/keyspace.ts";
 import { explainKeyspace } from "../../node/report/explain.ts";
 import type { AdminInput } from "../../server/security/administer.ts";

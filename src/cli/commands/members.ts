@@ -1,6 +1,6 @@
 /** `kvorum members`: who is alive, by the membership that nodes keep from peer to peer. */
 import type { Command } from "commander";
-import type { MembershipInfo } from "../../node/api.ts";
+import type { MembershipInfo } from "../../api/status.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../failure.ts";
 import { fetchMembers, nodeUrls, reachNode } from "../http-client.ts";

@@ -1,7 +1,7 @@
 /** `kvorum node`: the members of a cluster. */
 import type { Command } from "commander";
 import { SYSTEM_GROUP } from "../../core/ids.ts";
-import type { NodeStatus } from "../../node/api.ts";
+import type { NodeStatus } from "../../api/status.ts";
 import { clusterView } from "../cluster-status.ts";
 import { type ClusterView } from "../../node/report/cluster-view.ts";
 import type { CliContext } from "../context.ts";

@@ -1,6 +1,6 @@
 /** `kvorum quarantine`: requests that are refused because they have harmed a process. */
 import type { Command } from "commander";
-import { FINGERPRINT } from "../../node/quarantine/judging/fingerprint.ts";
+import { FINGERPRINT } from "../../api/quarantine.ts";
 import { NO_QUARANTINE } from "../../node/quarantine/describe.ts";
 import type { CliContext } from "../context.ts";
 import { usage } from "../failure.ts";

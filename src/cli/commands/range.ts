@@ -1,7 +1,7 @@
 /** `kvorum range` and `kvorum scan`: keyspaces that are placed by range. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Command } from "commander";
-import type { RangeRequest } from "../../node/catalog/ranges.ts";
+import type { RangeRequest } from "../../api/admin.ts";
 import type { JsonBytes } from "../../server/http/data/inputs.ts";
 import type { ListedRanges, ScannedPage } from "../../server/http/data/ranges.ts";
 import type { CliContext } from "../context.ts";

@@ -1,6 +1,7 @@
 /** `kvorum user`: who may log in, and what they may do. */
 import type { Command } from "commander";
-import { describeGrants, type Grant, type Role, ROLES } from "../../node/catalog/users.ts";
+import { describeGrants } from "../../node/catalog/users.ts";
+import { type Grant, type Role, ROLES } from "../../api/users.ts";
 import type { UserPut } from "../../server/security/administer.ts";
 import { newSecret, tokenOf } from "../../server/security/token.ts";
 import type { CliContext } from "../context.ts";

@@ -1,7 +1,7 @@
 /** `kvorum verify` against a real HTTP door. */
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { groupId } from "../../core/ids.ts";
-import type { Verification } from "../../node/api.ts";
+import type { Verification } from "../../api/admin.ts";
 import { type FakeNode, fakeNode } from "../../server/http/fake-node.testkit.ts";
 import { type HttpServer, startHttpServer } from "../../server/http/http-server.ts";
 import { memoryLog } from "../../server/resp/client.testkit.ts";

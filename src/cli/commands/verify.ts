@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Command } from "commander";
 import { isExternal } from "../../core/replications.ts";
 import type { GroupId } from "../../core/ids.ts";
-import { LEADER_CHANGED, type Verification } from "../../node/api.ts";
+import { LEADER_CHANGED, type Verification } from "../../api/admin.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, codeOf, usage } from "../failure.ts";
 import { nodeUrls, reachNode, verifyShard } from "../http-client.ts";

@@ -6,7 +6,7 @@ import { assembleView, type ClusterView, type NodeView } from "../../node/report
 import { CliError, EXIT, usage } from "../failure.ts";
 import { whyUnreachable } from "../endpoint-probe.ts";
 import { fetchMembers, fetchStatus } from "../http-client.ts";
-import type { NodeStatus } from "../../node/api.ts";
+import type { NodeStatus } from "../../api/status.ts";
 import { HAS_SIGNALS } from "../../io/world/platform/signals.ts";
 import { isEmpty, lastWords, nextNumber, writeMarker, type Marker } from "./directory.ts";
 import { devNode, HOST, nodeNumber, portsFit, type DevNode, type Entry } from "./layout.ts";

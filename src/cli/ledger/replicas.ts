@@ -5,7 +5,7 @@
 import type { GroupId } from "../../core/ids.ts";
 import type { CheckStep } from "../../api/types/ledger/replies.ts";
 import { sameHead } from "../../api/types/ledger/verify.ts";
-import type { NodeStatus } from "../../node/api.ts";
+import type { NodeStatus } from "../../api/status.ts";
 import { CliError } from "../failure.ts";
 import { lookUp, urlOfHost, verifyShard } from "../http-client.ts";
 import type { RemoteLedger } from "./remote.ts";

@@ -1,5 +1,5 @@
 /** Looks up nodes by name, and suggests the nearest name for a typo. */
-import type { NodeInfo, NodeStatus } from "../../node/api.ts";
+import type { NodeInfo, NodeStatus } from "../../api/status.ts";
 import { type CliError, usage } from "../failure.ts";
 import { nearest } from "../text/suggest.ts";
 

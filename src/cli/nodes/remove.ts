@@ -1,7 +1,7 @@
 /** `kvorum node remove`. */
 import type { Command } from "commander";
 import type { NodeId } from "../../core/ids.ts";
-import type { NodeStatus } from "../../node/api.ts";
+import type { NodeStatus } from "../../api/status.ts";
 import { durationOf } from "../duration-flag.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, messageOf } from "../failure.ts";

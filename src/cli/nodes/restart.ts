@@ -1,7 +1,7 @@
 /** `kvorum node restart` and `kvorum node ok-to-stop`. */
 import type { Command } from "commander";
 import { SYSTEM_GROUP } from "../../core/ids.ts";
-import type { NodeInfo, NodeStatus } from "../../node/api.ts";
+import type { NodeInfo, NodeStatus } from "../../api/status.ts";
 import { whyBehind, whyNeeded } from "../../node/report/maintenance.ts";
 import type { NodeRun } from "../../server/http/restart.ts";
 import { clusterView } from "../cluster-status.ts";

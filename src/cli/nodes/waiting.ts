@@ -1,6 +1,6 @@
 /** Waiting for a cluster whose nodes come and go. */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { NodeStatus } from "../../node/api.ts";
+import type { NodeStatus } from "../../api/status.ts";
 import type { CliContext } from "../context.ts";
 import { urlOfHost } from "../http-client.ts";
 import { waitingLine } from "../text/waiting.ts";

@@ -4,7 +4,7 @@ import { Remote } from "../../client/directory/remote.ts";
 import { connect } from "../../client/index.ts";
 import type { Docket } from "./quarantine-coordinator.ts";
 import type { ProxyCluster } from "./proxy.ts";
-import type { Case } from "../../node/quarantine/judging/cases.ts";
+import type { Case } from "../../api/quarantine.ts";
 import { reachNode, urlOfHost } from "../http-client.ts";
 import { requestJson } from "../http-request.ts";
 import { remote, type Remote as Access } from "../login.ts";

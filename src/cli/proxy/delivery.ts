@@ -8,7 +8,8 @@
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Owner } from "../../api/types/directory/replies.ts";
-import { type Case, refusalOf } from "../../node/quarantine/judging/cases.ts";
+import type { Case } from "../../api/quarantine.ts";
+import { refusalOf } from "../../node/quarantine/judging/cases.ts";
 import type { Passage } from "../../node/quarantine/judging/witness.ts";
 import type { Turn } from "./backends.ts";
 import type { Parts } from "./parts.ts";

@@ -3,8 +3,10 @@
  * shares its findings with the cluster.
  */
 import type { Logger } from "../../core/world.ts";
-import { type Case, type Finding, MAX_REQUEST_CHARACTERS } from "../../node/quarantine/judging/cases.ts";
-import { type Fingerprint, fingerprintOf } from "../../node/quarantine/judging/fingerprint.ts";
+import type { Case, Finding } from "../../api/quarantine.ts";
+import { MAX_REQUEST_CHARACTERS } from "../../node/quarantine/judging/cases.ts";
+import type { Fingerprint } from "../../api/quarantine.ts";
+import { fingerprintOf } from "../../node/quarantine/judging/fingerprint.ts";
 import { type Admission, type Passage, Witness } from "../../node/quarantine/judging/witness.ts";
 import type { ProxyOptions } from "./options.ts";
 import type { Request } from "./request.ts";

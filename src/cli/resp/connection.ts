@@ -2,7 +2,7 @@
 import type { Socket } from "node:net";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { Address } from "../../core/world.ts";
-import type { NodeStatus } from "../../node/api.ts";
+import type { NodeStatus } from "../../api/status.ts";
 import { formatAddress } from "../../server/notation.ts";
 import { openSocket, whyUnreachable, NotReady } from "../endpoint-probe.ts";
 import { CliError, codeOf, EXIT, messageOf } from "../failure.ts";

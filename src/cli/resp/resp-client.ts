@@ -1,6 +1,6 @@
 /** Resolves the options that name a cluster to a RESP connection. */
 import type { Address } from "../../core/world.ts";
-import type { NodeStatus } from "../../node/api.ts";
+import type { NodeStatus } from "../../api/status.ts";
 import { formatAddress, parseAddress } from "../../server/notation.ts";
 import { type Finding, noNodeAnswers, whatIsThere, NotReady, whyUnreachable } from "../endpoint-probe.ts";
 import type { Environment } from "../environment.ts";

@@ -1,5 +1,5 @@
 /** Formats a membership state for a terminal. */
-import type { MemberState } from "../../node/api.ts";
+import type { MemberState } from "../../api/status.ts";
 import type { Style } from "./style.ts";
 
 export function memberState(state: MemberState | null, style: Style): string {

@@ -1,5 +1,6 @@
 /** Where a keyspace's migration stands, in a line. */
-import type { KeyspaceInfo, NodeInfo } from "../../node/api.ts";
+import type { KeyspaceInfo } from "../../api/keyspaces.ts";
+import type { NodeInfo } from "../../api/status.ts";
 import { protocolText } from "../../node/catalog/keyspace.ts";
 import { printable } from "./printable.ts";
 import { plural } from "./units.ts";

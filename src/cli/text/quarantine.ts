@@ -1,6 +1,6 @@
 /** Quarantine on a terminal, for `kvorum quarantine` and `kvorum status`. */
 import { deedsOf } from "../../node/quarantine/judging/cases.ts";
-import type { HeldWrite, QuarantineInfo } from "../../node/quarantine/describe.ts";
+import type { HeldWrite, QuarantineInfo } from "../../api/quarantine.ts";
 import { printable } from "./printable.ts";
 import type { Style } from "./style.ts";
 import { table } from "./table.ts";

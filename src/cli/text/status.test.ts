@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { groupId, nodeId } from "../../core/ids.ts";
-import type { NodeStatus } from "../../node/api.ts";
+import type { NodeStatus } from "../../api/status.ts";
 import { assembleView, type ClusterView } from "../../node/report/cluster-view.ts";
 import { fakeStatus } from "../../server/http/fake-node.testkit.ts";
 import { type Screen, statusText } from "./status.ts";

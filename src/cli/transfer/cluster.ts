@@ -2,7 +2,7 @@
  * Connects a transfer to a cluster through any of its nodes, including those not named on the command line.
  */
 import type { Address } from "../../core/world.ts";
-import type { NodeStatus } from "../../node/api.ts";
+import type { NodeStatus } from "../../api/status.ts";
 import { formatAddress, parseAddress } from "../../server/notation.ts";
 import { CliError, messageOf } from "../failure.ts";
 import { countKeys, urlOfHost } from "../http-client.ts";

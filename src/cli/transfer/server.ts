@@ -3,7 +3,7 @@ import { isMerging, isMonotonic, promisesOf } from "../../core/replications.ts";
 import { Failure } from "../../core/reply.ts";
 import type { Address } from "../../core/world.ts";
 import { nearestDouble } from "../../data/types/sorted-set/scores.ts";
-import type { KeyspaceInfo } from "../../node/api.ts";
+import type { KeyspaceInfo } from "../../api/keyspaces.ts";
 import { formatAddress, parseAddress } from "../../server/notation.ts";
 import { whyUnreachable } from "../endpoint-probe.ts";
 import type { Environment } from "../environment.ts";

@@ -3,7 +3,7 @@ import { ACKS, isMerging, promisesOf } from "../../core/replications.ts";
 import { KvorumError } from "../../core/errors.ts";
 import { NullArray, type Reply } from "../../core/reply.ts";
 import { envelopeProblem, type IdempotencyEnvelope } from "../../data/shard/delivery.ts";
-import { type KeyspaceInfo } from "../../node/api.ts";
+import type { KeyspaceInfo } from "../../api/keyspaces.ts";
 import type { ClientDriver } from "../driver.ts";
 import type { CallSpec, Target } from "../machine/call.ts";
 import type { Delivery, Repetition } from "../machine/outcome.ts";

@@ -1,5 +1,5 @@
 /** Rules for merging keyspaces: which options are rejected before sending, and which writes are retried. */
-import type { KeyspaceInfo } from "../../node/api.ts";
+import type { KeyspaceInfo } from "../../api/keyspaces.ts";
 import type { Delivery, Repetition } from "../machine/outcome.ts";
 import type { ClientOperation } from "../transport.ts";
 import type { WriteKind } from "./caller.ts";

@@ -1,7 +1,7 @@
 /** Paged scans over the keys of a keyspace or the elements of one key. */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { KvorumError } from "../../core/errors.ts";
-import type { ShardInfo } from "../../node/api.ts";
+import type { ShardInfo } from "../../api/keyspaces.ts";
 import type { Caller } from "../calls/caller.ts";
 import { word } from "../calls/operation.ts";
 import type { ReadOptions } from "../calls/options.ts";

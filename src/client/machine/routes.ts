@@ -4,7 +4,7 @@ import { binaryString } from "../../core/bytes.ts";
 import { KvorumError } from "../../core/errors.ts";
 import { type GroupId, groupId, type NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
-import { type KeyspaceInfo, type ShardInfo } from "../../node/api.ts";
+import type { KeyspaceInfo, ShardInfo } from "../../api/keyspaces.ts";
 import { shardOfKey } from "../../core/placement/layout.ts";
 import type { Topology } from "../transport.ts";
 import type { Call, PlacedKey, Target } from "./call.ts";

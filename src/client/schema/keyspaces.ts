@@ -11,7 +11,8 @@ import type {
   Ordering,
   QuorumSpec,
 } from "../../core/replications.ts";
-import type { KeyspaceLimits, Placement } from "../../node/api.ts";
+import type { KeyspaceLimits } from "../../api/keyspaces.ts";
+import type { Placement } from "../../api/keyspaces.ts";
 import type { Caller } from "../calls/caller.ts";
 import type { Names } from "../keyspaces/names.ts";
 import type { Codec } from "./codec.ts";

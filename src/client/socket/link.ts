@@ -3,7 +3,8 @@ import { CodecError } from "../../core/bytes.ts";
 import { ERRORS } from "../../core/errors.ts";
 import type { GroupId } from "../../core/ids.ts";
 import { Failure } from "../../core/reply.ts";
-import type { AdminResult, WatchHandle, WatchListener, WatchOptions } from "../../node/api.ts";
+import type { AdminResult } from "../../api/admin.ts";
+import type { WatchHandle, WatchListener, WatchOptions } from "../../api/watch.ts";
 import type { NumberedCall } from "../../data/shard/batch.ts";
 import type { ClientRequest } from "../../node/requests/client-request.ts";
 import {

@@ -5,7 +5,8 @@
 import { ERRORS, type ErrorCode, KvorumError } from "../../core/errors.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import { Failure } from "../../core/reply.ts";
-import type { AdminResult, WatchHandle, WatchListener, WatchOptions } from "../../node/api.ts";
+import type { AdminResult } from "../../api/admin.ts";
+import type { WatchHandle, WatchListener, WatchOptions } from "../../api/watch.ts";
 import { COMMAND_IDS, type CommandName } from "../../api/command-ids.ts";
 import { toForwarded } from "../operations.ts";
 import { topologyFrom } from "../topology.ts";

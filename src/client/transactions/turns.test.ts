@@ -1,7 +1,7 @@
 /** Transactions that want the same keys, on whole nodes in virtual time. */
 import { expect, test } from "vitest";
 import { PEER_VERSION } from "../../core/world.ts";
-import type { KeyspaceDeclaration } from "../../node/api.ts";
+import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
 import { Story } from "../../sim/stories.testkit.ts";
 import { ClientClock } from "../../sim/typed/client-clock.ts";
 import { NO_CLIENT_FAULTS } from "../../sim/typed/client-network.ts";

@@ -6,7 +6,7 @@
  */
 import { KvorumError } from "../../core/errors.ts";
 import { isExternal } from "../../core/replications.ts";
-import type { ShardInfo } from "../../node/api.ts";
+import type { ShardInfo } from "../../api/keyspaces.ts";
 import type { Topology } from "../transport.ts";
 
 const SEPARATOR = "-";

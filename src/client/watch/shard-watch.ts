@@ -15,7 +15,7 @@ import { ERRORS, type ErrorCode, KvorumError, mayPass } from "../../core/errors.
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { TimerHandle } from "../../core/world.ts";
-import type { WatchEvent, WatchHandle } from "../../node/api.ts";
+import type { WatchEvent, WatchHandle } from "../../api/watch.ts";
 import type { ClientDriver } from "../driver.ts";
 import { type Backoff, pauseAfter } from "../machine/backoff.ts";
 import { CROSSING_RETRY_MS, deliverableUpTo } from "../../core/crossings.ts";

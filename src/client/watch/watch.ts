@@ -1,6 +1,7 @@
 /** The changes of a keyspace as a resumable async iterator with a bounded buffer. */
 import { KvorumError } from "../../core/errors.ts";
-import type { ShardInfo, WatchedChange, WatchEvent } from "../../node/api.ts";
+import type { ShardInfo } from "../../api/keyspaces.ts";
+import type { WatchedChange, WatchEvent } from "../../api/watch.ts";
 import { abortReason, type AbortSignalLike, onAbort } from "../calls/abort-signal.ts";
 import type { ClientDriver } from "../driver.ts";
 import { CompactedError, InvalidValueError } from "../errors.ts";

@@ -2,7 +2,7 @@
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Reply } from "../../core/reply.ts";
 import type { History } from "../../data/engine/history.ts";
-import type { WatchHandle, WatchListener, WatchOptions } from "../../node/api.ts";
+import type { WatchHandle, WatchListener, WatchOptions } from "../../api/watch.ts";
 import { Watches } from "../../node/requests/watches.ts";
 import type { Scheduler } from "../../sim/scheduler.ts";
 import type { SimulatedRandom } from "../../sim/simulated-random.ts";

@@ -10,7 +10,7 @@ import { firstAcceptors } from "../../core/per-key.ts";
 import { IN_SYNC_VERSION } from "../../core/in-sync.ts";
 import { isExternal, type MinInSync, promisesOf } from "../../core/replications.ts";
 import type { Load } from "../../core/placement/spread.ts";
-import type { KeyspaceDeclaration, KeyspaceLimits } from "../api.ts";
+import type { KeyspaceDeclaration, KeyspaceLimits } from "../../api/keyspaces.ts";
 import { type AcceptorsMoved, withMoveEnded, withMovesBegun } from "./acceptors.ts";
 import { type ChannelCommand, changeChannels, withMembersOnly } from "./channels.ts";
 import { ackOf, checkLimits, keptMinInSync, keyspaceSpec, summaryOf, withMinInSync } from "./keyspace.ts";
@@ -36,7 +36,8 @@ import {
   withoutProxies,
 } from "./state.ts";
 import { changeView, firstView, preservedAck, type ViewCommand, viewAnew } from "./views.ts";
-import { deleteUser, setUser, type UserDelete, type UserSet } from "./users.ts";
+import { deleteUser, setUser } from "./users.ts";
+import type { UserDelete, UserSet } from "../../api/users.ts";
 import { changeDocket, EMPTY_DOCKET, type QuarantineCommand } from "./quarantine.ts";
 import {
   beginHandover,
@@ -44,13 +45,14 @@ import {
   type HandoverStep,
   ordersHandovers,
   stepHandover,
-  type TakeOverRequest,
 } from "./handovers.ts";
+import type { TakeOverRequest } from "../../api/admin.ts";
 import { awaitedVersion } from "./known-everywhere.ts";
 import { changeLayout, isRangeCommand, type RangeCommand } from "./ranges.ts";
 import { changeMigration, type MigrationCommand, migrationInTheWay } from "./migration.ts";
 import { type NumberReport, withNewHistories, withReport } from "./numbers.ts";
-import { promote, type Promotion, withQuorums } from "./in-sync.ts";
+import { promote, withQuorums } from "./in-sync.ts";
+import type { Promotion } from "../../api/admin.ts";
 import { isShadow, shadowOf } from "./shadow.ts";
 import { plural } from "../../core/plural.ts";
 

@@ -7,11 +7,12 @@ import type { ErrorCode } from "../../core/errors.ts";
 import type { LogIndex, Millis } from "../../core/machine.ts";
 import { promisesOf } from "../../core/replications.ts";
 import { PREFIXES_VERSION, type PrefixState } from "../../data/shard/prefixes/prefixes.ts";
-import type { KeyspaceDeclaration, KeyspaceSpec } from "../api.ts";
+import type { KeyspaceDeclaration, KeyspaceSpec } from "../../api/keyspaces.ts";
 import type { CatalogChange, CatalogResult } from "./commands.ts";
 import { withFloor } from "./numbers.ts";
 import { isShadow, shadowOf } from "./shadow.ts";
 import { type Catalog, type CatalogKeyspace, clusterVersion, DEFAULT_KEYSPACE } from "./state.ts";
+import type { TakeOverRequest } from "../../api/admin.ts";
 
 export type HandoverPhase =
   | "closing"
@@ -63,13 +64,6 @@ export type HandoverRequest =
   | { readonly type: "keyspace-create"; readonly spec: KeyspaceDeclaration }
   | { readonly type: "keyspace-drop"; readonly name: string }
   | TakeOverRequest;
-
-/** Moves the keys that a keyspace hides in `default` into it. */
-export interface TakeOverRequest {
-  readonly type: "keyspace-take-over";
-  readonly name: string;
-  readonly discard?: boolean;
-}
 
 export type Transition =
   /** There are no keys. The keyspace's command numbers begin above `floor`. */

@@ -6,6 +6,7 @@ import type { ErrorCode } from "../../core/errors.ts";
 import { IN_SYNC_VERSION, minInSyncOf, quorumOf } from "../../core/in-sync.ts";
 import { type Catalog, type CatalogGroup, type CatalogKeyspace, clusterVersion } from "./state.ts";
 import { enoughOf, type GroupView, preservedAck, viewAnew } from "./views.ts";
+import type { Promotion } from "../../api/admin.ts";
 
 /** Returns `after` with a new view for each group whose minimum or quorum has changed, by any command. */
 export function withQuorums(before: Catalog, after: Catalog): Catalog {
@@ -32,14 +33,6 @@ function withQuorum(view: GroupView, wanted: number, keyspace: CatalogKeyspace, 
     return replicas === view.replicas ? view : { ...view, replicas };
   const next = { ...(isKnown ? viewAnew(view) : view), replicas, minimum, quorum };
   return next.established ? { ...next, enough: enoughOf(next, preservedAck(keyspace)) } : next;
-}
-
-/** Goes on from the replica at `node` though it may lack acknowledged writes (V9). */
-export interface Promotion {
-  readonly type: "shard-promote";
-  readonly name: string;
-  readonly shard: number;
-  readonly node: string;
 }
 
 export function promote(

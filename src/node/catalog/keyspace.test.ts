@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { groupId, nodeId } from "../../core/ids.ts";
-import { type KeyspaceDeclaration, type KeyspaceSpec } from "../api.ts";
+import type { KeyspaceDeclaration, KeyspaceSpec } from "../../api/keyspaces.ts";
 import { applyCatalogCommand, createKeyspace } from "./commands.ts";
 import { keyspaceSpec, summaryOf } from "./keyspace.ts";
 import { EMPTY_CATALOG, decodeCatalog } from "./state.ts";

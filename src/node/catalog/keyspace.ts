@@ -19,7 +19,12 @@ import {
 } from "../../core/replications.ts";
 import type { ErrorCode } from "../../core/errors.ts";
 import { SLOTS } from "../../core/placement/hash-slot.ts";
-import { type KeyspaceDeclaration, type KeyspaceLimits, type KeyspaceSpec, PLACEMENTS } from "../api.ts";
+import {
+  type KeyspaceDeclaration,
+  type KeyspaceLimits,
+  type KeyspaceSpec,
+  PLACEMENTS,
+} from "../../api/keyspaces.ts";
 import { MAX_VALUE_BYTES } from "../../core/sizes.ts";
 import { DEFAULT_KEYSPACE, DEFAULT_LIMITS, DEFAULT_REPLICAS, DEFAULT_SHARDS } from "./state.ts";
 import { DEFAULT_RANGE_LIMITS, firstLayout } from "./ranges.ts";

@@ -6,8 +6,7 @@ import type { ErrorCode } from "../../core/errors.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { LogIndex, Millis } from "../../core/machine.ts";
 import { isUnderWay, type Migration } from "../../core/migration.ts";
-import { isMerging, promisesOf, type Replication, type ReplicationChoice } from "../../core/replications.ts";
-import type { KeyspaceDeclaration } from "../api.ts";
+import { isMerging, promisesOf, type ReplicationChoice } from "../../core/replications.ts";
 import { keptMinInSync, keyspaceSpec, protocolText } from "./keyspace.ts";
 import {
   type Catalog,
@@ -18,21 +17,11 @@ import {
 } from "./state.ts";
 import { firstView, preservedAck } from "./views.ts";
 import { withShadow } from "./shadow.ts";
+import type { MigrationTarget, MigrationRequest } from "../../api/admin.ts";
 
 export const MIGRATION_VERSION = 4;
 /** Bounded, because each attempt pauses the keyspace. */
 const MAX_ATTEMPTS = 5;
-
-export type MigrationTarget = Pick<
-  KeyspaceDeclaration,
-  "ack" | "answer" | "order" | "quorum" | "minInSync"
-> & {
-  readonly replication: Replication;
-};
-
-export type MigrationRequest =
-  | { readonly type: "migration-start"; readonly name: string; readonly to: MigrationTarget }
-  | { readonly type: "migration-cancel"; readonly name: string };
 
 /** A replica has stopped just before the seal, and its state is durable up to `base`. */
 export interface Sealed {

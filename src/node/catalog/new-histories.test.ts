@@ -6,7 +6,7 @@ import { plain, Story } from "../../sim/stories.testkit.ts";
 import { groupOf, watch } from "../../sim/watching.testkit.ts";
 import { commandCall } from "../../sim/workloads/workload.ts";
 import { link } from "../../io/transport/network-faults.ts";
-import type { KeyspaceDeclaration } from "../api.ts";
+import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
 
 class HistoryStory extends Story {
   readonly #spec: KeyspaceDeclaration;

@@ -7,7 +7,7 @@ import { type Ring, buildRing, keyPosition, ringOrder } from "../../core/placeme
 import { type Load, placeShard, substitute } from "../../core/placement/spread.ts";
 import { chooseVoters } from "../../core/placement/voters.ts";
 import { chooseReplicas } from "../../core/placement/zones.ts";
-import type { Placement } from "../api.ts";
+import type { Placement } from "../../api/keyspaces.ts";
 import {
   type Catalog,
   type CatalogGroup,

@@ -9,8 +9,8 @@
  */
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/machine.ts";
-import { type Case, type Finding, release, withFinding } from "../quarantine/judging/cases.ts";
-import type { Fingerprint } from "../quarantine/judging/fingerprint.ts";
+import type { Case, Finding, Fingerprint, QuarantineOrder } from "../../api/quarantine.ts";
+import { release, withFinding } from "../quarantine/judging/cases.ts";
 import type { Catalog } from "./state.ts";
 
 /** A write at its place in a log. */
@@ -63,10 +63,6 @@ export type QuarantineReport =
     }
   /** A replica has applied it. */
   | { readonly type: "quarantine-applied"; readonly write: LoggedWrite };
-
-export type QuarantineOrder =
-  | { readonly type: "quarantine-release"; readonly fingerprint: Fingerprint }
-  | { readonly type: "quarantine-skip"; readonly fingerprint: Fingerprint };
 
 export type QuarantineCommand = QuarantineReport | QuarantineOrder;
 

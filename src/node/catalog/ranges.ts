@@ -9,6 +9,7 @@ import { type KeyRange, type Layout, type RangeFigures, spanOfRange } from "../.
 import { rangeOf } from "../../core/placement/ranges.ts";
 import { spanOfKeyspace, unitOf } from "../../core/placement/spans.ts";
 import type { CatalogKeyspace } from "./state.ts";
+import type { RangeRequest } from "../../api/admin.ts";
 
 export const MAX_RANGES = 1024;
 export const MAX_BOUNDARY_BYTES = 256;
@@ -21,14 +22,6 @@ export const isRanged = (keyspace: CatalogKeyspace | undefined): keyspace is Ran
 
 export const notRanged = (name: string): string =>
   `The keys of "${name}" are spread by hash, in no order: this needs a keyspace created with placement range.`;
-
-/** Requests from operators and the balancer. `key`: a binary string, without the keyspace's prefix. */
-export type RangeRequest = { readonly name: string; readonly key: string; readonly automatic?: true } & (
-  | { readonly type: "range-split"; readonly shard?: number }
-  /** The key's range and the one before it. */
-  | { readonly type: "range-merge" }
-  | { readonly type: "range-move"; readonly shard: number }
-);
 
 /** `group`: the keyspace's first, which tells it from a later one of its name. */
 type Progress = { readonly name: string; readonly group: number; readonly step: number } & (

@@ -7,7 +7,7 @@ import type { GroupId, NodeId } from "../../core/ids.ts";
 import { MESH_SINCE, type Site } from "../../core/mesh.ts";
 import type { Acceptors } from "../../core/per-key.ts";
 import type { Address } from "../../core/world.ts";
-import type { KeyspaceSpec } from "../api.ts";
+import type { KeyspaceSpec } from "../../api/keyspaces.ts";
 import { type ChannelMembership, NO_CHANNEL_MEMBERS } from "./channels.ts";
 import type { Handovers, TakenOver } from "./handovers.ts";
 import type { DroppedNumbers, GroupNumbers } from "./numbers.ts";

@@ -4,20 +4,7 @@
  */
 import type { ErrorCode } from "../../core/errors.ts";
 import type { Catalog } from "./state.ts";
-
-/**
- * Each includes those before it. `admin` of every keyspace (`*`) is admin of the cluster: nodes, users,
- * leaderships.
- */
-export const ROLES = ["read", "write", "admin"] as const;
-
-export type Role = (typeof ROLES)[number];
-
-/** A role in every keyspace whose name matches: a name, or a pattern with `*` and `?`. */
-export interface Grant {
-  readonly keyspace: string;
-  readonly role: Role;
-}
+import { ROLES, type Grant, EVERY_KEYSPACE, type UserSet } from "../../api/users.ts";
 
 export interface CatalogUser {
   readonly name: string;
@@ -27,26 +14,6 @@ export interface CatalogUser {
   /** The catalog version at which the verifier was set. Logins made with another one become invalid. */
   readonly credential: number;
 }
-
-export interface UserSet {
-  readonly type: "user-set";
-  readonly name: string;
-  /** Without it, an existing user keeps the password. */
-  readonly verifier?: string;
-  /** Without them, an existing user keeps the grants. */
-  readonly grants?: readonly Grant[];
-  /**
-   * Succeeds only while there are no users. Creates the first one without a login, even via an outdated node.
-   */
-  readonly first?: true;
-}
-
-export interface UserDelete {
-  readonly type: "user-delete";
-  readonly name: string;
-}
-
-export const EVERY_KEYSPACE = "*";
 
 const NAME = /^[A-Za-z0-9][A-Za-z0-9._@-]{0,62}$/;
 const PATTERN = /^[a-z0-9._*?-]{1,63}$/;

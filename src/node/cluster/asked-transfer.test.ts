@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import type { GroupId } from "../../core/ids.ts";
 import type { SimulatedHost } from "../../sim/simulated-host.ts";
 import { Story } from "../../sim/stories.testkit.ts";
-import type { AdminResult } from "../api.ts";
+import type { AdminResult } from "../../api/admin.ts";
 
 function busyShard(): { story: Story; group: GroupId; leader: SimulatedHost; others: SimulatedHost[] } {
   const story = new Story({ defaultShards: 1 });

@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest";
 import type { ClusterOptions } from "../../sim/simulated-cluster.ts";
 import type { SimulatedHost } from "../../sim/simulated-host.ts";
 import { Story } from "../../sim/stories.testkit.ts";
-import type { Verification } from "../api.ts";
+import type { Verification } from "../../api/admin.ts";
 
 const KEYS = 60;
 

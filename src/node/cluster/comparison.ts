@@ -28,7 +28,7 @@ import type { LogIndex, Millis } from "../../core/machine.ts";
 import { type Clock, DiskError, type Done, type TimerHandle } from "../../core/world.ts";
 import { RecordCheck } from "../../data/merging/index.ts";
 import type { SnapshotHandle } from "../../io/storage/state/snapshot-export.ts";
-import { LEADER_CHANGED, type Verification } from "../api.ts";
+import { LEADER_CHANGED, type Verification } from "../../api/admin.ts";
 import { encodeJsonFrame } from "../requests/frames.ts";
 import { askEach, Questions } from "../requests/questions.ts";
 import { SlotCheck } from "../replication/per-key/slot-store.ts";

@@ -4,7 +4,7 @@
  * change, in groups with views). Leaderships are moved to their desired nodes (leaderships.ts). The system
  * group's leader bootstraps a new cluster and forgets nodes that have left.
  */
-import type { KeyspaceDeclaration } from "../api.ts";
+import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
 import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { GroupRequest } from "../../core/ordered.ts";

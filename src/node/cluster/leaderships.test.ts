@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { extent } from "../../../test/extent.ts";
 import { PEER_VERSION } from "../../core/world.ts";
 import type { GroupId } from "../../core/ids.ts";
-import type { LeadershipInfo } from "../api.ts";
+import type { LeadershipInfo } from "../../api/status.ts";
 import { type ExplainedLeader, explainLeaders } from "../report/explain-leader.ts";
 import { Story } from "../../sim/stories.testkit.ts";
 import { partitions } from "../../io/transport/network-faults.ts";

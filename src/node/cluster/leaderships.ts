@@ -6,7 +6,7 @@ import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Clock, Logger } from "../../core/world.ts";
 import type { Distance, LeaderCandidate } from "../../core/placement/leader-choice.ts";
 import { LeaderSeat, type SeatDecision, type SeatRules } from "../../core/placement/leader-seat.ts";
-import type { LeadershipInfo } from "../api.ts";
+import type { LeadershipInfo } from "../../api/status.ts";
 import { isCaughtUp } from "../replication/log/transferee.ts";
 import type { OrderedReplica } from "../replication/log/ordered-replica.ts";
 

@@ -21,7 +21,7 @@ import type {
   SwimInput,
   SwimTimer,
 } from "../../protocols/swim/index.ts";
-import type { MemberInfo, MembershipInfo } from "../api.ts";
+import type { MemberInfo, MembershipInfo } from "../../api/status.ts";
 import type { CatalogNode } from "../catalog/state.ts";
 import { encodeMembershipFrame } from "../requests/frames.ts";
 import type { MembershipOptions } from "../options.ts";

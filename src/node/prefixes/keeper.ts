@@ -1,6 +1,6 @@
 /** Drives the open hand-overs, at the leader of the system group. It keeps nothing durable. */
 import type { Millis } from "../../core/machine.ts";
-import type { HandoverStatus } from "../api.ts";
+import type { HandoverStatus } from "../../api/status.ts";
 import { openHandovers } from "../catalog/handovers.ts";
 import { type BackgroundTaskHost, runBackgroundTask } from "../ranges/background-task.ts";
 import type { HandoverHost } from "./asking.ts";

@@ -6,8 +6,8 @@
 import { CodecError } from "../../core/bytes.ts";
 import type { GroupId } from "../../core/ids.ts";
 import type { LogIndex, Millis } from "../../core/machine.ts";
-import type { Accusation, Incident } from "./judging/cases.ts";
-import type { Fingerprint } from "./judging/fingerprint.ts";
+import type { Accusation, Incident } from "../../api/quarantine.ts";
+import type { Fingerprint } from "../../api/quarantine.ts";
 import { Recent } from "./judging/recent.ts";
 import { type Clock, DiskError, type Logger } from "../../core/world.ts";
 import type { Operation } from "../../data/shard/batch.ts";

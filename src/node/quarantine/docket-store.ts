@@ -5,7 +5,8 @@
  */
 import { parseStored } from "../../core/formats.ts";
 import type { Millis } from "../../core/machine.ts";
-import { type Case, MAX_CASES, openCases } from "./judging/cases.ts";
+import type { Case } from "../../api/quarantine.ts";
+import { MAX_CASES, openCases } from "./judging/cases.ts";
 import type { Clock } from "../../core/world.ts";
 import { type Docket, EMPTY_DOCKET, type QuarantineReport, withReport } from "../catalog/quarantine.ts";
 import type { Catalog } from "../catalog/state.ts";

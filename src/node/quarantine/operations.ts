@@ -4,7 +4,8 @@
  */
 import { binaryString } from "../../core/bytes.ts";
 import { MAX_REQUEST_CHARACTERS } from "./judging/cases.ts";
-import { type Fingerprint, fingerprintOf, outlineIn, outlineOf } from "./judging/fingerprint.ts";
+import type { Fingerprint } from "../../api/quarantine.ts";
+import { fingerprintOf, outlineIn, outlineOf } from "./judging/fingerprint.ts";
 import { callsOf, type Operation } from "../../data/shard/batch.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import { admitsArguments } from "../../data/engine/arguments.ts";

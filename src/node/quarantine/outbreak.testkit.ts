@@ -5,8 +5,9 @@ import { callsOf } from "../../data/shard/batch.ts";
 import type { ClusterOptions } from "../../sim/simulated-cluster.ts";
 import { Story } from "../../sim/stories.testkit.ts";
 import type { Kill } from "../../sim/world/simulated-box.ts";
-import type { AdminResult, KeyspaceDeclaration } from "../api.ts";
-import type { QuarantineInfo } from "./describe.ts";
+import type { AdminResult } from "../../api/admin.ts";
+import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
+import type { QuarantineInfo } from "../../api/quarantine.ts";
 import { compareReplicas } from "../../sim/compare-replicas.ts";
 import type { Stage } from "./black-box.ts";
 

@@ -4,7 +4,8 @@
  * each replica handles writes that are already in a log.
  */
 import type { GroupId, NodeId } from "../../core/ids.ts";
-import { type Incident, refusalOf } from "./judging/cases.ts";
+import type { Incident } from "../../api/quarantine.ts";
+import { refusalOf } from "./judging/cases.ts";
 import type { Logger, Transport } from "../../core/world.ts";
 import type { Failure } from "../../core/reply.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
@@ -16,7 +17,8 @@ import { type Catalog, clusterVersion } from "../catalog/state.ts";
 import { encodeJsonFrame } from "../requests/frames.ts";
 import type { QuarantineOptions } from "./black-box.ts";
 import { DocketStore, type DocketStoreHost } from "./docket-store.ts";
-import { describeQuarantine, type QuarantineInfo } from "./describe.ts";
+import { describeQuarantine } from "./describe.ts";
+import type { QuarantineInfo } from "../../api/quarantine.ts";
 import { Detector } from "./detector.ts";
 import { QUARANTINE_VERSION, type QuarantineMessage } from "./messages.ts";
 import { identify, isRefusable } from "./operations.ts";

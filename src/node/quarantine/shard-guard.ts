@@ -4,7 +4,7 @@
  */
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { LogIndex, Millis } from "../../core/machine.ts";
-import type { Fingerprint } from "./judging/fingerprint.ts";
+import type { Fingerprint } from "../../api/quarantine.ts";
 import type { Failure } from "../../core/reply.ts";
 import type { Clock } from "../../core/world.ts";
 import { type Batch, decodeBatch, type Operation } from "../../data/shard/batch.ts";

@@ -4,8 +4,8 @@
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
-import type { Incident } from "./judging/cases.ts";
-import type { Fingerprint } from "./judging/fingerprint.ts";
+import type { Incident } from "../../api/quarantine.ts";
+import type { Fingerprint } from "../../api/quarantine.ts";
 import { Recent } from "./judging/recent.ts";
 import type { Clock } from "../../core/world.ts";
 import type { Operation } from "../../data/shard/batch.ts";

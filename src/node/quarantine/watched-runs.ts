@@ -1,7 +1,8 @@
 /** Wraps checks, reads and batches so that the detector knows which operation is running. */
 import { InvariantError } from "../../core/assert.ts";
-import { type Accusation, refusalOf } from "./judging/cases.ts";
-import type { Fingerprint } from "./judging/fingerprint.ts";
+import type { Accusation } from "../../api/quarantine.ts";
+import { refusalOf } from "./judging/cases.ts";
+import type { Fingerprint } from "../../api/quarantine.ts";
 import type { LoadedRange } from "../../core/records.ts";
 import type { Failure } from "../../core/reply.ts";
 import type { Batch, BatchObserver, Operation } from "../../data/shard/batch.ts";

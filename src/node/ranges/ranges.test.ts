@@ -3,7 +3,9 @@ import { PEER_VERSION } from "../../core/world.ts";
 import { sha1 } from "../../data/scripts/sha1.ts";
 import { plain, Story } from "../../sim/stories.testkit.ts";
 import { commandCall } from "../../sim/workloads/workload.ts";
-import type { AdminRequest, KeyspaceDeclaration, ReplyCallback } from "../api.ts";
+import type { AdminRequest } from "../../api/admin.ts";
+import type { ReplyCallback } from "../api.ts";
+import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
 import { changeLayout, type RangeCommand } from "../catalog/ranges.ts";
 import { groupId } from "../../core/ids.ts";
 

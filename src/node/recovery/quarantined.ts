@@ -9,8 +9,8 @@ import type { Catalog } from "../catalog/state.ts";
 import { describeOperation, identify, WatchList } from "../quarantine/operations.ts";
 import { stampOf } from "../quarantine/shard-guard.ts";
 import { skipping } from "../quarantine/watched-runs.ts";
-import type { Case } from "../quarantine/judging/cases.ts";
-import type { Fingerprint } from "../quarantine/judging/fingerprint.ts";
+import type { Case } from "../../api/quarantine.ts";
+import type { Fingerprint } from "../../api/quarantine.ts";
 import type { AnyStep, BatchState, Stepped } from "../replication/hosting/quarantine-guard.ts";
 import type { Survivor } from "./survivor.ts";
 

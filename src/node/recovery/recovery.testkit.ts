@@ -1,7 +1,7 @@
 /** A simulated cluster that is recovered from the disks of some of its machines. */
 import { setImmediate } from "node:timers/promises";
 import { PEER_VERSION } from "../../core/world.ts";
-import type { KeyspaceDeclaration } from "../api.ts";
+import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
 import { gateDisk } from "../../sim/gated-disk.ts";
 import { SimulatedClock } from "../../sim/simulated-clock.ts";
 import type { ClusterOptions } from "../../sim/simulated-cluster.ts";

@@ -1,9 +1,11 @@
 /** The state of a whole cluster, assembled from each node's own status. */
 import { promisesOf, type QuorumSpec, type Replication } from "../../core/replications.ts";
 import type { NodeId } from "../../core/ids.ts";
-import type { InSyncInfo, NodeInfo, NodeStatus, ReplicaStatus, ShardInfo } from "../api.ts";
+import type { InSyncInfo, ShardInfo } from "../../api/keyspaces.ts";
+import type { NodeInfo, NodeStatus, ReplicaStatus } from "../../api/status.ts";
 import type { MergingStatus } from "../../core/replica-description.ts";
-import { NO_QUARANTINE, type QuarantineInfo } from "../quarantine/describe.ts";
+import { NO_QUARANTINE } from "../quarantine/describe.ts";
+import type { QuarantineInfo } from "../../api/quarantine.ts";
 
 export interface NodeView {
   readonly info: NodeInfo;

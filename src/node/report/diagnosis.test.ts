@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { REPLICATIONS } from "../../core/replications.ts";
 import { PEER_VERSION } from "../../core/world.ts";
 import { Story } from "../../sim/stories.testkit.ts";
-import type { NodeStatus } from "../api.ts";
+import type { NodeStatus } from "../../api/status.ts";
 import { outagesOf } from "./availability.ts";
 import { assembleView, type ClusterView } from "./cluster-view.ts";
 import { diagnose } from "./diagnosis.ts";

@@ -5,7 +5,7 @@
 import { SYSTEM_GROUP } from "../../core/ids.ts";
 import { isExternal } from "../../core/replications.ts";
 import { MAX_LEAD_MS } from "../../data/engine/rewinds.ts";
-import type { NodeStatus } from "../api.ts";
+import type { NodeStatus } from "../../api/status.ts";
 import { MAX_SKEW_MS } from "../cluster/cluster-clock.ts";
 import { type Outage, outagesOf, presentNodes, worksAt } from "./availability.ts";
 import { type ClusterView, needsLeader } from "./cluster-view.ts";

@@ -1,6 +1,6 @@
 /** The ranges of a keyspace in words, for `explain` and `status`. */
 import type { Layout } from "../../core/placement/layout.ts";
-import type { KeyspaceSpec } from "../api.ts";
+import type { KeyspaceSpec } from "../../api/keyspaces.ts";
 import { plural } from "../../core/plural.ts";
 
 export function summaryOfLayout({ ranges, move, arrivals }: Layout): string {

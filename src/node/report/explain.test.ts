@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import type { Ack } from "../../core/machine.ts";
-import type { KeyspaceDeclaration, KeyspaceSpec } from "../api.ts";
+import type { KeyspaceDeclaration, KeyspaceSpec } from "../../api/keyspaces.ts";
 import { keyspaceSpec } from "../catalog/keyspace.ts";
 import { type MeasuredLegs, explainKeyspace, explainRisk } from "./explain.ts";
 

@@ -14,7 +14,7 @@ import type { Millis } from "../../core/machine.ts";
 import type { TimeAlone } from "../../core/ordered.ts";
 import { SeededRandom } from "../../data/engine/random.ts";
 import { type Legs, drawFrom, estimateStaleness } from "../../protocols/quorum/staleness.ts";
-import { type KeyspaceSpec } from "../api.ts";
+import type { KeyspaceSpec } from "../../api/keyspaces.ts";
 import { DEFAULT_TIMINGS } from "../options.ts";
 import { ETCD_EXPLANATION, ETCD_REFUSES } from "./explain-etcd.ts";
 import { explainRanges, RANGES_REFUSE } from "./explain-ranges.ts";

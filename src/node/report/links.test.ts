@@ -5,7 +5,7 @@ import { PEER_VERSION } from "../../core/world.ts";
 import { healthReports } from "../../sim/oracle/health.ts";
 import { Story } from "../../sim/stories.testkit.ts";
 import { partitions } from "../../io/transport/network-faults.ts";
-import type { KeyspaceDeclaration } from "../api.ts";
+import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
 import { outagesOf } from "./availability.ts";
 import { diagnose } from "./diagnosis.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { Story } from "../../sim/stories.testkit.ts";
-import type { KeyspaceDeclaration } from "../api.ts";
+import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
 
 function withKeyspace(spec: KeyspaceDeclaration): Story {
   const story = new Story();

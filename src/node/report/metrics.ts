@@ -2,7 +2,8 @@
 import type { NodeId } from "../../core/ids.ts";
 import type { MergingCounts } from "../../core/merging.ts";
 import type { PaxosCounts } from "../../protocols/paxos/site.ts";
-import type { MembershipInfo, NodeMetrics } from "../api.ts";
+import type { MembershipInfo } from "../../api/status.ts";
+import type { NodeMetrics } from "../api.ts";
 import { membershipMetrics } from "../cluster/members.ts";
 import { ShardApplier } from "../shard-applier.ts";
 import type { Replica } from "../replication/replica.ts";

@@ -5,7 +5,7 @@ import { type Access, fewestDisks, mustServe, type ShardSpec } from "../../core/
 import { nodeId } from "../../core/ids.ts";
 import { promisesOf, type ReplicationChoice, REPLICATIONS } from "../../core/replications.ts";
 import { PEER_VERSION } from "../../core/world.ts";
-import type { KeyspaceSpec } from "../api.ts";
+import type { KeyspaceSpec } from "../../api/keyspaces.ts";
 import { explainKeyspace } from "./explain.ts";
 
 const CHOICES: readonly Partial<ReplicationChoice>[] = [

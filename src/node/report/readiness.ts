@@ -1,7 +1,7 @@
 /** Readiness for load balancers and orchestrators: whether a node can serve clients now, and if not, why. */
 import { SYSTEM_GROUP } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
-import type { Obstacle } from "../api.ts";
+import type { Obstacle } from "../../api/status.ts";
 import type { Replica } from "../replication/replica.ts";
 import { plural } from "../../core/plural.ts";
 

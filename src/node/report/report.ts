@@ -3,15 +3,9 @@ import { type GroupId, nodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { World } from "../../core/world.ts";
 import type { MeshTransport } from "../mesh/mesh-transport.ts";
-import type {
-  KeyspaceInfo,
-  MembershipInfo,
-  NodeInfo,
-  NodeMetrics,
-  NodeStatus,
-  Obstacle,
-  ShardInfo,
-} from "../api.ts";
+import type { KeyspaceInfo, ShardInfo } from "../../api/keyspaces.ts";
+import type { MembershipInfo, NodeInfo, NodeStatus, Obstacle } from "../../api/status.ts";
+import type { NodeMetrics } from "../api.ts";
 import type { Channels } from "../channels/channels.ts";
 import type { Identity } from "../cluster/formation.ts";
 import { describeRelapses } from "../cluster/healing.ts";

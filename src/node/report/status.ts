@@ -3,16 +3,8 @@ import { promisesOf } from "../../core/replications.ts";
 import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
 import { majorityOf } from "../../core/in-sync.ts";
 import { siteOf } from "../../core/mesh.ts";
-import type {
-  InSyncInfo,
-  KeyspaceInfo,
-  MemberState,
-  NodeInfo,
-  NodeStatus,
-  Obstacle,
-  ReplicaStatus,
-  ShardInfo,
-} from "../api.ts";
+import type { InSyncInfo, KeyspaceInfo, ShardInfo } from "../../api/keyspaces.ts";
+import type { MemberState, NodeInfo, NodeStatus, Obstacle, ReplicaStatus } from "../../api/status.ts";
 import type { CatalogGroup, CatalogKeyspace, CatalogNode } from "../catalog/state.ts";
 import { type GroupView, isShort } from "../catalog/views.ts";
 import type { Identity } from "../cluster/formation.ts";

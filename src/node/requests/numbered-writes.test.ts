@@ -7,7 +7,7 @@ import { type Asked, Story } from "../../sim/stories.testkit.ts";
 import type { SimulatedHost } from "../../sim/simulated-host.ts";
 import { VirtualClock } from "../../io/storage/state/world.testkit.ts";
 import { link } from "../../io/transport/network-faults.ts";
-import type { KeyspaceDeclaration } from "../api.ts";
+import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
 import { TransactionStory } from "../transactions/transactions.testkit.ts";
 import { NumberedWrites } from "./numbered-writes.ts";
 

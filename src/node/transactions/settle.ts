@@ -8,7 +8,8 @@ import { Failure } from "../../core/reply.ts";
 import { internalCall } from "../../data/shard/internal-call.ts";
 import { preparedOf, type PreparedPart } from "../../data/shard/transactions/in-doubt.ts";
 import { type AttemptId, VERDICT } from "../../data/shard/transactions/steps.ts";
-import type { AdminResult, KvorumNode } from "../api.ts";
+import type { AdminResult } from "../../api/admin.ts";
+import type { KvorumNode } from "../api.ts";
 import { finishAt, insist, type Shards } from "./shards.ts";
 
 type Host = Pick<KvorumNode, "executeOn"> & { readonly shards: Shards };

@@ -4,7 +4,8 @@ import { binaryBytes } from "../../core/bytes.ts";
 import type { WatchedKey } from "../../data/engine/contract.ts";
 import { type Asked, plain, Story } from "../../sim/stories.testkit.ts";
 import { commandCall } from "../../sim/workloads/workload.ts";
-import type { CallOptions, KeyspaceDeclaration } from "../api.ts";
+import type { CallOptions } from "../api.ts";
+import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
 
 export class TransactionStory extends Story {
   /** Keyspaces `a`, `b` and `c`, of one shard each. */

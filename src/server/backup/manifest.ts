@@ -4,8 +4,8 @@
 import { createHash } from "node:crypto";
 import { z } from "zod";
 import { ACKS, ANSWERS, CONFLICTS, ORDERINGS, REPLICATIONS } from "../../core/replications.ts";
-import { PLACEMENTS } from "../../node/api.ts";
-import { ROLES } from "../../node/catalog/users.ts";
+import { PLACEMENTS } from "../../api/keyspaces.ts";
+import { ROLES } from "../../api/users.ts";
 import { BackupError, damaged } from "./errors.ts";
 
 /** The format version of the manifest, the chunks and the records in them. */

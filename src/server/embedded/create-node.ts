@@ -3,7 +3,7 @@ import { type ClientOptions, type Database, type Keyspaces, openClient } from ".
 import { directories } from "../../client/directory/directory.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Address, Logger } from "../../core/world.ts";
-import type { NodeStatus } from "../../node/api.ts";
+import type { NodeStatus } from "../../api/status.ts";
 import { startServer } from "../start-server.ts";
 import { packageVersion } from "../../io/package-version.ts";
 import { NodeClock } from "../../io/world/node-clock.ts";

@@ -14,7 +14,9 @@ import type {
   TransportListener,
 } from "../../client/transport.ts";
 import { commandNamed } from "../../data/commands/commands.ts";
-import type { AdminResult, KvorumNode, WatchHandle, WatchListener, WatchOptions } from "../../node/api.ts";
+import type { AdminResult } from "../../api/admin.ts";
+import type { KvorumNode } from "../../node/api.ts";
+import type { WatchHandle, WatchListener, WatchOptions } from "../../api/watch.ts";
 import { runClientRequest } from "../../node/requests/client-request.ts";
 import { ChannelSession } from "../wire/channel-session.ts";
 

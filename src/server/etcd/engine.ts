@@ -10,7 +10,7 @@ import { Failure, OK, type Reply } from "../../core/reply.ts";
 import type { Logger } from "../../core/world.ts";
 import type { Args } from "../../data/engine/contract.ts";
 import type { History, HistoryLimits } from "../../data/engine/history.ts";
-import type { ExternalStatus } from "../../node/api.ts";
+import type { ExternalStatus } from "../../api/status.ts";
 import type { ExternalEngine, ExternalHost } from "../../node/external.ts";
 import type { Request } from "../../node/replication/request.ts";
 import { rowsOf } from "./admission.ts";

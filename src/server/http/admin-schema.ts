@@ -4,8 +4,8 @@
 import { ACKS, ANSWERS, ORDERINGS, CONFLICTS, ALL_REPLICATIONS } from "../../core/replications.ts";
 import { z } from "zod";
 import { groupId } from "../../core/ids.ts";
-import { PLACEMENTS } from "../../node/api.ts";
-import { ROLES } from "../../node/catalog/users.ts";
+import { PLACEMENTS } from "../../api/keyspaces.ts";
+import { ROLES } from "../../api/users.ts";
 import type { AdminInput } from "../security/administer.ts";
 import { MAX_PASSWORD_BYTES, MIN_PASSWORD_LENGTH } from "../security/password.ts";
 import { issuesOf } from "./problems.ts";

@@ -1,5 +1,5 @@
 /** A node in memory whose users can be changed, as the catalog would change them. */
-import type { AdminRequest, AdminResult } from "../../node/api.ts";
+import type { AdminRequest, AdminResult } from "../../api/admin.ts";
 import { EMPTY_CATALOG } from "../../node/catalog/state.ts";
 import { deleteUser, setUser } from "../../node/catalog/users.ts";
 import { FakeNode } from "../resp/fake-node.testkit.ts";

@@ -1,6 +1,7 @@
 /** HTTP routes for the status and administration of a node and its cluster. */
 import type { FastifyInstance, FastifyReply } from "fastify";
-import type { AdminResult, KvorumNode } from "../../node/api.ts";
+import type { AdminResult } from "../../api/admin.ts";
+import type { KvorumNode } from "../../node/api.ts";
 import type { TlsIdentity } from "../../io/transport/tls-sockets.ts";
 import type { LoopDelays } from "../../io/world/loop-lag.ts";
 import type { Restarter } from "../restart.ts";

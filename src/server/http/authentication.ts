@@ -8,7 +8,7 @@
  */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { invariant } from "../../core/assert.ts";
-import type { Role } from "../../node/catalog/users.ts";
+import type { Role } from "../../api/users.ts";
 import type { Access, Need } from "../security/access.ts";
 import { LOADING, type LoginOutcome, type Principal, type Security } from "../security/security.ts";
 import { UNDECIDED_ACCESS, USERS_LOADING } from "../security/starting.ts";

@@ -1,15 +1,9 @@
 /** A node that answers what a test tells it to: for the doors and the command line, which need no cluster to be tested. */
 import { groupId, nodeId } from "../../core/ids.ts";
 import { OK } from "../../core/reply.ts";
-import type {
-  AdminRequest,
-  AdminResult,
-  KvorumNode,
-  LeadershipInfo,
-  NodeMetrics,
-  NodeStatus,
-  ReplyCallback,
-} from "../../node/api.ts";
+import type { AdminRequest, AdminResult } from "../../api/admin.ts";
+import type { KvorumNode, NodeMetrics, ReplyCallback } from "../../node/api.ts";
+import type { LeadershipInfo, NodeStatus } from "../../api/status.ts";
 import type { LostFiles } from "../../node/storage/lost-files.ts";
 import { lostFilesIn } from "../lost-folder.ts";
 import { channelsAlone } from "../../node/channels/alone.testkit.ts";

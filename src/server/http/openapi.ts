@@ -4,7 +4,7 @@
  */
 import { z } from "zod";
 import { ERRORS } from "../../core/errors.ts";
-import { ROLES } from "../../node/catalog/users.ts";
+import { ROLES } from "../../api/users.ts";
 import { adminSchema } from "./admin-schema.ts";
 import { BACKUP_ROUTES } from "./backup.ts";
 import { channelRoutes } from "./channels/serve.ts";

@@ -1,12 +1,8 @@
 /** Quarantine over HTTP: what `GET /v1/quarantine` answers, and what `POST /v1/admin` takes. */
 import { z } from "zod";
-import {
-  EVIDENCE,
-  HARMS,
-  MAX_INCIDENTS,
-  MAX_REQUEST_CHARACTERS,
-} from "../../node/quarantine/judging/cases.ts";
-import { FINGERPRINT } from "../../node/quarantine/judging/fingerprint.ts";
+import { EVIDENCE, HARMS } from "../../api/quarantine.ts";
+import { MAX_INCIDENTS, MAX_REQUEST_CHARACTERS } from "../../node/quarantine/judging/cases.ts";
+import { FINGERPRINT } from "../../api/quarantine.ts";
 
 const fingerprint = z.string().toLowerCase().regex(FINGERPRINT, "must be 20 hexadecimal digits");
 const name = z.string().min(1).max(256);

@@ -1,6 +1,6 @@
 /** The part of `/metrics` that is about ranges. It comes from the catalog, so all nodes report the same. */
 import { Counter, Gauge, type Registry } from "prom-client";
-import type { KeyspaceInfo } from "../../node/api.ts";
+import type { KeyspaceInfo } from "../../api/keyspaces.ts";
 
 /** Registers them, and returns the function that sets them. */
 export function rangeMetrics(registry: Registry): (keyspaces: readonly KeyspaceInfo[]) => void {

@@ -2,7 +2,8 @@
 import { randomUUID } from "node:crypto";
 import type { FastifyInstance } from "fastify";
 import { z } from "zod";
-import type { KvorumNode, NodeStatus } from "../../node/api.ts";
+import type { KvorumNode } from "../../node/api.ts";
+import type { NodeStatus } from "../../api/status.ts";
 import { assembleView, type NodeView } from "../../node/report/cluster-view.ts";
 import { whyNeeded } from "../../node/report/maintenance.ts";
 import type { Restarter } from "../restart.ts";

@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { groupId, nodeId } from "../../core/ids.ts";
-import type { KeyspaceInfo, NodeInfo, NodeStatus, ReplicaStatus } from "../../node/api.ts";
+import type { KeyspaceInfo } from "../../api/keyspaces.ts";
+import type { NodeInfo, NodeStatus, ReplicaStatus } from "../../api/status.ts";
 import { FakeNode } from "../resp/fake-node.testkit.ts";
 import { statusPage } from "./status-page.ts";
 

@@ -1,5 +1,6 @@
 /** `/`: the cluster in a browser, as this node sees it. */
-import type { KeyspaceInfo, NodeInfo, NodeStatus } from "../../node/api.ts";
+import type { KeyspaceInfo } from "../../api/keyspaces.ts";
+import type { NodeInfo, NodeStatus } from "../../api/status.ts";
 import { type Outage, outagesOf } from "../../node/report/availability.ts";
 import { assembleView, type ClusterView, unjoined } from "../../node/report/cluster-view.ts";
 import { diagnose } from "../../node/report/diagnosis.ts";

@@ -7,7 +7,8 @@ import { Failure, type Reply } from "../../core/reply.ts";
 import { directoryCalls } from "../../api/types/directory/calls.ts";
 import { headOf } from "../../api/types/ledger/replies.ts";
 import { statsOf } from "../../api/types/queue/replies.ts";
-import type { KvorumNode, ReplicaStatus } from "../../node/api.ts";
+import type { KvorumNode } from "../../node/api.ts";
+import type { ReplicaStatus } from "../../api/status.ts";
 import { commandCall } from "./data/calls.ts";
 import { pageOf } from "./data/pages.ts";
 

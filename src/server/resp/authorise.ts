@@ -8,7 +8,7 @@ import { failureReply } from "../../data/engine/failures.ts";
 import { HOME_KEY } from "../../data/scripts/scope.ts";
 import type { KvorumNode } from "../../node/api.ts";
 import { DEFAULT_KEYSPACE } from "../../node/catalog/state.ts";
-import type { Role } from "../../node/catalog/users.ts";
+import type { Role } from "../../api/users.ts";
 import type { Access } from "../security/access.ts";
 import { word } from "./values.ts";
 import type { Command } from "./session.ts";

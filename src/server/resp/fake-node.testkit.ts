@@ -8,24 +8,11 @@ import { BatchBuilder } from "../../data/shard/batch.ts";
 import type { CommandCall, WatchedKey } from "../../data/engine/contract.ts";
 import { call, Shard } from "../../data/data.testkit.ts";
 import { DEFAULT_HISTORY_LIMITS, type HistoryLimits } from "../../data/engine/history.ts";
-import type {
-  AdminRequest,
-  AdminResult,
-  CallOptions,
-  KeyspaceInfo,
-  KeyspaceSpec,
-  KvorumNode,
-  LeadershipInfo,
-  MembershipInfo,
-  NodeInfo,
-  NodeMetrics,
-  NodeStatus,
-  ReplyCallback,
-  ShardInfo,
-  WatchHandle,
-  WatchListener,
-  WatchOptions,
-} from "../../node/api.ts";
+import type { AdminRequest, AdminResult } from "../../api/admin.ts";
+import type { CallOptions, KvorumNode, NodeMetrics, ReplyCallback } from "../../node/api.ts";
+import type { LeadershipInfo, MembershipInfo, NodeInfo, NodeStatus } from "../../api/status.ts";
+import type { KeyspaceInfo, KeyspaceSpec, ShardInfo } from "../../api/keyspaces.ts";
+import type { WatchHandle, WatchListener, WatchOptions } from "../../api/watch.ts";
 import { lostFilesIn } from "../lost-folder.ts";
 import { channelsAlone } from "../../node/channels/alone.testkit.ts";
 import type { Channels } from "../../node/channels/channels.ts";

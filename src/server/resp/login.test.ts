@@ -1,6 +1,6 @@
 /** People who try to get in, and users who try to do more than they may. Answers were compared with redis-server 7.0.15. */
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import type { Grant } from "../../node/catalog/users.ts";
+import type { Grant } from "../../api/users.ts";
 import type { Passwords } from "../security/password.ts";
 import { ADMIN, makeUser, quickPasswords } from "../security/security.testkit.ts";
 import { Security } from "../security/security.ts";

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import type { AdminRequest } from "../../node/api.ts";
+import type { AdminRequest } from "../../api/admin.ts";
 import { defaultOptions } from "../options.ts";
 import { Passwords } from "../security/password.ts";
 import { ADMIN } from "../security/security.testkit.ts";

@@ -14,7 +14,7 @@ import type {
   SubcommandFacts,
 } from "../../data/engine/contract.ts";
 import type { CallOptions, KvorumNode } from "../../node/api.ts";
-import type { Role } from "../../node/catalog/users.ts";
+import type { Role } from "../../api/users.ts";
 import type { Access } from "../security/access.ts";
 import type { Principal, Security } from "../security/security.ts";
 import type { CursorTable } from "./cursors.ts";

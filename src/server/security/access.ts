@@ -1,6 +1,6 @@
 /** Permissions: the roles that a user's grants give in each keyspace. */
 import { compileGlob } from "../../data/engine/glob.ts";
-import { EVERY_KEYSPACE, type Grant, type Role } from "../../node/catalog/users.ts";
+import { EVERY_KEYSPACE, type Grant, type Role } from "../../api/users.ts";
 
 const RANK: Readonly<Record<Role, number>> = { read: 1, write: 2, admin: 3 };
 

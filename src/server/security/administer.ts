@@ -1,6 +1,7 @@
 /** Administrative changes from any endpoint: authorizes them, hashes passwords and writes the audit log. */
-import type { AdminRequest, AdminResult, KvorumNode } from "../../node/api.ts";
-import type { Grant } from "../../node/catalog/users.ts";
+import type { AdminRequest, AdminResult } from "../../api/admin.ts";
+import type { KvorumNode } from "../../node/api.ts";
+import type { Grant } from "../../api/users.ts";
 import type { Access, Need } from "./access.ts";
 import type { EndpointKind } from "./audit.ts";
 import { TooBusyError } from "./password.ts";

@@ -5,8 +5,9 @@
 import { readFileSync } from "node:fs";
 import { decodeText } from "../../core/text.ts";
 import type { Logger } from "../../core/world.ts";
-import type { AdminResult, KvorumNode } from "../../node/api.ts";
-import { EVERY_KEYSPACE } from "../../node/catalog/users.ts";
+import type { AdminResult } from "../../api/admin.ts";
+import type { KvorumNode } from "../../node/api.ts";
+import { EVERY_KEYSPACE } from "../../api/users.ts";
 import { MIN_PASSWORD_LENGTH, type Passwords } from "./password.ts";
 
 const FIRST_ADMINISTRATOR = "admin";

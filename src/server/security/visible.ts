@@ -2,9 +2,11 @@
  * Filters cluster information to the keyspaces that `Access.sees`. Nodes, versions and totals are visible to
  * every logged-in user, since clients route by them.
  */
-import type { ChannelsInfo, KeyspaceInfo, NodeStatus } from "../../node/api.ts";
+import type { ChannelsInfo } from "../../node/api.ts";
+import type { NodeStatus } from "../../api/status.ts";
+import type { KeyspaceInfo } from "../../api/keyspaces.ts";
 import type { Access } from "./access.ts";
-import type { QuarantineInfo } from "../../node/quarantine/describe.ts";
+import type { QuarantineInfo } from "../../api/quarantine.ts";
 
 export const visibleKeyspaces = (
   keyspaces: readonly KeyspaceInfo[],

@@ -7,7 +7,8 @@
 import { CodecError } from "../../core/bytes.ts";
 import type { Failure } from "../../core/reply.ts";
 import type { Logger } from "../../core/world.ts";
-import type { AdminResult, KvorumNode } from "../../node/api.ts";
+import type { AdminResult } from "../../api/admin.ts";
+import type { KvorumNode } from "../../node/api.ts";
 import { nextToAsk } from "../../node/requests/client-request.ts";
 import { failureReply } from "../../data/engine/failures.ts";
 import type { ForwardedRequest } from "../../node/requests/frames.ts";

@@ -3,7 +3,7 @@ import { groupId, SYSTEM_GROUP, type GroupId } from "../../core/ids.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { Operation } from "../../data/shard/batch.ts";
 import { call, plain } from "../../data/data.testkit.ts";
-import type { Obstacle } from "../../node/api.ts";
+import type { Obstacle } from "../../api/status.ts";
 import { Access, FULL_ACCESS } from "../security/access.ts";
 import { runCall } from "./call.ts";
 import { FakeNode } from "../resp/fake-node.testkit.ts";

@@ -8,7 +8,8 @@
  * ```
  */
 import { ERRORS, type ErrorCode } from "../../core/errors.ts";
-import type { KvorumNode, WatchHandle } from "../../node/api.ts";
+import type { KvorumNode } from "../../node/api.ts";
+import type { WatchHandle } from "../../api/watch.ts";
 import type { ClientMessage, NodeMessage } from "../../api/wire/messages.ts";
 
 type WatchRequest = Extract<ClientMessage, { readonly type: "watch" }>;

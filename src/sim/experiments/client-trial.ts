@@ -7,7 +7,7 @@ import { binaryBytes } from "../../core/bytes.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Consistency } from "../../core/replications.ts";
 import { PEER_VERSION } from "../../core/world.ts";
-import type { KeyspaceDeclaration } from "../../node/api.ts";
+import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
 import { ClientClock } from "../typed/client-clock.ts";
 import { type ClusterOptions, SimulatedCluster } from "../simulated-cluster.ts";
 import { NO_CLIENT_FAULTS } from "../typed/client-network.ts";

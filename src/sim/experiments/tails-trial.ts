@@ -6,7 +6,7 @@ import { PEER_VERSION } from "../../core/world.ts";
 import { invariant } from "../../core/assert.ts";
 import type { Millis } from "../../core/machine.ts";
 import { Failure } from "../../core/reply.ts";
-import type { KeyspaceDeclaration } from "../../node/api.ts";
+import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
 import { DEFAULT_NODE_LIMITS } from "../../node/options.ts";
 import { SimulatedCluster } from "../simulated-cluster.ts";
 import type { SimulatedHost } from "../simulated-host.ts";

@@ -2,7 +2,7 @@
  * Operator actions during a run: adding and removing nodes, moving leaders, creating and dropping keyspaces.
  */
 import type { NodeId } from "../../core/ids.ts";
-import type { AdminRequest, AdminResult } from "../../node/api.ts";
+import type { AdminRequest, AdminResult } from "../../api/admin.ts";
 import type { SimulatedCluster } from "../simulated-cluster.ts";
 import type { SimulatedHost } from "../simulated-host.ts";
 import { commandCall } from "../workloads/workload.ts";

@@ -1,5 +1,5 @@
 /** The health of a simulated cluster as its operators would get it. */
-import type { NodeStatus } from "../../node/api.ts";
+import type { NodeStatus } from "../../api/status.ts";
 import { outagesOf } from "../../node/report/availability.ts";
 import { assembleView, type ClusterView, unjoined } from "../../node/report/cluster-view.ts";
 import { diagnose } from "../../node/report/diagnosis.ts";

@@ -4,7 +4,7 @@ import type { Millis } from "../../core/machine.ts";
 import { Failure } from "../../core/reply.ts";
 import { PEER_VERSION } from "../../core/world.ts";
 import { internalCall } from "../../data/shard/internal-call.ts";
-import type { KeyspaceDeclaration } from "../../node/api.ts";
+import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
 import { keyspaceSpec } from "../../node/catalog/keyspace.ts";
 import { DEFAULT_TIMINGS } from "../../node/options.ts";
 import { DEFAULT_GOSSIP_OPTIONS } from "../../protocols/gossip/gossip.ts";

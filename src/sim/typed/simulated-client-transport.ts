@@ -17,7 +17,8 @@ import type {
   ReplyListener,
   TransportListener,
 } from "../../client/transport.ts";
-import type { AdminResult, WatchHandle, WatchListener, WatchOptions } from "../../node/api.ts";
+import type { AdminResult } from "../../api/admin.ts";
+import type { WatchHandle, WatchListener, WatchOptions } from "../../api/watch.ts";
 import { nextToAsk, runClientRequest } from "../../node/requests/client-request.ts";
 import type { Node } from "../../node/node.ts";
 import type { SimulatedClock } from "../simulated-clock.ts";

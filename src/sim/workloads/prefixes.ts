@@ -1,6 +1,7 @@
 /** Registers whose prefix changes its owner: keyspaces are created over keys that are in use, and dropped. */
 import { ERRORS, type ErrorCode } from "../../core/errors.ts";
-import type { AdminRequest, AdminResult, KeyspaceDeclaration } from "../../node/api.ts";
+import type { AdminRequest, AdminResult } from "../../api/admin.ts";
+import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
 import { clusterVersion } from "../../node/catalog/state.ts";
 import type { Actor, Stage } from "../actor.ts";
 import { checkLinearizability } from "../checkers/linearizability.ts";

@@ -8,44 +8,14 @@
  * A case ends at its `until`. Every change is idempotent, and returns the same array if it changes nothing.
  */
 import type { Millis } from "../../../core/machine.ts";
-import type { Fingerprint } from "./fingerprint.ts";
-
-export const HARMS = ["exception", "stall", "death"] as const;
-
-/**
- * Strength of evidence. `proof`: the request was observed causing the harm. `noted`: it was under watch, and
- * running. `bystander`: it was merely unanswered, like any request at a killed process; no number of these
- * convicts.
- */
-export const EVIDENCE = ["bystander", "noted", "proof"] as const;
-
-export interface Incident {
-  /** The name of the node or server. */
-  readonly victim: string;
-  /** Distinguishes the victim's incidents. All reporters of one incident must use the same value. */
-  readonly event: string;
-  /** Wall clock. */
-  readonly at: Millis;
-  readonly harm: (typeof HARMS)[number];
-  readonly evidence: (typeof EVIDENCE)[number];
-}
-
-export interface Accusation {
-  readonly fingerprint: Fingerprint;
-  /** The service behind a proxy; null: Kvorum's own nodes. */
-  readonly service: string | null;
-  /** A human-readable summary, such as `GET user:1`. */
-  readonly request: string;
-  readonly incidents: readonly Incident[];
-  /** Wall-clock time at which the case ends. */
-  readonly until: Millis;
-}
-
-export interface Case extends Accusation {
-  readonly state: "suspected" | "quarantined" | "released";
-  /** Incidents from before a release, so that a late report of one of them changes nothing. */
-  readonly dismissed: readonly Incident[];
-}
+import {
+  type Fingerprint,
+  EVIDENCE,
+  type Incident,
+  type Accusation,
+  type Case,
+  type Finding,
+} from "../../../api/quarantine.ts";
 
 export const MAX_CASES = 256;
 export const MAX_INCIDENTS = 8;
@@ -101,13 +71,6 @@ function dismiss(cases: readonly Case[], isMeant: (each: Case) => boolean): read
   const dismissed = [...found.incidents, ...found.dismissed].slice(0, MAX_INCIDENTS);
   return cases.with(at, { ...found, state: "released", incidents: [], dismissed });
 }
-
-/** A report from a node or proxy to the cluster. */
-export type Finding =
-  | { readonly type: "quarantine-accuse"; readonly accusation: Accusation }
-  /** A process survived the request after this one incident, which its victim may not have reported yet. */
-  | { readonly type: "quarantine-refute"; readonly accusation: Accusation }
-  | { readonly type: "quarantine-acquit"; readonly fingerprint: Fingerprint };
 
 export function withFinding(cases: readonly Case[], finding: Finding): readonly Case[] {
   if (finding.type === "quarantine-acquit") return acquit(cases, finding.fingerprint);

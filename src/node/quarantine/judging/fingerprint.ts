@@ -1,10 +1,6 @@
 /** Names a request by its content, so that it is recognized wherever it comes again. */
 import { hash64 } from "../../../core/hash64.ts";
-
-/** 20 hexadecimal digits: four of the request's outline, sixteen of its bytes. */
-export type Fingerprint = string;
-
-export const FINGERPRINT = /^[0-9a-f]{20}$/;
+import type { Fingerprint } from "../../../api/quarantine.ts";
 
 /** Keys that look alike mostly differ at their ends. */
 const OUTLINED_BYTES = 12;

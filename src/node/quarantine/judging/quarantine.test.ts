@@ -1,17 +1,9 @@
 import { describe, expect, test } from "vitest";
 import { binaryBytes } from "../../../core/bytes.ts";
-import {
-  type Accusation,
-  accuse,
-  acquit,
-  type Case,
-  type Incident,
-  MAX_CASES,
-  openCases,
-  release,
-  withFinding,
-} from "./cases.ts";
-import { FINGERPRINT, fingerprintOf } from "./fingerprint.ts";
+import type { Accusation, Case, Incident } from "../../../api/quarantine.ts";
+import { accuse, acquit, MAX_CASES, openCases, release, withFinding } from "./cases.ts";
+import { FINGERPRINT } from "../../../api/quarantine.ts";
+import { fingerprintOf } from "./fingerprint.ts";
 import { type Passage, Witness } from "./witness.ts";
 
 const print = (...parts: string[]): string => fingerprintOf(0, parts.map(binaryBytes));

@@ -6,15 +6,9 @@
  * one copy at a time, and one trial per server. An answer acquits it; the loss of that server convicts it.
  */
 import type { Millis } from "../../../core/machine.ts";
-import {
-  type Case,
-  DEFAULT_RELEASE_AFTER,
-  type Finding,
-  type Incident,
-  MAX_REQUEST_CHARACTERS,
-  withFinding,
-} from "./cases.ts";
-import type { Fingerprint } from "./fingerprint.ts";
+import type { Case, Finding, Incident } from "../../../api/quarantine.ts";
+import { DEFAULT_RELEASE_AFTER, MAX_REQUEST_CHARACTERS, withFinding } from "./cases.ts";
+import type { Fingerprint } from "../../../api/quarantine.ts";
 import { Recent } from "./recent.ts";
 
 /** One request on its way to one server. Its fingerprint must cover the name of the service. */

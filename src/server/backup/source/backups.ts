@@ -10,7 +10,7 @@ import { specSchema, stampOf, usersSchema } from "../../backup/manifest.ts";
 import type { NodeId } from "../../../core/ids.ts";
 import { promisesOf } from "../../../core/replications.ts";
 import { contextOfMeta } from "../../../data/merging/meta.ts";
-import type { KeyspaceInfo, ShardInfo } from "../../../node/api.ts";
+import type { KeyspaceInfo, ShardInfo } from "../../../api/keyspaces.ts";
 import { openHandovers } from "../../../node/catalog/handovers.ts";
 import { DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
 import { Cutter, feedOf, type OrderedSnapshot, type Snapshot, spansOf } from "./cut.ts";

@@ -9,7 +9,7 @@ import type { NodeId } from "../../../core/ids.ts";
 import type { RecordReader } from "../../../core/records.ts";
 import { Failure } from "../../../core/reply.ts";
 import { decodeShardState, ShardState } from "../../../data/engine/shard-state.ts";
-import type { ShardInfo } from "../../../node/api.ts";
+import type { ShardInfo } from "../../../api/keyspaces.ts";
 import { joined, type Span } from "../../../core/placement/spans.ts";
 import type { Holder, Wanted } from "./holder.ts";
 import { replyOf, succeeded, titleOf } from "./shards.ts";

@@ -14,7 +14,8 @@ import { splitAddress, STAMPED } from "../../../data/merging/address.ts";
 import type { Cell } from "../../../data/merging/cells.ts";
 import { storesOf } from "../../../data/merging/delta.ts";
 import { isPresent } from "../../../data/merging/stamped.ts";
-import type { KvorumNode, ShardInfo } from "../../../node/api.ts";
+import type { KvorumNode } from "../../../node/api.ts";
+import type { ShardInfo } from "../../../api/keyspaces.ts";
 import { ask, scan } from "./shards.ts";
 import type { Chunks } from "./snapshot-chunks.ts";
 

@@ -20,10 +20,12 @@ import { FATE, type Piece, writePiece } from "../../../data/shard/backup/pieces.
 import { newHeader, STRING } from "../../../data/engine/header.ts";
 import { SPACE as LIBRARIES } from "../../../data/scripts/libraries.ts";
 import { sha1 } from "../../../data/scripts/sha1.ts";
-import type { AdminRequest, AdminResult, KeyspaceInfo, KvorumNode, ShardInfo } from "../../../node/api.ts";
+import type { AdminRequest, AdminResult } from "../../../api/admin.ts";
+import type { KvorumNode } from "../../../node/api.ts";
+import type { KeyspaceInfo, ShardInfo } from "../../../api/keyspaces.ts";
 import { ordersHandovers } from "../../../node/catalog/handovers.ts";
 import { DEFAULT_KEYSPACE, storingNodes } from "../../../node/catalog/state.ts";
-import { EVERY_KEYSPACE } from "../../../node/catalog/users.ts";
+import { EVERY_KEYSPACE } from "../../../api/users.ts";
 import { shardOfKey } from "../../../core/placement/layout.ts";
 import { accessOf, ask, currentKeyspaces, errorOf, replyOf, scan, succeeded } from "./shards.ts";
 

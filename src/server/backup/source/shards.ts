@@ -5,7 +5,8 @@ import { ERRORS, type ErrorCode, mayPass, hintFor } from "../../../core/errors.t
 import { Failure, type Reply } from "../../../core/reply.ts";
 import type { Done } from "../../../core/world.ts";
 import { commandNamed } from "../../../data/commands/commands.ts";
-import type { KeyspaceInfo, KvorumNode, ShardInfo } from "../../../node/api.ts";
+import type { KeyspaceInfo, ShardInfo } from "../../../api/keyspaces.ts";
+import type { KvorumNode } from "../../../node/api.ts";
 import type { BackupAccess } from "../../../node/backup-access.ts";
 
 export const titleOf = ({ keyspace, shard }: ShardInfo): string => `${keyspace}/${shard}`;

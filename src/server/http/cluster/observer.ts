@@ -4,7 +4,8 @@
  */
 import type { NodeId } from "../../../core/ids.ts";
 import type { Millis } from "../../../core/machine.ts";
-import type { KvorumNode, NodeStatus } from "../../../node/api.ts";
+import type { KvorumNode } from "../../../node/api.ts";
+import type { NodeStatus } from "../../../api/status.ts";
 import { unjoined } from "../../../node/report/cluster-view.ts";
 import { Journal, latestEvents, type Observation } from "../../../node/report/journal.ts";
 import { type ClusterEvent, timelineOf } from "../../../node/report/timeline.ts";

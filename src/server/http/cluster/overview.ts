@@ -1,5 +1,5 @@
 /** The cluster overview, filtered to what a user may see. */
-import type { NodeStatus } from "../../../node/api.ts";
+import type { NodeStatus } from "../../../api/status.ts";
 import { type Outage, outagesOf } from "../../../node/report/availability.ts";
 import {
   assembleView,

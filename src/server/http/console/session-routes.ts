@@ -1,7 +1,8 @@
 /** Logging in to the console, and unlocking it. */
 import type { FastifyInstance } from "fastify";
 import { z } from "zod";
-import type { KvorumNode, NodeStatus } from "../../../node/api.ts";
+import type { KvorumNode } from "../../../node/api.ts";
+import type { NodeStatus } from "../../../api/status.ts";
 import type { Security } from "../../security/security.ts";
 import { type Authentication, readOnlyProblem, refuseLogin } from "../authentication.ts";
 import type { RouteInfo } from "../data/route.ts";

@@ -2,7 +2,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { z } from "zod";
 import { promisesOf } from "../../../core/replications.ts";
-import type { KeyspaceInfo } from "../../../node/api.ts";
+import type { KeyspaceInfo } from "../../../api/keyspaces.ts";
 import { readShard } from "./calls.ts";
 import { bytesOut, cursorOut, type JsonBytes, jsonOf, PAGING, READING } from "./inputs.ts";
 import { notACursor, pageOf } from "./pages.ts";

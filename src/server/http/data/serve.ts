@@ -1,7 +1,8 @@
 /** Registers the routes of the data API with the HTTP endpoint. */
 import type { IncomingMessage } from "node:http";
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
-import type { KeyspaceInfo, KvorumNode } from "../../../node/api.ts";
+import type { KeyspaceInfo } from "../../../api/keyspaces.ts";
+import type { KvorumNode } from "../../../node/api.ts";
 import { DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
 import type { Authentication } from "../authentication.ts";
 import { type BodyLimit, parseJson, readBody } from "../body.ts";

@@ -1,7 +1,7 @@
 import type { Replication } from "../../../core/replications.ts";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { nodeId } from "../../../core/ids.ts";
-import type { KeyspaceInfo } from "../../../node/api.ts";
+import type { KeyspaceInfo } from "../../../api/keyspaces.ts";
 import { hashSlot, SLOTS, shardOfSlot } from "../../../core/placement/hash-slot.ts";
 import { Security } from "../../security/security.ts";
 import { makeUser, quickPasswords } from "../../security/security.testkit.ts";

@@ -1,6 +1,6 @@
 /** The cluster's members as reported to the clients of one endpoint. */
 import type { Address } from "../../../core/world.ts";
-import type { NodeInfo } from "../../../node/api.ts";
+import type { NodeInfo } from "../../../api/status.ts";
 import { parseAddress } from "../../notation.ts";
 import type { EndpointInfo, ServerContext } from "../session.ts";
 import type { ClusterNode } from "./slot-map.ts";

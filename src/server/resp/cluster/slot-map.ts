@@ -4,7 +4,7 @@
  */
 import { promisesOf } from "../../../core/replications.ts";
 import type { NodeId } from "../../../core/ids.ts";
-import { type KeyspaceInfo, type ShardInfo } from "../../../node/api.ts";
+import type { KeyspaceInfo, ShardInfo } from "../../../api/keyspaces.ts";
 import { slotsOfShard } from "../../../core/placement/hash-slot.ts";
 
 /** A node as cluster-aware clients reach it, by its port of the same kind as the reporting endpoint. */

@@ -2,7 +2,7 @@
 import { promisesOf } from "../../../core/replications.ts";
 import { Failure } from "../../../core/reply.ts";
 import type { GroupId, NodeId } from "../../../core/ids.ts";
-import { type KeyspaceInfo } from "../../../node/api.ts";
+import type { KeyspaceInfo } from "../../../api/keyspaces.ts";
 import type { Session } from "../session.ts";
 import { clusterNodes } from "./nodes.ts";
 import { type ClusterNode, type SlotRange, slotMap } from "./slot-map.ts";

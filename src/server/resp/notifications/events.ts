@@ -1,7 +1,7 @@
 /** Translates a shard's changes into Redis keyspace events. */
 import { findCommand } from "../../../data/commands/commands.ts";
 import type { KeyChange, KeyEventName } from "../../../data/engine/key-events.ts";
-import type { WatchedChange } from "../../../node/api.ts";
+import type { WatchedChange } from "../../../api/watch.ts";
 
 export interface KeyEvent {
   /** The event class in `notify-keyspace-events`, such as `g` or `$`. */

@@ -7,7 +7,8 @@ import { isCutOff } from "../../../core/cut-off.ts";
 import { promisesOf } from "../../../core/replications.ts";
 import type { GroupId } from "../../../core/ids.ts";
 import type { Logger } from "../../../core/world.ts";
-import { type KvorumNode, type WatchHandle } from "../../../node/api.ts";
+import type { KvorumNode } from "../../../node/api.ts";
+import type { WatchHandle } from "../../../api/watch.ts";
 import { eventsOf, type KeyEvent } from "./events.ts";
 
 export class Notifications {

@@ -4,7 +4,7 @@ import { InvariantError } from "../../../core/assert.ts";
 import { Failure, MapReply, OK, type Reply } from "../../../core/reply.ts";
 import type { Args } from "../../../data/engine/contract.ts";
 import type { NodeId } from "../../../core/ids.ts";
-import { type KeyspaceInfo } from "../../../node/api.ts";
+import type { KeyspaceInfo } from "../../../api/keyspaces.ts";
 import { DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
 import { hiddenKeysAt } from "../../../node/prefixes/hidden.ts";
 import { explainLeaders } from "../../../node/report/explain-leader.ts";

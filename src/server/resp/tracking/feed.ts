@@ -2,7 +2,8 @@
 import { isCutOff } from "../../../core/cut-off.ts";
 import type { GroupId, NodeId } from "../../../core/ids.ts";
 import { promisesOf } from "../../../core/replications.ts";
-import type { KvorumNode, WatchHandle } from "../../../node/api.ts";
+import type { KvorumNode } from "../../../node/api.ts";
+import type { WatchHandle } from "../../../api/watch.ts";
 
 interface FeedListener {
   changed(keys: readonly Uint8Array[]): void;

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { binaryBytes } from "../../../core/bytes.ts";
-import type { KvorumNode, WatchListener } from "../../../node/api.ts";
+import type { KvorumNode } from "../../../node/api.ts";
+import type { WatchListener } from "../../../api/watch.ts";
 import { type Cache, TrackingTable } from "./table.ts";
 
 const KEY = binaryBytes("k");

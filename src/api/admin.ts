@@ -1,0 +1,96 @@
+/** Administrative requests, which the catalog or the leader of a shard decides, and their results. */
+import type { GroupId } from "../core/ids.ts";
+import type { Ack } from "../core/machine.ts";
+import type { MinInSync, Replication } from "../core/replications.ts";
+import type { UserDelete, UserSet } from "./users.ts";
+import type { Finding, QuarantineOrder } from "./quarantine.ts";
+import type { KeyspaceLimits, KeyspaceDeclaration } from "./keyspaces.ts";
+
+/** Moves the keys that a keyspace hides in `default` into it. */
+export interface TakeOverRequest {
+  readonly type: "keyspace-take-over";
+  readonly name: string;
+  readonly discard?: boolean;
+}
+
+/** Requests from operators and the balancer. `key`: a binary string, without the keyspace's prefix. */
+export type RangeRequest = { readonly name: string; readonly key: string; readonly automatic?: true } & (
+  | { readonly type: "range-split"; readonly shard?: number }
+  /** The key's range and the one before it. */
+  | { readonly type: "range-merge" }
+  | { readonly type: "range-move"; readonly shard: number }
+);
+
+export type MigrationTarget = Pick<
+  KeyspaceDeclaration,
+  "ack" | "answer" | "order" | "quorum" | "minInSync"
+> & {
+  readonly replication: Replication;
+};
+
+export type MigrationRequest =
+  | { readonly type: "migration-start"; readonly name: string; readonly to: MigrationTarget }
+  | { readonly type: "migration-cancel"; readonly name: string };
+
+/** Goes on from the replica at `node` though it may lack acknowledged writes (V9). */
+export interface Promotion {
+  readonly type: "shard-promote";
+  readonly name: string;
+  readonly shard: number;
+  readonly node: string;
+}
+
+export type AdminRequest =
+  | { readonly type: "keyspace-create"; readonly spec: KeyspaceDeclaration }
+  | {
+      readonly type: "keyspace-alter";
+      readonly name: string;
+      readonly limits: Partial<KeyspaceLimits>;
+      readonly ack?: Ack;
+      readonly minInSync?: MinInSync;
+    }
+  | { readonly type: "keyspace-drop"; readonly name: string }
+  /** Spreads its shards evenly over the nodes that there are now. */
+  | { readonly type: "keyspace-spread"; readonly name: string }
+  | TakeOverRequest
+  | RangeRequest
+  | MigrationRequest
+  | Promotion
+  /** A user with a verifier in place of the password: see `src/server/security`. */
+  | UserSet
+  | UserDelete
+  | QuarantineOrder
+  /** Of a proxy, about a service behind it. */
+  | Finding
+  /** Nodes add themselves when they join; this removes one: its replicas move to other nodes. */
+  | { readonly type: "node-remove"; readonly node: string }
+  /** Moves the leadership of one shard (or of all that `from` leads) to the node named `to`. */
+  | { readonly type: "transfer-leader"; readonly group: GroupId; readonly to: string }
+  /** Ends what a shard has prepared of a transaction, as its decider says. */
+  | { readonly type: "transaction-settle"; readonly group: GroupId; readonly id: string }
+  /** Compares the replicas of one shard; a replica found to be wrong is repaired. */
+  | { readonly type: "verify"; readonly group: GroupId };
+
+/** How the replicas of one shard compare. */
+export interface Verification {
+  readonly group: GroupId;
+  /** All of them answered, and hold the same. */
+  readonly equal: boolean;
+  readonly replicas: readonly {
+    readonly node: string;
+    /**
+     * `wrong`: the others agree on something else. `differs`: no majority shows which is right. `unknown`:
+     * not compared, see `detail`.
+     */
+    readonly state: "equal" | "wrong" | "differs" | "unknown";
+    readonly records: number | null;
+    readonly detail: string | null;
+  }[];
+}
+
+/** The `detail` of a `Verification` that is worth another try. */
+export const LEADER_CHANGED = "its leader has changed";
+
+export type AdminResult =
+  | { readonly ok: true; readonly detail: string; readonly verification?: Verification }
+  | { readonly ok: false; readonly code: string; readonly message: string };

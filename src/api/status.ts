@@ -1,0 +1,183 @@
+/** What a node reports about itself and the cluster. */
+import type { Site } from "../core/mesh.ts";
+import type { GroupId, NodeId } from "../core/ids.ts";
+import type { Millis } from "../core/machine.ts";
+import type { SeatReason } from "../core/placement/leader-seat.ts";
+import type { ReplicaDescription } from "../core/replica-description.ts";
+import type { QuarantineInfo } from "./quarantine.ts";
+import type { KeyspaceInfo } from "./keyspaces.ts";
+
+export interface NodeInfo extends Site {
+  readonly id: NodeId;
+  readonly name: string;
+  readonly resp: string;
+  readonly http: string;
+  readonly peer: string;
+  /** Where cluster-aware Redis clients connect; absent: it has no port for them. */
+  readonly cluster?: string;
+  /** Whether the reporting node reaches it, directly or through other nodes. */
+  readonly up: boolean;
+  /**
+   * Its state in the reporting node's peer-to-peer membership; null if that is disabled or has no state yet.
+   */
+  readonly membership: MemberState | null;
+}
+
+/** `left`: the member announced that it stopped. `suspect`, then `dead`: the verdict of other members. */
+export type MemberState = "alive" | "suspect" | "dead" | "left";
+
+/** One member's view of another member, or of itself. */
+export interface MemberInfo {
+  readonly id: NodeId;
+  readonly name: string;
+  readonly peer: string;
+  readonly state: MemberState;
+  /** Incremented only by the member itself, to refute a false claim about it. */
+  readonly incarnation: number;
+  /** How long the reporting node has seen it in this state. */
+  readonly milliseconds: number;
+  /** Of a suspected member: who suspected it first, as far as is known. */
+  readonly suspectedBy: NodeId | null;
+}
+
+/** One node's view of all cluster members; other nodes may briefly disagree. */
+export interface MembershipInfo {
+  /**
+   * False: peer-to-peer membership is switched off, or this node belongs to no cluster yet. Then there are no
+   * members.
+   */
+  readonly enabled: boolean;
+  /** The reporting node. */
+  readonly name: string;
+  /**
+   * Lifeguard's local health multiplier: scales this node's timeouts when it may be slow itself. 1: healthy.
+   */
+  readonly localHealth: number;
+  /** Since this node's start. */
+  readonly counters: MembershipCounters;
+  /** The catalog's members, ordered by id. */
+  readonly members: readonly MemberInfo[];
+}
+
+export interface MembershipCounters {
+  /** Members probed, once each period. */
+  readonly probes: number;
+  /** Those probes that were not answered in time, so that others were asked to probe as well. */
+  readonly indirectProbes: number;
+  /** Probes made for others. */
+  readonly relayedProbes: number;
+  /** Suspicions of others that they refuted. */
+  readonly falseSuspicions: number;
+  /** False claims about this node that it refuted with a higher incarnation. */
+  readonly refutations: number;
+  readonly messages: number;
+  readonly bytes: number;
+}
+
+/** One replica on this node. Role of those that merge: `holder`, `catching up`, `stand-in` or `failed`. */
+export interface ReplicaStatus extends ReplicaDescription {
+  readonly group: GroupId;
+  readonly keyspace: string;
+  readonly shard: number;
+  /** Set when the replica stopped itself, and why. */
+  readonly failed: string | null;
+}
+
+/** The reason why a node cannot serve clients right now. */
+export interface Obstacle {
+  readonly problem:
+    | "starting"
+    | "stopping"
+    /** Local data is damaged, and is repaired as soon as the other nodes have all of it. */
+    | "damaged"
+    | "disk-failed"
+    | "disk-full"
+    | "no-leader"
+    | "no-users";
+  /** In words: completes "the node waits for …", where there is something to wait for. */
+  readonly reason: string;
+  readonly milliseconds: Millis;
+}
+
+export interface ExternalStatus {
+  /** etcd's cluster id and the prefix, which all nodes must have in common; null: not known yet. */
+  readonly store: string | null;
+  /** Why this node cannot use it. */
+  readonly problem: string | null;
+}
+
+export interface NodeStatus {
+  readonly version: string;
+  readonly cluster: string | null;
+  readonly id: NodeId | null;
+  readonly name: string;
+  /** Null if the node can serve. */
+  readonly obstacle: Obstacle | null;
+  /** What it is waiting for to be ready, and since how many milliseconds; null when it waits for nothing. */
+  readonly waiting: { readonly reason: string; readonly milliseconds: number } | null;
+  /** Nothing keeps the node from serving. */
+  readonly ready: boolean;
+  readonly uptimeMilliseconds: number;
+  readonly nodes: readonly NodeInfo[];
+  readonly keyspaces: readonly KeyspaceInfo[];
+  readonly replicas: readonly ReplicaStatus[];
+  readonly storage: {
+    readonly healthy: boolean;
+    readonly problem: string | null;
+    /** What was damaged here, while the node gets everything back from the others. */
+    readonly healing?: string;
+    readonly logBytes: number;
+    readonly overlayBytes: number;
+  };
+  readonly loopLagMilliseconds: number;
+  /** Absent in older versions. */
+  readonly clock?: {
+    /** How far the machine's clock is ahead of the cluster's time; negative: behind. */
+    readonly skewMilliseconds: number;
+    /** How far the latest log time of the shards here is ahead of that time; 0: none is. */
+    readonly logAheadMilliseconds: number;
+  };
+  /** Absent in older versions, and until the data directory is open. */
+  readonly quarantine?: QuarantineInfo;
+  /** Only while there are keyspaces in etcd. */
+  readonly external?: ExternalStatus;
+  /** Only while creating or dropping a keyspace, or a take-over, has lasted a second or more. */
+  readonly handovers?: readonly HandoverStatus[];
+}
+
+export interface HandoverStatus {
+  readonly keyspace: string;
+  readonly phase: string;
+  /** Of keys with its prefix. */
+  readonly takesWrites: boolean;
+  /** Only on the node doing the work: the number of keys this attempt has processed. */
+  readonly keys?: number;
+}
+
+/** A shard leader's own account of its placement. Rates are requests per second; a read counts half. */
+export interface LeadershipInfo {
+  readonly group: GroupId;
+  /** The reporting leader. */
+  readonly leader: NodeId;
+  /** False: `placement.leadersFollowWrites` is off there, and only the preference counts. */
+  readonly follows: boolean;
+  /** The leader when request origins do not matter; null if there is no preference. */
+  readonly preferred: NodeId | null;
+  /** The node that should lead now: the current leader, unless a transfer is imminent. */
+  readonly wanted: NodeId;
+  readonly reason: SeatReason;
+  /** The node that would be wanted if it were not busy or unfit. */
+  readonly ideal: NodeId;
+  readonly rate: number;
+  /** Through which nodes the requests come, the most first. Shares add up to 1. */
+  readonly origins: readonly { readonly node: NodeId; readonly rate: number; readonly share: number }[];
+  /** The mean request cost for each candidate leader; empty if there are too few requests. */
+  readonly costs: readonly { readonly node: NodeId; readonly cost: number }[];
+  readonly leadsForMilliseconds: Millis;
+  /** How long the decision has been unchanged. */
+  readonly decidedForMilliseconds: Millis;
+  /** Remaining cooldown: the leadership will not follow requests or, while it lingers, move at all. */
+  readonly restsForMilliseconds: Millis;
+  /** Until it moves, if nothing changes; null: it stays. */
+  readonly movesInMilliseconds: Millis | null;
+}
