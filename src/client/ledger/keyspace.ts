@@ -3,8 +3,8 @@
  * a consistency proof, and returns only entries with an inclusion proof. The first head is trusted on first
  * use.
  */
+import { sameBytes } from "../../core/bytes.ts";
 import { KvorumError } from "../../core/errors.ts";
-import { sameBytes } from "../../api/types/ledger/hashes.ts";
 import { MAX_ENTRIES } from "../../api/types/ledger/limits.ts";
 import type { Inclusion } from "../../api/types/ledger/replies.ts";
 import {

@@ -7,7 +7,7 @@
  * entry, and before ranges are loaded within one. Recently changed cells stay cached beyond that, so a hot
  * key is not decoded again.
  */
-import { ByteReader, ByteWriter, binaryBytes } from "../../core/bytes.ts";
+import { binaryBytes, ByteReader, ByteWriter, sameBytes } from "../../core/bytes.ts";
 import { hash64, type Hash64 } from "../../core/hash64.ts";
 import { MerkleTree, NO_ENTRY } from "../../core/merkle-tree.ts";
 import type { LoadedRange, RangeRequest, RecordWriter } from "../../core/records.ts";
@@ -245,7 +245,7 @@ export class Items {
       held.dots = storesOf(kind).dots(store);
       held.store = null;
     }
-    if (held.stored && hasEntry(held, hash) && equal(bytes, this.bytes(address)!)) return;
+    if (held.stored && hasEntry(held, hash) && sameBytes(bytes, this.bytes(address)!)) return;
     this.#records.put(ITEMS, address, bytes);
     if (!held.stored) this.#records.put(INDEX, u32(place) + address, NOTHING);
     held.stored = true;
@@ -364,8 +364,4 @@ export function leavesOfSpan({ from, to }: Span): { readonly first: number; read
 
 function u32(value: number): string {
   return String.fromCharCode(value >>> 24, (value >>> 16) & 0xff, (value >>> 8) & 0xff, value & 0xff);
-}
-
-function equal(a: Uint8Array, b: Uint8Array): boolean {
-  return a.length === b.length && a.every((byte, i) => byte === b[i]);
 }

@@ -1,5 +1,6 @@
 /** The log records of a merging replica, and recovery of its durable state from them. */
 import { invariant, unreachable } from "../../core/assert.ts";
+import { sameBytes } from "../../core/bytes.ts";
 import type { ReplicaId } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/machine.ts";
 
@@ -88,8 +89,4 @@ function withEntry(entries: EntryRecord[], record: EntryRecord): EntryRecord[] {
     `two entries with the index ${record.index}`,
   );
   return entries;
-}
-
-function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
-  return a.length === b.length && a.every((byte, at) => byte === b[at]);
 }

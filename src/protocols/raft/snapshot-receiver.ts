@@ -3,9 +3,10 @@
  * host before the next is asked for. The last piece replaces the state; while the host does that, nothing is
  * applied.
  */
+import { sameBytes } from "../../core/bytes.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { LogIndex, SnapshotId } from "../../core/machine.ts";
-import { sameBytes, sameSnapshot } from "../ordered/snapshots.ts";
+import { sameSnapshot } from "../ordered/snapshots.ts";
 import type { Configuration } from "./configuration.ts";
 import type { MessageOf } from "./messages.ts";
 import type { Replica } from "./replica.ts";

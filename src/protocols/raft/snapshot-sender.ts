@@ -6,9 +6,10 @@
  * A lost message is noticed by heartbeats that are answered while the piece is not: then a message without a
  * piece asks which one is expected. So a transfer goes on after a broken connection where it stood.
  */
+import { sameBytes } from "../../core/bytes.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { SnapshotChunk, SnapshotId } from "../../core/machine.ts";
-import { sameBytes, sameSnapshot } from "../ordered/snapshots.ts";
+import { sameSnapshot } from "../ordered/snapshots.ts";
 import type { MessageOf } from "./messages.ts";
 import { SNAPSHOT_HOLD_TIMEOUTS } from "./options.ts";
 import type { Progress } from "./progress.ts";

@@ -4,9 +4,10 @@
  * may be needed by others; so what is about to come is written down first. After a crash the state itself
  * then says whether it came.
  */
+import { sameBytes } from "../../core/bytes.ts";
 import type { NodeId, WriteId } from "../../core/ids.ts";
 import type { SnapshotChunk, SnapshotId } from "../../core/machine.ts";
-import { sameBytes, sameSnapshot } from "../ordered/snapshots.ts";
+import { sameSnapshot } from "../ordered/snapshots.ts";
 import { confirm } from "./following.ts";
 import type { MessageOf } from "./messages.ts";
 import type { IncomingSnapshot, Relay } from "./relay.ts";

@@ -6,9 +6,10 @@
  * When a piece or its answer is lost, the peer is asked what it has, as always; then a message without a
  * piece asks which one it expects.
  */
+import { sameBytes } from "../../core/bytes.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { SnapshotChunk, SnapshotId } from "../../core/machine.ts";
-import { sameBytes, sameSnapshot } from "../ordered/snapshots.ts";
+import { sameSnapshot } from "../ordered/snapshots.ts";
 import type { Run } from "./history.ts";
 import type { MessageOf } from "./messages.ts";
 import type { Progress } from "./progress.ts";

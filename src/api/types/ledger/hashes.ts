@@ -40,12 +40,6 @@ export function nodeHash(left: Hash, right: Hash): Hash {
 
 export const emptyRoot = (): Hash => sha256(new Uint8Array(0));
 
-export function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
-  if (a.length !== b.length) return false;
-  for (let i = 0; i < a.length; i++) if (a[i] !== b[i]) return false;
-  return true;
-}
-
 const DIGITS = "0123456789abcdef";
 
 export function hexBytes(hash: Hash): Uint8Array {

@@ -2,7 +2,8 @@
  * The Merkle tree of RFC 6962, section 2.1, and its proofs. A subtree is named by its leaves, `start` to
  * `end` (exclusive). Sizes go up to 2^53, so bit operations cannot be used on them.
  */
-import { emptyRoot, type Hash, nodeHash, sameBytes } from "./hashes.ts";
+import { sameBytes } from "../../../core/bytes.ts";
+import { emptyRoot, type Hash, nodeHash } from "./hashes.ts";
 
 /**
  * The hash of the perfect subtree of 2^level leaves that ends before leaf `end`. It never changes, so it is

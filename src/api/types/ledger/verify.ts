@@ -1,5 +1,6 @@
 /** Verifies ledger data from a server or a file. The input is untrusted, including its types. */
-import { entryHash, type Hash, hex, isHex, NO_HASH, sameBytes, unhex } from "./hashes.ts";
+import { sameBytes } from "../../../core/bytes.ts";
+import { entryHash, type Hash, hex, isHex, NO_HASH, unhex } from "./hashes.ts";
 import { addLeaf, provesConsistency, provesInclusion, rootOf, type Tree } from "./merkle.ts";
 
 /** Stands for the first `size` entries of a ledger. Hashes are 64 hexadecimal digits. */

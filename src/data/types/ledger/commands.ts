@@ -1,5 +1,5 @@
 /** LEDGER.APPEND and its family. */
-import { binaryBytes } from "../../../core/bytes.ts";
+import { binaryBytes, sameBytes } from "../../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Failure, MapReply, type Reply } from "../../../core/reply.ts";
 import { failureOrNull, keyArg } from "../../engine/arguments.ts";
@@ -13,7 +13,7 @@ import { findKeyToWrite, removeKey } from "../../engine/keys.ts";
 import { failureOf, orFailure, parsed, refuse, type Words } from "../../engine/argument-reader.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { isWork, type Work } from "../../engine/work.ts";
-import { hexBytes, isHex, sameBytes, unhex } from "../../../api/types/ledger/hashes.ts";
+import { hexBytes, isHex, unhex } from "../../../api/types/ledger/hashes.ts";
 import { Damage, Ledger, type StoredEntry } from "./ledger.ts";
 import {
   MAX_APPEND_BYTES,

@@ -1,4 +1,5 @@
 /** A ledger in the records of a shard; ../../RECORDS.md has the layout. */
+import { sameBytes } from "../../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import {
   bodyOffset,
@@ -14,7 +15,7 @@ import { elementSpaceToWrite, storeKey } from "../../engine/keys.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { allocate } from "../../engine/slab.ts";
 import { PIECE, PIECE_BYTES, type Work } from "../../engine/work.ts";
-import { entryHash, type Hash, HASH_BYTES, NO_HASH, sameBytes } from "../../../api/types/ledger/hashes.ts";
+import { entryHash, type Hash, HASH_BYTES, NO_HASH } from "../../../api/types/ledger/hashes.ts";
 import { MAX_CHECKED_BYTES } from "../../../api/types/ledger/limits.ts";
 import { addLeaf, peaksOf, type PerfectHashes, rootOf } from "../../../api/types/ledger/merkle.ts";
 import { WRONG_HASH, WRONG_LINK } from "../../../api/types/ledger/verify.ts";

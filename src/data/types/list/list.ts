@@ -1,5 +1,5 @@
 /** A list is one tree without keys (../../engine/tree/RECORDS.md), named `l`, in its key's element space. */
-import { binaryString } from "../../../core/bytes.ts";
+import { binaryString, sameBytes } from "../../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Failure } from "../../../core/reply.ts";
 import { Draft } from "../../engine/draft.ts";
@@ -72,8 +72,7 @@ export class List {
     const found: number[] = [];
     for (let seen = 0; place.valid && seen < within && found.length < most; place.move(step)) {
       const other = place.value();
-      if (other.length === element.length && other.every((byte, i) => byte === element[i]))
-        found.push(first + step * seen);
+      if (sameBytes(other, element)) found.push(first + step * seen);
       if (endsPiece(++seen)) yield;
     }
     return found;

@@ -6,7 +6,7 @@
  * Each arrow is one atomic write, so a crash anywhere leaves either the old state with the progress made, or
  * the new one. Emptying a group is the same with a generation that has nothing in it.
  */
-import { CodecError } from "../../../core/bytes.ts";
+import { CodecError, sameBytes } from "../../../core/bytes.ts";
 import type { SnapshotChunk, SnapshotId } from "../../../core/machine.ts";
 import { DiskError } from "../../../core/world.ts";
 import type { Clock, Done, Store, StoreOperation } from "../../../core/world.ts";
@@ -328,8 +328,4 @@ function putEntries(
   for (const { space, id, value } of entries) {
     operations.push({ type: "put", key: recordKey(prefix, space, id), value });
   }
-}
-
-function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
-  return a.length === b.length && a.every((byte, i) => byte === b[i]);
 }
