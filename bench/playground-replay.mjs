@@ -5,8 +5,10 @@
  * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */
 import { REPLICATIONS } from "../dist/core/replications.js";
-import { Playground } from "../dist/sim/playground/playground.js";
+import { loadSource } from "../scripts/load-source.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
+
+const { Playground } = await loadSource("src/sim/playground/playground.ts");
 
 const FRAMES = unlessSmoke(600, 20);
 

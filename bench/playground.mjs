@@ -12,9 +12,11 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 import { parseArgs } from "node:util";
 import { chromium } from "playwright-core";
 import { REPLICATIONS } from "../dist/core/replications.js";
-import { encodeHistory } from "../dist/sim/playground/link.js";
+import { loadSource } from "../scripts/load-source.mjs";
 import { temporaryFolder } from "./lib/cleanup.mjs";
 import { table } from "./lib/table.mjs";
+
+const { encodeHistory } = await loadSource("src/sim/playground/link.ts");
 
 const DEFAULTS = { nodes: "7", seconds: "4", speed: "1:10", protocols: REPLICATIONS.join() };
 const options = Object.fromEntries(

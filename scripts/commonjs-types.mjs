@@ -8,13 +8,13 @@ import { basename, dirname, join, relative } from "node:path";
 
 const IMPORT = /(?:from |import |import\()"(\.{1,2}\/[^"]+)\.(?:js|ts)"/g;
 
-/** Copies from `dist` to `target`. `entries` are paths in `dist`, without their extension. */
-export function copyDeclarations(dist, entries, target) {
-  const found = new Set(entries.map((entry) => join(dist, `${entry}.d.ts`)));
+/** Copies from `source` to `target`. `entries` are paths in `source`, without their extension. */
+export function copyDeclarations(source, entries, target) {
+  const found = new Set(entries.map((entry) => join(source, `${entry}.d.ts`)));
   for (const path of found) {
     const text = readFileSync(path, "utf8");
     for (const [, file] of text.matchAll(IMPORT)) found.add(join(dirname(path), `${file}.d.ts`));
-    const copy = join(target, relative(dist, path));
+    const copy = join(target, relative(source, path));
     mkdirSync(dirname(copy), { recursive: true });
     writeFileSync(copy, text);
   }

@@ -66,7 +66,7 @@ export async function writeCommonJs(entries, target) {
       keepNames: true,
     },
   });
-  copyDeclarations(DIST, Object.values(entries), target);
+  copyDeclarations(join(DIST, ".types"), Object.values(entries), target);
   writeFileSync(join(target, "package.json"), `${JSON.stringify({ type: "commonjs" })}\n`);
 }
 

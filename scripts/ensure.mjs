@@ -139,9 +139,10 @@ export function removeOrphans(root) {
     const file = relative(dist, path).replaceAll(sep, "/");
     // What is there for CommonJS and the console is written anew with every build.
     if (/^(require\/|console\/|\.http-api)/.test(file)) continue;
-    const source = /^(.*)\.(?:d\.ts|js)$/.exec(file)?.[1];
-    if (file.endsWith(".js.map") || (source !== undefined && !existsSync(join(root, "src", `${source}.ts`))))
-      rmSync(path);
+    const source = (/^\.types\/(.*)\.d\.ts$/.exec(file) ?? /^(.*)\.js$/.exec(file))?.[1];
+    const isOrphan =
+      source === undefined ? /\.(js\.map|d\.ts)$/.test(file) : !existsSync(join(root, "src", `${source}.ts`));
+    if (isOrphan) rmSync(path);
   }
 }
 

@@ -1,8 +1,8 @@
 /** `npm run experiments [NAME…]`: repeats published experiments in the simulator and writes docs/experiments/. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { pathToFileURL } from "node:url";
-import { ensure, ROOT } from "./ensure.mjs";
+import { ensureInstalled, ROOT } from "./ensure.mjs";
+import { loadSource } from "./load-source.mjs";
 
 const EXPERIMENTS = {
   chain: "measureChain",
@@ -28,13 +28,13 @@ if (unknown.length > 0) {
   process.exit(2);
 }
 
-ensure();
+ensureInstalled();
 
 const folder = join(ROOT, "docs/experiments");
 mkdirSync(folder, { recursive: true });
 for (const [name, measure] of Object.entries(EXPERIMENTS)) {
   if (wanted.length > 0 && !wanted.includes(name)) continue;
-  const module = await import(pathToFileURL(join(ROOT, `dist/sim/experiments/${name}.js`)).href);
+  const module = await loadSource(`experiments/${name}.ts`);
   const start = performance.now();
   const { page, plot } = module[measure]((line) => console.log(line));
   writeFileSync(join(folder, `${name}.md`), page);

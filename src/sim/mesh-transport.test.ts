@@ -5,7 +5,7 @@ import { type NodeId, nodeId } from "../core/ids.ts";
 import { Pieces } from "../core/pieces.ts";
 import { encodeAdminFrame } from "../node/requests/frames.ts";
 import { link } from "../io/transport/network-faults.ts";
-import { MeshTrial } from "./experiments/mesh-trial.ts";
+import { MeshTrial } from "../../experiments/mesh-trial.ts";
 
 const NODES = 30;
 

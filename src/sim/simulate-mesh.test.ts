@@ -5,9 +5,9 @@ import { MESHES } from "../core/mesh.ts";
 import { PEER_VERSION } from "../core/world.ts";
 import { optionsOfSeed } from "./campaign.ts";
 import { compareReplicas } from "./compare-replicas.ts";
-import { ClientTrial, keysOf } from "./experiments/client-trial.ts";
-import { measureMesh } from "./experiments/mesh.ts";
-import { measureRegions, Regions } from "./experiments/regions.ts";
+import { ClientTrial, keysOf } from "../../experiments/client-trial.ts";
+import { measureMesh } from "../../experiments/mesh.ts";
+import { measureRegions, Regions } from "../../experiments/regions.ts";
 import { check } from "./simulate.testkit.ts";
 import { Story } from "./stories.testkit.ts";
 

@@ -46,7 +46,7 @@ export const SAMPLE: readonly string[] = [
   "src/sim/checkers/ledgers.test.ts",
   "src/sim/checkers/owners.test.ts",
   "src/sim/damage-stories.test.ts",
-  "src/sim/experiments/quarantine.test.ts",
+  "experiments/quarantine.test.ts",
   "src/sim/membership.test.ts",
   "src/sim/merging-opening.test.ts",
   "src/sim/mesh-transport.test.ts",

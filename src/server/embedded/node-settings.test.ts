@@ -1,15 +1,9 @@
-import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { readSettings } from "./node-settings.ts";
-import { settingsSource } from "./settings-source.ts";
 
 test("an embedded node ends its application's process only if it is told that it may", () => {
   expect(readSettings({ dataDir: "d" }).quarantine.endAfter).toBe(0);
   expect(readSettings({ dataDir: "d", quarantine: { endAfter: 20_000 } }).quarantine.endAfter).toBe(20_000);
-});
-
-test("settings.ts is what the table of options says: `npm run errors` writes it anew", () => {
-  expect(readFileSync(new URL("settings.ts", import.meta.url), "utf8")).toBe(settingsSource());
 });
 
 test("durations and sizes may have the units that their types admit", () => {

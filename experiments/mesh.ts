@@ -1,0 +1,189 @@
+/**
+ * Generates docs/experiments/mesh.md and its plot: connections, hops and failure detection time by cluster
+ * size.
+ */
+import { type NodeId, nodeId } from "../src/core/ids.ts";
+import { type Mesh, MESHES } from "../src/core/mesh.ts";
+import { subsetOrder } from "../src/core/placement/subsets.ts";
+import { linePlots } from "../src/cli/bench/plot/line-plot.ts";
+import { SimulatedRandom } from "../src/sim/simulated-random.ts";
+import { ClientTrial, keysOf } from "./client-trial.ts";
+import { MeshTrial } from "./mesh-trial.ts";
+import { quantile, type Sample, sample } from "./statistics.ts";
+import { percent, table } from "./table.ts";
+
+const SIZES = [10, 100, 1000];
+/** Beyond this, whole nodes and all connections of a full mesh are too much for one process. */
+const MAX_WHOLE_NODES = 100;
+const BETWEEN_NODES = ["full", "subset"] as const;
+const MESSAGES = 300;
+const CLIENTS = 10;
+const CLIENTS_PER_SERVER = 10;
+const SUBSET_SIZE = 3;
+
+type Row = readonly (string | number)[];
+
+const meanAndMost = (of: Sample): string => `${of.mean.toFixed(1)} (${quantile(of, 1)})`;
+
+export function measureMesh(
+  say: (line: string) => void,
+  sizes = SIZES,
+): { readonly page: string; readonly plot: string } {
+  const between = sizes.flatMap((nodes) =>
+    BETWEEN_NODES.map((mesh) => {
+      say(`between ${nodes} nodes: ${mesh}`);
+      return { nodes, mesh, ...betweenNodes(nodes, mesh) };
+    }),
+  );
+  const clients = sizes
+    .filter((nodes) => nodes <= MAX_WHOLE_NODES)
+    .flatMap((nodes) =>
+      MESHES.map((mesh) => {
+        say(`clients of ${nodes} nodes: ${mesh}`);
+        return withClients(nodes, mesh);
+      }),
+    );
+  const title = "Connections of a node";
+  const plot = linePlots(title, [
+    {
+      title,
+      x: { label: "nodes", from: 10, to: 1000, ticks: SIZES, logarithmic: true },
+      y: {
+        label: "nodes it is connected to (mean)",
+        from: 1,
+        to: 1000,
+        ticks: [1, ...SIZES],
+        logarithmic: true,
+      },
+      lines: BETWEEN_NODES.map((name) => ({
+        name,
+        points: between
+          .filter(({ mesh }) => mesh === name)
+          .map(({ nodes, links }) => [nodes, links] as const),
+      })),
+    },
+  ]);
+  return {
+    page: page(
+      between.map(({ row }) => row),
+      clients,
+      sizes.map(subsets),
+    ),
+    plot,
+  };
+}
+
+function betweenNodes(nodes: number, mesh: Mesh): { readonly links: number; readonly row: Row } {
+  const victims = [nodeId(nodes), nodeId(nodes - 1)] as const;
+  const swim = mesh === "subset" || nodes <= MAX_WHOLE_NODES;
+  const trial = new MeshTrial({ nodes, mesh, seed: 1, swim, ...(swim ? {} : { sample: victims }) });
+  const { processes, random, scheduler, catalog } = trial;
+  const all = [...processes.keys()];
+  const counted = swim ? all.filter((node) => !catalog.systemVoters.includes(node)) : victims;
+  const links = sample(counted.map((node) => processes.get(node)!.transport.linkCount));
+  const hops = Array.from({ length: MESSAGES }, () => {
+    const from = random.pick(counted);
+    return trial.trace(from, random.pick(all.filter((node) => node !== from))).length;
+  });
+  const start = scheduler.now();
+  trial.kill(victims[0]);
+  trial.kill(victims[1], true);
+  const survivors = [...processes.values()];
+  trial.until(() => survivors.every(({ transport }) => !victims.some((node) => transport.isUp(node))), 100);
+  const noticed = victims.map((node) => trial.downs.findLast(({ peer }) => peer === node)!.time - start);
+  // No connection is silent any more, and checking them all for silence is most of the work.
+  trial.network.setFaults({ silenceCloses: false });
+  if (swim) trial.until(() => survivors.every(({ members }) => members!.stateOf(victims[1]) === "dead"), 100);
+  const dead = swim ? `${((scheduler.now() - start) / 1000).toFixed(1)} s` : "not run";
+  const times = [`${noticed[0]!.toFixed(1)} ms`, `${(noticed[1]! / 1000).toFixed(1)} s`, dead];
+  return { links: links.mean, row: [nodes, mesh, meanAndMost(links), meanAndMost(sample(hops)), ...times] };
+}
+
+function withClients(nodes: number, mesh: Mesh): Row {
+  const proxies = mesh === "proxy" ? Math.max(SUBSET_SIZE, nodes / 10) : 0;
+  const trial = new ClientTrial(
+    {
+      seed: 1,
+      nodes,
+      siteOf: (host) => (mesh === "subset" || Number(host.slice(1)) <= proxies ? { mesh } : {}),
+    },
+    [{ name: "k", shards: nodes, placement: "ring" }],
+  );
+  const keys = keysOf("k", 3 * nodes);
+  const clients = Array.from({ length: CLIENTS }, (_, clientIndex) => trial.connect({ mesh, clientIndex }));
+  const round = (): Sample => sample(clients.flatMap((client) => trial.time(client, "write", keys)));
+  const forwarded = (): number => sample(trial.metric("requests_forwarded_total")).mean * nodes;
+  // The first round finds the leaders.
+  round();
+  const before = forwarded();
+  const times = round();
+  return [
+    nodes,
+    proxies > 0 ? `${mesh} (${proxies} of them)` : mesh,
+    meanAndMost(sample(clients.map(({ transport }) => transport.connected.length))),
+    quantile(sample(trial.metric("mesh_links")), 0.5),
+    percent((forwarded() - before) / times.sorted.length, 0),
+    `${times.mean.toFixed(1)} ms`,
+  ];
+}
+
+function subsets(count: number): Row {
+  const servers = Array.from({ length: count }, (_, at) => nodeId(at + 1));
+  const indexes = Array.from({ length: CLIENTS_PER_SERVER * count }, (_, at) => at);
+  const random = new SimulatedRandom(1);
+  const subsetOf = (client: number, among = servers): readonly NodeId[] =>
+    subsetOrder(among, client).slice(0, SUBSET_SIZE);
+  const unevenness = (clients: readonly number[]): string => {
+    const loads = servers.map(() => 0);
+    for (const client of clients) for (const node of subsetOf(client)) loads[node - 1]!++;
+    return percent(Math.max(...loads.map((load) => Math.abs(load / (CLIENTS_PER_SERVER * SUBSET_SIZE) - 1))));
+  };
+  const changes = sample(
+    indexes.slice(0, 1000).map((client) => {
+      const before = subsetOf(client);
+      const after = subsetOf(client, servers.toSpliced(random.integer(0, count - 1), 1));
+      return after.filter((node) => !before.includes(node)).length;
+    }),
+  );
+  return [
+    count,
+    unevenness(indexes),
+    unevenness(indexes.map(() => random.integer(0, 2 ** 31))),
+    meanAndMost(changes),
+  ];
+}
+
+function page(between: readonly Row[], clients: readonly Row[], evenness: readonly Row[]): string {
+  return `# Meshes of 10, 100 and 1,000 nodes
+
+<!-- Written by \`npm run experiments mesh\`. The text is in experiments/mesh.ts. -->
+
+What the options of [MESH.md](../MESH.md) cost, in virtual time. \`npm run experiments mesh\` regenerates this page. A message takes 0.2 to 0.5 ms for each hop. There are as many
+shards as nodes, with three replicas each, placed by a ring. Cells with brackets are mean (maximum).
+
+## Between nodes
+
+**These are not whole nodes**: their transport, routing and membership run on the simulated network, with a fixed catalog and without storage or replicas. Of the
+full mesh of 1,000, only the connections of the two nodes that die are opened, so SWIM cannot run there. A proxy connects as a node of a full mesh does.
+
+![Connections of a node](mesh.svg)
+
+${table(["nodes", "mesh", "connected to", "hops", "kill -9 noticed", "power failure noticed", "dead by SWIM"], between)}
+
+- **Connected to** leaves out the five voters of the system group, which are connected to all. **Hops** are those of ${MESSAGES} messages between random nodes.
+- **Noticed** is when the last node stops sending requests there, for one death of each kind. In a subset mesh most nodes hear it from the voters.
+- **Dead by SWIM** is when the last node shows the one without power as dead in \`kvorum members\`. Requests do not wait for that.
+
+## Clients
+
+Whole nodes and ${CLIENTS} typed clients, each of which writes three keys per node. With \`subset\`, both clients and nodes have the option. A thousand whole nodes were not run.
+
+${table(["nodes", "mesh", "connections of a client", "of a node (median)", "writes passed on", "mean write"], clients)}
+
+## Subsets
+
+The subsetting function alone, with ${CLIENTS_PER_SERVER} clients per server and subsets of ${SUBSET_SIZE}. The deviation is that of the server whose number of clients is furthest from the mean.
+
+${table(["servers", "deviation, consecutive `clientIndex`", "deviation, random index", "new connections of a client when a server is removed"], evenness)}
+`;
+}

@@ -1,0 +1,20 @@
+import { readFileSync } from "node:fs";
+import { expect, test } from "vitest";
+import { clientTable, commandPage } from "./commands.ts";
+import { allCommands, publicCommands } from "../../src/data/commands/commands.ts";
+
+test.each([
+  ["../../src/api/command-ids.ts", clientTable],
+  ["../../docs/COMMANDS.md", commandPage],
+])("%s is what the descriptors say: `npm run errors` writes it anew", (path, make) => {
+  expect(readFileSync(new URL(path, import.meta.url), "utf8")).toBe(make());
+});
+
+test("every public command is documented", () => {
+  const undocumented = publicCommands.filter(({ doc, syntax }) => doc === undefined || syntax === "");
+  expect(undocumented.map(({ name }) => name)).toEqual([]);
+});
+
+test("all descriptors have one shape", () => {
+  expect(new Set(allCommands.map((spec) => Object.keys(spec).join())).size).toBe(1);
+});
