@@ -14,9 +14,9 @@
 import { measure, part, report } from "../lib/micro.mjs";
 
 const frames = await part("node/requests/frames.js");
-const { FrameQueue, maxPacketBytes } = await part("io/transport/frame-queue.js");
-const { PacketDecoder } = await part("io/transport/packet-decoder.js");
-const { PREFACE, splitFrames } = await part("io/transport/packet.js");
+const { FrameQueue, maxPacketBytes } = await part("api/socket/frame-queue.js");
+const { PacketDecoder } = await part("api/socket/packet-decoder.js");
+const { PREFACE, splitFrames } = await part("api/socket/packet.js");
 const { findCommand } = await part("data/commands/commands.js");
 const { OK } = await part("core/reply.js");
 

@@ -3,7 +3,7 @@ import { promisesOf } from "../core/replications.ts";
 import { KvorumError } from "../core/errors.ts";
 import type { KeyspaceInfo } from "../api/keyspaces.ts";
 import type { Descriptor, KeyspaceOptions } from "./schema/keyspaces.ts";
-import type { KeyspaceDefinition, Topology } from "./transport.ts";
+import type { KeyspaceDefinition, Topology } from "../api/transport.ts";
 
 export type Declarations = Readonly<Record<string, Descriptor>>;
 

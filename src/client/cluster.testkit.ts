@@ -12,7 +12,7 @@ import { PEER_VERSION } from "../core/world.ts";
 import { ShardMachine } from "../data/shard/apply.ts";
 import type { Operation } from "../data/shard/batch.ts";
 import { findCommand } from "../data/commands/commands.ts";
-import { SESSION_WINDOW } from "../data/shard/delivery.ts";
+import { SESSION_WINDOW } from "../api/envelope.ts";
 import type { CommandCall } from "../data/engine/contract.ts";
 import { MapRecords } from "../data/data.testkit.ts";
 import type { AdminResult } from "../api/admin.ts";
@@ -32,7 +32,7 @@ import {
   type ReplyListener,
   type Topology,
   type TransportListener,
-} from "./transport.ts";
+} from "../api/transport.ts";
 
 /** Probabilities in [0, 1] for each request, times in milliseconds. */
 export interface Faults {

@@ -42,7 +42,7 @@ import type {
   Register,
   SetOf,
 } from "./schema/keyspaces.ts";
-import type { ClientTransport } from "./transport.ts";
+import type { ClientTransport } from "../api/transport.ts";
 import type { Transactional } from "./transactions/scope.ts";
 import type { TransactionOptions } from "./transactions/transact.ts";
 import { checkOptions, type AnyOptionNames, type OptionNames } from "./calls/check-options.ts";

@@ -17,7 +17,7 @@ import {
   type MachineOptions,
 } from "./machine/machine.ts";
 import type { Outcome } from "./machine/outcome.ts";
-import type { ClientCommand, ClientTransport, Topology } from "./transport.ts";
+import type { ClientCommand, ClientTransport, Topology } from "../api/transport.ts";
 import { PendingMap } from "../core/pending-map.ts";
 
 /** The client's clock and random source. Those of a `World` fit. */

@@ -134,7 +134,7 @@ export type {
 export type { PendingEntry, StreamGroup } from "../api/types/stream/replies.ts";
 export type { Fence } from "./transactions/fence.ts";
 export type { TransactionOptions } from "./transactions/transact.ts";
-export type * from "./transport.ts";
+export type * from "../api/transport.ts";
 export type { Change, Watch, WatchOptions } from "./watch/watch.ts";
 export type {
   FailOptions,

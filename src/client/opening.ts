@@ -7,7 +7,7 @@ import type { Millis } from "../core/machine.ts";
 import type { TimerHandle } from "../core/world.ts";
 import { type Declarations, drift, isServed, missing } from "./catalog.ts";
 import type { ClientDriver } from "./driver.ts";
-import type { ClientTransport, KeyspaceDefinition, Topology } from "./transport.ts";
+import type { ClientTransport, KeyspaceDefinition, Topology } from "../api/transport.ts";
 
 /** How often the topology is asked for while something is waited for. */
 const POLL_MS = 50;

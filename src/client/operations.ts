@@ -2,7 +2,7 @@
 import type { NumberedCall } from "../data/shard/batch.ts";
 import type { CommandName } from "../api/command-ids.ts";
 import type { ClientRequest as NodeRequest } from "../node/requests/client-request.ts";
-import type { ClientRequest } from "./transport.ts";
+import type { ClientRequest } from "../api/transport.ts";
 
 /** `specOf`: the command of that name, or for requests that are only written, its number. */
 export function toForwarded<Spec extends NumberedCall["spec"]>(

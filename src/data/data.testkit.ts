@@ -7,7 +7,7 @@ import { ShardMachine, type ReadStep, type RunStep } from "./shard/apply.ts";
 import { BatchBuilder, decodeBatch, type Operation } from "./shard/batch.ts";
 import { findCommand } from "./commands/commands.ts";
 import type { CommandCall, WatchedKey } from "./engine/contract.ts";
-import type { Envelope } from "./shard/delivery.ts";
+import type { Envelope } from "../api/envelope.ts";
 import { DEFAULT_HISTORY_LIMITS, type HistoryLimits } from "./engine/history.ts";
 
 /** Throws on whatever the contract of `RecordWriter` forbids. */

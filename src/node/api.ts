@@ -9,7 +9,7 @@ import type { Consistency } from "../core/replications.ts";
 import type { Failure, Reply } from "../core/reply.ts";
 import type { Seen } from "../core/seen.ts";
 import type { CommandCall, WatchedKey } from "../data/engine/contract.ts";
-import type { Envelope } from "../data/shard/delivery.ts";
+import type { Envelope } from "../api/envelope.ts";
 import type { BackupAccess } from "./backup-access.ts";
 import type { MeasuredLegs } from "./report/explain.ts";
 import type { LostFiles } from "./storage/lost-files.ts";

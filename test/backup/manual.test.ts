@@ -23,7 +23,7 @@ import { fakeProcess } from "../../src/cli/context.testkit.ts";
 import { RECOVERY_LEAP } from "../../src/core/recovery-leap.ts";
 import { linkTo, type Piece } from "../../src/data/shard/backup/pieces.ts";
 import { newCollectionHeader, SET } from "../../src/data/engine/header.ts";
-import { createNode } from "../../src/server/embedded/create-node.ts";
+import { createNode } from "../../src/create-node.ts";
 import { Restores } from "../../src/server/backup/source/restores.ts";
 
 const page = readFileSync(new URL("../../docs/BACKUP.md", import.meta.url), "utf8");

@@ -11,7 +11,7 @@ import { Redis } from "ioredis";
 import { vi } from "vitest";
 import { freePorts } from "../../src/cli/chaos/free-ports.ts";
 import { counter, lock, register } from "../../src/client/index.ts";
-import { createNode } from "../../src/server/embedded/create-node.ts";
+import { createNode } from "../../src/create-node.ts";
 import type { NodeSettings } from "../../src/server/embedded/settings.ts";
 import type { TxnResponse } from "../../src/server/etcd/messages.ts";
 import { WAIT_LIMIT_MS } from "../timeout.ts";

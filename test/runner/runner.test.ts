@@ -11,7 +11,7 @@ test.each([
   // Through a testkit.
   ["src/sim/simulate-chain.test.ts", "simulation"],
   ["src/protocols/raft/fuzz.test.ts", "simulation"],
-  ["src/server/embedded/create-node.test.ts", "processes"],
+  ["test/embedded/create-node.test.ts", "processes"],
   ["test/cluster/failures.test.ts", "processes"],
   ["test/cluster/defaults.test.ts", "alone"],
   ["test/console/frame.test.ts", "release"],

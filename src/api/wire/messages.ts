@@ -1,5 +1,5 @@
 /**
- * The messages between a typed client and a node after `KVORUM ATTACH`, one per frame of `stream.ts`. Replies
+ * The messages between a typed client and a node after `KVORUM ATTACH`, one per frame of `api/socket/frame-stream.ts`. Replies
  * arrive in any order; the client chooses the numbers that match them to requests.
  *
  * ```

@@ -11,7 +11,7 @@ import type { Manifest } from "../../server/backup/manifest.ts";
 import { Repository } from "../../server/backup/repository.ts";
 import { Restore, type Transfer } from "../../server/backup/restore.ts";
 import { takeBackup } from "../../server/backup/take.ts";
-import { SILENT } from "../../server/embedded/create-node.ts";
+import { SILENT } from "../../create-node.ts";
 import { readSettings } from "../../server/embedded/node-settings.ts";
 import { DEFAULT_KEYSPACE } from "../../node/catalog/state.ts";
 import { Backups } from "../../server/backup/source/backups.ts";

@@ -2,7 +2,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { createNode, type EmbeddedNode } from "../../server/embedded/create-node.ts";
+import { createNode, type EmbeddedNode } from "../../create-node.ts";
 import { connect, type Database, list, set, sortedSet } from "../index.ts";
 
 const keyspaces = {

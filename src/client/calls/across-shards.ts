@@ -2,7 +2,7 @@
 import { KvorumError } from "../../core/errors.ts";
 import type { Reply } from "../../core/reply.ts";
 import { fenceCheck } from "../transactions/fence.ts";
-import type { ClientCommand } from "../transport.ts";
+import type { ClientCommand } from "../../api/transport.ts";
 import type { Caller, WriteKind } from "./caller.ts";
 import type { Args } from "./operation.ts";
 import type { ReadOptions, WriteOptions } from "./options.ts";

@@ -2,13 +2,13 @@
 import { ACKS, isMerging, promisesOf } from "../../core/replications.ts";
 import { KvorumError } from "../../core/errors.ts";
 import { NullArray, type Reply } from "../../core/reply.ts";
-import { envelopeProblem, type IdempotencyEnvelope } from "../../data/shard/delivery.ts";
+import { envelopeProblem, type IdempotencyEnvelope } from "../../api/envelope.ts";
 import type { KeyspaceInfo } from "../../api/keyspaces.ts";
 import type { ClientDriver } from "../driver.ts";
 import type { CallSpec, Target } from "../machine/call.ts";
 import type { Delivery, Repetition } from "../machine/outcome.ts";
 import { encodeText } from "../schema/codec.ts";
-import type { ClientOperation } from "../transport.ts";
+import type { ClientOperation } from "../../api/transport.ts";
 import { mergingRepetition, readProblem, writeProblem } from "./merging.ts";
 import { abortReason, KEEPS_OUTCOME, onAbort } from "./abort-signal.ts";
 import type { Bounds, CallDefaults, OfAck, OfQuorum, ReadOptions, WriteOptions } from "./options.ts";

@@ -1,7 +1,7 @@
 /** Rules for merging keyspaces: which options are rejected before sending, and which writes are retried. */
 import type { KeyspaceInfo } from "../../api/keyspaces.ts";
 import type { Delivery, Repetition } from "../machine/outcome.ts";
-import type { ClientOperation } from "../transport.ts";
+import type { ClientOperation } from "../../api/transport.ts";
 import type { WriteKind } from "./caller.ts";
 import type { ReadOptions, WriteOptions } from "./options.ts";
 

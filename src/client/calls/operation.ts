@@ -3,7 +3,7 @@ import { binaryBytes } from "../../core/bytes.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Reply } from "../../core/reply.ts";
 import type { CommandName, ReadName, WriteName } from "../../api/command-ids.ts";
-import type { ClientCommand } from "../transport.ts";
+import type { ClientCommand } from "../../api/transport.ts";
 import { type AnyOptionNames, checkOptions, type OptionNames } from "./check-options.ts";
 import { NO_LIFETIME } from "./options.ts";
 

@@ -23,7 +23,7 @@ import {
 } from "../../api/wire/channel-messages.ts";
 import type { ClientDriver } from "../driver.ts";
 import { type Backoff, pauseAfter } from "../machine/backoff.ts";
-import type { ChannelLink } from "../transport.ts";
+import type { ChannelLink } from "../../api/transport.ts";
 
 export type Answer = Exclude<ChannelNotice, { readonly type: "closing" }>;
 

@@ -7,7 +7,7 @@ import type { Caller } from "../calls/caller.ts";
 import { accepted } from "../calls/replies.ts";
 import { type HeadStore, ledger, type LedgerKeyspace, type Receipt, text, verifyReceipt } from "../index.ts";
 import { Names } from "../keyspaces/names.ts";
-import type { ClientCommand } from "../transport.ts";
+import type { ClientCommand } from "../../api/transport.ts";
 
 const TAMPERED = { code: "tampered", definite: true };
 

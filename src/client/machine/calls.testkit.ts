@@ -1,6 +1,6 @@
 /** Calls to a driver in few words. */
 import type { ClientDriver } from "../driver.ts";
-import type { ClientCommand } from "../transport.ts";
+import type { ClientCommand } from "../../api/transport.ts";
 import type { CallSpec } from "./call.ts";
 import type { Outcome } from "./outcome.ts";
 

@@ -3,7 +3,7 @@ import { binaryBytes } from "../../core/bytes.ts";
 import { nodeId } from "../../core/ids.ts";
 import { FakeCluster, NO_FAULTS } from "../cluster.testkit.ts";
 import type { ClientDriver } from "../driver.ts";
-import { SESSION_WINDOW } from "../../data/shard/delivery.ts";
+import { SESSION_WINDOW } from "../../api/envelope.ts";
 import { command, readOf, Watched, writeTo } from "./calls.testkit.ts";
 
 /** Requests that are no session openings. */

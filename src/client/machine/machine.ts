@@ -20,7 +20,7 @@ import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { Seen } from "../../core/seen.ts";
-import type { ClientRequest, Topology } from "../transport.ts";
+import type { ClientRequest, Topology } from "../../api/transport.ts";
 import { Alarms } from "./alarms.ts";
 import { type Backoff, pauseAfter } from "./backoff.ts";
 import { Call, type CallSpec } from "./call.ts";

@@ -10,7 +10,7 @@ import type { Millis } from "../../core/machine.ts";
 import { type Mesh, MESHES } from "../../core/mesh.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import { subsetOrder } from "../../core/placement/subsets.ts";
-import type { ClientRequest, Topology } from "../transport.ts";
+import type { ClientRequest, Topology } from "../../api/transport.ts";
 import type { Call } from "./call.ts";
 import type { Lane } from "./lane.ts";
 

@@ -6,7 +6,7 @@ import { type GroupId, groupId, type NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { KeyspaceInfo, ShardInfo } from "../../api/keyspaces.ts";
 import { shardOfKey } from "../../core/placement/layout.ts";
-import type { Topology } from "../transport.ts";
+import type { Topology } from "../../api/transport.ts";
 import type { Call, PlacedKey, Target } from "./call.ts";
 import type { Lane } from "./lane.ts";
 import type { Reach } from "./reach.ts";

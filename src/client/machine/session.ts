@@ -12,7 +12,7 @@
  * An expired session is replaced, not revived. Its calls keep their `Session` and token, so a retry can never
  * be mistaken for a first attempt.
  */
-import { SESSION_WINDOW } from "../../data/shard/delivery.ts";
+import { SESSION_WINDOW } from "../../api/envelope.ts";
 
 export class Session {
   readonly token: number;

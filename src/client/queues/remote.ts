@@ -7,7 +7,7 @@ import type { ReadOptions, WriteOptions } from "../calls/options.ts";
 import type { Names } from "../keyspaces/names.ts";
 import type { Target } from "../machine/call.ts";
 import type { Values } from "../schema/values.ts";
-import type { ClientOperation } from "../transport.ts";
+import type { ClientOperation } from "../../api/transport.ts";
 
 /** What the declaration of a queue says about its jobs. */
 export interface Declared<In, Out, Result> {

@@ -9,7 +9,7 @@ import { connect as connectTcp, type Socket } from "node:net";
 import { connect as connectTls, type ConnectionOptions } from "node:tls";
 import { tlsProblem } from "../../core/tls-problems.ts";
 import { WIRE_VERSION } from "../../api/wire/messages.ts";
-import { FrameStream } from "../../api/wire/stream.ts";
+import { FrameStream } from "../../api/socket/frame-stream.ts";
 import type { TlsOptions } from "./tls-options.ts";
 import type { Channel, ChannelOwner, Dial, LinkError, SocketAddress } from "./channel.ts";
 

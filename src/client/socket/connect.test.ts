@@ -3,7 +3,7 @@ import { createServer, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { createNode, type EmbeddedNode } from "../../server/embedded/create-node.ts";
+import { createNode, type EmbeddedNode } from "../../create-node.ts";
 import { WAIT_LIMIT_MS } from "../../../test/timeout.ts";
 import { counter, KvorumError, register, set } from "../index.ts";
 import { parseTarget } from "./address.ts";

@@ -15,7 +15,7 @@ import {
   type WireTopology,
 } from "../../api/wire/messages.ts";
 import { MAX_FRAME_BYTES } from "../../core/sizes.ts";
-import type { ChannelLinkListener, ReplyListener } from "../transport.ts";
+import type { ChannelLinkListener, ReplyListener } from "../../api/transport.ts";
 import type { Channel, Dial, LinkError, SocketAddress } from "./channel.ts";
 import { PendingMap } from "../../core/pending-map.ts";
 

@@ -18,7 +18,7 @@ import type {
   KeyspaceDefinition,
   ReplyListener,
   TransportListener,
-} from "../transport.ts";
+} from "../../api/transport.ts";
 import type { LinkError, SocketAddress } from "./channel.ts";
 import { Link, type LinkOptions } from "./link.ts";
 

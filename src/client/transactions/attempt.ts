@@ -7,7 +7,7 @@ import { commandsOf, type Operation, word } from "../calls/operation.ts";
 import type { Bounds } from "../calls/options.ts";
 import { accepted, arrayOf, numberOf } from "../calls/replies.ts";
 import type { PlacedKey, Target } from "../machine/call.ts";
-import type { ClientCommand } from "../transport.ts";
+import type { ClientCommand } from "../../api/transport.ts";
 import { type Fence, fenceCheck } from "./fence.ts";
 import type { TransactionScope } from "./scope.ts";
 import type { Turns } from "./turns.ts";

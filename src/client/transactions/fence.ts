@@ -1,7 +1,7 @@
 /** A fenced write is a transaction that begins by checking the lock. */
 import { word } from "../calls/operation.ts";
 import { encodeText } from "../schema/codec.ts";
-import type { ClientCommand } from "../transport.ts";
+import type { ClientCommand } from "../../api/transport.ts";
 import { nameText } from "../calls/name-text.ts";
 
 /** Proof of holding a lock. Plain data, so that it can be passed on to other processes. */

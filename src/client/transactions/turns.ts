@@ -8,7 +8,7 @@ import { word } from "../calls/operation.ts";
 import type { Bounds } from "../calls/options.ts";
 import type { ClientDriver } from "../driver.ts";
 import type { PlacedKey } from "../machine/call.ts";
-import type { ClientCommand } from "../transport.ts";
+import type { ClientCommand } from "../../api/transport.ts";
 import { waitFor } from "../watch/waiting.ts";
 
 const TURNS_SINCE = 5;

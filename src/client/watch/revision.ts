@@ -7,7 +7,7 @@
 import { KvorumError } from "../../core/errors.ts";
 import { isExternal } from "../../core/replications.ts";
 import type { ShardInfo } from "../../api/keyspaces.ts";
-import type { Topology } from "../transport.ts";
+import type { Topology } from "../../api/transport.ts";
 
 const SEPARATOR = "-";
 const TAG = /\.([0-9a-z]{1,7})$/;

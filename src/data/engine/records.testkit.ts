@@ -2,7 +2,7 @@
 import { expect } from "vitest";
 import { ByteReader } from "../../core/bytes.ts";
 import type { Shard } from "../data.testkit.ts";
-import { SESSION_WINDOW } from "../shard/delivery.ts";
+import { SESSION_WINDOW } from "../../api/envelope.ts";
 import {
   copyOf,
   elementCount,

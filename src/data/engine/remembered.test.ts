@@ -2,7 +2,7 @@ import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { Failure, type Reply } from "../../core/reply.ts";
 import { call, plain, Shard } from "../data.testkit.ts";
-import { type Envelope, envelopeProblem, SESSION_WINDOW } from "../shard/delivery.ts";
+import { type Envelope, envelopeProblem, SESSION_WINDOW } from "../../api/envelope.ts";
 import { checkRecords } from "./records.testkit.ts";
 import { MAX_REMEMBERED_REPLY_BYTES, SESSION_LIFETIME_MS } from "./remembered.ts";
 import { tries } from "../../../test/extent.ts";

@@ -13,7 +13,7 @@ import {
   type IdempotencyEnvelope,
   SESSION_WINDOW,
   type SessionEnvelope,
-} from "../shard/delivery.ts";
+} from "../../api/envelope.ts";
 import { copyOf, expiryId, splitExpiryId, u64 } from "./header.ts";
 import type { ShardContext, ShardState } from "./shard-state.ts";
 import { failureReply } from "./failures.ts";

@@ -19,7 +19,7 @@ import type { LoadedRange, RangeRequest, RecordWriter } from "../../core/records
 import { NULL_ARRAY, type Reply } from "../../core/reply.ts";
 import { type Batch, type BatchObserver, callsOf, type Operation, type Transaction } from "./batch.ts";
 import type { Args, CommandCall, WatchedKey } from "../engine/contract.ts";
-import type { Serial } from "./delivery.ts";
+import type { Serial } from "../../api/envelope.ts";
 import { digestOf } from "./digest.ts";
 import { NOTHING_TO_LOAD } from "../engine/elements.ts";
 import { headerVersion } from "../engine/header.ts";

@@ -4,7 +4,7 @@ import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
 import { BatchBuilder, decodeBatch, decodeOperation, encodeOperation, type Operation } from "./batch.ts";
 import { publicCommands } from "../commands/commands.ts";
 import { bytes, call } from "../data.testkit.ts";
-import type { Envelope } from "./delivery.ts";
+import type { Envelope } from "../../api/envelope.ts";
 import { tries } from "../../../test/extent.ts";
 
 const HEADER = { time: 1_700_000_000_123, seed: 0xdead_beef, clusterVersion: 5, maxValueBytes: 16_777_216 };

@@ -5,7 +5,7 @@
  * format u8 | time f64 (ms) | seed u32 | maxValueBytes f64 | count u32 | operation × count
  * operation = id varint (16 and above) | arguments   a command
  *           | 0 | watched | calls                    a transaction
- *           | 1 | envelope | operation               at most once (delivery.ts)
+ *           | 1 | envelope | operation               at most once (api/envelope.ts)
  *           | 2 or 3 | watched | calls               an atomic transaction, a rehearsal
  *           | 4 | step | transaction (0 or 2)        two-phase commit (transactions/steps.ts)
  *           | 5 | serial | operation                 numbered by a node (data/engine/node-sessions.ts)
@@ -26,7 +26,7 @@ import {
   encodeSerial,
   type Envelope,
   type Serial,
-} from "./delivery.ts";
+} from "../../api/envelope.ts";
 import { admitsArguments } from "../engine/arguments.ts";
 import { decodeStep, encodeStep, type Step } from "./transactions/steps.ts";
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { call, Shard } from "../data.testkit.ts";
-import type { Envelope } from "./delivery.ts";
+import type { Envelope } from "../../api/envelope.ts";
 import { directoryCalls } from "../../api/types/directory/calls.ts";
 import { TestDirectory } from "../types/directory/directory.testkit.ts";
 import { Prefixes, type PrefixState } from "./prefixes/prefixes.ts";

@@ -71,7 +71,7 @@ export const shardCommands: readonly CommandSpec[] = [
       return keys - due.length + (ownership === null ? 0 : ownership.purged - ownership.imported);
     },
   }),
-  /** Answers the token of a new session (delivery.ts). */
+  /** Answers the token of a new session (api/envelope.ts). */
   writeCommand({
     id: 25,
     name: ".session-open",

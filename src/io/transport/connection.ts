@@ -2,11 +2,11 @@
 import type { Socket } from "node:net";
 import { CodecError } from "../../core/bytes.ts";
 import type { Millis } from "../../core/machine.ts";
-import type { FrameQueue } from "./frame-queue.ts";
-import { encodeFirstPacket, encodePacket, KIND } from "./packet.ts";
-import { PacketDecoder, type PacketLimit } from "./packet-decoder.ts";
+import type { FrameQueue } from "../../api/socket/frame-queue.ts";
+import { encodeFirstPacket, encodePacket, KIND } from "../../api/socket/packet.ts";
+import { PacketDecoder, type PacketLimit } from "../../api/socket/packet-decoder.ts";
 import { describeSocketError } from "./sockets.ts";
-import { DirectWriter } from "./direct-writer.ts";
+import { DirectWriter } from "../../api/socket/direct-writer.ts";
 
 export interface ConnectionOwner {
   /** False: the owner closes the connection, no further packet is wanted. */

@@ -4,7 +4,7 @@ import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Clock, Peer, PeerIdentity, TimerHandle } from "../../core/world.ts";
 import { Connection, type ConnectionOwner } from "./connection.ts";
-import { maxPacketBytes } from "./frame-queue.ts";
+import { maxPacketBytes } from "../../api/socket/frame-queue.ts";
 import {
   CALL_HEADER_BYTES,
   commonVersion,
@@ -19,7 +19,7 @@ import {
   type Refusal,
 } from "./handshake.ts";
 import type { TcpOptions } from "./options.ts";
-import { KIND, splitFrames } from "./packet.ts";
+import { KIND, splitFrames } from "../../api/socket/packet.ts";
 import { silenceLimit } from "./peer-link.ts";
 import type { RateLimitedLog } from "./rate-limited-log.ts";
 

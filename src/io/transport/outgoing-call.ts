@@ -5,7 +5,7 @@ import { formatAddress } from "./address.ts";
 import { Connection, type ConnectionOwner } from "./connection.ts";
 import { decodeRefusal, describeRefusal, encodeCall, MAX_HANDSHAKE_BYTES } from "./handshake.ts";
 import type { TcpOptions } from "./options.ts";
-import { KIND } from "./packet.ts";
+import { KIND } from "../../api/socket/packet.ts";
 import type { SocketFactory } from "./sockets.ts";
 
 export interface CallHost {

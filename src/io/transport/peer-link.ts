@@ -15,7 +15,7 @@ import type { Bytes } from "../../core/pieces.ts";
 import type { Address, Clock, Logger, Peer, PeerIdentity, Random, TimerHandle } from "../../core/world.ts";
 import { formatAddress } from "./address.ts";
 import { Connection, type ConnectionOwner } from "./connection.ts";
-import { FrameQueue } from "./frame-queue.ts";
+import { FrameQueue } from "../../api/socket/frame-queue.ts";
 import {
   decodeRefusal,
   decodeWelcome,
@@ -26,7 +26,7 @@ import {
   type Welcome,
 } from "./handshake.ts";
 import { SILENT_INTERVALS, type TcpOptions } from "./options.ts";
-import { KIND } from "./packet.ts";
+import { KIND } from "../../api/socket/packet.ts";
 import type { SocketFactory } from "./sockets.ts";
 import { AddressCandidates } from "./address-candidates.ts";
 

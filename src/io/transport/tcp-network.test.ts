@@ -5,7 +5,7 @@ import { afterEach, describe, expect, it } from "vitest";
 import { nodeId } from "../../core/ids.ts";
 import { encodeCall, encodeHello, encodeWelcome, type Hello } from "./handshake.ts";
 import type { TcpOptions } from "./options.ts";
-import { encodeFirstPacket, encodePacket, KIND } from "./packet.ts";
+import { encodeFirstPacket, encodePacket, KIND } from "../../api/socket/packet.ts";
 import { plainTcp } from "./sockets.ts";
 import { TcpWorld, type Stranger, type TcpEndpoint } from "./tcp.testkit.ts";
 import { bytes, CLUSTER, identifyAll, N1, N2, OTHER_CLUSTER, text } from "./transport.testkit.ts";

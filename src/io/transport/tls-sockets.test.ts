@@ -4,7 +4,7 @@ import { afterEach, beforeAll, beforeEach, expect, test } from "vitest";
 import { identityOf, TestAuthority } from "../../cli/certs/certs.testkit.ts";
 import { nodeId } from "../../core/ids.ts";
 import { encodeCall } from "./handshake.ts";
-import { encodeFirstPacket, KIND } from "./packet.ts";
+import { encodeFirstPacket, KIND } from "../../api/socket/packet.ts";
 import { type TcpEndpoint, TcpWorld } from "./tcp.testkit.ts";
 import { type TlsMaterial, tlsSockets } from "./tls-sockets.ts";
 

@@ -7,7 +7,7 @@ import { KvorumError } from "../../core/errors.ts";
 import type { GroupId } from "../../core/ids.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { Args, CommandCall, WatchedKey } from "../../data/engine/contract.ts";
-import { envelopeProblem } from "../../data/shard/delivery.ts";
+import { envelopeProblem } from "../../api/envelope.ts";
 import { refusalOf } from "../../data/merging/index.ts";
 import { SEVERAL_KEYS } from "../../data/shard/per-key/refusals.ts";
 import { type CallOptions } from "../api.ts";

@@ -1,5 +1,5 @@
 /**
- * The node's own sessions (`data/shard/delivery.ts`), in which it can repeat a write until it knows the
+ * The node's own sessions (`api/envelope.ts`), in which it can repeat a write until it knows the
  * outcome.
  */
 import { ERRORS, mayPass } from "../../core/errors.ts";
@@ -8,7 +8,7 @@ import { SOON } from "../../core/key-waits.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { Clock } from "../../core/world.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
-import { SESSION_WINDOW } from "../../data/shard/delivery.ts";
+import { SESSION_WINDOW } from "../../api/envelope.ts";
 import { failureReply } from "../../data/engine/failures.ts";
 import { internalCall } from "../../data/shard/internal-call.ts";
 import type { CallOptions, KvorumNode } from "../api.ts";

@@ -12,7 +12,7 @@ import type {
   KeyspaceDefinition,
   ReplyListener,
   TransportListener,
-} from "../../client/transport.ts";
+} from "../../api/transport.ts";
 import { commandNamed } from "../../data/commands/commands.ts";
 import type { AdminResult } from "../../api/admin.ts";
 import type { KvorumNode } from "../../node/api.ts";

@@ -9,7 +9,7 @@ import { type WebSocket, WebSocketServer } from "ws";
 import type { Logger } from "../../core/world.ts";
 import type { KvorumNode } from "../../node/api.ts";
 import { MAX_FRAME_BYTES } from "../../core/sizes.ts";
-import type { FrameStreamOwner } from "../../api/wire/stream.ts";
+import type { FrameStreamOwner } from "../../api/socket/frame-stream.ts";
 import { CLOSE_CODES, loginOf, WEB_PATH, WEB_PROTOCOL } from "../../api/wire/web.ts";
 import type { ConnectionBudget } from "../connection-budget.ts";
 import { DEFAULT_OPTIONS } from "../resp/options.ts";

@@ -62,7 +62,7 @@ import {
 } from "./writer.ts";
 import { ScriptCalls } from "./script-calls.ts";
 import { runsAsScript } from "../../data/scripts/scope.ts";
-import { DirectWriter } from "../../io/transport/direct-writer.ts";
+import { DirectWriter } from "../../api/socket/direct-writer.ts";
 import { ClientLimits } from "./client-limits.ts";
 import { optionsByConsistency } from "./session/call-options.ts";
 import { SeenPositions } from "../../node/requests/seen-positions.ts";

@@ -21,7 +21,7 @@ import { frugal } from "../../io/transport/frugal-socket.ts";
 import { TLS_HANDSHAKE_MS, type TlsIdentity } from "../../io/transport/tls-sockets.ts";
 import type { ConnectionBudget } from "../connection-budget.ts";
 import { Security } from "../security/security.ts";
-import { FrameStream } from "../../api/wire/stream.ts";
+import { FrameStream } from "../../api/socket/frame-stream.ts";
 import { AttachedClient, type AttachedHost, type AttachedPeer } from "../wire/attached-client.ts";
 import { mayListen } from "./authorise.ts";
 import { CommandTable } from "./command-table.ts";

@@ -20,7 +20,7 @@ import {
   SetReply,
   Status,
 } from "../../core/reply.ts";
-import type { DirectWriter } from "../../io/transport/direct-writer.ts";
+import type { DirectWriter } from "../../api/socket/direct-writer.ts";
 
 export type RespVersion = 2 | 3;
 

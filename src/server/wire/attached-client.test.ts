@@ -11,7 +11,7 @@ import {
   encodeClientMessage,
   type NodeMessage,
 } from "../../api/wire/messages.ts";
-import { FrameStream } from "../../api/wire/stream.ts";
+import { FrameStream } from "../../api/socket/frame-stream.ts";
 import { FakeNode } from "../resp/fake-node.testkit.ts";
 import { memoryLog, type RunningServer, startServer } from "../resp/client.testkit.ts";
 import { quickPasswords, makeUser } from "../security/security.testkit.ts";

@@ -18,7 +18,7 @@ import {
   encodeNodeMessage,
   type NodeMessage,
 } from "../../api/wire/messages.ts";
-import type { FrameStreamOwner } from "../../api/wire/stream.ts";
+import type { FrameStreamOwner } from "../../api/socket/frame-stream.ts";
 import { MAX_FRAME_BYTES } from "../../core/sizes.ts";
 import { parseAdminRequest } from "../http/admin-schema.ts";
 import type { Access, Need } from "../security/access.ts";

@@ -16,7 +16,7 @@ import type {
   KeyspaceDefinition,
   ReplyListener,
   TransportListener,
-} from "../../client/transport.ts";
+} from "../../api/transport.ts";
 import type { AdminResult } from "../../api/admin.ts";
 import type { WatchHandle, WatchListener, WatchOptions } from "../../api/watch.ts";
 import { nextToAsk, runClientRequest } from "../../node/requests/client-request.ts";

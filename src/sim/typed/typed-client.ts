@@ -10,7 +10,7 @@ import { Failure, NULL_ARRAY, type Reply } from "../../core/reply.ts";
 import { ClientDriver } from "../../client/driver.ts";
 import type { CallSpec, Target } from "../../client/machine/call.ts";
 import type { Outcome } from "../../client/machine/outcome.ts";
-import type { ClientOperation, WatchedVersion } from "../../client/transport.ts";
+import type { ClientOperation, WatchedVersion } from "../../api/transport.ts";
 import type { CommandName } from "../../api/command-ids.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import { readWatched } from "../carry-out.ts";

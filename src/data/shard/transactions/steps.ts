@@ -5,7 +5,7 @@ import { type GroupId, groupId, type NodeId, nodeId } from "../../../core/ids.ts
 import type { Millis } from "../../../core/machine.ts";
 import { decodeReply, encodeReply } from "../../../core/reply-codec.ts";
 import type { Reply } from "../../../core/reply.ts";
-import { decodeEnvelope, encodeEnvelope, type Envelope } from "../delivery.ts";
+import { decodeEnvelope, encodeEnvelope, type Envelope } from "../../../api/envelope.ts";
 
 /** Identifies one commit attempt: its stamp, the coordinating node, and that node's incarnation. */
 export type AttemptId = `${number}.${number}.${number}`;

@@ -9,7 +9,7 @@ import type { GroupId } from "../../../core/ids.ts";
 import { Failure, NullArray, type Reply } from "../../../core/reply.ts";
 import { commandNamed } from "../../../data/commands/commands.ts";
 import type { Args, CommandCall, WatchedKey } from "../../../data/engine/contract.ts";
-import { type IdempotencyEnvelope, MAX_IDEMPOTENCY_LIFETIME_MS } from "../../../data/shard/delivery.ts";
+import { type IdempotencyEnvelope, MAX_IDEMPOTENCY_LIFETIME_MS } from "../../../api/envelope.ts";
 import type { CallOptions } from "../../../node/api.ts";
 import { type HttpProblem, httpProblem, problem } from "../problems.ts";
 import { type Fence, fencesOf } from "./fences.ts";

@@ -7,7 +7,7 @@
  * time. A write without an envelope gets a **serial** from the node that receives it, which can then retry
  * it.
  */
-import { type ByteReader, type ByteWriter, CodecError } from "../../core/bytes.ts";
+import { type ByteReader, type ByteWriter, CodecError } from "../core/bytes.ts";
 
 export interface SessionEnvelope {
   readonly kind: "session";

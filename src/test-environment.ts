@@ -5,19 +5,19 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type ClientOptions, type Database, type Keyspaces, openClient } from "../../client/connect.ts";
-import { directories } from "../../client/directory/directory.ts";
-import { KvorumError } from "../../core/errors.ts";
-import { Failure, type Reply } from "../../core/reply.ts";
-import { commandNamed } from "../../data/commands/commands.ts";
-import { startServer } from "../start-server.ts";
-import { packageVersion } from "../../io/package-version.ts";
-import { NodeClock } from "../../io/world/node-clock.ts";
-import { createNodeRandom } from "../../io/world/node-random.ts";
+import { type ClientOptions, type Database, type Keyspaces, openClient } from "./client/connect.ts";
+import { directories } from "./client/directory/directory.ts";
+import { KvorumError } from "./core/errors.ts";
+import { Failure, type Reply } from "./core/reply.ts";
+import { commandNamed } from "./data/commands/commands.ts";
+import { startServer } from "./server/start-server.ts";
+import { packageVersion } from "./io/package-version.ts";
+import { NodeClock } from "./io/world/node-clock.ts";
+import { createNodeRandom } from "./io/world/node-random.ts";
 import { SILENT } from "./create-node.ts";
-import { readSettings } from "./node-settings.ts";
-import { NodeTransport } from "./node-transport.ts";
-import { TestProcess } from "./test-process.ts";
+import { readSettings } from "./server/embedded/node-settings.ts";
+import { NodeTransport } from "./server/embedded/node-transport.ts";
+import { TestProcess } from "./client/test-process.ts";
 
 /** A client returned by the environment's `connect`. */
 interface Client {

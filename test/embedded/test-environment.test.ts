@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import { lock } from "../../client/index.ts";
-import { createTestEnvironment } from "./test-environment.ts";
+import { lock } from "../../src/client/index.ts";
+import { createTestEnvironment } from "../../src/test-environment.ts";
 
 test.each(["pause", "cutOff"] as const)(
   "after %s an owner loses its keys, and joins again when it is restored",

@@ -4,11 +4,11 @@
  */
 import type { Socket } from "node:net";
 import { CodecError } from "../../core/bytes.ts";
-import { FrameQueue, maxPacketBytes } from "../../io/transport/frame-queue.ts";
-import { KIND, PREFACE, splitFrames } from "../../io/transport/packet.ts";
-import { PacketDecoder } from "../../io/transport/packet-decoder.ts";
+import { FrameQueue, maxPacketBytes } from "./frame-queue.ts";
+import { KIND, PREFACE, splitFrames } from "./packet.ts";
+import { PacketDecoder } from "./packet-decoder.ts";
 import { MAX_FRAME_BYTES } from "../../core/sizes.ts";
-import { DirectWriter } from "../../io/transport/direct-writer.ts";
+import { DirectWriter } from "./direct-writer.ts";
 
 export interface FrameStreamOwner {
   /** A view of what was received: valid as long as it is held. */

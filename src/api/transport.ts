@@ -10,7 +10,7 @@ import type { Site } from "../core/mesh.ts";
 import type { Reply } from "../core/reply.ts";
 import type { CommandName } from "../api/command-ids.ts";
 import type { Seen } from "../core/seen.ts";
-import type { Envelope } from "../data/shard/delivery.ts";
+import type { Envelope } from "./envelope.ts";
 import type { AdminResult } from "../api/admin.ts";
 import type { KeyspaceDeclaration, KeyspaceInfo } from "../api/keyspaces.ts";
 import type { WatchHandle, WatchListener, WatchOptions } from "../api/watch.ts";

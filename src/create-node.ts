@@ -1,16 +1,16 @@
 /** A full node in this process: the code that `kvorum serve` runs, with a client that needs no socket. */
-import { type ClientOptions, type Database, type Keyspaces, openClient } from "../../client/connect.ts";
-import { directories } from "../../client/directory/directory.ts";
-import { KvorumError } from "../../core/errors.ts";
-import type { Address, Logger } from "../../core/world.ts";
-import type { NodeStatus } from "../../api/status.ts";
-import { startServer } from "../start-server.ts";
-import { packageVersion } from "../../io/package-version.ts";
-import { NodeClock } from "../../io/world/node-clock.ts";
-import { createNodeRandom } from "../../io/world/node-random.ts";
-import { readSettings } from "./node-settings.ts";
-import { NodeTransport } from "./node-transport.ts";
-import type { NodeSettings } from "./settings.ts";
+import { type ClientOptions, type Database, type Keyspaces, openClient } from "./client/connect.ts";
+import { directories } from "./client/directory/directory.ts";
+import { KvorumError } from "./core/errors.ts";
+import type { Address, Logger } from "./core/world.ts";
+import type { NodeStatus } from "./api/status.ts";
+import { startServer } from "./server/start-server.ts";
+import { packageVersion } from "./io/package-version.ts";
+import { NodeClock } from "./io/world/node-clock.ts";
+import { createNodeRandom } from "./io/world/node-random.ts";
+import { readSettings } from "./server/embedded/node-settings.ts";
+import { NodeTransport } from "./server/embedded/node-transport.ts";
+import type { NodeSettings } from "./server/embedded/settings.ts";
 
 export interface CreateNodeOptions extends NodeSettings {
   /** Default: nothing is logged. A pino logger fits. */

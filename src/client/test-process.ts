@@ -1,12 +1,12 @@
 /** Wraps a client's transport and clock to inject process faults. */
-import type { ClientRuntime } from "../../client/driver.ts";
-import type { ChannelLinkListener, ClientCommand, ClientTransport } from "../../client/transport.ts";
-import type { NodeId } from "../../core/ids.ts";
-import { Failure } from "../../core/reply.ts";
-import type { Clock, TimerHandle } from "../../core/world.ts";
-import { directoryCalls } from "../../api/types/directory/calls.ts";
-import { MAX_DURATION_MS } from "../../api/types/directory/limits.ts";
-import { fromReply, type Lease } from "../../api/types/directory/replies.ts";
+import type { ClientRuntime } from "./driver.ts";
+import type { ChannelLinkListener, ClientCommand, ClientTransport } from "../api/transport.ts";
+import type { NodeId } from "../core/ids.ts";
+import { Failure } from "../core/reply.ts";
+import type { Clock, TimerHandle } from "../core/world.ts";
+import { directoryCalls } from "../api/types/directory/calls.ts";
+import { MAX_DURATION_MS } from "../api/types/directory/limits.ts";
+import { fromReply, type Lease } from "../api/types/directory/replies.ts";
 
 type Condition = "running" | "cut off" | "paused" | "dead";
 

@@ -3,8 +3,8 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { freePorts } from "../../cli/chaos/free-ports.ts";
-import { connect, counter, createNode, type EmbeddedNode, KvorumError, register } from "../../index.ts";
+import { freePorts } from "../../src/cli/chaos/free-ports.ts";
+import { connect, counter, createNode, type EmbeddedNode, KvorumError, register } from "../../src/index.ts";
 
 let directory: string;
 let nodes: EmbeddedNode[] = [];
@@ -132,7 +132,7 @@ test("an import has no effect, and after close the process ends by itself", () =
     await node.close();
   `;
   expect(code).toContain("createNode");
-  const built = code.replace("./src/index.ts", new URL("../../../dist/index.js", import.meta.url).href);
+  const built = code.replace("./src/index.ts", new URL("../../dist/index.js", import.meta.url).href);
   const run = spawnSync(process.execPath, ["--input-type=module", "-e", built, join(directory, "child")], {
     encoding: "utf8",
     timeout: 30_000,
