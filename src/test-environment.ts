@@ -9,7 +9,7 @@ import { type ClientOptions, type Database, type Keyspaces, openClient } from ".
 import { directories } from "./client/directory/directory.ts";
 import { KvorumError } from "./core/errors.ts";
 import { Failure, type Reply } from "./core/reply.ts";
-import { commandNamed } from "./data/commands/commands.ts";
+import { commandNamed } from "./data/shard/command-table.ts";
 import { startServer } from "./server/start-server.ts";
 import { packageVersion } from "./io/package-version.ts";
 import { NodeClock } from "./io/world/node-clock.ts";

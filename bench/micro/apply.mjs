@@ -16,7 +16,7 @@ import { Records } from "../lib/records.mjs";
 
 const { ShardMachine } = await part("data/shard/apply.js");
 const { BatchBuilder, decodeBatch } = await part("data/shard/batch.js");
-const { findCommand } = await part("data/commands/commands.js");
+const { findCommand } = await part("data/shard/command-table.js");
 
 const BATCH = 30;
 const KEYS = 1000;

@@ -17,7 +17,7 @@ const frames = await part("node/requests/frames.js");
 const { FrameQueue, maxPacketBytes } = await part("api/socket/frame-queue.js");
 const { PacketDecoder } = await part("api/socket/packet-decoder.js");
 const { PREFACE, splitFrames } = await part("api/socket/packet.js");
-const { findCommand } = await part("data/commands/commands.js");
+const { findCommand } = await part("data/shard/command-table.js");
 const { OK } = await part("core/reply.js");
 
 let read = 0;

@@ -20,7 +20,7 @@ const dist = process.env["KVORUM_DIST"] ?? new URL("../../dist", import.meta.url
 const load = (file) => import(join(dist, file));
 const { MergingShard } = await load("data/merging/index.js");
 const { BatchBuilder, decodeBatch } = await load("data/shard/batch.js");
-const { findCommand } = await load("data/commands/commands.js");
+const { findCommand } = await load("data/shard/command-table.js");
 const { nodeId, replicaOf } = await load("core/ids.js");
 const { Layer } = await load("io/storage/state/layer.js");
 

@@ -24,7 +24,7 @@ const { configuration } = await load("protocols/raft/configuration.js");
 const { DEFAULT_RAFT_OPTIONS } = await load("protocols/raft/options.js");
 const { hosted } = await load("protocols/raft/hosted.js");
 const { bootstrap, recover } = await load("protocols/raft/recovery.js");
-const { findCommand } = await load("data/commands/commands.js");
+const { findCommand } = await load("data/shard/command-table.js");
 const { OK } = await load("core/reply.js");
 
 const json = process.argv.includes("--json");

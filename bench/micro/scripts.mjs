@@ -17,8 +17,8 @@ import { table } from "../lib/table.mjs";
 
 const { ShardMachine } = await part("data/shard/apply.js");
 const { BatchBuilder, decodeBatch } = await part("data/shard/batch.js");
-const { findCommand } = await part("data/commands/commands.js");
-const { encodeScope } = await part("data/scripts/scope.js");
+const { findCommand } = await part("data/shard/command-table.js");
+const { encodeScope } = await part("data/engine/scope.js");
 
 const BATCH = 30;
 const WARM_UP = unlessSmoke(2000, 1);

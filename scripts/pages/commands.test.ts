@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { clientTable, commandPage } from "./commands.ts";
-import { allCommands, publicCommands } from "../../src/data/commands/commands.ts";
+import { allCommands, publicCommands } from "../../src/data/shard/command-table.ts";
 
 test.each([
   ["../../src/api/command-ids.ts", clientTable],

@@ -1,5 +1,5 @@
 /** Generates files from the command descriptors, for `npm run errors`. */
-import { allCommands, publicCommands } from "../../src/data/commands/commands.ts";
+import { allCommands, publicCommands } from "../../src/data/shard/command-table.ts";
 import type { CommandSpec } from "../../src/data/engine/contract.ts";
 import { mergingCommand } from "../../src/data/merging/commands.ts";
 import {

@@ -11,7 +11,7 @@ import { Failure, type Reply } from "../core/reply.ts";
 import { PEER_VERSION } from "../core/world.ts";
 import { ShardMachine } from "../data/shard/apply.ts";
 import type { Operation } from "../data/shard/batch.ts";
-import { findCommand } from "../data/commands/commands.ts";
+import { findCommand } from "../data/shard/command-table.ts";
 import { SESSION_WINDOW } from "../api/envelope.ts";
 import type { CommandCall } from "../data/engine/contract.ts";
 import { MapRecords } from "../data/data.testkit.ts";

@@ -6,7 +6,7 @@ import type { GroupId, NodeId } from "../core/ids.ts";
 import type { TimeAlone } from "../core/ordered.ts";
 import type { World } from "../core/world.ts";
 import type { CommandCall, WatchedKey } from "../data/engine/contract.ts";
-import { runsAsScript } from "../data/scripts/scope.ts";
+import { runsAsScript } from "../data/engine/scope.ts";
 import type { AdminRequest, AdminResult } from "../api/admin.ts";
 import type { CallOptions, KvorumNode, NodeMetrics, ReplyCallback } from "./api.ts";
 import type { LeadershipInfo, MembershipInfo, NodeInfo, NodeStatus } from "../api/status.ts";

@@ -15,9 +15,9 @@ import type { ShardRecords } from "../io/storage/state/records.ts";
 import type { Applier, EarlyStep, ReadRun, Run, RunStep } from "./replication/hosting/applier.ts";
 import { internalCall } from "../data/shard/internal-call.ts";
 import { MAX_LEAD_MS } from "../data/engine/rewinds.ts";
-import type { Prefixes } from "../data/shard/prefixes/prefixes.ts";
-import type { Blocker } from "../data/shard/transactions/holds.ts";
-import type { OpenTransactions, Prepared } from "../data/shard/transactions/open.ts";
+import type { Prefixes } from "../data/engine/prefixes.ts";
+import type { Blocker } from "../data/engine/holds.ts";
+import type { OpenTransactions, Prepared } from "../data/engine/open-transactions.ts";
 import type { AttemptId } from "../data/shard/transactions/steps.ts";
 import type { QuarantineGuard } from "./replication/hosting/quarantine-guard.ts";
 

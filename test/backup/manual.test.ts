@@ -21,7 +21,7 @@ import { Repository } from "../../src/server/backup/repository.ts";
 import { choosePoint, withPoint } from "../../src/cli/backup/choose.ts";
 import { fakeProcess } from "../../src/cli/context.testkit.ts";
 import { RECOVERY_LEAP } from "../../src/core/recovery-leap.ts";
-import { linkTo, type Piece } from "../../src/data/shard/backup/pieces.ts";
+import { linkTo, type Piece } from "../../src/data/engine/backup-pieces.ts";
 import { newCollectionHeader, SET } from "../../src/data/engine/header.ts";
 import { createNode } from "../../src/create-node.ts";
 import { Restores } from "../../src/server/backup/source/restores.ts";

@@ -1,7 +1,9 @@
 /** Preloaded into a node: GET and INCR of the key `killer:KIND` harm it. Each time is a line in the file that `?tally=` names. */
 import { appendFileSync } from "node:fs";
 
-const { commandNamed } = await import(new URL("../../dist/data/commands/commands.js", import.meta.url).href);
+const { commandNamed } = await import(
+  new URL("../../dist/data/shard/command-table.js", import.meta.url).href
+);
 const tally = new URL(import.meta.url).searchParams.get("tally");
 
 const KILLS = {

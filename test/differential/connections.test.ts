@@ -3,7 +3,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { publicCommands } from "../../src/data/commands/commands.ts";
+import { publicCommands } from "../../src/data/shard/command-table.ts";
 import { createNode, type EmbeddedNode } from "../../src/index.ts";
 import { TestClient, type Wire } from "../../src/server/resp/client.testkit.ts";
 import { type RunningRedis, startRedis } from "./redis.testkit.ts";

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { findCommand } from "../../src/data/commands/commands.ts";
+import { findCommand } from "../../src/data/shard/command-table.ts";
 import { createNode, type EmbeddedNode } from "../../src/index.ts";
 import { TestClient, type Wire } from "../../src/server/resp/client.testkit.ts";
 import { tries } from "../extent.ts";

@@ -8,7 +8,7 @@ import type { Socket } from "node:net";
 import { ReplyParser } from "../../src/cli/resp/reply-parser.ts";
 import { Failure } from "../../src/core/reply.ts";
 import type { Logger } from "../../src/core/world.ts";
-import { findCommand } from "../../src/data/commands/commands.ts";
+import { findCommand } from "../../src/data/shard/command-table.ts";
 import type { KvorumNode } from "../../src/node/api.ts";
 import { CommandTable } from "../../src/server/resp/command-table.ts";
 import { Connection, type ConnectionHost } from "../../src/server/resp/connection.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { PEER_VERSION } from "../../core/world.ts";
-import { allCommands, commandById, findCommand } from "./commands.ts";
+import { allCommands, commandById, findCommand } from "../shard/command-table.ts";
 
 /**
  * Logs on disk hold these numbers, so this list only grows. Each row counts up from its number.

@@ -27,7 +27,7 @@ import { findKey, findKeyToWrite, storeKey } from "../engine/keys.ts";
 import { parseInteger } from "../engine/numbers.ts";
 import type { ShardContext } from "../engine/shard-state.ts";
 import { inPieces, type Work } from "../engine/work.ts";
-import { type Plan, transfer } from "../shard/transactions/plans.ts";
+import { type Plan, transfer } from "../engine/plans.ts";
 
 const SAME_OBJECT = new Failure("ERR source and destination objects are the same");
 const NO_SUCH_DATABASE = new Failure("ERR DB index is out of range");

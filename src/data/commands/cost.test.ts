@@ -3,14 +3,14 @@ import { extent } from "../../../test/extent.ts";
 import { Failure, type Reply, SetReply } from "../../core/reply.ts";
 import { admitsArguments } from "../engine/arguments.ts";
 import type { Operation } from "../shard/batch.ts";
-import { allCommands } from "./commands.ts";
+import { allCommands } from "../shard/command-table.ts";
 import type { CommandCall, CommandSpec } from "../engine/contract.ts";
 import { hasSmallReply, MAX_REPLY_BYTES, maxBytesWritten } from "../engine/cost.ts";
 import { argumentsFor, fixture, type Measured, measure, times, VALUE_BYTES } from "./cost.testkit.ts";
 import { bytes, call, MapRecords, Shard, type Word } from "../data.testkit.ts";
 import { sizeOfReply, withoutPause } from "../engine/meter.ts";
 import { SeededRandom } from "../engine/random.ts";
-import { encodeScope } from "../scripts/scope.ts";
+import { encodeScope } from "../engine/scope.ts";
 import { PIECE_WORK, stepsOfBytes } from "../engine/work.ts";
 
 const data = fixture();

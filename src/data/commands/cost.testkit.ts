@@ -7,9 +7,9 @@ import type { Operation } from "../shard/batch.ts";
 import type { CommandSpec } from "../engine/contract.ts";
 import { bytes, call, Shard, type Word } from "../data.testkit.ts";
 import { Meter } from "../engine/meter.ts";
-import { OperationContext } from "../shard/operation-context.ts";
+import { OperationContext } from "./operation-context.ts";
 import { decodeShardState } from "../engine/shard-state.ts";
-import { TrialRecords } from "../shard/transactions/trial-records.ts";
+import { TrialRecords } from "../engine/trial-records.ts";
 
 export const VALUE_BYTES = 256 * 1024;
 export const ELEMENTS = 2500;

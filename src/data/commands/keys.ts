@@ -12,7 +12,7 @@ import { expireAt, givesFences, isLedger, typeName, withExpiry } from "../engine
 import { findKey, findKeyToReplace, findKeyToWrite, forgetKey, removeKey, storeKey } from "../engine/keys.ts";
 import type { ShardContext } from "../engine/shard-state.ts";
 import { inPieces, type Work } from "../engine/work.ts";
-import { transfer } from "../shard/transactions/plans.ts";
+import { transfer } from "../engine/plans.ts";
 
 function* del(records: RecordWriter, args: Args, context: ShardContext): Work {
   let removed = 0;

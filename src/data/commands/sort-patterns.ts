@@ -10,7 +10,7 @@ import { MAX_ELEMENTS } from "../engine/elements.ts";
 import { COUNT_TOO_LARGE, textOfKey, untilNul } from "../engine/failures.ts";
 import { elementSpace, HASH, headerType, STRING, stringValue } from "../engine/header.ts";
 import { findKey } from "../engine/keys.ts";
-import { refuseKey } from "../scripts/scope.ts";
+import { refuseKey } from "../engine/scope.ts";
 import type { ShardContext } from "../engine/shard-state.ts";
 import { endsPiece, type Work } from "../engine/work.ts";
 

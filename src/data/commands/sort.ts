@@ -11,7 +11,7 @@ import { headerType, LIST, SET, SORTED_SET } from "../engine/header.ts";
 import { EMPTY, findKey } from "../engine/keys.ts";
 import type { ShardContext } from "../engine/shard-state.ts";
 import { parseDouble } from "../types/sorted-set/scores.ts";
-import { answering, type Plan, type Words } from "../shard/transactions/plans.ts";
+import { answering, type Plan, type Words } from "../engine/plans.ts";
 import { compareBytes } from "../engine/tree/page.ts";
 import { replaceValue, stringsOf, wholeValue } from "./whole-values.ts";
 import { mapped, sorted, type Work } from "../engine/work.ts";

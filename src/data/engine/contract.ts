@@ -9,7 +9,7 @@ import type { Blocking } from "./blocking.ts";
 import type { Cost } from "./cost.ts";
 import type { EventRule, KeyEventName } from "./key-events.ts";
 import type { Task, Work } from "./work.ts";
-import type { Plan } from "../shard/transactions/plans.ts";
+import type { Plan } from "./plans.ts";
 
 /** Arguments of a command without its name. Views: a command that stores one copies it. */
 export type Args = readonly Uint8Array[];

@@ -9,7 +9,7 @@ import type { Cost } from "./cost.ts";
 import { isDestructive, sparingProtectedKeys } from "./protected-keys.ts";
 import type { ShardContext } from "./shard-state.ts";
 import type { Work } from "./work.ts";
-import { keyByKey } from "../shard/transactions/plans.ts";
+import { keyByKey } from "./plans.ts";
 
 /** The metadata that distinguishes commands which share an implementation. */
 export interface CommandFacts extends Partial<CommandTraits> {

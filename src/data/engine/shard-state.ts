@@ -9,11 +9,11 @@ import { History, type HistoryLimits } from "./history.ts";
 import { NodeSessions } from "./node-sessions.ts";
 import { Timeline } from "./timeline.ts";
 import type { RecordReader } from "../../core/records.ts";
-import { OpenTransactions } from "../shard/transactions/open.ts";
+import { OpenTransactions } from "./open-transactions.ts";
 import { countedFrom, decodeRewinds, encodeRewinds, FIXED_DEADLINE, type Rewind } from "./rewinds.ts";
-import type { Scope } from "../scripts/scope.ts";
-import { Prefixes } from "../shard/prefixes/prefixes.ts";
-import { Ownership } from "../shard/ranges/ownership.ts";
+import type { Scope } from "./scope.ts";
+import { Prefixes } from "./prefixes.ts";
+import { Ownership } from "./ownership.ts";
 import type { Meter } from "./meter.ts";
 
 /**

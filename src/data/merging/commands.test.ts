@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { allCommands, findCommand } from "../commands/commands.ts";
+import { allCommands, findCommand } from "../shard/command-table.ts";
 import { call, type Plain, plain, Shard } from "../data.testkit.ts";
 import { refusalOf } from "./commands.ts";
 import { Replica, threeReplicas } from "./merging.testkit.ts";

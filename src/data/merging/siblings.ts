@@ -11,7 +11,7 @@ import { keyArg } from "../engine/arguments.ts";
 import type { Args } from "../engine/contract.ts";
 import { SYNTAX_ERROR, VALUE_TOO_LARGE } from "../engine/failures.ts";
 import { causalContexts, compareStamps, contextOf, knows, toBytes } from "./lattices/index.ts";
-import { parseToken } from "../commands/siblings.ts";
+import { parseToken } from "./ordered-siblings.ts";
 import { FIELD, STRING } from "./address.ts";
 import { type Cell, cells, resolving, textOf } from "./cells.ts";
 import type { Look, MergingCommand, Writing } from "./look.ts";

@@ -20,10 +20,10 @@ import { librarySource, libraryWith } from "./libraries.ts";
 import { limitFailure, ScriptLimit, SCRIPTS_VERSION } from "./limits.ts";
 import { managingCommands } from "./managing.ts";
 import { libraries, refuseLongSource, scripts } from "./programs.ts";
-import { decodeScope, type Scope } from "./scope.ts";
+import { decodeScope, type Scope } from "../engine/scope.ts";
 import { sha1 } from "./sha1.ts";
 import { hasSource, sourceOf, storeSource } from "./sources.ts";
-import { OperationContext } from "../shard/operation-context.ts";
+import { OperationContext } from "../commands/operation-context.ts";
 
 /** The reply of `.script` once it has found the code. */
 export type Outcome = readonly [

@@ -10,7 +10,7 @@ import type { Task } from "../engine/work.ts";
 import type { Protocol } from "./conversions.ts";
 import type { Workspace } from "./workspace.ts";
 import { MAX_OUTPUT_BYTES, ScriptLimit, SCRIPTS_VERSION } from "./limits.ts";
-import { refuseKey, type Scope } from "./scope.ts";
+import { refuseKey, type Scope } from "../engine/scope.ts";
 import { NOT_FOR_SCRIPTS, type Server, SERVER_COMMANDS, type ServerCommand } from "./server-commands.ts";
 
 export type FindCommand = (name: string) => CommandSpec | undefined;

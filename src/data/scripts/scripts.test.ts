@@ -2,7 +2,7 @@ import { describe, expect, test, vi } from "vitest";
 import type { CommandCall } from "../engine/contract.ts";
 import { bytes, call, type Plain, plain, Shard, type Word } from "../data.testkit.ts";
 import { checkRecords } from "../engine/records.testkit.ts";
-import { encodeScope, type Scope } from "./scope.ts";
+import { encodeScope, type Scope } from "../engine/scope.ts";
 import { sha1 } from "./sha1.ts";
 import { MAX_SCRIPTS } from "./sources.ts";
 

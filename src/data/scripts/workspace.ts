@@ -7,13 +7,13 @@ import type { Reply } from "../../core/reply.ts";
 import type { BatchHeader } from "../shard/batch.ts";
 import type { Args, CommandSpec } from "../engine/contract.ts";
 import { elementSpace, HASH, headerType, newElementSpace } from "../engine/header.ts";
-import { OperationContext } from "../shard/operation-context.ts";
+import { OperationContext } from "../commands/operation-context.ts";
 import type { ShardContext } from "../engine/shard-state.ts";
-import { TrialRecords } from "../shard/transactions/trial-records.ts";
+import { TrialRecords } from "../engine/trial-records.ts";
 import { isWork, PAUSE, PIECE, type Task } from "../engine/work.ts";
 import { guessFields, noteFields } from "./field-names.ts";
 import { ACCESSES_PER_TURN, MAX_ACCESSES, ScriptLimit } from "./limits.ts";
-import type { Scope } from "./scope.ts";
+import type { Scope } from "../engine/scope.ts";
 
 const ACCESSES_PER_LOAD = 200;
 const EMPTY_RANGE: LoadedRange = { entries: [], more: false };

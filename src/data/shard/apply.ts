@@ -25,7 +25,7 @@ import { NOTHING_TO_LOAD } from "../engine/elements.ts";
 import { headerVersion } from "../engine/header.ts";
 import type { History, HistoryLimits } from "../engine/history.ts";
 import { keyVersion, revisionOf } from "../engine/keys.ts";
-import { OperationContext } from "./operation-context.ts";
+import { OperationContext } from "../commands/operation-context.ts";
 import { recall, remember } from "../engine/remembered.ts";
 import { decodeShardState, encodeShardState, ShardState } from "../engine/shard-state.ts";
 import {
@@ -39,14 +39,14 @@ import {
   type Work,
 } from "../engine/work.ts";
 import { failureReply, storedFailure } from "../engine/failures.ts";
-import { claimOf, heldSentence, namedKeys, type Blocker } from "./transactions/holds.ts";
+import { claimOf, heldSentence, namedKeys, type Blocker } from "../engine/holds.ts";
 import { blockersOfRead, blockerOf } from "./transactions/blockers.ts";
-import type { OpenTransactions } from "./transactions/open.ts";
+import type { OpenTransactions } from "../engine/open-transactions.ts";
 import { isAllOrNothing } from "./transactions/perform.ts";
 import type { AttemptId } from "./transactions/steps.ts";
 import { transact } from "./transactions/transact.ts";
-import type { Prefixes } from "./prefixes/prefixes.ts";
-import { NOT_HERE, type Ownership } from "./ranges/ownership.ts";
+import type { Prefixes } from "../engine/prefixes.ts";
+import { NOT_HERE, type Ownership } from "../engine/ownership.ts";
 import { Meter } from "../engine/meter.ts";
 import { amplifiesWrites, COSTS_VERSION, hasSmallReply, MAX_ENTRY_BYTES } from "../engine/cost.ts";
 

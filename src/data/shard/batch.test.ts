@@ -2,7 +2,7 @@ import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
 import { BatchBuilder, decodeBatch, decodeOperation, encodeOperation, type Operation } from "./batch.ts";
-import { publicCommands } from "../commands/commands.ts";
+import { publicCommands } from "./command-table.ts";
 import { bytes, call } from "../data.testkit.ts";
 import type { Envelope } from "../../api/envelope.ts";
 import { tries } from "../../../test/extent.ts";

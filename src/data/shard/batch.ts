@@ -17,7 +17,7 @@
  * The operation inside 1 and 5 has no envelope of its own.
  */
 import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
-import { commandById } from "../commands/commands.ts";
+import { commandById } from "./command-table.ts";
 import type { CommandCall, WatchedKey } from "../engine/contract.ts";
 import {
   decodeEnvelope,

@@ -17,7 +17,7 @@ import {
   splitExpiryId,
 } from "../engine/header.ts";
 import { expireKey } from "../engine/keys.ts";
-import { BEING_HANDED_OVER } from "./prefixes/prefixes.ts";
+import { BEING_HANDED_OVER } from "../engine/prefixes.ts";
 import { expireRemembered, forgetRemembered, rangesOfRemembered } from "../engine/remembered.ts";
 import { DEADLINE_INDEXES, reachedSince } from "../engine/rewinds.ts";
 import type { Garbage, ShardContext, ShardState } from "../engine/shard-state.ts";

@@ -1,5 +1,5 @@
 /** Builds calls of internal commands. */
-import { commandNamed } from "../commands/commands.ts";
+import { commandNamed } from "./command-table.ts";
 import type { Args, CommandCall } from "../engine/contract.ts";
 
 /** A command that only nodes themselves send. */

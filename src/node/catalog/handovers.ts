@@ -6,7 +6,7 @@ import { unreachable } from "../../core/assert.ts";
 import type { ErrorCode } from "../../core/errors.ts";
 import type { LogIndex, Millis } from "../../core/machine.ts";
 import { promisesOf } from "../../core/replications.ts";
-import { PREFIXES_VERSION, type PrefixState } from "../../data/shard/prefixes/prefixes.ts";
+import { PREFIXES_VERSION, type PrefixState } from "../../data/engine/prefixes.ts";
 import type { KeyspaceDeclaration, KeyspaceSpec } from "../../api/keyspaces.ts";
 import type { CatalogChange, CatalogResult } from "./commands.ts";
 import { withFloor } from "./numbers.ts";

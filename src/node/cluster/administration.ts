@@ -28,7 +28,7 @@ import type { Inquiry } from "../report/inquiries.ts";
 import { MIGRATION_VERSION } from "../catalog/migration.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
-import { PREFIXES_VERSION } from "../../data/shard/prefixes/prefixes.ts";
+import { PREFIXES_VERSION } from "../../data/engine/prefixes.ts";
 import { type HandoverRequest, ordersHandovers } from "../catalog/handovers.ts";
 import { KEYSPACE_NAME } from "../catalog/keyspace.ts";
 import { requestHandover } from "../prefixes/awaiting.ts";

@@ -6,7 +6,7 @@
 import type { Failure } from "../../core/reply.ts";
 import type { Operation } from "../../data/shard/batch.ts";
 import { failureReply } from "../../data/engine/failures.ts";
-import { namedKeys } from "../../data/shard/transactions/holds.ts";
+import { namedKeys } from "../../data/engine/holds.ts";
 import type { AdministrationHost } from "./administration.ts";
 
 const RETRY_MS = 250;

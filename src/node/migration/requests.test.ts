@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { binaryBytes, ByteWriter } from "../../core/bytes.ts";
 import type { Reply } from "../../core/reply.ts";
-import { writePiece } from "../../data/shard/backup/pieces.ts";
+import { writePiece } from "../../data/engine/backup-pieces.ts";
 import { internalCall } from "../../data/shard/internal-call.ts";
 import { plain } from "../../sim/stories.testkit.ts";
 import { block } from "../requests/blocked-calls.testkit.ts";

@@ -5,7 +5,7 @@ import { binaryBytes, ByteWriter } from "../../core/bytes.ts";
 import { SYSTEM_GROUP } from "../../core/ids.ts";
 import type { Reply } from "../../core/reply.ts";
 import { PEER_VERSION } from "../../core/world.ts";
-import { writePiece } from "../../data/shard/backup/pieces.ts";
+import { writePiece } from "../../data/engine/backup-pieces.ts";
 import { bodyOffset, newHeader, STRING } from "../../data/engine/header.ts";
 import { internalCall } from "../../data/shard/internal-call.ts";
 import { healthReports } from "../../sim/oracle/health.ts";

@@ -2,7 +2,7 @@
 import { binaryString } from "../../core/bytes.ts";
 import type { GroupId } from "../../core/ids.ts";
 import type { LoadedRecord } from "../../core/records.ts";
-import { linkTo, type Piece } from "../../data/shard/backup/pieces.ts";
+import { linkTo, type Piece } from "../../data/engine/backup-pieces.ts";
 import { isCollection } from "../../data/engine/header.ts";
 import { EMPTY } from "../../data/engine/keys.ts";
 import { PAGE_BYTES, type RecordPage } from "../../data/shard/prefixes/commands.ts";

@@ -6,7 +6,7 @@ import type { LoadedRecord } from "../../core/records.ts";
 import { isMerging, promisesOf } from "../../core/replications.ts";
 import { Failure } from "../../core/reply.ts";
 import { eventsOf } from "../../core/seen.ts";
-import { bytesOfPiece, FATE, type Piece } from "../../data/shard/backup/pieces.ts";
+import { bytesOfPiece, FATE, type Piece } from "../../data/engine/backup-pieces.ts";
 import { textOfKey } from "../../data/engine/failures.ts";
 import { expireAt, isCollection, stringValue, typeName } from "../../data/engine/header.ts";
 import { EMPTY } from "../../data/engine/keys.ts";

@@ -6,7 +6,7 @@ import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { replicaId } from "../../core/ids.ts";
 import { isMonotonic } from "../../core/replications.ts";
 import type { LoadedRecord } from "../../core/records.ts";
-import { bytesOfPiece } from "../../data/shard/backup/pieces.ts";
+import { bytesOfPiece } from "../../data/engine/backup-pieces.ts";
 import type { Args, CommandCall } from "../../data/engine/contract.ts";
 import { internalCall } from "../../data/shard/internal-call.ts";
 import { EMPTY } from "../../data/engine/keys.ts";

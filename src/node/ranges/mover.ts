@@ -8,7 +8,7 @@ import { Failure } from "../../core/reply.ts";
 import { indexOf } from "../../core/seen.ts";
 import type { Args } from "../../data/engine/contract.ts";
 import { EMPTY } from "../../data/engine/keys.ts";
-import { NO_KEYS } from "../../data/shard/ranges/ownership.ts";
+import { NO_KEYS } from "../../data/engine/ownership.ts";
 import type { ExportedElements, ExportedKeys } from "../../data/shard/ranges/transfer.ts";
 import type { Move } from "../../core/placement/layout.ts";
 import { isEmpty, type Span, unitOf } from "../../core/placement/spans.ts";

@@ -21,7 +21,7 @@ import { isRanged, notRanged, type RangedKeyspace } from "../catalog/ranges.ts";
 import { onEach } from "../requests/on-each.ts";
 import type { BackgroundTaskHost } from "./background-task.ts";
 import { DROPPED, type RangeRouting, type RoutingHost } from "./routing.ts";
-import { NOT_HERE } from "../../data/shard/ranges/ownership.ts";
+import { NOT_HERE } from "../../data/engine/ownership.ts";
 
 type Host = RoutingHost & Pick<BackgroundTaskHost, "change">;
 type Done = (reply: Reply) => void;

@@ -7,7 +7,7 @@ import { binaryBytes } from "../../core/bytes.ts";
 import { textOfKey } from "../../data/engine/failures.ts";
 import { elementCount, elementSpace, isCollection } from "../../data/engine/header.ts";
 import { internalCall } from "../../data/shard/internal-call.ts";
-import { NO_KEYS, Ownership } from "../../data/shard/ranges/ownership.ts";
+import { NO_KEYS, Ownership } from "../../data/engine/ownership.ts";
 import type { RangedKeyspace } from "../catalog/ranges.ts";
 import { type Problem, warning } from "../report/diagnosis.ts";
 import { type KeyRange, type Layout, shardAt } from "../../core/placement/layout.ts";

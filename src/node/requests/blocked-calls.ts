@@ -4,7 +4,7 @@ import { KeyWaits, SOON, type WaitEnd } from "../../core/key-waits.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { Clock } from "../../core/world.ts";
 import type { Blocking, NamedCall } from "../../data/engine/blocking.ts";
-import { commandNamed } from "../../data/commands/commands.ts";
+import { commandNamed } from "../../data/shard/command-table.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import { waiterNames } from "../../api/types/list/turns.ts";
 import type { BlockOptions, KvorumNode } from "../api.ts";

@@ -27,7 +27,7 @@ import {
 } from "./commands.ts";
 import { Deadlines } from "./deadlines.ts";
 import { failureReply } from "../../data/engine/failures.ts";
-import { heldSentence } from "../../data/shard/transactions/holds.ts";
+import { heldSentence } from "../../data/engine/holds.ts";
 import { WritePause } from "./write-pause.ts";
 import { stepOf } from "../replication/log/admission.ts";
 import { internalCall } from "../../data/shard/internal-call.ts";

@@ -12,7 +12,7 @@ import type { CommandCall, WatchedKey } from "../../data/engine/contract.ts";
 import { internalCall } from "../../data/shard/internal-call.ts";
 import { EMPTY } from "../../data/engine/keys.ts";
 import { NO_SCRIPT, type Outcome } from "../../data/scripts/commands.ts";
-import { encodeScope, flagsOf, HOME_KEY, routingKeyOf, runsAsScript } from "../../data/scripts/scope.ts";
+import { encodeScope, flagsOf, HOME_KEY, routingKeyOf, runsAsScript } from "../../data/engine/scope.ts";
 import type { CallOptions, Channels, ReplyCallback } from "../api.ts";
 import { DEFAULT_KEYSPACE } from "../catalog/state.ts";
 import { refuseContradiction, SCRIPT_ACROSS_SHARDS } from "./commands.ts";

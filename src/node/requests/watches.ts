@@ -17,7 +17,7 @@ import type { Millis } from "../../core/machine.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { Clock } from "../../core/world.ts";
 import { CHANGES_PAGE_BYTES, changesOf, type ChangesPage } from "../../data/shard/changes.ts";
-import { commandById } from "../../data/commands/commands.ts";
+import { commandById } from "../../data/shard/command-table.ts";
 import type { ChangeEvent, History } from "../../data/engine/history.ts";
 import type { WatchEvent, WatchHandle, WatchListener, WatchOptions } from "../../api/watch.ts";
 import { MERGES_NOW } from "../../core/migration.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { findCommand } from "../../data/commands/commands.ts";
+import { findCommand } from "../../data/shard/command-table.ts";
 import { freesSpace } from "../../data/shard/frees-space.ts";
 import { VirtualClock } from "../../io/storage/state/world.testkit.ts";
 import { DiskSpace } from "./disk-space.ts";

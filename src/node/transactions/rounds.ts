@@ -6,9 +6,9 @@
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { GroupId } from "../../core/ids.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
-import { commandNamed } from "../../data/commands/commands.ts";
+import { commandNamed } from "../../data/shard/command-table.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
-import { type Acts, answering, type Plan, type Words } from "../../data/shard/transactions/plans.ts";
+import { type Acts, answering, type Plan, type Words } from "../../data/engine/plans.ts";
 import { withoutPause } from "../../data/engine/meter.ts";
 
 export type GroupOf = (key: Uint8Array) => GroupId;

@@ -5,7 +5,7 @@
 import { ByteReader, ByteWriter } from "../../core/bytes.ts";
 import { MAX_OPERATION_BYTES } from "../../core/sizes.ts";
 import type { LoadedRecord } from "../../core/records.ts";
-import { linkTo, type Piece, readPiece, writePiece } from "../../data/shard/backup/pieces.ts";
+import { linkTo, type Piece, readPiece, writePiece } from "../../data/engine/backup-pieces.ts";
 
 const MIN_BYTES = 32 * 1024;
 /** The average number of bytes by which a chunk exceeds the minimum size. */

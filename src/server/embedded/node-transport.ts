@@ -13,7 +13,7 @@ import type {
   ReplyListener,
   TransportListener,
 } from "../../api/transport.ts";
-import { commandNamed } from "../../data/commands/commands.ts";
+import { commandNamed } from "../../data/shard/command-table.ts";
 import type { AdminResult } from "../../api/admin.ts";
 import type { KvorumNode } from "../../node/api.ts";
 import type { WatchHandle, WatchListener, WatchOptions } from "../../api/watch.ts";

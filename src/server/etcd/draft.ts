@@ -14,7 +14,7 @@ import { BatchRun } from "../../data/shard/apply.ts";
 import type { Operation } from "../../data/shard/batch.ts";
 import { elementSpace, expireAt, isCollection, withCollectionId } from "../../data/engine/header.ts";
 import { readU64 } from "../../core/big-endian.ts";
-import { OperationContext } from "../../data/shard/operation-context.ts";
+import { OperationContext } from "../../data/commands/operation-context.ts";
 import { KEYS, SESSIONS } from "../../data/engine/remembered.ts";
 import { ShardState } from "../../data/engine/shard-state.ts";
 import { encodeRow, keyOfRow, type Row, type RowName, STEPS } from "./layout.ts";

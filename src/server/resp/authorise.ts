@@ -5,7 +5,7 @@ import { promisesOf } from "../../core/replications.ts";
 import type { Operation } from "../../data/shard/batch.ts";
 import type { Args } from "../../data/engine/contract.ts";
 import { failureReply } from "../../data/engine/failures.ts";
-import { HOME_KEY } from "../../data/scripts/scope.ts";
+import { HOME_KEY } from "../../data/engine/scope.ts";
 import type { KvorumNode } from "../../node/api.ts";
 import { DEFAULT_KEYSPACE } from "../../node/catalog/state.ts";
 import type { Role } from "../../api/users.ts";

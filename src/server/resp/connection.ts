@@ -61,7 +61,7 @@ import {
   replyBytes,
 } from "./writer.ts";
 import { ScriptCalls } from "./script-calls.ts";
-import { runsAsScript } from "../../data/scripts/scope.ts";
+import { runsAsScript } from "../../data/engine/scope.ts";
 import { DirectWriter } from "../../api/socket/direct-writer.ts";
 import { ClientLimits } from "./client-limits.ts";
 import { optionsByConsistency } from "./session/call-options.ts";

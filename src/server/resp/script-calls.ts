@@ -4,7 +4,7 @@
  */
 import { binaryString } from "../../core/bytes.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
-import { HOME_KEY, routingKeyOf } from "../../data/scripts/scope.ts";
+import { HOME_KEY, routingKeyOf } from "../../data/engine/scope.ts";
 import type { KvorumNode } from "../../node/api.ts";
 
 const MAX_REMEMBERED = 1000;

@@ -10,7 +10,7 @@
  */
 import { createServer, type AddressInfo, type Server, type ServerOpts, type Socket } from "node:net";
 import { createServer as createTlsServer } from "node:tls";
-import { findCommand, publicCommands } from "../../data/commands/commands.ts";
+import { findCommand, publicCommands } from "../../data/shard/command-table.ts";
 import { invariant } from "../../core/assert.ts";
 import type { Reply } from "../../core/reply.ts";
 import { failureReply } from "../../data/engine/failures.ts";

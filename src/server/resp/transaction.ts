@@ -15,7 +15,7 @@ import {
 } from "./session.ts";
 import { forScripts, transactionOptions } from "./session/call-options.ts";
 import { type RespVersion } from "./writer.ts";
-import { runsAsScript } from "../../data/scripts/scope.ts";
+import { runsAsScript } from "../../data/engine/scope.ts";
 
 export const EXECABORT = new Failure("EXECABORT Transaction discarded because of previous errors.");
 const WATCH_FAILED = new Failure("EXECABORT Transaction discarded because a WATCH before it had failed.");

@@ -9,7 +9,7 @@ import type { Millis } from "../../core/machine.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import { toForwarded } from "../../client/operations.ts";
 import { topologyFrom } from "../../client/topology.ts";
-import { commandNamed } from "../../data/commands/commands.ts";
+import { commandNamed } from "../../data/shard/command-table.ts";
 import type {
   ClientRequest,
   ClientTransport,

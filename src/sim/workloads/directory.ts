@@ -3,7 +3,7 @@
  * that never renew, and write with long-expired tokens. In a simulation, servers with the typed client's real
  * logic join them.
  */
-import { commandNamed } from "../../data/commands/commands.ts";
+import { commandNamed } from "../../data/shard/command-table.ts";
 import { binaryBytes } from "../../core/bytes.ts";
 import { type DirectoryCall, directoryCalls } from "../../api/types/directory/calls.ts";
 import { MIN_TTL_MS } from "../checkers/leases.ts";

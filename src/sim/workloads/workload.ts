@@ -8,7 +8,7 @@ import { invariant } from "../../core/assert.ts";
 import { binaryBytes, ON_HEAP_BYTES } from "../../core/bytes.ts";
 import type { Reply } from "../../core/reply.ts";
 import type { Repetition } from "../../client/machine/outcome.ts";
-import { findCommand } from "../../data/commands/commands.ts";
+import { findCommand } from "../../data/shard/command-table.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import type { Actor, Stage } from "../actor.ts";
 import type { ModelName } from "../checkers/models.ts";

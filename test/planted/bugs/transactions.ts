@@ -5,7 +5,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   {
     name: "prepared-lost-in-restart",
     breaks: "T1: a shard that is opened again has forgotten what it had prepared.",
-    file: "open.ts",
+    file: "open-transactions.ts",
     find: `writeNames(writer, [...this.#prepared.keys()]);`,
     replace: `writeNames(writer, []);`,
     scenarios: ["bank"],

@@ -12,7 +12,7 @@ import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { writeCommand } from "../../engine/define.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { parseDouble } from "../../types/sorted-set/scores.ts";
-import type { Plan } from "../../shard/transactions/plans.ts";
+import type { Plan } from "../../engine/plans.ts";
 import { type Form, FORMS } from "./forms.ts";
 import { lineCommands } from "./line-commands.ts";
 import { atOnce, carryOut, inTurn } from "./plans.ts";

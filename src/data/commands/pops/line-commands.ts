@@ -7,7 +7,7 @@ import { allKeys, readCommand, writeCommand } from "../../engine/define.ts";
 import { openList } from "../../types/list/list.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { openSortedSet } from "../../types/sorted-set/sorted-set.ts";
-import { answering } from "../../shard/transactions/plans.ts";
+import { answering } from "../../engine/plans.ts";
 import { Line, SINGLE_FILE_MS } from "./line.ts";
 
 /**

@@ -4,7 +4,7 @@ import type { RecordWriter } from "../../../core/records.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import type { CommandSpec } from "../../engine/contract.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
-import { answering, type Plan, type Words } from "../../shard/transactions/plans.ts";
+import { answering, type Plan, type Words } from "../../engine/plans.ts";
 import { endsPiece, isWork, type Work } from "../../engine/work.ts";
 import { TURN } from "./line-commands.ts";
 import type { Pop } from "./pop.ts";

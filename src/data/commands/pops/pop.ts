@@ -7,7 +7,7 @@ import type { Args } from "../../engine/contract.ts";
 import { SYNTAX_ERROR } from "../../engine/failures.ts";
 import { moveApart, parseWay } from "../../types/list/ends.ts";
 import { entriesOf } from "../../types/sorted-set/replies.ts";
-import type { Acts, Plan, Words } from "../../shard/transactions/plans.ts";
+import type { Acts, Plan, Words } from "../../engine/plans.ts";
 
 export type Kind = "list" | "zset";
 type End = "left" | "right" | "min" | "max";

@@ -7,7 +7,7 @@ import { ITEMS } from "../../merging/items.ts";
 import { type Replica, threeReplicas } from "../../merging/merging.testkit.ts";
 import { checkRecords as checkItems } from "../../merging/records.testkit.ts";
 import { checkRecords } from "../../engine/records.testkit.ts";
-import { FATE, linkTo, type Piece, writePiece } from "./pieces.ts";
+import { FATE, linkTo, type Piece, writePiece } from "../../engine/backup-pieces.ts";
 
 const pieceOf = (member: string, before?: Piece): Piece => ({
   key: "s",

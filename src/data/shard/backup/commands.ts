@@ -23,7 +23,7 @@ import { findKey, findKeyToReplace, storeKey } from "../../engine/keys.ts";
 import { numberArg } from "../ranges/define.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { endsPiece, inPieces, PIECE, type Work } from "../../engine/work.ts";
-import { FATE, linkTo, type Piece, piecesOf } from "./pieces.ts";
+import { FATE, linkTo, type Piece, piecesOf } from "../../engine/backup-pieces.ts";
 
 const BACKUP_VERSION = 4;
 

@@ -14,7 +14,7 @@ import { BatchRun } from "../apply.ts";
 import { callsOf, type Operation } from "../batch.ts";
 import { expireAt, type Header, isKeySpace } from "../../engine/header.ts";
 import { EMPTY } from "../../engine/keys.ts";
-import { OperationContext } from "../operation-context.ts";
+import { OperationContext } from "../../commands/operation-context.ts";
 import { ShardState } from "../../engine/shard-state.ts";
 import { Receipts } from "./receipts.ts";
 import { Meter } from "../../engine/meter.ts";

@@ -30,7 +30,7 @@ import {
   Prefixes,
   PREFIXES_VERSION,
   type PrefixState,
-} from "./prefixes.ts";
+} from "../../engine/prefixes.ts";
 
 /** Size limit of a page. A page has at least one record, however large. */
 export const PAGE_BYTES = 1024 * 1024;

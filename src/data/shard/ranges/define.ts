@@ -4,7 +4,7 @@ import { keyArg } from "../../engine/arguments.ts";
 import type { Args } from "../../engine/contract.ts";
 import { noKeys } from "../../engine/define.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
-import { Ownership, type Phase } from "./ownership.ts";
+import { Ownership, type Phase } from "../../engine/ownership.ts";
 
 export const RANGES_VERSION = 4;
 

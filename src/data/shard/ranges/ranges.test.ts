@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
 import { call, type Plain, Shard } from "../../data.testkit.ts";
 import { checkRecords } from "../../engine/records.testkit.ts";
-import { NOT_HERE } from "./ownership.ts";
+import { NOT_HERE } from "../../engine/ownership.ts";
 import type { ExportedElements, ExportedKeys } from "./transfer.ts";
 import { groupId, nodeId } from "../../../core/ids.ts";
 import type { CommandCall } from "../../engine/contract.ts";
-import { NO_CLAIM } from "../transactions/holds.ts";
+import { NO_CLAIM } from "../../engine/holds.ts";
 import { attemptId, type Step } from "../transactions/steps.ts";
 
 const REFUSED = { error: NOT_HERE.message };

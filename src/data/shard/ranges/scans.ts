@@ -18,7 +18,7 @@ import {
 } from "../../engine/header.ts";
 import { stepSize } from "../../commands/scans.ts";
 import { LOOK, numberArg, spanArg } from "./define.ts";
-import { NOT_HERE } from "./ownership.ts";
+import { NOT_HERE } from "../../engine/ownership.ts";
 import { scanOf, type ScanPage } from "../../../api/scan-call.ts";
 
 /** A page ends with the record that exceeds this. */

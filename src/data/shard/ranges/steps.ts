@@ -7,7 +7,7 @@ import type { CommandSpec } from "../../engine/contract.ts";
 import { writeCommand } from "../../engine/define.ts";
 import { flush, rangesOfFlush } from "../freeing.ts";
 import { begin, during, numberArg, spanArg, STEP } from "./define.ts";
-import { ALL_KEYS } from "./ownership.ts";
+import { ALL_KEYS } from "../../engine/ownership.ts";
 
 export const stepCommands: readonly CommandSpec[] = [
   /** Shows that the target takes writes, before any key has to wait for it. */

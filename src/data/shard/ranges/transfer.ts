@@ -15,7 +15,7 @@ import { copyOf, elementSpace, isCollection, withCollectionId } from "../../engi
 import { forgetKeyQuietly, storeKeyQuietly } from "../../engine/keys.ts";
 import { Line, linesWithin } from "../../commands/pops/line.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
-import { heldSentence } from "../transactions/holds.ts";
+import { heldSentence } from "../../engine/holds.ts";
 import { readList } from "../transactions/steps.ts";
 import { inPieces, PIECE, type Work } from "../../engine/work.ts";
 import { begin, during, LOOK, numberArg, spanArg, STEP } from "./define.ts";

@@ -3,7 +3,7 @@ import type { RecordReader } from "../../../core/records.ts";
 import type { Operation } from "../batch.ts";
 import { expireAt } from "../../engine/header.ts";
 import type { ShardState } from "../../engine/shard-state.ts";
-import { claimOf, NO_CLAIM, type Blocker } from "./holds.ts";
+import { claimOf, NO_CLAIM, type Blocker } from "../../engine/holds.ts";
 import type { AttemptId, Claim } from "./steps.ts";
 
 export function blockerOf(

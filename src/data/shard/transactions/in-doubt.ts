@@ -7,7 +7,7 @@ import type { CommandSpec } from "../../engine/contract.ts";
 import { noKeys, readCommand } from "../../engine/define.ts";
 import { stepSize } from "../../commands/scans.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
-import type { Prepared } from "./open.ts";
+import type { Prepared } from "../../engine/open-transactions.ts";
 import type { AttemptId } from "./steps.ts";
 
 /** How many held keys are listed for a part, and how many bytes of each. */

@@ -4,8 +4,8 @@
 import { ByteReader, ByteWriter } from "../../../core/bytes.ts";
 import { Failure } from "../../../core/reply.ts";
 import { type BatchHeader, readCall, type Transaction, writeCall } from "../batch.ts";
-import { claimOf } from "./holds.ts";
-import type { Prepared } from "./open.ts";
+import { claimOf } from "../../engine/holds.ts";
+import type { Prepared } from "../../engine/open-transactions.ts";
 import {
   isAllOrNothing,
   numbered,

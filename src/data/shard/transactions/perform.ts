@@ -9,10 +9,10 @@ import type { BatchHeader, Transaction } from "../batch.ts";
 import type { CommandCall } from "../../engine/contract.ts";
 import { failureReply, textOfKey } from "../../engine/failures.ts";
 import { isAbsentVersion, keyVersion } from "../../engine/keys.ts";
-import { OperationContext } from "../operation-context.ts";
+import { OperationContext } from "../../commands/operation-context.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { isWork, PAUSE, PIECE, type Task } from "../../engine/work.ts";
-import { TrialRecords } from "./trial-records.ts";
+import { TrialRecords } from "../../engine/trial-records.ts";
 
 export interface Site {
   readonly records: RecordWriter;

@@ -2,11 +2,11 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { tries } from "../../../../test/extent.ts";
 import { groupId, nodeId } from "../../../core/ids.ts";
-import { publicCommands } from "../../commands/commands.ts";
+import { publicCommands } from "../command-table.ts";
 import type { CommandCall } from "../../engine/contract.ts";
 import { bytes, call, type Plain, Shard } from "../../data.testkit.ts";
 import { checkRecords } from "../../engine/records.testkit.ts";
-import { NO_CLAIM } from "./holds.ts";
+import { NO_CLAIM } from "../../engine/holds.ts";
 import { type AttemptId, attemptId, type Step, VERDICT } from "./steps.ts";
 
 const idOf = (stamp: number): AttemptId => attemptId(stamp, nodeId(1), 1);

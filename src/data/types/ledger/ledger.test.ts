@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { publicCommands } from "../../commands/commands.ts";
+import { publicCommands } from "../../shard/command-table.ts";
 import { admitsArguments } from "../../engine/arguments.ts";
 import { call, type Plain, Shard } from "../../data.testkit.ts";
 import { checkRecords } from "../../engine/records.testkit.ts";

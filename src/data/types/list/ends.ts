@@ -8,7 +8,7 @@ import { type CommandFacts, firstTwoKeys, writeCommand } from "../../engine/defi
 import { SYNTAX_ERROR, VALUE_TOO_LARGE, wrongArity } from "../../engine/failures.ts";
 import { removes } from "../../engine/key-events.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
-import { answering, type Plan } from "../../shard/transactions/plans.ts";
+import { answering, type Plan } from "../../engine/plans.ts";
 import { inPieces, type Work } from "../../engine/work.ts";
 import { afterKey } from "../../engine/collection-commands.ts";
 import { listWrite, OF_LISTS } from "./define.ts";

@@ -30,7 +30,7 @@ import {
   mapped,
   type Work,
 } from "../../engine/work.ts";
-import { type Acts, answering, type Plan, type Words } from "../../shard/transactions/plans.ts";
+import { type Acts, answering, type Plan, type Words } from "../../engine/plans.ts";
 
 type Operands = readonly (Header | undefined)[];
 

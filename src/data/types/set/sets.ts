@@ -13,7 +13,7 @@ import { elementCount, elementSpace, headerType, SET, type Header } from "../../
 import { elementSpaceToWrite, EMPTY, findKeyToWrite, storeCollection } from "../../engine/keys.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { inPieces, mapped, type Work } from "../../engine/work.ts";
-import { moveMember } from "../../shard/transactions/plans.ts";
+import { moveMember } from "../../engine/plans.ts";
 
 export function findSetToWrite(
   records: RecordWriter,

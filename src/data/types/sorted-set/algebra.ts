@@ -11,7 +11,7 @@ import { type CommandFacts, firstKey, readCommand, writeCommand } from "../../en
 import { NOTHING_TO_LOAD } from "../../engine/elements.ts";
 import { SYNTAX_ERROR } from "../../engine/failures.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
-import { type Acts, answering, type Plan } from "../../shard/transactions/plans.ts";
+import { type Acts, answering, type Plan } from "../../engine/plans.ts";
 import { compareBytes } from "../../engine/tree/page.ts";
 import { atOnce, expectWork, sorted, type Work } from "../../engine/work.ts";
 import type { Scored } from "./arguments.ts";

@@ -1,7 +1,7 @@
 /** Entries as replies, and on their way from one shard to another. */
 import { binaryBytes } from "../../../core/bytes.ts";
 import { Double, Failure, type Reply } from "../../../core/reply.ts";
-import { type Acts, answering, type Plan, type Words } from "../../shard/transactions/plans.ts";
+import { type Acts, answering, type Plan, type Words } from "../../engine/plans.ts";
 import { mapped, type Work } from "../../engine/work.ts";
 import type { Scored } from "./arguments.ts";
 

@@ -7,7 +7,7 @@ import { binaryString } from "../../../core/bytes.ts";
 import { Failure, NestedMap, NULL_ARRAY, type Reply } from "../../../core/reply.ts";
 import type { Blocking } from "../../engine/blocking.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
-import { answering, type Plan, type Words } from "../../shard/transactions/plans.ts";
+import { answering, type Plan, type Words } from "../../engine/plans.ts";
 import { mapped, PIECE, type Work } from "../../engine/work.ts";
 import { type Definition, streamRead, streamWrite } from "./define.ts";
 import { type Consumer, Group } from "./group.ts";

@@ -9,7 +9,7 @@ import { SYNTAX_ERROR } from "../../engine/failures.ts";
 import { EMPTY, findKeyToReplace, removeKey, storeString } from "../../engine/keys.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { findStrings, type Operand, withStrings } from "./string-operands.ts";
-import { answering } from "../../shard/transactions/plans.ts";
+import { answering } from "../../engine/plans.ts";
 import {
   atOnce,
   charge,

@@ -10,7 +10,7 @@ import { stringValue } from "../../engine/header.ts";
 import { EMPTY, findKey, isString } from "../../engine/keys.ts";
 import { clampToSafe } from "../../engine/numbers.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
-import { answering, type Plan } from "../../shard/transactions/plans.ts";
+import { answering, type Plan } from "../../engine/plans.ts";
 import { atOnce, charge, isPieceFull, type Work } from "../../engine/work.ts";
 
 /** Cells of the table: the work that one call may cost. Enough for the longest numbers, of 4,933 digits. */

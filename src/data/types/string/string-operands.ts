@@ -7,7 +7,7 @@ import { WRONG_TYPE } from "../../engine/failures.ts";
 import { stringValue } from "../../engine/header.ts";
 import { findKey, isString } from "../../engine/keys.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
-import type { Acts, Plan } from "../../shard/transactions/plans.ts";
+import type { Acts, Plan } from "../../engine/plans.ts";
 
 /** A reply of GET. */
 export type Operand = Uint8Array | null | Failure;

@@ -37,7 +37,7 @@ import { CHECKS_ITSELF, whyKeyStays } from "../../engine/protected-keys.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { inPieces, valuesOf, type Work } from "../../engine/work.ts";
 import { parseStringOptions } from "./string-options.ts";
-import { setAll, setAllIfAbsent } from "../../shard/transactions/plans.ts";
+import { setAll, setAllIfAbsent } from "../../engine/plans.ts";
 
 /** What GET answers for this header. */
 function valueReply(header: Header | undefined): Uint8Array | null | Failure {

@@ -11,8 +11,8 @@ import type { Clock } from "../../../core/world.ts";
 import type { OrderedMachine } from "../../../core/ordered.ts";
 import { decodeBatch, type Operation } from "../../../data/shard/batch.ts";
 import type { WatchedKey } from "../../../data/engine/contract.ts";
-import { claimOf, heldSentence, Holds, NO_CLAIM } from "../../../data/shard/transactions/holds.ts";
-import type { Prepared } from "../../../data/shard/transactions/open.ts";
+import { claimOf, heldSentence, Holds, NO_CLAIM } from "../../../data/engine/holds.ts";
+import type { Prepared } from "../../../data/engine/open-transactions.ts";
 import type { AttemptId, Claim, Step } from "../../../data/shard/transactions/steps.ts";
 import type { Request } from "../request.ts";
 

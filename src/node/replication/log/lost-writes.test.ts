@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { BatchBuilder, type Operation } from "../../../data/shard/batch.ts";
-import { commandNamed } from "../../../data/commands/commands.ts";
+import { commandNamed } from "../../../data/shard/command-table.ts";
 import { describeLost } from "./lost-writes.ts";
 
 const call = (name: string, ...args: readonly (string | Uint8Array)[]) => ({

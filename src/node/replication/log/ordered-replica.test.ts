@@ -3,7 +3,7 @@ import { groupId, nodeId, type WriteId } from "../../../core/ids.ts";
 import type { Clock } from "../../../core/world.ts";
 import { OK } from "../../../core/reply.ts";
 import { decodeBatch, type Operation } from "../../../data/shard/batch.ts";
-import { findCommand } from "../../../data/commands/commands.ts";
+import { findCommand } from "../../../data/shard/command-table.ts";
 import { configuration } from "../../../protocols/raft/configuration.ts";
 import { DEFAULT_RAFT_OPTIONS } from "../../../protocols/raft/options.ts";
 import { hosted } from "../../../protocols/raft/hosted.ts";

@@ -15,7 +15,7 @@ import type { ApplyQueue } from "./apply-queue.ts";
 import type { LeaseGate } from "./lease-gate.ts";
 import type { Runs } from "./runs.ts";
 import type { Unfinished } from "./unfinished.ts";
-import { heldSentence, type Blocker } from "../../../data/shard/transactions/holds.ts";
+import { heldSentence, type Blocker } from "../../../data/engine/holds.ts";
 import type { AttemptId } from "../../../data/shard/transactions/steps.ts";
 import { hasWaitedEnough } from "./admission.ts";
 import { PendingMap } from "../../../core/pending-map.ts";

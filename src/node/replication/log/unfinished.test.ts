@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { LogEntry, OrderedMachine } from "../../../core/ordered.ts";
 import { BatchBuilder, type Operation } from "../../../data/shard/batch.ts";
-import { findCommand } from "../../../data/commands/commands.ts";
+import { findCommand } from "../../../data/shard/command-table.ts";
 import { Unfinished } from "./unfinished.ts";
 
 function operation(text: string): Operation {

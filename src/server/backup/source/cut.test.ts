@@ -10,7 +10,7 @@ import { ITEMS } from "../../../data/merging/items.ts";
 import { type Replica, threeReplicas } from "../../../data/merging/merging.testkit.ts";
 import { contextOfMeta } from "../../../data/merging/meta.ts";
 import { shownItem } from "../../../data/merging/restoring.ts";
-import { Ownership, type Phase } from "../../../data/shard/ranges/ownership.ts";
+import { Ownership, type Phase } from "../../../data/engine/ownership.ts";
 import { encodeShardState, ShardState } from "../../../data/engine/shard-state.ts";
 import { Cutter, spansOf } from "./cut.ts";
 import { type Call, type Holder, readerOf } from "./holder.ts";

@@ -1,7 +1,7 @@
 /** The chunks of shards in which no single replica need have all acknowledged writes. */
 import { Chunker, decodeChunk } from "../../backup/chunks.ts";
 import { binaryString } from "../../../core/bytes.ts";
-import type { Piece } from "../../../data/shard/backup/pieces.ts";
+import type { Piece } from "../../../data/engine/backup-pieces.ts";
 import { EMPTY } from "../../../data/engine/keys.ts";
 import {
   type CausalContext,

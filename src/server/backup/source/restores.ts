@@ -16,7 +16,7 @@ import type { ErrorCode } from "../../../core/errors.ts";
 import { waitsForAll } from "../../../core/in-sync.ts";
 import { promisesOf } from "../../../core/replications.ts";
 import { Failure } from "../../../core/reply.ts";
-import { FATE, type Piece, writePiece } from "../../../data/shard/backup/pieces.ts";
+import { FATE, type Piece, writePiece } from "../../../data/engine/backup-pieces.ts";
 import { newHeader, STRING } from "../../../data/engine/header.ts";
 import { SPACE as LIBRARIES } from "../../../data/scripts/libraries.ts";
 import { sha1 } from "../../../data/scripts/sha1.ts";

@@ -4,7 +4,7 @@ import { binaryBytes } from "../../../core/bytes.ts";
 import { ERRORS, type ErrorCode, mayPass, hintFor } from "../../../core/errors.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import type { Done } from "../../../core/world.ts";
-import { commandNamed } from "../../../data/commands/commands.ts";
+import { commandNamed } from "../../../data/shard/command-table.ts";
 import type { KeyspaceInfo, ShardInfo } from "../../../api/keyspaces.ts";
 import type { KvorumNode } from "../../../node/api.ts";
 import type { BackupAccess } from "../../../node/backup-access.ts";

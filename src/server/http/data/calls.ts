@@ -7,7 +7,7 @@ import { invariant } from "../../../core/assert.ts";
 import { binaryBytes } from "../../../core/bytes.ts";
 import type { GroupId } from "../../../core/ids.ts";
 import { Failure, NullArray, type Reply } from "../../../core/reply.ts";
-import { commandNamed } from "../../../data/commands/commands.ts";
+import { commandNamed } from "../../../data/shard/command-table.ts";
 import type { Args, CommandCall, WatchedKey } from "../../../data/engine/contract.ts";
 import { type IdempotencyEnvelope, MAX_IDEMPOTENCY_LIFETIME_MS } from "../../../api/envelope.ts";
 import type { CallOptions } from "../../../node/api.ts";

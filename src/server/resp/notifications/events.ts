@@ -1,5 +1,5 @@
 /** Translates a shard's changes into Redis keyspace events. */
-import { findCommand } from "../../../data/commands/commands.ts";
+import { findCommand } from "../../../data/shard/command-table.ts";
 import type { KeyChange, KeyEventName } from "../../../data/engine/key-events.ts";
 import type { WatchedChange } from "../../../api/watch.ts";
 

@@ -3,7 +3,7 @@ import { type Consistency, promisesOf } from "../../../core/replications.ts";
 import type { CallOptions } from "../../../node/api.ts";
 import type { SeenPositions } from "../../../node/requests/seen-positions.ts";
 import type { CommandCall } from "../../../data/engine/contract.ts";
-import { routingKeyOf } from "../../../data/scripts/scope.ts";
+import { routingKeyOf } from "../../../data/engine/scope.ts";
 import type { Session } from "../session.ts";
 import { mayPublish, scriptHomeOf } from "../authorise.ts";
 

@@ -6,7 +6,7 @@ import { binaryString } from "../../../core/bytes.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import type { Args } from "../../../data/engine/contract.ts";
 import { failureReply } from "../../../data/engine/failures.ts";
-import { PREFIXES_VERSION } from "../../../data/shard/prefixes/prefixes.ts";
+import { PREFIXES_VERSION } from "../../../data/engine/prefixes.ts";
 import { DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
 import type { OrderedCommand, Session } from "../session.ts";
 import { callOptionsOf } from "./call-options.ts";

@@ -2,7 +2,7 @@
 import { invariant } from "../../../core/assert.ts";
 import type { GroupId } from "../../../core/ids.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
-import { findCommand } from "../../../data/commands/commands.ts";
+import { findCommand } from "../../../data/shard/command-table.ts";
 import type { Args, CommandSpec } from "../../../data/engine/contract.ts";
 import type { CallOptions, KvorumNode } from "../../../node/api.ts";
 

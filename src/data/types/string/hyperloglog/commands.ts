@@ -11,7 +11,7 @@ import { bodyOffset, expireAt, newHeader, STRING } from "../../../engine/header.
 import { findKeyToWrite, storeKey } from "../../../engine/keys.ts";
 import type { ShardContext } from "../../../engine/shard-state.ts";
 import { findString, findStrings, type Operand, withStrings } from "../string-operands.ts";
-import { answering } from "../../../shard/transactions/plans.ts";
+import { answering } from "../../../engine/plans.ts";
 import { atOnce, charge, isPieceFull, mapped, type Work } from "../../../engine/work.ts";
 import { estimate, observe, REGISTERS } from "./estimate.ts";
 import {

@@ -1,9 +1,9 @@
 /** Tracks which transactions hold which keys, and finds conflicts with other claims. */
-import { binaryString } from "../../../core/bytes.ts";
-import { textOfKey } from "../../engine/failures.ts";
-import type { Operation } from "../batch.ts";
-import type { Claim } from "./steps.ts";
-import type { CommandCall } from "../../engine/contract.ts";
+import { binaryString } from "../../core/bytes.ts";
+import { textOfKey } from "./failures.ts";
+import type { Operation } from "../shard/batch.ts";
+import type { Claim } from "../shard/transactions/steps.ts";
+import type { CommandCall } from "./contract.ts";
 
 export const NO_CLAIM: Claim = { reads: [], writes: [] };
 

@@ -1,14 +1,14 @@
 /**
- * The prefixes that a shard does not serve because other keyspaces own them (SPEC.md). Part of the shard's
+ * The prefixes that a shard does not serve because other keyspaces own them (data/shard/prefixes/SPEC.md). Part of the shard's
  * meta.
  */
-import { binaryString, ByteWriter, type ByteReader, CodecError } from "../../../core/bytes.ts";
-import type { Operation } from "../batch.ts";
-import type { CommandCall } from "../../engine/contract.ts";
-import { failureReply } from "../../engine/failures.ts";
-import { declaredKeysOf } from "../../scripts/scope.ts";
-import { namedKeys } from "../transactions/holds.ts";
-import { readList } from "../transactions/steps.ts";
+import { binaryString, ByteWriter, type ByteReader, CodecError } from "../../core/bytes.ts";
+import type { Operation } from "../shard/batch.ts";
+import type { CommandCall } from "./contract.ts";
+import { failureReply } from "./failures.ts";
+import { declaredKeysOf } from "./scope.ts";
+import { namedKeys } from "./holds.ts";
+import { readList } from "../shard/transactions/steps.ts";
 
 /** The cluster version from which prefixes are handed over in the log. */
 export const PREFIXES_VERSION = 5;

@@ -1,8 +1,8 @@
 /**
  * Splits a command whose keys are in several shards into single-key commands, which run as one transaction.
  */
-import { Failure, OK, type Reply } from "../../../core/reply.ts";
-import type { Args } from "../../engine/contract.ts";
+import { Failure, OK, type Reply } from "../../core/reply.ts";
+import type { Args } from "./contract.ts";
 
 export type Words = readonly [name: string, ...args: Args];
 

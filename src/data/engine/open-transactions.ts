@@ -2,10 +2,10 @@
  * The cross-shard transactions that a shard has prepared but not finished, or decided but not forgotten. Each
  * is a record; the meta lists them, so their held keys can be recovered without loading a range.
  */
-import { ByteReader, ByteWriter, CodecError } from "../../../core/bytes.ts";
-import { type GroupId, groupId } from "../../../core/ids.ts";
-import type { Millis } from "../../../core/machine.ts";
-import type { RecordReader, RecordWriter } from "../../../core/records.ts";
+import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
+import { type GroupId, groupId } from "../../core/ids.ts";
+import type { Millis } from "../../core/machine.ts";
+import type { RecordReader, RecordWriter } from "../../core/records.ts";
 import { Holds } from "./holds.ts";
 import {
   type AttemptId,
@@ -16,7 +16,7 @@ import {
   writeClaim,
   writeNames,
   writeNumbers,
-} from "./steps.ts";
+} from "../shard/transactions/steps.ts";
 
 /** Spaces of RECORDS.md. */
 const PREPARED = "p";
@@ -26,7 +26,7 @@ export interface Prepared {
   readonly decider: GroupId;
   readonly patience: Millis;
   readonly claim: Claim;
-  /** The writes to apply on commit, as `participant.ts` encoded them. */
+  /** The writes to apply on commit, as `data/shard/transactions/participant.ts` encoded them. */
   readonly intent: Uint8Array;
 }
 

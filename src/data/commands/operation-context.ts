@@ -1,9 +1,9 @@
 /** The context of a command: its inputs besides records and arguments. */
 import type { LoadedRange } from "../../core/records.ts";
-import type { BatchHeader } from "./batch.ts";
+import type { BatchHeader } from "../shard/batch.ts";
 import { SeededRandom } from "../engine/random.ts";
 import type { ShardContext, ShardState } from "../engine/shard-state.ts";
-import type { Scope } from "../scripts/scope.ts";
+import type { Scope } from "../engine/scope.ts";
 import { Meter } from "../engine/meter.ts";
 
 /** What ranges loaded, for commands that asked for nothing. */

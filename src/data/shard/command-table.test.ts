@@ -1,9 +1,9 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { allCommands, findCommand } from "./commands.ts";
+import { allCommands, findCommand } from "./command-table.ts";
 import { call, plain, Shard } from "../data.testkit.ts";
 import { tries } from "../../../test/extent.ts";
-import { NOT_HERE } from "../shard/ranges/ownership.ts";
+import { NOT_HERE } from "../engine/ownership.ts";
 
 describe("the table of commands", () => {
   test("keys are where Redis has them", () => {

@@ -6,7 +6,7 @@ import { Failure } from "../../core/reply.ts";
 import { hashSlot, shardOfSlot } from "../../core/placement/hash-slot.ts";
 import type { Args, CommandCall, CommandSpec } from "../engine/contract.ts";
 import { textOfKey } from "../engine/failures.ts";
-import type { Prefixes } from "../shard/prefixes/prefixes.ts";
+import type { Prefixes } from "./prefixes.ts";
 import { unitOf } from "../../core/placement/spans.ts";
 
 export interface Scope {

@@ -1,6 +1,6 @@
 /** A record overlay for trial runs: commands see their own changes, and the shard sees none. */
-import type { LoadedRange, RangeRequest, RecordReader, RecordWriter } from "../../../core/records.ts";
-import { PAUSE, PIECE, type Task } from "../../engine/work.ts";
+import type { LoadedRange, RangeRequest, RecordReader, RecordWriter } from "../../core/records.ts";
+import { PAUSE, PIECE, type Task } from "./work.ts";
 
 export class TrialRecords implements RecordWriter {
   readonly #below: RecordReader;
