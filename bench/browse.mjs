@@ -6,7 +6,7 @@
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import { parseArgs } from "node:util";
 import { commandCall, succeeded } from "../dist/server/http/data/calls.js";
-import { defaultOptions } from "../dist/server/options.js";
+import { defaultOptions } from "../dist/server/options/table.js";
 import { startServer } from "../dist/server/start-server.js";
 import { temporaryFolder } from "./lib/cleanup.mjs";
 

@@ -8,6 +8,7 @@ import { startServer } from "./server/start-server.ts";
 import { packageVersion } from "./io/package-version.ts";
 import { NodeClock } from "./io/world/node-clock.ts";
 import { createNodeRandom } from "./io/world/node-random.ts";
+import { SILENT } from "./server/diagnostics/log-levels.ts";
 import { readSettings } from "./server/embedded/node-settings.ts";
 import { NodeTransport } from "./server/embedded/node-transport.ts";
 import type { NodeSettings } from "./server/embedded/settings.ts";
@@ -41,13 +42,6 @@ export interface EmbeddedNode {
   /** Transfers leaderships, answers in-flight requests and releases all resources. */
   close(): Promise<void>;
 }
-
-export const SILENT: Logger = {
-  debug: () => undefined,
-  info: () => undefined,
-  warn: () => undefined,
-  error: () => undefined,
-};
 
 const READY_TIMEOUT_MS = 30_000;
 

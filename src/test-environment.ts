@@ -14,7 +14,7 @@ import { startServer } from "./server/start-server.ts";
 import { packageVersion } from "./io/package-version.ts";
 import { NodeClock } from "./io/world/node-clock.ts";
 import { createNodeRandom } from "./io/world/node-random.ts";
-import { SILENT } from "./create-node.ts";
+import { SILENT } from "./server/diagnostics/log-levels.ts";
 import { readSettings } from "./server/embedded/node-settings.ts";
 import { NodeTransport } from "./server/embedded/node-transport.ts";
 import { TestProcess } from "./client/test-process.ts";

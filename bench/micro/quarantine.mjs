@@ -15,7 +15,7 @@ const { EMPTY_CATALOG } = await part("node/catalog/state.js");
 const { DEFAULT_QUARANTINE } = await part("node/quarantine/black-box.js");
 const { identify } = await part("node/quarantine/operations.js");
 const { Quarantine } = await part("node/quarantine/quarantine.js");
-const { ProcessBox } = await part("server/process-box.js");
+const { ProcessBox } = await part("server/diagnostics/process-box.js");
 const { NodeClock } = await part("io/world/node-clock.js");
 
 const BATCH = 30;

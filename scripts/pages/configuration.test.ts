@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { OPTION_LEAVES } from "../../src/server/options.ts";
+import { OPTION_LEAVES } from "../../src/server/options/table.ts";
 import { loadOptions } from "../../src/cli/options/load.ts";
 import { configurationPage } from "./configuration.ts";
 

@@ -1,11 +1,11 @@
 /** `docs/CONFIGURATION.md`: how options are written, and a table of all of them. */
-import { OPTION_LEAVES, type OptionLeaf } from "../../src/server/options.ts";
+import { OPTION_LEAVES, type OptionLeaf } from "../../src/server/options/table.ts";
 import { showOption } from "../../src/cli/options/explain.ts";
 import { pathOf } from "../../src/cli/options/names.ts";
 
 const BEFORE = `# Configuration
 
-<!-- Written by \`npm run errors\` from scripts/pages/configuration.ts and src/server/options.ts. -->
+<!-- Written by \`npm run errors\` from scripts/pages/configuration.ts and src/server/options/table.ts. -->
 
 Each option of \`kvorum serve\` can be given as a flag, in the environment or in a YAML file (\`--config FILE\` or \`KVORUM_CONFIG\`). Flags override
 the environment, which overrides the file. The three names of an option follow from each other:

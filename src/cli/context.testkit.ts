@@ -2,7 +2,7 @@
 import { Readable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import { WAIT_LIMIT_MS } from "../../test/timeout.ts";
-import { createLogger } from "../server/logger.ts";
+import { createLogger } from "../server/diagnostics/logger.ts";
 import type { CliContext, Output } from "./context.ts";
 import { runCli } from "./program.ts";
 import { createStyle } from "./text/style.ts";

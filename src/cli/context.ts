@@ -1,7 +1,7 @@
 /** The process facilities that the CLI uses. Tests supply their own. */
 import type { Readable } from "node:stream";
-import type { ServerLogger } from "../server/logger.ts";
-import type { LogLevel } from "../server/log-levels.ts";
+import type { ServerLogger } from "../server/diagnostics/logger.ts";
+import type { LogLevel } from "../server/diagnostics/log-levels.ts";
 import type { startServer } from "../server/start-server.ts";
 import type { Style } from "./text/style.ts";
 

@@ -33,10 +33,11 @@ const context: CliContext = {
   // Only a node needs these; `kvorum get` should not have to wait for them.
   startServer: async (...args) => {
     const { startServer } = await import("../server/start-server.ts");
-    (await import("./own-process.ts")).dedicateProcess(args[0]);
+    (await import("./serve/own-process.ts")).dedicateProcess(args[0]);
     return startServer(...args);
   },
-  createLogger: async (level, node) => (await import("../server/logger.ts")).createLogger({ level, node }),
+  createLogger: async (level, node) =>
+    (await import("../server/diagnostics/logger.ts")).createLogger({ level, node }),
   self: [process.execPath, ...process.execArgv, fileURLToPath(import.meta.url)],
   onSignal,
 };

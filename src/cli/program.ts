@@ -1,14 +1,14 @@
 /** The CLI's top level: the table of commands, and error reporting. */
 import { Command, CommanderError, type Argument } from "commander";
 import type { CliContext } from "./context.ts";
-import { parseBoolean } from "../server/notation.ts";
-import { variable } from "./environment.ts";
+import { parseBoolean } from "../server/options/notation.ts";
+import { variable } from "./input/environment.ts";
 import { CliError, EXIT, messageOf } from "./failure.ts";
 import { addHelp, command } from "./help.ts";
-import { addRemoteOptions, forgetRemote, resolveRemote } from "./login.ts";
+import { addRemoteOptions, forgetRemote, resolveRemote } from "./remote/login.ts";
 import { printable } from "./text/printable.ts";
 import { createStyle, wantsColour } from "./text/style.ts";
-import { typedPath } from "./text-file.ts";
+import { typedPath } from "./input/text-file.ts";
 
 /** Runs one command line (without the program name) and returns the exit code. Never throws. */
 export async function runCli(args: readonly string[], context: CliContext): Promise<number> {
@@ -212,7 +212,7 @@ const COMPLETE: readonly (readonly [
   [
     "check",
     "Check a recorded history of operations against a model.",
-    async (context) => (await import("./check.ts")).checkCommand(context),
+    async (context) => (await import("./commands/check.ts")).checkCommand(context),
   ],
 ];
 

@@ -10,7 +10,7 @@ import type { Failure, Reply } from "../core/reply.ts";
 import type { Seen } from "../core/seen.ts";
 import type { CommandCall, WatchedKey } from "../data/engine/contract.ts";
 import type { Envelope } from "../api/envelope.ts";
-import type { BackupAccess } from "./backup-access.ts";
+import type { BackupAccess } from "./backup/access.ts";
 import type { MeasuredLegs } from "./report/explain.ts";
 import type { LostFiles } from "./storage/lost-files.ts";
 import type { CatalogUser } from "./catalog/users.ts";

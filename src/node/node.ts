@@ -12,7 +12,7 @@ import type { CallOptions, KvorumNode, NodeMetrics, ReplyCallback } from "./api.
 import type { LeadershipInfo, MembershipInfo, NodeInfo, NodeStatus } from "../api/status.ts";
 import type { KeyspaceInfo, KeyspaceSpec, ShardInfo } from "../api/keyspaces.ts";
 import type { WatchHandle, WatchListener, WatchOptions } from "../api/watch.ts";
-import type { BackupAccess } from "./backup-access.ts";
+import type { BackupAccess } from "./backup/access.ts";
 import { EMPTY_CATALOG } from "./catalog/state.ts";
 import type { CatalogUser } from "./catalog/users.ts";
 import { Channels } from "./channels/channels.ts";
@@ -23,7 +23,7 @@ import { verifyGroup } from "./cluster/verify-group.ts";
 import { Lifecycle } from "./lifecycle.ts";
 import { MeshTransport } from "./mesh/mesh-transport.ts";
 import type { NodeState } from "./node-state.ts";
-import { backupAccess } from "./open-backup-access.ts";
+import { backupAccess } from "./backup/open-access.ts";
 import type { NodeOptions } from "./options.ts";
 import { PrefixRouting } from "./prefixes/routing.ts";
 import type { MeasuredLegs } from "./report/explain.ts";

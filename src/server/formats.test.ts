@@ -8,8 +8,8 @@ import { decodeBatch } from "../data/shard/batch.ts";
 import { Meta } from "../data/merging/meta.ts";
 import { decodeShardState } from "../data/engine/shard-state.ts";
 import { decodeCatalog } from "../node/catalog/state.ts";
-import { defaultOptions } from "./options.ts";
-import { ProcessBox } from "./process-box.ts";
+import { defaultOptions } from "./options/table.ts";
+import { ProcessBox } from "./diagnostics/process-box.ts";
 import { memoryLog } from "./resp/client.testkit.ts";
 import { startServer } from "./start-server.ts";
 

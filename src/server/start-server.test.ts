@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { NodeDisk } from "../io/storage/disk/node-disk.ts";
-import { defaultOptions } from "./options.ts";
+import { defaultOptions } from "./options/table.ts";
 import { memoryLog, TestClient } from "./resp/client.testkit.ts";
 import { METRIC_HELP } from "./http/metric-help.ts";
 import { startServer } from "./start-server.ts";

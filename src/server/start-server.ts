@@ -16,15 +16,15 @@ import { createTcpNetwork } from "../io/transport/tcp-network.ts";
 import { plainTcp, type SocketFactory } from "../io/transport/sockets.ts";
 import { type TlsIdentity, tlsSockets } from "../io/transport/tls-sockets.ts";
 import { type LoopDelays, measureLoopLag } from "../io/world/loop-lag.ts";
-import { Holder } from "./backup/source/holder.ts";
+import { Holder } from "./backup/cluster/holder.ts";
 import { MachineClock } from "../io/world/machine-clock.ts";
 import { createNodeRandom } from "../io/world/node-random.ts";
 import { watchDiskUsage } from "./history/disk-usage.ts";
 import { recordHistory } from "./history/recorder.ts";
 import { type HttpServer, startHttpServer } from "./http/http-server.ts";
-import { type ServerOptions, formatAddress } from "./options.ts";
+import { type ServerOptions, formatAddress } from "./options/table.ts";
 import { memoryBounds, memoryShare } from "./options/memory.ts";
-import { type ConnectionBudget, processBudget } from "./connection-budget.ts";
+import { type ConnectionBudget, processBudget } from "./listeners/connection-budget.ts";
 import { canonicalFlags } from "./resp/notifications/flags.ts";
 import type { RespOptions } from "./resp/options.ts";
 import { type RespServer, createRespServer } from "./resp/server.ts";
@@ -33,11 +33,11 @@ import { makeFirstAdministrator, readAdminPassword } from "./security/first-admi
 import { Security } from "./security/security.ts";
 import { TlsFilesIdentity } from "./security/tls-files.ts";
 import type { CommandOptions } from "./http/commands/routes.ts";
-import { etcdEngine } from "./etcd-engine.ts";
-import { HeldPorts } from "./held-ports.ts";
-import type { DevLink } from "./dev-link.ts";
-import type { Restarter } from "./restart.ts";
-import { ProcessBox } from "./process-box.ts";
+import { etcdEngine } from "./etcd/open-engine.ts";
+import { HeldPorts } from "./listeners/held-ports.ts";
+import type { DevLink } from "./processes/dev-link.ts";
+import type { Restarter } from "./processes/restart.ts";
+import { ProcessBox } from "./diagnostics/process-box.ts";
 
 export interface RunningServer {
   readonly node: KvorumNode;

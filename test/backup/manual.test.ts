@@ -16,15 +16,15 @@ import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { encodeChunk } from "../../src/server/backup/chunks.ts";
 import { emptyTally } from "../../src/server/backup/endpoint.ts";
 import { BackupError } from "../../src/server/backup/errors.ts";
-import type { Manifest } from "../../src/server/backup/manifest.ts";
-import { Repository } from "../../src/server/backup/repository.ts";
+import type { Manifest } from "../../src/server/backup/repository/manifest.ts";
+import { Repository } from "../../src/server/backup/repository/repository.ts";
 import { choosePoint, withPoint } from "../../src/cli/backup/choose.ts";
 import { fakeProcess } from "../../src/cli/context.testkit.ts";
 import { RECOVERY_LEAP } from "../../src/core/recovery-leap.ts";
 import { linkTo, type Piece } from "../../src/data/engine/backup-pieces.ts";
 import { newCollectionHeader, SET } from "../../src/data/engine/header.ts";
 import { createNode } from "../../src/create-node.ts";
-import { Restores } from "../../src/server/backup/source/restores.ts";
+import { Restores } from "../../src/server/backup/cluster/restores.ts";
 
 const page = readFileSync(new URL("../../docs/BACKUP.md", import.meta.url), "utf8");
 const [taking, restoring, streaming, scheduling, inUse, following] = [

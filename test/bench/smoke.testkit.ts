@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { freePorts } from "../../src/cli/chaos/free-ports.ts";
+import { freePorts } from "../../src/cli/launch/free-ports.ts";
 import { extent } from "../extent.ts";
 import { lacks, pathOf } from "../requirements.ts";
 import { type Outcome, runInGroup } from "./process-group.testkit.ts";

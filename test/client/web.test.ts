@@ -8,7 +8,7 @@ import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest";
 import { WebSocket } from "ws";
 import { connect, counter, KvorumError, map, register } from "../../src/client/browser.ts";
 import { connect as connectInNode } from "../../src/client/index.ts";
-import { defaultOptions } from "../../src/server/options.ts";
+import { defaultOptions } from "../../src/server/options/table.ts";
 import { memoryLog } from "../../src/server/resp/client.testkit.ts";
 import { type RunningServer, startServer } from "../../src/server/start-server.ts";
 

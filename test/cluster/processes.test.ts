@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Redis } from "ioredis";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { freePorts } from "../../src/cli/chaos/free-ports.ts";
+import { freePorts } from "../../src/cli/launch/free-ports.ts";
 import { fakeProcess } from "../../src/cli/context.testkit.ts";
 import { SHORT_LIVED, until } from "./cluster.testkit.ts";
 import { MAIN } from "../runner/bundle.ts";

@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import { freePorts } from "../../src/cli/chaos/free-ports.ts";
+import { freePorts } from "../../src/cli/launch/free-ports.ts";
 import { WAIT_LIMIT_MS } from "../timeout.ts";
 import { accessibilityProblems, unlock, useBrowser } from "./browser.testkit.ts";
 import { MAIN } from "../runner/bundle.ts";

@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { defaultOptions, type ServerOptions } from "../../src/server/options.ts";
+import { defaultOptions, type ServerOptions } from "../../src/server/options/table.ts";
 import { memoryLog, TestClient } from "../../src/server/resp/client.testkit.ts";
 import { type RunningServer, startServer } from "../../src/server/start-server.ts";
 

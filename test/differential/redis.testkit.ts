@@ -3,7 +3,7 @@ import { spawn, type ChildProcess } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { freePorts } from "../../src/cli/chaos/free-ports.ts";
+import { freePorts } from "../../src/cli/launch/free-ports.ts";
 import { TestClient } from "../../src/server/resp/client.testkit.ts";
 import { pathOf } from "../requirements.ts";
 

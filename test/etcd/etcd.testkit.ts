@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { Redis } from "ioredis";
 import { vi } from "vitest";
-import { freePorts } from "../../src/cli/chaos/free-ports.ts";
+import { freePorts } from "../../src/cli/launch/free-ports.ts";
 import { counter, lock, register } from "../../src/client/index.ts";
 import { createNode } from "../../src/create-node.ts";
 import type { NodeSettings } from "../../src/server/embedded/settings.ts";

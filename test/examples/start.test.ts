@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { Blog } from "../../examples/microblog/blog.ts";
 import { Likes } from "../../examples/likes/likes.ts";
-import { freePorts } from "../../src/cli/chaos/free-ports.ts";
+import { freePorts } from "../../src/cli/launch/free-ports.ts";
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "performance"] }));
 afterEach(() => void vi.useRealTimers());

@@ -5,7 +5,7 @@ import { text } from "node:stream/consumers";
 import { gzipSync } from "node:zlib";
 import { expect, test } from "vitest";
 import { fakeProcess } from "../../src/cli/context.testkit.ts";
-import { textPieces } from "../../src/cli/text-stream.ts";
+import { textPieces } from "../../src/cli/input/text-stream.ts";
 
 const EXPORT = /```jsonl\n([^]*?)```/.exec(readFileSync("docs/LEDGER.md", "utf8"))![1]!;
 const LINES = EXPORT.trim().split("\n");

@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
-import { freePorts } from "../../src/cli/chaos/free-ports.ts";
+import { freePorts } from "../../src/cli/launch/free-ports.ts";
 import { SHORT_LIVED } from "../cluster/cluster.testkit.ts";
 import { MAIN } from "../runner/bundle.ts";
 import { soakTest } from "../soak.testkit.ts";

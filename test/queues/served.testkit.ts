@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect } from "vitest";
 import { fakeProcess } from "../../src/cli/context.testkit.ts";
-import { defaultOptions } from "../../src/server/options.ts";
+import { defaultOptions } from "../../src/server/options/table.ts";
 import { memoryLog } from "../../src/server/resp/client.testkit.ts";
 import { type RunningServer, startServer } from "../../src/server/start-server.ts";
 

@@ -9,8 +9,8 @@ import { get } from "node:https";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { freePorts } from "../../src/cli/chaos/free-ports.ts";
-import { RESTART_EXIT_CODE } from "../../src/server/restart.ts";
+import { freePorts } from "../../src/cli/launch/free-ports.ts";
+import { RESTART_EXIT_CODE } from "../../src/server/processes/restart.ts";
 import { soakTest } from "../soak.testkit.ts";
 import { blocksOf, commandsOf, ROOT, run } from "./readme.testkit.ts";
 import {

@@ -8,7 +8,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { freePorts } from "../../src/cli/chaos/free-ports.ts";
+import { freePorts } from "../../src/cli/launch/free-ports.ts";
 import { formatReply } from "../../src/cli/resp/format-reply.ts";
 import { connectFirst } from "../../src/cli/resp/resp-client.ts";
 import { splitLine } from "../../src/core/split-line.ts";

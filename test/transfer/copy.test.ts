@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { gunzipSync, gzipSync } from "node:zlib";
 import type { Redis } from "ioredis";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { freePorts } from "../../src/cli/chaos/free-ports.ts";
+import { freePorts } from "../../src/cli/launch/free-ports.ts";
 import { startRedis } from "../differential/redis.testkit.ts";
 import { contents, FAR, LIBRARY, numbered, PASSWORD, Stage } from "./stage.testkit.ts";
 import { lacks } from "../requirements.ts";

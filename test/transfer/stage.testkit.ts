@@ -6,7 +6,7 @@ import { Redis } from "ioredis";
 import { afterAll, afterEach, beforeAll, beforeEach, expect } from "vitest";
 import { TestAuthority } from "../../src/cli/certs/certs.testkit.ts";
 import { type FakeProcess, fakeProcess } from "../../src/cli/context.testkit.ts";
-import { defaultOptions } from "../../src/server/options.ts";
+import { defaultOptions } from "../../src/server/options/table.ts";
 import { memoryLog } from "../../src/server/resp/client.testkit.ts";
 import { type RunningServer, startServer } from "../../src/server/start-server.ts";
 import { type RunningRedis, startRedis } from "../differential/redis.testkit.ts";

@@ -7,9 +7,9 @@ import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { homedir } from "node:os";
 import { dirname, join } from "node:path";
 import { hasCode } from "../../server/backup/errors.ts";
-import { sha256 } from "../../server/backup/manifest.ts";
-import { PIN_LIFETIME_MS } from "../../server/backup/pins.ts";
-import type { Repository } from "../../server/backup/repository.ts";
+import { sha256 } from "../../server/backup/repository/manifest.ts";
+import { PIN_LIFETIME_MS } from "../../server/backup/repository/pins.ts";
+import type { Repository } from "../../server/backup/repository/repository.ts";
 import type { CliContext } from "../context.ts";
 import type { Point } from "./choose.ts";
 

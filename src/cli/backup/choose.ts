@@ -1,11 +1,11 @@
 /** Selects a backup from a directory, and the point in time after it to restore. */
 import type { Supervision } from "../../server/backup/attempts.ts";
 import { unlessMissing } from "../../server/backup/errors.ts";
-import { type Manifest, stampOf } from "../../server/backup/manifest.ts";
-import type { Pin } from "../../server/backup/pins.ts";
-import { Repository } from "../../server/backup/repository.ts";
+import { type Manifest, stampOf, timeText } from "../../server/backup/repository/manifest.ts";
+import type { Pin } from "../../server/backup/repository/pins.ts";
+import { Repository } from "../../server/backup/repository/repository.ts";
 import { CliError } from "../failure.ts";
-import { timeOf, timeText } from "./times.ts";
+import { timeOf } from "./times.ts";
 
 const LIST = "`kvorum backup list` shows the backups.";
 const MAX_CHOICES = 3;
@@ -93,7 +93,7 @@ export async function withPoint<T>(
   use: (repository: Repository, manifest: Manifest) => Promise<T>,
 ): Promise<T> {
   if (time === manifest.time) return use(repository, manifest);
-  const { replay } = await import("./replay.ts");
+  const { replay } = await import("../../server/backup/replay.ts");
   return Repository.temporary(async (scratch) =>
     use(scratch, await replay(repository, manifest, time, scratch, supervision)),
   );

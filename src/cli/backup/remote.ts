@@ -4,10 +4,10 @@ import { Agent as SecureAgent } from "node:https";
 import { inParallel } from "../../server/backup/attempts.ts";
 import type { BackupEndpoint, RestoreEndpoint } from "../../server/backup/endpoint.ts";
 import { BackupError, Interruption } from "../../server/backup/errors.ts";
-import { whyUnreachable } from "../endpoint-probe.ts";
-import { fetchStatus, reachNode, urlOfHost, countKeys } from "../http-client.ts";
-import { requestJson } from "../http-request.ts";
-import { remote } from "../login.ts";
+import { whyUnreachable } from "../remote/endpoint-probe.ts";
+import { fetchStatus, reachNode, urlOfHost, countKeys } from "../remote/http-client.ts";
+import { requestJson } from "../remote/http-request.ts";
+import { remote } from "../remote/login.ts";
 
 const TIMEOUT_MS = 45_000;
 const COUNTS_AT_ONCE = 32;

@@ -5,10 +5,9 @@
 import { rest } from "../../server/backup/attempts.ts";
 import type { BackupEndpoint, Cut } from "../../server/backup/endpoint.ts";
 import { Follower } from "../../server/backup/follower.ts";
-import type { Manifest } from "../../server/backup/manifest.ts";
-import type { Repository } from "../../server/backup/repository.ts";
+import { type Manifest, timeText } from "../../server/backup/repository/manifest.ts";
+import type { Repository } from "../../server/backup/repository/repository.ts";
 import { failureOf, type Session } from "./session.ts";
-import { timeText } from "./times.ts";
 
 /** If following ends sooner than this, it restarts with backoff, since each start reads all data. */
 const STEADY_MS = 60_000;

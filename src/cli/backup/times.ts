@@ -2,15 +2,14 @@
  * Parses the times that `--at` takes. Ambiguous times are rejected: the wrong reading may be after the
  * accident.
  */
-import { parseDuration } from "../../server/notation.ts";
+import { timeText } from "../../server/backup/repository/manifest.ts";
+import { parseDuration } from "../../server/options/notation.ts";
 import { usage } from "../failure.ts";
 
 const DAY_MS = 86_400_000;
 const DAY = /^(?:\d{4}-\d\d-\d\d|today|yesterday)/;
 const CLOCK = /^[t ]?(\d\d?):(\d\d)(?::(\d\d)(?:[.,](\d+))?)? ?(?:([ap])m\b)? ?(.*)$/;
 const OFFSET = /^(?:z|utc|gmt)?(?:([+-])(0?\d|1[0-4])(?::?([0-5]\d))?)?$/;
-
-export const timeText = (time: number): string => new Date(time).toISOString();
 
 /** By how many milliseconds a zone is ahead of UTC at an instant. */
 type Zone = (time: number) => number;

@@ -5,11 +5,11 @@ import type { BenchSettings } from "./generator/settings.ts";
 import { Failure } from "../../core/reply.ts";
 import type { Address } from "../../core/world.ts";
 import type { NodeInfo } from "../../api/status.ts";
-import { formatAddress, parseAddress } from "../../server/notation.ts";
+import { formatAddress, parseAddress } from "../../server/options/notation.ts";
 import { CliError, usage } from "../failure.ts";
-import { fetchStatus, nodeUrls, reachNode, urlOfHost } from "../http-client.ts";
+import { fetchStatus, nodeUrls, reachNode, urlOfHost } from "../remote/http-client.ts";
 import { connectFirst } from "../resp/resp-client.ts";
-import { targetsOf } from "../target.ts";
+import { targetsOf } from "../remote/target.ts";
 import { nearest } from "../text/suggest.ts";
 
 export interface LoadedCluster {

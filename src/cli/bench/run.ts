@@ -16,13 +16,13 @@ import type { BenchSettings } from "./generator/settings.ts";
 import { type BenchSummary, type RunFacts, summarise } from "./generator/summary.ts";
 import type { Millis } from "../../core/machine.ts";
 import { CliError } from "../failure.ts";
-import { countText } from "./figures.ts";
+import { countText } from "./terminal/figures.ts";
 import type { LoadedCluster } from "./cluster.ts";
-import { encoderFor } from "./encode.ts";
+import { encoderFor } from "./lanes/encode.ts";
 import { MetronomeClock } from "./load-clock.ts";
-import type { ProgressLine } from "./progress.ts";
-import { RespLane } from "./resp-lane.ts";
-import { type TypedLane, typedLane } from "./typed-lane.ts";
+import type { ProgressLine } from "./terminal/progress.ts";
+import { RespLane } from "./lanes/resp-lane.ts";
+import { type TypedLane, typedLane } from "./lanes/typed-lane.ts";
 
 /** Longer than the deadline of the typed client's calls, and than that of nodes. */
 const GRACE_PERIOD_MS = 10_000;

@@ -4,7 +4,7 @@ import { Failure, NULL_ARRAY, OK, QUEUED, SetReply, type Reply } from "../../cor
 import { failureReply } from "../../data/engine/failures.ts";
 import { commandCall, type PlannedOperation } from "../../sim/workloads/workload.ts";
 import { carryOut, outcomeOf, outcomeOfExec } from "./carry-out.ts";
-import { meaningOf } from "./failures.ts";
+import { meaningOf } from "../resp/failures.ts";
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 /** As it arrives: the text alone. */

@@ -2,7 +2,7 @@
 import { Failure, NullArray, Status, type Reply } from "../../core/reply.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import { textOf, type PlannedOperation, watchOf } from "../../sim/workloads/workload.ts";
-import { meaningOf } from "./failures.ts";
+import { meaningOf } from "../resp/failures.ts";
 
 /** The part of a connection that an operation needs. */
 export interface Caller {

@@ -6,13 +6,14 @@ import type { CheckedChoice } from "../../sim/checked-choice.ts";
 import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { isEmpty, lastWords } from "../dev/directory.ts";
-import { hostOf, type DevNode } from "../dev/layout.ts";
-import { NodeProcess } from "../dev/node-process.ts";
-import { administer, fetchStatus } from "../http-client.ts";
+import { isEmpty } from "../dev/directory.ts";
+import { lastWords } from "../launch/node-log.ts";
+import { hostOf, type DevNode } from "../launch/layout.ts";
+import { NodeProcess } from "../launch/node-process.ts";
+import { administer, fetchStatus } from "../remote/http-client.ts";
 import type { NodeStatus } from "../../api/status.ts";
 import type { Place } from "./place.ts";
-import { redundancyMissing } from "./redundancy.ts";
+import { redundancyMissing } from "../launch/redundancy.ts";
 import type { Volume } from "./volumes.ts";
 
 export interface ChaosClusterSettings {

@@ -1,6 +1,6 @@
 /** Places a cluster's nodes on the network: all on loopback, or each in its own network namespace. */
-import { HOST } from "../dev/layout.ts";
-import { freePorts } from "./free-ports.ts";
+import { HOST } from "../launch/layout.ts";
+import { freePorts } from "../launch/free-ports.ts";
 
 type Command = readonly [program: string, ...args: string[]];
 

@@ -7,7 +7,7 @@ import { checkedChoice } from "../../sim/checked-choice.ts";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { hostOf, type DevNode } from "../dev/layout.ts";
+import { hostOf, type DevNode } from "../launch/layout.ts";
 import { connectFirst } from "../resp/resp-client.ts";
 import { Failure } from "../../core/reply.ts";
 import type { HistoryEvent } from "../../sim/history/event.ts";

@@ -2,11 +2,11 @@
 import type { Command } from "commander";
 import type { BackupEndpoint, Cut } from "../../server/backup/endpoint.ts";
 import { BackupError } from "../../server/backup/errors.ts";
-import { chunksOf, type Manifest } from "../../server/backup/manifest.ts";
-import { Repository, type Sink } from "../../server/backup/repository.ts";
-import { streamSink } from "../../server/backup/stream.ts";
+import { chunksOf, type Manifest, timeText } from "../../server/backup/repository/manifest.ts";
+import { Repository, type Sink } from "../../server/backup/repository/repository.ts";
+import { streamSink } from "../../server/backup/repository/stream.ts";
 import { takeBackup } from "../../server/backup/take.ts";
-import { parseNumber } from "../../server/notation.ts";
+import { parseNumber } from "../../server/options/notation.ts";
 import { choosePinned, choosePoint, withPoint } from "../backup/choose.ts";
 import { follow, repeat } from "../backup/schedule.ts";
 import {
@@ -17,12 +17,11 @@ import {
   withClusterOptions,
   withSource,
 } from "../backup/session.ts";
-import { timeText } from "../backup/times.ts";
 import type { CliContext, Output } from "../context.ts";
-import { durationOf } from "../duration-flag.ts";
+import { durationOf } from "../input/duration-flag.ts";
 import { CliError, usage } from "../failure.ts";
 import { addHelp, command } from "../help.ts";
-import { typedPath } from "../text-file.ts";
+import { typedPath } from "../input/text-file.ts";
 import { table } from "../text/table.ts";
 import { bytes, duration, plural } from "../text/units.ts";
 
@@ -200,7 +199,7 @@ const notePinned = (session: Session) => (id: string, pinFile: string) =>
   session.warn(`note: ${id} is kept, as it is being read or its restore is unfinished (${pinFile})`);
 
 async function testRestore(repository: Repository, manifest: Manifest, session: Session): Promise<string> {
-  const { rehearse } = await import("../backup/rehearsal.ts");
+  const { rehearse } = await import("../../server/backup/rehearsal.ts");
   return `test restore of ${manifest.id}: ${plural(await rehearse(repository, manifest, session), "key")}, all equal`;
 }
 

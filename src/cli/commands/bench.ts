@@ -8,18 +8,18 @@ import { reportSvg } from "../bench/generator/report-plots.ts";
 import { DEFAULT_SETTINGS, WORKLOAD_NAMES } from "../bench/generator/settings.ts";
 import type { BenchSummary } from "../bench/generator/summary.ts";
 import { clusterAt, respTargets, serversAt } from "../bench/cluster.ts";
-import { countText } from "../bench/figures.ts";
-import { type BenchFlags, settingsOf } from "../bench/flags.ts";
-import { ProgressLine } from "../bench/progress.ts";
+import { countText } from "../bench/terminal/figures.ts";
+import { type BenchFlags, settingsOf } from "./bench-flags.ts";
+import { ProgressLine } from "../bench/terminal/progress.ts";
 import { commandOf } from "../bench/repeat.ts";
 import { BenchRun } from "../bench/run.ts";
-import { comparisonText, headline, summaryText, workloadList } from "../bench/summary-text.ts";
+import { comparisonText, headline, summaryText, workloadList } from "../bench/terminal/summary-text.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT, messageOf, usage } from "../failure.ts";
 import { addHelp, URL_OPTION } from "../help.ts";
-import { nodeUrls } from "../http-client.ts";
-import { namedCluster } from "../target.ts";
-import { readTextFile } from "../text-file.ts";
+import { nodeUrls } from "../remote/http-client.ts";
+import { namedCluster } from "../remote/target.ts";
+import { readTextFile } from "../input/text-file.ts";
 import { createStyle, wantsColour } from "../text/style.ts";
 
 /** Under npm one Ctrl-C arrives several times, so only a signal after this long means "stop at once". */

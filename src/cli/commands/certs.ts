@@ -23,7 +23,7 @@ import {
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT, messageOf } from "../failure.ts";
 import { addHelp, command } from "../help.ts";
-import { typedPath } from "../text-file.ts";
+import { typedPath } from "../input/text-file.ts";
 
 interface DevFlags {
   readonly name: string;

@@ -22,9 +22,14 @@ import { WORKLOADS, WORKLOAD_NAMES, isWorkloadName } from "../../sim/workloads/w
 import type { CliContext } from "../context.ts";
 import { isEmpty } from "../dev/directory.ts";
 import { CliError, EXIT, messageOf, usage } from "../failure.ts";
-import { answerOption, frontEndChoice, type FrontEndFlags, ORDER_OPTION } from "../front-end-flags.ts";
+import {
+  answerOption,
+  frontEndChoice,
+  type FrontEndFlags,
+  ORDER_OPTION,
+} from "../keyspaces/front-end-flags.ts";
 import { addHelp } from "../help.ts";
-import { numberOf, refuseMisfit } from "../sim/flags.ts";
+import { numberOf, refuseMisfit } from "./sim-flags.ts";
 import { table } from "../text/table.ts";
 import { plural } from "../text/units.ts";
 

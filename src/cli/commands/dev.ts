@@ -1,7 +1,7 @@
 /** `kvorum dev`: a whole cluster on this machine, each node a process of its own. */
 import type { Command } from "commander";
-import { LOG_LEVELS } from "../../server/log-levels.ts";
-import { ambiguity, parseNumber } from "../../server/notation.ts";
+import { LOG_LEVELS } from "../../server/diagnostics/log-levels.ts";
+import { ambiguity, parseNumber } from "../../server/options/notation.ts";
 import type { CliContext } from "../context.ts";
 import { DevCluster } from "../dev/cluster.ts";
 import type { DevNodeView } from "../dev/cluster.ts";
@@ -16,8 +16,8 @@ import {
 } from "../dev/control.ts";
 import { DEFAULT_BASE_PORT, DEFAULT_DIRECTORY, DEFAULT_NODES, prepareDirectory } from "../dev/directory.ts";
 import type { Gateway } from "../dev/gateway.ts";
-import { gatewayPort, portsFit } from "../dev/layout.ts";
-import { ignoredVariables, nodeEnvironment } from "../dev/environment.ts";
+import { gatewayPort, portsFit } from "../launch/layout.ts";
+import { ignoredVariables, nodeEnvironment } from "../launch/environment.ts";
 import { eventText, nodesTable, summaryText, timestamp } from "../dev/report.ts";
 import { CliError, EXIT, usage } from "../failure.ts";
 import { addHelp, choice, command } from "../help.ts";

@@ -7,7 +7,7 @@ import { listDirectories, polled, RemoteDirectory } from "../directories/remote.
 import { directoriesText, directoryText, placementsText, settingsText } from "../directories/text.ts";
 import { CliError, usage } from "../failure.ts";
 import { subcommands } from "../help.ts";
-import { nodeUrls, type Reached, reachNode } from "../http-client.ts";
+import { nodeUrls, type Reached, reachNode } from "../remote/http-client.ts";
 import { oneLine } from "../queues/text.ts";
 import type { Style } from "../text/style.ts";
 import { plural } from "../text/units.ts";

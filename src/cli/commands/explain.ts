@@ -5,7 +5,7 @@ import { summaryOf } from "../../node/catalog/keyspace.ts";
 import { shardOfKey } from "../../core/placement/layout.ts";
 import type { CliContext } from "../context.ts";
 import { addHelp, URL_OPTION } from "../help.ts";
-import { type ExplainedKeyspace, fetchExplanation, nodeUrls, reachNode } from "../http-client.ts";
+import { type ExplainedKeyspace, fetchExplanation, nodeUrls, reachNode } from "../remote/http-client.ts";
 import type { Style } from "../text/style.ts";
 import { wrap } from "../text/wrap.ts";
 import { noSuchKeyspace } from "./keyspace.ts";

@@ -6,13 +6,18 @@ import type { NodeInfo } from "../../api/status.ts";
 import { summaryOf } from "../../node/catalog/keyspace.ts";
 import { explainKeyspace } from "../../node/report/explain.ts";
 import type { AdminInput } from "../../server/security/administer.ts";
-import { ambiguity, parseBytes, parseNumber } from "../../server/notation.ts";
+import { ambiguity, parseBytes, parseNumber } from "../../server/options/notation.ts";
 import type { CliContext } from "../context.ts";
-import { clusterView } from "../cluster-status.ts";
+import { clusterView } from "../remote/cluster-status.ts";
 import { type ShardView } from "../../node/report/cluster-view.ts";
 import { CliError, usage, oneOf } from "../failure.ts";
-import { answerOption, frontEndChoice, type FrontEndFlags, ORDER_OPTION } from "../front-end-flags.ts";
-import { administer, nodeUrls, reachNode } from "../http-client.ts";
+import {
+  answerOption,
+  frontEndChoice,
+  type FrontEndFlags,
+  ORDER_OPTION,
+} from "../keyspaces/front-end-flags.ts";
+import { administer, nodeUrls, reachNode } from "../remote/http-client.ts";
 import { addHelp, command, URL_OPTION } from "../help.ts";
 import type { Style } from "../text/style.ts";
 import { table } from "../text/table.ts";
@@ -20,10 +25,10 @@ import { nearest } from "../text/suggest.ts";
 import { bytes, duration, plural } from "../text/units.ts";
 import { wrap } from "../text/wrap.ts";
 import { rootsText } from "../text/shards.ts";
-import { migrate } from "../migrate.ts";
-import { promote } from "../promote.ts";
+import { migrate } from "../keyspaces/migrate.ts";
+import { promote } from "../keyspaces/promote.ts";
 import { migrationText } from "../text/migration.ts";
-import { handOver } from "../handover.ts";
+import { handOver } from "../keyspaces/handover.ts";
 
 interface UrlFlag {
   readonly url?: string;

@@ -9,7 +9,7 @@ import { call } from "../../data/data.testkit.ts";
 import { describeLost } from "../../node/replication/log/lost-writes.ts";
 import { type FakeNode, fakeNode } from "../../server/http/fake-node.testkit.ts";
 import { type HttpServer, startHttpServer } from "../../server/http/http-server.ts";
-import { lostFilesIn } from "../../server/lost-folder.ts";
+import { lostFilesIn } from "../../server/diagnostics/lost-folder.ts";
 import { memoryLog } from "../../server/resp/client.testkit.ts";
 import { Security } from "../../server/security/security.ts";
 import { fakeProcess } from "../context.testkit.ts";

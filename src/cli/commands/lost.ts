@@ -8,7 +8,7 @@ import type { Command } from "commander";
 import type { Done } from "../../core/world.ts";
 import type { LostWrite } from "../../node/replication/log/lost-writes.ts";
 import type { ListedLostFile } from "../../server/http/lost-writes.ts";
-import { lostFilesIn } from "../../server/lost-folder.ts";
+import { lostFilesIn } from "../../server/diagnostics/lost-folder.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT, messageOf, usage } from "../failure.ts";
 import { addHelp, URL_OPTION } from "../help.ts";
@@ -19,9 +19,9 @@ import {
   reachNode,
   settleLost,
   urlOfHost,
-} from "../http-client.ts";
+} from "../remote/http-client.ts";
 import { quote } from "../resp/format-reply.ts";
-import { typedPath } from "../text-file.ts";
+import { typedPath } from "../input/text-file.ts";
 import { plural } from "../text/units.ts";
 
 interface LostFlags {

@@ -3,7 +3,7 @@ import type { Command } from "commander";
 import type { MembershipInfo } from "../../api/status.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../failure.ts";
-import { fetchMembers, nodeUrls, reachNode } from "../http-client.ts";
+import { fetchMembers, nodeUrls, reachNode } from "../remote/http-client.ts";
 import { addHelp, URL_OPTION } from "../help.ts";
 import { memberState } from "../text/member-state.ts";
 import type { Style } from "../text/style.ts";

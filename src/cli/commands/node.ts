@@ -2,11 +2,11 @@
 import type { Command } from "commander";
 import { SYSTEM_GROUP } from "../../core/ids.ts";
 import type { NodeStatus } from "../../api/status.ts";
-import { clusterView } from "../cluster-status.ts";
+import { clusterView } from "../remote/cluster-status.ts";
 import { type ClusterView } from "../../node/report/cluster-view.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, messageOf, usage } from "../failure.ts";
-import { administer, nodeUrls, reachNode } from "../http-client.ts";
+import { administer, nodeUrls, reachNode } from "../remote/http-client.ts";
 import { addHelp, command, URL_OPTION } from "../help.ts";
 import { noSuchNode } from "../nodes/names.ts";
 import { addRemove } from "../nodes/remove.ts";

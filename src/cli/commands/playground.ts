@@ -9,7 +9,7 @@ import { pathToFileURL } from "node:url";
 import { gunzipSync } from "node:zlib";
 import { type Command, Option } from "commander";
 import { PLAYGROUND_HEADERS, readPlayground } from "../../server/http/console/files.ts";
-import { parseNumber } from "../../server/notation.ts";
+import { parseNumber } from "../../server/options/notation.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, codeOf, EXIT, messageOf, usage } from "../failure.ts";
 import { addHelp } from "../help.ts";

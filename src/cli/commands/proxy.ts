@@ -4,13 +4,13 @@ import { KvorumError } from "../../core/errors.ts";
 import type { Logger } from "../../core/world.ts";
 import { MAX_NAME_BYTES } from "../../api/types/directory/limits.ts";
 import { ReverseProxy } from "../proxy/proxy.ts";
-import { formatAddress } from "../../server/notation.ts";
+import { formatAddress } from "../../server/options/notation.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT, messageOf, usage } from "../failure.ts";
 import { addHelp } from "../help.ts";
-import { nodeUrls } from "../http-client.ts";
+import { nodeUrls } from "../remote/http-client.ts";
 import { openCluster } from "../proxy/cluster.ts";
-import { addProxyFlags, optionsOf, type ProxyFlags, readCertificate } from "../proxy/flags.ts";
+import { addProxyFlags, optionsOf, type ProxyFlags, readCertificate } from "./proxy-flags.ts";
 import { printable } from "../text/printable.ts";
 
 export function defineProxy(proxy: Command, context: CliContext): void {

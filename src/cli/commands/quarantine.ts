@@ -5,7 +5,7 @@ import { NO_QUARANTINE } from "../../node/quarantine/describe.ts";
 import type { CliContext } from "../context.ts";
 import { usage } from "../failure.ts";
 import { addHelp, URL_OPTION } from "../help.ts";
-import { administer, nodeUrls, reachNode } from "../http-client.ts";
+import { administer, nodeUrls, reachNode } from "../remote/http-client.ts";
 import { quarantineText } from "../text/quarantine.ts";
 
 interface Flags {

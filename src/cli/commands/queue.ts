@@ -5,7 +5,7 @@ import type { Round } from "../../api/types/queue/replies.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, oneOf, usage } from "../failure.ts";
 import { subcommands } from "../help.ts";
-import { nodeUrls, reachNode } from "../http-client.ts";
+import { nodeUrls, reachNode } from "../remote/http-client.ts";
 import { findQueue, type Found, listQueues, orderedKeyspaces, type RemoteQueue } from "../queues/remote.ts";
 import { jobsText, jobText, oneLine, queuesText } from "../queues/text.ts";
 import { plural } from "../text/units.ts";

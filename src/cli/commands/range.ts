@@ -7,12 +7,12 @@ import type { ListedRanges, ScannedPage } from "../../server/http/data/ranges.ts
 import type { CliContext } from "../context.ts";
 import { usage } from "../failure.ts";
 import { addHelp, command, URL_OPTION } from "../help.ts";
-import { administer, lookUp, nodeUrls, reachNode } from "../http-client.ts";
+import { administer, lookUp, nodeUrls, reachNode } from "../remote/http-client.ts";
 import { printable } from "../text/printable.ts";
 import { table } from "../text/table.ts";
 import { bytes } from "../text/units.ts";
 import { count, noSuchKeyspace } from "./keyspace.ts";
-import { rangesOf, untilStill } from "../range-moves.ts";
+import { rangesOf, untilStill } from "../keyspaces/range-moves.ts";
 
 interface Flags {
   readonly url?: string;

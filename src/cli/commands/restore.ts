@@ -3,11 +3,11 @@ import { resolve } from "node:path";
 import type { Command } from "commander";
 import { persist } from "../../server/backup/attempts.ts";
 import { floorAbove, floorOf } from "../../server/backup/fencing.ts";
-import type { Manifest } from "../../server/backup/manifest.ts";
-import type { Repository } from "../../server/backup/repository.ts";
+import { type Manifest, timeText } from "../../server/backup/repository/manifest.ts";
+import type { Repository } from "../../server/backup/repository/repository.ts";
 import { keyPrefixOf, Restore, type Restored, type Transfer } from "../../server/backup/restore.ts";
 import { DEFAULT_KEYSPACE } from "../../node/catalog/state.ts";
-import { parseNumber } from "../../server/notation.ts";
+import { parseNumber } from "../../server/options/notation.ts";
 import { Bookmark } from "../backup/bookmark.ts";
 import { choosePinned, choosePoint, type Point, withPoint } from "../backup/choose.ts";
 import {
@@ -18,7 +18,6 @@ import {
   withClusterOptions,
   withSource,
 } from "../backup/session.ts";
-import { timeText } from "../backup/times.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT, usage } from "../failure.ts";
 import { addHelp } from "../help.ts";

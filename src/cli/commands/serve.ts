@@ -1,13 +1,13 @@
 /** `kvorum serve`: one node of a real cluster. */
 import { Option, type Command } from "commander";
-import { OPTION_LEAVES, type OptionLeaf, type ServerOptions } from "../../server/options.ts";
-import { DevLink } from "../../server/dev-link.ts";
-import type { ServerLogger } from "../../server/logger.ts";
-import { parseBoolean } from "../../server/notation.ts";
+import { OPTION_LEAVES, type OptionLeaf, type ServerOptions } from "../../server/options/table.ts";
+import { DevLink } from "../../server/processes/dev-link.ts";
+import type { ServerLogger } from "../../server/diagnostics/logger.ts";
+import { parseBoolean } from "../../server/options/notation.ts";
 import { containerMemory } from "../../server/options/memory.ts";
 import { leftOutWarnings } from "../../server/processes/left-out.ts";
 import { Supervision } from "../../server/processes/supervision.ts";
-import { RESTART_EXIT_CODE, type Restarter, SUPERVISED_VARIABLE } from "../../server/restart.ts";
+import { RESTART_EXIT_CODE, type Restarter, SUPERVISED_VARIABLE } from "../../server/processes/restart.ts";
 import type { RunningServer } from "../../server/start-server.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, codeOf, EXIT, messageOf, usage } from "../failure.ts";

@@ -4,7 +4,7 @@ import { Readable } from "node:stream";
 import type { Command } from "commander";
 import { Failure } from "../../core/reply.ts";
 import type { Address } from "../../core/world.ts";
-import { formatAddress } from "../../server/notation.ts";
+import { formatAddress } from "../../server/options/notation.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, messageOf } from "../failure.ts";
 import { ADDRESS_OPTION, addHelp } from "../help.ts";
@@ -12,7 +12,7 @@ import { formatReply } from "../resp/format-reply.ts";
 import type { RespConnection } from "../resp/connection.ts";
 import { connectFirst, respAddresses } from "../resp/resp-client.ts";
 import { splitLine } from "../../core/split-line.ts";
-import { decodeInput } from "../text-file.ts";
+import { decodeInput } from "../input/text-file.ts";
 import { printable } from "../text/printable.ts";
 import { plural } from "../text/units.ts";
 

@@ -19,10 +19,15 @@ import { CRASH_MOMENTS, type CrashMoment } from "../../sim/simulated-host.ts";
 import { WORKLOAD_NAMES, WORKLOADS, isWorkloadName } from "../../sim/workloads/workloads.ts";
 import type { CliContext } from "../context.ts";
 import { EXIT, CliError, oneOf, usage } from "../failure.ts";
-import { answerOption, frontEndChoice, type FrontEndFlags, ORDER_OPTION } from "../front-end-flags.ts";
+import {
+  answerOption,
+  frontEndChoice,
+  type FrontEndFlags,
+  ORDER_OPTION,
+} from "../keyspaces/front-end-flags.ts";
 import { addHelp } from "../help.ts";
 import { explainFailure } from "../sim/explain.ts";
-import { crashOf, faultsOf, momentOf, numberOf, refuseMisfit, rangeOf, strikesOf } from "../sim/flags.ts";
+import { crashOf, faultsOf, momentOf, numberOf, refuseMisfit, rangeOf, strikesOf } from "./sim-flags.ts";
 import { SimulationPool } from "../sim/pool.ts";
 import type { Style } from "../text/style.ts";
 import { table } from "../text/table.ts";

@@ -1,12 +1,12 @@
 /** `kvorum status`: the state of a cluster, once or again and again. */
 import type { Command } from "commander";
-import { clusterView } from "../cluster-status.ts";
+import { clusterView } from "../remote/cluster-status.ts";
 import { diagnose } from "../../node/report/diagnosis.ts";
 import type { ClusterView } from "../../node/report/cluster-view.ts";
 import type { CliContext } from "../context.ts";
-import { ambiguity, parseDuration } from "../../server/notation.ts";
+import { ambiguity, parseDuration } from "../../server/options/notation.ts";
 import { CliError, EXIT, usage } from "../failure.ts";
-import { nodeUrls } from "../http-client.ts";
+import { nodeUrls } from "../remote/http-client.ts";
 import { addHelp, URL_OPTION } from "../help.ts";
 import { printable } from "../text/printable.ts";
 import { statusText } from "../text/status.ts";

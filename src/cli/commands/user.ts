@@ -7,8 +7,8 @@ import { newSecret, tokenOf } from "../../server/security/token.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, usage } from "../failure.ts";
 import { addHelp, command, URL_OPTION } from "../help.ts";
-import { administer, type ListedUser, listUsers, nodeUrls, reachNode } from "../http-client.ts";
-import { newPassword } from "../login.ts";
+import { administer, type ListedUser, listUsers, nodeUrls, reachNode } from "../remote/http-client.ts";
+import { newPassword } from "../remote/login.ts";
 import { table } from "../text/table.ts";
 
 interface UrlFlag {

@@ -6,7 +6,7 @@ import type { GroupId } from "../../core/ids.ts";
 import { LEADER_CHANGED, type Verification } from "../../api/admin.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, codeOf, usage } from "../failure.ts";
-import { nodeUrls, reachNode, verifyShard } from "../http-client.ts";
+import { nodeUrls, reachNode, verifyShard } from "../remote/http-client.ts";
 import { addHelp, URL_OPTION } from "../help.ts";
 import type { Style } from "../text/style.ts";
 import { plural } from "../text/units.ts";

@@ -4,14 +4,20 @@
  */
 import { assembleView, type ClusterView, type NodeView } from "../../node/report/cluster-view.ts";
 import { CliError, EXIT, usage } from "../failure.ts";
-import { whyUnreachable } from "../endpoint-probe.ts";
-import { fetchMembers, fetchStatus } from "../http-client.ts";
+import { whyUnreachable } from "../remote/endpoint-probe.ts";
+import { fetchMembers, fetchStatus } from "../remote/http-client.ts";
 import type { NodeStatus } from "../../api/status.ts";
 import { HAS_SIGNALS } from "../../io/world/platform/signals.ts";
-import { isEmpty, lastWords, nextNumber, writeMarker, type Marker } from "./directory.ts";
-import { devNode, HOST, nodeNumber, portsFit, type DevNode, type Entry } from "./layout.ts";
-import { NodeProcess, type ExitInfo, type NodeProcessSettings, type ProcessState } from "./node-process.ts";
-import { waitForPorts } from "./ports.ts";
+import { lastWords } from "../launch/node-log.ts";
+import { isEmpty, nextNumber, writeMarker, type Marker } from "./directory.ts";
+import { devNode, HOST, nodeNumber, portsFit, type DevNode, type Entry } from "../launch/layout.ts";
+import {
+  NodeProcess,
+  type ExitInfo,
+  type NodeProcessSettings,
+  type ProcessState,
+} from "../launch/node-process.ts";
+import { waitForPorts } from "../launch/ports.ts";
 
 export type DevEvent =
   | {

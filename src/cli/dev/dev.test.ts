@@ -7,12 +7,12 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { freePorts } from "../chaos/free-ports.ts";
+import { freePorts } from "../launch/free-ports.ts";
 import { fakeProcess, type FakeProcess } from "../context.testkit.ts";
 import { socketPath } from "./control.ts";
 import { readMarker } from "./directory.ts";
-import { devNode } from "./layout.ts";
-import { waitForPorts } from "./ports.ts";
+import { devNode } from "../launch/layout.ts";
+import { waitForPorts } from "../launch/ports.ts";
 
 const FAKE_NODE = fileURLToPath(new URL("fake-node.testkit.mjs", import.meta.url));
 const self = [process.execPath, FAKE_NODE] as const;

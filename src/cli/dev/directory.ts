@@ -2,16 +2,7 @@
  * The directory of a development cluster. A marker file identifies it and records how the cluster was
  * founded, so that no other directory is ever wiped, and the members keep their ports across restarts.
  */
-import {
-  chmodSync,
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from "node:fs";
+import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { renameSync } from "../../io/world/platform/rename.ts";
 import { CliError, messageOf, usage } from "../failure.ts";
@@ -23,7 +14,6 @@ const MARKER = "kvorum-dev.json";
 const FORMAT = 1;
 /** Directories that `kvorum dev` makes. */
 const OURS = /^(n\d+|logs)$/;
-const MAX_LOG_BYTES = 16 * 1024 * 1024;
 
 export interface Marker {
   readonly format: typeof FORMAT;
@@ -150,19 +140,4 @@ function wipe(directory: string): void {
 /** Nothing in it, or nothing but our own control socket. */
 export function isEmpty(directory: string): boolean {
   return !existsSync(directory) || readdirSync(directory).every((name) => name === SOCKET);
-}
-
-/** Keeps the last one. Called before a node opens its log file. */
-export function rotateLog(path: string): void {
-  if (existsSync(path) && statSync(path).size > MAX_LOG_BYTES) renameSync(path, `${path}.1`);
-}
-
-/** The last lines of a node's log that say why it stopped, in words. */
-export function lastWords(path: string): string[] {
-  if (!existsSync(path)) return [];
-  const lines = readFileSync(path, "utf8").trimEnd().split("\n").slice(-40);
-  const errors = lines.filter((line) => line.startsWith("error:") || line.startsWith("       "));
-  const text = errors.slice(-2).map((line) => line.replace(/^error:/, "").trim());
-  if (text.length > 0) return text;
-  return lines.filter((line) => line !== "" && !line.startsWith("{")).slice(-3);
 }

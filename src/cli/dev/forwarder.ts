@@ -5,8 +5,8 @@
 import { request as send, type IncomingMessage, type ServerResponse } from "node:http";
 import { pipeline } from "node:stream";
 import { errorAnswer } from "../../server/http/errors.ts";
-import { HOST } from "./layout.ts";
-import type { NodeProcess } from "./node-process.ts";
+import { HOST } from "../launch/layout.ts";
+import type { NodeProcess } from "../launch/node-process.ts";
 
 /** Ranks a node; 0 if it cannot answer. A partitioned or starting node can at least report that. */
 const fitness = ({ state, isCut, hasStarted }: NodeProcess): number =>

@@ -5,7 +5,7 @@
 import type { AddressInfo } from "node:net";
 import type { FastifyInstance } from "fastify";
 import type { Logger } from "../../core/world.ts";
-import type { FromDevNode } from "../../server/dev-link.ts";
+import type { FromDevNode } from "../../server/processes/dev-link.ts";
 import { guardAccess } from "../../server/http/access.ts";
 import { authenticate } from "../../server/http/authentication.ts";
 import { serveConsoleFiles } from "../../server/http/console/files.ts";
@@ -16,12 +16,12 @@ import { check } from "../../server/http/data/route.ts";
 import { serveDocuments } from "../../server/http/documents.ts";
 import { bareApp } from "../../server/http/http-server.ts";
 import { httpProblem, problem } from "../../server/http/problems.ts";
-import type { ServerOptions } from "../../server/options.ts";
+import type { ServerOptions } from "../../server/options/table.ts";
 import { Security } from "../../server/security/security.ts";
 import { CliError, codeOf } from "../failure.ts";
 import type { DevCluster } from "./cluster.ts";
 import { Forwarder } from "./forwarder.ts";
-import { HOST } from "./layout.ts";
+import { HOST } from "../launch/layout.ts";
 import { Probes } from "./probes.ts";
 import { DEV_ROUTES, type DevProcess, type Fault, faultSchema, probeRequestSchema } from "./routes.ts";
 

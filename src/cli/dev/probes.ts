@@ -6,8 +6,8 @@ import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ErrorBody } from "../../server/http/errors.ts";
 import { problem } from "../../server/http/problems.ts";
-import { whyUnreachable } from "../endpoint-probe.ts";
-import { type DevNode, HOST } from "./layout.ts";
+import { whyUnreachable } from "../remote/endpoint-probe.ts";
+import { type DevNode, HOST } from "../launch/layout.ts";
 import { ProbeRecord, WINDOW_MS } from "./probe-record.ts";
 import type { Lane, ProbeReport } from "./routes.ts";
 

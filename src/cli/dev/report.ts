@@ -6,8 +6,8 @@ import { table } from "../text/table.ts";
 import { duration, plural } from "../text/units.ts";
 import type { DevEvent, DevNodeView } from "./cluster.ts";
 import { DEFAULT_BASE_PORT, DEFAULT_DIRECTORY } from "./directory.ts";
-import { HOST, type DevNode } from "./layout.ts";
-import type { ExitInfo } from "./node-process.ts";
+import { HOST, type DevNode } from "../launch/layout.ts";
+import type { ExitInfo } from "../launch/node-process.ts";
 
 export interface Summary {
   readonly version: string;

@@ -4,7 +4,7 @@ import type { DirectoryInfo, Placement } from "../../api/types/directory/replies
 import { DEFAULT_KEYSPACE } from "../../node/catalog/state.ts";
 import type { ListedDirectory } from "../../server/http/data/directories/routes.ts";
 import { CliError } from "../failure.ts";
-import { change, lookUp, type Reached } from "../http-client.ts";
+import { change, lookUp, type Reached } from "../remote/http-client.ts";
 import { collect, encoded, ENCODING, orderedKeyspaces, wholeKey } from "../queues/remote.ts";
 import { textOf } from "../queues/text.ts";
 import { nearest } from "../text/suggest.ts";

@@ -5,7 +5,7 @@ import { isHead, type LedgerHead } from "../../api/types/ledger/verify.ts";
 import { DEFAULT_KEYSPACE } from "../../node/catalog/state.ts";
 import type { JsonBytes } from "../../server/http/data/inputs.ts";
 import { CliError } from "../failure.ts";
-import { change, lookUp, type Reached } from "../http-client.ts";
+import { change, lookUp, type Reached } from "../remote/http-client.ts";
 import { collect, encoded, ENCODING, wholeKey } from "../queues/remote.ts";
 import { textOf } from "../queues/text.ts";
 

@@ -7,7 +7,7 @@ import type { CheckStep } from "../../api/types/ledger/replies.ts";
 import { sameHead } from "../../api/types/ledger/verify.ts";
 import type { NodeStatus } from "../../api/status.ts";
 import { CliError } from "../failure.ts";
-import { lookUp, urlOfHost, verifyShard } from "../http-client.ts";
+import { lookUp, urlOfHost, verifyShard } from "../remote/http-client.ts";
 import type { RemoteLedger } from "./remote.ts";
 
 /** Entries per step. The shard's writes are blocked during a step. */

@@ -3,7 +3,7 @@ import { headText, type LedgerHead } from "../../api/types/ledger/verify.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../failure.ts";
 import { oneLine } from "../queues/text.ts";
-import { inputName, textPieces } from "../text-stream.ts";
+import { inputName, textPieces } from "../input/text-stream.ts";
 import { type CheckedFile, checkedPages, DoesNotFit, misfit, openChecked } from "./checking.ts";
 import { objectsIn } from "./export-file.ts";
 import type { RemoteLedger } from "./remote.ts";

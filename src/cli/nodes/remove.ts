@@ -2,11 +2,11 @@
 import type { Command } from "commander";
 import type { NodeId } from "../../core/ids.ts";
 import type { NodeStatus } from "../../api/status.ts";
-import { durationOf } from "../duration-flag.ts";
+import { durationOf } from "../input/duration-flag.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, messageOf } from "../failure.ts";
 import { addHelp, command, URL_OPTION } from "../help.ts";
-import { administer, nodeUrls, reachNode } from "../http-client.ts";
+import { administer, nodeUrls, reachNode } from "../remote/http-client.ts";
 import { plural } from "../text/units.ts";
 import { requireNode } from "./names.ts";
 import { poll, urlsBeside } from "./waiting.ts";

@@ -1,7 +1,7 @@
 /** `--explain-config`: every option, its value, where that came from, and what it means. */
 import { resolve } from "node:path";
-import { formatAddress } from "../../server/notation.ts";
-import type { NamedAddress, OptionLeaf } from "../../server/options.ts";
+import { formatAddress } from "../../server/options/notation.ts";
+import type { NamedAddress, OptionLeaf } from "../../server/options/table.ts";
 import { printable } from "../text/printable.ts";
 import type { Style } from "../text/style.ts";
 import { bytes } from "../text/units.ts";

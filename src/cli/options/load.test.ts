@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { homedir, tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
-import { defaultOptions, OPTION_LEAVES } from "../../server/options.ts";
+import { defaultOptions, OPTION_LEAVES } from "../../server/options/table.ts";
 import { createStyle } from "../text/style.ts";
 import { explainOptions } from "./explain.ts";
 import { loadOptions, type LoadedOptions } from "./load.ts";

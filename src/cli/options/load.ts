@@ -9,14 +9,14 @@ import {
   OPTION_LEAVES,
   type OptionLeaf,
   type ServerOptions,
-} from "../../server/options.ts";
+} from "../../server/options/table.ts";
 import { fitToMemory } from "../../server/options/memory.ts";
-import { SUPERVISED_VARIABLE } from "../../server/restart.ts";
-import { isServiceVariable, variable } from "../environment.ts";
+import { SUPERVISED_VARIABLE } from "../../server/processes/restart.ts";
+import { isServiceVariable, variable } from "../input/environment.ts";
 import { usage, type CliError } from "../failure.ts";
-import { readTextFile } from "../text-file.ts";
+import { readTextFile } from "../input/text-file.ts";
 import { nearest } from "../text/suggest.ts";
-import { REMOTE_VARIABLES } from "../login.ts";
+import { REMOTE_VARIABLES } from "../remote/login.ts";
 import { flagOf, pathOf, variableOf } from "./names.ts";
 
 export interface Sources {

@@ -1,5 +1,5 @@
 /** One option, three names: a path in the file, a flag, a variable. */
-import type { OptionLeaf } from "../../server/options.ts";
+import type { OptionLeaf } from "../../server/options/table.ts";
 
 /** `limits.maxConnections`, as in the YAML file. */
 export const pathOf = (leaf: OptionLeaf): string => leaf.path.join(".");

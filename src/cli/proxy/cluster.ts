@@ -5,9 +5,9 @@ import { connect } from "../../client/index.ts";
 import type { Docket } from "./quarantine-coordinator.ts";
 import type { ProxyCluster } from "./proxy.ts";
 import type { Case } from "../../api/quarantine.ts";
-import { reachNode, urlOfHost } from "../http-client.ts";
-import { requestJson } from "../http-request.ts";
-import { remote, type Remote as Access } from "../login.ts";
+import { reachNode, urlOfHost } from "../remote/http-client.ts";
+import { requestJson } from "../remote/http-request.ts";
+import { remote, type Remote as Access } from "../remote/login.ts";
 
 const DOCKET_TIMEOUT_MS = 5000;
 

@@ -7,7 +7,7 @@ import { DEFAULT_KEYSPACE } from "../../node/catalog/state.ts";
 import type { ListedQueue } from "../../server/http/data/queues/queues.ts";
 import type { JsonJob } from "../../server/http/data/queues/schemas.ts";
 import { CliError } from "../failure.ts";
-import { change, lookUp, type Reached } from "../http-client.ts";
+import { change, lookUp, type Reached } from "../remote/http-client.ts";
 import { nearest } from "../text/suggest.ts";
 import { plural } from "../text/units.ts";
 import { textOf } from "./text.ts";

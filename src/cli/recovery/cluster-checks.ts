@@ -14,8 +14,8 @@ import { type Problem, warning } from "../../node/report/diagnosis.ts";
 import { alike, listOf } from "../../node/report/phrases.ts";
 import type { PrefixReport } from "../../server/http/prefixes.ts";
 import { messageOf } from "../failure.ts";
-import { urlOfHost } from "../http-client.ts";
-import { requestJson, requestWith } from "../http-request.ts";
+import { urlOfHost } from "../remote/http-client.ts";
+import { requestJson, requestWith } from "../remote/http-request.ts";
 import { bytes, duration, plural } from "../text/units.ts";
 
 const TIMEOUT_MS = 10_000;

@@ -16,7 +16,7 @@ import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { freePorts } from "../chaos/free-ports.ts";
+import { freePorts } from "../launch/free-ports.ts";
 import { startServer } from "../../server/start-server.ts";
 import { encodeChecked } from "../../io/storage/checked-json.ts";
 import { fakeProcess } from "../context.testkit.ts";

@@ -7,7 +7,7 @@ import { chmod, copyFile, mkdir, mkdtemp } from "node:fs/promises";
 import { basename, dirname, join, resolve, sep } from "node:path";
 import { DiskError } from "../../core/world.ts";
 import { closeOffline, openSurvivor, type Place, type Survivor } from "../../node/recovery/survivor.ts";
-import { keptIn } from "../../server/process-box.ts";
+import { keptIn } from "../../server/diagnostics/process-box.ts";
 import { furtherProcesses } from "../../server/processes/left-out.ts";
 import { processDirectory } from "../../server/processes/plan.ts";
 import { holdDirectory } from "../../io/storage/directory.ts";
@@ -21,7 +21,7 @@ import { endBy } from "../../io/world/platform/signals.ts";
 import { volumeOf } from "../../io/world/platform/volume.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, codeOf, messageOf, usage } from "../failure.ts";
-import { typedPath } from "../text-file.ts";
+import { typedPath } from "../input/text-file.ts";
 import { bytes } from "../text/units.ts";
 
 export const SCRATCH_OPTION: [string, string] = [

@@ -6,7 +6,7 @@ import { connect } from "node:net";
 import type { Address } from "../../core/world.ts";
 import type { Catalog } from "../../node/catalog/state.ts";
 import { listOf } from "../../node/report/phrases.ts";
-import { formatAddress } from "../../server/notation.ts";
+import { formatAddress } from "../../server/options/notation.ts";
 import { CliError, usage } from "../failure.ts";
 
 const CONNECT_TIMEOUT_MS = 3000;

@@ -3,10 +3,10 @@ import type { Socket } from "node:net";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { Address } from "../../core/world.ts";
 import type { NodeStatus } from "../../api/status.ts";
-import { formatAddress } from "../../server/notation.ts";
-import { openSocket, whyUnreachable, NotReady } from "../endpoint-probe.ts";
+import { formatAddress } from "../../server/options/notation.ts";
+import { openSocket, whyUnreachable, NotReady } from "../remote/endpoint-probe.ts";
 import { CliError, codeOf, EXIT, messageOf } from "../failure.ts";
-import { type Remote, remote } from "../login.ts";
+import { type Remote, remote } from "../remote/login.ts";
 import { ReplyParser } from "./reply-parser.ts";
 import { errorOfReply } from "./reply-error.ts";
 

@@ -1,12 +1,18 @@
 /** Resolves the options that name a cluster to a RESP connection. */
 import type { Address } from "../../core/world.ts";
 import type { NodeStatus } from "../../api/status.ts";
-import { formatAddress, parseAddress } from "../../server/notation.ts";
-import { type Finding, noNodeAnswers, whatIsThere, NotReady, whyUnreachable } from "../endpoint-probe.ts";
-import type { Environment } from "../environment.ts";
+import { formatAddress, parseAddress } from "../../server/options/notation.ts";
+import {
+  type Finding,
+  noNodeAnswers,
+  whatIsThere,
+  NotReady,
+  whyUnreachable,
+} from "../remote/endpoint-probe.ts";
+import type { Environment } from "../input/environment.ts";
 import { CliError, EXIT } from "../failure.ts";
-import { fetchStatus, urlOfHost, notJoined } from "../http-client.ts";
-import { namedCluster, targetsOf } from "../target.ts";
+import { fetchStatus, urlOfHost, notJoined } from "../remote/http-client.ts";
+import { namedCluster, targetsOf } from "../remote/target.ts";
 import { openConnection, type RespConnection, statusOver } from "./connection.ts";
 
 /** The nodes to talk to: `--address`, else KVORUM_ADDRESS or KVORUM_URL, else those of `kvorum dev`. */

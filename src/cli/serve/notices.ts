@@ -1,5 +1,5 @@
 /** Reports a node's startup progress to the terminal, or to the supervisor of several processes. */
-import type { ServerOptions } from "../../server/options.ts";
+import type { ServerOptions } from "../../server/options/table.ts";
 import type { Supervision } from "../../server/processes/supervision.ts";
 import type { RunningServer } from "../../server/start-server.ts";
 import type { CliContext } from "../context.ts";

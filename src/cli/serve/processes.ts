@@ -1,6 +1,6 @@
 /** `kvorum serve --processes N`: the supervisor of several nodes on this machine. */
-import { formatAddress } from "../../server/notation.ts";
-import type { ServerOptions } from "../../server/options.ts";
+import { formatAddress } from "../../server/options/notation.ts";
+import type { ServerOptions } from "../../server/options/table.ts";
 import { leftOutWarnings } from "../../server/processes/left-out.ts";
 import { planProcesses } from "../../server/processes/plan.ts";
 import { Supervisor } from "../../server/processes/supervisor.ts";

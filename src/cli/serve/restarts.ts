@@ -4,9 +4,9 @@
  * and service managers watch its id, and supervises its successors (Node.js 20 has no `execve`).
  */
 import { execFile, spawn } from "node:child_process";
-import type { ServerOptions } from "../../server/options.ts";
+import type { ServerOptions } from "../../server/options/table.ts";
 import type { FromProcess } from "../../server/processes/channel.ts";
-import { RESTART_EXIT_CODE, SUPERVISED_VARIABLE } from "../../server/restart.ts";
+import { RESTART_EXIT_CODE, SUPERVISED_VARIABLE } from "../../server/processes/restart.ts";
 import { askToStop } from "../../io/world/platform/children.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, messageOf } from "../failure.ts";

@@ -3,9 +3,9 @@
  */
 import type { Address } from "../../core/world.ts";
 import type { NodeStatus } from "../../api/status.ts";
-import { formatAddress, parseAddress } from "../../server/notation.ts";
+import { formatAddress, parseAddress } from "../../server/options/notation.ts";
 import { CliError, messageOf } from "../failure.ts";
-import { countKeys, urlOfHost } from "../http-client.ts";
+import { countKeys, urlOfHost } from "../remote/http-client.ts";
 import { openConnection, type RespConnection, statusOver } from "../resp/connection.ts";
 import { connectFirst } from "../resp/resp-client.ts";
 import { Link, textOf } from "./link.ts";

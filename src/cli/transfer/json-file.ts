@@ -4,7 +4,7 @@ import { Readable } from "node:stream";
 import { binaryString, CodecError } from "../../core/bytes.ts";
 import { check, type Value } from "../../data/commands/rdb/value.ts";
 import { CliError } from "../failure.ts";
-import { textPieces } from "../text-stream.ts";
+import { textPieces } from "../input/text-stream.ts";
 import { countOf, type Piece, quoted, type Source } from "./items.ts";
 import { bytes, parseExactly, record, valueOf } from "./json-values.ts";
 import { NameSet } from "./name-set.ts";

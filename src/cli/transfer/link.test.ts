@@ -2,7 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, expect, test, vi } from "vitest";
 import { WAIT_LIMIT_MS } from "../../../test/timeout.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
-import { parseAddress } from "../../server/notation.ts";
+import { parseAddress } from "../../server/options/notation.ts";
 import { fakeProcess } from "../context.testkit.ts";
 import { cleanUp, resp } from "../program.testkit.ts";
 import { connectResp } from "../resp/connection.ts";

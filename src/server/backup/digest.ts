@@ -7,8 +7,8 @@ import { ByteWriter } from "../../core/bytes.ts";
 import { expireAt, isCollection, withExpiry, withNewCollectionId } from "../../data/engine/header.ts";
 import { shownItem } from "../../data/merging/restoring.ts";
 import { decodeChunk } from "./chunks.ts";
-import type { SavedKeyspace } from "./manifest.ts";
-import type { Repository } from "./repository.ts";
+import type { SavedKeyspace } from "./repository/manifest.ts";
+import type { Repository } from "./repository/repository.ts";
 import { keyPrefixOf } from "./restore.ts";
 
 export interface Digest {

@@ -3,7 +3,7 @@
  * retried after an `Interruption`.
  */
 import { z } from "zod";
-import { momentSchema, type Spec, specSchema, type Users } from "./manifest.ts";
+import { momentSchema, type Spec, specSchema, type Users } from "./repository/manifest.ts";
 
 const part = z.int().min(0).meta({ description: "Names a sequence of chunks." });
 

@@ -1,7 +1,7 @@
 /** Computes the floor for command numbers, and thus for fencing tokens and versions, after a restore. */
 import { RECOVERY_LEAP } from "../../core/recovery-leap.ts";
 import { SERIALS_PER_COMMAND } from "../../data/types/directory/directory.ts";
-import type { Manifest } from "./manifest.ts";
+import type { Manifest } from "./repository/manifest.ts";
 
 /** Directories multiply command numbers by 4,096, and the product has to stay a safe integer. */
 export const HIGHEST_FLOOR = 2 ** 39;

@@ -3,7 +3,7 @@
  * leave a gap; continuing then takes a new cut.
  */
 import { inParallel, rest } from "./attempts.ts";
-import type { ChangeLogWriter } from "./change-log.ts";
+import type { ChangeLogWriter } from "./repository/change-log.ts";
 import type { BackupEndpoint, Cut } from "./endpoint.ts";
 import { releaseCut } from "./take.ts";
 

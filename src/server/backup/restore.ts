@@ -11,8 +11,8 @@ import { decodeChunk, encodeChunk } from "./chunks.ts";
 import { type Destination, emptyTally, type RestoreEndpoint, type Tally } from "./endpoint.ts";
 import { BackupError, Interruption } from "./errors.ts";
 import { HIGHEST_FLOOR } from "./fencing.ts";
-import { chunksOf, type Manifest, type SavedKeyspace, type Spec } from "./manifest.ts";
-import type { Repository } from "./repository.ts";
+import { chunksOf, type Manifest, type SavedKeyspace, type Spec } from "./repository/manifest.ts";
+import type { Repository } from "./repository/repository.ts";
 import { plural } from "../../core/plural.ts";
 
 export interface Transfer {

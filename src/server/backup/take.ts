@@ -4,8 +4,8 @@ import { inParallel, persist, type Supervision } from "./attempts.ts";
 import { decodeChunk } from "./chunks.ts";
 import type { BackupEndpoint, Cut } from "./endpoint.ts";
 import { Interruption } from "./errors.ts";
-import { type Manifest, type SavedKeyspace, sha256 } from "./manifest.ts";
-import type { Sink } from "./repository.ts";
+import { type Manifest, type SavedKeyspace, sha256 } from "./repository/manifest.ts";
+import type { Sink } from "./repository/repository.ts";
 
 const SHARDS_AT_ONCE = 4;
 

@@ -9,7 +9,7 @@ import {
   OPTION_LEAVES,
   type OptionLeaf,
   type ServerOptions,
-} from "../options.ts";
+} from "../options/table.ts";
 import { containerMemory, fitToMemory } from "../options/memory.ts";
 import type { NodeSettings } from "./settings.ts";
 

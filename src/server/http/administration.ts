@@ -4,7 +4,7 @@ import type { AdminResult } from "../../api/admin.ts";
 import type { KvorumNode } from "../../node/api.ts";
 import type { TlsIdentity } from "../../io/transport/tls-sockets.ts";
 import type { LoopDelays } from "../../io/world/loop-lag.ts";
-import type { Restarter } from "../restart.ts";
+import type { Restarter } from "../processes/restart.ts";
 import { FULL_ACCESS } from "../security/access.ts";
 import { administer } from "../security/administer.ts";
 import type { Security } from "../security/security.ts";

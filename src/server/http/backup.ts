@@ -12,11 +12,11 @@ import {
   targetSchema,
 } from "../backup/endpoint.ts";
 import { BackupError, Interruption } from "../backup/errors.ts";
-import { specSchema, usersSchema } from "../backup/manifest.ts";
+import { specSchema, usersSchema } from "../backup/repository/manifest.ts";
 import { CodecError } from "../../core/bytes.ts";
-import { Backups } from "../backup/source/backups.ts";
-import type { Holder } from "../backup/source/holder.ts";
-import { Restores } from "../backup/source/restores.ts";
+import { Backups } from "../backup/cluster/backups.ts";
+import type { Holder } from "../backup/cluster/holder.ts";
+import { Restores } from "../backup/cluster/restores.ts";
 import type { Security } from "../security/security.ts";
 import type { Authentication } from "./authentication.ts";
 import { parseJson, readBody } from "./body.ts";

@@ -1,7 +1,7 @@
 /** Holds HTTP connections to the process' budget of descriptors. Beyond it, only monitoring is answered. */
 import type { Socket } from "node:net";
 import type { FastifyInstance } from "fastify";
-import type { ConnectionBudget } from "../connection-budget.ts";
+import type { ConnectionBudget } from "../listeners/connection-budget.ts";
 import { problem } from "./problems.ts";
 
 const MONITORING = /^\/(health(\/.*)?|metrics|v1\/(status|cluster|members))$/;

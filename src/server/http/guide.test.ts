@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { runInNewContext } from "node:vm";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { defaultOptions } from "../options.ts";
+import { defaultOptions } from "../options/table.ts";
 import { memoryLog } from "../resp/client.testkit.ts";
 import { type RunningServer, startServer } from "../start-server.ts";
 

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import type { MetricsHistory } from "../history/series.ts";
-import { defaultOptions } from "../options.ts";
+import { defaultOptions } from "../options/table.ts";
 import { memoryLog, TestClient } from "../resp/client.testkit.ts";
 import { type RunningServer, startServer } from "../start-server.ts";
 

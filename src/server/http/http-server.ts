@@ -29,15 +29,15 @@ import Fastify, { type FastifyHttpsOptions, type FastifyInstance, type FastifyRe
 import type { Address, Logger } from "../../core/world.ts";
 import type { KvorumNode } from "../../node/api.ts";
 import { TLS_HANDSHAKE_MS, type TlsIdentity } from "../../io/transport/tls-sockets.ts";
-import type { ConnectionBudget } from "../connection-budget.ts";
-import { formatAddress } from "../notation.ts";
+import type { ConnectionBudget } from "../listeners/connection-budget.ts";
+import { formatAddress } from "../options/notation.ts";
 import { Security } from "../security/security.ts";
 import { type AccessOptions, guardAccess } from "./access.ts";
 import { type AdministrationOptions, serveAdministration } from "./administration.ts";
 import { authenticate } from "./authentication.ts";
 import { serveCluster } from "./cluster/serve.ts";
 import { type CommandOptions, serveCommands } from "./commands/routes.ts";
-import { Holder } from "../backup/source/holder.ts";
+import { Holder } from "../backup/cluster/holder.ts";
 import { serveBackups } from "./backup.ts";
 import { serveConsoleFiles } from "./console/files.ts";
 import { serveSessions } from "./console/session-routes.ts";

@@ -6,7 +6,7 @@ import type { KvorumNode } from "../../node/api.ts";
 import type { NodeStatus } from "../../api/status.ts";
 import { assembleView, type NodeView } from "../../node/report/cluster-view.ts";
 import { whyNeeded } from "../../node/report/maintenance.ts";
-import type { Restarter } from "../restart.ts";
+import type { Restarter } from "../processes/restart.ts";
 import type { Security } from "../security/security.ts";
 import type { Authentication } from "./authentication.ts";
 import type { RouteInfo } from "./data/route.ts";

@@ -11,7 +11,7 @@ import type { KvorumNode } from "../../node/api.ts";
 import { MAX_FRAME_BYTES } from "../../core/sizes.ts";
 import type { FrameStreamOwner } from "../../api/socket/frame-stream.ts";
 import { CLOSE_CODES, loginOf, WEB_PATH, WEB_PROTOCOL } from "../../api/wire/web.ts";
-import type { ConnectionBudget } from "../connection-budget.ts";
+import type { ConnectionBudget } from "../listeners/connection-budget.ts";
 import { DEFAULT_OPTIONS } from "../resp/options.ts";
 import type { LoginOutcome, Principal, Security } from "../security/security.ts";
 import { AttachedClient, type AttachedHost, type ClientStream } from "../wire/attached-client.ts";

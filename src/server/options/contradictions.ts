@@ -1,5 +1,5 @@
 /** Detects options that are valid individually but conflict with each other. */
-import { isLoopback } from "../notation.ts";
+import { isLoopback } from "./notation.ts";
 import { planProblems } from "../processes/plan.ts";
 import type { ServerOptions } from "./schema.ts";
 

@@ -2,14 +2,7 @@
 import { isIP } from "node:net";
 import { z } from "zod";
 import type { Address } from "../../core/world.ts";
-import {
-  parseAddress,
-  parseBoolean,
-  parseBytes,
-  parseDuration,
-  parseNumber,
-  parsePath,
-} from "../notation.ts";
+import { parseAddress, parseBoolean, parseBytes, parseDuration, parseNumber, parsePath } from "./notation.ts";
 
 /** A founding member: a node's name and where its peers reach it. */
 export interface NamedAddress extends Address {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { contradictions, defaultOptions } from "../options.ts";
+import { contradictions, defaultOptions } from "./table.ts";
 import { planProcesses } from "../processes/plan.ts";
 import { MIB } from "./kinds.ts";
 import { fitToMemory, memoryBounds, memoryShare } from "./memory.ts";

@@ -2,7 +2,7 @@
 import { z } from "zod";
 import { MESHES } from "../../core/mesh.ts";
 import { CONSOLE_COLORS, CONSOLE_MODES, DEFAULT_CONSOLE } from "../http/console/settings.ts";
-import { LOG_LEVELS } from "../log-levels.ts";
+import { LOG_LEVELS } from "../diagnostics/log-levels.ts";
 import { canonicalFlags } from "../resp/notifications/flags.ts";
 import { raft, placement, integrity, quarantine, membership } from "./fault-tolerance.ts";
 import { etcd, tracing } from "./integrations.ts";

@@ -1,5 +1,5 @@
 /** Messages between a supervisor and its child processes, over Node's IPC channel. */
-import type { ServerOptions } from "../options.ts";
+import type { ServerOptions } from "../options/table.ts";
 import type { RunningServer } from "../start-server.ts";
 
 export type ToProcess =

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { contradictions, defaultOptions, formatAddress, type ServerOptions } from "../options.ts";
+import { contradictions, defaultOptions, formatAddress, type ServerOptions } from "../options/table.ts";
 import { planProblems, planProcesses } from "./plan.ts";
 
 const machine = (changes: Partial<ServerOptions>): ServerOptions =>

@@ -12,7 +12,7 @@
  */
 import { join } from "node:path";
 import type { Address } from "../../core/world.ts";
-import type { Contradiction, NamedAddress, ServerOptions } from "../options.ts";
+import type { Contradiction, NamedAddress, ServerOptions } from "../options/table.ts";
 
 export interface MachinePlan {
   /** The options of each process, in order; every one a complete set for one node. */

@@ -5,7 +5,7 @@
  */
 import { createServer, type AddressInfo, type Server, type Socket } from "node:net";
 import type { Address, Logger } from "../../core/world.ts";
-import { formatAddress } from "../notation.ts";
+import { formatAddress } from "../options/notation.ts";
 
 /** A process to which connections can be passed. */
 export interface Taker {

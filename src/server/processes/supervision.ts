@@ -4,7 +4,7 @@
  */
 import type { Socket } from "node:net";
 import { obeyParent } from "../../io/world/platform/children.ts";
-import type { ServerOptions } from "../options.ts";
+import type { ServerOptions } from "../options/table.ts";
 import type { RunningServer } from "../start-server.ts";
 import type { FromProcess, ToProcess } from "./channel.ts";
 

@@ -13,7 +13,7 @@ import type { CallOptions, KvorumNode, NodeMetrics, ReplyCallback } from "../../
 import type { LeadershipInfo, MembershipInfo, NodeInfo, NodeStatus } from "../../api/status.ts";
 import type { KeyspaceInfo, KeyspaceSpec, ShardInfo } from "../../api/keyspaces.ts";
 import type { WatchHandle, WatchListener, WatchOptions } from "../../api/watch.ts";
-import { lostFilesIn } from "../lost-folder.ts";
+import { lostFilesIn } from "../diagnostics/lost-folder.ts";
 import { channelsAlone } from "../../node/channels/alone.testkit.ts";
 import type { Channels } from "../../node/channels/channels.ts";
 import { type CatalogGroup, type CatalogKeyspace, EMPTY_CATALOG } from "../../node/catalog/state.ts";

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import type { AdminRequest } from "../../api/admin.ts";
-import { defaultOptions } from "../options.ts";
+import { defaultOptions } from "../options/table.ts";
 import { Passwords } from "../security/password.ts";
 import { ADMIN } from "../security/security.testkit.ts";
 import { type RunningServer, startServer } from "../start-server.ts";

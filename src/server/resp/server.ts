@@ -19,7 +19,7 @@ import type { CommandSpec } from "../../data/engine/contract.ts";
 import type { KvorumNode } from "../../node/api.ts";
 import { frugal } from "../../io/transport/frugal-socket.ts";
 import { TLS_HANDSHAKE_MS, type TlsIdentity } from "../../io/transport/tls-sockets.ts";
-import type { ConnectionBudget } from "../connection-budget.ts";
+import type { ConnectionBudget } from "../listeners/connection-budget.ts";
 import { Security } from "../security/security.ts";
 import { FrameStream } from "../../api/socket/frame-stream.ts";
 import { AttachedClient, type AttachedHost, type AttachedPeer } from "../wire/attached-client.ts";

@@ -3,9 +3,9 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { freePorts } from "../../cli/chaos/free-ports.ts";
+import { freePorts } from "../../cli/launch/free-ports.ts";
 import { TestAuthority } from "../../cli/certs/certs.testkit.ts";
-import { defaultOptions } from "../options.ts";
+import { defaultOptions } from "../options/table.ts";
 import { memoryLog } from "../resp/client.testkit.ts";
 import { type RunningServer, startServer } from "../start-server.ts";
 

@@ -10,7 +10,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { WAIT_LIMIT_MS } from "../../../test/timeout.ts";
 import { TestAuthority } from "../../cli/certs/certs.testkit.ts";
 import { connect, counter } from "../../client/index.ts";
-import { defaultOptions } from "../options.ts";
+import { defaultOptions } from "../options/table.ts";
 import { memoryLog } from "../resp/client.testkit.ts";
 import { startServer } from "../start-server.ts";
 import { Exporter, type ExportSettings } from "./exporter.ts";

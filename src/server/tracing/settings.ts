@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { validateHeaderName, validateHeaderValue } from "node:http";
 import { hostname } from "node:os";
-import type { ServerOptions } from "../options.ts";
+import type { ServerOptions } from "../options/table.ts";
 import type { ExportSettings } from "./exporter.ts";
 import type { Sampling } from "./tracer.ts";
 

@@ -2,7 +2,7 @@
 import type { Millis } from "../../core/machine.ts";
 import type { Logger } from "../../core/world.ts";
 import type { Tracer } from "../../node/requests/tracer.ts";
-import type { ServerOptions } from "../options.ts";
+import type { ServerOptions } from "../options/table.ts";
 import { Exporter } from "./exporter.ts";
 import { tracingSettings } from "./settings.ts";
 import { SpanTracer } from "./tracer.ts";

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { defaultOptions } from "../../options.ts";
+import { defaultOptions } from "../../options/table.ts";
 import { memoryLog } from "../../resp/client.testkit.ts";
 import { type RunningServer, startServer } from "../../start-server.ts";
 import { commandCall } from "./calls.ts";

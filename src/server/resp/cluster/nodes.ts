@@ -1,7 +1,7 @@
 /** The cluster's members as reported to the clients of one endpoint. */
 import type { Address } from "../../../core/world.ts";
 import type { NodeInfo } from "../../../api/status.ts";
-import { parseAddress } from "../../notation.ts";
+import { parseAddress } from "../../options/notation.ts";
 import type { EndpointInfo, ServerContext } from "../session.ts";
 import type { ClusterNode } from "./slot-map.ts";
 

@@ -1,0 +1,35 @@
+/** Reads user-supplied text in common encodings, or rejects it with the reason. Also expands typed paths. */
+import { readFileSync } from "node:fs";
+import { decodeText, TextError } from "../../core/text.ts";
+import { parsePath } from "../../server/options/notation.ts";
+import { CliError, codeOf, EXIT, messageOf, usage } from "../failure.ts";
+
+/** Throws a `CliError` of usage. `advice`: what to do when it cannot be read. */
+export function readTextFile(file: string, advice = "Correct the path."): string {
+  const path = typedPath(file);
+  let bytes: Uint8Array;
+  try {
+    bytes = readFileSync(path);
+  } catch (error) {
+    const why = codeOf(error) === "ENOENT" ? "there is no such file" : messageOf(error);
+    throw new CliError(`cannot read ${path}: ${why}`, advice, EXIT.usage, error);
+  }
+  return decodeInput(bytes, path);
+}
+
+/** Throws a `CliError` of usage. `name`: what messages call the input. */
+export function decodeInput(bytes: Uint8Array, name: string): string {
+  try {
+    return decodeText(bytes);
+  } catch (error) {
+    if (!(error instanceof TextError)) throw error;
+    throw new CliError(`${name}: ${error.message}`, "Nothing was done.", EXIT.usage, error);
+  }
+}
+
+/** A path with `~` for the home directory. Throws a `CliError` of usage. */
+export function typedPath(text: string): string {
+  const read = parsePath(text);
+  if ("path" in read) return read.path;
+  throw usage(`the path ${read.problem}`, "Write the path out.");
+}

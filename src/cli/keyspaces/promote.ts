@@ -1,0 +1,77 @@
+/** `kvorum keyspace promote`: shards that have lost their current replicas go on from the best one left. */
+import type { ReplicaStatus } from "../../api/status.ts";
+import { outagesOf } from "../../node/report/availability.ts";
+import type { ClusterView, ShardView } from "../../node/report/cluster-view.ts";
+import { startingHolders } from "../../node/report/in-sync.ts";
+import { listOf } from "../../node/report/phrases.ts";
+import { clusterView } from "../remote/cluster-status.ts";
+import type { CliContext } from "../context.ts";
+import { CliError, usage } from "../failure.ts";
+import { administer } from "../remote/http-client.ts";
+import { wrap } from "../text/wrap.ts";
+
+interface Candidate {
+  readonly node: string;
+  readonly replica: ReplicaStatus;
+}
+
+/** By the term of the last entry, then by the length of the log, as in a takeover. */
+export function bestReplica({ nodes }: ClusterView, { group }: ShardView): Candidate {
+  const candidates = nodes.flatMap(({ info, status }) =>
+    (status?.replicas ?? [])
+      .filter((replica) => replica.group === group && replica.failed === null)
+      .map((replica) => ({ node: info.name, replica })),
+  );
+  return candidates.sort(
+    ({ replica: a }, { replica: b }) => (b.lastTerm ?? 0) - (a.lastTerm ?? 0) || b.lastIndex - a.lastIndex,
+  )[0]!;
+}
+
+function lossText({ keyspace, shard }: ShardView, { node, replica }: Candidate): string {
+  return replica.lastIndex === 0
+    ? `${keyspace}/${shard}: the best replica left, at ${node}, is empty. All keys of the shard are lost.`
+    : `${keyspace}/${shard}: the best replica left is at ${node}, and ends with log entry ${replica.lastIndex}. ` +
+        `Writes that were acknowledged after that entry, without ${node}, are lost.`;
+}
+
+/** `only`: the number of one shard; otherwise all of the keyspace that need it. */
+export async function promote(
+  { stdout, style }: CliContext,
+  urls: readonly string[],
+  name: string,
+  only: number | undefined,
+  isConfirmed: boolean,
+): Promise<void> {
+  const view = await clusterView(urls);
+  const outages = outagesOf(view);
+  const plans = view.shards
+    .filter(({ keyspace, shard }) => keyspace === name && (only ?? shard) === shard)
+    .filter(({ group }) => outages.get(group) === "no-current-replica")
+    .map((shard) => ({ shard, best: bestReplica(view, shard) }));
+  if (plans.length === 0)
+    throw new CliError(
+      `there is nothing to promote in ${only === undefined ? name : `${name}/${only}`}`,
+      "That is for shards that have lost the replicas with their latest writes, and have another one: see kvorum doctor.",
+    );
+  const starting = plans.flatMap(({ shard }) => startingHolders(view, [shard]));
+  if (starting.length > 0)
+    throw new CliError(
+      `nothing was changed: the latest writes may be at ${listOf([...new Set(starting)])}, still starting`,
+      "Wait for that. If a node never finishes starting, stop it and promote again.",
+    );
+  for (const { shard, best } of plans) stdout.write(`${wrap(lossText(shard, best), 100).join("\n")}\n`);
+  if (!isConfirmed)
+    throw usage(
+      "this may lose acknowledged writes, and nothing was changed",
+      `Start every node that still has its data first. Then: kvorum keyspace promote ${name}${only === undefined ? "" : ` --shard ${only}`} --yes`,
+    );
+  for (const { shard, best } of plans) {
+    const detail = await administer(view.askedUrl, {
+      type: "shard-promote",
+      name,
+      shard: shard.shard,
+      node: best.node,
+    });
+    stdout.write(`${style.green("ok")}  ${detail}\n`);
+  }
+}

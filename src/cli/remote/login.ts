@@ -1,0 +1,164 @@
+/**
+ * The credential and TLS options of every command that talks to a cluster. A password is never taken from the
+ * command line, where other users of the machine could read it.
+ */
+import { createInterface } from "node:readline/promises";
+import { Writable } from "node:stream";
+import type { Command } from "commander";
+import type { CliContext } from "../context.ts";
+import { variable } from "../input/environment.ts";
+import { CliError, usage } from "../failure.ts";
+import { loginOf, namedCluster, targetsOf } from "./target.ts";
+import { decodeInput, readTextFile } from "../input/text-file.ts";
+
+export interface Login {
+  readonly user: string;
+  readonly password: string;
+}
+
+export interface Remote {
+  readonly login: Login | null;
+  /** By `--ca`, or as the address says: kvorums://, rediss://, https://. */
+  readonly encrypted: boolean;
+  /** Certificates to trust; null: those that the system trusts. */
+  readonly ca: string | null;
+  /** For a server that asks its clients for a certificate. */
+  readonly identity?: { readonly cert: string; readonly key: string };
+}
+
+interface RemoteFlags {
+  readonly user?: string;
+  readonly passwordFile?: string;
+  readonly ca?: string;
+  readonly url?: string;
+  readonly address?: string;
+  /** Of `kvorum bench`: any servers that speak RESP. */
+  readonly resp?: string;
+}
+
+/** What commands that talk to a cluster read from the environment. */
+export const REMOTE_VARIABLES: readonly string[] = [
+  "KVORUM_URL",
+  "KVORUM_ADDRESS",
+  "KVORUM_USER",
+  "KVORUM_PASSWORD",
+  "KVORUM_PASSWORD_FILE",
+  "KVORUM_CA",
+];
+
+const ANONYMOUS: Remote = { login: null, encrypted: false, ca: null };
+
+/** The settings of the command that this process runs. */
+let current: Remote = ANONYMOUS;
+
+export const remote = (): Remote => current;
+
+export function forgetRemote(): void {
+  current = ANONYMOUS;
+}
+
+/** Commands that take the address of a node also take these options. */
+export function addRemoteOptions(target: Command): void {
+  for (const sub of target.commands) addRemoteOptions(sub);
+  if (!needsLogin(target)) return;
+  const kind = kindOf(target);
+  if (kind === "url") target.option("-a, --address <host:port>", "the same as --url");
+  if (kind === "address") target.option("--url <url>", "the same as --address");
+  target
+    .option("--user <name>", "log in as this user (KVORUM_USER)")
+    .option(
+      "--password-file <file>",
+      "file with the password, - for standard input (KVORUM_PASSWORD_FILE or KVORUM_PASSWORD; asked for otherwise)",
+    )
+    .option("--ca <file>", "use TLS, and trust this certificate authority (KVORUM_CA)");
+}
+
+const needsLogin = (target: Command): boolean => target.name() === "dev" || kindOf(target) !== undefined;
+
+/** Which of the two flags a command has declared, and reads. The other one is added after it. */
+function kindOf({ options }: Command): "url" | "address" | undefined {
+  const own = options.find(({ long }) => long === "--url" || long === "--address");
+  return own?.name() as "url" | "address" | undefined;
+}
+
+/** Reads what the flags and the environment say; may ask for the password. */
+export async function resolveRemote(command: Command, context: CliContext): Promise<void> {
+  current = ANONYMOUS;
+  // `certs dev` takes the options, as `dev` does, and has nobody to log in to.
+  if (!command.options.some(({ long }) => long === "--password-file") || command.parent?.name() === "certs")
+    return;
+  const flags: RemoteFlags = command.opts();
+  const { env } = context;
+  const kind = kindOf(command);
+  const named =
+    flags.resp !== undefined
+      ? { text: flags.resp, source: "--resp" }
+      : kind === undefined
+        ? null
+        : namedCluster(flags, env, kind);
+  // The command finds the address under its own flag, whichever was typed.
+  if (kind !== undefined && (named?.source === "--url" || named?.source === "--address"))
+    command.setOptionValue(kind, named.text);
+  const inAddress = named === null ? null : loginOf(named);
+  // A flag takes precedence over a variable, and the user variable over the address variable.
+  const inFlag = named?.source.startsWith("--") === true ? inAddress?.user : undefined;
+  const user = flags.user ?? inFlag ?? variable(env, "KVORUM_USER") ?? inAddress?.user ?? "";
+  // The nodes of `kvorum dev` are not encrypted, whatever the variable says for others.
+  const caFile = flags.ca ?? (kind === undefined ? "" : (variable(env, "KVORUM_CA") ?? ""));
+  const ca = caFile === "" ? null : readTextFile(caFile);
+  const targets = named === null ? [] : targetsOf(named);
+  const byScheme = targets.find((target) => target.encrypted !== null)?.encrypted ?? null;
+  const encrypted = flags.ca === undefined ? (byScheme ?? ca !== null) : true;
+  const known = user === inAddress?.user && flags.passwordFile === undefined ? inAddress.password : undefined;
+  const login = user === "" ? null : { user, password: known ?? (await passwordOf(user, flags, context)) };
+  current = { ca, encrypted, login };
+}
+
+async function passwordOf(user: string, flags: RemoteFlags, context: CliContext): Promise<string> {
+  const { env } = context;
+  // Not trimmed: quotes and spaces may be part of the password.
+  const fromEnv = env["KVORUM_PASSWORD"] ?? "";
+  const file = flags.passwordFile ?? variable(env, "KVORUM_PASSWORD_FILE") ?? "";
+  if (file === "-") return readLine(context);
+  if (file !== "") return firstLine(readTextFile(file));
+  if (fromEnv !== "") return fromEnv;
+  if (context.stdin.isTTY === true) return ask(`Password of ${user}: `, context);
+  throw usage(
+    `there is no password for the user ${user}`,
+    "Put it into a file and name that with --password-file, or set KVORUM_PASSWORD.",
+  );
+}
+
+/** A password for somebody: from a file, typed twice, or the first line of standard input. */
+export async function newPassword(
+  user: string,
+  file: string | undefined,
+  context: CliContext,
+): Promise<string> {
+  if (file !== undefined && file !== "-") return firstLine(readTextFile(file));
+  if (context.stdin.isTTY !== true || file === "-") return readLine(context);
+  const password = await ask(`New password of ${user}: `, context);
+  if ((await ask("The same again: ", context)) === password) return password;
+  throw new CliError("the two passwords differ", "Try again.");
+}
+
+/** Editors end files with a line break, which is no part of the password. */
+export const firstLine = (text: string): string => text.replace(/[\r\n][^]*$/, "");
+
+async function readLine(context: CliContext): Promise<string> {
+  const chunks: Buffer[] = [];
+  for await (const chunk of context.stdin) chunks.push(Buffer.from(chunk as Uint8Array));
+  return firstLine(decodeInput(Buffer.concat(chunks), "standard input"));
+}
+
+async function ask(question: string, context: CliContext): Promise<string> {
+  context.stderr.write(question);
+  const nowhere = new Writable({ write: (_chunk, _encoding, done) => done() });
+  const lines = createInterface({ input: context.stdin, output: nowhere, terminal: true });
+  try {
+    return await lines.question("");
+  } finally {
+    lines.close();
+    context.stderr.write("\n");
+  }
+}

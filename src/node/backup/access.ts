@@ -1,0 +1,39 @@
+/** What backup and restore (`src/server/backup/cluster`) need of a node's insides. */
+import type { GroupId } from "../../core/ids.ts";
+import type { LoadedRange, RangeRequest, RecordTap } from "../../core/records.ts";
+import type { Reply } from "../../core/reply.ts";
+import type { Done } from "../../core/world.ts";
+import type { CommandCall } from "../../data/engine/contract.ts";
+import type { Catalog } from "../catalog/state.ts";
+import type { WritePause } from "../requests/write-pause.ts";
+
+/** Holds disk space until it is released. */
+export interface ShardSnapshot {
+  readonly meta: Uint8Array;
+  range(
+    request: Required<Pick<RangeRequest, "space" | "from" | "limit" | "bytes">>,
+    done: Done<LoadedRange>,
+  ): void;
+  release(): void;
+}
+
+/** A subset of `ShardRecords`. */
+export interface ReplicaRecords {
+  readonly meta: Uint8Array;
+  readonly isAtRest: boolean;
+  readonly generation: number;
+  tap(tap: RecordTap): () => void;
+}
+
+export interface BackupAccess {
+  readonly catalog: Catalog;
+  readonly pause: Pick<WritePause, "begin" | "end">;
+  /** Takes a snapshot of the local replica. */
+  snapshot(group: GroupId, done: Done<ShardSnapshot>): void;
+  /** Null: there is no working replica here. */
+  records(group: GroupId): ReplicaRecords | null;
+  /** Asks exactly this shard, whatever the keys and their sizes. */
+  ask(group: GroupId, call: CommandCall, done: (reply: Reply) => void): void;
+  /** True: the catalog here now has every change from before this call. */
+  confirmCatalog(done: (isCurrent: boolean) => void): void;
+}

@@ -1,0 +1,233 @@
+/**
+ * The backup coordinator: the node that receives the request takes the cut and relays the chunks of the other
+ * nodes.
+ */
+import { randomBytes } from "node:crypto";
+import { inParallel } from "../../backup/attempts.ts";
+import type { BackupEndpoint, Changes, Cut, CutRequest } from "../../backup/endpoint.ts";
+import { BackupError, Interruption } from "../../backup/errors.ts";
+import { specSchema, stampOf, usersSchema } from "../repository/manifest.ts";
+import type { NodeId } from "../../../core/ids.ts";
+import { promisesOf } from "../../../core/replications.ts";
+import { contextOfMeta } from "../../../data/merging/meta.ts";
+import type { KeyspaceInfo, ShardInfo } from "../../../api/keyspaces.ts";
+import { openHandovers } from "../../../node/catalog/handovers.ts";
+import { DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
+import { Cutter, feedOf, type OrderedSnapshot, type Snapshot, spansOf } from "./cut.ts";
+import { Feed } from "./feed.ts";
+import { type Holder, IDLE_MS, type Reader, readerOf } from "./holder.ts";
+import { agreedChunks, joinedChunks } from "./leaderless-chunks.ts";
+import { accessOf, currentKeyspaces, titleOf } from "./shards.ts";
+import type { Chunks } from "./snapshot-chunks.ts";
+
+/** An additional cut evicts the least recently read one, whose reader has probably died. */
+const MAX_CUTS = 8;
+
+interface OpenCut {
+  /** Identifies the cut to holders, which are contacted before its time is known. */
+  readonly name: string;
+  /** Null: its parts are those of snapshots. */
+  readonly feed: Feed | null;
+  parts: readonly Reader[];
+  readonly timer: NodeJS.Timeout;
+  keptAt: number;
+}
+
+const isExternal = ({ replication }: KeyspaceInfo): boolean => promisesOf(replication).external === true;
+const shapeOf = (keyspaces: readonly KeyspaceInfo[]): string =>
+  keyspaces
+    .flatMap(({ replication, shardList }) => [replication, ...shardList.map(({ group }) => group)])
+    .join();
+
+export class Backups implements BackupEndpoint {
+  readonly #holder: Holder;
+  readonly #cuts = new Map<string, OpenCut>();
+
+  constructor(holder: Holder) {
+    this.#holder = holder;
+  }
+
+  async cut(request: CutRequest): Promise<Cut> {
+    const name = randomBytes(4).toString("hex");
+    const parts: Reader[] = [];
+    const { cut, feed } = await this.#take(name, request, (chunks) => parts.push(readerOf(chunks)) - 1).catch(
+      (error: unknown) => {
+        for (const each of [name, feedOf(name)]) this.#holder.tellAll({ type: "release", cut: each });
+        throw error;
+      },
+    );
+    await this.#open(cut.id, { name, parts, feed: null });
+    if (request.follow !== true) return cut;
+    await this.#open(feedOf(cut.id), { name: feedOf(name), parts: [], feed });
+    return { ...cut, feed: feedOf(cut.id) };
+  }
+
+  async chunk(id: string, part: number, index: number): Promise<Uint8Array> {
+    const read = this.#use(id).parts[part];
+    if (read === undefined) throw new Interruption("the cut has no such part");
+    return read(index);
+  }
+
+  async changes(id: string): Promise<Changes> {
+    const cut = this.#use(id);
+    if (cut.feed === null) throw new BackupError(`${id} is not a feed`, "Ask for a cut with `follow`.");
+    const { changes, ...moment } = await cut.feed.next();
+    cut.parts = changes.map(readerOf);
+    return { ...moment, parts: [...changes.keys()] };
+  }
+
+  async #open(id: string, cut: Pick<OpenCut, "name" | "parts" | "feed">): Promise<void> {
+    const timer = setTimeout(() => this.#cuts.delete(id), IDLE_MS).unref();
+    this.#cuts.set(id, { ...cut, timer, keptAt: performance.now() });
+    if (this.#cuts.size > MAX_CUTS) await this.release(this.#cuts.keys().next().value!);
+  }
+
+  #use(id: string): OpenCut {
+    const cut = this.#cuts.get(id);
+    if (cut === undefined) throw new Interruption("the node no longer has the cut");
+    this.#cuts.delete(id);
+    this.#cuts.set(id, cut);
+    cut.timer.refresh();
+    if (performance.now() - cut.keptAt > IDLE_MS / 30) {
+      cut.keptAt = performance.now();
+      this.#holder.tellAll({ type: "keep", cut: cut.name });
+    }
+    return cut;
+  }
+
+  async release(id: string): Promise<void> {
+    const cut = this.#cuts.get(id);
+    if (cut === undefined) return;
+    this.#cuts.delete(id);
+    clearTimeout(cut.timer);
+    this.#holder.tellAll({ type: "release", cut: cut.name });
+  }
+
+  async #take(
+    name: string,
+    { keyspaces: names, attempt, follow = false }: CutRequest,
+    partOf: (chunks: Chunks) => number,
+  ): Promise<{ cut: Cut; feed: Feed }> {
+    const { node } = this.#holder;
+    const chosen = await this.#choose(names);
+    if (follow && names.length > 0 && chosen.every(({ replication }) => promisesOf(replication).perKey))
+      throw new BackupError(
+        "the changes of paxos keyspaces cannot be followed",
+        "Use --every without --follow.",
+      );
+    const { id: self, cluster, version } = node.status();
+    const cutter = new Cutter(this.#holder, name, self, follow);
+    const ordered = chosen
+      .filter(({ replication }) => promisesOf(replication).ordered)
+      .flatMap(({ shardList }) => shardList);
+    const { snapshots, time, pauseMilliseconds } = await cutter.ordered(ordered, attempt);
+    const notes = new Set(
+      chosen
+        .filter(isExternal)
+        .map((keyspace) => `${keyspace.name} is left out: its data is in ${keyspace.replication}`),
+    );
+
+    const merging: Snapshot[] = [];
+    const keyspaces = await inParallel(
+      chosen.filter((keyspace) => !isExternal(keyspace)),
+      Infinity,
+      async (keyspace) => {
+        const own = snapshots.filter(({ shard }) => shard.keyspace === keyspace.name);
+        const { merges = false, perKey = false } = promisesOf(keyspace.replication);
+        const replicas = await inParallel(merges ? keyspace.shardList : [], Infinity, (shard) =>
+          cutter.merging(shard, this.#reachable(shard, self, notes)),
+        );
+        merging.push(...replicas.map(([first]) => first!));
+        const shards = merges
+          ? replicas.map(mergingChunks)
+          : perKey
+            ? keyspace.shardList.map((shard) => agreedChunks(node, shard))
+            : orderedChunks(own);
+        const commandNumber = Math.max(0, ...own.map(({ state }) => state.version));
+        const saved = { spec: specSchema.parse(keyspace), commandNumber, shards: shards.map(partOf) };
+        if (!follow || perKey) return saved;
+        const origins = keyspace.shardList.map(({ group }, i) => ({
+          group,
+          part: merges ? null : partOf(originChunks(own[i]!)),
+        }));
+        return { ...saved, origins };
+      },
+    );
+    const checkKeyspaces = async (): Promise<void> => {
+      if (shapeOf(await this.#choose(names)) !== shapeOf(chosen))
+        throw new Interruption("a keyspace was created, dropped or migrated");
+    };
+    await checkKeyspaces();
+
+    const whole = names.length === 0;
+    const home = whole ? snapshots.find(({ shard }) => shard.keyspace === DEFAULT_KEYSPACE) : undefined;
+    const cut = {
+      id: `${stampOf(time)}-${name}`,
+      time,
+      cluster: cluster!,
+      version,
+      whole,
+      pauseMilliseconds,
+      notes: [...notes],
+      users: whole ? usersSchema.parse(node.users()) : [],
+      keyspaces,
+      code: home === undefined ? null : partOf(home.read({ type: "code" })),
+    };
+    return { cut, feed: new Feed(cutter, snapshots, merging, checkKeyspaces) };
+  }
+
+  async #choose(names: readonly string[]): Promise<readonly KeyspaceInfo[]> {
+    const all = await currentKeyspaces(this.#holder.node);
+    // Until the purge ends, `default` has stale copies, which a restore would bring back as hidden keys.
+    const purging = openHandovers(accessOf(this.#holder.node).catalog).find(
+      ({ phase }) => phase === "purging",
+    );
+    if (purging !== undefined && (names.length === 0 || names.includes(DEFAULT_KEYSPACE)))
+      throw new Interruption(`${purging.name} is taking keys over from ${DEFAULT_KEYSPACE}`);
+    for (const name of names) {
+      const keyspace = all.find((each) => each.name === name);
+      if (keyspace === undefined)
+        throw new BackupError(`there is no keyspace "${name}"`, "`kvorum keyspace list` shows them.");
+      if (isExternal(keyspace))
+        throw new BackupError(`the data of ${name} is in ${keyspace.replication}`, "Back it up there.");
+    }
+    return all.filter(({ name }) => names.length === 0 || names.includes(name));
+  }
+
+  /** Orders the reachable replicas: a complete one first, preferably the local one. */
+  #reachable(shard: ShardInfo, self: NodeId | null, notes: Set<string>): NodeId[] {
+    const { node } = this.#holder;
+    // While a shard moves, its data may exist only on the outgoing replicas.
+    const complete = accessOf(node).catalog.groups.find(({ id }) => id === shard.group)?.settled ?? [];
+    const nodes = node.nodes().filter(({ id }) => shard.replicas.includes(id) || complete.includes(id));
+    const reached = nodes.filter(({ up }) => up).map(({ id }) => id);
+    if (!reached.some((id) => complete.includes(id)))
+      throw new Interruption(`${titleOf(shard)}: no complete replica is up`);
+    for (const { name, up } of nodes)
+      if (!up)
+        notes.add(`${name} was down: writes to ${shard.keyspace} that no running replica had are missing`);
+    const rank = (id: NodeId): number => 2 * Number(complete.includes(id)) + Number(id === self);
+    return reached.sort((a, b) => rank(b) - rank(a));
+  }
+}
+
+const mergingChunks = (replicas: readonly Snapshot[]): Chunks =>
+  joinedChunks(
+    replicas.map((each) => ({ items: each.read({ type: "items" }), knows: contextOfMeta(each.meta) })),
+  );
+
+function originChunks(snapshot: OrderedSnapshot): Chunks {
+  const { keySpace, ownership } = snapshot.state;
+  return snapshot.read({
+    type: "origin",
+    space: keySpace,
+    arriving: ownership?.phase === "receiving" ? ownership.slice : null,
+  });
+}
+
+function orderedChunks(snapshots: readonly OrderedSnapshot[]): Chunks[] {
+  const states = snapshots.map(({ state }) => state);
+  return snapshots.map((snapshot) =>
+    snapshot.read({ type: "keys", space: snapshot.state.keySpace, spans: spansOf(snapshot.state, states) }),
+  );
+}

@@ -1,0 +1,146 @@
+/** Each node's part in a cut: pauses writes, and holds snapshots and journals for the coordinator. */
+import { encodeChanges, META } from "../../backup/changes.ts";
+import { Interruption } from "../../backup/errors.ts";
+import { invariant } from "../../../core/assert.ts";
+import type { GroupId, NodeId } from "../../../core/ids.ts";
+import { EMPTY } from "../../../data/engine/keys.ts";
+import type { KvorumNode } from "../../../node/api.ts";
+import type { ShardSnapshot } from "../../../node/backup/access.ts";
+import { Journal, newBudget } from "./journal.ts";
+import { PeerCalls } from "./peer-calls.ts";
+import { accessOf, stored } from "./shards.ts";
+import {
+  type Chunks,
+  type Content,
+  hiddenChunks,
+  type Origin,
+  type Ranges,
+  snapshotChunks,
+} from "./snapshot-chunks.ts";
+
+/** A cut that is not read for this long is released. */
+export const IDLE_MS = 300_000;
+
+const NOTICES = "backup-notice";
+
+export type Notice = { readonly cut: string } & (
+  | { readonly type: "pause"; readonly groups: readonly GroupId[]; readonly limit: number }
+  | { readonly type: "resume" | "keep" | "release" }
+);
+
+export type Wanted = Content | Origin | { readonly type: "changes"; readonly withMeta: boolean };
+
+/**
+ * `take` returns the snapshot's meta, and replaces the cut's earlier snapshot of the group; `serial`
+ * distinguishes them. `follow` opens a journal, and `mark` is the journal's equivalent of `take`.
+ */
+export type Call = { readonly cut: string; readonly group: GroupId; readonly serial: number } & (
+  | { readonly type: "take" | "follow" | "mark" }
+  | { readonly type: "read"; readonly content: Wanted; readonly index: number }
+);
+
+/** Answers the chunk with this index; an empty one after the last. */
+export type Reader = (index: number) => Promise<Uint8Array>;
+
+/**
+ * A generator that has thrown looks finished, so reads after a failure are rejected, as are reads out of
+ * order.
+ */
+export function readerOf(chunks: Chunks): Reader {
+  let expected: number | null = 0;
+  return async (index) => {
+    if (index !== expected) throw new Interruption("a chunk of the cut was lost");
+    expected = null;
+    const next = await chunks.next();
+    expected = index + 1;
+    return next.done === true ? EMPTY : next.value;
+  };
+}
+
+interface Held {
+  readonly serial: number;
+  readonly meta: Uint8Array;
+  readonly source: ShardSnapshot | Journal;
+  readonly readers: Partial<Record<Wanted["type"], Reader>>;
+}
+
+async function* chunksOf(group: GroupId, { source, meta }: Held, wanted: Wanted): Chunks {
+  if (wanted.type === "origin" || (wanted.type === "changes" && wanted.withMeta))
+    yield* encodeChanges(group, [[META, "", meta]]);
+  if (source instanceof Journal) return yield* encodeChanges(group, source.take());
+  invariant(wanted.type !== "changes", "changes are read from a journal");
+  const ranges: Ranges = (request) => stored((done) => source.range(request, done));
+  yield* wanted.type === "origin" ? hiddenChunks(ranges, group, wanted) : snapshotChunks(ranges, wanted);
+}
+
+export class Holder {
+  readonly node: KvorumNode;
+  readonly #peers: PeerCalls<Call>;
+  readonly #budget = newBudget();
+  readonly #cuts = new Map<string, { readonly held: Map<GroupId, Held>; readonly timer: NodeJS.Timeout }>();
+
+  constructor(node: KvorumNode) {
+    this.node = node;
+    this.#peers = new PeerCalls(node, (call) => this.#perform(call));
+    node.inquiries.serve<Notice>(NOTICES, (notice) => this.#hear(notice));
+  }
+
+  /** Calls the holder on node `at`, or the local one if `at` is null. */
+  call(at: NodeId | null, call: Call): Promise<Uint8Array> {
+    return at === null ? this.#perform(call) : this.#peers.call(at, call);
+  }
+
+  /** A notice that is lost costs time or an attempt, never correctness. */
+  tellAll(notice: Notice): void {
+    for (const { id } of this.node.nodes()) this.node.inquiries.ask(id, NOTICES, notice, () => undefined);
+  }
+
+  close(): void {
+    for (const cut of this.#cuts.keys()) this.#release(cut);
+  }
+
+  #hear(notice: Notice): void {
+    const { cut } = notice;
+    if (notice.type === "pause") this.node.backup?.pause.begin(cut, notice.groups, notice.limit);
+    else if (notice.type === "resume") this.node.backup?.pause.end(cut);
+    else if (notice.type === "keep") this.#cuts.get(cut)?.timer.refresh();
+    else this.#release(cut);
+  }
+
+  #release(id: string): void {
+    const cut = this.#cuts.get(id);
+    this.#cuts.delete(id);
+    clearTimeout(cut?.timer);
+    for (const { source } of cut?.held.values() ?? []) source.release();
+  }
+
+  async #perform(call: Call): Promise<Uint8Array> {
+    const { cut, group, serial } = call;
+    const held = this.#cuts.get(cut)?.held.get(group);
+    if (call.type === "read") {
+      if (held?.serial !== serial) throw new Interruption("the snapshot is gone");
+      return (held.readers[call.content.type] ??= readerOf(chunksOf(group, held, call.content)))(call.index);
+    }
+    if (call.type === "take") {
+      const snapshot = await stored<ShardSnapshot>((done) => accessOf(this.node).snapshot(group, done));
+      return this.#hold(call, snapshot, snapshot.meta);
+    }
+    const records = () => this.node.backup?.records(group) ?? null;
+    // Never open a second journal: it would lack the changes in the first.
+    const journal = held?.source ?? (call.type === "follow" ? new Journal(records, this.#budget) : null);
+    if (!(journal instanceof Journal)) throw new Interruption("the changes are gone");
+    this.#hold(call, journal, EMPTY);
+    return this.#hold(call, journal, await journal.mark());
+  }
+
+  #hold({ cut, group, serial }: Call, source: Held["source"], meta: Uint8Array): Uint8Array {
+    if (!this.#cuts.has(cut))
+      this.#cuts.set(cut, { held: new Map(), timer: setTimeout(() => this.#release(cut), IDLE_MS).unref() });
+    const { held, timer } = this.#cuts.get(cut)!;
+    timer.refresh();
+    const earlier = held.get(group)?.source;
+    if (earlier !== source) earlier?.release();
+    held.set(group, { serial, meta, source, readers: {} });
+    return meta;
+  }
+}

@@ -1,0 +1,222 @@
+/** Routes the keys of a backup to the shards that own them in this cluster. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { inParallel } from "../../backup/attempts.ts";
+import { decodeChunk } from "../../backup/chunks.ts";
+import {
+  type Destination,
+  emptyTally,
+  type RestoreEndpoint,
+  type Tally,
+  type Target,
+} from "../../backup/endpoint.ts";
+import { BackupError, Interruption } from "../../backup/errors.ts";
+import { type Spec, specSchema, type Users } from "../repository/manifest.ts";
+import { binaryBytes, binaryString, ByteWriter } from "../../../core/bytes.ts";
+import type { ErrorCode } from "../../../core/errors.ts";
+import { waitsForAll } from "../../../core/in-sync.ts";
+import { promisesOf } from "../../../core/replications.ts";
+import { Failure } from "../../../core/reply.ts";
+import { FATE, type Piece, writePiece } from "../../../data/engine/backup-pieces.ts";
+import { newHeader, STRING } from "../../../data/engine/header.ts";
+import { SPACE as LIBRARIES } from "../../../data/scripts/libraries.ts";
+import { sha1 } from "../../../data/scripts/sha1.ts";
+import type { AdminRequest, AdminResult } from "../../../api/admin.ts";
+import type { KvorumNode } from "../../../node/api.ts";
+import type { KeyspaceInfo, ShardInfo } from "../../../api/keyspaces.ts";
+import { ordersHandovers } from "../../../node/catalog/handovers.ts";
+import { DEFAULT_KEYSPACE, storingNodes } from "../../../node/catalog/state.ts";
+import { EVERY_KEYSPACE } from "../../../api/users.ts";
+import { shardOfKey } from "../../../core/placement/layout.ts";
+import { accessOf, ask, currentKeyspaces, errorOf, replyOf, scan, succeeded } from "./shards.ts";
+
+const CALLS_AT_ONCE = 128;
+const MOVE_POLL_MS = 25;
+const MOVE_TIMEOUT_MS = 5000;
+
+const FATES = Object.keys(FATE) as (keyof typeof FATE)[];
+
+const isAdministrator = ({ grants }: Users[number]): boolean =>
+  grants.some(({ keyspace, role }) => keyspace === EVERY_KEYSPACE && role === "admin");
+
+export class Restores implements RestoreEndpoint {
+  readonly #node: KvorumNode;
+
+  constructor(node: KvorumNode) {
+    this.#node = node;
+  }
+
+  async inspect(name: string, prefix: string): Promise<Target> {
+    const keyspace = (await currentKeyspaces(this.#node)).find((each) => each.name === name);
+    if (keyspace !== undefined && promisesOf(keyspace.replication).external === true)
+      throw new BackupError(
+        `the data of ${name} is in ${keyspace.replication}`,
+        "Restore under another name with --as.",
+      );
+    // A keyspace that the restore creates takes over what `default` has with its prefix.
+    const { shardList } = keyspace ?? this.#keyspace(DEFAULT_KEYSPACE);
+    const found = await inParallel(shardList, CALLS_AT_ONCE, async (shard) => {
+      for await (const [first] of scan(this.#node, shard, prefix))
+        if (first !== undefined) return binaryString(first).startsWith(prefix);
+      return false;
+    });
+    return {
+      spec: keyspace === undefined ? null : specSchema.parse(keyspace),
+      hasKeys: found.includes(true),
+    };
+  }
+
+  async create(spec: Spec): Promise<Spec> {
+    if (!(await currentKeyspaces(this.#node)).some(({ name }) => name === spec.name)) {
+      const replicas = Math.min(spec.replicas, storingNodes(accessOf(this.#node).catalog).length);
+      const quorum = spec.quorum && {
+        ...spec.quorum,
+        r: Math.min(spec.quorum.r, replicas),
+        w: Math.min(spec.quorum.w, replicas),
+      };
+      // If omitted, the value would become the default for a new keyspace.
+      const saved = spec.minInSync ?? (waitsForAll(spec) ? 1 : undefined);
+      const minInSync = typeof saved === "number" ? Math.min(saved, replicas) : saved;
+      await this.#administer({
+        type: "keyspace-create",
+        spec: { ...spec, replicas, quorum, ...(minInSync !== undefined && { minInSync }) },
+      });
+      await currentKeyspaces(this.#node);
+    }
+    return specSchema.parse(this.#keyspace(spec.name));
+  }
+
+  async settle({ keyspace, floor, token }: Destination): Promise<void> {
+    const { replication, shardList } = this.#keyspace(keyspace);
+    if (promisesOf(replication).perKey === true)
+      await inParallel(shardList, CALLS_AT_ONCE, (shard) =>
+        ask(this.#node, shard, ".restore", String(floor), token, ...expiredKey()),
+      );
+    if (!promisesOf(replication).ordered) return;
+    await inParallel(shardList, CALLS_AT_ONCE, async (shard) => {
+      await ask(this.#node, shard, ".restore", String(floor), token);
+      for (let more = 1; more === 1;) more = await ask<number>(this.#node, shard, ".restore-tidy");
+    });
+  }
+
+  async keys(destination: Destination, chunk: Uint8Array): Promise<Tally> {
+    const tally = emptyTally();
+    const writer = new ByteWriter(1024, { slabs: true });
+    const deadline = performance.now() + MOVE_TIMEOUT_MS;
+    /** Answers the pieces that have to wait for a move. */
+    const send = async ([shard, pieces]: readonly [ShardInfo, readonly Piece[]]): Promise<
+      readonly Piece[]
+    > => {
+      const args = [binaryBytes(String(destination.floor)), binaryBytes(destination.token)];
+      let hidden = 0;
+      for (const piece of pieces) {
+        const key = binaryBytes(piece.key);
+        if (piece.header !== null && this.#node.keyspaceOfKey(key) !== shard.keyspace) hidden++;
+        writePiece(writer, piece);
+        args.push(key, writer.finish());
+      }
+      const isHidden = this.#isHidden(shard.keyspace, pieces[0]!);
+      const reply = await replyOf(this.#node, shard, isHidden ? ".restore-hidden" : ".restore", args);
+      if (reply instanceof Failure && reply.code === "wrong-shard" && performance.now() < deadline)
+        return sleep(MOVE_POLL_MS, pieces);
+      for (const number of succeeded<number[]>(shard, reply)) {
+        const fate = FATES[number]!;
+        if (fate !== "staged") tally[fate]++;
+      }
+      tally.hidden += hidden;
+      return [];
+    };
+    for (let left = decodeChunk(chunk); left.length > 0;) {
+      const keyspace = this.#keyspace(destination.keyspace);
+      const batches = [false, true].flatMap((isHidden) =>
+        batchesOf(
+          keyspace,
+          left.filter((piece) => this.#isHidden(keyspace.name, piece) === isHidden),
+        ),
+      );
+      left = (await inParallel(batches, CALLS_AT_ONCE, send)).flat();
+    }
+    return tally;
+  }
+
+  /**
+   * Whether the key's prefix belongs to another keyspace here, so that `default` would reject it. Such keys
+   * are kept for a take-over.
+   */
+  #isHidden(keyspace: string, { key }: Piece): boolean {
+    return (
+      keyspace === DEFAULT_KEYSPACE &&
+      this.#node.keyspaceOfKey(binaryBytes(key)) !== DEFAULT_KEYSPACE &&
+      ordersHandovers(accessOf(this.#node).catalog)
+    );
+  }
+
+  async code(chunk: Uint8Array): Promise<string[]> {
+    const home = this.#keyspace(DEFAULT_KEYSPACE).shardList[0]!;
+    const notes = await inParallel(decodeChunk(chunk), CALLS_AT_ONCE, async ({ key, header: source }) => {
+      if (source === null) return [];
+      const reply = await (key === LIBRARIES
+        ? replyOf(this.#node, home, ".function-load", ["append", source])
+        : replyOf(this.#node, home, ".script-copy", [source]));
+      if (reply instanceof Failure && reply.message.includes("already exists")) {
+        const isSame = (await ask(this.#node, home, ".script-source", sha1(source))) !== null;
+        return isSame ? [] : [`a library is left out: ${reply.message}`];
+      }
+      succeeded(home, reply);
+      return [];
+    });
+    return notes.flat();
+  }
+
+  async users(users: Users): Promise<string[]> {
+    await currentKeyspaces(this.#node);
+    const known = new Set(this.#node.users().map(({ name }) => name));
+    // A cluster accepts no other user until it has an administrator.
+    const missing = users
+      .filter(({ name }) => !known.has(name))
+      .sort((a, b) => Number(isAdministrator(b)) - Number(isAdministrator(a)));
+    for (const user of missing) await this.#administer({ type: "user-set", ...user });
+    return missing.map(({ name }) => name);
+  }
+
+  #keyspace(name: string): KeyspaceInfo {
+    const keyspace = this.#node.keyspaces().find((each) => each.name === name);
+    if (keyspace === undefined) throw new Interruption(`the node knows no keyspace "${name}"`);
+    return keyspace;
+  }
+
+  async #administer(request: AdminRequest): Promise<void> {
+    const result = await new Promise<AdminResult>((done) => this.#node.admin(request, done));
+    if (!result.ok && result.code !== "exists") throw errorOf(result.code as ErrorCode, result.message);
+  }
+}
+
+/**
+ * Under `paxos`, new keys start above the versions of forgotten keys. This key stores only its version, and
+ * is soon forgotten.
+ */
+function expiredKey(): [key: string, piece: Uint8Array] {
+  const key = "\0restored";
+  const writer = new ByteWriter();
+  writePiece(writer, { key, follows: "", elements: [], header: newHeader(STRING, 0, 1, 0) });
+  return [key, writer.finish()];
+}
+
+/** Splits pieces into batches of one command each. */
+function batchesOf(keyspace: KeyspaceInfo, pieces: readonly Piece[]): [ShardInfo, Piece[]][] {
+  const { name, replication, shardList, limits } = keyspace;
+  const { perKey = false } = promisesOf(replication);
+  const batches = new Map<number, [ShardInfo, Piece[]]>();
+  for (const [at, piece] of pieces.entries()) {
+    if (piece.key.length > limits.maxKeyBytes)
+      throw new BackupError(
+        `a key has ${piece.key.length} bytes, and ${name} allows ${limits.maxKeyBytes}`,
+        "Raise the limit with `kvorum keyspace alter`.",
+      );
+    if (perKey && (piece.header === null || piece.elements.length > 0))
+      throw new BackupError(`${name} cannot hold collections`, "Restore under another name with --as.");
+    const shard = shardList.length === 1 ? 0 : shardOfKey(keyspace, binaryBytes(piece.key));
+    const batch = perKey ? at : shard;
+    if (batches.get(batch)?.[1].push(piece) === undefined) batches.set(batch, [shardList[shard]!, [piece]]);
+  }
+  return [...batches.values()];
+}

@@ -1,0 +1,72 @@
+/** Wraps a node's callbacks as promises, and classifies its failures as transient or permanent. */
+import { BackupError, Interruption } from "../../backup/errors.ts";
+import { binaryBytes } from "../../../core/bytes.ts";
+import { ERRORS, type ErrorCode, mayPass, hintFor } from "../../../core/errors.ts";
+import { Failure, type Reply } from "../../../core/reply.ts";
+import type { Done } from "../../../core/world.ts";
+import { commandNamed } from "../../../data/shard/command-table.ts";
+import type { KeyspaceInfo, ShardInfo } from "../../../api/keyspaces.ts";
+import type { KvorumNode } from "../../../node/api.ts";
+import type { BackupAccess } from "../../../node/backup/access.ts";
+
+export const titleOf = ({ keyspace, shard }: ShardInfo): string => `${keyspace}/${shard}`;
+
+export function accessOf(node: KvorumNode): BackupAccess {
+  if (node.backup === null) throw new Interruption("the node is starting or stopping");
+  return node.backup;
+}
+
+export const stored = <T>(read: (done: Done<T>) => void): Promise<T> =>
+  new Promise((resolve, reject) =>
+    read((error, value) => (error === null ? resolve(value!) : reject(new Interruption(error.message)))),
+  );
+
+/** The keys have moved, or their keyspace was dropped or migrated. The next attempt rereads the catalog. */
+const OUTDATED: readonly ErrorCode[] = ["wrong-shard", "unknown-keyspace"];
+
+export function errorOf(code: ErrorCode | null, message: string): Error {
+  if (code === null) return new BackupError(message, "See docs/BACKUP.md.");
+  const passes = mayPass(code) || !ERRORS[code].definite || OUTDATED.includes(code);
+  return passes ? new Interruption(message) : new BackupError(message, hintFor(ERRORS[code], message));
+}
+
+export function replyOf(
+  node: KvorumNode,
+  shard: ShardInfo,
+  name: string,
+  given: readonly (string | Uint8Array)[],
+): Promise<Reply> {
+  const args = given.map((arg) => (typeof arg === "string" ? binaryBytes(arg) : arg));
+  return new Promise((done) => accessOf(node).ask(shard.group, { spec: commandNamed(name), args }, done));
+}
+
+export function succeeded<T extends Reply>(shard: ShardInfo, reply: Reply): T {
+  if (reply instanceof Failure) throw errorOf(reply.code, `${titleOf(shard)}: ${reply.message}`);
+  return reply as T;
+}
+
+export const ask = async <T extends Reply>(
+  node: KvorumNode,
+  shard: ShardInfo,
+  name: string,
+  ...args: (string | Uint8Array)[]
+): Promise<T> => succeeded<T>(shard, await replyOf(node, shard, name, args));
+
+/** Pages of keys, in order. */
+export async function* scan(
+  node: KvorumNode,
+  shard: ShardInfo,
+  from: string,
+): AsyncGenerator<readonly Uint8Array[]> {
+  type Page = readonly [next: Uint8Array | null, keys: readonly Uint8Array[]];
+  for (let page: Page = [binaryBytes(from), []]; page[0] !== null;) {
+    page = await ask<Page>(node, shard, ".scan", page[0], "256", "*", "");
+    yield page[1];
+  }
+}
+
+export async function currentKeyspaces(node: KvorumNode): Promise<readonly KeyspaceInfo[]> {
+  const isCurrent = await new Promise<boolean>((done) => accessOf(node).confirmCatalog(done));
+  if (!isCurrent || node.keyspaces().length === 0) throw new Interruption("the catalog has no leader");
+  return node.keyspaces();
+}

@@ -1,0 +1,77 @@
+/**
+ * Tests a backup: restores it into a temporary node that serves no clients, and compares that node's own
+ * backup with it.
+ */
+import { join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
+import type { Supervision } from "../../server/backup/attempts.ts";
+import { digestOf } from "../../server/backup/digest.ts";
+import { BackupError } from "../../server/backup/errors.ts";
+import type { Manifest } from "./repository/manifest.ts";
+import { Repository } from "./repository/repository.ts";
+import { Restore, type Transfer } from "../../server/backup/restore.ts";
+import { takeBackup } from "../../server/backup/take.ts";
+import { SILENT } from "../diagnostics/log-levels.ts";
+import { readSettings } from "../../server/embedded/node-settings.ts";
+import { DEFAULT_KEYSPACE } from "../../node/catalog/state.ts";
+import { Backups } from "./cluster/backups.ts";
+import { Holder } from "./cluster/holder.ts";
+import { Restores } from "./cluster/restores.ts";
+import { startServer } from "../../server/start-server.ts";
+import { packageVersion } from "../../io/package-version.ts";
+import { plural } from "../../core/plural.ts";
+
+const differs = (what: string): BackupError =>
+  new BackupError(
+    `the test restore differs from the backup in ${what}`,
+    "Do not rely on this backup. Run `kvorum verify`, and take another.",
+  );
+
+/** Returns the number of keys compared. */
+export function rehearse(
+  repository: Repository,
+  manifest: Manifest,
+  supervision: Supervision,
+): Promise<number> {
+  const transfers = manifest.keyspaces.map((saved): Transfer => {
+    const { name, conflicts } = saved.spec;
+    // The node's own default keyspace is ordered.
+    const into = {
+      ...saved.spec,
+      name: name === DEFAULT_KEYSPACE && conflicts !== null ? "merging-default" : name,
+      shards: 1,
+    };
+    return { saved, into, prefix: "" };
+  });
+  return Repository.temporary(async (scratch) => {
+    const options = readSettings({ dataDir: join(scratch.directory, "node") });
+    const server = await startServer(options, SILENT, packageVersion(), { resp: false, http: false });
+    let copy: Manifest;
+    try {
+      await new Promise<void>((ready, fail) => {
+        server.node.whenReady(ready);
+        server.onFatal(fail);
+      });
+      const plan = { manifest, transfers, code: true, users: true, merges: false, floor: 0 };
+      await new Restore(new Restores(server.node), repository, plan, supervision).run();
+      copy = (await takeBackup(new Backups(new Holder(server.node)), [], scratch, supervision)).manifest;
+    } finally {
+      await server.close();
+    }
+
+    if (!isDeepStrictEqual(new Set(manifest.users), new Set(copy.users))) throw differs("its users");
+    if (!isDeepStrictEqual(manifest.code, copy.code)) throw differs("its scripts and functions");
+    const now = Date.now();
+    let keys = 0;
+    for (const { saved, into } of transfers) {
+      supervision.signal.throwIfAborted();
+      supervision.onProgress(`comparing ${saved.spec.name}`);
+      const wanted = await digestOf(repository, saved, now);
+      const found = await digestOf(scratch, copy.keyspaces.find(({ spec }) => spec.name === into.name)!, now);
+      if (found.sum !== wanted.sum)
+        throw differs(`${saved.spec.name} (${plural(found.keys, "key")} for ${wanted.keys})`);
+      keys += found.keys;
+    }
+    return keys;
+  });
+}

@@ -1,0 +1,193 @@
+/**
+ * Turns a point in time between backups into a backup: rebuilds the shards in a temporary store, replays the
+ * log, and reads them as a node would.
+ */
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
+import { ClassicLevel } from "classic-level";
+import type { Supervision } from "../../server/backup/attempts.ts";
+import { type Change, decodeChanges, groupOfChanges, META } from "../../server/backup/changes.ts";
+import { decodeChunk } from "../../server/backup/chunks.ts";
+import { BackupError } from "../../server/backup/errors.ts";
+import { type Manifest, type SavedKeyspace, sha256, timeText } from "./repository/manifest.ts";
+import type { Repository } from "./repository/repository.ts";
+import { countInto } from "../../server/backup/take.ts";
+import type { LoadedRange, LoadedRecord } from "../../core/records.ts";
+import { elementSpace } from "../../data/engine/header.ts";
+import { EMPTY } from "../../data/engine/keys.ts";
+import { EMPTY_CONTEXT } from "../../data/merging/lattices/index.ts";
+import { spanOfKey } from "../../data/merging/address.ts";
+import { ITEMS } from "../../data/merging/items.ts";
+import { spansOf, stateOf } from "./cluster/cut.ts";
+import { joinedChunks } from "./cluster/leaderless-chunks.ts";
+import { type Chunks, type Ranges, snapshotChunks } from "./cluster/snapshot-chunks.ts";
+import type { Amount } from "../../core/amount.ts";
+
+type Level = ClassicLevel<Buffer, Uint8Array>;
+
+class RebuiltShard {
+  readonly #level: Level;
+  readonly #group: number;
+  meta: Uint8Array = EMPTY;
+
+  constructor(level: Level, group: number) {
+    this.#level = level;
+    this.#group = group;
+  }
+
+  apply(changes: Iterable<Change>): Promise<void> {
+    const batch = this.#level.batch();
+    for (const [space, id, value] of changes) {
+      if (space === META) this.meta = value!;
+      else if (value === null) batch.del(this.#key(space, id));
+      else batch.put(this.#key(space, id), value);
+    }
+    return batch.write();
+  }
+
+  readonly ranges: Ranges = async ({ space, from, limit, bytes }): Promise<LoadedRange> => {
+    const end = this.#key(space, "", "\x01");
+    const entries: LoadedRecord[] = [];
+    let size = 0;
+    for await (const [key, value] of this.#level.iterator({ gte: this.#key(space, from), lt: end })) {
+      if (entries.length === limit || size >= bytes) return { entries, more: true };
+      entries.push({ id: key.toString("latin1", end.length), value });
+      size += key.length + value.length;
+    }
+    return { entries, more: false };
+  };
+
+  #key(space: string, id: string, separator = "\0"): Buffer {
+    return Buffer.from(`${this.#group} ${space}${separator}${id}`, "latin1");
+  }
+}
+
+/** Backwards, because a collection's header, which names its space, comes after its elements. */
+async function load(
+  shard: RebuiltShard,
+  hashes: readonly string[],
+  merges: boolean,
+  get: (hash: string) => Promise<Uint8Array>,
+): Promise<void> {
+  const { keySpace } = stateOf(shard.meta);
+  let space = ITEMS;
+  for (const hash of hashes.toReversed()) {
+    const changes: Change[] = [];
+    for (const { key, elements, header } of decodeChunk(await get(hash)).reverse()) {
+      if (header !== null && !merges) {
+        changes.push([keySpace, key, header]);
+        if (elements.length > 0) space = elementSpace(header);
+      }
+      const prefix = merges ? spanOfKey(key).from : "";
+      for (const { id, value } of elements) changes.push([space, prefix + id, value]);
+    }
+    await shard.apply(changes);
+  }
+}
+
+class Replay {
+  readonly #source: Repository;
+  readonly #into: Repository;
+  readonly #supervision: Supervision;
+  readonly #shards = new Map<number, RebuiltShard>();
+
+  constructor(source: Repository, into: Repository, supervision: Supervision) {
+    this.#source = source;
+    this.#into = into;
+    this.#supervision = supervision;
+  }
+
+  async run(level: Level, manifest: Manifest, time: number): Promise<Manifest> {
+    for (const saved of manifest.keyspaces) await this.#rebuild(level, saved);
+    for await (const chunk of this.#source.changes(manifest)!.chunksUpTo(time)) {
+      this.#progress("applying changes");
+      await this.#shards.get(groupOfChanges(chunk))?.apply(decodeChanges(chunk));
+    }
+    const keyspaces: SavedKeyspace[] = [];
+    const notes = [...manifest.notes];
+    for (const saved of manifest.keyspaces) {
+      if (saved.origins === undefined) {
+        const { name, replication } = saved.spec;
+        notes.push(
+          `${name} is as of ${timeText(manifest.time)}: changes of ${replication} keyspaces are not kept`,
+        );
+        await this.#copy(saved.shards.flat());
+      }
+      keyspaces.push(saved.origins === undefined ? saved : await this.#save(saved));
+    }
+    await this.#copy(manifest.code);
+    return { ...manifest, time, keyspaces, notes };
+  }
+
+  async #rebuild(level: Level, { spec, shards, origins = [] }: SavedKeyspace): Promise<void> {
+    const total = [...shards, ...origins.map(({ chunks }) => chunks)].flat().length;
+    let done = 0;
+    const get = (hash: string): Promise<Uint8Array> => {
+      this.#progress(`reading ${spec.name}`, { done: done++, total, unit: "chunk" });
+      return this.#source.get(hash);
+    };
+    for (const [at, { group, chunks }] of origins.entries()) {
+      const shard = new RebuiltShard(level, group);
+      this.#shards.set(group, shard);
+      for (const hash of chunks) await shard.apply(decodeChanges(await get(hash)));
+      await load(shard, shards[at]!, spec.conflicts !== null, get);
+    }
+  }
+
+  async #save({ spec, keys, origins = [] }: SavedKeyspace): Promise<SavedKeyspace> {
+    const rebuilt = origins.map(({ group }) => this.#shards.get(group)!);
+    const states = rebuilt.map(({ meta }) => stateOf(meta));
+    const size = { keys: 0, bytes: 0, commandNumber: Math.max(...states.map(({ version }) => version)) };
+    const shards: string[][] = [];
+    for (const [at, { ranges }] of rebuilt.entries()) {
+      const state = states[at]!;
+      const chunks: Chunks =
+        spec.conflicts === null
+          ? snapshotChunks(ranges, { type: "keys", space: state.keySpace, spans: spansOf(state, states) })
+          : joinedChunks([{ items: snapshotChunks(ranges, { type: "items" }), knows: EMPTY_CONTEXT }]);
+      const hashes: string[] = [];
+      for await (const chunk of chunks) {
+        countInto(size, chunk);
+        this.#progress(`preparing ${spec.name}`, { done: size.keys, total: keys, unit: "key" });
+        hashes.push(sha256(chunk));
+        await this.#into.put(hashes.at(-1)!, chunk);
+      }
+      shards.push(hashes);
+    }
+    return { spec, ...size, shards };
+  }
+
+  async #copy(hashes: readonly string[]): Promise<void> {
+    for (const hash of hashes) await this.#into.put(hash, await this.#source.get(hash));
+  }
+
+  #progress(task: string, amount?: Amount): void {
+    this.#supervision.signal.throwIfAborted();
+    this.#supervision.onProgress(task, amount);
+  }
+}
+
+/** `time`: a moment in the backup's log. The chunks of the answer are in `into`. */
+export async function replay(
+  source: Repository,
+  manifest: Manifest,
+  time: number,
+  into: Repository,
+  supervision: Supervision,
+): Promise<Manifest> {
+  const directory = join(into.directory, "shards");
+  const level: Level = new ClassicLevel(directory, { keyEncoding: "buffer", valueEncoding: "view" });
+  try {
+    await level.open();
+    return await new Replay(source, into, supervision).run(level, manifest, time);
+  } catch (error) {
+    if (!(error instanceof Error && "code" in error && String(error.code).startsWith("LEVEL_"))) throw error;
+    throw new BackupError(
+      `${directory}: ${error.message}`,
+      "Set TMPDIR to a directory with room for twice the data.",
+    );
+  } finally {
+    await level.close();
+    await rm(directory, { recursive: true, force: true });
+  }
+}

@@ -1,0 +1,50 @@
+/** A node's end of the channel to the `kvorum dev` that started it. */
+import type { KvorumNode } from "../../node/api.ts";
+import type { CatalogUser } from "../../node/catalog/users.ts";
+import { Cable } from "../../io/transport/cable.ts";
+import { obeyParent } from "../../io/world/platform/children.ts";
+import { type Ticket, Tickets } from "../http/console/tickets.ts";
+
+export type ToDevNode = { readonly isCut: boolean } | { readonly tickets: readonly Ticket[] };
+
+/**
+ * Sent when the node is ready and whenever the users change: `kvorum dev` must check logins even while no
+ * node runs.
+ */
+export interface FromDevNode {
+  readonly cluster: string | null;
+  readonly users: readonly CatalogUser[];
+}
+
+const USERS_POLL_MS = 250;
+
+export class DevLink {
+  /** Where `kvorum dev` serves the console. */
+  readonly port: number;
+  readonly tickets = new Tickets();
+  readonly cable = new Cable();
+
+  constructor(port: number) {
+    this.port = port;
+    obeyParent();
+    process.on("message", (message: ToDevNode) => {
+      if ("isCut" in message) this.cable.setCut(message.isCut);
+      else if ("tickets" in message) this.tickets.merge(message.tickets);
+    });
+  }
+
+  follow(node: KvorumNode): void {
+    let told: readonly CatalogUser[] | null = null;
+    const tell = (): void => {
+      // The users of a node that is healing may be out of date.
+      if (node.users() === told || !node.status().ready) return;
+      told = node.users();
+      // It fails only when `kvorum dev` is gone, and that ends this process.
+      process.send?.({ cluster: node.status().cluster, users: told } satisfies FromDevNode, () => undefined);
+    };
+    node.whenReady(() => {
+      tell();
+      setInterval(tell, USERS_POLL_MS).unref();
+    });
+  }
+}
