@@ -4,8 +4,7 @@
  * A **session** (Ongaro's thesis, section 6.3; RIFL, Lee et al. 2015) is opened at a shard and numbers its
  * operations. The shard applies each number at most once, and answers retries with the stored reply until the
  * client acknowledges it. An **idempotency key** does the same for callers without a session, for a limited
- * time. A write without an envelope gets a **serial** from the node that receives it, which can then retry
- * it.
+ * time.
  */
 import { type ByteReader, type ByteWriter, CodecError } from "../core/bytes.ts";
 
@@ -30,22 +29,6 @@ export interface IdempotencyEnvelope {
 }
 
 export type Envelope = SessionEnvelope | IdempotencyEnvelope;
-
-/**
- * A write's position in a node's session at one shard (`data/engine/node-sessions.ts`). Only nodes send
- * these.
- */
-export interface Serial {
-  readonly node: number;
-  /** Tells the node's processes apart; below 2^32. */
-  readonly epoch: number;
-  /** From 1 on; one number for one write, however often it is sent. */
-  readonly sequence: number;
-  /** The write may be applied only after this one. The node has finished or abandoned those in between. */
-  readonly after: number;
-  /** The node waits for no number below. */
-  readonly acknowledged: number;
-}
 
 /** Numbers of a session that may be open at a time: from `acknowledged` on. */
 export const SESSION_WINDOW = 1024;
@@ -83,30 +66,6 @@ export function decodeEnvelope(reader: ByteReader): Envelope {
     return { kind: "idempotency", key, lifetime: reader.varint() };
   }
   throw new CodecError(`unknown kind of envelope ${kind}`);
-}
-
-export function encodeSerial(
-  writer: ByteWriter,
-  { node, epoch, sequence, after, acknowledged }: Serial,
-): void {
-  writer.varint(node);
-  writer.u32(epoch);
-  writer.varint(sequence);
-  writer.varint(sequence - after);
-  writer.varint(sequence - acknowledged);
-}
-
-export function decodeSerial(reader: ByteReader): Serial {
-  const node = reader.varint();
-  const epoch = reader.u32();
-  const sequence = reader.varint();
-  return {
-    node,
-    epoch,
-    sequence,
-    after: sequence - reader.varint(),
-    acknowledged: sequence - reader.varint(),
-  };
 }
 
 /** Returns why the envelope is invalid, or null. */

@@ -1,6 +1,6 @@
 /**
- * The client's transport interface: reports the topology, and delivers one request to one node. Implemented
- * over sockets and by an embedded node. Retries and routing are left to the state machine.
+ * What the typed client needs of a cluster: the topology, and one request delivered to one node. Sockets, an
+ * embedded node and the simulator implement it. Retries and routing are left to the client's state machine.
  */
 import type { Consistency } from "../core/replications.ts";
 import type { ErrorCode, KvorumError } from "../core/errors.ts";
@@ -14,17 +14,13 @@ import type { Envelope } from "./envelope.ts";
 import type { AdminResult } from "../api/admin.ts";
 import type { KeyspaceDeclaration, KeyspaceInfo } from "../api/keyspaces.ts";
 import type { WatchHandle, WatchListener, WatchOptions } from "../api/watch.ts";
-import type { TransactionMode } from "../data/shard/batch.ts";
+import type { NumberedCall, TransactionMode, WatchedKey, WireOperation } from "./operation.ts";
+import type { ShardRequest } from "./request.ts";
 
 /** A command by its name in `src/data`, with its arguments. */
 export interface ClientCommand {
   readonly name: CommandName;
   readonly args: readonly Uint8Array[];
-}
-
-export interface WatchedVersion {
-  readonly key: Uint8Array;
-  readonly version: number;
 }
 
 export type ClientOperation =
@@ -33,7 +29,7 @@ export type ClientOperation =
   | {
       readonly kind: "transaction";
       readonly mode?: TransactionMode;
-      readonly watched: readonly WatchedVersion[];
+      readonly watched: readonly WatchedKey[];
       readonly calls: readonly ClientCommand[];
     };
 
@@ -57,8 +53,23 @@ export interface ClientRequest {
   readonly traceparent?: string | undefined;
 }
 
-/** A keyspace that is to be created; the cluster has defaults for what is left out. */
-export type KeyspaceDefinition = KeyspaceDeclaration;
+/**
+ * Converts a request, which names its commands, to the form that nodes take. `specOf` gives the command of a
+ * name; for a request that is only encoded, its number is enough.
+ */
+export function toForwarded<Spec extends NumberedCall["spec"]>(
+  request: ClientRequest,
+  specOf: (name: CommandName) => Spec,
+): ShardRequest<WireOperation<{ readonly spec: Spec; readonly args: readonly Uint8Array[] }>> {
+  const { group, write, consistency, atLeast, maxStaleness, quorum, ack, timeout, envelope } = request;
+  const { operation: named, traceparent } = request;
+  const operation =
+    named.kind === "command"
+      ? { kind: named.kind, spec: specOf(named.name), args: named.args }
+      : { ...named, calls: named.calls.map(({ name, args }) => ({ spec: specOf(name), args })) };
+  if (envelope !== null) Object.assign(operation, { envelope });
+  return { group, write, consistency, atLeast, maxStaleness, quorum, ack, timeout, traceparent, operation };
+}
 
 export interface Topology {
   readonly nodes: readonly NodeId[];
@@ -116,7 +127,7 @@ export interface ClientTransport {
    */
   send(node: NodeId, request: ClientRequest, done: ReplyListener): void;
   /** Asks any node to create the keyspace. Answers once, as `KvorumNode.admin` does. */
-  createKeyspace(definition: KeyspaceDefinition, done: (result: AdminResult) => void): void;
+  createKeyspace(definition: KeyspaceDeclaration, done: (result: AdminResult) => void): void;
   /**
    * Watches the shard through this node, like `KvorumNode.watch`. A lost watch ends with `unreachable` or
    * another error, and the client resumes elsewhere. Events delivered until then have no gaps.

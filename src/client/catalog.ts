@@ -3,7 +3,8 @@ import { promisesOf } from "../core/replications.ts";
 import { KvorumError } from "../core/errors.ts";
 import type { KeyspaceInfo } from "../api/keyspaces.ts";
 import type { Descriptor, KeyspaceOptions } from "./schema/keyspaces.ts";
-import type { KeyspaceDefinition, Topology } from "../api/transport.ts";
+import type { KeyspaceDeclaration } from "../api/keyspaces.ts";
+import type { Topology } from "../api/transport.ts";
 
 export type Declarations = Readonly<Record<string, Descriptor>>;
 
@@ -55,7 +56,7 @@ function differencesOf(options: KeyspaceOptions, actual: KeyspaceInfo): string[]
     .map(([what, [wanted, found]]) => `${actual.name} has ${what} ${found}, declared is ${wanted}`);
 }
 
-export function missing(declared: Declarations, { keyspaces }: Topology): KeyspaceDefinition[] {
+export function missing(declared: Declarations, { keyspaces }: Topology): KeyspaceDeclaration[] {
   const there = new Set(keyspaces.map(({ name }) => name));
   return Object.entries(declared)
     .filter(([name]) => !there.has(name))
@@ -63,7 +64,7 @@ export function missing(declared: Declarations, { keyspaces }: Topology): Keyspa
 }
 
 /** Without what a JavaScript caller may have put there besides. */
-function definitionOf(name: string, descriptor: Descriptor): KeyspaceDefinition {
+function definitionOf(name: string, descriptor: Descriptor): KeyspaceDeclaration {
   const { replication, replicas, limits, quorum, conflicts, placement, ack, answer, order, minInSync } =
     descriptor.options;
   const shards =

@@ -23,16 +23,16 @@ import { SimulatedRandom } from "../sim/simulated-random.ts";
 import { ClientDriver, type ClientRuntime } from "./driver.ts";
 import type { MachineOptions } from "./machine/machine.ts";
 import { FakeWatches } from "./watch/watches.testkit.ts";
-import {
-  type ClientCommand,
-  type ClientOperation,
-  type ClientRequest,
-  type ClientTransport,
-  type KeyspaceDefinition,
-  type ReplyListener,
-  type Topology,
-  type TransportListener,
+import type {
+  ClientCommand,
+  ClientOperation,
+  ClientRequest,
+  ClientTransport,
+  ReplyListener,
+  Topology,
+  TransportListener,
 } from "../api/transport.ts";
+import type { KeyspaceDeclaration } from "../api/keyspaces.ts";
 
 /** Probabilities in [0, 1] for each request, times in milliseconds. */
 export interface Faults {
@@ -174,7 +174,7 @@ export class FakeCluster {
     for (const [name, shards] of Object.entries(keyspaces)) this.createKeyspace({ name, shards });
   }
 
-  createKeyspace(definition: KeyspaceDefinition): AdminResult {
+  createKeyspace(definition: KeyspaceDeclaration): AdminResult {
     const { name, replicas = NODES.length, shards = 2 } = definition;
     if (this.#keyspaces.some((keyspace) => keyspace.name === name))
       return { ok: false, code: "exists", message: `The keyspace "${name}" exists already.` };

@@ -7,7 +7,8 @@ import type { Millis } from "../core/machine.ts";
 import type { TimerHandle } from "../core/world.ts";
 import { type Declarations, drift, isServed, missing } from "./catalog.ts";
 import type { ClientDriver } from "./driver.ts";
-import type { ClientTransport, KeyspaceDefinition, Topology } from "../api/transport.ts";
+import type { ClientTransport, Topology } from "../api/transport.ts";
+import type { KeyspaceDeclaration } from "../api/keyspaces.ts";
 
 /** How often the topology is asked for while something is waited for. */
 const POLL_MS = 50;
@@ -96,7 +97,7 @@ function topologyWhere(
 function create(
   transport: ClientTransport,
   { clock }: ClientDriver,
-  definition: KeyspaceDefinition,
+  definition: KeyspaceDeclaration,
   deadline: Millis,
 ): Promise<void> {
   return new Promise((resolve, reject) => {

@@ -6,7 +6,8 @@ import { PEER_VERSION } from "../core/world.ts";
 import { ShardMachine, type ReadStep, type RunStep } from "./shard/apply.ts";
 import { BatchBuilder, decodeBatch, type Operation } from "./shard/batch.ts";
 import { findCommand } from "./shard/command-table.ts";
-import type { CommandCall, WatchedKey } from "./engine/contract.ts";
+import type { CommandCall } from "./engine/contract.ts";
+import type { WatchedKey } from "../api/operation.ts";
 import type { Envelope } from "../api/envelope.ts";
 import { DEFAULT_HISTORY_LIMITS, type HistoryLimits } from "./engine/history.ts";
 

@@ -2,7 +2,8 @@
 import { ERRORS } from "../core/errors.ts";
 import type { Ack } from "../core/machine.ts";
 import { Failure, NULL_ARRAY, type Reply } from "../core/reply.ts";
-import type { CommandCall, WatchedKey } from "../data/engine/contract.ts";
+import type { CommandCall } from "../data/engine/contract.ts";
+import type { WatchedKey } from "../api/operation.ts";
 import type { CallOptions, KvorumNode } from "../node/api.ts";
 import { commandCall, textOf, type PlannedOperation, type Watch, watchOf } from "./workloads/workload.ts";
 

@@ -18,9 +18,8 @@ import type { Reply } from "../../core/reply.ts";
 import type { AdminResult } from "../admin.ts";
 import type { KeyspaceInfo } from "../keyspaces.ts";
 import type { WatchEvent } from "../watch.ts";
-import { decodeUncheckedOperation, type NumberedCall } from "../../data/shard/batch.ts";
-import type { CommandCall } from "../../data/engine/contract.ts";
-import { decodeRequest, encodeRequest, type ForwardedRequest } from "../../node/requests/frames.ts";
+import { encodeWireOperation, type WireOperation } from "../operation.ts";
+import { decodeRequest, encodeRequest, type NumberedRequest } from "../request.ts";
 import { decodeEvents, encodeEvents } from "./watch-events.ts";
 
 /** The version that `KVORUM ATTACH` must name. Increased when messages change incompatibly. */
@@ -49,8 +48,8 @@ export interface WireTopology {
   readonly clusterVersion?: number | undefined;
 }
 
-export type ClientMessage<Call extends NumberedCall = CommandCall> =
-  | { readonly type: "request"; readonly request: ForwardedRequest<Call> }
+export type ClientMessage<Operation = WireOperation> =
+  | { readonly type: "request"; readonly request: NumberedRequest<Operation> }
   | { readonly type: "topology" }
   | { readonly type: "admin"; readonly id: number; readonly request: unknown }
   | {
@@ -138,12 +137,12 @@ function emptyWriter(): ByteWriter {
   return sharedWriter;
 }
 
-export function encodeClientMessage(message: ClientMessage<NumberedCall>): Uint8Array {
+export function encodeClientMessage(message: ClientMessage): Uint8Array {
   const writer = emptyWriter();
   switch (message.type) {
     case "request":
       writer.u8(CLIENT.request);
-      encodeRequest(writer, message.request);
+      encodeRequest(writer, message.request, encodeWireOperation);
       break;
     case "topology":
       writer.u8(CLIENT.topology);
@@ -177,19 +176,29 @@ export function encodeClientMessage(message: ClientMessage<NumberedCall>): Uint8
   return writer.finish();
 }
 
-/** Throws `CodecError` on anything malformed. Keys and values are views of the frame. */
-export function decodeClientMessage(frame: Uint8Array): ClientMessage {
+/**
+ * Throws `CodecError` on anything malformed. Keys and values are views of the frame. The node supplies
+ * `readOperation`, because only it has the table of commands.
+ */
+export function decodeClientMessage<Operation>(
+  frame: Uint8Array,
+  readOperation: (reader: ByteReader) => Operation,
+): ClientMessage<Operation> {
   const reader = new ByteReader(frame);
   const kind = reader.u8();
-  const message = decodeClient(reader, kind);
+  const message = decodeClient(reader, kind, readOperation);
   reader.end();
   return message;
 }
 
-function decodeClient(reader: ByteReader, kind: number): ClientMessage {
+function decodeClient<Operation>(
+  reader: ByteReader,
+  kind: number,
+  readOperation: (reader: ByteReader) => Operation,
+): ClientMessage<Operation> {
   switch (kind) {
     case CLIENT.request:
-      return { type: "request", request: decodeRequest(reader, decodeUncheckedOperation) };
+      return { type: "request", request: decodeRequest(reader, readOperation) };
     case CLIENT.topology:
       return { type: "topology" };
     case CLIENT.admin:

@@ -1,7 +1,7 @@
 /** The conditions and results of an atomic batch. */
 import { KvorumError } from "../../core/errors.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
-import type { WatchedKey } from "../../data/engine/contract.ts";
+import type { WatchedKey } from "../../api/operation.ts";
 import type { Caller } from "../calls/caller.ts";
 import type { Operation } from "../calls/operation.ts";
 import type { WriteOptions } from "../calls/options.ts";

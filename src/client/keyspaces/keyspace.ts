@@ -4,7 +4,7 @@ import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import { NullArray, type Reply } from "../../core/reply.ts";
 import type { CommandName, ReadName, WriteName } from "../../api/command-ids.ts";
-import type { WatchedKey } from "../../data/engine/contract.ts";
+import type { WatchedKey } from "../../api/operation.ts";
 import type { KeyspaceInfo, ShardInfo } from "../../api/keyspaces.ts";
 import { InvalidValueError } from "../errors.ts";
 import { type Args, commandsOf, Operation, word } from "../calls/operation.ts";

@@ -5,8 +5,7 @@ import type { GroupId } from "../../core/ids.ts";
 import { Failure } from "../../core/reply.ts";
 import type { AdminResult } from "../../api/admin.ts";
 import type { WatchHandle, WatchListener, WatchOptions } from "../../api/watch.ts";
-import type { NumberedCall } from "../../data/shard/batch.ts";
-import type { ClientRequest } from "../../node/requests/client-request.ts";
+import type { ShardRequest } from "../../api/request.ts";
 import {
   type ClientMessage,
   decodeNodeMessage,
@@ -100,7 +99,7 @@ export class Link {
   }
 
   /** Only while it is attached. The request is given its `id`. */
-  request(request: ClientRequest<NumberedCall>, done: ReplyListener): void {
+  request(request: ShardRequest, done: ReplyListener): void {
     const id = ++this.#lastId;
     const frame = encodeClientMessage({ type: "request", request: Object.assign(request, { id }) });
     if (frame.length > MAX_FRAME_BYTES) {
@@ -167,7 +166,7 @@ export class Link {
     this.#fail("unreachable", "the client was closed");
   }
 
-  #send(message: ClientMessage<NumberedCall>): void {
+  #send(message: ClientMessage): void {
     this.#sendFrame(encodeClientMessage(message));
   }
 

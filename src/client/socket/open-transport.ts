@@ -1,8 +1,8 @@
 /** Options and set-up shared by the Node.js and browser versions of `connect`. */
 import { KvorumError } from "../../core/errors.ts";
-import { NodeClock } from "../../io/world/node-clock.ts";
 import { type ClientOptions, type Database, type Keyspaces, openClient } from "../connect.ts";
 import type { Target } from "./address.ts";
+import { systemClock } from "./system-clock.ts";
 import { type SocketOptions, SocketTransport } from "./socket-transport.ts";
 import type { OptionNames } from "../calls/check-options.ts";
 
@@ -48,7 +48,7 @@ export async function openTransport<const K extends Keyspaces>(
   try {
     // Randomness is used only for jitter.
     const random = { next: () => Math.random() };
-    return await openClient(transport, { clock: new NodeClock(), random }, options, SOCKET_OPTIONS);
+    return await openClient(transport, { clock: systemClock, random }, options, SOCKET_OPTIONS);
   } catch (error) {
     throw explained(error, transport);
   }

@@ -8,17 +8,17 @@ import { Failure } from "../../core/reply.ts";
 import type { AdminResult } from "../../api/admin.ts";
 import type { WatchHandle, WatchListener, WatchOptions } from "../../api/watch.ts";
 import { COMMAND_IDS, type CommandName } from "../../api/command-ids.ts";
-import { toForwarded } from "../operations.ts";
+import { toForwarded } from "../../api/transport.ts";
 import { topologyFrom } from "../topology.ts";
 import type { WireTopology } from "../../api/wire/messages.ts";
 import type {
   ChannelLinkListener,
   ClientRequest,
   ClientTransport,
-  KeyspaceDefinition,
   ReplyListener,
   TransportListener,
 } from "../../api/transport.ts";
+import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
 import type { LinkError, SocketAddress } from "./channel.ts";
 import { Link, type LinkOptions } from "./link.ts";
 
@@ -158,7 +158,7 @@ export class SocketTransport implements ClientTransport {
     return undefined;
   }
 
-  createKeyspace(definition: KeyspaceDefinition, done: (result: AdminResult) => void): void {
+  createKeyspace(definition: KeyspaceDeclaration, done: (result: AdminResult) => void): void {
     const link = this.#anyAttached();
     if (link === undefined) {
       queueMicrotask(() => done({ ok: false, code: "unreachable", message: "No node is connected." }));

@@ -165,9 +165,3 @@ export interface CommandCall {
   readonly spec: CommandSpec;
   readonly args: Args;
 }
-
-/** A key's version at the time it was watched; 0 when it did not exist. */
-export interface WatchedKey {
-  readonly key: Uint8Array;
-  readonly version: number;
-}

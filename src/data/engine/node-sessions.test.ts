@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { call, plain, Shard, type Word } from "../data.testkit.ts";
-import type { Serial } from "../../api/envelope.ts";
+import type { Serial } from "./serial.ts";
 import { failureReply } from "./failures.ts";
 import {
   MAX_REPLIES,

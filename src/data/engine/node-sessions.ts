@@ -12,7 +12,7 @@ import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
 import type { RecordWriter } from "../../core/records.ts";
 import { decodeReply, encodeReply, replyBytes } from "../../core/reply-codec.ts";
 import { OK, type Reply, type Status } from "../../core/reply.ts";
-import type { Serial } from "../../api/envelope.ts";
+import type { Serial } from "./serial.ts";
 import { failureReply } from "./failures.ts";
 import { copyOf, u64 } from "./header.ts";
 

@@ -3,40 +3,33 @@
  *
  * ```
  * format u8 | time f64 (ms) | seed u32 | maxValueBytes f64 | count u32 | operation × count
- * operation = id varint (16 and above) | arguments   a command
- *           | 0 | watched | calls                    a transaction
- *           | 1 | envelope | operation               at most once (api/envelope.ts)
- *           | 2 or 3 | watched | calls               an atomic transaction, a rehearsal
- *           | 4 | step | transaction (0 or 2)        two-phase commit (transactions/steps.ts)
- *           | 5 | serial | operation                 numbered by a node (data/engine/node-sessions.ts)
- * arguments = count varint | (length varint | bytes) × count
- * watched   = count varint | (key length varint | key | version varint) × count
- * calls     = count varint | (id varint | arguments) × count
+ * operation = as in api/operation.ts
+ *           | 4 | step | transaction (0 or 2)   two-phase commit (transactions/steps.ts)
+ *           | 5 | serial | operation            numbered by a node (data/engine/serial.ts)
  * ```
  *
- * The operation inside 1 and 5 has no envelope of its own.
+ * Only nodes send 4 and 5. The operation inside 5 has no envelope.
  */
 import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
 import { commandById } from "./command-table.ts";
-import type { CommandCall, WatchedKey } from "../engine/contract.ts";
+import type { CommandCall } from "../engine/contract.ts";
 import {
-  decodeEnvelope,
-  decodeSerial,
-  encodeEnvelope,
-  encodeSerial,
-  type Envelope,
-  type Serial,
-} from "../../api/envelope.ts";
+  OPERATION_TAG,
+  type WatchedKey,
+  type WireOperation,
+  writeCall,
+  writeEnvelope,
+  writeTransaction,
+} from "../../api/operation.ts";
+import { decodeEnvelope, type Envelope } from "../../api/envelope.ts";
+import { decodeSerial, encodeSerial, type Serial } from "../engine/serial.ts";
 import { admitsArguments } from "../engine/arguments.ts";
 import { decodeStep, encodeStep, type Step } from "./transactions/steps.ts";
 
 /** The cluster version that each format stands for, from format 1 on. */
 const FORMAT_VERSIONS: readonly number[] = [1, 4, 5];
-const TRANSACTION = 0;
-const ENVELOPE = 1;
 const STEP = 4;
 const SERIAL = 5;
-const MODES = { atomic: 2, rehearsal: 3 } as const;
 
 const TIME_OFFSET = 1;
 const SEED_OFFSET = 9;
@@ -59,35 +52,18 @@ export interface BatchHeader {
   readonly clusterVersion?: number;
 }
 
-/** The encoded parts of a command. A sender does not need its implementation. */
-export interface NumberedCall {
-  readonly spec: { readonly id: number };
-  readonly args: readonly Uint8Array[];
-}
-
-/**
- * Without a mode, a transaction behaves as in Redis: a failed command does not undo the others, unless one of
- * them is a guard. `atomic`: the first failure undoes everything and is the reply; a changed watched key is a
- * `conflict`, and one that was absent only has to be absent. `rehearsal`: a dry run with the same replies.
- */
-export type TransactionMode = "atomic" | "rehearsal";
-
-export type Operation<Call extends NumberedCall = CommandCall> = (
-  | ({ readonly kind: "command" } & Call)
-  | {
-      readonly kind: "transaction";
-      readonly mode?: TransactionMode;
-      /** Set if this is one shard's part of a cross-shard transaction. Only nodes send these. */
-      readonly step?: Step;
-      readonly watched: readonly WatchedKey[];
-      readonly calls: readonly Call[];
-    }
-) & {
-  /** Requests at-most-once execution. Without it, the operation runs each time it appears in the log. */
-  readonly envelope?: Envelope;
-  /** In place of an envelope, from cluster version 5 on. */
-  readonly serial?: Serial | undefined;
-};
+export type Operation = WireOperation<CommandCall> &
+  (
+    | { readonly kind: "command" }
+    | {
+        readonly kind: "transaction";
+        /** Set if this is one shard's part of a cross-shard transaction. */
+        readonly step?: Step;
+      }
+  ) & {
+    /** In place of an envelope, from cluster version 5 on. */
+    readonly serial?: Serial | undefined;
+  };
 
 export type Transaction = Extract<Operation, { readonly kind: "transaction" }>;
 
@@ -166,11 +142,9 @@ export class BatchBuilder {
 }
 
 /** One operation in its encoded form. Also how nodes forward operations to each other. */
-export function encodeOperation(writer: ByteWriter, operation: Operation<NumberedCall>): void {
-  if (operation.envelope !== undefined) {
-    writer.varint(ENVELOPE);
-    encodeEnvelope(writer, operation.envelope);
-  } else if (operation.serial !== undefined) {
+export function encodeOperation(writer: ByteWriter, operation: Operation): void {
+  if (operation.envelope !== undefined) writeEnvelope(writer, operation.envelope);
+  else if (operation.serial !== undefined) {
     writer.varint(SERIAL);
     encodeSerial(writer, operation.serial);
   }
@@ -178,25 +152,11 @@ export function encodeOperation(writer: ByteWriter, operation: Operation<Numbere
     writeCall(writer, operation);
     return;
   }
-  const { mode, step, watched, calls } = operation;
-  if (step !== undefined) {
+  if (operation.step !== undefined) {
     writer.varint(STEP);
-    encodeStep(writer, step);
+    encodeStep(writer, operation.step);
   }
-  writer.varint(mode === undefined ? TRANSACTION : MODES[mode]);
-  writer.varint(watched.length);
-  for (const { key, version } of watched) {
-    writer.bytes(key);
-    writer.varint(version);
-  }
-  writer.varint(calls.length);
-  for (const call of calls) writeCall(writer, call);
-}
-
-export function writeCall(writer: ByteWriter, { spec, args }: NumberedCall): void {
-  writer.varint(spec.id);
-  writer.varint(args.length);
-  for (const arg of args) writer.payload(arg);
+  writeTransaction(writer, operation);
 }
 
 /**
@@ -256,7 +216,7 @@ export function decodeUncheckedOperation(reader: ByteReader): Operation {
     const serial = decodeSerial(reader);
     return withSerial(decodeBare(reader, reader.varint()), serial);
   }
-  if (id !== ENVELOPE) return decodeBare(reader, id);
+  if (id !== OPERATION_TAG.envelope) return decodeBare(reader, id);
   const envelope = decodeEnvelope(reader);
   return inEnvelope(decodeBare(reader, reader.varint()), envelope);
 }
@@ -269,8 +229,9 @@ function decodeBare(reader: ByteReader, id: number): Operation {
 }
 
 function readTransaction(reader: ByteReader, id: number): Transaction {
-  const mode = id === MODES.atomic ? "atomic" : id === MODES.rehearsal ? "rehearsal" : null;
-  if (mode === null && id !== TRANSACTION) throw new CodecError(`${id} does not begin a transaction`);
+  const mode = id === OPERATION_TAG.atomic ? "atomic" : id === OPERATION_TAG.rehearsal ? "rehearsal" : null;
+  if (mode === null && id !== OPERATION_TAG.transaction)
+    throw new CodecError(`${id} does not begin a transaction`);
   const watched: WatchedKey[] = [];
   for (let left = reader.varint(); left > 0; left--) {
     watched.push({ key: reader.bytes(), version: reader.varint() });

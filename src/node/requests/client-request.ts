@@ -5,14 +5,14 @@
  */
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Failure } from "../../core/reply.ts";
-import { callOfWrongArity, callsOf, type NumberedCall } from "../../data/shard/batch.ts";
+import { callOfWrongArity, callsOf, type Operation } from "../../data/shard/batch.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import type { CallOptions, KvorumNode, ReplyCallback } from "../api.ts";
 import { failureReply, wrongArity } from "../../data/engine/failures.ts";
-import type { ForwardedRequest } from "./frames.ts";
+import type { ShardRequest } from "../../api/request.ts";
 import { isAllOrNothing } from "../../data/shard/transactions/perform.ts";
 
-export type ClientRequest<Call extends NumberedCall = CommandCall> = Omit<ForwardedRequest<Call>, "id">;
+export type ClientRequest = ShardRequest<Operation>;
 
 /** Caps the timeout that a client may request. */
 const MAX_TIMEOUT_MS = 600_000;

@@ -2,15 +2,10 @@ import { expect, test } from "vitest";
 import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
 import { groupId } from "../../core/ids.ts";
 import { ACKS } from "../../core/replications.ts";
+import { decodeOperation, encodeOperation } from "../../data/shard/batch.ts";
 import { call } from "../../data/data.testkit.ts";
-import {
-  decodePeerFrame,
-  decodeRequest,
-  encodeLoadFrame,
-  protocolFrameStart,
-  encodeRequest,
-  type ForwardedRequest,
-} from "./frames.ts";
+import { decodePeerFrame, encodeLoadFrame, protocolFrameStart, type ForwardedRequest } from "./frames.ts";
+import { decodeRequest, encodeRequest } from "../../api/request.ts";
 
 test("a group's message comes out as it went in, whatever the number of the group and the length of the message", () => {
   for (const group of [1, 127, 128, 300, 2 ** 21, 2 ** 31]) {
@@ -44,13 +39,16 @@ test("a request comes out as it went in, and one without an ack as older nodes k
   } as const;
   const encoded = (changes: Partial<ForwardedRequest>): Uint8Array => {
     const writer = new ByteWriter();
-    encodeRequest(writer, { ...request, ...changes });
+    encodeRequest(writer, { ...request, ...changes }, encodeOperation);
     return writer.finish();
   };
   for (const consistency of ["linearizable", "sequential", "stale"] as const) {
     for (const ack of [null, ...ACKS]) {
       const changes = { consistency, ack };
-      expect(decodeRequest(new ByteReader(encoded(changes)))).toEqual({ ...request, ...changes });
+      expect(decodeRequest(new ByteReader(encoded(changes)), decodeOperation)).toEqual({
+        ...request,
+        ...changes,
+      });
     }
   }
   const flags = 3;
@@ -58,7 +56,7 @@ test("a request comes out as it went in, and one without an ack as older nodes k
   for (const unknown of [6, 33, 255]) {
     const bytes = Uint8Array.from(encoded({}));
     bytes[flags] = unknown;
-    expect(() => decodeRequest(new ByteReader(bytes))).toThrow(CodecError);
+    expect(() => decodeRequest(new ByteReader(bytes), decodeOperation)).toThrow(CodecError);
   }
 });
 

@@ -17,22 +17,16 @@
  * node numbers its requests anew, and must not mistake a late outcome for an earlier incarnation for a new
  * one.
  */
-import { ACKS, type Consistency } from "../../core/replications.ts";
 import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
 import { ERRORS, type ErrorCode } from "../../core/errors.ts";
 import { type GroupId, type NodeId, groupId, nodeId } from "../../core/ids.ts";
-import type { Ack, Millis } from "../../core/machine.ts";
+import type { Millis } from "../../core/machine.ts";
 import { decodeReply, encodeReply } from "../../core/reply-codec.ts";
 import type { Reply } from "../../core/reply.ts";
 import { decodeSeen, encodeSeen, type Seen } from "../../core/seen.ts";
-import {
-  type NumberedCall,
-  type Operation,
-  decodeOperation,
-  encodeOperation,
-} from "../../data/shard/batch.ts";
-import type { CommandCall } from "../../data/engine/contract.ts";
 import type { RoomReport } from "../storage/peer-room.ts";
+import { decodeRequest, encodeRequest, type NumberedRequest } from "../../api/request.ts";
+import { decodeOperation, encodeOperation, type Operation } from "../../data/shard/batch.ts";
 
 const KIND = {
   protocol: 1,
@@ -66,31 +60,8 @@ export const toleratesLoss = (frame: Uint8Array): boolean =>
   frame[0] === KIND.quarantine ||
   frame[0] === KIND.lease;
 
-/** Among the flags of a request: a `traceparent` follows them. */
-const TRACED = 128;
-
-const CONSISTENCIES: readonly Consistency[] = ["linearizable", "sequential", "stale"];
-
 /** A request on its way to another node. */
-export interface ForwardedRequest<Call extends NumberedCall = CommandCall> {
-  readonly id: number;
-  readonly group: GroupId;
-  readonly write: boolean;
-  readonly consistency: Consistency;
-  /** For reads that are not linearizable. */
-  readonly atLeast: Seen;
-  /** For stale reads, in milliseconds; null: without a bound. */
-  readonly maxStaleness: Millis | null;
-  /** For merging keyspaces; null: the keyspace's default. */
-  readonly quorum: number | null;
-  /** For writes, where it can be chosen; null: the keyspace's default. */
-  readonly ack: Ack | null;
-  /** Milliseconds that are left of its deadline. */
-  readonly timeout: number;
-  readonly operation: Operation<Call>;
-  /** Only for nodes of version 4 and later. */
-  readonly traceparent?: string | undefined;
-}
+export type ForwardedRequest = NumberedRequest<Operation>;
 
 export type ForwardedOutcome =
   /** `seen` is the state that the reply reflects. */
@@ -187,26 +158,6 @@ export const warningsFirst = (frames: readonly Uint8Array[]): readonly Uint8Arra
     ? [...frames.filter(isWarning), ...frames.filter((frame) => !isWarning(frame))]
     : frames;
 
-/**
- * Also how the typed client sends one to a node. Its flags: 1 for a write | consistency * 2 | ack * 8. Nodes
- * of versions that do not know an `ack` are never sent one, as a keyspace in which it can be chosen needs
- * nodes that do.
- */
-export function encodeRequest(writer: ByteWriter, request: ForwardedRequest<NumberedCall>): void {
-  writer.varint(request.id);
-  writer.varint(request.group);
-  writer.varint(Math.max(0, Math.ceil(request.timeout)));
-  const ack = request.ack === null ? 0 : ACKS.indexOf(request.ack) + 1;
-  const flags = (request.write ? 1 : 0) | (CONSISTENCIES.indexOf(request.consistency) << 1) | (ack << 3);
-  const { traceparent } = request;
-  writer.u8(traceparent === undefined ? flags : flags | TRACED);
-  if (traceparent !== undefined) writer.bytes(encoder.encode(traceparent));
-  encodeSeen(writer, request.atLeast);
-  writer.varint(request.maxStaleness === null ? 0 : Math.floor(request.maxStaleness) + 1);
-  writer.varint(request.quorum ?? 0);
-  encodeOperation(writer, request.operation);
-}
-
 /** Collects the requests of one turn for one peer. */
 export class RequestFrameBuilder {
   readonly #epoch: number;
@@ -222,7 +173,7 @@ export class RequestFrameBuilder {
       writer.u8(KIND.requests);
       writer.u32(this.#epoch);
     }
-    encodeRequest(writer, request);
+    encodeRequest(writer, request, encodeOperation);
   }
 
   get length(): number {
@@ -316,7 +267,7 @@ export function decodePeerFrame(bytes: Uint8Array): PeerFrame {
     case KIND.requests: {
       const epoch = reader.u32();
       const requests: ForwardedRequest[] = [];
-      while (reader.remaining > 0) requests.push(decodeRequest(reader));
+      while (reader.remaining > 0) requests.push(decodeRequest(reader, decodeOperation));
       return { kind: "requests", epoch, requests };
     }
     case KIND.responses: {
@@ -361,36 +312,6 @@ export function decodePeerFrame(bytes: Uint8Array): PeerFrame {
     default:
       throw new CodecError(`unknown frame kind ${kind}`);
   }
-}
-
-/** The inverse of `encodeRequest`; throws `CodecError`. */
-export function decodeRequest(reader: ByteReader, readOperation = decodeOperation): ForwardedRequest {
-  const id = reader.varint();
-  const group = groupId(reader.varint());
-  const timeout = reader.varint();
-  const allFlags = reader.u8();
-  const flags = allFlags & ~TRACED;
-  const traceparent = allFlags === flags ? undefined : decoder.decode(reader.bytes());
-  const consistency = CONSISTENCIES[(flags >> 1) & 3];
-  const ack = flags < 8 ? null : ACKS[(flags >> 3) - 1];
-  if (consistency === undefined || ack === undefined) throw new CodecError(`unknown request flags ${flags}`);
-  const write = (flags & 1) === 1;
-  const atLeast = decodeSeen(reader);
-  const staleness = reader.varint();
-  const quorum = reader.varint();
-  return {
-    id,
-    group,
-    write,
-    consistency,
-    atLeast,
-    maxStaleness: staleness === 0 ? null : staleness - 1,
-    quorum: quorum === 0 ? null : quorum,
-    ack,
-    timeout,
-    operation: readOperation(reader),
-    traceparent,
-  };
 }
 
 function decodeOutcome(reader: ByteReader): ForwardedOutcome {

@@ -9,7 +9,8 @@ import { Failure, NullArray, type Reply } from "../../core/reply.ts";
 import type { Seen } from "../../core/seen.ts";
 import type { Clock } from "../../core/world.ts";
 import { inEnvelope, isLasting, opensSession, type Operation } from "../../data/shard/batch.ts";
-import type { CommandCall, WatchedKey } from "../../data/engine/contract.ts";
+import type { CommandCall } from "../../data/engine/contract.ts";
+import type { WatchedKey } from "../../api/operation.ts";
 import { isAbsentVersion } from "../../data/engine/keys.ts";
 import type { CallOptions, ReplyCallback } from "../api.ts";
 import {

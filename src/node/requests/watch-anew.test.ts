@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { NullArray, type Reply } from "../../core/reply.ts";
-import type { WatchedKey } from "../../data/engine/contract.ts";
+import type { WatchedKey } from "../../api/operation.ts";
 import type { ClusterOptions } from "../../sim/simulated-cluster.ts";
 import { Story } from "../../sim/stories.testkit.ts";
 import { commandCall } from "../../sim/workloads/workload.ts";

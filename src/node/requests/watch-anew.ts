@@ -6,7 +6,7 @@
 import { binaryString } from "../../core/bytes.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import { changesOf } from "../../data/shard/changes.ts";
-import type { WatchedKey } from "../../data/engine/contract.ts";
+import type { WatchedKey } from "../../api/operation.ts";
 import { isAbsentVersion, revisionOf } from "../../data/engine/keys.ts";
 
 export interface Shard {

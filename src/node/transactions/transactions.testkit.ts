@@ -1,7 +1,7 @@
 /** Stories about transactions over several shards. */
 import { PEER_VERSION } from "../../core/world.ts";
 import { binaryBytes } from "../../core/bytes.ts";
-import type { WatchedKey } from "../../data/engine/contract.ts";
+import type { WatchedKey } from "../../api/operation.ts";
 import { type Asked, plain, Story } from "../../sim/stories.testkit.ts";
 import { commandCall } from "../../sim/workloads/workload.ts";
 import type { CallOptions } from "../api.ts";

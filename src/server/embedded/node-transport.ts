@@ -4,15 +4,15 @@
  */
 import { clusterTag, type GroupId, type NodeId } from "../../core/ids.ts";
 import type { Clock } from "../../core/world.ts";
-import { toForwarded } from "../../client/operations.ts";
+import { toForwarded } from "../../api/transport.ts";
 import type {
   ChannelLinkListener,
   ClientRequest,
   ClientTransport,
-  KeyspaceDefinition,
   ReplyListener,
   TransportListener,
 } from "../../api/transport.ts";
+import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
 import { commandNamed } from "../../data/shard/command-table.ts";
 import type { AdminResult } from "../../api/admin.ts";
 import type { KvorumNode } from "../../node/api.ts";
@@ -70,7 +70,7 @@ export class NodeTransport implements ClientTransport {
     returned = true;
   }
 
-  createKeyspace(definition: KeyspaceDefinition, done: (result: AdminResult) => void): void {
+  createKeyspace(definition: KeyspaceDeclaration, done: (result: AdminResult) => void): void {
     this.#node.admin({ type: "keyspace-create", spec: definition }, done);
   }
 

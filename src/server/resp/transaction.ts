@@ -1,7 +1,8 @@
 /** The commands queued by MULTI and the keys remembered by WATCH, until EXEC or DISCARD. */
 import { binaryString } from "../../core/bytes.ts";
 import { Failure, flattened, NULL_ARRAY, type Reply } from "../../core/reply.ts";
-import type { Args, CommandCall, WatchedKey } from "../../data/engine/contract.ts";
+import type { Args, CommandCall } from "../../data/engine/contract.ts";
+import type { WatchedKey } from "../../api/operation.ts";
 import type { CallOptions } from "../../node/api.ts";
 import type { Access } from "./order.ts";
 import type { Monitoring } from "./monitoring/monitoring.ts";

@@ -12,6 +12,7 @@ import type { KvorumNode } from "../../node/api.ts";
 import { nextToAsk } from "../../node/requests/client-request.ts";
 import { failureReply } from "../../data/engine/failures.ts";
 import type { ForwardedRequest } from "../../node/requests/frames.ts";
+import { decodeUncheckedOperation, type Operation } from "../../data/shard/batch.ts";
 import {
   type ClientMessage,
   decodeClientMessage,
@@ -110,9 +111,9 @@ export class AttachedClient implements FrameStreamOwner {
   onFrame(frame: Uint8Array): void {
     if (this.#ending) return;
     this.#host.stats.commands++;
-    let message: ClientMessage;
+    let message: ClientMessage<Operation>;
     try {
-      message = decodeClientMessage(frame);
+      message = decodeClientMessage(frame, decodeUncheckedOperation);
       if (message.type === "channels") this.#onChannels(message.body);
     } catch (error) {
       if (!(error instanceof CodecError)) throw error;

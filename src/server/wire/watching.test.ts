@@ -2,6 +2,7 @@ import { expect, test, vi } from "vitest";
 import type { GroupId } from "../../core/ids.ts";
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { call } from "../../data/data.testkit.ts";
+import { decodeUncheckedOperation } from "../../data/shard/batch.ts";
 import {
   type ClientMessage,
   decodeClientMessage,
@@ -35,7 +36,7 @@ class Client {
 
   async watch(number: number, from: number | null = null, prefix = "", group = this.group): Promise<void> {
     const message: ClientMessage = { type: "watch", number, group, from, prefix: binaryBytes(prefix) };
-    const arrived = decodeClientMessage(encodeClientMessage(message));
+    const arrived = decodeClientMessage(encodeClientMessage(message), decodeUncheckedOperation);
     expect(arrived).toEqual(message);
     if (arrived.type === "watch") this.watches.open(arrived);
     await turns();

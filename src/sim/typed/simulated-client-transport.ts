@@ -7,16 +7,16 @@ import { ERRORS, type ErrorCode } from "../../core/errors.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
-import { toForwarded } from "../../client/operations.ts";
+import { toForwarded } from "../../api/transport.ts";
 import { topologyFrom } from "../../client/topology.ts";
 import { commandNamed } from "../../data/shard/command-table.ts";
 import type {
   ClientRequest,
   ClientTransport,
-  KeyspaceDefinition,
   ReplyListener,
   TransportListener,
 } from "../../api/transport.ts";
+import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
 import type { AdminResult } from "../../api/admin.ts";
 import type { WatchHandle, WatchListener, WatchOptions } from "../../api/watch.ts";
 import { nextToAsk, runClientRequest } from "../../node/requests/client-request.ts";
@@ -119,7 +119,7 @@ export class SimulatedClientTransport implements ClientTransport {
     if (connection.state === "open") this.#transmit(connection, pending);
   }
 
-  createKeyspace(_definition: KeyspaceDefinition, done: (result: AdminResult) => void): void {
+  createKeyspace(_definition: KeyspaceDeclaration, done: (result: AdminResult) => void): void {
     const message = "The simulator creates its keyspaces itself.";
     this.#later(0, () => done({ ok: false, code: "forbidden", message }));
   }

@@ -10,7 +10,8 @@ import { Failure, NULL_ARRAY, type Reply } from "../../core/reply.ts";
 import { ClientDriver } from "../../client/driver.ts";
 import type { CallSpec, Target } from "../../client/machine/call.ts";
 import type { Outcome } from "../../client/machine/outcome.ts";
-import type { ClientOperation, WatchedVersion } from "../../api/transport.ts";
+import type { ClientOperation } from "../../api/transport.ts";
+import type { WatchedKey } from "../../api/operation.ts";
 import type { CommandName } from "../../api/command-ids.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import { readWatched } from "../carry-out.ts";
@@ -136,7 +137,7 @@ export class TypedClient {
 
   #submit(
     operation: PlannedOperation,
-    watched: readonly WatchedVersion[],
+    watched: readonly WatchedKey[],
     done: (replies: Replies) => void,
   ): void {
     const random = this.#random;
@@ -197,7 +198,7 @@ const named = ({ spec, args }: CommandCall) => ({ name: spec.name as CommandName
 
 const single = (call: CommandCall): ClientOperation => ({ kind: "command", ...named(call) });
 
-function targetOf({ calls, decider }: PlannedOperation, watched: readonly WatchedVersion[]): Target {
+function targetOf({ calls, decider }: PlannedOperation, watched: readonly WatchedKey[]): Target {
   const keys = calls.flatMap(({ spec, args }) => spec.keys(args).map((position) => args[position]!));
   const keyspace = binaryString(keys[0]!).split(":")[0]!;
   for (const { key } of watched) keys.push(key);

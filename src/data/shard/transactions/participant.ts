@@ -3,7 +3,8 @@
  */
 import { ByteReader, ByteWriter } from "../../../core/bytes.ts";
 import { Failure } from "../../../core/reply.ts";
-import { type BatchHeader, readCall, type Transaction, writeCall } from "../batch.ts";
+import { type BatchHeader, readCall, type Transaction } from "../batch.ts";
+import { writeCall } from "../../../api/operation.ts";
 import { claimOf } from "../../engine/holds.ts";
 import type { Prepared } from "../../engine/open-transactions.ts";
 import {

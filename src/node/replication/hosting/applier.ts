@@ -3,7 +3,7 @@ import type { LogIndex, Millis } from "../../../core/machine.ts";
 import type { LoadedRange, RangeRequest } from "../../../core/records.ts";
 import type { Reply } from "../../../core/reply.ts";
 import type { Operation } from "../../../data/shard/batch.ts";
-import type { WatchedKey } from "../../../data/engine/contract.ts";
+import type { WatchedKey } from "../../../api/operation.ts";
 import type { Blocker } from "../../../data/engine/holds.ts";
 import type { Prepared } from "../../../data/engine/open-transactions.ts";
 import type { AttemptId } from "../../../data/shard/transactions/steps.ts";

@@ -10,7 +10,7 @@ import type { LogIndex, Millis } from "../../../core/machine.ts";
 import type { Clock } from "../../../core/world.ts";
 import type { OrderedMachine } from "../../../core/ordered.ts";
 import { decodeBatch, type Operation } from "../../../data/shard/batch.ts";
-import type { WatchedKey } from "../../../data/engine/contract.ts";
+import type { WatchedKey } from "../../../api/operation.ts";
 import { claimOf, heldSentence, Holds, NO_CLAIM } from "../../../data/engine/holds.ts";
 import type { Prepared } from "../../../data/engine/open-transactions.ts";
 import type { AttemptId, Claim, Step } from "../../../data/shard/transactions/steps.ts";

@@ -1,7 +1,7 @@
 /** Several operations as one step, atomic within one shard. */
 import { z } from "zod";
 import { Failure } from "../../../core/reply.ts";
-import type { WatchedKey } from "../../../data/engine/contract.ts";
+import type { WatchedKey } from "../../../api/operation.ts";
 import { problem } from "../problems.ts";
 import { commandCall, preconditionFailed, problemOf, read, transact, type WriteRequest } from "./calls.ts";
 import { bytes, WRITING } from "./inputs.ts";

@@ -3,7 +3,8 @@ import { isMerging } from "../../../core/replications.ts";
 import { z } from "zod";
 import { invariant } from "../../../core/assert.ts";
 import type { Reply } from "../../../core/reply.ts";
-import type { CommandCall, WatchedKey } from "../../../data/engine/contract.ts";
+import type { CommandCall } from "../../../data/engine/contract.ts";
+import type { WatchedKey } from "../../../api/operation.ts";
 import { JSON_TYPE, typeOf } from "../body.ts";
 import { type HttpProblem, httpProblem, problem } from "../problems.ts";
 import {

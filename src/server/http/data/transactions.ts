@@ -1,7 +1,7 @@
 /** Operations on any ordered keyspaces, all or none. */
 import { z } from "zod";
 import { invariant } from "../../../core/assert.ts";
-import type { WatchedKey } from "../../../data/engine/contract.ts";
+import type { WatchedKey } from "../../../api/operation.ts";
 import { isAbsentVersion } from "../../../data/engine/keys.ts";
 import { DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
 import { transact } from "./calls.ts";
