@@ -13,7 +13,7 @@ import { Members } from "../src/node/cluster/members.ts";
 import { MeshTransport } from "../src/node/mesh/mesh-transport.ts";
 import { decodePacket } from "../src/node/mesh/packet.ts";
 import { DEFAULT_MEMBERSHIP } from "../src/node/options.ts";
-import { decodePeerFrame, encodeAdminFrame, MESH_FRAME } from "../src/node/requests/frames.ts";
+import { decodePeerFrame, encodeAdminFrame, MESH_FRAME } from "../src/node/peers/frames.ts";
 import { Scheduler } from "../src/sim/scheduler.ts";
 import { SimulatedClock } from "../src/sim/simulated-clock.ts";
 import { SimulatedRandom } from "../src/sim/simulated-random.ts";

@@ -1,7 +1,6 @@
 /**
  * The interface that a node offers to its endpoints (RESP, HTTP, the command line) and to simulated clients.
  */
-import type { MeterTotals } from "./report/meter.ts";
 import type { GroupId, NodeId } from "../core/ids.ts";
 import type { Ack, Millis, PlainData } from "../core/machine.ts";
 import type { TimeAlone } from "../core/ordered.ts";
@@ -12,17 +11,46 @@ import type { CommandCall } from "../data/engine/contract.ts";
 import type { WatchedKey } from "../api/operation.ts";
 import type { Envelope } from "../api/envelope.ts";
 import type { BackupAccess } from "./backup/access.ts";
-import type { MeasuredLegs } from "./report/explain.ts";
-import type { LostFiles } from "./storage/lost-files.ts";
+import type { LostFiles } from "./replication/log/lost-files.ts";
 import type { CatalogUser } from "./catalog/users.ts";
 import type { TransactionMode } from "../api/operation.ts";
-import type { Inquiries } from "./report/inquiries.ts";
-import type { SeenPositions } from "./requests/seen-positions.ts";
+import type { Inquiries } from "./peers/inquiries.ts";
+import type { SeenPositions } from "./seen-positions.ts";
 import type { Position } from "../protocols/broadcast/messages.ts";
 import type { KeyspaceSpec, ShardInfo, KeyspaceInfo } from "../api/keyspaces.ts";
 import type { WatchOptions, WatchListener, WatchHandle } from "../api/watch.ts";
 import type { AdminRequest, AdminResult } from "../api/admin.ts";
 import type { NodeInfo, MembershipInfo, NodeStatus, LeadershipInfo } from "../api/status.ts";
+import type { ErrorCode } from "../core/errors.ts";
+
+/**
+ * Milliseconds that each leg of a quorum's operations took, from its coordinator to one replica or back:
+ * recent samples.
+ */
+export interface MeasuredLegs {
+  /** One list for each of the other replicas, the quickest first. */
+  readonly write: readonly (readonly Millis[])[];
+  readonly acknowledgement: readonly (readonly Millis[])[];
+  readonly read: readonly Millis[];
+  readonly response: readonly Millis[];
+  /** How long a coordinator that is a replica needs until it has a write itself. */
+  readonly durable: readonly Millis[];
+}
+
+export interface Durations {
+  /** Exact, while the others are estimated from the timed requests. */
+  readonly started: number;
+  /** For each of the meter's `DURATION_BOUNDS`; not cumulative. */
+  readonly counts: readonly number[];
+  readonly sum: Millis;
+}
+
+/** Since the start. */
+export interface MeterTotals {
+  readonly durations: Readonly<Record<"read" | "write", Durations>>;
+  /** Under null: errors of commands. */
+  readonly errors: ReadonlyMap<ErrorCode | null, number>;
+}
 
 export interface CallOptions {
   /** Milliseconds until the caller gets `timeout`. Default: the node's `requestTimeout`. */

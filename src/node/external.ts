@@ -7,7 +7,7 @@ import type { History } from "../data/engine/history.ts";
 import type { QuarantineGuard } from "./replication/hosting/quarantine-guard.ts";
 import type { Request } from "./replication/request.ts";
 import type { ExternalStatus } from "../api/status.ts";
-import type { RoutingTable } from "./requests/routing-table.ts";
+import type { RoutingTable } from "./catalog/routing-table.ts";
 
 export interface ExternalHost {
   /** The node's wall-clock time, in whole milliseconds since 1970. */

@@ -1,20 +1,23 @@
 /**
  * A node's startup options. Times are in milliseconds, sizes in bytes; every limit has a name and a default.
  */
-import type { Tracer } from "./requests/tracer.ts";
+import type { Tracer } from "./calls/tracer.ts";
 import type { GroupId, NodeId } from "../core/ids.ts";
 import type { LogIndex, Millis } from "../core/machine.ts";
 import type { Address } from "../core/world.ts";
-import { DEFAULT_SWIM_OPTIONS } from "../protocols/swim/index.ts";
-import type { SwimOptions } from "../protocols/swim/index.ts";
+import { DEFAULT_SWIM_OPTIONS, type SwimOptions } from "../protocols/swim/index.ts";
 import { SEAT_RULES, type SeatRules } from "../core/placement/leader-seat.ts";
 import type { LogView } from "../core/ordered.ts";
 import type { KeyspaceDeclaration } from "../api/keyspaces.ts";
 import type { NodeAddresses } from "./catalog/state.ts";
 import type { ExternalEngine, ExternalHost } from "./external.ts";
-import type { InitialMember } from "./cluster/formation.ts";
 import type { MergingTuning, RaftTimings } from "./replication/replica.ts";
 import type { BlackBox, QuarantineOptions } from "./quarantine/black-box.ts";
+
+export interface InitialMember {
+  readonly name: string;
+  readonly peer: Address;
+}
 
 /**
  * Peer-to-peer membership; the same on every node of a cluster. The rest of SWIM's options is not to be

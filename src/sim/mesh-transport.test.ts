@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { extent, seeds } from "../../test/extent.ts";
 import { type NodeId, nodeId } from "../core/ids.ts";
 import { Pieces } from "../core/pieces.ts";
-import { encodeAdminFrame } from "../node/requests/frames.ts";
+import { encodeAdminFrame } from "../node/peers/frames.ts";
 import { link } from "../io/transport/network-faults.ts";
 import { MeshTrial } from "../../experiments/mesh-trial.ts";
 

@@ -2,7 +2,7 @@
 import type { RaftTimings } from "../node/replication/replica.ts";
 import type { Address, Logger, World } from "../core/world.ts";
 import type { NodeAddresses } from "../node/catalog/state.ts";
-import type { InitialMember } from "../node/cluster/formation.ts";
+import type { InitialMember } from "../node/options.ts";
 import { loadIdentity } from "../node/cluster/identity.ts";
 import { Node } from "../node/node.ts";
 import {

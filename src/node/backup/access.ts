@@ -5,7 +5,7 @@ import type { Reply } from "../../core/reply.ts";
 import type { Done } from "../../core/world.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import type { Catalog } from "../catalog/state.ts";
-import type { WritePause } from "../requests/write-pause.ts";
+import type { WritePause } from "./write-pause.ts";
 
 /** Holds disk space until it is released. */
 export interface ShardSnapshot {

@@ -38,7 +38,7 @@ import {
 import { changeView, firstView, preservedAck, type ViewCommand, viewAnew } from "./views.ts";
 import { deleteUser, setUser } from "./users.ts";
 import type { UserDelete, UserSet } from "../../api/users.ts";
-import { changeDocket, EMPTY_DOCKET, type QuarantineCommand } from "./quarantine.ts";
+import { changeDocket, EMPTY_DOCKET, type QuarantineCommand } from "../quarantine/docket.ts";
 import {
   beginHandover,
   handoverInTheWay,
@@ -46,13 +46,12 @@ import {
   ordersHandovers,
   stepHandover,
 } from "./handovers.ts";
-import type { TakeOverRequest } from "../../api/admin.ts";
+import type { TakeOverRequest, Promotion } from "../../api/admin.ts";
 import { awaitedVersion } from "./known-everywhere.ts";
 import { changeLayout, isRangeCommand, type RangeCommand } from "./ranges.ts";
 import { changeMigration, type MigrationCommand, migrationInTheWay } from "./migration.ts";
 import { type NumberReport, withNewHistories, withReport } from "./numbers.ts";
 import { promote, withQuorums } from "./in-sync.ts";
-import type { Promotion } from "../../api/admin.ts";
 import { isShadow, shadowOf } from "./shadow.ts";
 import { plural } from "../../core/plural.ts";
 

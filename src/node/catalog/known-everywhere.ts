@@ -6,7 +6,7 @@ import type { NodeId } from "../../core/ids.ts";
 import { IN_SYNC_VERSION, waitsForAll } from "../../core/in-sync.ts";
 import { CONFLICTS, isReplication, promisesOf } from "../../core/replications.ts";
 import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
-import { laggards } from "../cluster/upgrade.ts";
+import { laggards } from "./upgrade.ts";
 import type { CatalogCommand } from "./commands.ts";
 import { type Catalog, clusterVersion } from "./state.ts";
 

@@ -13,7 +13,7 @@ import type { Handovers, TakenOver } from "./handovers.ts";
 import type { DroppedNumbers, GroupNumbers } from "./numbers.ts";
 import type { CatalogUser } from "./users.ts";
 import type { GroupView } from "./views.ts";
-import type { Docket } from "./quarantine.ts";
+import type { Docket } from "../quarantine/docket.ts";
 
 /**
  * A node's addresses. The RESP and HTTP endpoints are advertised to clients (empty: disabled); `peer` is for
@@ -26,7 +26,7 @@ export interface NodeAddresses extends Site {
   /** The endpoint for cluster-aware Redis clients; absent if disabled. */
   readonly cluster?: string;
   /**
-   * The peer protocol version to which the node has committed (`cluster/upgrade.ts`). Kept among the
+   * The peer protocol version to which the node has committed (`catalog/upgrade.ts`). Kept among the
    * addresses because older versions copy these into their catalog verbatim. A node started without one, as
    * simulated nodes are, assumes that all nodes have its version.
    */

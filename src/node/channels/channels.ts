@@ -23,7 +23,7 @@ import type {
 } from "../api.ts";
 import { type ChannelCommand, type ChannelMembership, NO_CHANNEL_MEMBERS } from "../catalog/channels.ts";
 import { failureReply } from "../../data/engine/failures.ts";
-import { encodeChannelFrame } from "../requests/frames.ts";
+import { encodeChannelFrame } from "../peers/frames.ts";
 import { Census } from "./census.ts";
 import { ChannelGroup } from "./group.ts";
 import { GUARANTEES, type Guarantee, guaranteeOf, isBestEffort, optionsOf } from "./guarantees.ts";

@@ -29,8 +29,8 @@ import { type Clock, DiskError, type Done, type TimerHandle } from "../../core/w
 import { RecordCheck } from "../../data/merging/index.ts";
 import type { SnapshotHandle } from "../../io/storage/state/snapshot-export.ts";
 import { LEADER_CHANGED, type Verification } from "../../api/admin.ts";
-import { encodeJsonFrame } from "../requests/frames.ts";
-import { askEach, Questions } from "../requests/questions.ts";
+import { encodeJsonFrame } from "../peers/frames.ts";
+import { askEach, Questions } from "../peers/questions.ts";
 import { SlotCheck } from "../replication/per-key/slot-store.ts";
 import type { OrderedReplica } from "../replication/log/ordered-replica.ts";
 import { RecordDigest } from "./record-digest.ts";

@@ -15,14 +15,14 @@
  * joins this way: its old id had voted and acknowledged, so it gets a new id, which replaces the old one
  * shard by shard. So does a node whose directory is damaged (`healing.ts`); it never founds a cluster.
  */
-import type { NodeId } from "../../core/ids.ts";
-import { nodeId } from "../../core/ids.ts";
+import { type NodeId, nodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Address, Clock, PeerIdentity, DiskError, Logger, Random, Transport } from "../../core/world.ts";
-import { askEach } from "../requests/questions.ts";
+import { askEach } from "../peers/questions.ts";
 import type { CatalogNode, NodeAddresses } from "../catalog/state.ts";
 import type { FenceCall, Fencing } from "./fencing.ts";
 import type { Holdings, HoldingsHeard } from "./holdings.ts";
+import type { InitialMember } from "../options.ts";
 
 export interface HealingTime {
   readonly begun: Millis;
@@ -48,7 +48,7 @@ export interface Identity {
   readonly served?: true;
   /** The cluster has users: a login is required even before the catalog is read. */
   readonly hasUsers?: true;
-  /** The version to which the directory is committed (`upgrade.ts`). */
+  /** The version to which the directory is committed (`node/catalog/upgrade.ts`). */
   readonly peerVersion?: number;
   /**
    * The previous contents were damaged, and are kept until all data is restored from peers; `moved`: to
@@ -68,11 +68,6 @@ export interface EstablishedIdentity extends Identity {
 
 export const isEstablished = (identity: Identity): identity is EstablishedIdentity =>
   identity.cluster !== null && identity.node !== null;
-
-export interface InitialMember {
-  readonly name: string;
-  readonly peer: Address;
-}
 
 export interface FormationOptions {
   readonly name: string;

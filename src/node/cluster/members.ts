@@ -13,17 +13,15 @@ import {
   decodeSwimMessage,
   encodeSwimMessage,
   Swim,
-} from "../../protocols/swim/index.ts";
-import type {
-  MemberStatus,
-  SwimEffect,
-  SwimEvent,
-  SwimInput,
-  SwimTimer,
+  type MemberStatus,
+  type SwimEffect,
+  type SwimEvent,
+  type SwimInput,
+  type SwimTimer,
 } from "../../protocols/swim/index.ts";
 import type { MemberInfo, MembershipInfo } from "../../api/status.ts";
 import type { CatalogNode } from "../catalog/state.ts";
-import { encodeMembershipFrame } from "../requests/frames.ts";
+import { encodeMembershipFrame } from "../peers/frames.ts";
 import type { MembershipOptions } from "../options.ts";
 
 export interface MembersHost {

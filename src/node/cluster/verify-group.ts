@@ -1,7 +1,7 @@
 /** `kvorum verify` for one group: finds a node that can compare its replicas, and asks it. */
 import type { GroupId } from "../../core/ids.ts";
 import type { AdminResult } from "../../api/admin.ts";
-import type { Running } from "../running.ts";
+import type { Running } from "../running/running.ts";
 
 export function verifyGroup(running: Running, group: GroupId, done: (result: AdminResult) => void): void {
   const { comparisons, replicas, router } = running;

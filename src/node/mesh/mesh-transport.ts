@@ -9,18 +9,18 @@
 import { CodecError } from "../../core/bytes.ts";
 import { type NodeId, nodeId } from "../../core/ids.ts";
 import { type Bytes, joined, Pieces } from "../../core/pieces.ts";
-import type {
-  Address,
-  Peer,
-  PeerIdentity,
-  TimerHandle,
-  Transport,
-  TransportHandlers,
-  World,
+import {
+  type Address,
+  type Peer,
+  type PeerIdentity,
+  type TimerHandle,
+  type Transport,
+  type TransportHandlers,
+  type World,
+  PEER_VERSION,
 } from "../../core/world.ts";
-import { PEER_VERSION } from "../../core/world.ts";
 import { type Catalog, EMPTY_CATALOG } from "../catalog/state.ts";
-import { MESH_FRAME, toleratesLoss, warningsFirst } from "../requests/frames.ts";
+import { MESH_FRAME, toleratesLoss, warningsFirst } from "../peers/frames.ts";
 import { Circuit } from "./circuit.ts";
 import { Layout } from "./layout.ts";
 import { decodePacket, encodePacket, type Packet, type Routed } from "./packet.ts";

@@ -1,7 +1,7 @@
 /** The packets of a subset mesh, carried as one kind of peer frame. */
 import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
 import { type NodeId, nodeId } from "../../core/ids.ts";
-import { MESH_FRAME } from "../requests/frames.ts";
+import { MESH_FRAME } from "../peers/frames.ts";
 
 /** A part of a circuit's stream (circuit.ts). */
 export interface Segment {

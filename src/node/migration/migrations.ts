@@ -5,7 +5,7 @@
 import type { GroupId } from "../../core/ids.ts";
 import { isUnderWay } from "../../core/migration.ts";
 import type { TimerHandle } from "../../core/world.ts";
-import type { RoutingTable } from "../requests/routing-table.ts";
+import type { RoutingTable } from "../catalog/routing-table.ts";
 import { type MigrationHost, Participant } from "./participant.ts";
 
 const TICK_MS = 50;

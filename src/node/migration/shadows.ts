@@ -9,7 +9,7 @@ import type { MergingReplica } from "../replication/merging/merging-replica.ts";
 import type { Finding } from "../catalog/migration.ts";
 import { shadowOf } from "../catalog/shadow.ts";
 import type { CatalogGroup } from "../catalog/state.ts";
-import type { RoutingTable } from "../requests/routing-table.ts";
+import type { RoutingTable } from "../catalog/routing-table.ts";
 import type { ShardApplier } from "../shard-applier.ts";
 import { Copier, type CopierHost } from "./copier.ts";
 

@@ -11,8 +11,8 @@ import { internalCall } from "../../data/shard/internal-call.ts";
 import type { CallOptions, ReplyCallback } from "../api.ts";
 import type { CatalogCommand, CatalogResult } from "../catalog/commands.ts";
 import { awaited, type BackgroundTask, rest } from "../ranges/background-task.ts";
-import { onEach } from "../requests/on-each.ts";
-import type { RoutingTable } from "../requests/routing-table.ts";
+import { onEach } from "../calls/on-each.ts";
+import type { RoutingTable } from "../catalog/routing-table.ts";
 
 export interface HandoverHost {
   readonly clock: Clock;

@@ -5,7 +5,7 @@
 import type { Clock } from "../../core/world.ts";
 import type { CatalogResult } from "../catalog/commands.ts";
 import { handoverInTheWay, handoverOf, type HandoverRequest } from "../catalog/handovers.ts";
-import type { RoutingTable } from "../requests/routing-table.ts";
+import type { RoutingTable } from "../catalog/routing-table.ts";
 
 export interface AwaitingHost {
   readonly clock: Clock;

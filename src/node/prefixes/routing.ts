@@ -22,8 +22,8 @@ import { DEFAULT_KEYSPACE } from "../catalog/state.ts";
 import type { CatalogUser } from "../catalog/users.ts";
 import { ROLES } from "../../api/users.ts";
 import { DROPPED } from "../ranges/routing.ts";
-import { onEach } from "../requests/on-each.ts";
-import type { RoutingTable } from "../requests/routing-table.ts";
+import { onEach } from "../calls/on-each.ts";
+import type { RoutingTable } from "../catalog/routing-table.ts";
 import { keysOf } from "../transactions/rounds.ts";
 
 /** Its calls make one attempt, by the present table. */

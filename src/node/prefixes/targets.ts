@@ -15,7 +15,7 @@ import { shardOfKey } from "../../core/placement/layout.ts";
 import type { CatalogKeyspace } from "../catalog/state.ts";
 import { copyKeys } from "../migration/copy-keys.ts";
 import { awaited, type BackgroundTask, rest } from "../ranges/background-task.ts";
-import { askEach } from "../requests/questions.ts";
+import { askEach } from "../peers/questions.ts";
 import {
   askAll,
   type HandoverHost,

@@ -1,13 +1,16 @@
 /** Describes the quarantine state for operators. */
 import type { Millis } from "../../core/machine.ts";
 import { openCases } from "./judging/cases.ts";
-import { awaitedBy, type Docket, isMoot } from "../catalog/quarantine.ts";
-import type { Catalog } from "../catalog/state.ts";
+import { awaitedBy, type Docket, isMoot, type CatalogView } from "./docket.ts";
 import type { QuarantineInfo } from "../../api/quarantine.ts";
 
 export const NO_QUARANTINE: QuarantineInfo = { cases: [], held: [] };
 
-export function describeQuarantine(catalog: Catalog, { cases, holds }: Docket, now: Millis): QuarantineInfo {
+export function describeQuarantine(
+  catalog: CatalogView,
+  { cases, holds }: Docket,
+  now: Millis,
+): QuarantineInfo {
   const held = holds.flatMap((hold) => {
     const { fingerprint, group, index, ruling } = hold;
     const found = ruling === null ? catalog.groups.find(({ id }) => id === group) : undefined;

@@ -8,8 +8,7 @@ import type { Millis } from "../../core/machine.ts";
 import type { Case } from "../../api/quarantine.ts";
 import { MAX_CASES, openCases } from "./judging/cases.ts";
 import type { Clock } from "../../core/world.ts";
-import { type Docket, EMPTY_DOCKET, type QuarantineReport, withReport } from "../catalog/quarantine.ts";
-import type { Catalog } from "../catalog/state.ts";
+import { type Docket, EMPTY_DOCKET, type QuarantineReport, withReport, type CatalogView } from "./docket.ts";
 import type { BlackBox } from "./black-box.ts";
 import { WatchList } from "./operations.ts";
 
@@ -18,7 +17,7 @@ export interface DocketStoreHost {
   readonly box: BlackBox;
   /** Instance id of the data directory. State saved by another instance is ignored. */
   readonly instance: string;
-  catalog(): Catalog;
+  catalog(): CatalogView;
   file(testimony: QuarantineReport, done: (isAccepted: boolean) => void): void;
   onChange(): void;
 }
@@ -87,7 +86,7 @@ export class DocketStore {
     return this.unfiled.filter(({ type }) => this.isKept || type !== "quarantine-pledge");
   }
 
-  follow({ quarantine = EMPTY_DOCKET }: Catalog): void {
+  follow({ quarantine = EMPTY_DOCKET }: CatalogView): void {
     if (quarantine === this.docket || quarantine.version < this.docket.version) return;
     this.docket = quarantine;
     this.#update();

@@ -2,9 +2,8 @@
  * JSON messages that nodes exchange directly, because a poison request spreads faster than the catalog
  * changes.
  */
-import type { Incident } from "../../api/quarantine.ts";
-import type { Fingerprint } from "../../api/quarantine.ts";
-import type { QuarantineReport } from "../catalog/quarantine.ts";
+import type { Incident, Fingerprint } from "../../api/quarantine.ts";
+import type { QuarantineReport } from "./docket.ts";
 import type { Trial } from "./suspicions.ts";
 
 /** The version of the peer protocol that these messages require. */

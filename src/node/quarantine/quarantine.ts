@@ -4,7 +4,7 @@
  * each replica handles writes that are already in a log.
  */
 import type { GroupId, NodeId } from "../../core/ids.ts";
-import type { Incident } from "../../api/quarantine.ts";
+import type { Incident, QuarantineInfo } from "../../api/quarantine.ts";
 import { refusalOf } from "./judging/cases.ts";
 import type { Logger, Transport } from "../../core/world.ts";
 import type { Failure } from "../../core/reply.ts";
@@ -12,13 +12,11 @@ import type { CommandCall } from "../../data/engine/contract.ts";
 import type { Operation } from "../../data/shard/batch.ts";
 import type { Replica } from "../replication/replica.ts";
 import type { Request } from "../replication/request.ts";
-import type { QuarantineReport } from "../catalog/quarantine.ts";
-import { type Catalog, clusterVersion } from "../catalog/state.ts";
-import { encodeJsonFrame } from "../requests/frames.ts";
+import type { QuarantineReport, CatalogView } from "./docket.ts";
+import { encodeJsonFrame } from "../peers/frames.ts";
 import type { QuarantineOptions } from "./black-box.ts";
 import { DocketStore, type DocketStoreHost } from "./docket-store.ts";
 import { describeQuarantine } from "./describe.ts";
-import type { QuarantineInfo } from "../../api/quarantine.ts";
 import { Detector } from "./detector.ts";
 import { QUARANTINE_VERSION, type QuarantineMessage } from "./messages.ts";
 import { identify, isRefusable } from "./operations.ts";
@@ -36,6 +34,7 @@ export interface QuarantineHost extends Omit<DocketStoreHost, "onChange"> {
   readonly life: number;
   /** The version that the data directory had committed to at startup. */
   readonly committedVersion: number;
+  clusterVersion(): number;
   replica(group: GroupId): Replica | undefined;
   schedule(replica: Replica): void;
 }
@@ -75,7 +74,7 @@ export class Quarantine {
       ...parts,
       detector: this.#detector,
       counters: this.counters,
-      mayHold: () => Math.max(host.committedVersion, clusterVersion(host.catalog())) >= QUARANTINE_VERSION,
+      mayHold: () => Math.max(host.committedVersion, host.clusterVersion()) >= QUARANTINE_VERSION,
     };
   }
 
@@ -123,7 +122,7 @@ export class Quarantine {
     );
   }
 
-  follow(catalog: Catalog): void {
+  follow(catalog: CatalogView): void {
     this.#docketStore.follow(catalog);
   }
 

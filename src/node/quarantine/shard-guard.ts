@@ -1,6 +1,6 @@
 /**
  * The quarantine guard of one replica: stops it before a quarantined write in its log, by the rules of
- * `catalog/quarantine.ts`.
+ * `quarantine/docket.ts`.
  */
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { LogIndex, Millis } from "../../core/machine.ts";
@@ -15,7 +15,7 @@ import type {
   Stepped,
 } from "../replication/hosting/quarantine-guard.ts";
 import type { Replica } from "../replication/replica.ts";
-import { type Hold, holdOf, type LoggedWrite, type QuarantineReport } from "../catalog/quarantine.ts";
+import { type Hold, holdOf, type LoggedWrite, type QuarantineReport } from "./docket.ts";
 import type { DocketStore } from "./docket-store.ts";
 import type { Applying, Site } from "./detector.ts";
 import type { Suspicions } from "./suspicions.ts";

@@ -1,8 +1,7 @@
 /** Wraps checks, reads and batches so that the detector knows which operation is running. */
 import { InvariantError } from "../../core/assert.ts";
-import type { Accusation } from "../../api/quarantine.ts";
+import type { Accusation, Fingerprint } from "../../api/quarantine.ts";
 import { refusalOf } from "./judging/cases.ts";
-import type { Fingerprint } from "../../api/quarantine.ts";
 import type { LoadedRange } from "../../core/records.ts";
 import type { Failure } from "../../core/reply.ts";
 import type { Batch, BatchObserver, Operation } from "../../data/shard/batch.ts";
@@ -12,7 +11,7 @@ import type { DocketStore } from "./docket-store.ts";
 import type { Applying, Detector } from "./detector.ts";
 import { identify } from "./operations.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
-import { refuseMalformed } from "../requests/commands.ts";
+import { refuseMalformed } from "../../data/engine/malformed.ts";
 
 export interface RunsHost {
   readonly detector: Detector;

@@ -5,7 +5,7 @@
 import type { GroupId } from "../../core/ids.ts";
 import type { Layout } from "../../core/placement/layout.ts";
 import { isRanged, type RangedKeyspace } from "../catalog/ranges.ts";
-import type { RoutingTable } from "../requests/routing-table.ts";
+import type { RoutingTable } from "../catalog/routing-table.ts";
 import { Balancer } from "./balancer.ts";
 import { type BackgroundTaskHost, runBackgroundTask } from "./background-task.ts";
 import { takeStep } from "./mover.ts";

@@ -18,7 +18,7 @@ import { firstPart, shardAt } from "../../core/placement/layout.ts";
 import { intersection, isEmpty, restOf, spanOfKeyspace } from "../../core/placement/spans.ts";
 import type { CallOptions } from "../api.ts";
 import { isRanged, notRanged, type RangedKeyspace } from "../catalog/ranges.ts";
-import { onEach } from "../requests/on-each.ts";
+import { onEach } from "../calls/on-each.ts";
 import type { BackgroundTaskHost } from "./background-task.ts";
 import { DROPPED, type RangeRouting, type RoutingHost } from "./routing.ts";
 import { NOT_HERE } from "../../data/engine/ownership.ts";

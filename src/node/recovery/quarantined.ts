@@ -4,13 +4,12 @@
 import type { GroupId } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/machine.ts";
 import type { Batch } from "../../data/shard/batch.ts";
-import { EMPTY_DOCKET, type Hold, withReport } from "../catalog/quarantine.ts";
+import { EMPTY_DOCKET, type Hold, withReport } from "../quarantine/docket.ts";
 import type { Catalog } from "../catalog/state.ts";
 import { describeOperation, identify, WatchList } from "../quarantine/operations.ts";
 import { stampOf } from "../quarantine/shard-guard.ts";
 import { skipping } from "../quarantine/watched-runs.ts";
-import type { Case } from "../../api/quarantine.ts";
-import type { Fingerprint } from "../../api/quarantine.ts";
+import type { Case, Fingerprint } from "../../api/quarantine.ts";
 import type { AnyStep, BatchState, Stepped } from "../replication/hosting/quarantine-guard.ts";
 import type { Survivor } from "./survivor.ts";
 

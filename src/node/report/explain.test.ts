@@ -2,7 +2,8 @@ import { describe, expect, test } from "vitest";
 import type { Ack } from "../../core/machine.ts";
 import type { KeyspaceDeclaration, KeyspaceSpec } from "../../api/keyspaces.ts";
 import { keyspaceSpec } from "../catalog/keyspace.ts";
-import { type MeasuredLegs, explainKeyspace, explainRisk } from "./explain.ts";
+import type { MeasuredLegs } from "../api.ts";
+import { explainKeyspace, explainRisk } from "./explain.ts";
 
 const explained = (
   declared: Omit<KeyspaceDeclaration, "name">,

@@ -19,20 +19,7 @@ import { DEFAULT_TIMINGS } from "../options.ts";
 import { ETCD_EXPLANATION, ETCD_REFUSES } from "./explain-etcd.ts";
 import { explainRanges, RANGES_REFUSE } from "./explain-ranges.ts";
 import { plural } from "../../core/plural.ts";
-
-/**
- * Milliseconds that each leg of a quorum's operations took, from its coordinator to one replica or back:
- * recent samples.
- */
-export interface MeasuredLegs {
-  /** One list for each of the other replicas, the quickest first. */
-  readonly write: readonly (readonly Millis[])[];
-  readonly acknowledgement: readonly (readonly Millis[])[];
-  readonly read: readonly Millis[];
-  readonly response: readonly Millis[];
-  /** How long a coordinator that is a replica needs until it has a write itself. */
-  readonly durable: readonly Millis[];
-}
+import type { MeasuredLegs } from "../api.ts";
 
 export interface Explanation {
   /** Only with placement `range`. */

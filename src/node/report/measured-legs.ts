@@ -13,7 +13,7 @@
  */
 import type { Millis } from "../../core/machine.ts";
 import type { OperationTimes, RoundTrip } from "../../core/merging.ts";
-import type { MeasuredLegs } from "./explain.ts";
+import type { MeasuredLegs } from "../api.ts";
 
 /** Fewer samples than this say nothing about one operation in a hundred. */
 const ENOUGH = 100;

@@ -5,22 +5,21 @@ import type { World } from "../../core/world.ts";
 import type { MeshTransport } from "../mesh/mesh-transport.ts";
 import type { KeyspaceInfo, ShardInfo } from "../../api/keyspaces.ts";
 import type { MembershipInfo, NodeInfo, NodeStatus, Obstacle } from "../../api/status.ts";
-import type { NodeMetrics } from "../api.ts";
+import type { NodeMetrics, MeasuredLegs } from "../api.ts";
 import type { Channels } from "../channels/channels.ts";
 import type { Identity } from "../cluster/formation.ts";
 import { describeRelapses } from "../cluster/healing.ts";
 import { noMembership } from "../cluster/members.ts";
 import type { NodeOptions } from "../options.ts";
 import type { Requests } from "../requests/requests.ts";
-import type { RoutingTable } from "../requests/routing-table.ts";
+import type { RoutingTable } from "../catalog/routing-table.ts";
 import type { Watches } from "../requests/watches.ts";
-import type { Running } from "../running.ts";
-import type { MeasuredLegs } from "./explain.ts";
+import type { Running } from "../running/running.ts";
 import { legsOf } from "./measured-legs.ts";
 import { describeMetrics, LeaderlessTotals } from "./metrics.ts";
 import { missingLeaders, Readiness } from "./readiness.ts";
 import { describeKeyspaces, describeNodes, describeShards, describeStatus, inSyncGauges } from "./status.ts";
-import type { MeterReading } from "./meter.ts";
+import type { MeterReading } from "../calls/meter.ts";
 
 /** The node's current condition. */
 export interface Condition {

@@ -10,7 +10,7 @@ import { type GroupView, isShort } from "../catalog/views.ts";
 import type { Identity } from "../cluster/formation.ts";
 import type { Replica } from "../replication/replica.ts";
 import { isShadow } from "../catalog/shadow.ts";
-import type { RoutingTable } from "../requests/routing-table.ts";
+import type { RoutingTable } from "../catalog/routing-table.ts";
 
 type LeaderOf = (group: GroupId) => NodeId | null;
 

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { nodeId } from "../../core/ids.ts";
 import { VirtualClock } from "../../io/storage/state/world.testkit.ts";
 import { Answers } from "./answers.ts";
-import { decodePeerFrame } from "./frames.ts";
+import { decodePeerFrame } from "../peers/frames.ts";
 
 function refusingPeer() {
   const clock = new VirtualClock();

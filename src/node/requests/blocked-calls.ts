@@ -8,7 +8,7 @@ import { commandNamed } from "../../data/shard/command-table.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import { waiterNames } from "../../api/types/list/turns.ts";
 import type { BlockOptions, KvorumNode } from "../api.ts";
-import { refuseMalformed } from "./commands.ts";
+import { refuseMalformed } from "../../data/engine/malformed.ts";
 import { failureReply } from "../../data/engine/failures.ts";
 import { isDefinite, OwnSessions, type SessionHost } from "./own-sessions.ts";
 import { WokenPops } from "./woken-pops.ts";

@@ -22,22 +22,22 @@ import {
   NO_KEYSPACES,
   refuseContradiction,
   refuseEnvelope,
-  refuseMalformed,
   SESSION_ACROSS_SHARDS,
   splitByShard,
-} from "./commands.ts";
+} from "../calls/commands.ts";
+import { refuseMalformed } from "../../data/engine/malformed.ts";
 import { Deadlines } from "./deadlines.ts";
 import { failureReply } from "../../data/engine/failures.ts";
 import { heldSentence } from "../../data/engine/holds.ts";
-import { WritePause } from "./write-pause.ts";
+import { WritePause } from "../backup/write-pause.ts";
 import { stepOf } from "../replication/log/admission.ts";
 import { internalCall } from "../../data/shard/internal-call.ts";
 import type { Replica } from "../replication/replica.ts";
 import { Request, type RequestSpec } from "../replication/request.ts";
 import type { Router } from "./router.ts";
-import type { RoutingTable } from "./routing-table.ts";
-import { SeenPositions } from "./seen-positions.ts";
-import type { Tracer } from "./tracer.ts";
+import type { RoutingTable } from "../catalog/routing-table.ts";
+import { SeenPositions } from "../seen-positions.ts";
+import type { Tracer } from "../calls/tracer.ts";
 import { watchAnew } from "./watch-anew.ts";
 import type { Commit } from "../transactions/attempt.ts";
 import type { Shards } from "../transactions/shards.ts";
@@ -45,7 +45,7 @@ import type { Quarantine } from "../quarantine/quarantine.ts";
 import type { BackgroundTaskHost } from "../ranges/background-task.ts";
 import { RangeRouting, type RoutingHost } from "../ranges/routing.ts";
 import { WholeKeyspace } from "../ranges/whole-keyspace.ts";
-import { Meter } from "../report/meter.ts";
+import { Meter } from "../calls/meter.ts";
 import { REPLY_TOO_LARGE, sizeOfReply } from "../../data/engine/meter.ts";
 import { MAX_REPLY_BYTES } from "../../data/engine/cost.ts";
 

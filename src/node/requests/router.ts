@@ -16,14 +16,14 @@ import {
   type ForwardedRequest,
   type ForwardedResponse,
   RequestFrameBuilder,
-} from "./frames.ts";
+} from "../peers/frames.ts";
 import type { Replica } from "../replication/replica.ts";
 import { Request, type RequestSpec, type RetryPolicy } from "../replication/request.ts";
 import type { ExternalEngine } from "../external.ts";
 import { Answers } from "./answers.ts";
 import { NumberedWrites } from "./numbered-writes.ts";
-import { Questions } from "./questions.ts";
-import { SeenRequests } from "./seen-requests.ts";
+import { Questions } from "../peers/questions.ts";
+import { SeenRequests } from "../peers/seen-requests.ts";
 import { MAX_GATHERED_BYTES, MAX_OPERATION_BYTES } from "../../core/sizes.ts";
 import type { Quarantine } from "../quarantine/quarantine.ts";
 import type { SpaceAdmission } from "../storage/space-admission.ts";

@@ -5,13 +5,7 @@
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Clock } from "../../core/world.ts";
-
-export interface RoomReport {
-  /** Above the reserve; 0 below it. */
-  readonly bytes: number;
-  /** It goes on applying entries that it cannot store, and holds more of them in memory than it should. */
-  readonly isOverloaded: boolean;
-}
+import type { RoomReport } from "../peers/frames.ts";
 
 const REPORT_EVERY_MS = 1000;
 /** A smaller change waits for the next regular report. */

@@ -10,8 +10,8 @@ import { Controller } from "../cluster/controller.ts";
 import { Leaderships } from "../cluster/leaderships.ts";
 import { Members } from "../cluster/members.ts";
 import { NO_ENGINE } from "../external.ts";
-import { encodeJsonFrame } from "../requests/frames.ts";
-import type { Running } from "../running.ts";
+import { encodeJsonFrame } from "../peers/frames.ts";
+import type { Running } from "../running/running.ts";
 import { Views } from "../views/views.ts";
 
 export function createAdministration(running: Running): Administration {

@@ -10,7 +10,7 @@ import { HandoverKeeper } from "../prefixes/keeper.ts";
 import { Quarantine } from "../quarantine/quarantine.ts";
 import { RangeKeeper } from "../ranges/keeper.ts";
 import { Router } from "../requests/router.ts";
-import type { Running } from "../running.ts";
+import type { Running } from "../running/running.ts";
 import { ShardApplier } from "../shard-applier.ts";
 import { Recovery } from "../transactions/recovery.ts";
 import { createSpaceAdmission } from "./space.ts";
@@ -28,6 +28,7 @@ export function createQuarantine(running: Running): Quarantine {
     instance: running.identity.instance,
     life: running.epoch,
     committedVersion: committedVersion(running.identity),
+    clusterVersion: () => table().clusterVersion,
     catalog: () => table().catalog,
     file: (testimony, done) => running.administration.change(testimony, ({ ok }) => done(ok)),
     replica: (group) => running.replicas.get(group),

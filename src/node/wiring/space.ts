@@ -4,8 +4,8 @@
  */
 import type { GroupId } from "../../core/ids.ts";
 import { majorityOf, waitsForAll } from "../../core/in-sync.ts";
-import { encodeRoomFrame } from "../requests/frames.ts";
-import type { Running } from "../running.ts";
+import { encodeRoomFrame } from "../peers/frames.ts";
+import type { Running } from "../running/running.ts";
 import { Ballast } from "../storage/ballast.ts";
 import { DiskSpace } from "../storage/disk-space.ts";
 import { PeerRoom } from "../storage/peer-room.ts";

@@ -1,6 +1,6 @@
 /** Lists the files of lost writes in a data directory. */
 import { DiskError, type Done } from "../../core/world.ts";
-import { LostFiles } from "../../node/storage/lost-files.ts";
+import { LostFiles } from "../../node/replication/log/lost-files.ts";
 import { NodeDisk } from "../../io/storage/disk/node-disk.ts";
 
 /** The lost writes in the data directory of a node, which may be running. The path is absolute. */

@@ -8,7 +8,7 @@ import type { CommandCall } from "../../data/engine/contract.ts";
 import { failureReply } from "../../data/engine/failures.ts";
 import { u64 } from "../../data/engine/header.ts";
 import { isForStrings } from "../../data/shard/per-key/refusals.ts";
-import type { RoutingTable } from "../../node/requests/routing-table.ts";
+import type { RoutingTable } from "../../node/catalog/routing-table.ts";
 import type { Request } from "../../node/replication/request.ts";
 import { type RowName, rowOfKey } from "./layout.ts";
 

@@ -1,6 +1,6 @@
 /** A node's measurements for one step, and their aggregation over time and across nodes. */
 import type { Millis } from "../../core/machine.ts";
-import { addHistograms, quantile } from "../../node/report/histogram.ts";
+import { addHistograms, quantile } from "../../node/calls/histogram.ts";
 import type { Vitals } from "../../node/report/report.ts";
 import { byMetric, type Metric, type Series } from "./series.ts";
 

@@ -4,12 +4,12 @@ import { OK } from "../../core/reply.ts";
 import type { AdminRequest, AdminResult } from "../../api/admin.ts";
 import type { KvorumNode, NodeMetrics, ReplyCallback } from "../../node/api.ts";
 import type { LeadershipInfo, NodeStatus } from "../../api/status.ts";
-import type { LostFiles } from "../../node/storage/lost-files.ts";
+import type { LostFiles } from "../../node/replication/log/lost-files.ts";
 import { lostFilesIn } from "../diagnostics/lost-folder.ts";
 import { channelsAlone } from "../../node/channels/alone.testkit.ts";
 import { noMembership } from "../../node/cluster/members.ts";
 import type { CatalogUser } from "../../node/catalog/users.ts";
-import { Inquiries } from "../../node/report/inquiries.ts";
+import { Inquiries } from "../../node/peers/inquiries.ts";
 
 export interface FakeNode extends KvorumNode {
   lost: LostFiles;

@@ -1,4 +1,4 @@
-/** Administrator routes for the writes lost with a primary: `src/node/storage/lost-files.ts`. */
+/** Administrator routes for the writes lost with a primary: `src/node/replication/log/lost-files.ts`. */
 import type { FastifyInstance } from "fastify";
 import type { Done } from "../../core/world.ts";
 import type { KvorumNode } from "../../node/api.ts";

@@ -3,7 +3,8 @@
  * samples.
  */
 import { ERRORS, type ErrorCode } from "../../core/errors.ts";
-import { DURATION_BOUNDS, type MeterTotals } from "../../node/report/meter.ts";
+import { DURATION_BOUNDS } from "../../node/calls/meter.ts";
+import type { MeterTotals } from "../../node/api.ts";
 
 /** `rate` misses the first increase of a series that does not start at 0. */
 const CODES = [null, ...(Object.keys(ERRORS) as ErrorCode[])];

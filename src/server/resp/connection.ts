@@ -65,7 +65,7 @@ import { runsAsScript } from "../../data/engine/scope.ts";
 import { DirectWriter } from "../../api/socket/direct-writer.ts";
 import { ClientLimits } from "./client-limits.ts";
 import { optionsByConsistency } from "./session/call-options.ts";
-import { SeenPositions } from "../../node/requests/seen-positions.ts";
+import { SeenPositions } from "../../node/seen-positions.ts";
 import { failureReply } from "../../data/engine/failures.ts";
 
 /** What a connection needs from its server beyond what commands may see. */

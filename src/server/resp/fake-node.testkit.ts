@@ -19,18 +19,14 @@ import { channelsAlone } from "../../node/channels/alone.testkit.ts";
 import type { Channels } from "../../node/channels/channels.ts";
 import { type CatalogGroup, type CatalogKeyspace, EMPTY_CATALOG } from "../../node/catalog/state.ts";
 import type { CatalogUser } from "../../node/catalog/users.ts";
-import {
-  groupsOfTransaction,
-  mergeReplies,
-  refuseMalformed,
-  splitByShard,
-} from "../../node/requests/commands.ts";
+import { groupsOfTransaction, mergeReplies, splitByShard } from "../../node/calls/commands.ts";
+import { refuseMalformed } from "../../data/engine/malformed.ts";
 import { noMembership } from "../../node/cluster/members.ts";
-import { RoutingTable } from "../../node/requests/routing-table.ts";
+import { RoutingTable } from "../../node/catalog/routing-table.ts";
 import { BlockedCalls } from "../../node/requests/blocked-calls.ts";
 import { Watches } from "../../node/requests/watches.ts";
 import { NodeClock } from "../../io/world/node-clock.ts";
-import { Inquiries } from "../../node/report/inquiries.ts";
+import { Inquiries } from "../../node/peers/inquiries.ts";
 
 /** Transactions over several shards take a real node. */
 const NO_COORDINATOR = new Failure("CROSSSLOT Keys in request don't hash to the same slot", "cross-shard");

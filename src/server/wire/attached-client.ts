@@ -11,7 +11,7 @@ import type { AdminResult } from "../../api/admin.ts";
 import type { KvorumNode } from "../../node/api.ts";
 import { nextToAsk } from "../../node/requests/client-request.ts";
 import { failureReply } from "../../data/engine/failures.ts";
-import type { ForwardedRequest } from "../../node/requests/frames.ts";
+import type { ForwardedRequest } from "../../node/peers/frames.ts";
 import { decodeUncheckedOperation, type Operation } from "../../data/shard/batch.ts";
 import {
   type ClientMessage,

@@ -7,7 +7,7 @@ import { type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
 import { majorityOf } from "../../core/in-sync.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Catalog } from "../../node/catalog/state.ts";
-import type { Running } from "../../node/running.ts";
+import type { Running } from "../../node/running/running.ts";
 import { type DirectedLink, link } from "../../io/transport/network-faults.ts";
 import type { Nemesis } from "../nemesis.ts";
 import type { SimulatedCluster } from "../simulated-cluster.ts";

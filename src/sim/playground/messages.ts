@@ -11,7 +11,7 @@ import { atOnce } from "../../data/engine/work.ts";
 import { decodeSwimMessage } from "../../protocols/swim/codec.ts";
 import { RUMORS } from "../../node/channels/channels.ts";
 import { GUARANTEES } from "../../node/channels/guarantees.ts";
-import { decodePeerFrame } from "../../node/requests/frames.ts";
+import { decodePeerFrame } from "../../node/peers/frames.ts";
 import { activeCodec, decodeNote } from "../../protocols/active/codec.ts";
 import type { ActiveMessage } from "../../protocols/active/messages.ts";
 import { decodeBroadcastMessage } from "../../protocols/broadcast/codec.ts";

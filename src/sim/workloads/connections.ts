@@ -6,7 +6,7 @@ import { Failure, type Reply } from "../../core/reply.ts";
 import type { Clock } from "../../core/world.ts";
 import type { CallOptions, KvorumNode } from "../../node/api.ts";
 import { isDefinite } from "../../node/requests/own-sessions.ts";
-import { SeenPositions } from "../../node/requests/seen-positions.ts";
+import { SeenPositions } from "../../node/seen-positions.ts";
 import type { Actor, Stage } from "../actor.ts";
 import { checkPipelineOrder, checkWritesAreRepeated, NOT_REPEATED } from "../checkers/connections.ts";
 import { checkLinearizability } from "../checkers/linearizability.ts";

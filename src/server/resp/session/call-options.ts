@@ -1,7 +1,7 @@
 /** Derives the options of calls to the node from a connection's settings. */
 import { type Consistency, promisesOf } from "../../../core/replications.ts";
 import type { CallOptions } from "../../../node/api.ts";
-import type { SeenPositions } from "../../../node/requests/seen-positions.ts";
+import type { SeenPositions } from "../../../node/seen-positions.ts";
 import type { CommandCall } from "../../../data/engine/contract.ts";
 import { routingKeyOf } from "../../../data/engine/scope.ts";
 import type { Session } from "../session.ts";

@@ -5,7 +5,7 @@ import { textOf } from "../failures.ts";
 import { bulk } from "../values.ts";
 import { type Portion, portionsOf } from "./portions.ts";
 import { onShard } from "./shards.ts";
-import { onEach } from "../../../node/requests/on-each.ts";
+import { onEach } from "../../../node/calls/on-each.ts";
 import { describeSystem } from "../../../io/world/platform/system.ts";
 import { REDIS_VERSION } from "./version.ts";
 

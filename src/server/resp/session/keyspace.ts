@@ -9,7 +9,7 @@ import { withCurrentKeyspaces } from "./current-keyspaces.ts";
 import { type Page, readPage } from "./pages.ts";
 import { countKeys, flushKeys, keysIn, type Portion, portionsOf, randomKeyOf } from "./portions.ts";
 import { firstFailure } from "./shards.ts";
-import { onEach } from "../../../node/requests/on-each.ts";
+import { onEach } from "../../../node/calls/on-each.ts";
 
 type Done = (reply: Reply) => void;
 

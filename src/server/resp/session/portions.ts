@@ -6,7 +6,7 @@
 import { Failure, type Reply } from "../../../core/reply.ts";
 import type { KvorumNode } from "../../../node/api.ts";
 import type { ShardInfo } from "../../../api/keyspaces.ts";
-import { onEach } from "../../../node/requests/on-each.ts";
+import { onEach } from "../../../node/calls/on-each.ts";
 import { slotsOfShard } from "../../../core/placement/hash-slot.ts";
 import type { SlotSet } from "../cluster/slot-set.ts";
 import { NO_SHARDS, ownSlots } from "../cluster/view.ts";

@@ -7,7 +7,7 @@ import { Failure, OK, type Reply } from "../../../core/reply.ts";
 import type { Args } from "../../../data/engine/contract.ts";
 import { sourcesIn } from "../../../data/scripts/dump.ts";
 import { HOME_KEY } from "../../../data/engine/scope.ts";
-import { onEach } from "../../../node/requests/on-each.ts";
+import { onEach } from "../../../node/calls/on-each.ts";
 import { noCommand, scriptHomeOf } from "../authorise.ts";
 import { NO_SHARDS } from "../cluster/view.ts";
 import { printable } from "../failures.ts";

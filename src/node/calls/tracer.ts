@@ -2,7 +2,7 @@
 import type { CommandCall } from "../../data/engine/contract.ts";
 import type { Request, RequestTrace } from "../replication/request.ts";
 import type { CallOptions, ReplyCallback } from "../api.ts";
-import type { RoutingTable } from "./routing-table.ts";
+import type { RoutingTable } from "../catalog/routing-table.ts";
 
 export interface Tracer {
   /** Span counts since the start. */

@@ -3,10 +3,10 @@
  * node's internals.
  */
 import { DiskError } from "../../core/world.ts";
-import type { BackupAccess } from "./access.ts";
+import type { BackupAccess } from "../backup/access.ts";
 import type { Catalog } from "../catalog/state.ts";
 import type { Requests } from "../requests/requests.ts";
-import type { Running } from "../running.ts";
+import type { Running } from "../running/running.ts";
 
 export const backupAccess = (requests: Requests, running: Running, catalog: Catalog): BackupAccess => ({
   catalog,

@@ -3,8 +3,7 @@
  * neither helps.
  */
 import type { Millis } from "../../core/machine.ts";
-import type { Clock, Logger } from "../../core/world.ts";
-import { DiskError } from "../../core/world.ts";
+import { type Clock, type Logger, DiskError } from "../../core/world.ts";
 import type { Replica } from "../replication/replica.ts";
 import { type Identity, othersOf } from "../cluster/formation.ts";
 import type { Healing } from "../cluster/healing.ts";

@@ -7,9 +7,9 @@
  * lost/done/group-3-from-120.jsonl    marked as dealt with
  * ```
  */
-import { type GroupId, groupId } from "../../core/ids.ts";
-import type { LogIndex } from "../../core/machine.ts";
-import { type Disk, DiskError, type Done } from "../../core/world.ts";
+import { type GroupId, groupId } from "../../../core/ids.ts";
+import type { LogIndex } from "../../../core/machine.ts";
+import { type Disk, DiskError, type Done } from "../../../core/world.ts";
 
 const FOLDER = "lost";
 const DONE = "lost/done";

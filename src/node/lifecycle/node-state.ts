@@ -1,7 +1,7 @@
 /** The state that changes as a node starts, heals and stops. `Lifecycle` writes it; all others only read. */
-import type { Identity } from "./cluster/formation.ts";
-import type { RoutingTable } from "./requests/routing-table.ts";
-import type { Running } from "./running.ts";
+import type { Identity } from "../cluster/formation.ts";
+import type { RoutingTable } from "../catalog/routing-table.ts";
+import type { Running } from "../running/running.ts";
 
 export interface NodeState {
   identity: Identity;

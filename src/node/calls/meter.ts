@@ -3,7 +3,7 @@ import { ERRORS, type ErrorCode } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Failure } from "../../core/reply.ts";
 import type { Clock } from "../../core/world.ts";
-import type { ReplyCallback } from "../api.ts";
+import type { ReplyCallback, MeterTotals, Durations } from "../api.ts";
 import { BUCKETS, bucketOf, type Histogram, histogramOf } from "./histogram.ts";
 
 /** The counts since the previous reading. */
@@ -40,21 +40,6 @@ export const DURATION_BOUNDS: readonly Millis[] = [
   10_000,
   Infinity,
 ];
-
-interface Durations {
-  /** Exact, while the others are estimated from the timed requests. */
-  readonly started: number;
-  /** For each of `DURATION_BOUNDS`; not cumulative. */
-  readonly counts: readonly number[];
-  readonly sum: Millis;
-}
-
-/** Since the start. */
-export interface MeterTotals {
-  readonly durations: Readonly<Record<"read" | "write", Durations>>;
-  /** Under null: errors of commands. */
-  readonly errors: ReadonlyMap<ErrorCode | null, number>;
-}
 
 const TIMED_PER_STRIDE = 512;
 

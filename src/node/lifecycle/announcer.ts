@@ -3,11 +3,11 @@
  * whether there are users.
  */
 import { committedVersion } from "../catalog/state.ts";
-import type { NodeState } from "../node-state.ts";
-import type { Running } from "../running.ts";
-import { announcement } from "./announcement.ts";
-import type { Identity } from "./formation.ts";
-import { laggards } from "./upgrade.ts";
+import type { NodeState } from "./node-state.ts";
+import type { Running } from "../running/running.ts";
+import { announcement } from "../cluster/announcement.ts";
+import type { Identity } from "../cluster/formation.ts";
+import { laggards } from "../catalog/upgrade.ts";
 
 interface AnnouncerHost {
   isDamaged(): boolean;
@@ -40,7 +40,7 @@ export class Announcer {
     this.#host.note({ hasUsers: true }, () => (this.#isNoting = false));
   }
 
-  /** Steps 1 and 2 of `upgrade.ts`. */
+  /** Steps 1 and 2 of `node/catalog/upgrade.ts`. */
   commitToVersion(running: Running): void {
     const peerVersion = committedVersion(running.host.options.addresses);
     if (committedVersion(this.#state.identity) >= peerVersion || !this.#mayNote) return;

@@ -2,58 +2,58 @@
  * A node with an identity and open storage: the parts that serve, connected in `wiring/`. Whatever outlives
  * them (the identity, the transport, waiting requests) belongs to the node and is passed in.
  */
-import type { ErrorCode } from "../core/errors.ts";
-import { type GroupId, type NodeId, SYSTEM_GROUP } from "../core/ids.ts";
-import type { LogIndex } from "../core/machine.ts";
-import type { Bytes } from "../core/pieces.ts";
-import type { DiskError, World } from "../core/world.ts";
-import type { Operation } from "../data/shard/batch.ts";
-import { freesSpace } from "../data/shard/frees-space.ts";
-import { Persister } from "./replication/hosting/persister.ts";
-import { Elections } from "./replication/log/elections.ts";
-import type { Replica } from "./replication/replica.ts";
-import { Request } from "./replication/request.ts";
-import type { WriteAheadLog } from "../io/storage/log/write-ahead-log.ts";
-import type { StateStore } from "../io/storage/state/state-store.ts";
-import type { CatalogApplier } from "./catalog/applier.ts";
-import type { Catalog } from "./catalog/state.ts";
-import type { Channels } from "./channels/channels.ts";
-import type { Administration } from "./cluster/administration.ts";
-import { decideJoin } from "./cluster/admission.ts";
-import type { ClockMessage, ClusterClock } from "./cluster/cluster-clock.ts";
-import type { Comparisons } from "./cluster/comparison.ts";
-import type { Controller } from "./cluster/controller.ts";
-import type { EstablishedIdentity, Formation } from "./cluster/formation.ts";
-import type { Leaderships } from "./cluster/leaderships.ts";
-import type { Loads } from "./cluster/loads.ts";
-import type { Members } from "./cluster/members.ts";
-import { PeerBook } from "./cluster/peer-book.ts";
-import { type ExternalEngine, NO_ENGINE } from "./external.ts";
-import { TurnLoop } from "./loop.ts";
-import type { MeshTransport } from "./mesh/mesh-transport.ts";
-import type { Migrations } from "./migration/migrations.ts";
-import type { NodeOptions } from "./options.ts";
-import type { HandoverKeeper } from "./prefixes/keeper.ts";
-import type { QuarantineMessage } from "./quarantine/messages.ts";
-import type { Quarantine } from "./quarantine/quarantine.ts";
-import type { RangeKeeper } from "./ranges/keeper.ts";
-import { ReplicaSet } from "./replica-set.ts";
-import type { Inquiries } from "./report/inquiries.ts";
-import { decodePeerFrame, encodeLoadFrame, type PeerFrame } from "./requests/frames.ts";
-import type { Requests } from "./requests/requests.ts";
-import type { Router } from "./requests/router.ts";
-import type { RoutingTable } from "./requests/routing-table.ts";
-import type { Watches } from "./requests/watches.ts";
-import { ShardApplier } from "./shard-applier.ts";
-import type { DiskSpace } from "./storage/disk-space.ts";
-import type { LostFiles } from "./storage/lost-files.ts";
-import type { OpenStorage } from "./storage/open-storage.ts";
-import type { PeerRoom } from "./storage/peer-room.ts";
-import type { StorageSizes } from "./storage/volume.ts";
-import { Coordinator } from "./transactions/coordinator.ts";
-import type { Recovery } from "./transactions/recovery.ts";
-import type { LeaseMessage } from "./views/leases.ts";
-import type { Views } from "./views/views.ts";
+import type { ErrorCode } from "../../core/errors.ts";
+import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
+import type { LogIndex } from "../../core/machine.ts";
+import type { Bytes } from "../../core/pieces.ts";
+import type { DiskError, World } from "../../core/world.ts";
+import type { Operation } from "../../data/shard/batch.ts";
+import { freesSpace } from "../../data/shard/frees-space.ts";
+import { Persister } from "../replication/hosting/persister.ts";
+import { Elections } from "../replication/log/elections.ts";
+import type { Replica } from "../replication/replica.ts";
+import { Request } from "../replication/request.ts";
+import type { WriteAheadLog } from "../../io/storage/log/write-ahead-log.ts";
+import type { StateStore } from "../../io/storage/state/state-store.ts";
+import type { CatalogApplier } from "../catalog/applier.ts";
+import type { Catalog } from "../catalog/state.ts";
+import type { Channels } from "../channels/channels.ts";
+import type { Administration } from "../cluster/administration.ts";
+import { decideJoin } from "../lifecycle/admission.ts";
+import type { ClockMessage, ClusterClock } from "../cluster/cluster-clock.ts";
+import type { Comparisons } from "../cluster/comparison.ts";
+import type { Controller } from "../cluster/controller.ts";
+import type { EstablishedIdentity, Formation } from "../cluster/formation.ts";
+import type { Leaderships } from "../cluster/leaderships.ts";
+import type { Loads } from "../cluster/loads.ts";
+import type { Members } from "../cluster/members.ts";
+import { PeerBook } from "../cluster/peer-book.ts";
+import { type ExternalEngine, NO_ENGINE } from "../external.ts";
+import { TurnLoop } from "../loop.ts";
+import type { MeshTransport } from "../mesh/mesh-transport.ts";
+import type { Migrations } from "../migration/migrations.ts";
+import type { NodeOptions } from "../options.ts";
+import type { HandoverKeeper } from "../prefixes/keeper.ts";
+import type { QuarantineMessage } from "../quarantine/messages.ts";
+import type { Quarantine } from "../quarantine/quarantine.ts";
+import type { RangeKeeper } from "../ranges/keeper.ts";
+import { ReplicaSet } from "../replica-set.ts";
+import type { Inquiries } from "../peers/inquiries.ts";
+import { decodePeerFrame, encodeLoadFrame, type PeerFrame } from "../peers/frames.ts";
+import type { Requests } from "../requests/requests.ts";
+import type { Router } from "../requests/router.ts";
+import type { RoutingTable } from "../catalog/routing-table.ts";
+import type { Watches } from "../requests/watches.ts";
+import { ShardApplier } from "../shard-applier.ts";
+import type { DiskSpace } from "../storage/disk-space.ts";
+import type { LostFiles } from "../replication/log/lost-files.ts";
+import type { OpenStorage } from "../storage/open-storage.ts";
+import type { PeerRoom } from "../storage/peer-room.ts";
+import type { StorageSizes } from "../storage/volume.ts";
+import { Coordinator } from "../transactions/coordinator.ts";
+import type { Recovery } from "../transactions/recovery.ts";
+import type { LeaseMessage } from "../views/leases.ts";
+import type { Views } from "../views/views.ts";
 import {
   clockPeers,
   createAdministration,
@@ -62,7 +62,7 @@ import {
   createMembers,
   createComparisons,
   createViews,
-} from "./wiring/cluster.ts";
+} from "../wiring/cluster.ts";
 import {
   createQuarantine,
   createRouter,
@@ -71,9 +71,9 @@ import {
   createHandoverKeeper,
   createMigrations,
   startChannels,
-} from "./wiring/data.ts";
-import { replicaSetHost } from "./wiring/replicas.ts";
-import { createDiskSpace, createPeerRoom } from "./wiring/space.ts";
+} from "../wiring/data.ts";
+import { replicaSetHost } from "./replica-host.ts";
+import { createDiskSpace, createPeerRoom } from "../wiring/space.ts";
 
 export interface RunningHost {
   readonly world: World;

@@ -14,7 +14,7 @@ import { SEVERAL_KEYS } from "../../data/shard/per-key/refusals.ts";
 import { type CallOptions } from "../api.ts";
 import type { CatalogKeyspace } from "../catalog/state.ts";
 import { failureReply } from "../../data/engine/failures.ts";
-import type { RoutingTable } from "./routing-table.ts";
+import type { RoutingTable } from "../catalog/routing-table.ts";
 import { MAX_OPERATION_BYTES } from "../../core/sizes.ts";
 import { IN_SYNC_VERSION } from "../../core/in-sync.ts";
 import type { Ack } from "../../core/machine.ts";
@@ -25,15 +25,6 @@ export interface Part {
   readonly group: GroupId;
   readonly call: CommandCall;
   readonly positions: readonly number[];
-}
-
-/** Wrong arity, or arguments that no state could make right. Null: the command is well formed. */
-export function refuseMalformed({ spec, args }: CommandCall): Failure | null {
-  const count = args.length + 1;
-  if (spec.arity >= 0 ? count !== spec.arity : count < -spec.arity) {
-    return new Failure(`ERR wrong number of arguments for '${spec.name}' command`);
-  }
-  return spec.validate?.(args) ?? null;
 }
 
 /** An envelope is for writes, and well formed. */

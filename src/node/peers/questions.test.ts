@@ -1,6 +1,5 @@
 import { expect, test } from "vitest";
-import { nodeId } from "../../core/ids.ts";
-import type { NodeId } from "../../core/ids.ts";
+import { nodeId, type NodeId } from "../../core/ids.ts";
 import { VirtualClock } from "../../io/storage/state/world.testkit.ts";
 import { askEach, Questions } from "./questions.ts";
 

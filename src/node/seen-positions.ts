@@ -3,8 +3,8 @@
  * for that position, so it reads its own writes and never goes back. The typed client keeps positions itself
  * (`atLeast`).
  */
-import type { GroupId } from "../../core/ids.ts";
-import type { LogIndex } from "../../core/machine.ts";
+import type { GroupId } from "../core/ids.ts";
+import type { LogIndex } from "../core/machine.ts";
 
 /**
  * Bounds the memory of a connection. For further shards it uses the positions that the node's other callers

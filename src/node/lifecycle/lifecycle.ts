@@ -4,29 +4,29 @@
  * Start: directory -> peers can call -> identity (found or join a cluster) -> log and store recovered ->
  * replicas -> catalog current -> ready. Each step says what it waits for.
  */
-import { InvariantError } from "../core/assert.ts";
-import { CodecError } from "../core/bytes.ts";
-import { type NodeId, SYSTEM_GROUP } from "../core/ids.ts";
-import { untilNextPeriod } from "../core/periods.ts";
-import { DiskError, type World } from "../core/world.ts";
-import type { Catalog } from "./catalog/state.ts";
-import { tellHoldings } from "./cluster/admission.ts";
-import { Announcer } from "./cluster/announcer.ts";
-import { Fencing } from "./cluster/fencing.ts";
-import { type EstablishedIdentity, Formation, type Identity } from "./cluster/formation.ts";
-import { handOverEverything } from "./cluster/hand-over.ts";
-import { Healing } from "./cluster/healing.ts";
-import { saveIdentity } from "./cluster/identity.ts";
+import { InvariantError } from "../../core/assert.ts";
+import { CodecError } from "../../core/bytes.ts";
+import { type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
+import { untilNextPeriod } from "../../core/periods.ts";
+import { DiskError, type World } from "../../core/world.ts";
+import type { Catalog } from "../catalog/state.ts";
+import { tellHoldings } from "./admission.ts";
+import { Announcer } from "./announcer.ts";
+import { Fencing } from "../cluster/fencing.ts";
+import { type EstablishedIdentity, Formation, type Identity } from "../cluster/formation.ts";
+import { handOverEverything } from "../cluster/hand-over.ts";
+import { Healing } from "../cluster/healing.ts";
+import { saveIdentity } from "../cluster/identity.ts";
 import type { NodeState } from "./node-state.ts";
-import type { PrefixRouting } from "./prefixes/routing.ts";
-import type { Report } from "./report/report.ts";
-import { RoutingTable } from "./requests/routing-table.ts";
-import { removeBallast } from "./storage/ballast.ts";
-import { Running, type RunningHost } from "./running.ts";
-import { type OpenStorage, openStorage } from "./storage/open-storage.ts";
-import { Trouble } from "./storage/trouble.ts";
-import { KnownUsers } from "./catalog/known-users.ts";
-import { plural } from "../core/plural.ts";
+import type { PrefixRouting } from "../prefixes/routing.ts";
+import type { Report } from "../report/report.ts";
+import { RoutingTable } from "../catalog/routing-table.ts";
+import { removeBallast } from "../storage/ballast.ts";
+import { Running, type RunningHost } from "../running/running.ts";
+import { type OpenStorage, openStorage } from "../storage/open-storage.ts";
+import { Trouble } from "./trouble.ts";
+import { KnownUsers } from "../catalog/known-users.ts";
+import { plural } from "../../core/plural.ts";
 
 const SWEEP_REPLICAS_MS = 1000;
 const REOPEN_WHILE_LOW_MS = 15_000;

@@ -11,7 +11,21 @@ import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/machine.ts";
 import type { Case, Finding, Fingerprint, QuarantineOrder } from "../../api/quarantine.ts";
 import { release, withFinding } from "../quarantine/judging/cases.ts";
-import type { Catalog } from "./state.ts";
+
+/** What quarantine reads of the catalog, which stores the docket. */
+export interface CatalogView {
+  readonly nodes: readonly { readonly id: NodeId; readonly name: string }[];
+  readonly nextNode: number;
+  readonly groups: readonly {
+    readonly id: GroupId;
+    readonly keyspace: string;
+    readonly shard: number;
+    readonly replicas: readonly NodeId[];
+    readonly settled: readonly NodeId[];
+  }[];
+  readonly nextGroup: number;
+  readonly quarantine?: Docket;
+}
 
 /** A write at its place in a log. */
 export interface LoggedWrite {
@@ -76,27 +90,27 @@ export const holdOf = ({ holds }: Docket, write: LoggedWrite): Hold | undefined 
       fingerprint === write.fingerprint,
   );
 
-function replicasOf({ groups }: Catalog, { group, owner }: LoggedWrite): readonly NodeId[] {
+function replicasOf({ groups }: CatalogView, { group, owner }: LoggedWrite): readonly NodeId[] {
   const { replicas = [], settled = [] } = groups.find(({ id }) => id === group) ?? {};
   return owner === null ? [...new Set([...replicas, ...settled])] : [owner];
 }
 
 /** Its keyspace was dropped, or the node that had the log is gone. An outdated catalog errs towards no. */
 export const isMoot = (
-  { groups, nextGroup, nodes, nextNode }: Catalog,
+  { groups, nextGroup, nodes, nextNode }: CatalogView,
   { group, owner }: LoggedWrite,
 ): boolean =>
   (group < nextGroup && !groups.some(({ id }) => id === group)) ||
   (owner !== null && owner < nextNode && !nodes.some(({ id }) => id === owner));
 
 /** The names of the replicas that have not pledged. */
-export const awaitedBy = (catalog: Catalog, hold: Hold): readonly string[] =>
+export const awaitedBy = (catalog: CatalogView, hold: Hold): readonly string[] =>
   replicasOf(catalog, hold)
     .filter((id) => !hold.pledges.some(({ node }) => node === id))
     .map((id) => catalog.nodes.find((node) => node.id === id)?.name ?? `node ${id}`);
 
 /** Returns the same docket if the report contains nothing new. */
-export function withReport(catalog: Catalog, docket: Docket, report: QuarantineReport): Docket {
+export function withReport(catalog: CatalogView, docket: Docket, report: QuarantineReport): Docket {
   if (!("write" in report)) {
     const cases = withFinding(docket.cases, report);
     return cases === docket.cases ? docket : { ...docket, cases };
@@ -116,7 +130,7 @@ export function withReport(catalog: Catalog, docket: Docket, report: QuarantineR
 }
 
 function pledged(
-  catalog: Catalog,
+  catalog: CatalogView,
   known: Hold | undefined,
   { write, round, pledge }: Extract<QuarantineReport, { readonly type: "quarantine-pledge" }>,
   maySkip: boolean,
@@ -137,7 +151,7 @@ type Outcome =
   | { readonly docket: Docket; readonly detail: string }
   | { readonly code: "bad-request" | "contradiction"; readonly message: string };
 
-export function changeDocket(catalog: Catalog, command: QuarantineCommand): Outcome {
+export function changeDocket(catalog: CatalogView, command: QuarantineCommand): Outcome {
   const docket = catalog.quarantine ?? EMPTY_DOCKET;
   if (command.type !== "quarantine-release" && command.type !== "quarantine-skip")
     return { docket: withReport(catalog, docket, command), detail: "noted" };
@@ -163,7 +177,7 @@ export function changeDocket(catalog: Catalog, command: QuarantineCommand): Outc
   return { docket: { ...docket, holds: ruled("skip") }, detail: `${fingerprint} is skipped by all replicas` };
 }
 
-function whyNotSkip(catalog: Catalog, hold: Hold): string | null {
+function whyNotSkip(catalog: CatalogView, hold: Hold): string | null {
   const awaited = awaitedBy(catalog, hold);
   if (awaited.length > 0)
     return `${awaited.join(", ")} may have applied the write. Start or remove what is down; if all are up, the write can only be released.`;

@@ -24,7 +24,6 @@ import type { Millis } from "../../core/machine.ts";
 import { decodeReply, encodeReply } from "../../core/reply-codec.ts";
 import type { Reply } from "../../core/reply.ts";
 import { decodeSeen, encodeSeen, type Seen } from "../../core/seen.ts";
-import type { RoomReport } from "../storage/peer-room.ts";
 import { decodeRequest, encodeRequest, type NumberedRequest } from "../../api/request.ts";
 import { decodeOperation, encodeOperation, type Operation } from "../../data/shard/batch.ts";
 
@@ -59,6 +58,13 @@ export const toleratesLoss = (frame: Uint8Array): boolean =>
   // A crashing process's last message cannot wait for a handshake.
   frame[0] === KIND.quarantine ||
   frame[0] === KIND.lease;
+
+export interface RoomReport {
+  /** Above the reserve; 0 below it. */
+  readonly bytes: number;
+  /** It goes on applying entries that it cannot store, and holds more of them in memory than it should. */
+  readonly isOverloaded: boolean;
+}
 
 /** A request on its way to another node. */
 export type ForwardedRequest = NumberedRequest<Operation>;
