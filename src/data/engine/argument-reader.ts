@@ -1,6 +1,5 @@
 /** Reads the arguments of a command from left to right. */
 import { binaryString } from "../../core/bytes.ts";
-import { Failure } from "../../core/reply.ts";
 import { optionName } from "./arguments.ts";
 import type { Args } from "./contract.ts";
 import { parseInteger } from "./numbers.ts";
@@ -11,26 +10,7 @@ import {
   MAX_JOBS_PER_COMMAND,
   MAX_NAME_BYTES,
 } from "../../api/types/queue/limits.ts";
-
-/** Thrown to abort a command that has not changed anything. */
-class Refusal extends Error {
-  readonly failure: Failure;
-
-  constructor(failure: Failure) {
-    super(failure.message);
-    this.failure = failure;
-  }
-}
-
-export function refuse(why: string | Failure): never {
-  throw new Refusal(why instanceof Failure ? why : new Failure(`ERR ${why}`));
-}
-
-/** Returns the failure of a `Refusal`; rethrows any other error. */
-export function failureOf(error: unknown): Failure {
-  if (error instanceof Refusal) return error.failure;
-  throw error;
-}
+import { refuse } from "./refusal.ts";
 
 /** Quotes a client's argument for an error message. */
 export const shown = (word: string): string => `'${word.slice(0, 64).replace(/[^ -~]/g, "?")}'`;
@@ -136,12 +116,4 @@ export function parsed<Request>(parse: (words: Words) => Request, args: Args): R
   const request = parse(words);
   words.end();
   return request;
-}
-
-export function orFailure<T>(run: () => T): T | Failure {
-  try {
-    return run();
-  } catch (error) {
-    return failureOf(error);
-  }
 }

@@ -1,7 +1,7 @@
 /** The arguments of directory commands, behind their key. */
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import { invalidUtf8 } from "../../../core/text.ts";
-import { refuse, shown, type Words } from "../../engine/argument-reader.ts";
+import { shown, type Words } from "../../engine/argument-reader.ts";
 import {
   BATCH,
   DEFAULT_HANDOVER_MS,
@@ -14,6 +14,7 @@ import {
   MIN_DURATION_MS,
 } from "../../../api/types/directory/limits.ts";
 import type { HotKey, Registration, Release, Renewal } from "../../../api/types/directory/calls.ts";
+import { refuse } from "../../engine/refusal.ts";
 
 /** UTF-8 only: other bytes would make two keys one in a client that decodes them. */
 export function text(words: Words, what: string, mostBytes = MAX_NAME_BYTES): string {

@@ -6,7 +6,8 @@ import type { Blocking } from "../../engine/blocking.ts";
 import { because } from "../../engine/cannot-merge.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { type CommandFacts, firstKey, readCommand, writeCommand } from "../../engine/define.ts";
-import { orFailure, parsed, type Words } from "../../engine/argument-reader.ts";
+import { parsed, type Words } from "../../engine/argument-reader.ts";
+import { orFailure } from "../../engine/refusal.ts";
 import {
   batch,
   flag,

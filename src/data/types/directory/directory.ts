@@ -7,7 +7,7 @@ import { Draft } from "../../engine/draft.ts";
 import { findCollection } from "../../engine/elements.ts";
 import { DIRECTORY, elementCount, type Header, withCount } from "../../engine/header.ts";
 import { elementSpaceToWrite, findKeyToWrite, storeCollection, storeKeyQuietly } from "../../engine/keys.ts";
-import { refuse } from "../../engine/argument-reader.ts";
+import { refuse } from "../../engine/refusal.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { Tree } from "../../engine/tree/tree.ts";
 import { DEFAULT_SETTINGS, KEPT_CHANGES } from "../../../api/types/directory/limits.ts";

@@ -2,6 +2,7 @@
 import { binaryBytes } from "../../../core/bytes.ts";
 import { type Reply, Status } from "../../../core/reply.ts";
 import { copyOf } from "../../engine/header.ts";
+import { refuse } from "../../engine/refusal.ts";
 import { endsPiece, type Work } from "../../engine/work.ts";
 import { checkSize, queueWrite } from "./define.ts";
 import { current } from "./due.ts";
@@ -20,7 +21,7 @@ import {
   TOP_PRIORITY,
 } from "../../../api/types/queue/limits.ts";
 import { dataId, type Queue } from "./queue.ts";
-import { refuse, shown, type Words } from "../../engine/argument-reader.ts";
+import { shown, type Words } from "../../engine/argument-reader.ts";
 
 export const SETTINGS_SYNTAX =
   "[PRIORITY priority] [GROUP group] [ATTEMPTS attempts] [BACKOFF milliseconds] [MAXBACKOFF milliseconds] [KEEP milliseconds]";

@@ -2,7 +2,8 @@
  * Cron expressions: `[second] minute hour day month weekday`. Each replica computes the next time itself, so
  * this is part of the log format, and a time zone is a table of offsets sent with the schedule.
  */
-import { refuse, shown } from "../../engine/argument-reader.ts";
+import { shown } from "../../engine/argument-reader.ts";
+import { refuse } from "../../engine/refusal.ts";
 
 const SECOND = 1000;
 const MINUTE = 60_000;

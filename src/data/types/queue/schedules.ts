@@ -4,6 +4,7 @@ import type { Reply } from "../../../core/reply.ts";
 import { optionName } from "../../engine/arguments.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { copyOf } from "../../engine/header.ts";
+import { refuse } from "../../engine/refusal.ts";
 import type { Rewind } from "../../engine/rewinds.ts";
 import { GivenSettings, SETTINGS_SYNTAX } from "./adding.ts";
 import { nextTime, parseCron, parseOffsets } from "./cron.ts";
@@ -15,7 +16,7 @@ import { create, place } from "./lifecycle.ts";
 import { MAX_DURATION_MS, MAX_NAME_BYTES, MAX_SCHEDULES } from "../../../api/types/queue/limits.ts";
 import type { Queue } from "./queue.ts";
 import { BEFORE_ALL } from "./tree.ts";
-import { refuse, shown, type Words } from "../../engine/argument-reader.ts";
+import { shown, type Words } from "../../engine/argument-reader.ts";
 import { offsetsOf } from "../../../api/types/queue/zones.ts";
 
 /** Schedules fired by one take. */

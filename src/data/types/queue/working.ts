@@ -6,6 +6,7 @@ import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import { Failure, OK, type Reply, Status } from "../../../core/reply.ts";
 import type { Blocking } from "../../engine/blocking.ts";
 import type { CommandSpec } from "../../engine/contract.ts";
+import { refuse } from "../../engine/refusal.ts";
 import { MAX_REMEMBERED_REPLY_BYTES } from "../../engine/remembered.ts";
 import { checkSize, queueWrite } from "./define.ts";
 import { dueIn, nextStart, settle } from "./due.ts";
@@ -21,7 +22,7 @@ import {
 import { dataId, type Queue } from "./queue.ts";
 import { takenOf } from "../../../api/types/queue/replies.ts";
 import { fireSchedules } from "./schedules.ts";
-import { refuse, type Words } from "../../engine/argument-reader.ts";
+import type { Words } from "../../engine/argument-reader.ts";
 
 /** Jobs that a take settles in addition to the number it asks for. */
 const SETTLED_BY_TAKE = 128;

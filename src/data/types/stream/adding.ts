@@ -3,11 +3,12 @@ import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import { optionName } from "../../engine/arguments.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { SYNTAX_ERROR, wrongArity } from "../../engine/failures.ts";
+import { refuse } from "../../engine/refusal.ts";
 import type { Work } from "../../engine/work.ts";
 import { CAUSE } from "./causes.ts";
 import { streamWrite } from "./define.ts";
 import { firstIdAt, type Id, idArg, idReply, isSign, LAST_ID, LAST_SEQUENCE } from "./ids.ts";
-import { integer, refuse } from "./refusals.ts";
+import { integer } from "./refusals.ts";
 import type { Stream, Streams } from "./stream.ts";
 import { countBefore } from "./walks.ts";
 
@@ -27,7 +28,7 @@ interface Options {
 
 function amount(arg: Uint8Array, option: string): number {
   const value = integer(arg);
-  return value < 0 ? refuse(`ERR The ${option} argument must be >= 0.`) : value;
+  return value < 0 ? refuse(`The ${option} argument must be >= 0.`) : value;
 }
 
 function parseOptions(args: Args, adds: boolean): Options {
@@ -40,7 +41,7 @@ function parseOptions(args: Args, adds: boolean): Options {
     else if (next && name === "limit") options.limit = amount(args[++at]!, "LIMIT");
     else if (next && (name === "maxlen" || name === "minid")) {
       if (options.keep !== null)
-        refuse("ERR syntax error, MAXLEN and MINID options at the same time are not compatible");
+        refuse("syntax error, MAXLEN and MINID options at the same time are not compatible");
       options.roughly = isSign(next, "~");
       at += at + 2 < args.length && (options.roughly || isSign(next, "=")) ? 2 : 1;
       options.keep = name === "minid" ? { from: idArg(args[at]!) } : { length: amount(args[at]!, "MAXLEN") };
@@ -52,10 +53,9 @@ function parseOptions(args: Args, adds: boolean): Options {
 
 function checkOptions({ keep, roughly, limit }: Options, adds: boolean): void {
   if (keep === null && limit)
-    refuse("ERR syntax error, LIMIT cannot be used without specifying a trimming strategy");
-  if (keep === null && !adds) refuse("ERR syntax error, XTRIM must be called with a trimming strategy");
-  if (limit !== null && !roughly)
-    refuse("ERR syntax error, LIMIT cannot be used without the special ~ option");
+    refuse("syntax error, LIMIT cannot be used without specifying a trimming strategy");
+  if (keep === null && !adds) refuse("syntax error, XTRIM must be called with a trimming strategy");
+  if (limit !== null && !roughly) refuse("syntax error, LIMIT cannot be used without the special ~ option");
 }
 
 function parseTrim(args: Args): Options {
@@ -82,7 +82,7 @@ function parseAdd(args: Args): { options: Options; wanted: Wanted; fields: Args 
   checkOptions(options, true);
   const fields = args.slice(options.end + 1);
   if (fields.length === 0 || fields.length % 2 === 1) refuse(wrongArity("xadd"));
-  if (wanted?.[1] === 0n) refuse("ERR The ID specified in XADD must be greater than 0-0");
+  if (wanted?.[1] === 0n) refuse("The ID specified in XADD must be greater than 0-0");
   return { options, wanted, fields };
 }
 
@@ -103,11 +103,10 @@ function* add(streams: Streams, args: Args): Work {
   const stream = streams.open(args[0]!);
   if (!stream.exists && !options.creates) return null;
   if (stream.lastId === LAST_ID)
-    refuse("ERR The stream has exhausted the last possible ID, unable to add more items");
+    refuse("The stream has exhausted the last possible ID, unable to add more items");
   const [lowest, highest] = wanted ?? [firstIdAt(streams.context.time), LAST_ID];
   const id = lowest > stream.lastId ? lowest : stream.lastId + 1n;
-  if (id > highest)
-    refuse("ERR The ID specified in XADD is equal or smaller than the target stream top item");
+  if (id > highest) refuse("The ID specified in XADD is equal or smaller than the target stream top item");
   stream.append(id, fields);
   const count = surplus(stream, options);
   yield* stream.entries.removeInPieces(0, count);

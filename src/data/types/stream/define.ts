@@ -6,9 +6,9 @@ import { because } from "../../engine/cannot-merge.ts";
 import type { Args, CommandSpec, SubcommandFacts } from "../../engine/contract.ts";
 import type { Cost } from "../../engine/cost.ts";
 import { type CommandFacts, firstKey, readCommand, secondKey, writeCommand } from "../../engine/define.ts";
+import { failureOf, orFailure, refuse } from "../../engine/refusal.ts";
 import { HELP, helpReply, refuseSubcommand } from "../../engine/subcommands.ts";
 import { isWork, type Work } from "../../engine/work.ts";
-import { failureOf, orFailure, refuse } from "./refusals.ts";
 import { Streams } from "./stream.ts";
 
 type Run = (streams: Streams, args: Args) => Reply | Work;

@@ -3,11 +3,12 @@ import { NULL_ARRAY, OK, type Reply } from "../../../core/reply.ts";
 import { optionName } from "../../engine/arguments.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { NO_SUCH_KEY, SYNTAX_ERROR } from "../../engine/failures.ts";
+import { refuse } from "../../engine/refusal.ts";
 import { filtered, mapped, type Work } from "../../engine/work.ts";
 import { CAUSE } from "./causes.ts";
 import { streamRead, streamWrite } from "./define.ts";
 import { boundArg, encodeId, type Id, idArg } from "./ids.ts";
-import { integer, refuse } from "./refusals.ts";
+import { integer } from "./refusals.ts";
 import type { Streams } from "./stream.ts";
 import { countBefore } from "./walks.ts";
 
@@ -35,7 +36,7 @@ function* remove(streams: Streams, args: Args): Work {
 }
 
 const tooSmall = (what: string, than: string): never =>
-  refuse(`ERR The ${what} specified in XSETID is smaller than ${than}`);
+  refuse(`The ${what} specified in XSETID is smaller than ${than}`);
 
 function parseSetId(args: Args): { id: Id; added: number | null; deleted: Id } {
   const id = idArg(args[1]!);
@@ -47,7 +48,7 @@ function parseSetId(args: Args): { id: Id; added: number | null; deleted: Id } {
     if (name === "entriesadded") added = integer(value);
     else if (name === "maxdeletedid") deleted = idArg(value);
     else refuse(SYNTAX_ERROR);
-    if (added !== null && added < 0) refuse("ERR entries_added must be positive");
+    if (added !== null && added < 0) refuse("entries_added must be positive");
     if (id < deleted) tooSmall("ID", "the provided max_deleted_entry_id");
   }
   return { id, added, deleted };

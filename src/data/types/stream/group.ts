@@ -2,12 +2,12 @@
 import { ByteReader, ByteWriter, ON_HEAP_BYTES } from "../../../core/bytes.ts";
 import { numberedId } from "../../engine/draft.ts";
 import { EMPTY } from "../../engine/keys.ts";
+import { refuse } from "../../engine/refusal.ts";
 import { happenedAt } from "../../engine/rewinds.ts";
 import type { Tree } from "../../engine/tree/tree.ts";
 import { PIECE, type Work } from "../../engine/work.ts";
 import { CAUSE } from "./causes.ts";
 import { decodeId, encodeId, type Id, ID_BYTES } from "./ids.ts";
-import { refuse } from "./refusals.ts";
 import { incremented, type Stream } from "./stream.ts";
 import { collect, type Walk } from "./walks.ts";
 
@@ -185,7 +185,7 @@ export class Group {
 
   #numberFor(name: Uint8Array): number {
     if (name.length > MAX_NAME_BYTES)
-      refuse(`ERR the name of a group or consumer has at most ${MAX_NAME_BYTES} bytes`);
+      refuse(`the name of a group or consumer has at most ${MAX_NAME_BYTES} bytes`);
     return this.stream.newNumber();
   }
 }

@@ -1,6 +1,6 @@
 /** The id of an entry, `milliseconds-sequence`, as one number of 128 bits. */
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
-import { refuse } from "./refusals.ts";
+import { refuse } from "../../engine/refusal.ts";
 
 export type Id = bigint;
 
@@ -10,7 +10,7 @@ export const LAST_ID: Id = (1n << 128n) - 1n;
 
 const MAX_TEXT_BYTES = 127;
 const FORM = /^[ \t-\r]*\+?(\d+)(?:-[ \t-\r]*\+?(\d+))?$/;
-const INVALID = "ERR Invalid stream ID specified as stream command argument";
+const INVALID = "Invalid stream ID specified as stream command argument";
 
 export const firstIdAt = (time: number): Id => BigInt(time) << 64n;
 
@@ -40,7 +40,7 @@ export function boundArg(arg: Uint8Array, side: "start" | "end"): Id {
   const sequence = side === "start" ? 0n : LAST_SEQUENCE;
   if (!isSign(arg.subarray(0, 1), "(")) return positionArg(arg, sequence);
   const id = idArg(arg.subarray(1), sequence) + (side === "start" ? 1n : -1n);
-  return id < 0n || id > LAST_ID ? refuse(`ERR invalid ${side} ID for the interval`) : id;
+  return id < 0n || id > LAST_ID ? refuse(`invalid ${side} ID for the interval`) : id;
 }
 
 const scratch = new Uint8Array(ID_BYTES);

@@ -4,11 +4,12 @@ import { MapReply, type Reply } from "../../../core/reply.ts";
 import { optionName } from "../../engine/arguments.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { NO_SUCH_KEY } from "../../engine/failures.ts";
+import { refuse } from "../../engine/refusal.ts";
 import { mapped, type Work } from "../../engine/work.ts";
 import { container, streamRead } from "./define.ts";
 import { Group } from "./group.ts";
 import { idReply } from "./ids.ts";
-import { integer, misused, noGroup, refuse } from "./refusals.ts";
+import { integer, misused, noGroup } from "./refusals.ts";
 import type { Stream, Streams } from "./stream.ts";
 import { collect } from "./walks.ts";
 

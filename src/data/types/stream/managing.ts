@@ -1,18 +1,19 @@
 /** XGROUP. */
 import { binaryBytes } from "../../../core/bytes.ts";
-import { OK, type Reply } from "../../../core/reply.ts";
+import { Failure, OK, type Reply } from "../../../core/reply.ts";
 import { optionName } from "../../engine/arguments.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
+import { refuse } from "../../engine/refusal.ts";
 import type { Work } from "../../engine/work.ts";
 import { CAUSE } from "./causes.ts";
 import { container, streamWrite, type Subcommand } from "./define.ts";
 import { Group } from "./group.ts";
 import { idArg, isSign, positionArg } from "./ids.ts";
-import { integer, misused, noGroup, refuse } from "./refusals.ts";
+import { integer, misused, noGroup } from "./refusals.ts";
 import type { Stream, Streams } from "./stream.ts";
 
 const NEEDS_KEY =
-  "ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to use the MKSTREAM " +
+  "The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to use the MKSTREAM " +
   "option to create an empty stream automatically.";
 
 function openStream(streams: Streams, [subcommand, key]: Args, creates = false): Stream {
@@ -32,7 +33,7 @@ function parseOptions(args: Args, mayCreate: boolean): { creates: boolean; entri
     if (option === "mkstream" && mayCreate) creates = true;
     else if (option === "entriesread" && at + 1 < args.length) read = integer(args[++at]!);
     else refuse(misused("XGROUP", args[0]!));
-    if (read < -1) refuse("ERR value for ENTRIESREAD must be positive or -1");
+    if (read < -1) refuse("value for ENTRIESREAD must be positive or -1");
   }
   return { creates, entriesRead: read < 0 ? null : read };
 }
@@ -41,7 +42,7 @@ function create(streams: Streams, args: Args): Reply {
   const { creates, entriesRead } = parseOptions(args, true);
   const stream = openStream(streams, args, creates);
   const lastId = isSign(args[3]!, "$") ? stream.lastId : idArg(args[3]!);
-  if (Group.find(stream, args[2]!)) refuse("BUSYGROUP Consumer Group name already exists");
+  if (Group.find(stream, args[2]!)) refuse(new Failure("BUSYGROUP Consumer Group name already exists"));
   const group = new Group(stream, args[2]!);
   group.lastId = lastId;
   group.entriesRead = entriesRead;

@@ -5,11 +5,12 @@ import { optionName } from "../../engine/arguments.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { SYNTAX_ERROR } from "../../engine/failures.ts";
 import { parseInteger } from "../../engine/numbers.ts";
+import { refuse } from "../../engine/refusal.ts";
 import { endsPiece, filtered, inPieces, mapped, type Work } from "../../engine/work.ts";
 import { streamRead, streamWrite } from "./define.ts";
 import { type Consumer, Group } from "./group.ts";
 import { boundArg, decodeId, type Id, ID_BYTES, idArg, idReply, parseId } from "./ids.ts";
-import { integer, noKeyOrGroup, refuse, shown } from "./refusals.ts";
+import { integer, noKeyOrGroup, shown } from "./refusals.ts";
 import { incremented, type Streams } from "./stream.ts";
 import { countBefore } from "./walks.ts";
 
@@ -112,16 +113,16 @@ class Claims {
 
 function* claim(streams: Streams, args: Args): Work {
   const group = openGroup(streams, args);
-  const terms: Terms = { minIdle: integer(args[3]!, "ERR Invalid min-idle-time argument for XCLAIM") };
+  const terms: Terms = { minIdle: integer(args[3]!, "Invalid min-idle-time argument for XCLAIM") };
   const parsed = yield* mapped(args.slice(4), parseId);
   const ids = (parsed.includes(undefined) ? parsed.slice(0, parsed.indexOf(undefined)) : parsed) as Id[];
   let lastId = 0n;
   for (let at = 4 + ids.length; at < args.length; at++) {
     const option = optionName(args[at]!);
-    const unknown = `ERR Unrecognized XCLAIM option ${shown(args[at]!)}`;
+    const unknown = `Unrecognized XCLAIM option ${shown(args[at]!)}`;
     const value = (): Uint8Array => args[++at] ?? refuse(unknown);
     const number = (): number =>
-      integer(value(), `ERR Invalid ${option.toUpperCase()} option argument for XCLAIM`);
+      integer(value(), `Invalid ${option.toUpperCase()} option argument for XCLAIM`);
     if (option === "force") terms.force = true;
     else if (option === "justid") terms.justId = true;
     else if (option === "idle") terms.time = streams.context.time - number();
@@ -140,7 +141,7 @@ function* claim(streams: Streams, args: Args): Work {
 }
 
 function parseAutoClaim(args: Args): { terms: Terms; start: Id; most: number } {
-  const terms: Terms = { minIdle: integer(args[3]!, "ERR Invalid min-idle-time argument for XAUTOCLAIM") };
+  const terms: Terms = { minIdle: integer(args[3]!, "Invalid min-idle-time argument for XAUTOCLAIM") };
   const start = boundArg(args[4]!, "start");
   let most = DEFAULT_CLAIMS;
   for (let at = 5; at < args.length; at++) {
@@ -148,7 +149,7 @@ function parseAutoClaim(args: Args): { terms: Terms; start: Id; most: number } {
     if (option === "justid") terms.justId = true;
     else if (option === "count") most = Number(parseInteger(args[++at] ?? refuse(SYNTAX_ERROR)) ?? 0);
     else refuse(SYNTAX_ERROR);
-    if (most < 1 || most >= TOO_MANY_CLAIMS) refuse("ERR COUNT must be > 0");
+    if (most < 1 || most >= TOO_MANY_CLAIMS) refuse("COUNT must be > 0");
   }
   return { terms, start, most };
 }

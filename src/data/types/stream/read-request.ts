@@ -4,7 +4,8 @@ import type { Millis } from "../../../core/machine.ts";
 import { optionName } from "../../engine/arguments.ts";
 import type { Args } from "../../engine/contract.ts";
 import { SYNTAX_ERROR } from "../../engine/failures.ts";
-import { integer, refuse } from "./refusals.ts";
+import { refuse } from "../../engine/refusal.ts";
+import { integer } from "./refusals.ts";
 
 export type ReadName = "xread" | "xreadgroup" | ".xread" | ".xreadgroup";
 
@@ -40,22 +41,20 @@ export function parseRead(name: ReadName, args: Args): ReadRequest {
     else if (option === "again" && name.startsWith(".")) request.again = true;
     else refuse(SYNTAX_ERROR);
     if (name === "xread" && (request.member !== null || request.noAck))
-      refuse(
-        `ERR The ${option.toUpperCase()} option is only supported by XREADGROUP. You called XREAD instead.`,
-      );
+      refuse(`The ${option.toUpperCase()} option is only supported by XREADGROUP. You called XREAD instead.`);
   }
   const streams = (args.length - at) / 2 || refuse(SYNTAX_ERROR);
   if (!Number.isInteger(streams))
-    refuse("ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.");
-  if (name === "xreadgroup" && request.member === null) refuse("ERR Missing GROUP option for XREADGROUP");
+    refuse("Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.");
+  if (name === "xreadgroup" && request.member === null) refuse("Missing GROUP option for XREADGROUP");
   request.keys = args.slice(at, -streams);
   request.ids = args.slice(-streams);
   return request;
 }
 
 function timeoutArg(arg: Uint8Array): Millis {
-  const timeout = integer(arg, "ERR timeout is not an integer or out of range");
-  return timeout < 0 ? refuse("ERR timeout is negative") : timeout || Infinity;
+  const timeout = integer(arg, "timeout is not an integer or out of range");
+  return timeout < 0 ? refuse("timeout is negative") : timeout || Infinity;
 }
 
 export function attemptArgs({ keys, ids, count, member, noAck, again }: ReadRequest): Args {

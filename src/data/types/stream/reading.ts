@@ -8,19 +8,20 @@ import { Failure, NestedMap, NULL_ARRAY, type Reply } from "../../../core/reply.
 import type { Blocking } from "../../engine/blocking.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { answering, type Plan, type Words } from "../../engine/plans.ts";
+import { orFailure, refuse } from "../../engine/refusal.ts";
 import { mapped, PIECE, type Work } from "../../engine/work.ts";
 import { type Definition, streamRead, streamWrite } from "./define.ts";
 import { type Consumer, Group } from "./group.ts";
 import { decodeId, type Id, idArg, idReply, isSign, LAST_ID } from "./ids.ts";
 import { attemptArgs, parseRead, type ReadName, type ReadRequest } from "./read-request.ts";
-import { noKeyOrGroup, orFailure, refuse } from "./refusals.ts";
+import { noKeyOrGroup } from "./refusals.ts";
 import { incremented, type Streams } from "./stream.ts";
 import { collect } from "./walks.ts";
 
 const NEEDS_GROUP =
-  "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.";
+  "The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.";
 const NEEDS_NO_GROUP =
-  "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by " +
+  "The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by " +
   "specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set.";
 
 /** What one stream has for the reader, or else the id to ask with next time. */
@@ -39,13 +40,14 @@ function groupToRead(streams: Streams, key: Uint8Array, name: Uint8Array, again:
   if (!again)
     return (
       Group.find(streams.open(key), name) ??
-      refuse(`${noKeyOrGroup(key, name)} in XREADGROUP with GROUP option`)
+      refuse(noKeyOrGroup(key, name, " in XREADGROUP with GROUP option"))
     );
   const stream = streams.find(key);
-  if (stream instanceof Failure || !stream.exists) refuse("UNBLOCKED the stream key no longer exists");
+  if (stream instanceof Failure || !stream.exists)
+    refuse(new Failure("UNBLOCKED the stream key no longer exists"));
   return (
     Group.find(stream, name) ??
-    refuse("NOGROUP the consumer group this client was blocked on no longer exists")
+    refuse(new Failure("NOGROUP the consumer group this client was blocked on no longer exists"))
   );
 }
 

@@ -14,11 +14,11 @@ import {
   storeKey,
   storeKeyQuietly,
 } from "../../engine/keys.ts";
+import { refuse } from "../../engine/refusal.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { Tree } from "../../engine/tree/tree.ts";
 import type { Work } from "../../engine/work.ts";
 import { decodeId, encodeId, type Id, ID_BYTES, idReply } from "./ids.ts";
-import { refuse } from "./refusals.ts";
 import { collect, type Walk } from "./walks.ts";
 
 const SUMMARY = "S";
@@ -146,7 +146,7 @@ export class Stream {
   append(id: Id, fields: Args): void {
     const writer = new ByteWriter(ON_HEAP_BYTES);
     for (const word of fields) writer.bytes(word);
-    if (writer.length > this.command.context.maxValueBytes) refuse("ERR Elements are too large to be stored");
+    if (writer.length > this.command.context.maxValueBytes) refuse("Elements are too large to be stored");
     this.lastId = id;
     this.entriesAdded = incremented(this.entriesAdded);
     this.storeSummary();
