@@ -31,6 +31,7 @@
  * "May pass" (transient): not-leader, no-leader, overwritten, overloaded, disk-full, closing, unreachable,
  * contended. A read changes nothing, so its failure is definite whatever became of its attempts.
  */
+import { isTooLarge } from "../../api/too-large.ts";
 import { ERRORS, type ErrorCode, KvorumError, mayPass } from "../../core/errors.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 
@@ -109,10 +110,8 @@ export function atAbort(repetition: Repetition, unresolved: boolean, why: string
 /** A command refused its arguments or its key; the first word of its reply says why, as in Redis. */
 function refusalCode(message: string): ErrorCode {
   if (message.startsWith("WRONGTYPE")) return "wrong-type";
-  return TOO_LARGE.test(message) ? "too-large" : "bad-request";
+  return isTooLarge(message) ? "too-large" : "bad-request";
 }
-
-const TOO_LARGE = /^ERR (string exceeds maximum|the collection is too large|the reply would have too many)/;
 
 /** The error that a command's own refusal stands for, inside a transaction's replies. */
 export const refusalError = (refusal: Failure): KvorumError =>

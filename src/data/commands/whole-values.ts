@@ -1,4 +1,5 @@
 /** Reads or replaces all that a key holds, whatever its type. */
+import { tooLarge } from "../../api/too-large.ts";
 import { unreachable } from "../../core/assert.ts";
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../core/records.ts";
@@ -24,7 +25,7 @@ import type { ShardContext } from "../engine/shard-state.ts";
 import { replaceBySortedSet, SortedSet } from "../types/sorted-set/sorted-set.ts";
 import { inPieces, type Work } from "../engine/work.ts";
 
-const TOO_LARGE = new Failure("ERR the collection is too large to be read at once");
+const TOO_LARGE = tooLarge("collection", " to be read at once");
 
 /** Reads the key's whole value; null if its type has no such form. Sets and hashes need `loadWhole` first. */
 export function* wholeValue(

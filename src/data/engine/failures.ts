@@ -1,4 +1,5 @@
 /** Error replies, with Redis 7.0's texts or from Kvorum's error table. Constant replies are shared. */
+import { tooLarge } from "../../api/too-large.ts";
 import { Failure } from "../../core/reply.ts";
 import { ERRORS, type ErrorCode, hintFor } from "../../core/errors.ts";
 
@@ -22,11 +23,9 @@ export const DIRECTORY_IN_USE = new Failure(
 export const DIRECTORY_NEVER_EXPIRES = new Failure(
   "WRONGTYPE A directory cannot expire: that would end leases which their servers still act on",
 );
-export const VALUE_TOO_LARGE = new Failure("ERR string exceeds maximum allowed size (proto-max-bulk-len)");
-export const COLLECTION_TOO_LARGE = new Failure(
-  "ERR the collection is too large to be read at once; use SSCAN or HSCAN",
-);
-export const COUNT_TOO_LARGE = new Failure("ERR the reply would have too many elements; ask for fewer");
+export const VALUE_TOO_LARGE = tooLarge("value", " (proto-max-bulk-len)");
+export const COLLECTION_TOO_LARGE = tooLarge("collection", " to be read at once; use SSCAN or HSCAN");
+export const COUNT_TOO_LARGE = tooLarge("reply", "; ask for fewer");
 
 export function wrongArity(command: string): Failure {
   return new Failure(`ERR wrong number of arguments for '${command}' command`);

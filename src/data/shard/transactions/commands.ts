@@ -1,4 +1,5 @@
 /** Commands used only by transactions: versioned reads, and moving a key between shards. */
+import { tooLarge } from "../../../api/too-large.ts";
 import { binaryString, ByteReader, ByteWriter, CodecError } from "../../../core/bytes.ts";
 import type { LoadedRange, RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Failure, OK } from "../../../core/reply.ts";
@@ -32,7 +33,7 @@ import { readList } from "./steps.ts";
 
 const NO_READ = new Failure("ERR only a read of one key can be asked for with its version");
 const NO_PART = new Failure("ERR that is no part of a command");
-const TOO_LARGE_TO_MOVE = new Failure("ERR the collection is too large to be brought to another shard");
+const TOO_LARGE_TO_MOVE = tooLarge("collection", " to be brought to another shard");
 
 /**
  * `.versioned key command [argument ...]` returns the key's version and the command's reply, plus a third

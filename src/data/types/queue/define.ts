@@ -2,6 +2,7 @@
  * Descriptor helpers for queue commands. They parse the arguments, open the queue, and save it unless the
  * command fails.
  */
+import { tooLarge } from "../../../api/too-large.ts";
 import type { RecordReader } from "../../../core/records.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import { failureOrNull, keyArg } from "../../engine/arguments.ts";
@@ -114,6 +115,6 @@ export const noWords = (): null => null;
 export function checkSize({ context }: Queue, what: string, value: Uint8Array | null): void {
   if (value === null || value.length <= context.maxValueBytes) return;
   refuse(
-    `string exceeds maximum allowed size: ${what} has ${value.length} bytes, and the keyspace takes ${context.maxValueBytes}`,
+    tooLarge("value", `: ${what} has ${value.length} bytes, and the keyspace takes ${context.maxValueBytes}`),
   );
 }
