@@ -3,6 +3,7 @@
  * idempotent.
  */
 import { setTimeout as sleep } from "node:timers/promises";
+import { type Backoff, delayAfter } from "../../core/backoff.ts";
 import { binaryString } from "../../core/bytes.ts";
 import { ERRORS } from "../../core/errors.ts";
 import { Failure, type Reply, Status } from "../../core/reply.ts";
@@ -15,8 +16,7 @@ const RETRY_TIMEOUT_MS = 600_000;
  * A node that has served nothing for this long may be partitioned, so the next connection goes to another.
  */
 const STUCK_MS = 15_000;
-const FIRST_PAUSE_MS = 20;
-const MAX_PAUSE_MS = 2_000;
+const BACKOFF: Backoff = { base: 20, cap: 2_000 };
 /** Prefixes of transient errors: Redis's, then Kvorum's. */
 const PASSING: ReadonlySet<string> = new Set([
   ..."TRYAGAIN CLUSTERDOWN BUSY LOADING MASTERDOWN NOREPLICAS".split(" "),
@@ -66,7 +66,7 @@ export class Link {
     if (commands.length === 0) return [];
     let done: Reply[] = [];
     let advancedAt = performance.now();
-    for (let pause = FIRST_PAUSE_MS; ; pause = Math.min(2 * pause, MAX_PAUSE_MS)) {
+    for (let failures = 1; ; failures++) {
       this.#report.signal.throwIfAborted();
       let why: string;
       let connection: RespConnection | null = null;
@@ -78,7 +78,7 @@ export class Link {
         if (failure === undefined) return replies;
         why = failure.message;
         const next = startOf(replies.indexOf(failure));
-        if (next > done.length) [advancedAt, pause] = [performance.now(), FIRST_PAUSE_MS];
+        if (next > done.length) [advancedAt, failures] = [performance.now(), 1];
         else if (performance.now() - advancedAt > STUCK_MS) connection.close();
         done = replies.slice(0, next);
       } catch (error) {
@@ -94,7 +94,7 @@ export class Link {
         );
       // The advice that follows the cause is for those who do not retry.
       this.#report.progress(`waiting for ${this.name}: ${why.split(/[.;] /, 1)[0]}`);
-      await sleep(pause);
+      await sleep(delayAfter(failures, BACKOFF));
     }
   }
 

@@ -9,6 +9,7 @@
  *    └──────── pausing ◀───────┴──────── lost, or left ───────────┘
  * ```
  */
+import { type Backoff, pauseAfter } from "../../core/backoff.ts";
 import { CodecError } from "../../core/bytes.ts";
 import { KvorumError, mayPass } from "../../core/errors.ts";
 import type { NodeId } from "../../core/ids.ts";
@@ -22,7 +23,6 @@ import {
   encodeChannelRequest,
 } from "../../api/wire/channel-messages.ts";
 import type { ClientDriver } from "../driver.ts";
-import { type Backoff, pauseAfter } from "../machine/backoff.ts";
 import type { ChannelLink } from "../../api/transport.ts";
 
 export type Answer = Exclude<ChannelNotice, { readonly type: "closing" }>;

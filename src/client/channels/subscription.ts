@@ -1,10 +1,10 @@
 /** A channel's messages as an async iterator, with a bounded buffer, failover, and reported gaps. */
+import { pauseAfter } from "../../core/backoff.ts";
 import { KvorumError, mayPass } from "../../core/errors.ts";
 import type { TimerHandle } from "../../core/world.ts";
 import type { MessagePosition, Publication, Refusal } from "../../api/wire/channel-messages.ts";
 import { abortReason, type AbortSignalLike, onAbort } from "../calls/abort-signal.ts";
 import { InvalidValueError } from "../errors.ts";
-import { pauseAfter } from "../machine/backoff.ts";
 import { Queue, type Queued } from "../machine/queue.ts";
 import {
   type Answer,

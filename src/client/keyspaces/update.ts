@@ -1,9 +1,9 @@
 /** An optimistic read-modify-write loop, repeated until no other write intervenes. */
+import { pauseAfter } from "../../core/backoff.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Caller } from "../calls/caller.ts";
 import type { Bounds } from "../calls/options.ts";
-import { pauseAfter } from "../machine/backoff.ts";
 import { BACKOFF, limitsOf, type TransactionOptions } from "../transactions/transact.ts";
 
 export interface UpdateOptions extends TransactionOptions {

@@ -15,6 +15,7 @@
  * a session's.
  */
 import { unreachable as neverReached } from "../../core/assert.ts";
+import { type Backoff, pauseAfter } from "../../core/backoff.ts";
 import { KvorumError, mayPass } from "../../core/errors.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
@@ -22,7 +23,6 @@ import { Failure, type Reply } from "../../core/reply.ts";
 import type { Seen } from "../../core/seen.ts";
 import type { ClientRequest, Topology } from "../../api/transport.ts";
 import { Alarms } from "./alarms.ts";
-import { type Backoff, pauseAfter } from "./backoff.ts";
 import { Call, type CallSpec } from "./call.ts";
 import { Lane } from "./lane.ts";
 import { atAbort, atDeadline, atMissingKeyspace, judge, type Outcome } from "./outcome.ts";

@@ -3,10 +3,10 @@
  * does not depend on it.
  */
 import type { ClientConfig } from "pg";
+import { type Backoff, pauseAfter } from "../../core/backoff.ts";
 import { onAbort } from "../calls/abort-signal.ts";
 import { checkOptions, type OptionNames } from "../calls/check-options.ts";
 import { BOUNDS } from "../calls/options.ts";
-import { type Backoff, pauseAfter } from "../machine/backoff.ts";
 import { INLET } from "../queues/remote.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";

@@ -2,6 +2,7 @@
  * The client's transport over sockets: one connection per node, opened on the first request for it. It
  * discovers the nodes from the first seed that answers.
  */
+import { delayAfter } from "../../core/backoff.ts";
 import { ERRORS, type ErrorCode, KvorumError } from "../../core/errors.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import { Failure } from "../../core/reply.ts";
@@ -207,8 +208,8 @@ export class SocketTransport implements ClientTransport {
   /** Retries all nodes while none answers. */
   #askAgain(): void {
     if (this.#closed || this.#round !== null) return;
-    const { retryInterval } = this.#options;
-    const pause = Math.min(retryInterval * 2 ** this.#refusals, Math.max(retryInterval, MAX_RETRY_MS));
+    const base = this.#options.retryInterval;
+    const pause = delayAfter(this.#refusals + 1, { base, cap: Math.max(base, MAX_RETRY_MS) });
     this.#round = setTimeout(() => {
       this.#round = null;
       this.#asking = false;

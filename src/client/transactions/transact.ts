@@ -2,12 +2,12 @@
  * Runs a transaction's function until it commits: optimistically at first, and after a conflict by queueing
  * at the contended keys. No key is locked while the function runs, so a dead client blocks no read or write.
  */
+import { type Backoff, pauseAfter } from "../../core/backoff.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { AbortSignalLike } from "../calls/abort-signal.ts";
 import type { Caller } from "../calls/caller.ts";
 import { type Bounds, BOUNDS, WRITE_OPTIONS } from "../calls/options.ts";
-import { type Backoff, pauseAfter } from "../machine/backoff.ts";
 import { Attempt, type Snapshot } from "./attempt.ts";
 import type { Fence } from "./fence.ts";
 import { type Transactional, type TransactionScope, WITHIN } from "./scope.ts";

@@ -10,6 +10,7 @@
  *
  * With `requireLeader` it also fails when a node is cut off from the shard and no other takes over in time.
  */
+import { type Backoff, pauseAfter } from "../../core/backoff.ts";
 import { isCutOff } from "../../core/cut-off.ts";
 import { ERRORS, type ErrorCode, KvorumError, mayPass } from "../../core/errors.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
@@ -17,7 +18,6 @@ import type { Millis } from "../../core/machine.ts";
 import type { TimerHandle } from "../../core/world.ts";
 import type { WatchEvent, WatchHandle } from "../../api/watch.ts";
 import type { ClientDriver } from "../driver.ts";
-import { type Backoff, pauseAfter } from "../machine/backoff.ts";
 import { CROSSING_RETRY_MS, deliverableUpTo } from "../../core/crossings.ts";
 import { rangedShards } from "../../core/placement/layout.ts";
 

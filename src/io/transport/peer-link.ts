@@ -8,6 +8,7 @@
  *        after a delay that doubles from backoffMin to backoffMax, and is reset by a lasting connection
  */
 import { invariant } from "../../core/assert.ts";
+import { delayAfter } from "../../core/backoff.ts";
 import { CodecError } from "../../core/bytes.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
@@ -64,7 +65,8 @@ export class PeerLink implements ConnectionOwner {
   #connection: Connection | null = null;
   /** The backoff timer while waiting, the connect timeout while connecting. */
   #timer: TimerHandle | null = null;
-  #backoff: Millis;
+  /** Consecutive dials that have not led to a lasting connection. */
+  #failures = 0;
   #upSince: Millis = 0;
   #silenceLimit: Millis = 0;
   #peerIncarnation: Incarnation = "";
@@ -79,7 +81,6 @@ export class PeerLink implements ConnectionOwner {
     this.#where = new AddressCandidates(listed);
     this.#address = this.#where.address;
     this.#host = host;
-    this.#backoff = host.options.backoffMin;
     this.#dial();
   }
 
@@ -233,10 +234,10 @@ export class PeerLink implements ConnectionOwner {
     this.#queue.clear();
     this.#timer?.cancel();
     this.#state = "waiting";
-    if (wasUp && now - this.#upSince >= options.backoffMax) this.#backoff = options.backoffMin;
+    if (wasUp && now - this.#upSince >= options.backoffMax) this.#failures = 0;
     // Jitter of 50 to 100%, so that nodes that lost each other at the same time do not retry in lockstep.
-    this.#timer = clock.setTimer(this.#backoff * (0.5 + random.next() / 2), () => this.#dial());
-    this.#backoff = Math.min(this.#backoff * 2, options.backoffMax);
+    const delay = delayAfter(++this.#failures, { base: options.backoffMin, cap: options.backoffMax });
+    this.#timer = clock.setTimer(delay * (0.5 + random.next() / 2), () => this.#dial());
     this.#report(reason, wasUp, now);
     if (wasUp) this.#host.linkDown(this.peer);
   }

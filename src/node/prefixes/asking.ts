@@ -1,4 +1,5 @@
 /** Sends a hand-over's commands to shards: many at once, with retries where those are safe. */
+import { type Backoff, delayAfter } from "../../core/backoff.ts";
 import { binaryBytes } from "../../core/bytes.ts";
 import { ERRORS, type ErrorCode, mayPass } from "../../core/errors.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
@@ -59,8 +60,7 @@ export class Stalled extends Error {
 
 /** Longer than a failover takes. */
 export const STALL_LIMIT_MS = 10_000;
-const FIRST_RETRY_MS = 5;
-const LAST_RETRY_MS = 250;
+const BACKOFF: Backoff = { base: 5, cap: 250 };
 
 type Word = Uint8Array | string | number;
 
@@ -102,7 +102,7 @@ export function* askAll<T = Reply>(
     );
   };
   let open = [...questions.keys()];
-  for (let pause = FIRST_RETRY_MS; ; pause = Math.min(2 * pause, LAST_RETRY_MS)) {
+  for (let failures = 1; ; failures++) {
     // Half of the time, so that a question to a lost leader can be repeated.
     const timeout = limit / 2;
     const askOne = (at: number, done: (reply: Reply) => void): void =>
@@ -118,7 +118,7 @@ export function* askAll<T = Reply>(
       const title = titleOf(host, questions[open[0]!]!.group);
       throw new Stalled(code === "disk-full" ? code : "no-leader", `${title} is not available: ${message}`);
     }
-    yield* rest(pause);
+    yield* rest(delayAfter(failures, BACKOFF));
   }
 }
 

@@ -4,6 +4,7 @@
  * pages are resent, and an interrupted handover restarts.
  */
 import { unreachable } from "../../core/assert.ts";
+import { delayAfter } from "../../core/backoff.ts";
 import type { NodeId, ReplicaId } from "../../core/ids.ts";
 import type { LogIndex, Millis, PlainData } from "../../core/machine.ts";
 import { drawSession } from "./messages.ts";
@@ -221,7 +222,8 @@ export class Handover {
       return;
     }
     const times = (this.#given.get(from)?.times ?? 0) + 1;
-    const pause = this.#options.handoverInterval * Math.min(2 ** times, MAX_BACKOFF);
+    const interval = this.#options.handoverInterval;
+    const pause = delayAfter(times, { base: 2 * interval, cap: MAX_BACKOFF * interval });
     this.#given.set(from, { upTo: giving.upTo, times, notBefore: this.#host.now + pause });
     this.#giving = null;
     this.#done++;

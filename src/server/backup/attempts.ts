@@ -1,6 +1,7 @@
 /** Helpers to retry backup steps after interruptions, and to run them concurrently. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Amount } from "../../core/amount.ts";
+import { type Backoff, delayAfter } from "../../core/backoff.ts";
 import { BackupError, Interruption } from "./errors.ts";
 
 export interface Supervision {
@@ -11,8 +12,7 @@ export interface Supervision {
   onProgress(task: string, amount?: Amount): void;
 }
 
-const RETRY_MS = 250;
-const MAX_RETRY_MS = 5000;
+const BACKOFF: Backoff = { base: 250, cap: 5000 };
 
 export async function persist<T>(
   supervision: Supervision,
@@ -30,7 +30,7 @@ export async function persist<T>(
       if (performance.now() >= deadline)
         throw new BackupError(error.message, "`kvorum status` shows what the cluster lacks.");
       supervision.onRetry(error.message);
-      await sleep(Math.min(RETRY_MS * 2 ** attempt, MAX_RETRY_MS), undefined, { signal });
+      await sleep(delayAfter(attempt + 1, BACKOFF), undefined, { signal });
     }
   }
 }

@@ -21,6 +21,7 @@
  * leaves no wait.
  */
 import { isIPv6 } from "node:net";
+import { type Backoff, delayAfter } from "../../core/backoff.ts";
 import { BoundedMap } from "./bounded-map.ts";
 
 interface Count {
@@ -41,8 +42,7 @@ interface Place {
 
 const FREE_PAIR = 5;
 const FREE_ALONE = 50;
-const FIRST_WAIT_MS = 1_000;
-const MAX_WAIT_MS = 60_000;
+const BACKOFF: Backoff = { base: 1_000, cap: 60_000 };
 /** Failures are forgotten after this long without another. */
 const FORGET_MS = 15 * 60_000;
 const REMEMBERED = 10_000;
@@ -121,7 +121,7 @@ function fail(place: Place, now: number): () => void {
   const { counts, key, free } = place;
   const before = counts.get(key);
   const failures = failuresAt(place, now) + 1;
-  const wait = failures < free ? 0 : Math.min(FIRST_WAIT_MS * 2 ** (failures - free), MAX_WAIT_MS);
+  const wait = failures < free ? 0 : delayAfter(failures - free + 1, BACKOFF);
   const after: Count = { failures, until: now + wait, lastAt: now };
   counts.set(key, after);
   return () => {

@@ -10,6 +10,7 @@
  * A layer that does not fit on the disk absorbs the later changes before it is tried again. So deleting what
  * it holds makes it fit, and it holds up no other group.
  */
+import { type Backoff, delayAfter } from "../../../core/backoff.ts";
 import type { Clock, DiskError, Store, StoreOperation, TimerHandle } from "../../../core/world.ts";
 import type { Millis } from "../../../core/machine.ts";
 import { Pacer } from "../pacer.ts";
@@ -62,8 +63,7 @@ interface Batch {
 
 const newBatch = (): Batch => ({ parts: [], bytes: 0, source: null });
 
-const FIRST_RETRY: Millis = 250;
-const LAST_RETRY: Millis = 2000;
+const BACKOFF: Backoff = { base: 250, cap: 2000 };
 
 export class Flusher {
   /** Bytes in all overlays, and in all layers being flushed. */
@@ -86,7 +86,7 @@ export class Flusher {
   /** Groups whose layers the disk has refused, until they are tried again. */
   readonly #refused = new Set<GroupState>();
   #retry: TimerHandle | null = null;
-  #retryDelay = FIRST_RETRY;
+  #retries = 0;
   #closing = false;
   #failed: DiskError | null = null;
 
@@ -233,7 +233,7 @@ export class Flusher {
     this.#busy = false;
     if (this.#refused.size === 0) {
       this.problem = null;
-      this.#retryDelay = FIRST_RETRY;
+      this.#retries = 0;
     }
     if (this.overlayBytes >= this.#host.limits.flushBytes) this.#wantAll();
     else this.#watchAge();
@@ -304,8 +304,7 @@ export class Flusher {
     }
     for (const { state } of parts) this.#refused.add(state);
     if (this.#retry === null) {
-      this.#retry = this.#host.clock.setTimer(this.#retryDelay, () => this.#tryAgain());
-      this.#retryDelay = Math.min(this.#retryDelay * 2, LAST_RETRY);
+      this.#retry = this.#host.clock.setTimer(delayAfter(++this.#retries, BACKOFF), () => this.#tryAgain());
     }
     this.#gather(newBatch());
   }
