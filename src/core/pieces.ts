@@ -25,11 +25,14 @@ export const partsOf = (bytes: Bytes): readonly Uint8Array[] =>
   bytes instanceof Pieces ? bytes.parts : [bytes];
 
 /** Returns contiguous bytes, copying if they are in pieces. */
-export function joined(bytes: Bytes): Uint8Array {
-  if (!(bytes instanceof Pieces)) return bytes;
-  const whole = new Uint8Array(bytes.length);
+export const joined = (bytes: Bytes): Uint8Array => (bytes instanceof Pieces ? concat(bytes.parts) : bytes);
+
+/** Copies the parts into one array. A single part is returned as it is. */
+export function concat(parts: readonly Uint8Array[]): Uint8Array {
+  if (parts.length === 1) return parts[0]!;
+  const whole = new Uint8Array(lengthOf(parts));
   let at = 0;
-  for (const part of bytes.parts) {
+  for (const part of parts) {
     whole.set(part, at);
     at += part.length;
   }

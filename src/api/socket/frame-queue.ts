@@ -1,6 +1,7 @@
 /** Batches outgoing frames into packets. */
+import { writeU32 } from "../../core/big-endian.ts";
 import { type Bytes, partsOf, Pieces } from "../../core/pieces.ts";
-import { FRAME_HEADER_BYTES, HEADER_BYTES, KIND, writeHeader, writeU32 } from "./packet.ts";
+import { FRAME_HEADER_BYTES, HEADER_BYTES, KIND, writeHeader } from "./packet.ts";
 import type { DirectWriter } from "./direct-writer.ts";
 
 export type ByteSink = Pick<DirectWriter, "write" | "writeAll">;

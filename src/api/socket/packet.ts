@@ -10,6 +10,7 @@
  * for a peer. Integers are big endian.
  */
 import { crc32 } from "node:zlib";
+import { readU32, writeU32 } from "../../core/big-endian.ts";
 import { CodecError } from "../../core/bytes.ts";
 import { lengthOf } from "../../core/pieces.ts";
 
@@ -75,15 +76,4 @@ export function splitFrames(body: Uint8Array, into: Uint8Array[]): void {
     into.push(body.subarray(at, at + length));
     at += length;
   }
-}
-
-export function writeU32(target: Uint8Array, at: number, value: number): void {
-  target[at] = value >>> 24;
-  target[at + 1] = value >>> 16;
-  target[at + 2] = value >>> 8;
-  target[at + 3] = value;
-}
-
-export function readU32(source: Uint8Array, at: number): number {
-  return ((source[at]! << 24) | (source[at + 1]! << 16) | (source[at + 2]! << 8) | source[at + 3]!) >>> 0;
 }

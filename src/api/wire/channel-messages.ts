@@ -10,6 +10,7 @@
  */
 import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
 import { ERRORS, type ErrorCode } from "../../core/errors.ts";
+import { writeList } from "../../core/fields.ts";
 import { type NodeId, nodeId } from "../../core/ids.ts";
 
 /** The cluster version that introduced these messages. Older nodes close the connection on receiving one. */
@@ -159,15 +160,6 @@ function readWhole<T>(bytes: Uint8Array, read: (reader: ByteReader) => T): T {
 
 /** Limit on the publications in one request, and on every other list. */
 export const MAX_LIST_LENGTH = 256;
-
-function writeList<T>(
-  writer: ByteWriter,
-  items: readonly T[],
-  write: (to: ByteWriter, item: T) => void,
-): void {
-  writer.varint(items.length);
-  for (const item of items) write(writer, item);
-}
 
 function readList<T>(reader: ByteReader, read: (from: ByteReader) => T): T[] {
   const length = reader.varint();

@@ -6,12 +6,12 @@
  * Byte strings are length-prefixed.
  */
 import { binaryBytes, ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
+import { readList } from "../../core/fields.ts";
 import { hash64 } from "../../core/hash64.ts";
 import type { LoadedRecord } from "../../core/records.ts";
 import { Failure } from "../../core/reply.ts";
 import { keyArg } from "./arguments.ts";
 import type { Args } from "./contract.ts";
-import { readList } from "../shard/transactions/steps.ts";
 
 export interface Piece {
   readonly key: string;

@@ -234,7 +234,8 @@ export function copyOf(bytes: Uint8Array): Uint8Array {
   return copy;
 }
 
-function u32(value: number): string {
+/** Four bytes as a binary string: sorts as the number does. */
+export function u32(value: number): string {
   return String.fromCharCode(value >>> 24, (value >>> 16) & 0xff, (value >>> 8) & 0xff, value & 0xff);
 }
 

@@ -3,6 +3,7 @@
  * is a record; the meta lists them, so their held keys can be recovered without loading a range.
  */
 import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
+import { writeNumbers } from "../../core/fields.ts";
 import { type GroupId, groupId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { RecordReader, RecordWriter } from "../../core/records.ts";
@@ -15,7 +16,6 @@ import {
   readIds,
   writeClaim,
   writeNames,
-  writeNumbers,
 } from "../shard/transactions/steps.ts";
 
 /** Spaces of RECORDS.md. */

@@ -1,9 +1,10 @@
 /** Which keys a shard serves, once it has taken part in a move (data/shard/ranges/SPEC.md). Part of its meta. */
 import { type ByteReader, type ByteWriter, CodecError } from "../../core/bytes.ts";
+import { readList } from "../../core/fields.ts";
 import { rangeOf } from "../../core/placement/ranges.ts";
 import { includes, type Span } from "../../core/placement/spans.ts";
 import { failureReply } from "./failures.ts";
-import { type Claim, readList } from "../shard/transactions/steps.ts";
+import type { Claim } from "../shard/transactions/steps.ts";
 
 const PHASES = ["idle", "frozen", "released", "receiving"] as const;
 

@@ -3,12 +3,12 @@
  * meta.
  */
 import { binaryString, ByteWriter, type ByteReader, CodecError } from "../../core/bytes.ts";
+import { readList } from "../../core/fields.ts";
 import type { Operation } from "../shard/batch.ts";
 import type { CommandCall } from "./contract.ts";
 import { failureReply } from "./failures.ts";
 import { declaredKeysOf } from "./scope.ts";
 import { namedKeys } from "./holds.ts";
-import { readList } from "../shard/transactions/steps.ts";
 
 /** The cluster version from which prefixes are handed over in the log. */
 export const PREFIXES_VERSION = 5;

@@ -13,6 +13,7 @@
  */
 import { ByteReader, ByteWriter, CodecError, binaryString } from "../../core/bytes.ts";
 import type { ReplicaId } from "../../core/ids.ts";
+import { concat } from "../../core/pieces.ts";
 import {
   type CausalContext,
   causalContexts,
@@ -88,17 +89,7 @@ export function* encodeDelta({ context, scopes, items }: Delta): Generator<void,
     storesOf(kind).encode(writer, store);
   }
   const last = writer.finish();
-  return pieces.length === 0 ? last : joined([...pieces, last]);
-}
-
-function joined(pieces: readonly Uint8Array[]): Uint8Array {
-  const whole = new Uint8Array(pieces.reduce((length, piece) => length + piece.length, 0));
-  let at = 0;
-  for (const piece of pieces) {
-    whole.set(piece, at);
-    at += piece.length;
-  }
-  return whole;
+  return pieces.length === 0 ? last : concat([...pieces, last]);
 }
 
 /** Throws `CodecError` unless it is a delta, whole, with every dot in its context and at one place. */

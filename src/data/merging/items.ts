@@ -12,7 +12,7 @@ import { hash64, type Hash64 } from "../../core/hash64.ts";
 import { MerkleTree, NO_ENTRY } from "../../core/merkle-tree.ts";
 import type { LoadedRange, RangeRequest, RecordWriter } from "../../core/records.ts";
 import { Slabs } from "../../core/slabs.ts";
-import { u64 } from "../engine/header.ts";
+import { u32, u64 } from "../engine/header.ts";
 import type { Dot } from "./lattices/index.ts";
 import { charge, inPieces, PIECE, stepsOfBytes, stepsOfName } from "../engine/work.ts";
 import { type Kind, MEMBER, type Span, STAMPED, STRING } from "./address.ts";
@@ -360,8 +360,4 @@ export function leavesOfSpan({ from, to }: Span): { readonly first: number; read
     return Math.floor(new ByteReader(bytes).u32() / HASHES_PER_LEAF);
   };
   return { first: leafAt(from), last: to === null ? 2 ** 32 / HASHES_PER_LEAF - 1 : leafAt(to) };
-}
-
-function u32(value: number): string {
-  return String.fromCharCode(value >>> 24, (value >>> 16) & 0xff, (value >>> 8) & 0xff, value & 0xff);
 }

@@ -2,6 +2,8 @@
  * Node's fast primitives where they exist, and portable ones for the playground, whose nodes run in a
  * browser.
  */
+import { sameBytes } from "../../core/bytes.ts";
+
 const zlib = globalThis.process?.getBuiltinModule?.("node:zlib");
 const hasBuffer = typeof Buffer === "function";
 
@@ -38,4 +40,4 @@ export const uninitialized = (length: number): Uint8Array =>
   hasBuffer ? Buffer.allocUnsafe(length) : new Uint8Array(length);
 
 export const areEqual = (a: Uint8Array, b: Uint8Array): boolean =>
-  hasBuffer ? Buffer.compare(a, b) === 0 : a.length === b.length && a.every((byte, i) => byte === b[i]);
+  hasBuffer ? Buffer.compare(a, b) === 0 : sameBytes(a, b);

@@ -3,10 +3,10 @@
  * payloads.
  */
 import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
+import { readFlag, writeFlag } from "../../core/fields.ts";
 import type { Codec } from "../../core/machine.ts";
 import { decodeBroadcastMessage, encodeBroadcastMessage } from "../broadcast/index.ts";
 import { codecOf, type Kinds } from "../ordered/codec.ts";
-import { readFlag, writeFlag } from "../ordered/wire.ts";
 import { PRIMARY_MESSAGES, readPrimaryMessage, writePrimaryMessage } from "../primary/codec.ts";
 import { readRelayRecord, relayRecords, writeRelayRecord } from "../relay/codec.ts";
 import type { ActiveMessage, ActiveVocabulary, Note, Request } from "./messages.ts";

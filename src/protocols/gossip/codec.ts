@@ -4,7 +4,8 @@
  */
 import { unreachable } from "../../core/assert.ts";
 import { type ByteReader, type ByteWriter, CodecError } from "../../core/bytes.ts";
-import { mergingCodec, readFlag, writeFlag } from "../merging/codec.ts";
+import { readFlag, writeFlag } from "../../core/fields.ts";
+import { mergingCodec } from "../merging/codec.ts";
 import type { MergingCodec } from "../merging/codec.ts";
 import type { GossipMessage } from "./gossip.ts";
 import type { RumorId, RumorMessage, ToldRumor } from "./messages.ts";

@@ -5,6 +5,7 @@
  */
 import { unreachable } from "../../core/assert.ts";
 import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
+import { readFlag, writeFlag, writeNumbers } from "../../core/fields.ts";
 import { replicaId } from "../../core/ids.ts";
 import type { ReplicaId } from "../../core/ids.ts";
 import { FIRST_MERGING_RECORD } from "../../core/merging.ts";
@@ -252,11 +253,6 @@ function readReplica(r: ByteReader): ReplicaId {
   return replicaId(replica);
 }
 
-function writeNumbers(w: ByteWriter, numbers: readonly number[]): void {
-  w.varint(numbers.length);
-  for (const number of numbers) w.varint(number);
-}
-
 function readNumbers(r: ByteReader): readonly number[] {
   return Array.from({ length: readCount(r) }, () => r.varint());
 }
@@ -265,14 +261,4 @@ function readCount(r: ByteReader): number {
   const count = r.varint();
   if (count > r.remaining) throw new CodecError(`${count} numbers in ${r.remaining} bytes`);
   return count;
-}
-
-export function writeFlag(w: ByteWriter, flag: boolean): void {
-  w.u8(flag ? 1 : 0);
-}
-
-export function readFlag(r: ByteReader): boolean {
-  const byte = r.u8();
-  if (byte > 1) throw new CodecError(`no flag: ${byte}`);
-  return byte === 1;
 }

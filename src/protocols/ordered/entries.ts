@@ -1,9 +1,10 @@
 /** Entries of a log as bytes. */
 import { type ByteReader, type ByteWriter, CodecError } from "../../core/bytes.ts";
+import { readFlag, writeFlag } from "../../core/fields.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { LogEntry, Members } from "../../core/ordered.ts";
 import { membersProblem } from "./members.ts";
-import { checkedNodeId, readFlag, writeFlag } from "./wire.ts";
+import { checkedNodeId } from "./wire.ts";
 
 /** Entry tags. Never reuse one. */
 const COMMAND = 0;

@@ -1,5 +1,6 @@
 /** Encoding helpers shared by the codecs of ordered protocols. */
 import { type ByteReader, type ByteWriter, CodecError } from "../../core/bytes.ts";
+import { readFlag, writeFlag } from "../../core/fields.ts";
 import type { NodeId } from "../../core/ids.ts";
 import { nodeId } from "../../core/ids.ts";
 import type { SnapshotChunk, SnapshotId } from "../../core/machine.ts";
@@ -32,14 +33,4 @@ export function writeChunk(w: ByteWriter, chunk: SnapshotChunk | null): void {
 export function readChunk(r: ByteReader): SnapshotChunk | null {
   if (!readFlag(r)) return null;
   return { cursor: r.bytes(), data: r.bytes(), next: readFlag(r) ? r.bytes() : null };
-}
-
-export function writeFlag(w: ByteWriter, flag: boolean): void {
-  w.u8(flag ? 1 : 0);
-}
-
-export function readFlag(r: ByteReader): boolean {
-  const byte = r.u8();
-  if (byte > 1) throw new CodecError(`no flag: ${byte}`);
-  return byte === 1;
 }

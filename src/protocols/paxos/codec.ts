@@ -1,8 +1,9 @@
 /** Messages, records and slots as bytes. Decoding throws `CodecError`, and returns views. */
 import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
+import { readFlag, readList, writeFlag, writeList } from "../../core/fields.ts";
 import { type NodeId, nodeId } from "../../core/ids.ts";
 import { everyAcceptor, NEVER } from "../../core/per-key.ts";
-import { checkedNodeId, readFlag, writeFlag } from "../ordered/wire.ts";
+import { checkedNodeId } from "../ordered/wire.ts";
 import type { Ballot } from "./ballot.ts";
 import type { Change, Entry, Floor, Message, Part, Slot, Standing, Value } from "./messages.ts";
 
@@ -34,17 +35,6 @@ function readKind<T>(r: ByteReader, kinds: readonly T[], first = 0): T {
   const kind = kinds[byte - first];
   if (kind === undefined) throw new CodecError(`${byte} stands for none of ${kinds.join(", ")}`);
   return kind;
-}
-
-function writeList<T>(w: ByteWriter, items: readonly T[], write: (w: ByteWriter, item: T) => void): void {
-  w.varint(items.length);
-  for (const item of items) write(w, item);
-}
-
-function readList<T>(r: ByteReader, read: (r: ByteReader) => T): T[] {
-  const items: T[] = [];
-  for (let left = r.varint(); left > 0; left--) items.push(read(r));
-  return items;
 }
 
 /** `NEVER`, the usual one, takes a single byte. */

@@ -4,10 +4,11 @@
  */
 import { unreachable } from "../../core/assert.ts";
 import { type ByteReader, type ByteWriter, CodecError } from "../../core/bytes.ts";
+import { readFlag, writeFlag } from "../../core/fields.ts";
 import { nodeId } from "../../core/ids.ts";
 import type { NodeId } from "../../core/ids.ts";
 import { readHash, writeHash } from "../../core/merkle-codec.ts";
-import { mergingCodec, readFlag, writeFlag } from "../merging/codec.ts";
+import { mergingCodec } from "../merging/codec.ts";
 import type { MergingCodec } from "../merging/codec.ts";
 import type { QuorumMessage as OwnMessage } from "./messages.ts";
 import type { QuorumMessage } from "./quorum.ts";

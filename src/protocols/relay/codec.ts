@@ -1,17 +1,11 @@
 /** Binary encoding of relay messages and records. Protocols add their own kinds. */
 import { unreachable } from "../../core/assert.ts";
 import { type ByteReader, type ByteWriter, CodecError } from "../../core/bytes.ts";
+import { readFlag, writeFlag } from "../../core/fields.ts";
 import type { LogEntry } from "../../core/ordered.ts";
 import type { Kinds } from "../ordered/codec.ts";
 import { readEntries, writeEntries } from "../ordered/entries.ts";
-import {
-  readChunk,
-  readFlag,
-  readSnapshotId,
-  writeChunk,
-  writeFlag,
-  writeSnapshotId,
-} from "../ordered/wire.ts";
+import { readChunk, readSnapshotId, writeChunk, writeSnapshotId } from "../ordered/wire.ts";
 import type { Run } from "./history.ts";
 import type { RelayMessage, RelayRecord } from "./messages.ts";
 

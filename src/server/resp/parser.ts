@@ -6,6 +6,7 @@
  * An argument that lies within one chunk is a view of it. One that spans chunks is assembled once, when its
  * last byte arrives. Every length is checked before memory is held for it.
  */
+import { concat } from "../../core/pieces.ts";
 
 /** An unrecoverable framing error. `message` is sent to the client before it is disconnected. */
 export class ProtocolError extends Error {
@@ -318,7 +319,7 @@ export class RequestParser {
       this.#inlineBytes += stop - at;
     }
     if (newline < 0) return stop;
-    let line = this.#inline.length === 1 ? this.#inline[0]! : concat(this.#inline);
+    let line = concat(this.#inline);
     this.#inline = [];
     this.#inlineBytes = 0;
     if (line[line.length - 1] === CR) line = line.subarray(0, line.length - 1);
@@ -333,19 +334,6 @@ export class RequestParser {
 
 function unterminated(): ProtocolError {
   return new ProtocolError("Protocol error: expected CR LF after a bulk");
-}
-
-function concat(parts: readonly Uint8Array[]): Uint8Array {
-  if (parts.length === 1) return parts[0]!;
-  let length = 0;
-  for (const part of parts) length += part.length;
-  const whole = new Uint8Array(length);
-  let at = 0;
-  for (const part of parts) {
-    whole.set(part, at);
-    at += part.length;
-  }
-  return whole;
 }
 
 const ESCAPES: Readonly<Record<string, number>> = { n: 10, r: 13, t: 9, b: 8, a: 7 };

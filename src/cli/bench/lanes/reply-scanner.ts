@@ -3,6 +3,7 @@
  * them fully would be the bottleneck.
  */
 import { binaryString } from "../../../core/bytes.ts";
+import { concat } from "../../../core/pieces.ts";
 
 const LF = 0x0a;
 const MINUS = 0x2d;
@@ -24,7 +25,7 @@ export class ReplyScanner {
 
   /** Throws on input that is not RESP2. Does not retain the chunk. */
   push(chunk: Uint8Array): void {
-    const bytes = this.#rest === null ? chunk : joined(this.#rest, chunk);
+    const bytes = this.#rest === null ? chunk : concat([this.#rest, chunk]);
     this.#rest = null;
     let at = 0;
     while (at < bytes.length) {
@@ -98,11 +99,4 @@ function integer(bytes: Uint8Array, start: number, end: number): number {
     value = value * 10 + digit;
   }
   return negative ? -value : value;
-}
-
-function joined(first: Uint8Array, second: Uint8Array): Uint8Array {
-  const both = new Uint8Array(first.length + second.length);
-  both.set(first);
-  both.set(second, first.length);
-  return both;
 }

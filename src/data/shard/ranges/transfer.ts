@@ -3,6 +3,7 @@
  * blocking pops. An export returns null once the slice is released.
  */
 import { binaryBytes, ByteReader, ByteWriter, CodecError } from "../../../core/bytes.ts";
+import { readList } from "../../../core/fields.ts";
 import type { LoadedRange, RangeRequest, RecordWriter } from "../../../core/records.ts";
 import { Failure, OK } from "../../../core/reply.ts";
 import { restOf } from "../../../core/placement/spans.ts";
@@ -16,7 +17,6 @@ import { forgetKeyQuietly, storeKeyQuietly } from "../../engine/keys.ts";
 import { Line, linesWithin } from "../../commands/pops/line.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { heldSentence } from "../../engine/holds.ts";
-import { readList } from "../transactions/steps.ts";
 import { inPieces, PIECE, type Work } from "../../engine/work.ts";
 import { begin, during, LOOK, numberArg, spanArg, STEP } from "./define.ts";
 

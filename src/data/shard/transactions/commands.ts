@@ -1,6 +1,7 @@
 /** Commands used only by transactions: versioned reads, and moving a key between shards. */
 import { tooLarge } from "../../../api/too-large.ts";
 import { binaryString, ByteReader, ByteWriter, CodecError } from "../../../core/bytes.ts";
+import { readList } from "../../../core/fields.ts";
 import type { LoadedRange, RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Failure, OK } from "../../../core/reply.ts";
 import { MAX_VALUE_BYTES } from "../../../core/sizes.ts";
@@ -29,7 +30,6 @@ import { hasLine } from "../../commands/pops/line.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { PAGE_BYTES } from "../../engine/tree/page.ts";
 import { inPieces, isWork, type Work } from "../../engine/work.ts";
-import { readList } from "./steps.ts";
 
 const NO_READ = new Failure("ERR only a read of one key can be asked for with its version");
 const NO_PART = new Failure("ERR that is no part of a command");

@@ -2,6 +2,7 @@
  * A participant in two-phase commit: prepares its part of a transaction, then applies or drops it (SPEC.md).
  */
 import { ByteReader, ByteWriter } from "../../../core/bytes.ts";
+import { readList } from "../../../core/fields.ts";
 import { Failure } from "../../../core/reply.ts";
 import { type BatchHeader, readCall, type Transaction } from "../batch.ts";
 import { writeCall } from "../../../api/operation.ts";
@@ -15,7 +16,7 @@ import {
   type Site,
   type VersionedCall,
 } from "./perform.ts";
-import { type AttemptId, readList, type StepOf, VERDICT, type Verdict } from "./steps.ts";
+import { type AttemptId, type StepOf, VERDICT, type Verdict } from "./steps.ts";
 import type { Task } from "../../engine/work.ts";
 
 /** The writes that were tried, with all that their effect depends on besides the held keys. */

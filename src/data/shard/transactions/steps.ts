@@ -1,6 +1,7 @@
 /** The log encoding of two-phase commit steps, and the shards' replies. SPEC.md describes the protocol. */
 import { unreachable } from "../../../core/assert.ts";
 import { type ByteReader, type ByteWriter, CodecError } from "../../../core/bytes.ts";
+import { readList, writeNumbers } from "../../../core/fields.ts";
 import { type GroupId, groupId, type NodeId, nodeId } from "../../../core/ids.ts";
 import type { Millis } from "../../../core/machine.ts";
 import { decodeReply, encodeReply } from "../../../core/reply-codec.ts";
@@ -172,18 +173,7 @@ export function writeNames(writer: ByteWriter, names: readonly string[]): void {
   for (const name of names) writer.binary(name);
 }
 
-export function writeNumbers(writer: ByteWriter, numbers: readonly number[]): void {
-  writer.varint(numbers.length);
-  for (const number of numbers) writer.varint(number);
-}
-
 export const readIds = (reader: ByteReader): AttemptId[] =>
   readList(reader, () => reader.binary() as AttemptId);
 
 export const readGroups = (reader: ByteReader): GroupId[] => readList(reader, () => groupId(reader.varint()));
-
-export function readList<T>(reader: ByteReader, read: () => T): T[] {
-  const items: T[] = [];
-  for (let left = reader.varint(); left > 0; left--) items.push(read());
-  return items;
-}

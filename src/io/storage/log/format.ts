@@ -8,6 +8,7 @@
  * directory's instance, so no other bytes validate: not another directory's, not stale data of an earlier
  * file, and not a misdirected write.
  */
+import { writeU32 } from "../../../core/big-endian.ts";
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import { groupId } from "../../../core/ids.ts";
 import type { GroupId } from "../../../core/ids.ts";
@@ -170,9 +171,9 @@ export function encodeBatch(
     start = end;
   };
   for (const { group, checkpoint, bytes } of records) {
-    putUint32(buffer, offset, group);
+    writeU32(buffer, offset, group);
     buffer[offset + 4] = checkpoint ? CHECKPOINT_FLAG : 0;
-    putUint32(buffer, offset + 5, bytes.length);
+    writeU32(buffer, offset + 5, bytes.length);
     offset += RECORD_HEADER_BYTES;
     if (isCopied(bytes)) {
       buffer.set(bytes, offset);
@@ -219,13 +220,6 @@ function writeHeader(
   HEADER_VIEW.setUint32(32, header.checksum);
   HEADER_VIEW.setUint32(BATCH_CRC_OFFSET, crc32OfPart(HEADER, 0, BATCH_CRC_OFFSET, seed));
   buffer.set(HEADER);
-}
-
-function putUint32(bytes: Uint8Array, at: number, value: number): void {
-  bytes[at] = value >>> 24;
-  bytes[at + 1] = value >>> 16;
-  bytes[at + 2] = value >>> 8;
-  bytes[at + 3] = value;
 }
 
 /** The header of a batch, or of an end mark, which has no records. */

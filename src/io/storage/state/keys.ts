@@ -16,6 +16,7 @@
  * becomes the current one in a single write. Within a group, a generation and a space, ids are in byte order.
  */
 import { invariant } from "../../../core/assert.ts";
+import { readU32, writeU32 } from "../../../core/big-endian.ts";
 import { binaryBytes, binaryString, CodecError } from "../../../core/bytes.ts";
 import { Slabs } from "../../../core/slabs.ts";
 import type { GroupId } from "../../../core/ids.ts";
@@ -59,19 +60,6 @@ function withPrefix(prefix: Uint8Array): KeyRange {
   return { from: prefix, to: afterPrefix(prefix) };
 }
 
-function setU32(bytes: Uint8Array, offset: number, value: number): void {
-  bytes[offset] = value >>> 24;
-  bytes[offset + 1] = value >>> 16;
-  bytes[offset + 2] = value >>> 8;
-  bytes[offset + 3] = value;
-}
-
-function getU32(bytes: Uint8Array, offset: number): number {
-  return (
-    bytes[offset]! * 0x1000000 + ((bytes[offset + 1]! << 16) | (bytes[offset + 2]! << 8) | bytes[offset + 3]!)
-  );
-}
-
 function setBinary(bytes: Uint8Array, offset: number, text: string): void {
   for (let i = 0; i < text.length; i++) bytes[offset + i] = text.charCodeAt(i);
 }
@@ -102,14 +90,14 @@ export function purgeGroupKey(group: GroupId): Uint8Array {
   const key = new Uint8Array(1 + PURGE.length + 4);
   key[0] = NODE;
   setBinary(key, 1, PURGE);
-  setU32(key, 1 + PURGE.length, group);
+  writeU32(key, 1 + PURGE.length, group);
   return key;
 }
 
 function controlKey(group: GroupId, kind: number, extra: number): Uint8Array {
   const key = new Uint8Array(6 + extra);
   key[0] = CONTROL;
-  setU32(key, 1, group);
+  writeU32(key, 1, group);
   key[5] = kind;
   return key;
 }
@@ -120,13 +108,13 @@ export const importKey = (group: GroupId): Uint8Array => controlKey(group, IMPOR
 
 export function oldGenerationKey(group: GroupId, generation: number): Uint8Array {
   const key = controlKey(group, OLD_GENERATION, 4);
-  setU32(key, 6, generation);
+  writeU32(key, 6, generation);
   return key;
 }
 
 export function droppedSpaceKey(group: GroupId, generation: number, space: string): Uint8Array {
   const key = controlKey(group, DROPPED_SPACE, 4 + space.length);
-  setU32(key, 6, generation);
+  writeU32(key, 6, generation);
   setBinary(key, 10, space);
   return key;
 }
@@ -144,8 +132,8 @@ export function controlRange(group: GroupId): KeyRange {
 export function recordPrefix(group: GroupId, generation: number): Uint8Array {
   const key = new Uint8Array(9);
   key[0] = RECORDS;
-  setU32(key, 1, group);
-  setU32(key, 5, generation);
+  writeU32(key, 1, group);
+  writeU32(key, 5, generation);
   return key;
 }
 
@@ -249,17 +237,17 @@ export function parseControlKey(key: Uint8Array): ControlEntry {
     if (name === "format") return { kind: "format" };
     if (name === "values") return { kind: "value-mark" };
     if (name.startsWith(PURGE) && key.length === 1 + PURGE.length + 4) {
-      return { kind: "purge-group", group: getU32(key, 1 + PURGE.length) };
+      return { kind: "purge-group", group: readU32(key, 1 + PURGE.length) };
     }
   } else if (key[0] === CONTROL && key.length >= 6) {
-    const group = getU32(key, 1);
+    const group = readU32(key, 1);
     const kind = key[5];
     if (key.length === 6) {
       if (kind === GENERATIONS) return { kind: "generations", group };
       if (kind === APPLIED) return { kind: "applied", group };
       if (kind === IMPORT) return { kind: "import", group };
     } else if (key.length >= 10) {
-      const generation = getU32(key, 6);
+      const generation = readU32(key, 6);
       if (kind === OLD_GENERATION && key.length === 10) return { kind: "old-generation", group, generation };
       if (kind === DROPPED_SPACE) {
         return { kind: "dropped-space", group, generation, space: binaryString(key.subarray(10)) };
