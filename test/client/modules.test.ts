@@ -1,0 +1,21 @@
+/** A program that only talks to a cluster must not pay for loading the store. */
+import { expect, test } from "vitest";
+import { directImportsOf, importsOf } from "../runner/imports.ts";
+
+/** The entry and every module that it reaches, even for types. */
+function modulesOf(entry: string): string[] {
+  const modules = new Set([entry]);
+  for (const file of modules) for (const imported of directImportsOf(file)) modules.add(imported);
+  return [...modules];
+}
+
+test.each([
+  ["src/client/index.ts", ["node:fs", "node:net", "node:tls", "node:zlib"]],
+  ["src/client/browser.ts", []],
+])("%s loads only client, api and core, and no package", (entry, builtIn) => {
+  const modules = modulesOf(entry);
+  expect(modules).toContain("src/api/request.ts");
+  expect(modules.filter((file) => !/^src\/(client|api|core)\//.test(file))).toEqual([]);
+  const imported = new Set(modules.flatMap((file) => [...importsOf(file)]));
+  expect([...imported].filter((name) => !name.startsWith("src/")).sort()).toEqual(builtIn);
+});
