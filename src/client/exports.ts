@@ -116,7 +116,8 @@ export type {
   TextRange,
   Weighting,
 } from "./sorted-sets/operations.ts";
-export type { Area, Nearby, Place } from "./sorted-sets/places.ts";
+export type { Area, Nearby } from "./sorted-sets/places.ts";
+export type { Place } from "../api/types/sorted-set/calls.ts";
 export type { Combination } from "./keyspaces/algebra.ts";
 export { stream, type StreamOf } from "./streams/declare.ts";
 export type { FollowOptions, StreamKeyspace, StreamStart, StreamTake } from "./streams/keyspace.ts";

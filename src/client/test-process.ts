@@ -4,7 +4,7 @@ import type { ChannelLinkListener, ClientCommand, ClientTransport } from "../api
 import type { NodeId } from "../core/ids.ts";
 import { Failure } from "../core/reply.ts";
 import type { Clock, TimerHandle } from "../core/world.ts";
-import { directoryCalls } from "../api/types/directory/calls.ts";
+import * as directoryCalls from "../api/types/directory/calls.ts";
 import { MAX_DURATION_MS } from "../api/types/directory/limits.ts";
 import { fromReply, type Lease } from "../api/types/directory/replies.ts";
 

@@ -1,14 +1,47 @@
-/** What the calls of all data types are made of. */
+/**
+ * The one shape in which callers use commands. Each `NAME/calls.ts` has a function for each use of a command,
+ * which builds its arguments and says how its reply is read. The typed client, the HTTP routes and the
+ * simulator add the key and send it. Only the commands validate.
+ */
 import { binaryBytes } from "../../core/bytes.ts";
 import { KvorumError } from "../../core/errors.ts";
+import type { Reply } from "../../core/reply.ts";
+import type { CommandName } from "../command-ids.ts";
 
 /** Every JavaScript host provides it, but portable code compiles without host types. */
 declare const TextEncoder: new () => { encode(text: string): Uint8Array };
 
-export type Optional<T> = { readonly [Name in keyof T]?: T[Name] | undefined };
-export type Word = string | number | Uint8Array;
+/** A command whose first argument is its only key. */
+export interface Call<R, Name extends CommandName = CommandName> {
+  readonly name: Name;
+  /** The arguments after the key. */
+  readonly rest: readonly Uint8Array[];
+  readonly decode: (reply: Reply) => R;
+}
 
-export function bytesOf(word: Word): Uint8Array {
+/** A command with its keys, for those that have several or do not begin with one. */
+export interface KeyedCall<R> {
+  readonly name: CommandName;
+  readonly args: readonly Uint8Array[];
+  readonly decode: (reply: Reply) => R;
+}
+
+export const call = <R, Name extends CommandName>(
+  name: Name,
+  words: readonly Word[],
+  decode: (reply: Reply) => R,
+): Call<R, Name> => ({ name, rest: words.map(encoded), decode });
+
+export const keyedCall = <R>(
+  name: CommandName,
+  words: readonly Word[],
+  decode: (reply: Reply) => R,
+): KeyedCall<R> => ({ name, args: words.map(encoded), decode });
+
+export type Optional<T> = { readonly [Name in keyof T]?: T[Name] | undefined };
+export type Word = string | number | bigint | Uint8Array;
+
+function encoded(word: Word): Uint8Array {
   if (word instanceof Uint8Array) return word;
   const text = String(word);
   if (/^[ -~]*$/.test(text)) return binaryBytes(text);

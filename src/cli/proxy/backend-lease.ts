@@ -9,7 +9,7 @@ import type { Remote } from "../../client/directory/remote.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Logger } from "../../core/world.ts";
-import { directoryCalls } from "../../api/types/directory/calls.ts";
+import * as directoryCalls from "../../api/types/directory/calls.ts";
 import { BATCH } from "../../api/types/directory/limits.ts";
 import type { Placement } from "../../api/types/directory/replies.ts";
 import type { Backend, ProxyOptions } from "./options.ts";

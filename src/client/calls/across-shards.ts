@@ -6,7 +6,7 @@ import type { ClientCommand } from "../../api/transport.ts";
 import type { Caller, WriteKind } from "./caller.ts";
 import type { Args } from "./operation.ts";
 import type { ReadOptions, WriteOptions } from "./options.ts";
-import { arrayOf } from "./replies.ts";
+import { arrayOf } from "../../api/types/replies.ts";
 
 export interface SpanningCommand extends ClientCommand {
   readonly keyspace: string;

@@ -12,7 +12,7 @@ import type { ClientOperation } from "../../api/transport.ts";
 import { mergingRepetition, readProblem, writeProblem } from "./merging.ts";
 import { abortReason, KEEPS_OUTCOME, onAbort } from "./abort-signal.ts";
 import type { Bounds, CallDefaults, OfAck, OfQuorum, ReadOptions, WriteOptions } from "./options.ts";
-import { arrayOf } from "./replies.ts";
+import { arrayOf } from "../../api/types/replies.ts";
 import { type Fence, fenceCheck } from "../transactions/fence.ts";
 import {
   transact,

@@ -60,6 +60,13 @@ export class Operation<R> {
 export type Args = readonly Uint8Array[];
 type Rest = Args | Promise<Args>;
 
+/** A call whose arguments may still be under validation. */
+export interface PendingCall<R, Name extends CommandName> {
+  readonly name: Name;
+  readonly rest: Rest;
+  readonly decode: (reply: Reply) => R;
+}
+
 /** ASCII words and numbers as arguments. */
 export const word = (value: string | number | bigint): Uint8Array => binaryBytes(String(value));
 

@@ -1,7 +1,8 @@
 /** The public API of a directory: docs/DIRECTORY.md. */
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
-import { type DirectoryCall, directoryCalls } from "../../api/types/directory/calls.ts";
+import * as directoryCalls from "../../api/types/directory/calls.ts";
+import type { DirectoryCall } from "../../api/types/directory/calls.ts";
 import type { DirectorySettings } from "../../api/types/directory/limits.ts";
 import type {
   DirectoryInfo,

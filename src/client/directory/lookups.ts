@@ -2,7 +2,7 @@
  * Batches the owner lookups of one event loop turn: a read for all keys, then a write for unassigned ones.
  */
 import { KvorumError } from "../../core/errors.ts";
-import { directoryCalls } from "../../api/types/directory/calls.ts";
+import * as directoryCalls from "../../api/types/directory/calls.ts";
 import { BATCH, MAX_KEY_BYTES } from "../../api/types/directory/limits.ts";
 import type { Owner } from "../../api/types/directory/replies.ts";
 import { encodeText } from "../schema/codec.ts";

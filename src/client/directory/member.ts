@@ -12,7 +12,8 @@
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { TimerHandle } from "../../core/world.ts";
-import { directoryCalls, type Joining } from "../../api/types/directory/calls.ts";
+import * as directoryCalls from "../../api/types/directory/calls.ts";
+import type { Joining } from "../../api/types/directory/calls.ts";
 import { BATCH, type ServerStatus } from "../../api/types/directory/limits.ts";
 import type { Lease, Order } from "../../api/types/directory/replies.ts";
 import { isTransient, STOP_WAIT_MS } from "../watch/waiting.ts";

@@ -1,8 +1,8 @@
 /** A keyspace with an integer for each key. */
+import * as stringCalls from "../../api/types/string/calls.ts";
 import type { Caller } from "../calls/caller.ts";
 import { type Operation, word } from "../calls/operation.ts";
 import type { ReadOptions, WriteOptions } from "../calls/options.ts";
-import { bytesOrNull, isOne } from "../calls/replies.ts";
 import { answered, integer, type IntegerType, storedInteger } from "./integers.ts";
 import { KEY_READS, KEY_WRITES, Keyspace, KeyOperations } from "./keyspace.ts";
 import type { Watch, WatchOptions } from "../watch/watch.ts";
@@ -23,26 +23,25 @@ export class CounterOperations<N extends number | bigint = number> extends KeyOp
   }
 
   get(key: string): Operation<N> {
-    return this.read("get", key, [], (reply) => {
-      const stored = bytesOrNull(reply);
-      return stored === null ? this.#type(0n) : this.stored(stored);
-    });
+    return this.read(key, stringCalls.get(), (stored) =>
+      stored === null ? this.#type(0n) : this.stored(stored),
+    );
   }
 
   increment(key: string, by: number | bigint = 1): Operation<N> {
-    return this.write("incrby", key, [word(integer(by))], (reply) => answered(reply, this.#type));
+    return this.write(key, stringCalls.increment(integer(by)), (sum) => answered(sum, this.#type));
   }
 
   decrement(key: string, by: number | bigint = 1): Operation<N> {
-    return this.write("decrby", key, [word(integer(by))], (reply) => answered(reply, this.#type));
+    return this.write(key, stringCalls.decrement(integer(by)), (sum) => answered(sum, this.#type));
   }
 
   set(key: string, value: number | bigint): Operation<void> {
-    return this.write("set", key, [word(integer(value))], () => undefined);
+    return this.write(key, stringCalls.set(word(integer(value))));
   }
 
   delete(key: string): Operation<boolean> {
-    return this.write("del", key, [], isOne);
+    return this.clear(key);
   }
 
   /** Throws `InvalidValueError`. */

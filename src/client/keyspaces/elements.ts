@@ -1,7 +1,7 @@
 /** Iterates over the elements of one set or map. */
+import { type ElementScan, scanElements } from "../../api/types/key/calls.ts";
 import type { Caller } from "../calls/caller.ts";
 import { READ_OPTIONS, type ReadOptions } from "../calls/options.ts";
-import { arrayOf, bytesOf, bytesOrNull } from "../calls/replies.ts";
 import type { Names } from "./names.ts";
 import { PAGE_OPTIONS, pageSizeArg } from "./scan.ts";
 import { checkOptions, type OptionNames } from "../calls/check-options.ts";
@@ -20,7 +20,7 @@ const NOTHING = new Uint8Array(0);
 /** Yields the scan's results page by page. */
 export async function* elements(
   caller: Caller,
-  name: ".sscan" | ".hscan" | ".zscan",
+  name: ElementScan,
   names: Names,
   key: string,
   { pageSize, ...options }: ElementOptions,
@@ -31,9 +31,11 @@ export async function* elements(
   const size = pageSizeArg(pageSize);
   let from: Uint8Array | null = NOTHING;
   while (from !== null) {
-    const args: Uint8Array[] = [inside, from, size, NOTHING];
-    const [next, found] = arrayOf(await caller.read(target, { kind: "command", name, args }, options));
-    yield arrayOf(found!).map(bytesOf);
-    from = bytesOrNull(next!);
+    const { rest, decode }: ReturnType<typeof scanElements> = scanElements(name, from, size);
+    const page = decode(
+      await caller.read(target, { kind: "command", name, args: [inside, ...rest] }, options),
+    );
+    yield page.elements;
+    from = page.next;
   }
 }

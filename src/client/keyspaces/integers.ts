@@ -1,8 +1,7 @@
 /** Converts integers to and from `number`, which is exact up to 2^53 - 1, or `bigint`. */
 import { binaryString } from "../../core/bytes.ts";
 import { KvorumError } from "../../core/errors.ts";
-import type { Reply } from "../../core/reply.ts";
-import { bigintOf, exactNumber } from "../calls/replies.ts";
+import { exactNumber } from "../calls/replies.ts";
 import { InvalidValueError } from "../errors.ts";
 
 /** Throws `InvalidValueError` for an integer that the application's type would change. */
@@ -15,8 +14,7 @@ export const asBigint: IntegerType<bigint> = (integer) => integer;
  * Converts a write's reply. If the type cannot hold it, throws `inexact-reply`, which is not definite: the
  * write was applied.
  */
-export function answered<N extends number | bigint>(reply: Reply, type: IntegerType<N>): N {
-  const integer = bigintOf(reply);
+export function answered<N extends number | bigint>(integer: bigint, type: IntegerType<N>): N {
   try {
     return type(integer);
   } catch (error) {

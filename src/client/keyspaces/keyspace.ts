@@ -6,8 +6,9 @@ import { NullArray, type Reply } from "../../core/reply.ts";
 import type { CommandName, ReadName, WriteName } from "../../api/command-ids.ts";
 import type { WatchedKey } from "../../api/operation.ts";
 import type { KeyspaceInfo, ShardInfo } from "../../api/keyspaces.ts";
+import * as keyCalls from "../../api/types/key/calls.ts";
 import { InvalidValueError } from "../errors.ts";
-import { type Args, commandsOf, Operation, word } from "../calls/operation.ts";
+import { type Args, commandsOf, Operation, type PendingCall } from "../calls/operation.ts";
 import {
   type ConditionalWriteOptions,
   NO_LIFETIME,
@@ -18,7 +19,8 @@ import {
 } from "../calls/options.ts";
 import type { Caller, WriteKind } from "../calls/caller.ts";
 import { noWatching } from "../calls/merging.ts";
-import { arrayOf, isOne, numberOf } from "../calls/replies.ts";
+import { arrayOf } from "../../api/types/replies.ts";
+import { exactNumber, numberOf } from "../calls/replies.ts";
 import { type BatchOptions, type BatchResults, batchResults, watchedBy } from "./batch.ts";
 import { type Placement, Watch, WATCH_OPTIONS, type WatchOptions } from "../watch/watch.ts";
 import type { Names } from "./names.ts";
@@ -44,47 +46,58 @@ export class KeyOperations {
   }
 
   exists(key: string): Operation<boolean> {
-    return this.read("exists", key, [], isOne);
+    return this.read(key, keyCalls.exists());
   }
 
   clear(key: string): Operation<boolean> {
-    return this.write("del", key, [], isOne);
+    return this.write(key, keyCalls.remove());
   }
 
   expire(key: string, after: Millis): Operation<boolean> {
-    return this.write("pexpire", key, [word(wholeMillis(after))], isOne);
+    return this.write(key, keyCalls.expire(wholeMillis(after)));
   }
 
   persist(key: string): Operation<boolean> {
-    return this.write("persist", key, [], isOne);
+    return this.write(key, keyCalls.persist());
   }
 
   expiresIn(key: string): Operation<Millis | null | undefined> {
-    return this.read("pttl", key, [], (reply) => {
-      const left = numberOf(reply);
-      if (left >= 0) return left;
-      return left === -1 ? null : undefined;
+    return this.read(key, keyCalls.ttl(), (left) => {
+      if (left >= 0) return exactNumber(left);
+      return left === -1n ? null : undefined;
     });
   }
 
-  protected read<R>(
-    name: ReadName,
-    key: string,
-    rest: Args | Promise<Args>,
-    decode: (reply: Reply) => R,
-  ): Operation<R> {
-    return new Operation("read", name, this.names.inside(key), rest, decode);
+  /** `convert` turns what the call answers into the application's types. */
+  protected read<R>(key: string, call: PendingCall<R, ReadName>): Operation<R>;
+  protected read<T, R>(key: string, call: PendingCall<T, ReadName>, convert: (raw: T) => R): Operation<R>;
+  protected read<T>(key: string, call: PendingCall<T, ReadName>, convert?: (raw: T) => unknown) {
+    return new Operation("read", call.name, this.names.inside(key), call.rest, chained(call.decode, convert));
   }
 
-  protected write<R>(
-    name: WriteName,
-    key: string,
-    rest: Args | Promise<Args>,
-    decode: (reply: Reply) => R,
-  ): Operation<R> {
-    return new Operation("write", name, this.names.inside(key), rest, decode);
+  protected write<R>(key: string, call: PendingCall<R, WriteName>): Operation<R>;
+  protected write<T, R>(key: string, call: PendingCall<T, WriteName>, convert: (raw: T) => R): Operation<R>;
+  protected write<T>(key: string, call: PendingCall<T, WriteName>, convert?: (raw: T) => unknown) {
+    return new Operation(
+      "write",
+      call.name,
+      this.names.inside(key),
+      call.rest,
+      chained(call.decode, convert),
+    );
   }
 }
+
+const chained = <T>(
+  decode: (reply: Reply) => T,
+  convert?: (raw: T) => unknown,
+): ((reply: Reply) => unknown) => (convert === undefined ? decode : (reply) => convert(decode(reply)));
+
+/** For a call on one element that counts the elements it has changed. */
+export const isOneElement = (count: number): boolean => count === 1;
+
+/** The typed client answers undefined for what is missing. */
+export const orUndefined = <T>(found: T | null): T | undefined => found ?? undefined;
 
 /** The reads among these that are available in transactions. */
 export const KEY_READS = ["exists", "expiresIn"] as const;

@@ -1,17 +1,16 @@
 /** A keyspace with a map of fields to values for each key. */
 import { KvorumError } from "../../core/errors.ts";
-import { MapReply, type Reply } from "../../core/reply.ts";
+import * as hashCalls from "../../api/types/hash/calls.ts";
 import type { Caller } from "../calls/caller.ts";
-import { type Args, type Operation, word } from "../calls/operation.ts";
+import type { Operation } from "../calls/operation.ts";
 import type { ConditionalWriteOptions, ReadOptions, WriteOptions } from "../calls/options.ts";
-import { arrayOf, bytesOf, bytesOrNull, isOne, numberOf } from "../calls/replies.ts";
 import { InvalidValueError } from "../errors.ts";
 import { decodeText, encodeText } from "../schema/codec.ts";
 import type { Values } from "../schema/values.ts";
 import { type ElementOptions, elements } from "./elements.ts";
-import { encodedAll } from "./encoded.ts";
+import { encodedAll, withValue, withValues } from "./encoded.ts";
 import { answered, asBigint, asNumber, integer } from "./integers.ts";
-import { KEY_READS, KEY_WRITES, Keyspace, KeyOperations, notAString } from "./keyspace.ts";
+import { isOneElement, KEY_READS, KEY_WRITES, KeyOperations, Keyspace, notAString } from "./keyspace.ts";
 import type { Watch, WatchOptions } from "../watch/watch.ts";
 import type { Names } from "./names.ts";
 import { addWithin, scoped, type Scoped, type TransactionScope, WITHIN } from "../transactions/scope.ts";
@@ -30,47 +29,46 @@ export class MapOperations<In, Out> extends KeyOperations {
   }
 
   get(key: string, field: string): Operation<Out | undefined> {
-    return this.read("hget", key, [encodeField(field)], (reply) => this.#decodedOrNot(reply));
+    return this.read(key, hashCalls.get(encodeField(field)), this.#decoded);
   }
 
   getMany(key: string, fields: readonly string[]): Operation<(Out | undefined)[]> {
-    const args = encodedAll(fields, encodeField);
-    return this.read("hmget", key, args, (reply) => arrayOf(reply).map((value) => this.#decodedOrNot(value)));
+    const call = withValues(encodedAll(fields, encodeField), hashCalls.getMany);
+    return this.read(key, call, (values) => values.map(this.#decoded));
   }
 
   getAll(key: string): Operation<Map<string, Out>> {
-    return this.read("hgetall", key, [], (reply) => {
-      if (!(reply instanceof MapReply)) throw new KvorumError("internal", "HGETALL answered no map.");
-      return new Map(reply.pairs.map(([field, value]) => this.pair(bytesOf(field), bytesOf(value))));
-    });
+    return this.read(key, hashCalls.getAll(), (pairs) => new Map(pairs.map((pair) => this.pair(...pair))));
   }
 
   set(key: string, field: string, value: In): Operation<boolean> {
-    return this.write("hset", key, this.#fields([[field, value]]), isOne);
+    return this.write(key, this.#setting([[field, value]]), isOneElement);
   }
 
   setMany(key: string, fields: Readonly<Record<string, In>>): Operation<number> {
-    return this.write("hset", key, this.#fields(Object.entries(fields)), numberOf);
+    return this.write(key, this.#setting(Object.entries(fields)));
   }
 
   add(key: string, field: string, value: In): Operation<boolean> {
-    return this.write("hsetnx", key, this.#fields([[field, value]]), isOne);
+    const name = encodeField(field);
+    const call = withValue(this.#values.encode(value), (bytes) => hashCalls.add(name, bytes));
+    return this.write(key, call);
   }
 
   delete(key: string, field: string): Operation<boolean> {
-    return this.write("hdel", key, [encodeField(field)], isOne);
+    return this.write(key, hashCalls.remove([encodeField(field)]), isOneElement);
   }
 
   deleteMany(key: string, fields: readonly string[]): Operation<number> {
-    return this.write("hdel", key, encodedAll(fields, encodeField), numberOf);
+    return this.write(key, withValues(encodedAll(fields, encodeField), hashCalls.remove));
   }
 
   has(key: string, field: string): Operation<boolean> {
-    return this.read("hexists", key, [encodeField(field)], isOne);
+    return this.read(key, hashCalls.has(encodeField(field)));
   }
 
   size(key: string): Operation<number> {
-    return this.read("hlen", key, [], numberOf);
+    return this.read(key, hashCalls.size());
   }
 
   /** Only for maps of JSON numbers or of `bigint()`. */
@@ -91,27 +89,24 @@ export class MapOperations<In, Out> extends KeyOperations {
     if (codecName !== "json" && codecName !== "bigint")
       throw new KvorumError("contradiction", `Values in ${codecName} cannot be incremented.`);
     const type = codecName === "json" ? asNumber : asBigint;
-    const args = [encodeField(field), word(integer(by))];
-    return this.write("hincrby", key, args, (reply) => answered<number | bigint>(reply, type));
+    const call = hashCalls.increment(encodeField(field), integer(by));
+    return this.write(key, call, (sum) => answered<number | bigint>(sum, type));
   }
 
   pair(field: Uint8Array, value: Uint8Array): [string, Out] {
     return [fieldName(field), this.#values.decode(value)];
   }
 
-  #decodedOrNot(reply: Reply): Out | undefined {
-    const value = bytesOrNull(reply);
-    return value === null ? undefined : this.#values.decode(value);
-  }
+  readonly #decoded = (value: Uint8Array | null): Out | undefined =>
+    value === null ? undefined : this.#values.decode(value);
 
-  #fields(fields: readonly (readonly [string, In])[]): Args | Promise<Args> {
+  #setting(fields: readonly (readonly [string, In])[]) {
     const names = fields.map(([name]) => encodeField(name));
-    const interleaved = (values: Args): Args => values.flatMap((value, i) => [names[i]!, value]);
     const values = encodedAll(
       fields.map(([, value]) => value),
       this.#values.encode,
     );
-    return values instanceof Promise ? values.then(interleaved) : interleaved(values);
+    return withValues(values, (ready) => hashCalls.set(ready.map((value, i) => [names[i]!, value])));
   }
 }
 

@@ -1,10 +1,9 @@
 /** A keyspace with one value for each key. */
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
-import type { Reply } from "../../core/reply.ts";
 import { shardOfKey } from "../../core/placement/layout.ts";
 import type { Caller } from "../calls/caller.ts";
-import { type Args, type Operation, word } from "../calls/operation.ts";
+import type { Operation } from "../calls/operation.ts";
 import {
   type ConditionalWriteOptions,
   LIFETIME_WORDS,
@@ -13,9 +12,11 @@ import {
   WRITE_OPTIONS,
   type WriteOptions,
 } from "../calls/options.ts";
-import { accepted, arrayOf, bytesOf, bytesOrNull, isOne, numberOf, textOf } from "../calls/replies.ts";
+import { accepted, exactNumber, numberOf } from "../calls/replies.ts";
+import { arrayOf, bytesOf, bytesOrNull, isOne } from "../../api/types/replies.ts";
 import type { Values } from "../schema/values.ts";
 import { checkedVersion } from "./batch.ts";
+import { withValue } from "./encoded.ts";
 import { KEY_READS, KEY_WRITES, Keyspace, KeyOperations, wholeMillis } from "./keyspace.ts";
 import type { Watch, WatchOptions } from "../watch/watch.ts";
 import type { Names } from "./names.ts";
@@ -25,6 +26,8 @@ import { checkOptions, type OptionNames } from "../calls/check-options.ts";
 import { transact, TRANSACTION_OPTIONS } from "../transactions/transact.ts";
 import { untilSwapped, type UpdateOptions, type Updater } from "./update.ts";
 import { isMerging, promisesOf } from "../../core/replications.ts";
+import * as keyCalls from "../../api/types/key/calls.ts";
+import * as stringCalls from "../../api/types/string/calls.ts";
 
 /** The reads available in transactions. */
 const READS = [...KEY_READS, "get"] as const;
@@ -76,44 +79,42 @@ export class RegisterOperations<In, Out> extends KeyOperations {
   }
 
   get(key: string): Operation<Out | undefined> {
-    return this.read("get", key, [], (reply) => this.decoded(bytesOrNull(reply)));
+    return this.read(key, stringCalls.get(), this.#decoded);
   }
 
   set(key: string, value: In, expiry: Expiry = {}): Operation<void> {
-    return this.write("set", key, this.#args(value, expiryWords(expiry)), () => undefined).taking(
-      expiry,
-      SET_OPTIONS,
-    );
+    const options = setOptions(expiry);
+    const bytes = this.#values.encode(value);
+    // The usual case allocates no closure.
+    const call =
+      bytes instanceof Promise
+        ? withValue(bytes, (ready) => stringCalls.set(ready, options))
+        : stringCalls.set(bytes, options);
+    return this.write(key, call).taking(expiry, SET_OPTIONS);
   }
 
   /** Sets the key only if it is missing. */
   add(key: string, value: In, expiry: Expiry = {}): Operation<boolean> {
-    const words = [word("nx"), ...expiryWords(expiry)];
-    return this.write("set", key, this.#args(value, words), (reply) => reply !== null).taking(expiry, EXPIRY);
+    const options = setOptions(expiry);
+    const call = withValue(this.#values.encode(value), (bytes) => stringCalls.add(bytes, options));
+    return this.write(key, call).taking(expiry, EXPIRY);
   }
 
   delete(key: string): Operation<boolean> {
-    return this.write("del", key, [], isOne);
+    return this.clear(key);
   }
 
   version(key: string): Operation<number> {
-    return this.read(".version", key, [], numberOf);
+    return this.read(key, keyCalls.version());
   }
 
   entry(key: string): Operation<Entry<Out> | undefined> {
-    return this.read(".entry", key, [], (reply) => this.#entry(reply));
-  }
-
-  #entry(reply: Reply): Entry<Out> | undefined {
-    if (reply === null) return undefined;
-    const [type, version, expiresIn, bytes] = arrayOf(reply);
-    if (textOf(type!) !== "string") throw new KvorumError("wrong-type");
-    const left = numberOf(expiresIn!);
-    return {
-      value: this.#values.decode(bytesOf(bytes!)),
-      version: numberOf(version!),
-      expiresIn: left < 0 ? null : left,
-    };
+    return this.read(key, keyCalls.entry(), (entry) => {
+      if (entry === null) return undefined;
+      if (entry.type !== "string") throw new KvorumError("wrong-type");
+      const expiresIn = entry.ttl < 0 ? null : exactNumber(entry.ttl);
+      return { value: this.value(bytesOf(entry.value)), version: entry.version, expiresIn };
+    });
   }
 
   decoded(bytes: Uint8Array | null): Out | undefined {
@@ -124,15 +125,12 @@ export class RegisterOperations<In, Out> extends KeyOperations {
     return this.#values.decode(bytes);
   }
 
-  #args(value: In, words: Args): Args | Promise<Args> {
-    const bytes = this.#values.encode(value);
-    return bytes instanceof Promise ? bytes.then((ready) => [ready, ...words]) : [bytes, ...words];
-  }
+  readonly #decoded = (bytes: Uint8Array | null): Out | undefined => this.decoded(bytes);
 }
 
-function expiryWords({ expiresIn, keepExpiry }: Expiry): Args {
-  if (keepExpiry === true) return [word("keepttl")];
-  return expiresIn === undefined ? [] : [word("px"), word(wholeMillis(expiresIn))];
+function setOptions({ expiresIn, keepExpiry }: Expiry): stringCalls.SetOptions | undefined {
+  if (keepExpiry === true) return { keepttl: true };
+  return expiresIn === undefined ? undefined : { px: wholeMillis(expiresIn) };
 }
 
 /** A larger MGET would delay other requests. */

@@ -5,7 +5,7 @@ import type { ShardInfo } from "../../api/keyspaces.ts";
 import type { Caller } from "../calls/caller.ts";
 import { word } from "../calls/operation.ts";
 import type { ReadOptions } from "../calls/options.ts";
-import { arrayOf, bytesOf, bytesOrNull } from "../calls/replies.ts";
+import { arrayOf, bytesOf, bytesOrNull } from "../../api/types/replies.ts";
 import type { StoredType } from "./keyspace.ts";
 import type { Names } from "./names.ts";
 import { scanArgs, type ScanPage } from "../../api/scan-call.ts";

@@ -1,12 +1,22 @@
 /** A keyspace with a set of values for each key. */
+import * as setCalls from "../../api/types/set/calls.ts";
 import type { Caller } from "../calls/caller.ts";
 import type { Args, Operation } from "../calls/operation.ts";
 import { READ_OPTIONS, type ReadOptions, type WriteOptions } from "../calls/options.ts";
-import { arrayOf, bytesOf, isOne, numberOf } from "../calls/replies.ts";
+import { arrayOf, bytesOf } from "../../api/types/replies.ts";
+import { numberOf } from "../calls/replies.ts";
 import type { Values } from "../schema/values.ts";
 import { type ElementOptions, elements } from "./elements.ts";
-import { encodedAll } from "./encoded.ts";
-import { KEY_READS, KEY_WRITE_OPTIONS, KEY_WRITES, KeyOperations, Keyspace, notAString } from "./keyspace.ts";
+import { encodedAll, withValue, withValues } from "./encoded.ts";
+import {
+  isOneElement,
+  KEY_READS,
+  KEY_WRITE_OPTIONS,
+  KEY_WRITES,
+  KeyOperations,
+  Keyspace,
+  notAString,
+} from "./keyspace.ts";
 import type { Watch, WatchOptions } from "../watch/watch.ts";
 import type { Names } from "./names.ts";
 import { type Scoped, scoped, type TransactionScope, WITHIN } from "../transactions/scope.ts";
@@ -27,37 +37,35 @@ export class SetOperations<In, Out> extends KeyOperations {
   }
 
   add(key: string, member: In): Operation<boolean> {
-    return this.write("sadd", key, this.#encoded([member]), isOne);
+    return this.write(key, withValues(this.#encoded([member]), setCalls.add), isOneElement);
   }
 
   addAll(key: string, members: readonly In[]): Operation<number> {
-    return this.write("sadd", key, this.#encoded(members), numberOf);
+    return this.write(key, withValues(this.#encoded(members), setCalls.add));
   }
 
   remove(key: string, member: In): Operation<boolean> {
-    return this.write("srem", key, this.#encoded([member]), isOne);
+    return this.write(key, withValues(this.#encoded([member]), setCalls.remove), isOneElement);
   }
 
   removeAll(key: string, members: readonly In[]): Operation<number> {
-    return this.write("srem", key, this.#encoded(members), numberOf);
+    return this.write(key, withValues(this.#encoded(members), setCalls.remove));
   }
 
   has(key: string, member: In): Operation<boolean> {
-    return this.read("sismember", key, this.#encoded([member]), isOne);
+    return this.read(key, withValue(this.#values.encode(member), setCalls.has));
   }
 
   hasEach(key: string, members: readonly In[]): Operation<boolean[]> {
-    return this.read("smismember", key, this.#encoded(members), (reply) => arrayOf(reply).map(isOne));
+    return this.read(key, withValues(this.#encoded(members), setCalls.hasEach));
   }
 
   size(key: string): Operation<number> {
-    return this.read("scard", key, [], numberOf);
+    return this.read(key, setCalls.size());
   }
 
   all(key: string): Operation<Out[]> {
-    return this.read("smembers", key, [], (reply) =>
-      arrayOf(reply).map((member) => this.decoded(bytesOf(member))),
-    );
+    return this.read(key, setCalls.all(), (members) => members.map((member) => this.decoded(member)));
   }
 
   decoded(member: Uint8Array): Out {

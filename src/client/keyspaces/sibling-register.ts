@@ -1,5 +1,5 @@
 /** A merging register. With `conflicts: "siblings"`, concurrent values can be read and resolved. */
-import { arrayOf, bytesOf } from "../calls/replies.ts";
+import { arrayOf, bytesOf } from "../../api/types/replies.ts";
 import type { Caller } from "../calls/caller.ts";
 import { Operation } from "../calls/operation.ts";
 import type { MergingReadOptions, MergingWriteOptions } from "../calls/options.ts";

@@ -1,17 +1,14 @@
 /** The commands of a ledger keyspace. Their replies are untrusted until `keyspace.ts` verifies them. */
 import {
   type Appended,
-  appendedOf,
   type Extension,
-  extensionOf,
-  headOf,
   type Inclusion,
   inclusionOf,
 } from "../../api/types/ledger/replies.ts";
 import type { LedgerHead } from "../../api/types/ledger/verify.ts";
+import * as ledgerCalls from "../../api/types/ledger/calls.ts";
 import { type Args, checkedCount, type Operation, word } from "../calls/operation.ts";
-import { isOne } from "../calls/replies.ts";
-import { encodedAll } from "../keyspaces/encoded.ts";
+import { encodedAll, withValues } from "../keyspaces/encoded.ts";
 import { KeyOperations } from "../keyspaces/keyspace.ts";
 import type { Names } from "../keyspaces/names.ts";
 import type { Values } from "../schema/values.ts";
@@ -24,8 +21,7 @@ export interface LedgerCondition {
 
 const CONDITION: OptionNames<LedgerCondition> = { ifSize: "size expectedSize ifLength" };
 
-const option = (name: string, count: number | undefined): Args =>
-  count === undefined ? [] : [word(name), word(checkedCount(count))];
+const checked = (count: number | undefined) => (count === undefined ? count : checkedCount(count));
 
 export class LedgerOperations<In, Out = In> extends KeyOperations {
   readonly values: Values<In, Out>;
@@ -44,37 +40,26 @@ export class LedgerOperations<In, Out = In> extends KeyOperations {
     data: Args | Promise<Args>,
     condition: LedgerCondition = {},
   ): Operation<Appended> {
-    const args = ([first, ...more]: Args): Args => [
-      first!,
-      ...option("ifsize", condition.ifSize),
-      ...(more.length > 0 ? [word("more"), ...more] : []),
-    ];
-    return this.write(
-      "ledger.append",
-      key,
-      data instanceof Promise ? data.then(args) : args(data),
-      appendedOf,
-    ).taking(condition, CONDITION);
+    const ifSize = checked(condition.ifSize);
+    const call = withValues(data, (entries) => ledgerCalls.append(entries, ifSize));
+    return this.write(key, call).taking(condition, CONDITION);
   }
 
   size(key: string): Operation<number> {
-    return this.read("ledger.head", key, [], (reply) => headOf(reply).size);
+    return this.read(key, ledgerCalls.head(), ({ size }) => size);
   }
 
   inclusion(key: string, from: number, count: number, size: number): Operation<Inclusion> {
-    return this.read(
-      "ledger.prove",
-      key,
-      [word(from), ...option("count", count), ...option("size", size)],
-      inclusionOf,
-    );
+    const call = ledgerCalls.inclusion(from, { count: checked(count), size: checked(size) });
+    // A missing entry becomes a proof that fails verification.
+    return this.read(key, call, (found) => found ?? inclusionOf(null));
   }
 
   extension(key: string, from: number, size?: number): Operation<Extension> {
-    return this.read("ledger.prove", key, [...option("from", from), ...option("size", size)], extensionOf);
+    return this.read(key, ledgerCalls.extension(checkedCount(from), checked(size)));
   }
 
   drop(key: string, { root }: LedgerHead): Operation<boolean> {
-    return this.write("ledger.drop", key, [word(root)], isOne);
+    return this.write(key, ledgerCalls.drop(word(root)));
   }
 }

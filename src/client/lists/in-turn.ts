@@ -9,7 +9,7 @@ import { KEEPS_OUTCOME } from "../calls/abort-signal.ts";
 import type { Caller } from "../calls/caller.ts";
 import { word } from "../calls/operation.ts";
 import type { WriteOptions } from "../calls/options.ts";
-import { arrayOf } from "../calls/replies.ts";
+import { arrayOf } from "../../api/types/replies.ts";
 import { STOP_WAIT_MS, waitFor } from "../watch/waiting.ts";
 import { type SpanningCommand, writeAcross } from "../calls/across-shards.ts";
 

@@ -1,4 +1,5 @@
 /** A keyspace with a list for each key. */
+import { sideOf } from "../../api/types/list/calls.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Caller } from "../calls/caller.ts";
 import { type ReadOptions, WRITE_OPTIONS, type WriteOptions } from "../calls/options.ts";
@@ -8,10 +9,10 @@ import type { Values } from "../schema/values.ts";
 import { type Scoped, scoped, type TransactionScope, WITHIN } from "../transactions/scope.ts";
 import type { Watch, WatchOptions } from "../watch/watch.ts";
 import { Turns } from "./in-turn.ts";
-import { END_OPTIONS, isHead, type ListEnd, ListOperations, type ListRange } from "./operations.ts";
+import { checkEnd, END_OPTIONS, type ListEnd, ListOperations, type ListRange } from "./operations.ts";
 import { writeAcross } from "../calls/across-shards.ts";
 import { word } from "../calls/operation.ts";
-import { arrayOf } from "../calls/replies.ts";
+import { arrayOf } from "../../api/types/replies.ts";
 import { checkOptions, type OptionNames } from "../calls/check-options.ts";
 
 /** The reads available in transactions. Writes return nothing there: `get` a value, then `pop` it. */
@@ -74,7 +75,7 @@ export class ListKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
       );
     checkOptions(options, POP_OPTIONS, WRITE_OPTIONS);
     const { names, decoded } = this.operations;
-    const name = isHead(options.at) ? "blpop" : "brpop";
+    const name = checkEnd(options.at) === "head" ? "blpop" : "brpop";
     const keys = [names.inside(key)];
     const reply = await this.#turns.take(
       { keyspace: this.name, keys, name, args: keys },
@@ -93,7 +94,7 @@ export class ListKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
     checkOptions(options, MOVE_OPTIONS, WRITE_OPTIONS);
     const { names, decoded } = this.operations;
     const keys = [names.inside(source), names.inside(destination)];
-    const ends = [options?.from, options?.to ?? "tail"].map((end) => word(isHead(end) ? "left" : "right"));
+    const ends = [options?.from, options?.to ?? "tail"].map((end) => word(sideOf(checkEnd(end))));
     const move = { keyspace: this.name, keys, args: [...keys, ...ends] };
     return decoded(
       options?.wait === undefined || options.wait === 0

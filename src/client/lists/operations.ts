@@ -1,10 +1,11 @@
 /** The commands of a list, for calls, batches and transactions. */
 import { KvorumError } from "../../core/errors.ts";
-import { NullArray, type Reply } from "../../core/reply.ts";
-import { type Args, checkedCount, type Operation, word } from "../calls/operation.ts";
-import { accepted, arrayOf, bytesOf, numberOf } from "../calls/replies.ts";
-import { encodedAll } from "../keyspaces/encoded.ts";
-import { KeyOperations } from "../keyspaces/keyspace.ts";
+import type { Reply } from "../../core/reply.ts";
+import * as listCalls from "../../api/types/list/calls.ts";
+import { type Args, checkedCount, type Operation } from "../calls/operation.ts";
+import { bytesOf } from "../../api/types/replies.ts";
+import { encodedAll, withValue, withValues } from "../keyspaces/encoded.ts";
+import { KeyOperations, orUndefined } from "../keyspaces/keyspace.ts";
 import type { Names } from "../keyspaces/names.ts";
 import type { Values } from "../schema/values.ts";
 import { checkRange, type OptionNames } from "../calls/check-options.ts";
@@ -44,73 +45,65 @@ export class ListOperations<In, Out> extends KeyOperations {
 
   pushAll(key: string, values: readonly In[], end: ListEnd = {}): Operation<number> {
     const { at = "tail" } = end;
-    const push = isHead(at)
-      ? this.write("lpush", key, this.#after([], values.toReversed()), numberOf)
-      : this.write("rpush", key, this.#after([], values), numberOf);
-    return push.taking(end, END_OPTIONS);
+    checkEnd(at);
+    const encoded = encodedAll(values, (value) => this.#values.encode(value));
+    const call = withValues(encoded, (elements) => listCalls.push(at, elements));
+    return this.write(key, call).taking(end, END_OPTIONS);
   }
 
   pop(key: string, end: ListEnd = {}): Operation<Out | undefined> {
-    return this.write(isHead(end.at) ? "lpop" : "rpop", key, [], this.decoded).taking(end, END_OPTIONS);
+    return this.write(key, listCalls.pop(checkEnd(end.at)), this.decoded).taking(end, END_OPTIONS);
   }
 
   popMany(key: string, count: number, end: ListEnd = {}): Operation<Out[]> {
-    return this.write(isHead(end.at) ? "lpop" : "rpop", key, [word(checkedCount(count))], this.#all).taking(
-      end,
-      END_OPTIONS,
-    );
+    const call = listCalls.popMany(checkEnd(end.at), checkedCount(count));
+    return this.write(key, call, this.#all).taking(end, END_OPTIONS);
   }
 
   set(key: string, index: number, value: In): Operation<void> {
-    return this.write("lset", key, this.#after([word(index)], [value]), (reply) => void accepted(reply));
+    const call = withValue(this.#values.encode(value), (element) => listCalls.set(index, element));
+    return this.write(key, call);
   }
 
   remove(key: string, value: In, removal: Removal = {}): Operation<number> {
     const { count = Infinity } = removal;
     if (count === 0) throw new KvorumError("bad-request", "Give a count from 1 on, or none to remove all.");
-    const most = word(count === Infinity ? 0 : checkedCount(count));
-    return this.write("lrem", key, this.#after([most], [value]), numberOf).taking(removal, REMOVAL_OPTIONS);
+    const most = count === Infinity ? 0 : checkedCount(count);
+    const call = withValue(this.#values.encode(value), (element) => listCalls.remove(element, most));
+    return this.write(key, call).taking(removal, REMOVAL_OPTIONS);
   }
 
   trim(key: string, range: ListRange): Operation<void> {
     checkRange(range, RANGE_OPTIONS);
-    return this.write("ltrim", key, boundsOf(range), (reply) => void accepted(reply));
+    return this.write(key, listCalls.trim(...boundsOf(range)));
   }
 
   get(key: string, index: number): Operation<Out | undefined> {
-    return this.read("lindex", key, [word(index)], this.decoded);
+    return this.read(key, listCalls.get(index), this.decoded);
   }
 
   indexOf(key: string, value: In): Operation<number | undefined> {
-    return this.read("lpos", key, this.#after([], [value]), (reply) =>
-      reply === null ? undefined : numberOf(reply),
-    );
+    return this.read(key, withValue(this.#values.encode(value), listCalls.indexOf), orUndefined);
   }
 
   range(key: string, range: ListRange = {}): Operation<Out[]> {
-    return this.read("lrange", key, boundsOf(range), this.#all).taking(range, RANGE_OPTIONS);
+    return this.read(key, listCalls.range(...boundsOf(range)), this.#all).taking(range, RANGE_OPTIONS);
   }
 
   size(key: string): Operation<number> {
-    return this.read("llen", key, [], numberOf);
+    return this.read(key, listCalls.size());
   }
 
   readonly decoded = (reply: Reply): Out | undefined =>
     reply === null ? undefined : this.#values.decode(bytesOf(reply));
 
-  readonly #all = (reply: Reply): Out[] =>
-    reply instanceof NullArray ? [] : arrayOf(reply).map((each) => this.#values.decode(bytesOf(each)));
-
-  #after(words: Args, values: readonly In[]): Args | Promise<Args> {
-    const encoded = encodedAll(values, (value) => this.#values.encode(value));
-    return encoded instanceof Promise ? encoded.then((all) => words.concat(all)) : words.concat(encoded);
-  }
+  readonly #all = (elements: Args): Out[] => elements.map((each) => this.#values.decode(each));
 }
 
-export function isHead(at: string = "head"): boolean {
-  if (at === "head" || at === "tail") return at === "head";
+export function checkEnd(at: string = "head"): listCalls.End {
+  if (at === "head" || at === "tail") return at;
   throw new KvorumError("bad-request", `"${at}" is no end of a list: give "head" or "tail".`);
 }
 
-const boundsOf = ({ start = 0, end = Infinity }: ListRange): Args =>
-  (end === 0 ? [1, 0] : [start, end === Infinity ? -1 : end - 1]).map(word);
+const boundsOf = ({ start = 0, end = Infinity }: ListRange): [first: number, last: number] =>
+  end === 0 ? [1, 0] : [start, end === Infinity ? -1 : end - 1];

@@ -11,14 +11,15 @@
  * The shard starts a lease at an unknown time between the request and the reply. The client therefore counts
  * it from the sending, minus a margin for clock drift (docs/LOCKS.md, "Clocks").
  */
+import type { Call } from "../../api/types/call.ts";
 import { KvorumError } from "../../core/errors.ts";
 import { type NotYet, SOON } from "../../core/key-waits.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { TimerHandle } from "../../core/world.ts";
 import type { WriteName } from "../../api/command-ids.ts";
 import { renewalPeriod } from "../../api/types/lock/limits.ts";
-import { claimAgain, type Standing, standingOf } from "../../api/types/lock/replies.ts";
-import { type Args, word } from "../calls/operation.ts";
+import { claimAgain, type Standing } from "../../api/types/lock/replies.ts";
+import * as lockCalls from "../../api/types/lock/calls.ts";
 import type { ClientDriver, OutcomeListener } from "../driver.ts";
 import type { Repetition } from "../machine/outcome.ts";
 import { isTransient, waitsOf } from "../watch/waiting.ts";
@@ -124,8 +125,8 @@ export class LeaseKeeper {
       done({ ok: false, error: new KvorumError("fenced") });
       return;
     }
-    const args = [word(this.#token), word(this.#terms.ttl), word("VALUE"), value];
-    this.#send("lock.renew", args, "exactly-once", REQUEST_TIMEOUT_MS, (outcome) => {
+    const renewal = lockCalls.renew(this.#token, this.#terms.ttl, value);
+    this.#send(renewal, "exactly-once", REQUEST_TIMEOUT_MS, (outcome) => {
       if (!outcome.ok && outcome.error.code === "fenced") this.#lose(outcome.error);
       done(outcome);
     });
@@ -133,13 +134,12 @@ export class LeaseKeeper {
 
   #claim(deadline: Millis, tried: (notYet: NotYet | null) => void): void {
     const { owner, ttl, permits, value, waits } = this.#terms;
-    const args = [owner, word(ttl), word("PERMITS"), word(permits), word("VALUE"), value];
-    if (waits) args.push(word("BLOCK"), word(0));
+    const claim = lockCalls.claim(owner, ttl, { permits, value, wait: waits ? 0 : undefined });
     const sentAt = this.#driver.clock.now();
     const timeout = Math.min(REQUEST_TIMEOUT_MS, Math.max(MIN_REQUEST_MS, deadline - sentAt));
     // Exactly once: a duplicate that arrived after the release would take the lock again, with no holder.
-    this.#send(".lock-claim", args, "exactly-once", timeout, (outcome) => {
-      if (outcome.ok) tried(this.#claimed(standingOf(outcome.reply), sentAt));
+    this.#send(claim, "exactly-once", timeout, (outcome) => {
+      if (outcome.ok) tried(this.#claimed(claim.decode(outcome.reply), sentAt));
       else {
         this.#blocker = outcome.error;
         this.#mayHaveClaim ||= !outcome.error.definite;
@@ -200,7 +200,7 @@ export class LeaseKeeper {
       const sentAt = clock.now();
       const timeout = Math.min(REQUEST_TIMEOUT_MS, renewalPeriod(this.#trusted) * 1.5);
       // Renewals are safe to repeat: a duplicate can only extend a lease that is still running.
-      this.#send("lock.renew", [word(this.#token), word(this.#terms.ttl)], "read", timeout, (outcome) => {
+      this.#send(lockCalls.renew(this.#token, this.#terms.ttl), "read", timeout, (outcome) => {
         if (!this.isHeld()) return;
         if (outcome.ok) this.#extend(sentAt);
         else if (isTransient(outcome.error)) this.#renewIn(sentAt + SOON.retryAfter - clock.now());
@@ -220,7 +220,7 @@ export class LeaseKeeper {
   }
 
   #leave(done: (confirmed: boolean) => void): void {
-    this.#send(".lock-leave", [this.#terms.owner], "exactly-once", REQUEST_TIMEOUT_MS, (outcome) => {
+    this.#send(lockCalls.leave(this.#terms.owner), "exactly-once", REQUEST_TIMEOUT_MS, (outcome) => {
       this.#forgetClient?.();
       done(outcome.ok && outcome.reply === 1);
     });
@@ -234,7 +234,12 @@ export class LeaseKeeper {
     this.#listener.onOver(reason);
   }
 
-  #send(name: WriteName, rest: Args, repetition: Repetition, timeout: Millis, done: OutcomeListener): void {
+  #send(
+    { name, rest }: Call<unknown, WriteName>,
+    repetition: Repetition,
+    timeout: Millis,
+    done: OutcomeListener,
+  ): void {
     const { keyspace, key } = this.#terms;
     this.#driver.submit(
       {

@@ -2,7 +2,8 @@
 import { binaryString } from "../../core/bytes.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
-import { infoOf, type LockFields, observeAgain } from "../../api/types/lock/replies.ts";
+import { type LockFields, observeAgain } from "../../api/types/lock/replies.ts";
+import * as lockCalls from "../../api/types/lock/calls.ts";
 import type { AbortSignalLike } from "../calls/abort-signal.ts";
 import type { Caller } from "../calls/caller.ts";
 import { Operation } from "../calls/operation.ts";
@@ -97,10 +98,8 @@ export class Leases extends Keyspace<KeyOperations> {
   }
 
   inspect(key: string, options?: ReadOptions): Promise<LockFields> {
-    return this.reading(
-      ({ names }) => new Operation("read", "lock.info", names.inside(key), [], infoOf),
-      options,
-    );
+    const { name, rest, decode } = lockCalls.info();
+    return this.reading(({ names }) => new Operation("read", name, names.inside(key), rest, decode), options);
   }
 
   revoke(key: string, options?: WriteOptions): Promise<boolean> {

@@ -9,13 +9,14 @@
  * 3 would conflict. Random names, unlike a counter, do not repeat after PostgreSQL is restored.
  */
 import { Operation } from "../calls/operation.ts";
-import { bytesOf } from "../calls/replies.ts";
+import { bytesOf } from "../../api/types/replies.ts";
 import { INLET, type Inlet } from "../queues/remote.ts";
 import { decodeText, encodeText } from "../schema/codec.ts";
 import { parseJson } from "../schema/exact-json.ts";
 import { KvorumError } from "../../core/errors.ts";
 import { MapReply, type Reply } from "../../core/reply.ts";
-import { type NewJob, queueCalls } from "../../api/types/queue/calls.ts";
+import * as queueCalls from "../../api/types/queue/calls.ts";
+import type { NewJob } from "../../api/types/queue/calls.ts";
 import type { Claim, OutboxTables, Refusals, Row } from "./outbox-tables.ts";
 
 /** A queue of the typed client, such as `db.jobs` or `db.jobs.named("eu")`. */

@@ -1,7 +1,9 @@
 /** One attempt at a job: from being taken until it has an outcome and its handler, if any, has ended. */
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
-import { type Ack, type FailOptions, type QueueCall, queueCalls } from "../../api/types/queue/calls.ts";
+import type { Call } from "../../api/types/call.ts";
+import * as queueCalls from "../../api/types/queue/calls.ts";
+import type { Ack, FailOptions } from "../../api/types/queue/calls.ts";
 import type { Child, TakenJob } from "../../api/types/queue/replies.ts";
 import type { RealAbortSignal } from "../calls/abort-signal.ts";
 import type { TransactionOptions } from "../transactions/transact.ts";
@@ -23,7 +25,7 @@ export interface Worker<Data, Result, Tx> {
   readonly declared: Declared<never, Data, Result>;
   readonly leases: Leases;
   readonly acks: Gathered<Ack, boolean>;
-  write<R>(call: QueueCall<R>): Promise<R>;
+  write<R>(call: Call<R>): Promise<R>;
   report(error: unknown, job: Job<Data, Result, Tx>): void;
   /** Resolves when there is room for another handler. */
   started(attempt: Attempt<Data, Result, Tx>): Promise<void>;
@@ -169,7 +171,7 @@ export class Attempt<Data, Result, Tx> implements Job<Data, Result, Tx>, Leased 
     const committed = remote.caller.transact<Tx, R>(async (tx, scope) => {
       // The shard of the first queue command decides the transaction, so its keys are not locked. The result
       // is filled in once known.
-      const ack = deferred<QueueCall<void>>();
+      const ack = deferred<Call<void>>();
       scope.write(remote.operation("queue.ack", ack.promise));
       const result = await body(tx);
       ack.resolve(queueCalls.ack({ receipt: this.receipt, result: await this.#encode(result) }));

@@ -9,7 +9,8 @@
 import { KvorumError } from "../../core/errors.ts";
 import type { NotYet } from "../../core/key-waits.ts";
 import type { Millis } from "../../core/machine.ts";
-import { type QueueCall, queueCalls } from "../../api/types/queue/calls.ts";
+import type { Call } from "../../api/types/call.ts";
+import * as queueCalls from "../../api/types/queue/calls.ts";
 import { DEFAULT_LEASE_MS, MAX_LEASE_MS, MAX_JOBS_PER_COMMAND } from "../../api/types/queue/limits.ts";
 import { type AbortSignalLike, KEEPS_OUTCOME, onAbort } from "../calls/abort-signal.ts";
 import type { ClientDriver } from "../driver.ts";
@@ -97,7 +98,7 @@ export class Consumer<Data, Result = unknown, Tx = unknown> implements AsyncIter
     this.#lease = checked("lease", lease, MIN_LEASE_MS, MAX_LEASE_MS);
     this.#grace = checked("grace", grace, 0, MAX_LEASE_MS);
     this.#onError = options.onError;
-    const write = <R>(call: QueueCall<R>): Promise<R> => remote.write(call, WRITING);
+    const write = <R>(call: Call<R>): Promise<R> => remote.write(call, WRITING);
     this.#worker = {
       remote,
       declared,

@@ -1,6 +1,7 @@
 /** Converts the application's jobs to the commands that enqueue them. */
 import { KvorumError } from "../../core/errors.ts";
-import { type JobOptions, type NewJob, queueCalls } from "../../api/types/queue/calls.ts";
+import * as queueCalls from "../../api/types/queue/calls.ts";
+import type { JobOptions, NewJob } from "../../api/types/queue/calls.ts";
 import { MAX_JOBS_PER_COMMAND } from "../../api/types/queue/limits.ts";
 import type { Enqueued } from "../../api/types/queue/replies.ts";
 import type { WriteOptions } from "../calls/options.ts";

@@ -1,14 +1,9 @@
 /** The public API of a queue. See docs/QUEUES.md. */
 import { ERRORS, KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
-import {
-  type JobOptions,
-  type NewJob,
-  type QueueCall,
-  queueCalls,
-  type QueueLimits,
-  type ScheduleOptions,
-} from "../../api/types/queue/calls.ts";
+import type { Call } from "../../api/types/call.ts";
+import * as queueCalls from "../../api/types/queue/calls.ts";
+import type { JobOptions, NewJob, QueueLimits, ScheduleOptions } from "../../api/types/queue/calls.ts";
 import { isFinished, type JobState } from "../../api/types/queue/limits.ts";
 import type {
   Enqueued,
@@ -259,7 +254,7 @@ export class QueueKeyspace<In, Out = In, Result = unknown, Tx = unknown> impleme
   }
 
   /** Stops after as many jobs as there were at the start, even if more keep arriving. */
-  async #inRounds(call: QueueCall<Round>, options: Bounds | undefined): Promise<number> {
+  async #inRounds(call: Call<Round>, options: Bounds | undefined): Promise<number> {
     checkOptions(options, WRITE_OPTIONS);
     let done = 0;
     for (let goal = Infinity; done < goal;) {

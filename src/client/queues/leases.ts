@@ -6,7 +6,7 @@
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { TimerHandle } from "../../core/world.ts";
-import { queueCalls } from "../../api/types/queue/calls.ts";
+import * as queueCalls from "../../api/types/queue/calls.ts";
 import type { ClientRuntime } from "../driver.ts";
 import { Gathered } from "./gathered.ts";
 import type { Remote } from "./remote.ts";

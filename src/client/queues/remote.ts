@@ -1,6 +1,7 @@
 /** One queue in the cluster: sends the calls of `api/types/queue/calls.ts` to its key. */
 import type { WriteName } from "../../api/command-ids.ts";
-import type { JobSettings, QueueCall } from "../../api/types/queue/calls.ts";
+import type { Call } from "../../api/types/call.ts";
+import type { JobSettings } from "../../api/types/queue/calls.ts";
 import type { Caller } from "../calls/caller.ts";
 import { Operation } from "../calls/operation.ts";
 import type { ReadOptions, WriteOptions } from "../calls/options.ts";
@@ -43,21 +44,21 @@ export class Remote {
     return keyspace?.limits.maxValueBytes ?? Infinity;
   }
 
-  read<R>(call: QueueCall<R>, options?: ReadOptions): Promise<R> {
+  read<R>(call: Call<R>, options?: ReadOptions): Promise<R> {
     return this.caller.read(this.#target, this.#command(call), options).then(call.decode);
   }
 
-  write<R>(call: QueueCall<R>, options?: WriteOptions): Promise<R> {
+  write<R>(call: Call<R>, options?: WriteOptions): Promise<R> {
     return this.caller.write(this.#target, this.#command(call), "plain", options).then(call.decode);
   }
 
   /** For a transaction. */
-  operation(name: WriteName, call: QueueCall<unknown> | Promise<QueueCall<unknown>>): Operation<void> {
+  operation(name: WriteName, call: Call<unknown> | Promise<Call<unknown>>): Operation<void> {
     const rest = call instanceof Promise ? call.then((made) => made.rest) : call.rest;
     return new Operation("write", name, this.key, rest, () => undefined);
   }
 
-  #command({ name, rest }: QueueCall<unknown>): ClientOperation {
+  #command({ name, rest }: Call<unknown>): ClientOperation {
     return { kind: "command", name, args: [this.key, ...rest] };
   }
 }

@@ -1,7 +1,8 @@
 /** A keyspace with a sorted set for each key. */
 import type { Caller } from "../calls/caller.ts";
 import { READ_OPTIONS, type ReadOptions, type WriteOptions } from "../calls/options.ts";
-import { numberOf, textOf } from "../calls/replies.ts";
+import { numberOf } from "../calls/replies.ts";
+import { textOf } from "../../api/types/replies.ts";
 import { type ElementOptions, elements } from "../keyspaces/elements.ts";
 import { KEY_READS, KEY_WRITE_OPTIONS, KEY_WRITES, Keyspace, notAString } from "../keyspaces/keyspace.ts";
 import type { Names } from "../keyspaces/names.ts";
@@ -23,7 +24,8 @@ import {
 } from "./operations.ts";
 import { readAcross, writeAcross } from "../calls/across-shards.ts";
 import { type Combination, combining } from "../keyspaces/algebra.ts";
-import type { Area, Nearby, Place } from "./places.ts";
+import type { Area, Nearby } from "./places.ts";
+import type { Place } from "../../api/types/sorted-set/calls.ts";
 import { checkOptions } from "../calls/check-options.ts";
 
 /** The reads available in transactions. */

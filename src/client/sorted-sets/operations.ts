@@ -1,15 +1,16 @@
 /** The commands of a sorted set, for calls, batches and transactions. */
 import { KvorumError } from "../../core/errors.ts";
-import { NullArray, type Reply } from "../../core/reply.ts";
-import { type Args, checkedCount, type Operation, word } from "../calls/operation.ts";
-import { arrayOf, bytesOf, doubleOf, isOne, numberOf, textOf } from "../calls/replies.ts";
-import { encodedAll } from "../keyspaces/encoded.ts";
-import { KeyOperations } from "../keyspaces/keyspace.ts";
+import type { Reply } from "../../core/reply.ts";
+import { type Args, checkedCount, type Operation } from "../calls/operation.ts";
+import { encodedAll, withValue, withValues } from "../keyspaces/encoded.ts";
+import { isOneElement, KeyOperations, orUndefined } from "../keyspaces/keyspace.ts";
 import type { Names } from "../keyspaces/names.ts";
 import type { Values } from "../schema/values.ts";
 import { lexBounds } from "../../core/lex-bounds.ts";
+import * as sortedSetCalls from "../../api/types/sorted-set/calls.ts";
 import { encodeText } from "../schema/codec.ts";
-import { type Area, type Nearby, type Place, placeOf, searchOf } from "./places.ts";
+import type { Place } from "../../api/types/sorted-set/calls.ts";
+import type { Area, Nearby } from "./places.ts";
 import type { Combination } from "../keyspaces/algebra.ts";
 import { checkOptions, checkRange, type OptionNames } from "../calls/check-options.ts";
 import { nameText } from "../calls/name-text.ts";
@@ -91,8 +92,6 @@ const AREA: OptionNames<Area> = {
 };
 export const WEIGHTING: OptionNames<Weighting> = { weights: "", aggregate: "aggregation" };
 
-const FLAGS = { new: "nx", existing: "xx", higher: "gt", lower: "lt" } as const;
-
 export class SortedSetOperations<In, Out> extends KeyOperations {
   readonly #values: Values<In, Out>;
 
@@ -102,133 +101,107 @@ export class SortedSetOperations<In, Out> extends KeyOperations {
   }
 
   add(key: string, member: In, score: number, condition: ScoreCondition = {}): Operation<boolean> {
-    return this.write("zadd", key, this.#scored([{ member, score }], condition), isOne).taking(
-      condition,
-      CONDITION,
-    );
+    const call = this.#adding([{ member, score }], condition);
+    return this.write(key, call, isOneElement).taking(condition, CONDITION);
   }
 
   addAll(key: string, entries: readonly Scored<In>[], condition: ScoreCondition = {}): Operation<number> {
-    return this.write("zadd", key, this.#scored(entries, condition), numberOf).taking(condition, CONDITION);
+    return this.write(key, this.#adding(entries, condition)).taking(condition, CONDITION);
   }
 
   increment(key: string, member: In, by = 1): Operation<number> {
-    return this.write("zincrby", key, this.#scored([{ member, score: by }]), doubleOf);
+    const amount = scoreText(by);
+    const call = withValue(this.#values.encode(member), (bytes) => sortedSetCalls.increment(bytes, amount));
+    return this.write(key, call);
   }
 
   remove(key: string, member: In): Operation<boolean> {
-    return this.write("zrem", key, this.#encoded([member]), isOne);
+    return this.write(key, withValues(this.#encoded([member]), sortedSetCalls.remove), isOneElement);
   }
 
   removeAll(key: string, members: readonly In[]): Operation<number> {
-    return this.write("zrem", key, this.#encoded(members), numberOf);
+    return this.write(key, withValues(this.#encoded(members), sortedSetCalls.remove));
   }
 
   removeRange(key: string, range: ScoreRange): Operation<number> {
     checkRange(range, SCORE_RANGE);
-    return this.write("zremrangebyscore", key, boundsOf(range).map(word), numberOf);
+    return this.write(key, sortedSetCalls.removeByScore(boundsOf(range)));
   }
 
   trim(key: string, keep: number, order: ScoreOrder = {}): Operation<number> {
-    const kept = checkedCount(keep);
-    return this.write(
-      "zremrangebyrank",
-      key,
-      (order.reverse ? [0, -kept - 1] : [kept, -1]).map(word),
-      numberOf,
-    ).taking(order, ORDER);
+    return this.write(key, sortedSetCalls.trim(checkedCount(keep), order.reverse)).taking(order, ORDER);
   }
 
   popMin(key: string, count = 1): Operation<Scored<Out>[]> {
-    return this.write("zpopmin", key, [word(checkedCount(count))], this.entries);
+    return this.write(key, sortedSetCalls.pop(checkedCount(count)), this.#entries);
   }
 
   popMax(key: string, count = 1): Operation<Scored<Out>[]> {
-    return this.write("zpopmax", key, [word(checkedCount(count))], this.entries);
+    return this.write(key, sortedSetCalls.pop(checkedCount(count), true), this.#entries);
   }
 
   score(key: string, member: In): Operation<number | undefined> {
-    return this.read("zscore", key, this.#encoded([member]), scoreOf);
+    return this.read(key, withValue(this.#values.encode(member), sortedSetCalls.score), orUndefined);
   }
 
   scores(key: string, members: readonly In[]): Operation<(number | undefined)[]> {
-    return this.read("zmscore", key, this.#encoded(members), (reply) => arrayOf(reply).map(scoreOf));
+    const call = withValues(this.#encoded(members), sortedSetCalls.scores);
+    return this.read(key, call, (scores) => scores.map(orUndefined));
   }
 
   rank(key: string, member: In, order: ScoreOrder = {}): Operation<number | undefined> {
-    return this.read(order.reverse ? "zrevrank" : "zrank", key, this.#encoded([member]), (reply) =>
-      reply === null ? undefined : numberOf(reply),
-    ).taking(order, ORDER);
+    const call = withValue(this.#values.encode(member), (bytes) => sortedSetCalls.rank(bytes, order.reverse));
+    return this.read(key, call, orUndefined).taking(order, ORDER);
   }
 
   size(key: string, range: ScoreRange = {}): Operation<number> {
     // Where replicas merge, ZCOUNT loads all members.
-    if ((range.min ?? range.max ?? range.above ?? range.below) === undefined)
-      return this.read("zcard", key, [], numberOf).taking(range, SCORE_RANGE);
-    return this.read("zcount", key, boundsOf(range).map(word), numberOf).taking(range, SCORE_RANGE);
+    const isWhole = (range.min ?? range.max ?? range.above ?? range.below) === undefined;
+    const call = isWhole ? sortedSetCalls.size() : sortedSetCalls.countByScore(boundsOf(range));
+    return this.read(key, call).taking(range, SCORE_RANGE);
   }
 
   range(key: string, query: ScoreQuery = {}): Operation<Scored<Out>[]> {
-    const { reverse } = query;
-    const bounds = reverse ? boundsOf(query).reverse() : boundsOf(query);
-    const args = [...bounds.map(word), word("withscores"), ...pageOf(query)];
-    return this.read(reverse ? "zrevrangebyscore" : "zrangebyscore", key, args, this.entries).taking(
-      query,
-      SCORE_QUERY,
-    );
+    const call = sortedSetCalls.rangeByScore(boundsOf(query), pageOf(query));
+    return this.read(key, call, this.#entries).taking(query, SCORE_QUERY);
   }
 
   rangeByText(key: string, query: TextQuery = {}): Operation<Out[]> {
-    const bounds = this.#textBounds(query);
-    const args = [...(query.reverse ? bounds.toReversed() : bounds), ...pageOf(query)];
-    return this.read(query.reverse ? "zrevrangebylex" : "zrangebylex", key, args, (reply) =>
-      arrayOf(reply).map((member) => this.decoded(bytesOf(member))),
-    ).taking(query, TEXT_QUERY);
+    const call = sortedSetCalls.rangeByText(this.#textBounds(query), pageOf(query));
+    const decoded = (members: Args): Out[] => members.map((member) => this.decoded(member));
+    return this.read(key, call, decoded).taking(query, TEXT_QUERY);
   }
 
   sizeByText(key: string, range: TextRange): Operation<number> {
-    return this.read("zlexcount", key, this.#textBounds(range), numberOf).taking(range, TEXT_RANGE);
+    return this.read(key, sortedSetCalls.countByText(this.#textBounds(range))).taking(range, TEXT_RANGE);
   }
 
   removeByText(key: string, range: TextRange): Operation<number> {
     checkRange(range, TEXT_RANGE);
-    return this.write("zremrangebylex", key, this.#textBounds(range), numberOf);
+    return this.write(key, sortedSetCalls.removeByText(this.#textBounds(range)));
   }
 
   addPlace(key: string, member: In, { longitude, latitude }: Place): Operation<boolean> {
-    const placed = (members: Args): Args => [word(longitude), word(latitude), ...members];
-    const members = this.#encoded([member]);
-    return this.write(
-      "geoadd",
-      key,
-      members instanceof Promise ? members.then(placed) : placed(members),
-      isOne,
+    const call = withValue(this.#values.encode(member), (bytes) =>
+      sortedSetCalls.addPlaces([{ longitude, latitude, member: bytes }]),
     );
+    return this.write(key, call, isOneElement);
   }
 
   place(key: string, member: In): Operation<Place | undefined> {
-    return this.read("geopos", key, this.#encoded([member]), (reply) => {
-      const found = arrayOf(reply)[0]!;
-      return found instanceof NullArray ? undefined : placeOf(found);
-    });
+    return this.read(key, withValue(this.#values.encode(member), sortedSetCalls.place), orUndefined);
   }
 
   distance(key: string, from: In, to: In): Operation<number | undefined> {
-    return this.read("geodist", key, this.#encoded([from, to]), (reply) =>
-      reply === null ? undefined : Number(textOf(reply)),
-    );
+    return this.read(key, withValues(this.#encoded([from, to]), sortedSetCalls.distance), orUndefined);
   }
 
   nearby(key: string, area: Area): Operation<Nearby<Out>[]> {
     checkOptions(area, AREA);
-    return this.read("geosearch", key, searchOf(area), (reply) =>
-      arrayOf(reply)
-        .map(arrayOf)
-        .map(([member, distance, place]) => ({
-          member: this.decoded(bytesOf(member!)),
-          distance: Number(textOf(distance!)),
-          ...placeOf(place!),
-        })),
+    const { limit = Infinity } = area;
+    const call = sortedSetCalls.nearby(area, area, limit === Infinity ? undefined : checkedCount(limit));
+    return this.read(key, call, (found) =>
+      found.map((one) => ({ ...one, member: this.decoded(one.member) })),
     );
   }
 
@@ -245,28 +218,25 @@ export class SortedSetOperations<In, Out> extends KeyOperations {
     return this.#values.decode(member);
   }
 
-  readonly entries = (reply: Reply): Scored<Out>[] =>
-    arrayOf(reply)
-      .map(arrayOf)
-      .map(([member, score]) => ({ member: this.decoded(bytesOf(member!)), score: doubleOf(score!) }));
+  readonly entries = (reply: Reply): Scored<Out>[] => this.#entries(sortedSetCalls.entriesOf(reply));
+
+  readonly #entries = (entries: readonly Scored<Uint8Array>[]): Scored<Out>[] =>
+    entries.map(({ member, score }) => ({ member: this.decoded(member), score }));
 
   #encoded(members: readonly In[]): Args | Promise<Args> {
     return encodedAll(members, this.#values.encode);
   }
 
-  #scored(entries: readonly Scored<In>[], { only }: ScoreCondition = {}): Args | Promise<Args> {
-    const flags = only === undefined ? [] : [word(FLAGS[only]), word("ch")];
-    const scores = entries.map(({ score }) => word(scoreText(score)));
-    const joined = (members: Args): Args => [
-      ...flags,
-      ...members.flatMap((member, i) => [scores[i]!, member]),
-    ];
-    const members = this.#encoded(entries.map(({ member }) => member));
-    return members instanceof Promise ? members.then(joined) : joined(members);
+  #adding(entries: readonly Scored<In>[], { only }: ScoreCondition) {
+    const scores = entries.map(({ score }) => scoreText(score));
+    return withValues(this.#encoded(entries.map(({ member }) => member)), (members) =>
+      sortedSetCalls.add(
+        members.map((member, i) => ({ member, score: scores[i]! })),
+        only === undefined ? [] : [only, "countChanged"],
+      ),
+    );
   }
 }
-
-const scoreOf = (reply: Reply): number | undefined => (reply === null ? undefined : doubleOf(reply));
 
 function scoreText(score: number): string {
   if (typeof score === "number" && !Number.isNaN(score)) return String(score);
@@ -278,8 +248,11 @@ const boundsOf = ({ min = -Infinity, max = Infinity, above, below }: ScoreRange)
   below === undefined ? scoreText(max) : `(${scoreText(below)}`,
 ];
 
-const pageOf = ({ offset = 0, limit = Infinity }: Paging): Args =>
-  ["limit", checkedCount(offset), limit === Infinity ? -1 : checkedCount(limit)].map(word);
+const pageOf = ({ reverse = false, offset = 0, limit = Infinity }: Paging): sortedSetCalls.Page => ({
+  reverse,
+  offset: checkedCount(offset),
+  limit: limit === Infinity ? -1 : checkedCount(limit),
+});
 
 export function weightingOf(
   how: Combination,

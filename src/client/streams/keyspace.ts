@@ -1,9 +1,9 @@
 /** A keyspace with a stream for each key. */
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
-import { groupsOf, onlyStream, type PendingEntry, type StreamGroup } from "../../api/types/stream/replies.ts";
+import type { PendingEntry, StreamGroup } from "../../api/types/stream/replies.ts";
+import * as streamCalls from "../../api/types/stream/calls.ts";
 import type { Caller } from "../calls/caller.ts";
-import { word } from "../calls/operation.ts";
 import {
   BOUNDS,
   type Bounds,
@@ -25,14 +25,13 @@ import {
   DEFAULT_LIMIT,
   type GroupMember,
   MEMBER,
-  memberNames,
+  memberOf,
   type Retention,
   type StreamClaim,
   type StreamEntry,
   StreamOperations,
   type StreamQuery,
   type StreamRange,
-  words,
 } from "./operations.ts";
 import { checkOptions, type OptionNames } from "../calls/check-options.ts";
 
@@ -163,15 +162,11 @@ export class StreamKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
     checkOptions(options, TAKE, WRITE_OPTIONS);
     const { group, limit, signal, wait = 0 } = options;
     const inside = this.operations.names.inside(key);
-    const args = [
-      ...words("group", memberNames(options), "count", atATime(limit), "streams"),
-      inside,
-      word(">"),
-    ];
+    const { name, args, decode } = streamCalls.take(inside, memberOf(options), atATime(limit));
     const once = (): Promise<StreamEntry<Out>[]> =>
       this.caller
-        .write(this.#target(inside), { kind: "command", name: "xreadgroup", args }, "conditional", options)
-        .then((reply) => this.operations.decoded(onlyStream(reply)));
+        .write(this.#target(inside), { kind: "command", name, args }, "conditional", options)
+        .then((reply) => this.operations.decoded(decode(reply)));
     if (wait === 0) return once();
     const waiting = {
       key: inside,
@@ -216,8 +211,8 @@ export class StreamKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
   async groups(key: string, options?: ReadOptions): Promise<StreamGroup[]> {
     checkOptions(options, READ_OPTIONS);
     const inside = this.operations.names.inside(key);
-    const command = { kind: "command", name: "xinfo", args: [word("groups"), inside] } as const;
-    return groupsOf(await this.caller.read(this.#target(inside), command, options), decodeText);
+    const { name, args, decode } = streamCalls.groups(inside, decodeText);
+    return decode(await this.caller.read(this.#target(inside), { kind: "command", name, args }, options));
   }
 
   /**

@@ -1,16 +1,10 @@
 /** The commands behind a keyspace of streams. A value is the field `value` of its entry. */
+import { withValue } from "../keyspaces/encoded.ts";
 import { binaryString } from "../../core/bytes.ts";
 import type { Millis } from "../../core/machine.ts";
-import type { Reply } from "../../core/reply.ts";
-import {
-  claimsOf,
-  entriesOf,
-  type PendingEntry,
-  pendingOf,
-  type RawEntry,
-} from "../../api/types/stream/replies.ts";
-import { type Args, checkedCount, type Operation, word } from "../calls/operation.ts";
-import { isOne, numberOf, textOf } from "../calls/replies.ts";
+import type { PendingEntry, RawEntry } from "../../api/types/stream/replies.ts";
+import * as streamCalls from "../../api/types/stream/calls.ts";
+import { type Args, checkedCount, type Operation } from "../calls/operation.ts";
 import { InvalidValueError } from "../errors.ts";
 import { KeyOperations } from "../keyspaces/keyspace.ts";
 import type { Names } from "../keyspaces/names.ts";
@@ -81,20 +75,19 @@ const QUERY: OptionNames<StreamQuery> = { ...RANGE, reverse: "rev desc descendin
 export const MEMBER: OptionNames<GroupMember> = { group: "", consumer: "", limit: "count" };
 const CLAIM: OptionNames<StreamClaim> = { ...MEMBER, idle: "minIdle minIdleTime", cursor: "" };
 
-const groupName = (group: string): string => nameText(group, "A group");
+const groupName = (group: string): Uint8Array => encodeText(nameText(group, "A group"));
 
-export const memberNames = ({ group, consumer }: GroupMember): string[] => [
-  groupName(group),
-  nameText(consumer, "A consumer"),
-];
+export const memberOf = ({ group, consumer }: GroupMember): streamCalls.Member => ({
+  group: groupName(group),
+  consumer: encodeText(nameText(consumer, "A consumer")),
+});
 
-export const words = (...all: readonly (string | number | readonly string[])[]): Args =>
-  all.flat().map((each) => encodeText(String(each)));
+const idWord = (id: string): Uint8Array => encodeText(String(id));
 
-const boundsOf = ({ after, before }: StreamRange): string[] => [
-  after === undefined ? "-" : `(${after}`,
-  before === undefined ? "+" : `(${before}`,
-];
+/** No entry has the id 0: it makes an empty list valid. */
+const idWords = (ids: string | readonly string[]): Args => [ids, "0"].flat().map(idWord);
+
+const boundsOf = (range: StreamRange): Args => streamCalls.idBounds(range).map(idWord);
 
 const limitOf = ({ limit = Number.MAX_SAFE_INTEGER }: StreamRange): number => checkedCount(limit);
 
@@ -108,82 +101,67 @@ export class StreamOperations<In, Out = In> extends KeyOperations {
 
   append(key: string, value: In, options: AppendOptions = {}): Operation<string> {
     const { id = "*", keep } = options;
-    const trimming = keep === undefined ? [] : words("maxlen", checkedCount(keep));
-    const args = (bytes: Uint8Array): Args => [...trimming, encodeText(id), word(FIELD), bytes];
-    const encoded = this.#values.encode(value);
-    return this.write(
-      "xadd",
-      key,
-      encoded instanceof Promise ? encoded.then(args) : args(encoded),
-      textOf,
-    ).taking(options, APPEND);
+    const how = { keep: keep === undefined ? keep : checkedCount(keep), id: encodeText(id) };
+    const call = withValue(this.#values.encode(value), (bytes) => streamCalls.append([[FIELD, bytes]], how));
+    return this.write(key, call).taking(options, APPEND);
   }
 
   remove(key: string, ids: string | readonly string[]): Operation<number> {
-    // No entry has the id 0: it makes an empty list valid.
-    return this.write("xdel", key, words(ids, 0), numberOf);
+    return this.write(key, streamCalls.remove(idWords(ids)));
   }
 
   trim(key: string, retention: Retention): Operation<number> {
     const { keep, before } = retention;
     // A near miss is the likeliest reason why both are missing.
     if ((keep ?? before) === undefined) checkOptions(retention, RETENTION);
-    return this.write(
-      "xtrim",
-      key,
-      before === undefined ? words("maxlen", checkedCount(keep)) : words("minid", before),
-      numberOf,
-    ).taking(retention, RETENTION);
+    const call =
+      before === undefined
+        ? streamCalls.keepNewest(checkedCount(keep))
+        : streamCalls.removeBefore(idWord(before));
+    return this.write(key, call).taking(retention, RETENTION);
   }
 
   size(key: string): Operation<number> {
-    return this.read("xlen", key, [], numberOf);
+    return this.read(key, streamCalls.size());
   }
 
   range(key: string, query: StreamQuery = {}): Operation<StreamEntry<Out>[]> {
-    const bounds = boundsOf(query);
-    const args = words(query.reverse ? bounds.toReversed() : bounds, "count", limitOf(query));
-    return this.read(
-      query.reverse ? "xrevrange" : "xrange",
-      key,
-      args,
-      query.limit === 0 ? () => [] : this.decoded,
-    ).taking(query, QUERY);
+    const call = streamCalls.range(boundsOf(query), limitOf(query), query.reverse);
+    return this.read(key, call, this.decoded).taking(query, QUERY);
   }
 
   createGroup(key: string, group: string, after = "0"): Operation<boolean> {
-    return this.write(".xgroup-ensure", key, words(groupName(group), after === "now" ? "$" : after), isOne);
+    return this.write(key, streamCalls.createGroup(groupName(group), idWord(streamCalls.startOf(after))));
   }
 
   removeGroup(key: string, group: string): Operation<boolean> {
-    return this.write(".xgroup-destroy", key, words(groupName(group)), isOne);
+    return this.write(key, streamCalls.removeGroup(groupName(group)));
   }
 
   removeConsumer(key: string, member: GroupMember): Operation<number> {
-    return this.write(".xgroup-delconsumer", key, words(memberNames(member)), numberOf).taking(
-      member,
-      MEMBER,
-    );
+    return this.write(key, streamCalls.removeConsumer(memberOf(member))).taking(member, MEMBER);
   }
 
   ack(key: string, group: string, ids: string | readonly string[]): Operation<number> {
-    return this.write("xack", key, words(groupName(group), ids, 0), numberOf);
+    return this.write(key, streamCalls.ack(groupName(group), idWords(ids)));
   }
 
   claim(key: string, claim: StreamClaim): Operation<Claimed<Out>> {
     const { idle, cursor, limit = DEFAULT_LIMIT } = claim;
-    const args = words(memberNames(claim), Math.ceil(idle), cursor ?? "-", "count", limit);
-    return this.write("xautoclaim", key, args, (reply) => claimsOf(reply, this.decoded)).taking(claim, CLAIM);
+    const call = streamCalls.claim(memberOf(claim), Math.ceil(idle), cursor && idWord(cursor), limit);
+    return this.write(key, call, (page) => ({ ...page, entries: this.decoded(page.entries) })).taking(
+      claim,
+      CLAIM,
+    );
   }
 
   pending(key: string, group: string, range: StreamRange = {}): Operation<PendingEntry[]> {
-    return this.read("xpending", key, words(groupName(group), boundsOf(range), limitOf(range)), (reply) =>
-      pendingOf(reply, decodeText),
-    ).taking(range, RANGE);
+    const call = streamCalls.pending(groupName(group), boundsOf(range), limitOf(range), decodeText);
+    return this.read(key, call).taking(range, RANGE);
   }
 
-  readonly decoded = (reply: Reply): StreamEntry<Out>[] =>
-    entriesOf(reply).map((entry) => this.#entry(entry));
+  readonly decoded = (entries: readonly RawEntry[]): StreamEntry<Out>[] =>
+    entries.map((entry) => this.#entry(entry));
 
   #entry({ id, fields }: RawEntry): StreamEntry<Out> {
     try {

@@ -2,6 +2,7 @@
 import { word } from "../calls/operation.ts";
 import { encodeText } from "../schema/codec.ts";
 import type { ClientCommand } from "../../api/transport.ts";
+import * as lockCalls from "../../api/types/lock/calls.ts";
 import { nameText } from "../calls/name-text.ts";
 
 /** Proof of holding a lock. Plain data, so that it can be passed on to other processes. */
@@ -11,7 +12,7 @@ export interface Fence {
   readonly token: number;
 }
 
-export const fenceCheck = ({ key, token }: Fence): ClientCommand => ({
-  name: "lock.check",
-  args: [encodeText(nameText(key, "The key of a fence")), word(token)],
-});
+export function fenceCheck({ key, token }: Fence): ClientCommand {
+  const { name, rest } = lockCalls.check(word(token));
+  return { name, args: [encodeText(nameText(key, "The key of a fence")), ...rest] };
+}

@@ -1,10 +1,10 @@
 import { describe, expect, test } from "vitest";
 import { call, Shard } from "../data.testkit.ts";
 import type { Envelope } from "../../api/envelope.ts";
-import { directoryCalls } from "../../api/types/directory/calls.ts";
+import * as directoryCalls from "../../api/types/directory/calls.ts";
 import { TestDirectory } from "../types/directory/directory.testkit.ts";
 import { Prefixes, type PrefixState } from "../engine/prefixes.ts";
-import { queueCalls } from "../../api/types/queue/calls.ts";
+import * as queueCalls from "../../api/types/queue/calls.ts";
 import { TestQueue } from "../types/queue/queues.testkit.ts";
 import { checkRecords } from "../engine/records.testkit.ts";
 import { SESSION_LIFETIME_MS } from "../engine/remembered.ts";

@@ -2,15 +2,15 @@
  * Collects, for a scrape, the queues, ledgers or directories in the shards that this node leads. It reads
  * local replicas directly, which needs no quorum and leaves groups quiesced.
  */
+import { pageOf } from "../../api/types/key/calls.ts";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { Failure, type Reply } from "../../core/reply.ts";
-import { directoryCalls } from "../../api/types/directory/calls.ts";
+import * as directoryCalls from "../../api/types/directory/calls.ts";
 import { headOf } from "../../api/types/ledger/replies.ts";
 import { statsOf } from "../../api/types/queue/replies.ts";
 import type { KvorumNode } from "../../node/api.ts";
 import type { ReplicaStatus } from "../../api/status.ts";
 import { commandCall } from "./data/calls.ts";
-import { pageOf } from "./data/pages.ts";
 
 export const SURVEY_LIMITS = { keys: 500, milliseconds: 2000 };
 

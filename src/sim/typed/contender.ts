@@ -8,9 +8,10 @@ import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import { LeaseKeeper } from "../../client/locks/lease-keeper.ts";
 import { MAX_HOLDERS } from "../../api/types/lock/limits.ts";
+import * as lockCalls from "../../api/types/lock/calls.ts";
 import type { Actor, Stage } from "../actor.ts";
 import { MIN_TTL_MS } from "../checkers/leases.ts";
-import { commandCall, type PlannedOperation } from "../workloads/workload.ts";
+import { commandCall, commandOf, type PlannedOperation } from "../workloads/workload.ts";
 import { ClientProcess } from "./client-process.ts";
 
 export const PERMITS = [1, 1, 1, 2, 2, 2, MAX_HOLDERS];
@@ -23,7 +24,7 @@ export const fencedWrite = (key: string, token: number, unique: number, fence = 
   key,
   value: `${token}.${unique}`,
   calls: [
-    commandCall("lock.check", fence, String(token)),
+    commandOf(fence, lockCalls.check(token)),
     commandCall("append", listOf(key), `${token}.${unique} `),
   ],
   output: () => null,
@@ -160,10 +161,10 @@ export class Contender implements Actor {
     const { random, cluster } = this.#stage;
     const { key, owner, permits } = round;
     const { node, clock } = random.pick(cluster.hosts);
-    const words = [owner, MIN_TTL_MS, "PERMITS", permits, "BLOCK", random.integer(1, 3000)];
+    const call = lockCalls.acquire(owner, MIN_TTL_MS, { permits, wait: random.integer(1, 3000) });
     const abandon = cluster.scheduler.after(node === null ? 0 : ABANDON_AFTER_MS, round.done);
     clock?.deliver(() =>
-      node?.block(commandCall("lock.acquire", key, ...words.map(String)), {}, (token) => {
+      node?.block(commandOf(key, call), {}, (token) => {
         if (clock.killed || this.#round !== round) return;
         abandon.cancel();
         if (typeof token !== "number") round.done();

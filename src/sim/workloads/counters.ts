@@ -3,9 +3,11 @@
  * at once.
  */
 import type { Reply } from "../../core/reply.ts";
+import * as stringCalls from "../../api/types/string/calls.ts";
 import type { HistoryKey } from "../history/event.ts";
 import {
   commandCall,
+  commandOf,
   numberedKeys,
   pick,
   textOf,
@@ -27,7 +29,7 @@ export const increment = (key: string, by: number): PlannedOperation => ({
   f: "increment",
   key,
   value: by,
-  calls: [commandCall("incrby", key, String(by))],
+  calls: [commandOf(key, stringCalls.increment(by))],
   output: (replies) => replies?.[0] as number,
 });
 

@@ -5,7 +5,8 @@
  */
 import { commandNamed } from "../../data/shard/command-table.ts";
 import { binaryBytes } from "../../core/bytes.ts";
-import { type DirectoryCall, directoryCalls } from "../../api/types/directory/calls.ts";
+import * as directoryCalls from "../../api/types/directory/calls.ts";
+import type { DirectoryCall } from "../../api/types/directory/calls.ts";
 import { MIN_TTL_MS } from "../checkers/leases.ts";
 import { checkOwners } from "../checkers/owners.ts";
 import type { HistoryValue } from "../history/event.ts";

@@ -3,11 +3,13 @@
  * These clients neither wait nor renew, and use long-expired tokens. In a simulation, contenders with the
  * real lease keeper join them.
  */
+import * as lockCalls from "../../api/types/lock/calls.ts";
 import { checkLeases, MIN_TTL_MS } from "../checkers/leases.ts";
 import type { HistoryKey } from "../history/event.ts";
 import { Contender, fencedWrite, listOf, PERMITS } from "../typed/contender.ts";
 import {
   commandCall,
+  commandOf,
   type MakeWorkload,
   numberedKeys,
   pick,
@@ -31,7 +33,7 @@ export const leases: MakeWorkload = (prefix) => {
     f: "acquire",
     key,
     value: [owner, permits],
-    calls: [commandCall("lock.acquire", key, owner, String(MIN_TTL_MS), "PERMITS", String(permits))],
+    calls: [commandOf(key, lockCalls.acquire(owner, MIN_TTL_MS, { permits }))],
     output(replies) {
       const token = replies![0] as number;
       granted.get(key)!.push(token);
@@ -52,7 +54,7 @@ export const leases: MakeWorkload = (prefix) => {
       if (roll < 0.5 || recent.length === 0) return acquire(key, `o${unique}`, pick(dice, PERMITS));
       const token = pick(dice, recent);
       if (roll < 0.9) return fencedWrite(key, token, unique);
-      const calls = [commandCall("lock.release", key, String(token))];
+      const calls = [commandOf(key, lockCalls.release(token))];
       return { f: "release", key, value: token, calls, output: (replies) => replies![0] === 1 };
     },
     // Reserve one lock for the clients that do not wait, which would otherwise hardly ever get one.

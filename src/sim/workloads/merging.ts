@@ -1,5 +1,7 @@
 /** Workloads for merging keyspaces: grow-only counters, sets and registers, used at any node at any time. */
+import type { Call } from "../../api/types/call.ts";
 import { Double, type Reply } from "../../core/reply.ts";
+import * as sortedSetCalls from "../../api/types/sorted-set/calls.ts";
 import {
   checkConvergence,
   checkElements,
@@ -12,6 +14,7 @@ import { increment, readCounter } from "./counters.ts";
 import { onElement, readSet } from "./sets.ts";
 import {
   commandCall,
+  commandOf,
   type MakeWorkload,
   numberedKeys,
   pick,
@@ -62,11 +65,11 @@ export const mergingSets: MakeWorkload = (prefix) => {
         const added = { key: pick(dice, keys), element: `e${unique}` };
         lately.push(added);
         if (lately.length > LATELY) lately.shift();
-        return onElement("add", "sadd", added.key, added.element);
+        return onElement("add", added.key, added.element);
       }
       if (chance < 0.85 && lately.length > 0) {
         const { key, element } = pick(dice, lately);
-        return onElement("remove", "srem", key, element);
+        return onElement("remove", key, element);
       }
       return readSet(pick(dice, keys));
     },
@@ -140,15 +143,16 @@ export const mergingSortedSets: MakeWorkload = (prefix) => {
   const [sets, counters] = [mergingSets(`${prefix}members.`), mergingCounters(`${prefix}scores.`)];
   const translated = (operation: PlannedOperation): PlannedOperation => {
     const [key, value] = [String(operation.key), String(operation.value)];
-    const by = (name: string, ...args: string[]): PlannedOperation => ({
+    const by = (call: Call<unknown>): PlannedOperation => ({ ...operation, calls: [commandOf(key, call)] });
+    if (operation.f === "add") return by(sortedSetCalls.add([{ member: value, score: value.at(-1)! }]));
+    if (operation.f === "remove") return by(sortedSetCalls.remove([value]));
+    if (operation.f === "increment") return { ...by(sortedSetCalls.increment("m", value)), output: scoreIn };
+    if (counters.keys.includes(key)) return { ...by(sortedSetCalls.score("m")), output: scoreIn };
+    return {
       ...operation,
-      calls: [commandCall(name, key, ...args)],
-    });
-    if (operation.f === "add") return by("zadd", value.at(-1)!, value);
-    if (operation.f === "remove") return by("zrem", value);
-    if (operation.f === "increment") return { ...by("zincrby", value, "m"), output: scoreIn };
-    if (counters.keys.includes(key)) return { ...by("zscore", "m"), output: scoreIn };
-    return { ...by("zrange", "0", "-1"), output: (replies) => (replies![0] as readonly Reply[]).map(textOf) };
+      calls: [commandCall("zrange", key, "0", "-1")],
+      output: (replies) => (replies![0] as readonly Reply[]).map(textOf),
+    };
   };
   return {
     ...sets,

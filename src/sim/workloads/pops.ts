@@ -3,11 +3,14 @@
  * any node and over several shards.
  */
 import type { Reply } from "../../core/reply.ts";
+import * as listCalls from "../../api/types/list/calls.ts";
+import * as sortedSetCalls from "../../api/types/sorted-set/calls.ts";
 import type { Actor, Stage } from "../actor.ts";
 import { checkPops } from "../checkers/pops.ts";
 import {
   byEitherClient,
   commandCall,
+  commandOf,
   type MakeWorkload,
   numberedKeys,
   pick,
@@ -63,9 +66,13 @@ export const pops =
         const value = Math.floor(dice.next() * 100) * 1e9 + unique;
         const call =
           order === "score"
-            ? commandCall("zadd", key, String(value), elementText(value))
-            : commandCall("rpush", key, elementText(value));
-        return byEitherClient(dice, { f: "push", key, value, calls: [call], output: () => null }, key);
+            ? sortedSetCalls.add([{ member: elementText(value), score: value }])
+            : listCalls.push("tail", [elementText(value)]);
+        return byEitherClient(
+          dice,
+          { f: "push", key, value, calls: [commandOf(key, call)], output: () => null },
+          key,
+        );
       },
       actor: (stage) => waiter(stage, `b${pop}`, awaited),
       lastRead: (key) => ({

@@ -2,6 +2,7 @@
 import { ERRORS, type ErrorCode } from "../../core/errors.ts";
 import type { AdminRequest, AdminResult } from "../../api/admin.ts";
 import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
+import * as hashCalls from "../../api/types/hash/calls.ts";
 import { clusterVersion } from "../../node/catalog/state.ts";
 import type { Actor, Stage } from "../actor.ts";
 import { checkLinearizability } from "../checkers/linearizability.ts";
@@ -9,7 +10,7 @@ import { MODELS } from "../checkers/models.ts";
 import { checkNoLostWrites } from "../checkers/no-lost-writes.ts";
 import type { HistoryKey } from "../history/event.ts";
 import { deleteRegister, readRegister, writeRegister } from "./registers.ts";
-import { commandCall, type MakeWorkload, pick, type PlannedOperation } from "./workload.ts";
+import { commandCall, commandOf, type MakeWorkload, pick, type PlannedOperation } from "./workload.ts";
 
 const CHOICES: readonly Omit<KeyspaceDeclaration, "name">[] = [
   { shards: 1 },
@@ -33,7 +34,9 @@ const keysOf = (name: string): readonly string[] =>
 const isHash = (key: HistoryKey): boolean => String(key).endsWith("hash");
 
 const read = (key: HistoryKey): PlannedOperation =>
-  isHash(key) ? { ...readRegister(key), calls: [commandCall("hget", String(key), "f")] } : readRegister(key);
+  isHash(key)
+    ? { ...readRegister(key), calls: [commandOf(String(key), hashCalls.get("f"))] }
+    : readRegister(key);
 
 /** The prefixes of a history: clients use the newest. */
 class Prefixes {
@@ -117,7 +120,7 @@ export const prefixes: MakeWorkload = (prefix) => {
       if (chance > 0.9) return deleteRegister(key);
       const value = `v${unique}`;
       const write = writeRegister(key, value);
-      if (isHash(key)) return { ...write, calls: [commandCall("hset", key, "f", value)] };
+      if (isHash(key)) return { ...write, calls: [commandOf(key, hashCalls.set([["f", value]]))] };
       if (chance < 0.55) return { ...write, calls: [commandCall("eval", SET_UNDECLARED, "0", key, value)] };
       // Add a key of another shard, so that the write goes through a prepare phase.
       if (chance < 0.7) return { ...write, calls: [...write.calls, commandCall("incr", `${prefix}count`)] };

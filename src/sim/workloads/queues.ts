@@ -7,7 +7,8 @@ import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { MapReply, type Reply } from "../../core/reply.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import { internalCall } from "../../data/shard/internal-call.ts";
-import { type QueueCall, queueCalls } from "../../api/types/queue/calls.ts";
+import type { Call } from "../../api/types/call.ts";
+import * as queueCalls from "../../api/types/queue/calls.ts";
 import { JOB_STATES, MAX_JOBS_PER_COMMAND, MAX_COUNT } from "../../api/types/queue/limits.ts";
 import { jobOf, pageOf, takenOf } from "../../api/types/queue/replies.ts";
 import { MAX_LEAD_MS } from "../../data/engine/rewinds.ts";
@@ -156,12 +157,12 @@ class Business {
   }
 
   /** With a `ledger`, a transaction that also appends the value to that. */
-  #step(f: string, value: string | null, call: QueueCall<unknown>, ledger?: string): PlannedOperation {
+  #step(f: string, value: string | null, call: Call<unknown>, ledger?: string): PlannedOperation {
     const entries = ledger === undefined ? [] : [commandCall("append", ledger, `${value},`)];
     return { f, key: this.key, value, calls: [...entries, this.#call(call)], output: () => null };
   }
 
-  #call({ name, rest }: QueueCall<unknown>): CommandCall {
+  #call({ name, rest }: Call<unknown>): CommandCall {
     return internalCall(name, binaryBytes(this.key), ...rest);
   }
 }

@@ -1,8 +1,9 @@
 /** Sets: elements are added, removed, looked for, and read as a whole. */
 import { SetReply } from "../../core/reply.ts";
+import * as setCalls from "../../api/types/set/calls.ts";
 import type { HistoryKey } from "../history/event.ts";
 import {
-  commandCall,
+  commandOf,
   numberedKeys,
   pick,
   textOf,
@@ -17,18 +18,24 @@ export const readSet = (key: HistoryKey): PlannedOperation => ({
   f: "read",
   key,
   value: null,
-  calls: [commandCall("smembers", String(key))],
+  calls: [commandOf(String(key), setCalls.all())],
   output: (replies) => {
     const reply = replies?.[0];
     return reply instanceof SetReply ? reply.members.map(textOf) : [];
   },
 });
 
-export const onElement = (f: string, command: string, key: string, element: string): PlannedOperation => ({
+const CALLS = {
+  add: (element: string) => setCalls.add([element]),
+  remove: (element: string) => setCalls.remove([element]),
+  contains: setCalls.has,
+};
+
+export const onElement = (f: keyof typeof CALLS, key: string, element: string): PlannedOperation => ({
   f,
   key,
   value: element,
-  calls: [commandCall(command, key, element)],
+  calls: [commandOf(key, CALLS[f](element))],
   output: (replies) => replies?.[0] === 1,
 });
 
@@ -42,10 +49,10 @@ export const sets: MakeWorkload = (prefix) => {
     plan(dice, unique) {
       const key = pick(dice, keys);
       const chance = dice.next();
-      if (chance < 0.2) return onElement("add", "sadd", key, `e${unique}`);
-      if (chance < 0.4) return onElement("add", "sadd", key, pick(dice, REMOVABLE));
-      if (chance < 0.6) return onElement("remove", "srem", key, pick(dice, REMOVABLE));
-      if (chance < 0.85) return onElement("contains", "sismember", key, pick(dice, REMOVABLE));
+      if (chance < 0.2) return onElement("add", key, `e${unique}`);
+      if (chance < 0.4) return onElement("add", key, pick(dice, REMOVABLE));
+      if (chance < 0.6) return onElement("remove", key, pick(dice, REMOVABLE));
+      if (chance < 0.85) return onElement("contains", key, pick(dice, REMOVABLE));
       return readSet(key);
     },
     lastRead: readSet,

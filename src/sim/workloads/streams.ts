@@ -3,11 +3,20 @@
  * along and acknowledge.
  */
 import { NestedMap, type Reply } from "../../core/reply.ts";
+import * as streamCalls from "../../api/types/stream/calls.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import type { Actor, Stage } from "../actor.ts";
 import { checkStreams } from "../checkers/streams.ts";
 import { blockingClient, type BlockingStep } from "./blocking-client.ts";
-import { byEitherClient, commandCall, type MakeWorkload, numberedKeys, pick, textOf } from "./workload.ts";
+import {
+  byEitherClient,
+  commandCall,
+  commandOf,
+  type MakeWorkload,
+  numberedKeys,
+  pick,
+  textOf,
+} from "./workload.ts";
 
 const CREATE_AND_ADD = `
   redis.pcall('xgroup', 'create', KEYS[1], 'g', '0', 'mkstream')
@@ -37,8 +46,8 @@ function entriesIn(reply: Reply): Entry[] {
 
 const valuesIn = (reply: Reply): number[] => entriesIn(reply).map(({ value }) => value);
 
-const take = (key: string, consumer: number, ...options: string[]): CommandCall =>
-  commandCall("xreadgroup", "group", "g", String(consumer), "count", "3", ...options, "streams", key, ">");
+const take = (key: string, consumer: number, wait?: string): CommandCall =>
+  commandOf(key, streamCalls.take(key, { group: "g", consumer }, 3, wait));
 
 function reader(stage: Stage, keys: readonly string[]): Actor {
   const { random } = stage;
@@ -48,16 +57,16 @@ function reader(stage: Stage, keys: readonly string[]): Actor {
     if (toAck !== undefined) {
       const { key, id, value } = toAck;
       toAck = undefined;
-      return { f: "ack", key, value, call: commandCall("xack", key, "g", id), output: () => null };
+      return { f: "ack", key, value, call: commandOf(key, streamCalls.ack("g", [id])), output: () => null };
     }
     const key = random.pick(keys);
-    const block = ["block", random.between(10, 3000).toFixed(0)];
+    const wait = random.between(10, 3000).toFixed(0);
     if (random.chance(0.3))
       return {
         f: "follow",
         key,
         value: seen.get(key)?.value ?? null,
-        call: commandCall("xread", "count", "20", ...block, "streams", key, seen.get(key)?.id ?? "0"),
+        call: commandOf(key, streamCalls.follow(key, seen.get(key)?.id ?? "0", 20, wait)),
         output(reply) {
           for (const entry of entriesIn(reply)) seen.set(key, entry);
           return valuesIn(reply);
@@ -68,7 +77,7 @@ function reader(stage: Stage, keys: readonly string[]): Actor {
       f: "take",
       key,
       value: consumer,
-      call: take(key, consumer, ...block),
+      call: take(key, consumer, wait),
       output(reply) {
         if (random.chance(0.5)) toAck = entriesIn(reply)[0];
         return valuesIn(reply);
@@ -99,7 +108,11 @@ export const streams: MakeWorkload = (prefix) => {
       // Padded, so that a few of them fill a page of the tree.
       const text = String(value).padEnd(100);
       if (choice < 0.3) return { ...add, calls: [commandCall("eval", CREATE_AND_ADD, "1", key, text)] };
-      return byEitherClient(dice, { ...add, calls: [commandCall("xadd", key, "*", "n", text)] }, key);
+      return byEitherClient(
+        dice,
+        { ...add, calls: [commandOf(key, streamCalls.append([["n", text]]))] },
+        key,
+      );
     },
     actor: (stage) => reader(stage, keys),
     lastRead: (key) => ({

@@ -2,6 +2,7 @@
  * The workload interface: client operations, both as history events and as commands. Simulated and real
  * clusters share the workloads.
  */
+import type { Call, KeyedCall } from "../../api/types/call.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Conflicts, Consistency } from "../../core/replications.ts";
 import { invariant } from "../../core/assert.ts";
@@ -131,6 +132,14 @@ export function commandCall(name: string, ...args: readonly string[]): CommandCa
   const spec = findCommand(name);
   invariant(spec !== undefined, `there is a command ${name}`);
   return { spec, args: args.map(bytesOf) };
+}
+
+/** A shared call, on a key. */
+export function commandOf(key: string, call: Call<unknown> | KeyedCall<unknown>): CommandCall {
+  return {
+    spec: commandCall(call.name).spec,
+    args: "args" in call ? call.args : [bytesOf(key), ...call.rest],
+  };
 }
 
 /** The encoder allocates outside of V8's heap, which costs a short text ten times as much as copying it. */

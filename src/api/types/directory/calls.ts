@@ -1,11 +1,7 @@
-/**
- * Caller-side helpers for directory commands: they build arguments from options and decode replies. Only the
- * commands validate.
- */
+/** The calls of directories. */
 import type { Millis } from "../../../core/machine.ts";
-import type { Reply } from "../../../core/reply.ts";
 import type { CommandName } from "../../../api/command-ids.ts";
-import { bytesOf, type Optional, whole, withOptions, type Word } from "../call.ts";
+import { type Call, call, type Optional, whole, withOptions, type Word } from "../call.ts";
 import type { DirectorySettings } from "./limits.ts";
 import {
   type Changes,
@@ -20,13 +16,9 @@ import {
   type ServerInfo,
 } from "./replies.ts";
 
-export interface DirectoryCall<R> {
-  readonly name: Extract<CommandName, `directory.${string}`>;
+export interface DirectoryCall<R> extends Call<R> {
   /** `repeatable`: a write of which a second copy does no harm, however late it comes. */
   readonly kind: "read" | "repeatable" | "once";
-  /** The arguments after the key. */
-  readonly rest: readonly Uint8Array[];
-  readonly decode: (reply: Reply) => R;
 }
 
 export interface Registration {
@@ -63,68 +55,84 @@ export interface Release {
 
 export type Joining = { readonly url: string } & Optional<Registration & { lost: number; load: number }>;
 
-const call = <R>(
-  name: DirectoryCall<R>["name"],
+const directoryCall = <R>(
+  name: CommandName,
   kind: DirectoryCall<R>["kind"],
   words: readonly Word[],
   options: Parameters<typeof withOptions>[1] = {},
-): DirectoryCall<R> => ({
-  name,
-  kind,
-  rest: withOptions([...words], options).map(bytesOf),
-  decode: (reply) => fromReply(reply) as R,
-});
-
-export const directoryCalls = {
-  join: ({ url, name, zone, weight, load, ttl, handover, shares, instance, lost }: Joining) =>
-    call<Lease>("directory.join", instance === undefined ? "once" : "repeatable", [url], {
-      name,
-      zone: zone || undefined,
-      weight,
-      load,
-      ttl: whole(ttl),
-      handover: whole(handover),
-      shares,
-      instance,
-      lost,
-    }),
-  renew: ({ lease, seen, load, drain, hot }: Renewal) =>
-    call<Lease>(
-      "directory.renew",
-      "repeatable",
-      [lease, ...(hot ? ["hot", hot.length, ...hot.flat()] : [])],
-      { seen, load, drain },
-    ),
-  orders: (lease: number, cursor: number, wait?: number) =>
-    call<Orders>("directory.orders", "read", [lease, cursor], { block: whole(wait) || undefined }),
-  release: (lease: number, releases: readonly Release[]) =>
-    call<Released>("directory.release", "repeatable", [
-      lease,
-      ...releases.flatMap(({ token, ...how }) => withOptions([token], how)),
-    ]),
-  leave: (lease: number) => call<boolean>("directory.leave", "repeatable", [lease]),
-  lookup: (keys: readonly string[]) => call<Placements>("directory.lookup", "repeatable", keys),
-  owners: (keys: readonly string[]) => call<Placements>("directory.owners", "read", keys),
-  changes: (cursor: number, wait?: number) =>
-    call<Changes>("directory.changes", "read", [cursor], { block: whole(wait) || undefined }),
-  report: (
-    server: string,
-    reporter: string,
-    { zone, reached }: Optional<{ zone: string; reached: boolean }>,
-  ) =>
-    call<ServerInfo | null>("directory.report", "once", [server, reporter], {
-      zone: zone || undefined,
-      reached,
-    }),
-  move: (key: string, to?: string) =>
-    call<Placement>("directory.move", "once", to === undefined ? [key] : [key, to]),
-  share: (key: string, owners: number) => call<Placement>("directory.share", "once", [key, owners]),
-  drain: (server: string) => call<ServerInfo>("directory.drain", "once", [server]),
-  resume: (server: string) => call<ServerInfo>("directory.resume", "once", [server]),
-  rebalance: (budget?: number) => call<number>("directory.rebalance", "once", [], { budget }),
-  configure: (settings: Optional<DirectorySettings>) =>
-    call<DirectorySettings>("directory.configure", "once", [], settings),
-  info: () => call<DirectoryInfo>("directory.info", "read", []),
-  keys: ({ server, after, count }: Optional<{ server: string; after: string; count: number }>) =>
-    call<PlacementPage>("directory.keys", "read", [], { server, after, count }),
+): DirectoryCall<R> => {
+  const { rest, decode } = call(name, withOptions([...words], options), (reply) => fromReply(reply) as R);
+  return { name, kind, rest, decode };
 };
+
+export const join = ({ url, name, zone, weight, load, ttl, handover, shares, instance, lost }: Joining) =>
+  directoryCall<Lease>("directory.join", instance === undefined ? "once" : "repeatable", [url], {
+    name,
+    zone: zone || undefined,
+    weight,
+    load,
+    ttl: whole(ttl),
+    handover: whole(handover),
+    shares,
+    instance,
+    lost,
+  });
+
+export const renew = ({ lease, seen, load, drain, hot }: Renewal) =>
+  directoryCall<Lease>(
+    "directory.renew",
+    "repeatable",
+    [lease, ...(hot ? ["hot", hot.length, ...hot.flat()] : [])],
+    { seen, load, drain },
+  );
+
+export const orders = (lease: number, cursor: number, wait?: number) =>
+  directoryCall<Orders>("directory.orders", "read", [lease, cursor], { block: whole(wait) || undefined });
+
+export const release = (lease: number, releases: readonly Release[]) =>
+  directoryCall<Released>("directory.release", "repeatable", [
+    lease,
+    ...releases.flatMap(({ token, ...how }) => withOptions([token], how)),
+  ]);
+
+export const leave = (lease: number) => directoryCall<boolean>("directory.leave", "repeatable", [lease]);
+
+export const lookup = (keys: readonly string[]) =>
+  directoryCall<Placements>("directory.lookup", "repeatable", keys);
+
+export const owners = (keys: readonly string[]) =>
+  directoryCall<Placements>("directory.owners", "read", keys);
+
+export const changes = (cursor: number, wait?: number) =>
+  directoryCall<Changes>("directory.changes", "read", [cursor], { block: whole(wait) || undefined });
+
+export const report = (
+  server: string,
+  reporter: string,
+  { zone, reached }: Optional<{ zone: string; reached: boolean }>,
+) =>
+  directoryCall<ServerInfo | null>("directory.report", "once", [server, reporter], {
+    zone: zone || undefined,
+    reached,
+  });
+
+export const move = (key: string, to?: string) =>
+  directoryCall<Placement>("directory.move", "once", to === undefined ? [key] : [key, to]);
+
+export const share = (key: string, owners: number) =>
+  directoryCall<Placement>("directory.share", "once", [key, owners]);
+
+export const drain = (server: string) => directoryCall<ServerInfo>("directory.drain", "once", [server]);
+
+export const resume = (server: string) => directoryCall<ServerInfo>("directory.resume", "once", [server]);
+
+export const rebalance = (budget?: number) =>
+  directoryCall<number>("directory.rebalance", "once", [], { budget });
+
+export const configure = (settings: Optional<DirectorySettings>) =>
+  directoryCall<DirectorySettings>("directory.configure", "once", [], settings);
+
+export const info = () => directoryCall<DirectoryInfo>("directory.info", "read", []);
+
+export const keys = ({ server, after, count }: Optional<{ server: string; after: string; count: number }>) =>
+  directoryCall<PlacementPage>("directory.keys", "read", [], { server, after, count });

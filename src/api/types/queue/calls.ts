@@ -1,11 +1,7 @@
-/**
- * Caller-side helpers for queue commands: they build arguments from options and decode replies. Only the
- * commands validate. Durations are milliseconds.
- */
+/** The calls of queues. Durations are milliseconds. */
 import { KvorumError } from "../../../core/errors.ts";
-import type { Reply } from "../../../core/reply.ts";
-import type { CommandName } from "../../../api/command-ids.ts";
-import { bytesOf, type Optional, whole, withOptions, type Word } from "../call.ts";
+import { call, type Optional, whole, withOptions, type Word } from "../call.ts";
+import { isOne, nothing, orNull } from "../replies.ts";
 import type { JobState } from "./limits.ts";
 import {
   childOf,
@@ -28,13 +24,6 @@ declare const TextEncoder: new () => { encode(text: string): Uint8Array };
 
 /** The key, within its keyspace, of the queue that a typed client has under the keyspace's name. */
 export const DEFAULT_QUEUE = "default";
-
-export interface QueueCall<R> {
-  readonly name: Extract<CommandName, `queue.${string}`>;
-  /** The arguments after the key. */
-  readonly rest: readonly Uint8Array[];
-  readonly decode: (reply: Reply) => R;
-}
 
 export interface JobSettings {
   /** From -100 to 100; higher ones start first. Default 0. */
@@ -144,78 +133,85 @@ function withJobs(words: Word[], jobs: readonly NewJob[]): Word[] {
 const ackWords = ({ receipt, result }: Ack): Word[] =>
   result === undefined ? [receipt] : [receipt, "result", result];
 
-const call = <R>(
-  name: QueueCall<R>["name"],
-  words: readonly Word[],
-  decode: (reply: Reply) => R,
-): QueueCall<R> => ({
-  name,
-  rest: words.map(bytesOf),
-  decode,
-});
+/** Answers for the jobs themselves, not for their children. */
+export const add = (jobs: readonly NewJob[]) => call("queue.add", withJobs([], jobs), enqueuedOf);
 
-const nothing = (): void => undefined;
-const isOne = (reply: Reply): boolean => reply === 1;
+export const take = ({ count, lease, wait }: Optional<{ count: number; lease: number; wait: number }> = {}) =>
+  call("queue.take", withOptions([], { count, lease, block: wait }), takenOf);
 
-export const queueCalls = {
-  /** Answers for the jobs themselves, not for their children. */
-  add: (jobs: readonly NewJob[]) => call("queue.add", withJobs([], jobs), enqueuedOf),
-  take: ({ count, lease, wait }: Optional<{ count: number; lease: number; wait: number }> = {}) =>
-    call("queue.take", withOptions([], { count, lease, block: wait }), takenOf),
-  ack: (ack: Ack) => call("queue.ack", ackWords(ack), nothing),
-  /** For each, whether its lease held. */
-  ackMany: (acks: readonly Ack[]) => call("queue.mack", acks.flatMap(ackWords), flagsOf),
-  /** The job's new state. */
-  fail: (receipt: string, error: string, { delay, dead }: FailOptions = {}) =>
-    call(
-      "queue.fail",
-      withOptions([receipt], { error: new TextEncoder().encode(error), delay: whole(delay), dead }),
-      stateOf,
-    ),
-  release: (receipt: string, delay?: number) =>
-    call("queue.release", withOptions([receipt], { delay: whole(delay) }), nothing),
-  /** For each, whether its lease held. */
-  renew: (lease: number, receipts: readonly string[]) => call("queue.renew", [lease, ...receipts], flagsOf),
-  progress: (receipt: string, progress: Uint8Array) => call("queue.progress", [receipt, progress], nothing),
-  /** Without ids: the oldest dead letters. */
-  retry: (ids: readonly string[] = []) => call("queue.retry", ids, roundOf),
-  remove: (ids: readonly string[]) => call("queue.remove", ids, Number),
-  drain: (states: readonly JobState[] = []) => call("queue.drain", states, roundOf),
-  /** Whether that changed anything. */
-  pause: () => call("queue.pause", [], isOne),
-  resume: () => call("queue.resume", [], isOne),
-  limit({ concurrency, rate }: QueueLimits) {
-    // To the command 0 means "none", the opposite of what it would mean here.
-    if (concurrency === 0 || rate?.max === 0)
-      throw new KvorumError(
-        "bad-request",
-        "A limit is at least 1. Null lifts it, and pause stops the queue.",
-      );
-    const words = rate === undefined ? [] : rate === null ? ["rate", 0, 0] : ["rate", rate.max, rate.per];
-    return call(
-      "queue.limit",
-      withOptions(words, { concurrency: concurrency === null ? 0 : concurrency }),
-      nothing,
-    );
-  },
-  stats: () => call("queue.stats", [], statsOf),
-  list: (state: JobState, { cursor, count }: Optional<{ cursor: string | null; count: number }> = {}) =>
-    call("queue.list", withOptions([state], { cursor, count }), pageOf(jobOf)),
-  job: (id: string, wait?: number) =>
-    call("queue.job", withOptions([id], { block: wait }), (reply) => (reply === null ? null : jobOf(reply))),
-  states: (ids: readonly string[]) => call("queue.states", ids, statesOf),
-  children: (id: string, cursor?: string | null) =>
-    call("queue.children", withOptions([id], { cursor }), pageOf(childOf)),
-  /** Answers its next time. The offsets of its zone are looked up from the year of `now` on. */
-  schedule(name: string, data: Uint8Array, options: ScheduleOptions, now: number) {
-    const { cron, every, timeZone: tz } = options;
-    const offsets = tz === undefined ? null : offsetsOf(tz, now);
-    return call(
-      "queue.schedule",
-      withSettings(withOptions([name, data], { cron, every: whole(every), tz, offsets }), options),
-      Number,
-    );
-  },
-  unschedule: (name: string) => call("queue.unschedule", [name], isOne),
-  schedules: () => call("queue.schedules", [], schedulesOf),
-};
+export const ack = (ack: Ack) => call("queue.ack", ackWords(ack), nothing);
+
+/** For each, whether its lease held. */
+export const ackMany = (acks: readonly Ack[]) => call("queue.mack", acks.flatMap(ackWords), flagsOf);
+
+/** The job's new state. */
+export const fail = (receipt: string, error: string, { delay, dead }: FailOptions = {}) =>
+  call(
+    "queue.fail",
+    withOptions([receipt], { error: new TextEncoder().encode(error), delay: whole(delay), dead }),
+    stateOf,
+  );
+
+export const release = (receipt: string, delay?: number) =>
+  call("queue.release", withOptions([receipt], { delay: whole(delay) }), nothing);
+
+/** For each, whether its lease held. */
+export const renew = (lease: number, receipts: readonly string[]) =>
+  call("queue.renew", [lease, ...receipts], flagsOf);
+
+export const progress = (receipt: string, progress: Uint8Array) =>
+  call("queue.progress", [receipt, progress], nothing);
+
+/** Without ids: the oldest dead letters. */
+export const retry = (ids: readonly string[] = []) => call("queue.retry", ids, roundOf);
+
+export const remove = (ids: readonly string[]) => call("queue.remove", ids, Number);
+
+export const drain = (states: readonly JobState[] = []) => call("queue.drain", states, roundOf);
+
+/** Whether that changed anything. */
+export const pause = () => call("queue.pause", [], isOne);
+
+export const resume = () => call("queue.resume", [], isOne);
+
+export function limit({ concurrency, rate }: QueueLimits) {
+  // To the command 0 means "none", the opposite of what it would mean here.
+  if (concurrency === 0 || rate?.max === 0)
+    throw new KvorumError("bad-request", "A limit is at least 1. Null lifts it, and pause stops the queue.");
+  const words = rate === undefined ? [] : rate === null ? ["rate", 0, 0] : ["rate", rate.max, rate.per];
+  return call(
+    "queue.limit",
+    withOptions(words, { concurrency: concurrency === null ? 0 : concurrency }),
+    nothing,
+  );
+}
+
+export const stats = () => call("queue.stats", [], statsOf);
+
+export const list = (
+  state: JobState,
+  { cursor, count }: Optional<{ cursor: string | null; count: number }> = {},
+) => call("queue.list", withOptions([state], { cursor, count }), pageOf(jobOf));
+
+export const job = (id: string, wait?: number) =>
+  call("queue.job", withOptions([id], { block: wait }), orNull(jobOf));
+
+export const states = (ids: readonly string[]) => call("queue.states", ids, statesOf);
+
+export const children = (id: string, cursor?: string | null) =>
+  call("queue.children", withOptions([id], { cursor }), pageOf(childOf));
+
+/** Answers its next time. The offsets of its zone are looked up from the year of `now` on. */
+export function schedule(name: string, data: Uint8Array, options: ScheduleOptions, now: number) {
+  const { cron, every, timeZone: tz } = options;
+  const offsets = tz === undefined ? null : offsetsOf(tz, now);
+  return call(
+    "queue.schedule",
+    withSettings(withOptions([name, data], { cron, every: whole(every), tz, offsets }), options),
+    Number,
+  );
+}
+
+export const unschedule = (name: string) => call("queue.unschedule", [name], isOne);
+
+export const schedules = () => call("queue.schedules", [], schedulesOf);

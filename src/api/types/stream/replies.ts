@@ -32,15 +32,13 @@ export const entriesOf = (reply: Reply): RawEntry[] =>
   }));
 
 /** The entries in a reply of XREAD or XREADGROUP for one stream. */
-export const onlyStream = (reply: Reply): Reply => (reply instanceof MapReply ? reply.pairs[0]![1] : []);
+export const deliveredOf = (reply: Reply): RawEntry[] =>
+  reply instanceof MapReply ? entriesOf(reply.pairs[0]![1]) : [];
 
-export function claimsOf<Entry>(
-  reply: Reply,
-  decode: (entries: Reply) => Entry[],
-): { entries: Entry[]; cursor: string | null } {
+export function claimsOf(reply: Reply): { entries: RawEntry[]; cursor: string | null } {
   const [next, entries] = reply as readonly [Uint8Array, Reply];
   const cursor = binaryString(next);
-  return { entries: decode(entries), cursor: cursor === "0-0" ? null : cursor };
+  return { entries: entriesOf(entries), cursor: cursor === "0-0" ? null : cursor };
 }
 
 export const pendingOf = <Name>(reply: Reply, nameOf: (name: Uint8Array) => Name): PendingEntry<Name>[] =>

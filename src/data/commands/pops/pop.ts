@@ -1,4 +1,5 @@
 /** Defines multi-key pops on lists and sorted sets in terms of single-key commands. */
+import { entriesOf } from "../../../api/types/sorted-set/calls.ts";
 import { binaryBytes } from "../../../core/bytes.ts";
 import { Failure, NULL_ARRAY, type Reply } from "../../../core/reply.ts";
 import { countArg, optionName } from "../../engine/arguments.ts";
@@ -6,7 +7,6 @@ import type { NamedCall } from "../../engine/blocking.ts";
 import type { Args } from "../../engine/contract.ts";
 import { SYNTAX_ERROR } from "../../engine/failures.ts";
 import { moveApart, parseWay } from "../../types/list/ends.ts";
-import { entriesOf } from "../../types/sorted-set/replies.ts";
 import type { Acts, Plan, Words } from "../../engine/plans.ts";
 
 export type Kind = "list" | "zset";

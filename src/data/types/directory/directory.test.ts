@@ -4,7 +4,7 @@ import { extent, tries } from "../../../../test/extent.ts";
 import { binaryBytes } from "../../../core/bytes.ts";
 import { checkRecords } from "../../engine/records.testkit.ts";
 import { PIECE } from "../../engine/work.ts";
-import { directoryCalls as calls } from "../../../api/types/directory/calls.ts";
+import * as calls from "../../../api/types/directory/calls.ts";
 import { TestDirectory } from "./directory.testkit.ts";
 import { KEPT_CHANGES } from "../../../api/types/directory/limits.ts";
 

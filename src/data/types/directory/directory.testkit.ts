@@ -2,11 +2,8 @@
 import { binaryBytes } from "../../../core/bytes.ts";
 import { Failure } from "../../../core/reply.ts";
 import { call, Shard } from "../../data.testkit.ts";
-import {
-  type DirectoryCall,
-  directoryCalls as calls,
-  type Joining,
-} from "../../../api/types/directory/calls.ts";
+import * as calls from "../../../api/types/directory/calls.ts";
+import type { DirectoryCall, Joining } from "../../../api/types/directory/calls.ts";
 import { BATCH } from "../../../api/types/directory/limits.ts";
 import type { Order, Owner } from "../../../api/types/directory/replies.ts";
 

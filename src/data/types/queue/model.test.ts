@@ -3,7 +3,8 @@ import { expect, test } from "vitest";
 import { tries } from "../../../../test/extent.ts";
 import { binaryString } from "../../../core/bytes.ts";
 import { bytes, Shard } from "../../data.testkit.ts";
-import { type QueueCall, queueCalls } from "../../../api/types/queue/calls.ts";
+import type { Call } from "../../../api/types/call.ts";
+import * as queueCalls from "../../../api/types/queue/calls.ts";
 import { JOB_STATES } from "../../../api/types/queue/limits.ts";
 import { Model, type ModelJob } from "./model.testkit.ts";
 import { TestQueue } from "./queues.testkit.ts";
@@ -56,7 +57,7 @@ class Pair {
     const among = (jobs: readonly ModelJob[]): ModelJob | undefined => jobs[pick % jobs.length];
     const receipt = this.#receipts[pick % 3] ?? "1-1";
     const held = model.in("active").find((job) => job.receipt === receipt);
-    const settle = (call: QueueCall<unknown>, inModel: (job: ModelJob) => void): void => {
+    const settle = (call: Call<unknown>, inModel: (job: ModelJob) => void): void => {
       if (held !== undefined) {
         queue.ask(call);
         return inModel(held);

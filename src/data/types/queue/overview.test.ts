@@ -1,7 +1,7 @@
 /** What monitoring asks of a shard. */
 import { expect, test } from "vitest";
 import { checkRecords } from "../../engine/records.testkit.ts";
-import { queueCalls } from "../../../api/types/queue/calls.ts";
+import * as queueCalls from "../../../api/types/queue/calls.ts";
 import { TestQueue } from "./queues.testkit.ts";
 
 test.each([

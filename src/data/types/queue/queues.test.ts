@@ -1,7 +1,7 @@
 import { expect, test, vi } from "vitest";
 import { bytes } from "../../data.testkit.ts";
 import { checkRecords } from "../../engine/records.testkit.ts";
-import { queueCalls } from "../../../api/types/queue/calls.ts";
+import * as queueCalls from "../../../api/types/queue/calls.ts";
 import { TestQueue } from "./queues.testkit.ts";
 
 function filled(count: number, options = {}): TestQueue {

@@ -4,13 +4,14 @@ import { binaryString } from "../../../core/bytes.ts";
 import { Failure } from "../../../core/reply.ts";
 import { call, type Plain, Shard, type Word } from "../../data.testkit.ts";
 import { checkRecords } from "../../engine/records.testkit.ts";
-import { type QueueCall, queueCalls } from "../../../api/types/queue/calls.ts";
+import type { Call } from "../../../api/types/call.ts";
+import * as queueCalls from "../../../api/types/queue/calls.ts";
 import { JOB_STATES } from "../../../api/types/queue/limits.ts";
 import type { TakenJob } from "../../../api/types/queue/replies.ts";
 
 export class TestQueue extends Shard {
   /** A refusal is thrown. */
-  ask<R>({ name, rest, decode }: QueueCall<R>): R {
+  ask<R>({ name, rest, decode }: Call<R>): R {
     const asked = call(name, "q", ...rest);
     const reply = asked.spec.access === "read" ? this.read(asked, this.time) : this.write(asked)[0]!;
     if (reply instanceof Failure) throw new Error(reply.message);

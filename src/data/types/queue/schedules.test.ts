@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { bytes } from "../../data.testkit.ts";
-import { queueCalls } from "../../../api/types/queue/calls.ts";
+import * as queueCalls from "../../../api/types/queue/calls.ts";
 import { TestQueue } from "./queues.testkit.ts";
 
 test.each([

@@ -2,6 +2,7 @@
  * ZUNION, ZINTER and ZDIFF, with their storing and counting forms. As in Redis, a wrong type is reported
  * before a bad option.
  */
+import { entriesOf } from "../../../api/types/sorted-set/calls.ts";
 import type { RecordReader } from "../../../core/records.ts";
 import { Failure } from "../../../core/reply.ts";
 import { countArg, offsetArg, optionName } from "../../engine/arguments.ts";
@@ -18,7 +19,7 @@ import type { Scored } from "./arguments.ts";
 import { AGGREGATES, difference, intersection, type Operation, union, type Weighing } from "./combining.ts";
 import { countedKeys } from "../../engine/collection-commands.ts";
 import { openOperands, type Operand, sentOperand } from "./operands.ts";
-import { entriesOf, entriesReply, storing } from "./replies.ts";
+import { entriesReply, storing } from "./replies.ts";
 import { parseDouble } from "./scores.ts";
 import { replaceBySortedSet } from "./sorted-set.ts";
 

@@ -1,6 +1,7 @@
 /** Entries as replies, and on their way from one shard to another. */
 import { binaryBytes } from "../../../core/bytes.ts";
 import { Double, Failure, type Reply } from "../../../core/reply.ts";
+import { entriesOf } from "../../../api/types/sorted-set/calls.ts";
 import { type Acts, answering, type Plan, type Words } from "../../engine/plans.ts";
 import { mapped, type Work } from "../../engine/work.ts";
 import type { Scored } from "./arguments.ts";
@@ -18,12 +19,6 @@ export function* entriesReply(
 ): Work<Reply[] | Failure> {
   return entries instanceof Failure ? entries : yield* mapped(entries, withScores ? pairOf : memberOf);
 }
-
-export const entriesOf = (pairs: Reply): Scored[] =>
-  (pairs as readonly (readonly [Uint8Array, Double])[]).map(([member, { value }]) => ({
-    member,
-    score: value,
-  }));
 
 export function storing(key: Uint8Array, entries: readonly Scored[]): Acts {
   const commands: Words[] = [["del", key]];

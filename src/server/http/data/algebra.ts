@@ -1,5 +1,6 @@
 /** Unions, intersections and differences of sets and sorted sets, in any shards of a keyspace. */
 import { z } from "zod";
+import { entriesOf } from "../../../api/types/sorted-set/calls.ts";
 import type { SetReply } from "../../../core/reply.ts";
 import { commandCall, malformed, read, write } from "./calls.ts";
 import { bounded, bytes, bytesOut, decimal, jsonOf, READING, WRITING } from "./inputs.ts";
@@ -113,7 +114,7 @@ export const algebraRoutes: readonly DataRoute[] = [
     async (request) => {
       const { query } = request;
       const call = commandCall(`z${VERBS[query.how]}`, weighted(sourcesOf(request), query), "withscores");
-      return { body: ENTRIES.result(await read(request, call)) };
+      return { body: ENTRIES.result(entriesOf(await read(request, call))) };
     },
   ),
   route(

@@ -5,7 +5,7 @@ import type { WatchedKey } from "../../../api/operation.ts";
 import { problem } from "../problems.ts";
 import { commandCall, preconditionFailed, problemOf, read, transact, type WriteRequest } from "./calls.ts";
 import { bytes, WRITING } from "./inputs.ts";
-import { callOf, expectedVersion, operationAt, resultOf, RESULTS } from "./operations.ts";
+import { expectedVersion, operationAt, prepare, RESULTS } from "./operations.ts";
 import { type DataRoute, route } from "./route.ts";
 
 const MAX_OPERATIONS = 1000;
@@ -54,14 +54,14 @@ const batch = route(
     },
   },
   async (request) => {
-    const calls = request.body.operations.map((each) => callOf(each, request.keyOf(each.key)));
+    const prepared = request.body.operations.map((each) => prepare(each, request.keyOf(each.key)));
+    const calls = prepared.map(({ command }) => command);
     const watched = await watchedKeys(request);
     refuseSeveralShards(request);
     const replies = await transact(request, calls, watched);
     if (replies === null) throw preconditionFailed("A key of `if` has another version.");
-    const { operations } = request.body;
     const each = replies.map((reply, i) =>
-      reply instanceof Failure ? problemOf(reply).body : resultOf(operations[i]!, reply),
+      reply instanceof Failure ? problemOf(reply).body : prepared[i]!.resultOf(reply),
     );
     return { body: { results: each } };
   },

@@ -11,6 +11,8 @@ import { commandNamed } from "../../../data/shard/command-table.ts";
 import type { Args, CommandCall } from "../../../data/engine/contract.ts";
 import type { WatchedKey } from "../../../api/operation.ts";
 import { type IdempotencyEnvelope, MAX_IDEMPOTENCY_LIFETIME_MS } from "../../../api/envelope.ts";
+import type { Call, KeyedCall } from "../../../api/types/call.ts";
+import * as lockCalls from "../../../api/types/lock/calls.ts";
 import type { CallOptions } from "../../../node/api.ts";
 import { type HttpProblem, httpProblem, problem } from "../problems.ts";
 import { type Fence, fencesOf } from "./fences.ts";
@@ -43,6 +45,20 @@ export function commandCall(name: string, ...args: readonly (Argument | readonly
     spec,
     args: args.flat().map((arg) => (arg instanceof Uint8Array ? arg : Buffer.from(String(arg)))),
   };
+}
+
+export const commandOf = (key: Uint8Array, call: Call<unknown> | KeyedCall<unknown>): CommandCall => ({
+  spec: commandNamed(call.name),
+  args: "args" in call ? call.args : [key, ...call.rest],
+});
+
+/** Sends a call by `read`, `write` or `block`, and decodes its reply. A `Call` goes to the request's key. */
+export async function ask<Asked extends { readonly key: Uint8Array }, R>(
+  send: (request: Asked, call: CommandCall) => Promise<Reply>,
+  request: Asked,
+  call: Call<R> | KeyedCall<R>,
+): Promise<R> {
+  return call.decode(await send(request, commandOf(request.key, call)));
 }
 
 export function read(request: ReadRequest, call: CommandCall): Promise<Reply> {
@@ -79,7 +95,7 @@ export async function transact(
 ): Promise<readonly Reply[] | null> {
   const { incoming } = request;
   const options = { ...writeOptions(request), ...manner };
-  const guards = fencesOf(incoming, fence).map(({ key, token }) => commandCall("lock.check", key, token));
+  const guards = fencesOf(incoming, fence).map(({ key, token }) => commandOf(key, lockCalls.check(token)));
   const reply = await new Promise<Reply>((done) =>
     incoming.node.transaction([...guards, ...calls], watched, options, done),
   );

@@ -1,17 +1,12 @@
 /** Counters: values that hold a signed 64-bit integer in decimal. */
 import { z } from "zod";
-import type { Reply } from "../../../core/reply.ts";
+import * as stringCalls from "../../../api/types/string/calls.ts";
 import { problem } from "../problems.ts";
-import { commandCall, read, write } from "./calls.ts";
+import { ask, read, write } from "./calls.ts";
 import { integer, integerOf, integerOut, READING, WRITING } from "./inputs.ts";
 import { type DataRoute, route } from "./route.ts";
 
 const counter = { description: "The counter.", schema: z.strictObject({ value: integerOut }) };
-
-/** The reply of INCRBY. */
-export function countOf(reply: Reply): number | string {
-  return integerOf(reply as number | bigint);
-}
 
 const get = route(
   {
@@ -26,9 +21,9 @@ const get = route(
     answers: { 200: counter },
   },
   async (request) => {
-    const value = await read(request, commandCall("get", request.key));
+    const value = await ask(read, request, stringCalls.get());
     if (value === null) return { body: { value: 0 } };
-    const text = Buffer.from(value as Uint8Array).toString("latin1");
+    const text = Buffer.from(value).toString("latin1");
     if (!/^-?\d+$/.test(text)) throw problem("wrong-type", "The key holds a value that is not an integer.");
     return { body: { value: integerOf(BigInt(text)) } };
   },
@@ -48,8 +43,8 @@ const increment = route(
     answers: { 200: counter },
   },
   async (request) => {
-    const reply = await write(request, commandCall("incrby", request.key, request.body.by));
-    return { body: { value: countOf(reply) } };
+    const sum = await ask(write, request, stringCalls.increment(request.body.by));
+    return { body: { value: integerOf(sum) } };
   },
 );
 

@@ -1,11 +1,12 @@
 /** Listing the keys of a keyspace. */
-import { setImmediate as nextTurn } from "node:timers/promises";
 import { z } from "zod";
+import { pageOf } from "../../../api/types/key/calls.ts";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { promisesOf } from "../../../core/replications.ts";
 import type { KeyspaceInfo } from "../../../api/keyspaces.ts";
 import { readShard } from "./calls.ts";
 import { bytesOut, cursorOut, type JsonBytes, jsonOf, PAGING, READING } from "./inputs.ts";
-import { notACursor, pageOf } from "./pages.ts";
+import { notACursor } from "./pages.ts";
 import { type Checked, type DataRoute, route } from "./route.ts";
 
 const TYPES = {

@@ -1,17 +1,10 @@
 /** Ledgers: appending, reading, and proofs for callers that verify by themselves. */
 import { z } from "zod";
 import { MAX_CHECKED_ENTRIES, MAX_ENTRIES } from "../../../api/types/ledger/limits.ts";
-import {
-  appendedOf,
-  checkStepOf,
-  entriesOf,
-  extensionOf,
-  headOf,
-  inclusionOf,
-} from "../../../api/types/ledger/replies.ts";
 import type { RawEntry } from "../../../api/types/ledger/verify.ts";
+import * as ledgerCalls from "../../../api/types/ledger/calls.ts";
 import { httpProblem } from "../problems.ts";
-import { commandCall, read } from "./calls.ts";
+import { ask, read } from "./calls.ts";
 import { bounded, bytes, bytesOut, cursorOut, jsonOf, PAGING, READING } from "./inputs.ts";
 import { describedPage, LISTING } from "./keys.ts";
 import { operationKind, operationRoutes } from "./operation-kind.ts";
@@ -30,7 +23,6 @@ const HEAD = { size: z.int(), root: hash };
 const ENTRY = { index: z.int(), time: z.int(), previous: hash, hash, data: bytesOut };
 
 const entryOut = (entry: RawEntry) => ({ ...entry, data: jsonOf(entry.data) });
-const option = (name: string, value: number | undefined) => (value === undefined ? [] : [name, value]);
 const answering = (description: string, shape: z.ZodRawShape) => ({
   200: { description, schema: z.strictObject(shape) },
 });
@@ -44,18 +36,9 @@ export const ledgerOperations = {
       ),
       ifSize: z.int().min(0).optional().describe("Only while the ledger has so many entries."),
     },
-    call(key, { data, ifSize }) {
-      const [first, ...more] = Array.isArray(data) ? data : [data];
-      return commandCall(
-        "ledger.append",
-        key,
-        first!,
-        option("ifsize", ifSize),
-        more.length > 0 ? ["more", ...more] : [],
-      );
-    },
+    call: ({ data, ifSize }) => ledgerCalls.append(Array.isArray(data) ? data : [data], ifSize),
     gives: z.strictObject({ index: z.int(), hash }),
-    result: appendedOf,
+    result: (appended) => appended,
   }),
 };
 
@@ -63,9 +46,9 @@ const change = operationRoutes(group, "/ledgers", {
   ...ledgerOperations,
   dropLedger: operationKind({
     takes: { root: hash },
-    call: (key, { root }) => commandCall("ledger.drop", key, root),
+    call: ({ root }) => ledgerCalls.drop(Buffer.from(root)),
     gives: z.strictObject({ dropped: z.boolean() }),
-    result: (reply) => ({ dropped: reply === 1 }),
+    result: (dropped) => ({ dropped }),
   }),
 });
 
@@ -82,8 +65,8 @@ const list = route(
     }),
   },
   async (request) => {
-    const { described, cursor } = await describedPage(request, "ledger", async (key) =>
-      headOf(await read(request, commandCall("ledger.head", key))),
+    const { described, cursor } = await describedPage(request, "ledger", (key) =>
+      ask(read, { ...request, key }, ledgerCalls.head()),
     );
     return { body: { ledgers: described, cursor } };
   },
@@ -99,9 +82,7 @@ const head = route(
     answers: answering("A ledger that does not exist is empty.", HEAD),
   },
   async (request) => ({
-    body: headOf(
-      await read(request, commandCall("ledger.head", request.key, option("size", request.query.size))),
-    ),
+    body: await ask(read, request, ledgerCalls.head(request.query.size)),
   }),
 );
 
@@ -118,8 +99,8 @@ const entries = route(
   },
   async (request) => {
     const { from, limit } = request.query;
-    const reply = await read(request, commandCall("ledger.range", request.key, from, from + limit - 1));
-    return { body: { entries: entriesOf(reply).map(entryOut) } };
+    const page = await ask(read, request, ledgerCalls.range(from, from + limit - 1));
+    return { body: { entries: page.map(entryOut) } };
   },
 );
 
@@ -134,12 +115,9 @@ const receipt = route(
   },
   async (request) => {
     const index = check(whole, request.incoming.params["index"], "the index");
-    const reply = await read(
-      request,
-      commandCall("ledger.prove", request.key, index, option("size", request.query.size)),
-    );
-    if (reply === null) throw httpProblem("no-such-key", { message: `There is no entry ${index}.` });
-    const { entries: proven, ...evidence } = inclusionOf(reply);
+    const found = await ask(read, request, ledgerCalls.inclusion(index, { size: request.query.size }));
+    if (found === null) throw httpProblem("no-such-key", { message: `There is no entry ${index}.` });
+    const { entries: proven, ...evidence } = found;
     return { body: { ...entryOut(proven[0]!), ...evidence } };
   },
 );
@@ -156,14 +134,9 @@ const consistency = route(
       proof: z.array(hash).nullable(),
     }),
   },
-  async (request) => {
-    const { key, query } = request;
-    return {
-      body: extensionOf(
-        await read(request, commandCall("ledger.prove", key, "from", query.from, option("size", query.size))),
-      ),
-    };
-  },
+  async (request) => ({
+    body: await ask(read, request, ledgerCalls.extension(request.query.from, request.query.size)),
+  }),
 );
 
 const verify = route(
@@ -189,11 +162,8 @@ const verify = route(
   },
   async (request) => {
     const { key, query, incoming } = request;
-    const reply = await read(
-      request,
-      commandCall("ledger.verify", key, "from", query.from, option("count", query.count)),
-    );
-    return { body: { ...checkStepOf(reply), group: incoming.node.groupOfKey(key) } };
+    const step = await ask(read, request, ledgerCalls.verify(query.from, query.count));
+    return { body: { ...step, group: incoming.node.groupOfKey(key) } };
   },
 );
 

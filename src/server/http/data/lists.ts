@@ -1,7 +1,8 @@
 /** HTTP routes for lists. */
 import { z } from "zod";
 import type { Reply } from "../../../core/reply.ts";
-import { block, commandCall, malformed, read, write, type WriteRequest } from "./calls.ts";
+import * as listCalls from "../../../api/types/list/calls.ts";
+import { ask, block, malformed, read, write, type WriteRequest } from "./calls.ts";
 import { bytes, bytesOut, jsonOf, PAGING, READING, wait, WRITING } from "./inputs.ts";
 import { operationKind, type OperationKind, operationRoutes, REMOVED } from "./operation-kind.ts";
 import { type DataRoute, route } from "./route.ts";
@@ -10,37 +11,33 @@ import type { CommandCall } from "../../../data/engine/contract.ts";
 const GROUP = "Lists";
 
 const end = z.enum(["head", "tail"]);
-const SIDES = { head: "left", tail: "right" } as const;
 const index = z.int().meta({ description: "0 is the head, -1 the tail." });
 const POP = { count: z.int().min(1).max(1000).default(1), at: end.default("head") };
 
 const SIZE = {
   gives: z.strictObject({ size: z.int() }),
-  result: (reply: Reply) => ({ size: Number(reply) }),
+  result: (size: number) => ({ size }),
 };
 const DONE = { gives: z.strictObject({}), result: () => ({}) };
 const ELEMENTS = {
   gives: z.strictObject({ elements: z.array(bytesOut) }),
-  result: (reply: Reply) => ({
-    elements: Array.isArray(reply) ? (reply as Uint8Array[]).map((element) => jsonOf(element)) : [],
-  }),
+  result: (elements: readonly Uint8Array[]) => ({ elements: elements.map(jsonOf) }),
 };
 
 export const listOperations = {
   pushElements: operationKind({
     takes: { elements: z.array(bytes).min(1), at: end.default("tail") },
-    call: (key, { elements, at }) =>
-      at === "head" ? commandCall("lpush", key, elements.toReversed()) : commandCall("rpush", key, elements),
+    call: ({ elements, at }) => listCalls.push(at, elements),
     ...SIZE,
   }),
   popElements: operationKind({
     takes: POP,
-    call: (key, { count, at }) => commandCall(at === "head" ? "lpop" : "rpop", key, count),
+    call: ({ count, at }) => listCalls.popMany(at, count),
     ...ELEMENTS,
   }),
   setElement: operationKind({
     takes: { index, element: bytes },
-    call: (key, given) => commandCall("lset", key, given.index, given.element),
+    call: (given) => listCalls.set(given.index, given.element),
     ...DONE,
   }),
   removeElements: operationKind({
@@ -48,12 +45,12 @@ export const listOperations = {
       element: bytes,
       count: z.int().min(1).optional().meta({ description: "From the head. Default: all." }),
     },
-    call: (key, { element, count }) => commandCall("lrem", key, count ?? 0, element),
+    call: ({ element, count }) => listCalls.remove(element, count ?? 0),
     ...REMOVED,
   }),
   trimList: operationKind({
     takes: { first: index.default(0), last: index.default(-1) },
-    call: (key, { first, last }) => commandCall("ltrim", key, first, last),
+    call: ({ first, last }) => listCalls.trim(first, last),
     ...DONE,
   }),
 } satisfies Record<string, OperationKind>;
@@ -82,7 +79,7 @@ const range = route(
   async (request) => {
     const { first, limit } = request.query;
     const last = Math.min(first + limit - 1, first < 0 ? -1 : Infinity);
-    return { body: ELEMENTS.result(await read(request, commandCall("lrange", request.key, first, last))) };
+    return { body: ELEMENTS.result(await ask(read, request, listCalls.range(first, last))) };
   },
 );
 
@@ -95,7 +92,7 @@ const size = route(
     query: READING,
     answers: { 200: { description: "0 if the key does not exist.", schema: SIZE.gives } },
   },
-  async (request) => ({ body: SIZE.result(await read(request, commandCall("llen", request.key))) }),
+  async (request) => ({ body: SIZE.result(await ask(read, request, listCalls.size())) }),
 );
 
 function waitInLine(request: WriteRequest, call: CommandCall): Promise<Reply> {
@@ -117,13 +114,10 @@ const pop = route(
   },
   async (request) => {
     const { key, body, query } = request;
-    if (!query.wait)
-      return { body: ELEMENTS.result(await write(request, listOperations.popElements.call(key, body))) };
-    const reply = await waitInLine(
-      request,
-      commandCall("blmpop", query.wait / 1000, 1, key, SIDES[body.at], "count", body.count),
-    );
-    return { body: ELEMENTS.result(Array.isArray(reply) ? (reply as readonly Reply[])[1]! : null) };
+    const elements = query.wait
+      ? await ask(waitInLine, request, listCalls.waitAndPop(key, body.at, body.count, query.wait))
+      : await ask(write, request, listCalls.popMany(body.at, body.count));
+    return { body: ELEMENTS.result(elements) };
   },
 );
 
@@ -146,11 +140,9 @@ const move = route(
   },
   async (request) => {
     const { key, body, query } = request;
-    const args = [key, request.keyOf(body.destination), SIDES[body.from], SIDES[body.to]];
-    const reply = query.wait
-      ? await waitInLine(request, commandCall("blmove", args, query.wait / 1000))
-      : await write(request, commandCall("lmove", args));
-    return { body: { element: reply instanceof Uint8Array ? jsonOf(reply) : null } };
+    const call = listCalls.move(key, request.keyOf(body.destination), body.from, body.to, query.wait);
+    const element = await ask(query.wait ? waitInLine : write, request, call);
+    return { body: { element: element && jsonOf(element) } };
   },
 );
 

@@ -2,8 +2,8 @@
 import { z } from "zod";
 import { binaryString } from "../../../core/bytes.ts";
 import { MAX_HOLDERS } from "../../../api/types/lock/limits.ts";
-import { infoOf } from "../../../api/types/lock/replies.ts";
-import { block, commandCall, malformed, read, write } from "./calls.ts";
+import * as lockCalls from "../../../api/types/lock/calls.ts";
+import { ask, block, malformed, read, write } from "./calls.ts";
 import { bytes, bytesOut, COMMON, cursorOut, jsonDuration, jsonOf, wait } from "./inputs.ts";
 import { describedPage, LISTING } from "./keys.ts";
 import { type DataRoute, route } from "./route.ts";
@@ -15,10 +15,6 @@ const ttl = jsonDuration.meta({ description: "The lease, such as 10s: from 100ms
 const value = bytes
   .optional()
   .meta({ description: "For observers, such as a leader's address. At most 8 KiB." });
-
-type Word = Uint8Array | string | number;
-
-const option = (name: string, given: Word | undefined): Word[] => (given === undefined ? [] : [name, given]);
 
 const acquire = route(
   {
@@ -48,9 +44,8 @@ const acquire = route(
   async (request) => {
     const { key, body, query } = request;
     if (body.shared && body.permits !== undefined) throw malformed("permits", "a shared lock has none");
-    const mode = body.shared ? ["SHARED"] : option("PERMITS", body.permits);
-    const options = [...mode, ...option("VALUE", body.value), ...option("BLOCK", query.wait)];
-    const granted = await block(request, commandCall("lock.acquire", key, body.owner, body.ttl, ...options));
+    const call = lockCalls.acquire(Buffer.from(body.owner), body.ttl, { ...body, wait: query.wait });
+    const granted = await ask(block, request, call);
     return { body: { key: jsonOf(key), token: granted } };
   },
 );
@@ -68,11 +63,8 @@ const renew = route(
     answers: { 204: { description: "Renewed.", schema: null } },
   },
   async (request) => {
-    const { key, body } = request;
-    await write(
-      request,
-      commandCall("lock.renew", key, body.token, body.ttl, ...option("VALUE", body.value)),
-    );
+    const { body } = request;
+    await ask(write, request, lockCalls.renew(body.token, body.ttl, body.value));
     return { status: 204 };
   },
 );
@@ -92,8 +84,8 @@ const release = route(
     },
   },
   async (request) => {
-    const reply = await write(request, commandCall("lock.release", request.key, request.body.token));
-    return { body: { released: reply === 1 } };
+    const released = await ask(write, request, lockCalls.release(request.body.token));
+    return { body: { released } };
   },
 );
 
@@ -110,7 +102,7 @@ const check = route(
     answers: { 204: { description: "It holds the lock.", schema: null } },
   },
   async (request) => {
-    await read(request, commandCall("lock.check", request.key, request.query.token));
+    await ask(read, request, lockCalls.check(request.query.token));
     return { status: 204 };
   },
 );
@@ -150,7 +142,7 @@ const list = route(
   },
   async (request) => {
     const { described, cursor } = await describedPage(request, "lock", async (key) => {
-      const { holders, waiting } = infoOf(await read(request, commandCall("lock.info", key)));
+      const { holders, waiting } = await ask(read, { ...request, key }, lockCalls.info());
       const [first] = holders;
       const oldest = first && {
         owner: jsonOf(first.owner),
@@ -187,11 +179,10 @@ const inspect = route(
     },
   },
   async (request) => {
-    const { key, query } = request;
+    const { query } = request;
     if ((query.after === undefined) !== (query.wait === undefined))
       throw malformed("the query", "after and wait go together");
-    const options = [...option("AFTER", query.after), ...option("BLOCK", query.wait)];
-    const info = infoOf(await block(request, commandCall("lock.info", key, ...options)));
+    const info = await ask(block, request, lockCalls.info(query));
     const holders = info.holders.map((one) => ({
       ...one,
       owner: jsonOf(one.owner),

@@ -1,19 +1,21 @@
 /** Maps: fields with a value each. */
 import { z } from "zod";
-import { noSuchKey, commandCall, read, write } from "./calls.ts";
-import { countOf } from "./counters.ts";
+import * as hashCalls from "../../../api/types/hash/calls.ts";
+import { scanElements } from "../../../api/types/key/calls.ts";
+import { ask, noSuchKey, read, write } from "./calls.ts";
 import {
   bytes,
   bytesOut,
   cursorOut,
   integer,
+  integerOf,
   integerOut,
   jsonOf,
   PAGING,
   READING,
   WRITING,
 } from "./inputs.ts";
-import { cursorOf, fromCursor, pageOf } from "./pages.ts";
+import { cursorOf, fromCursor } from "./pages.ts";
 import { type DataRoute, route } from "./route.ts";
 
 const FIELD = "/maps/{key}/fields/{field}";
@@ -40,9 +42,7 @@ const list = route(
   },
   async (request) => {
     const { cursor, limit } = request.query;
-    const page = pageOf(
-      await read(request, commandCall(".hscan", request.key, fromCursor(cursor), limit, "")),
-    );
+    const page = await ask(read, request, scanElements(".hscan", fromCursor(cursor), limit));
     const { elements } = page;
     const fields = elements.flatMap((name, i) =>
       i % 2 === 0 ? [{ name: jsonOf(name), value: jsonOf(elements[i + 1]!) }] : [],
@@ -66,8 +66,8 @@ const set = route(
     },
   },
   async (request) => {
-    const pairs = request.body.fields.flatMap(({ name, value }) => [name, value]);
-    return { body: { added: await write(request, commandCall("hset", request.key, pairs)) } };
+    const pairs = request.body.fields.map(({ name, value }) => [name, value] as const);
+    return { body: { added: await ask(write, request, hashCalls.set(pairs)) } };
   },
 );
 
@@ -84,7 +84,7 @@ const remove = route(
     answers: { 200: { description: "How many existed.", schema: z.strictObject({ removed: z.int() }) } },
   },
   async (request) => {
-    const removed = await write(request, commandCall("hdel", request.key, request.body.fields));
+    const removed = await ask(write, request, hashCalls.remove(request.body.fields));
     return { body: { removed } };
   },
 );
@@ -104,7 +104,7 @@ const getField = route(
     },
   },
   async (request) => {
-    const value = await read(request, commandCall("hget", request.key, request.element("field")));
+    const value = await ask(read, request, hashCalls.get(request.element("field")));
     if (value === null) throw noSuchKey();
     return { headers: { "content-type": "application/octet-stream" }, body: value };
   },
@@ -124,7 +124,7 @@ const putField = route(
   },
   async (request) => {
     const value = request.body ?? new Uint8Array(0);
-    await write(request, commandCall("hset", request.key, request.element("field"), value));
+    await ask(write, request, hashCalls.set([[request.element("field"), value]]));
     return { status: 204 };
   },
 );
@@ -142,8 +142,8 @@ const increment = route(
     answers: { 200: { description: "The field.", schema: z.strictObject({ value: integerOut }) } },
   },
   async (request) => {
-    const call = commandCall("hincrby", request.key, request.element("field"), request.body.by);
-    return { body: { value: countOf(await write(request, call)) } };
+    const call = hashCalls.increment(request.element("field"), request.body.by);
+    return { body: { value: integerOf(await ask(write, request, call)) } };
   },
 );
 

@@ -1,8 +1,7 @@
 /** Describes a kind of operation that batches and transactions can contain (`operations.ts`). */
 import { z } from "zod";
-import type { Reply } from "../../../core/reply.ts";
-import type { CommandCall } from "../../../data/engine/contract.ts";
-import { write } from "./calls.ts";
+import type { Call, KeyedCall } from "../../../api/types/call.ts";
+import { ask, write } from "./calls.ts";
 import { WRITING } from "./inputs.ts";
 import { type DataRoute, route } from "./route.ts";
 
@@ -10,18 +9,19 @@ export interface OperationKind<
   Takes extends z.ZodRawShape = z.ZodRawShape,
   Gives extends z.ZodType = z.ZodType,
   Given = unknown,
+  R = unknown,
 > {
   /** Its fields besides `op`, `keyspace` and `key`. */
   readonly takes: Takes;
   /** Must be deterministic, or a retry with the same `Idempotency-Key` would not be recognised. */
-  call(key: Uint8Array, given: Given): CommandCall;
+  call(given: Given, key: Uint8Array): Call<R> | KeyedCall<R>;
   readonly gives: Gives;
-  result(reply: Reply): z.infer<Gives>;
+  result(decoded: R): z.infer<Gives>;
 }
 
 /** Type-checks the functions against the schemas. */
-export const operationKind = <Takes extends z.ZodRawShape, Gives extends z.ZodType>(
-  kind: OperationKind<Takes, Gives, z.infer<z.ZodObject<Takes>>>,
+export const operationKind = <Takes extends z.ZodRawShape, Gives extends z.ZodType, R>(
+  kind: OperationKind<Takes, Gives, z.infer<z.ZodObject<Takes>>, R>,
 ): OperationKind => kind;
 
 /** Makes routes that do one operation each, whose fields are the body. */
@@ -41,11 +41,13 @@ export const operationRoutes =
         body: z.strictObject(kind.takes),
         answers: { 200: { description, schema: kind.gives } },
       },
-      async (request) => ({ body: kind.result(await write(request, kind.call(request.key, request.body))) }),
+      async (request) => ({
+        body: kind.result(await ask(write, request, kind.call(request.body, request.key))),
+      }),
     );
   };
 
 export const REMOVED = {
   gives: z.strictObject({ removed: z.int() }),
-  result: (reply: Reply) => ({ removed: Number(reply) }),
+  result: (removed: number) => ({ removed }),
 };

@@ -1,11 +1,13 @@
 /** The operations of batches and transactions. Each is one command on one key; add new kinds to `KINDS`. */
 import { z } from "zod";
 import type { Reply } from "../../../core/reply.ts";
-import type { CommandCall } from "../../../data/engine/contract.ts";
+import * as hashCalls from "../../../api/types/hash/calls.ts";
+import * as keyCalls from "../../../api/types/key/calls.ts";
+import * as setCalls from "../../../api/types/set/calls.ts";
+import * as stringCalls from "../../../api/types/string/calls.ts";
 import { isAbsentVersion } from "../../../data/engine/keys.ts";
-import { commandCall } from "./calls.ts";
-import { countOf } from "./counters.ts";
-import { bytes, bytesOut, integer, integerOut, jsonDuration, jsonOf } from "./inputs.ts";
+import { commandOf } from "./calls.ts";
+import { bytes, bytesOut, integer, integerOf, integerOut, jsonDuration, jsonOf } from "./inputs.ts";
 import { operationKind, type OperationKind, REMOVED } from "./operation-kind.ts";
 import { enqueueOperation } from "./queues/jobs.ts";
 import { ackOperation } from "./queues/workers.ts";
@@ -18,58 +20,58 @@ import { placeOperations } from "./places.ts";
 const members = z.array(bytes).min(1);
 const ADDED = {
   gives: z.strictObject({ added: z.int() }),
-  result: (reply: Reply) => ({ added: Number(reply) }),
+  result: (added: number) => ({ added }),
 };
 
 const KINDS: Readonly<Record<string, OperationKind>> = {
   get: operationKind({
     takes: {},
-    call: (key) => commandCall("get", key),
+    call: stringCalls.get,
     gives: z.strictObject({ value: bytesOut.nullable() }),
-    result: (reply) => ({ value: reply === null ? null : jsonOf(reply as Uint8Array) }),
+    result: (value) => ({ value: value && jsonOf(value) }),
   }),
   version: operationKind({
     takes: {},
-    call: (key) => commandCall(".version", key),
+    call: keyCalls.version,
     gives: z.strictObject({ version: z.int().nullable() }),
-    result: (reply) => ({ version: isAbsentVersion(Number(reply)) ? null : Number(reply) }),
+    result: (version) => ({ version: isAbsentVersion(version) ? null : version }),
   }),
   put: operationKind({
     takes: { value: bytes, ttl: jsonDuration.optional() },
-    call: (key, { value, ttl }) => commandCall("set", key, value, ttl === undefined ? [] : ["px", ttl]),
+    call: ({ value, ttl }) => stringCalls.set(value, { px: ttl }),
     gives: z.strictObject({}),
     result: () => ({}),
   }),
   delete: operationKind({
     takes: {},
-    call: (key) => commandCall("del", key),
+    call: keyCalls.remove,
     gives: z.strictObject({ deleted: z.boolean() }),
-    result: (reply) => ({ deleted: reply === 1 }),
+    result: (deleted) => ({ deleted }),
   }),
   increment: operationKind({
     takes: { by: integer.default("1") },
-    call: (key, { by }) => commandCall("incrby", key, by),
+    call: ({ by }) => stringCalls.increment(by),
     gives: z.strictObject({ value: integerOut }),
-    result: (reply) => ({ value: countOf(reply) }),
+    result: (sum) => ({ value: integerOf(sum) }),
   }),
   add: operationKind({
     takes: { members },
-    call: (key, given) => commandCall("sadd", key, given.members),
+    call: (given) => setCalls.add(given.members),
     ...ADDED,
   }),
   remove: operationKind({
     takes: { members },
-    call: (key, given) => commandCall("srem", key, given.members),
+    call: (given) => setCalls.remove(given.members),
     ...REMOVED,
   }),
   setField: operationKind({
     takes: { field: bytes, value: bytes },
-    call: (key, { field, value }) => commandCall("hset", key, field, value),
+    call: ({ field, value }) => hashCalls.set([[field, value]]),
     ...ADDED,
   }),
   removeField: operationKind({
     takes: { field: bytes },
-    call: (key, { field }) => commandCall("hdel", key, field),
+    call: ({ field }) => hashCalls.remove([field]),
     ...REMOVED,
   }),
   ...ledgerOperations,
@@ -98,11 +100,12 @@ export function operationAt<Place extends z.ZodRawShape>(
 
 export const RESULTS: readonly z.ZodType[] = [...new Set(Object.values(KINDS).map(({ gives }) => gives))];
 
-/** `key`: as the shards know it. */
-export const callOf = (operation: Operation, key: Uint8Array): CommandCall =>
-  KINDS[operation.op]!.call(key, operation);
-
-export const resultOf = ({ op }: Operation, reply: Reply): unknown => KINDS[op]!.result(reply);
+/** The operation's command, and how its reply becomes its result. `key`: as the shards know it. */
+export function prepare(operation: Operation, key: Uint8Array) {
+  const kind = KINDS[operation.op]!;
+  const call = kind.call(operation, key);
+  return { command: commandOf(key, call), resultOf: (reply: Reply) => kind.result(call.decode(reply)) };
+}
 
 /** Of a key in `if`. */
 export const expectedVersion = z

@@ -1,8 +1,7 @@
 /** HTTP routes for geospatial indexes: sorted sets whose scores encode coordinates. */
 import { z } from "zod";
-import { binaryString } from "../../../core/bytes.ts";
-import { type Double, NullArray, type Reply } from "../../../core/reply.ts";
-import { commandCall, malformed, read } from "./calls.ts";
+import * as sortedSetCalls from "../../../api/types/sorted-set/calls.ts";
+import { ask, malformed, read } from "./calls.ts";
 import { bytes, bytesOut, decimal, jsonOf, PAGING, READING } from "./inputs.ts";
 import { operationKind, type OperationKind, operationRoutes } from "./operation-kind.ts";
 import { type DataRoute, decodeName, route } from "./route.ts";
@@ -14,25 +13,12 @@ const place = z.strictObject({ longitude: z.number(), latitude: z.number() });
 const degrees = decimal.meta({ description: "Of the centre, in degrees." });
 const metres = decimal.optional().meta({ description: "In metres. Give `radius`, or `width` and `height`." });
 
-function placeOf(reply: Reply): z.infer<typeof place> {
-  const [longitude, latitude] = reply as readonly Double[];
-  return { longitude: longitude!.value, latitude: latitude!.value };
-}
-
-const distanceOf = (reply: Reply): number => Number(binaryString(reply as Uint8Array));
-
 export const placeOperations = {
   addPlaces: operationKind({
     takes: { places: z.array(place.extend({ member: bytes })).min(1) },
-    call: (key, { places }) =>
-      commandCall(
-        "geoadd",
-        key,
-        "ch",
-        places.flatMap(({ longitude, latitude, member }) => [longitude, latitude, member]),
-      ),
+    call: ({ places }) => sortedSetCalls.addPlaces(places, ["countChanged"]),
     gives: z.strictObject({ changed: z.int() }),
-    result: (reply) => ({ changed: Number(reply) }),
+    result: (changed) => ({ changed }),
   }),
 } satisfies Record<string, OperationKind>;
 
@@ -63,15 +49,9 @@ const nearby = route(
     const sides = [width, height].filter((side) => side !== undefined);
     if (sides.length !== (radius === undefined ? 2 : 0))
       throw malformed("the query", "give radius, or width and height");
-    const shape = radius === undefined ? ["bybox", ...sides] : ["byradius", radius];
-    const area = ["fromlonlat", longitude, latitude, ...shape, "m"];
-    const call = commandCall("geosearch", request.key, area, "asc", "count", limit, "withdist", "withcoord");
-    const found = (await read(request, call)) as readonly (readonly [Uint8Array, Reply, Reply])[];
-    const places = found.map(([member, length, point]) => ({
-      member: jsonOf(member),
-      distance: distanceOf(length),
-      ...placeOf(point),
-    }));
+    const shape = radius === undefined ? { width: width!, height: height! } : { radius };
+    const found = await ask(read, request, sortedSetCalls.nearby({ longitude, latitude }, shape, limit));
+    const places = found.map((one) => ({ ...one, member: jsonOf(one.member) }));
     return { body: { places } };
   },
 );
@@ -87,13 +67,9 @@ const placeOfMember = route(
       200: { description: "Null if it is no member.", schema: z.strictObject({ place: place.nullable() }) },
     },
   },
-  async (request) => {
-    const [point] = (await read(
-      request,
-      commandCall("geopos", request.key, request.element("member")),
-    )) as readonly [Reply];
-    return { body: { place: point instanceof NullArray ? null : placeOf(point) } };
-  },
+  async (request) => ({
+    body: { place: await ask(read, request, sortedSetCalls.place(request.element("member"))) },
+  }),
 );
 
 const distance = route(
@@ -115,8 +91,8 @@ const distance = route(
   },
   async (request) => {
     const other = decodeName(request.query.to, "to", request.query.keyEncoding);
-    const reply = await read(request, commandCall("geodist", request.key, request.element("member"), other));
-    return { body: { distance: reply === null ? null : distanceOf(reply) } };
+    const call = sortedSetCalls.distance([request.element("member"), other]);
+    return { body: { distance: await ask(read, request, call) } };
   },
 );
 

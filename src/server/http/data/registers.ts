@@ -1,14 +1,16 @@
 /** Values under keys: bytes, stored and answered as they are. */
-import { isMerging } from "../../../core/replications.ts";
 import { z } from "zod";
-import { invariant } from "../../../core/assert.ts";
+import { isMerging } from "../../../core/replications.ts";
 import type { Reply } from "../../../core/reply.ts";
 import type { CommandCall } from "../../../data/engine/contract.ts";
 import type { WatchedKey } from "../../../api/operation.ts";
+import * as keyCalls from "../../../api/types/key/calls.ts";
+import * as stringCalls from "../../../api/types/string/calls.ts";
 import { JSON_TYPE, typeOf } from "../body.ts";
 import { type HttpProblem, httpProblem, problem } from "../problems.ts";
 import {
-  commandCall,
+  ask,
+  commandOf,
   malformed,
   noSuchKey,
   preconditionFailed,
@@ -48,10 +50,11 @@ const get = route(
     },
   },
   async (request) => {
-    const entry = entryOf(await read(request, commandCall(".entry", request.key)));
+    const entry = await ask(read, request, keyCalls.entry());
     if (entry === null) throw noSuchKey();
     const headers: Record<string, string> = { etag: etagOf(entry.version) };
-    if (entry.ttl >= 0) Object.assign(headers, { "kvorum-ttl": String(entry.ttl), ...expiresIn(entry.ttl) });
+    const ttl = Number(entry.ttl);
+    if (ttl >= 0) Object.assign(headers, { "kvorum-ttl": String(ttl), ...expiresIn(ttl) });
     if (entry.value === null) throw problem("wrong-type", `The key holds a ${entry.type}, not a value.`);
     if (isKnown(request, entry.version)) return { status: 304, headers };
     const type = labelOf(entry.value, request.incoming.headers.accept);
@@ -100,18 +103,16 @@ const put = route(
     if (typeOf(incoming.headers) === JSON_TYPE) refuseOtherThanJson(value);
     if (query.ttl !== undefined && query.keepTtl === "true")
       throw malformed("ttl", "it cannot be combined with keepTtl");
-    const options = query.ttl === undefined ? [] : ["px", query.ttl];
-    if (query.keepTtl === "true") options.push("keepttl");
     const precondition = preconditionOf(request);
-    if (precondition.kind === "absent") options.push("nx");
-    if (precondition.kind === "exists") options.push("xx");
-    const set = commandCall("set", key, value, ...options);
+    const conditions = { nx: precondition.kind === "absent", xx: precondition.kind === "exists" };
+    const options = { px: query.ttl, keepttl: query.keepTtl === "true", ...conditions };
+    const set = commandOf(key, stringCalls.set(value, options));
     if (precondition.kind === "none" && isMerging(incoming.keyspace.replication)) {
       // The version would be that of what other replicas have written meanwhile, too.
       await write(request, set);
       return { status: 204, headers: expiresIn(query.ttl) };
     }
-    const replies = await conditionally(request, precondition, [set, commandCall(".version", key)]);
+    const replies = await conditionally(request, precondition, [set, commandOf(key, keyCalls.version())]);
     if (succeeded(replies[0]) === null) throw notMet(precondition);
     const etag = etagOf(Number(succeeded(replies[1])));
     return { status: 204, headers: { etag, ...expiresIn(query.ttl) } };
@@ -139,7 +140,7 @@ const remove = route(
   async (request): Promise<Answer> => {
     const precondition = preconditionOf(request);
     if (precondition.kind === "absent") throw malformed("If-None-Match", "a DELETE takes If-Match only");
-    const del = commandCall("del", request.key);
+    const del = commandOf(request.key, keyCalls.remove());
     const deleted =
       precondition.kind === "none"
         ? (await write(request, del)) === 1
@@ -170,9 +171,8 @@ const expire = route(
   },
   async (request) => {
     const { ttl } = request.body;
-    const call =
-      ttl === null ? commandCall("persist", request.key) : commandCall("pexpire", request.key, ttl);
-    const changed = (await write(request, call)) === 1;
+    const call = ttl === null ? keyCalls.persist() : keyCalls.expire(ttl);
+    const changed = await ask(write, request, call);
     return { headers: changed ? expiresIn(ttl) : {}, body: { changed } };
   },
 );
@@ -182,25 +182,6 @@ export const registerRoutes: readonly DataRoute[] = [get, put, remove, expire];
 /** Echoes how a duration was parsed: one without a unit is in milliseconds, which surprises people. */
 const expiresIn = (ttl: number | null | undefined): Readonly<Record<string, string>> =>
   ttl === null || ttl === undefined ? {} : { "kvorum-expires-in": formatDuration(ttl) };
-
-interface Entry {
-  readonly type: string;
-  readonly version: number;
-  readonly ttl: number;
-  readonly value: Uint8Array | null;
-}
-
-function entryOf(reply: Reply): Entry | null {
-  if (reply === null) return null;
-  invariant(Array.isArray(reply) && reply.length === 4, ".entry answers four things");
-  const [type, version, ttl, value] = reply as readonly Reply[];
-  return {
-    type: Buffer.from(type as Uint8Array).toString(),
-    version: Number(version),
-    ttl: Number(ttl),
-    value: value as Uint8Array | null,
-  };
-}
 
 /** Does the calls on `key` if the version that the caller expects is the present one. */
 async function conditionally(

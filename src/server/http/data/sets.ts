@@ -1,8 +1,10 @@
 /** Sets of distinct members. */
 import { z } from "zod";
-import { commandCall, read, write } from "./calls.ts";
+import { scanElements } from "../../../api/types/key/calls.ts";
+import * as setCalls from "../../../api/types/set/calls.ts";
+import { ask, read, write } from "./calls.ts";
 import { bytes, bytesOut, cursorOut, jsonOf, PAGING, READING, WRITING } from "./inputs.ts";
-import { cursorOf, fromCursor, pageOf } from "./pages.ts";
+import { cursorOf, fromCursor } from "./pages.ts";
 import { type DataRoute, route } from "./route.ts";
 
 const members = z.strictObject({ members: z.array(bytes).min(1) });
@@ -26,9 +28,7 @@ const list = route(
   },
   async (request) => {
     const { cursor, limit } = request.query;
-    const page = pageOf(
-      await read(request, commandCall(".sscan", request.key, fromCursor(cursor), limit, "")),
-    );
+    const page = await ask(read, request, scanElements(".sscan", fromCursor(cursor), limit));
     return { body: { members: page.elements.map(jsonOf), cursor: cursorOf(page.next) } };
   },
 );
@@ -50,8 +50,8 @@ const has = route(
     },
   },
   async (request) => {
-    const reply = await read(request, commandCall("sismember", request.key, request.element("member")));
-    return { body: { member: reply === 1 } };
+    const member = await ask(read, request, setCalls.has(request.element("member")));
+    return { body: { member } };
   },
 );
 
@@ -70,7 +70,7 @@ const add = route(
     },
   },
   async (request) => {
-    const added = await write(request, commandCall("sadd", request.key, request.body.members));
+    const added = await ask(write, request, setCalls.add(request.body.members));
     return { body: { added } };
   },
 );
@@ -88,7 +88,7 @@ const remove = route(
     answers: { 200: { description: "How many existed.", schema: z.strictObject({ removed: z.int() }) } },
   },
   async (request) => {
-    const removed = await write(request, commandCall("srem", request.key, request.body.members));
+    const removed = await ask(write, request, setCalls.remove(request.body.members));
     return { body: { removed } };
   },
 );

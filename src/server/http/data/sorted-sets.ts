@@ -1,16 +1,14 @@
 /** Members in the order of their scores. */
 import { z } from "zod";
-import type { Double, Reply } from "../../../core/reply.ts";
-import { entriesOf } from "../../../data/types/sorted-set/replies.ts";
 import { parseDouble } from "../../../data/types/sorted-set/scores.ts";
-import { commandCall, read } from "./calls.ts";
+import { ask, read } from "./calls.ts";
 import { bytes, bytesOut, jsonOf, PAGING, READING } from "./inputs.ts";
 import { operationKind, type OperationKind, operationRoutes, REMOVED } from "./operation-kind.ts";
 import { type DataRoute, route } from "./route.ts";
 import { lexBounds } from "../../../core/lex-bounds.ts";
+import * as sortedSetCalls from "../../../api/types/sorted-set/calls.ts";
 
 const GROUP = "Sorted sets";
-const FLAGS = { new: "nx", existing: "xx", higher: "gt", lower: "lt" } as const;
 
 const score = z.union([z.number(), z.enum(["inf", "-inf"])], 'expected a number, "inf" or "-inf"');
 const scoreOut = (value: number): z.infer<typeof score> =>
@@ -41,6 +39,12 @@ const PAGE = {
     .meta({ description: "Members to skip." }),
 };
 
+const pageOf = (query: z.infer<z.ZodObject<typeof PAGE>>): sortedSetCalls.Page => ({
+  reverse: query.order === "desc",
+  offset: query.offset,
+  limit: query.limit,
+});
+
 const textBound = (description: string) => z.string().optional().meta({ description });
 const TEXT_BOUNDS = {
   prefix: textBound("What members begin with."),
@@ -53,11 +57,8 @@ const utf8 = (text: string): Uint8Array => Buffer.from(text);
 
 export const ENTRIES = {
   gives: z.strictObject({ entries: z.array(z.strictObject({ member: bytesOut, score })) }),
-  result: (reply: Reply) => ({
-    entries: entriesOf(reply).map((entry) => ({
-      member: jsonOf(entry.member),
-      score: scoreOut(entry.score),
-    })),
+  result: (entries: readonly sortedSetCalls.Scored[]) => ({
+    entries: entries.map((entry) => ({ member: jsonOf(entry.member), score: scoreOut(entry.score) })),
   }),
 };
 
@@ -69,41 +70,35 @@ export const sortedSetOperations = {
         description: "Which members or scores are written. `higher` and `lower` also add new members.",
       }),
     },
-    call: (key, { entries, only }) =>
-      commandCall(
-        "zadd",
-        key,
-        "ch",
-        only === undefined ? [] : FLAGS[only],
-        entries.flatMap((entry) => [entry.score, entry.member]),
-      ),
+    call: ({ entries, only }) =>
+      sortedSetCalls.add(entries, only ? ["countChanged", only] : ["countChanged"]),
     gives: z.strictObject({ changed: z.int() }),
-    result: (reply) => ({ changed: Number(reply) }),
+    result: (changed) => ({ changed }),
   }),
   incrementScore: operationKind({
     takes: { member: bytes, by: score.default(1) },
-    call: (key, { member, by }) => commandCall("zincrby", key, by, member),
+    call: ({ member, by }) => sortedSetCalls.increment(member, by),
     gives: z.strictObject({ score }),
-    result: (reply) => ({ score: scoreOut((reply as Double).value) }),
+    result: (sum) => ({ score: scoreOut(sum) }),
   }),
   removeScores: operationKind({
     takes: { members: z.array(bytes).min(1) },
-    call: (key, { members }) => commandCall("zrem", key, members),
+    call: ({ members }) => sortedSetCalls.remove(members),
     ...REMOVED,
   }),
   removeScoreRange: operationKind({
     takes: { min: jsonBound, max: jsonBound },
-    call: (key, { min, max }) => commandCall("zremrangebyscore", key, min, max),
+    call: ({ min, max }) => sortedSetCalls.removeByScore([min, max]),
     ...REMOVED,
   }),
   removeTextRange: operationKind({
     takes: { range: z.strictObject(TEXT_BOUNDS) },
-    call: (key, given) => commandCall("zremrangebylex", key, lexBounds(given.range, utf8)),
+    call: (given) => sortedSetCalls.removeByText(lexBounds(given.range, utf8)),
     ...REMOVED,
   }),
   popScores: operationKind({
     takes: { count: z.int().min(1).max(1000).default(1), order },
-    call: (key, given) => commandCall(given.order === "asc" ? "zpopmin" : "zpopmax", key, given.count),
+    call: (given) => sortedSetCalls.pop(given.count, given.order === "desc"),
     ...ENTRIES,
   }),
 } satisfies Record<string, OperationKind>;
@@ -126,10 +121,9 @@ const range = route(
     answers: { 200: { description: "None if the key does not exist.", schema: ENTRIES.gives } },
   },
   async (request) => {
-    const { min, max, offset, limit } = request.query;
-    const bounds = request.query.order === "asc" ? [min, max] : [max, min, "rev"];
-    const call = commandCall("zrange", request.key, bounds, "byscore", "withscores", "limit", offset, limit);
-    return { body: ENTRIES.result(await read(request, call)) };
+    const { query } = request;
+    const call = sortedSetCalls.zrangeByScore([query.min, query.max], pageOf(query));
+    return { body: ENTRIES.result(await ask(read, request, call)) };
   },
 );
 
@@ -146,7 +140,7 @@ const count = route(
   },
   async (request) => {
     const { min, max } = request.query;
-    return { body: { count: await read(request, commandCall("zcount", request.key, min, max)) } };
+    return { body: { count: await ask(read, request, sortedSetCalls.countByScore([min, max])) } };
   },
 );
 
@@ -165,14 +159,8 @@ const textRange = route(
     },
   },
   async (request) => {
-    const { key, query } = request;
-    const [min, max] = lexBounds(query, utf8);
-    const bounds = query.order === "asc" ? [min, max] : [max, min, "rev"];
-    const reply = await read(
-      request,
-      commandCall("zrange", key, bounds, "bylex", "limit", query.offset, query.limit),
-    );
-    return { body: { members: (reply as Uint8Array[]).map(jsonOf) } };
+    const call = sortedSetCalls.zrangeByText(lexBounds(request.query, utf8), pageOf(request.query));
+    return { body: { members: (await ask(read, request, call)).map(jsonOf) } };
   },
 );
 
@@ -187,7 +175,7 @@ const textCount = route(
   },
   async (request) => ({
     body: {
-      count: await read(request, commandCall("zlexcount", request.key, lexBounds(request.query, utf8))),
+      count: await ask(read, request, sortedSetCalls.countByText(lexBounds(request.query, utf8))),
     },
   }),
 );
@@ -204,8 +192,8 @@ const scoreOfMember = route(
     },
   },
   async (request) => {
-    const reply = await read(request, commandCall("zscore", request.key, request.element("member")));
-    return { body: { score: reply === null ? null : scoreOut((reply as Double).value) } };
+    const found = await ask(read, request, sortedSetCalls.score(request.element("member")));
+    return { body: { score: found === null ? null : scoreOut(found) } };
   },
 );
 
@@ -221,8 +209,8 @@ const rank = route(
     },
   },
   async (request) => {
-    const name = request.query.order === "asc" ? "zrank" : "zrevrank";
-    return { body: { rank: await read(request, commandCall(name, request.key, request.element("member"))) } };
+    const call = sortedSetCalls.rank(request.element("member"), request.query.order === "desc");
+    return { body: { rank: await ask(read, request, call) } };
   },
 );
 

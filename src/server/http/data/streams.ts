@@ -1,9 +1,10 @@
 /** Logs of entries, read alone or shared by the consumers of a group. */
 import { z } from "zod";
-import { binaryString } from "../../../core/bytes.ts";
-import type { Reply } from "../../../core/reply.ts";
-import { claimsOf, entriesOf, groupsOf, onlyStream, pendingOf } from "../../../api/types/stream/replies.ts";
-import { block, commandCall, malformed, read } from "./calls.ts";
+import { keyedCall } from "../../../api/types/call.ts";
+import type { RawEntry } from "../../../api/types/stream/replies.ts";
+import { countOf } from "../../../api/types/replies.ts";
+import * as streamCalls from "../../../api/types/stream/calls.ts";
+import { ask, block, malformed, read } from "./calls.ts";
 import {
   bytes,
   bytesOut,
@@ -27,15 +28,14 @@ const start = z
   .union([id, z.literal("now")], 'expected an id such as 1700000000000-0, or "now"')
   .default("0")
   .meta({ description: "An id, which is excluded, or `now` for new entries only." });
-const startArg = (after: string): string => (after === "now" ? "$" : after);
 const keep = z.int().min(0).meta({ description: "Only so many of the newest entries stay." });
 const MEMBER = { group: bytes, consumer: bytes, limit: z.int().min(1).max(1000).default(100) };
 
 const entries = z.array(
   z.strictObject({ id: z.string(), fields: z.array(z.strictObject({ field: bytesOut, value: bytesOut })) }),
 );
-const entriesOut = (reply: Reply): z.infer<typeof entries> =>
-  entriesOf(reply).map((entry) => ({
+const entriesOut = (found: readonly RawEntry[]): z.infer<typeof entries> =>
+  found.map((entry) => ({
     id: entry.id,
     fields: entry.fields.map(([field, value]) => ({ field: jsonOf(field), value: jsonOf(value) })),
   }));
@@ -50,40 +50,35 @@ export const streamOperations = {
       id: id.optional(),
       keep: keep.optional(),
     },
-    call: (key, given) =>
-      commandCall(
-        "xadd",
-        key,
-        given.keep === undefined ? [] : ["maxlen", given.keep],
-        given.id ?? "*",
-        given.fields.flatMap(({ field, value }) => [field, value]),
+    call: (given) =>
+      streamCalls.append(
+        given.fields.map(({ field, value }) => [field, value]),
+        given,
       ),
     gives: z.strictObject({ id: z.string() }),
-    result: (reply) => ({ id: binaryString(reply as Uint8Array) }),
+    result: (appended) => ({ id: appended }),
   }),
   removeEntries: operationKind({
     takes: { ids },
-    call: (key, given) => commandCall("xdel", key, given.ids),
+    call: (given) => streamCalls.remove(given.ids),
     ...REMOVED,
   }),
   trimEntries: operationKind({
     takes: { keep: keep.optional(), before: id.optional() },
-    call(key, given) {
+    call(given) {
       if ((given.keep === undefined) === (given.before === undefined))
         throw malformed("the body", "expected either keep or before");
-      return commandCall(
-        "xtrim",
-        key,
-        given.before === undefined ? ["maxlen", given.keep!] : ["minid", given.before],
-      );
+      return given.before === undefined
+        ? streamCalls.keepNewest(given.keep!)
+        : streamCalls.removeBefore(given.before);
     },
     ...REMOVED,
   }),
   ackEntries: operationKind({
     takes: { group: bytes, ids },
-    call: (key, given) => commandCall("xack", key, given.group, given.ids),
+    call: (given) => streamCalls.ack(given.group, given.ids),
     gives: z.strictObject({ acknowledged: z.int() }),
-    result: (reply) => ({ acknowledged: Number(reply) }),
+    result: (acknowledged) => ({ acknowledged }),
   }),
 } satisfies Record<string, OperationKind>;
 
@@ -91,21 +86,20 @@ const change = operationRoutes(GROUP, "/streams", {
   ...streamOperations,
   createStreamGroup: operationKind({
     takes: { group: bytes, after: start },
-    call: (key, { group, after }) => commandCall(".xgroup-ensure", key, group, startArg(after)),
+    call: ({ group, after }) => streamCalls.createGroup(group, streamCalls.startOf(after)),
     gives: z.strictObject({ created: z.boolean() }),
-    result: (reply) => ({ created: reply === 1 }),
+    result: (created) => ({ created }),
   }),
   removeStreamGroup: operationKind({
     takes: { group: bytes },
-    call: (key, { group }) => commandCall("xgroup", "destroy", key, group),
+    call: ({ group }, key) => keyedCall("xgroup", ["destroy", key, group], countOf),
     ...REMOVED,
   }),
   claimEntries: operationKind({
     takes: { ...MEMBER, idle: z.union([z.literal(0), jsonDuration]), cursor: id.nullish() },
-    call: (key, { group, consumer, idle, cursor, limit }) =>
-      commandCall("xautoclaim", key, group, consumer, idle, cursor ?? "-", "count", limit),
+    call: (given) => streamCalls.claim(given, given.idle, given.cursor, given.limit),
     gives: z.strictObject({ entries, cursor: cursorOut }),
-    result: (reply) => claimsOf(reply, entriesOut),
+    result: (page) => ({ ...page, entries: entriesOut(page.entries) }),
   }),
 });
 
@@ -136,16 +130,12 @@ const list = route(
     if (query.wait !== undefined) {
       if (before !== undefined || order === "desc")
         throw malformed("wait", "it goes with neither before nor order=desc");
-      const call = commandCall("xread", "count", limit, "block", query.wait, "streams", key, startArg(after));
-      return { body: { entries: entriesOut(onlyStream(await block(request, call))) } };
+      const call = streamCalls.follow(key, streamCalls.startOf(after), limit, query.wait);
+      return { body: { entries: entriesOut(await ask(block, request, call)) } };
     }
     if (after === "now") throw malformed("after", "now needs wait");
-    const bounds = [`(${after}`, before === undefined ? "+" : `(${before}`];
-    const call =
-      order === "asc"
-        ? commandCall("xrange", key, bounds, "count", limit)
-        : commandCall("xrevrange", key, bounds.toReversed(), "count", limit);
-    return { body: { entries: entriesOut(await read(request, call)) } };
+    const call = streamCalls.range(streamCalls.idBounds(query), limit, order === "desc");
+    return { body: { entries: entriesOut(await ask(read, request, call)) } };
   },
 );
 
@@ -160,7 +150,7 @@ const count = route(
       200: { description: "0 if the key does not exist.", schema: z.strictObject({ count: z.int() }) },
     },
   },
-  async (request) => ({ body: { count: await read(request, commandCall("xlen", request.key)) } }),
+  async (request) => ({ body: { count: await ask(read, request, streamCalls.size()) } }),
 );
 
 const groupOut = z.strictObject({
@@ -186,7 +176,7 @@ const groups = route(
     },
   },
   async (request) => ({
-    body: { groups: groupsOf(await read(request, commandCall("xinfo", "groups", request.key)), jsonOf) },
+    body: { groups: await ask(read, request, streamCalls.groups(request.key, jsonOf)) },
   }),
 );
 
@@ -208,8 +198,13 @@ const pending = route(
   },
   async (request) => {
     const { after, limit } = request.query;
-    const call = commandCall("xpending", request.key, request.element("group"), `(${after}`, "+", limit);
-    return { body: { pending: pendingOf(await read(request, call), jsonOf) } };
+    const call = streamCalls.pending(
+      request.element("group"),
+      streamCalls.idBounds({ after }),
+      limit,
+      jsonOf,
+    );
+    return { body: { pending: await ask(read, request, call) } };
   },
 );
 
@@ -226,14 +221,8 @@ const take = route(
     answers: ENTRIES,
   },
   async (request) => {
-    const { group, consumer, limit } = request.body;
-    const waiting = request.query.wait === undefined ? [] : ["block", request.query.wait];
-    const call = commandCall("xreadgroup", ["group", group, consumer, "count", limit], waiting, [
-      "streams",
-      request.key,
-      ">",
-    ]);
-    return { body: { entries: entriesOut(onlyStream(await block(request, call))) } };
+    const call = streamCalls.take(request.key, request.body, request.body.limit, request.query.wait);
+    return { body: { entries: entriesOut(await ask(block, request, call)) } };
   },
 );
 

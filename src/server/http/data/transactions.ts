@@ -7,7 +7,7 @@ import { DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
 import { transact } from "./calls.ts";
 import { fence } from "./fences.ts";
 import { bounded, bytes, WRITING } from "./inputs.ts";
-import { callOf, expectedVersion, operationAt, resultOf, RESULTS } from "./operations.ts";
+import { expectedVersion, operationAt, prepare, RESULTS } from "./operations.ts";
 import { type DataRoute, keyIn, route } from "./route.ts";
 
 /** They are checked in one piece, while the node does nothing else. */
@@ -59,16 +59,17 @@ export const transactionRoute: DataRoute = route(
   },
   async (request) => {
     const { incoming, body } = request;
-    const calls = body.operations.map((each) => {
-      const call = callOf(each, keyIn(incoming, each));
-      incoming.demand(each.keyspace, call.spec.access);
-      return call;
+    const prepared = body.operations.map((each) => {
+      const one = prepare(each, keyIn(incoming, each));
+      incoming.demand(each.keyspace, one.command.spec.access);
+      return one;
     });
+    const calls = prepared.map(({ command }) => command);
     const watched = body.if.map(
       (each): WatchedKey => ({ key: keyIn(incoming, each), version: each.version ?? ABSENT }),
     );
     const replies = await transact(request, calls, watched, { mode: "atomic", fence: body.fence });
     invariant(replies !== null, "an atomic transaction names the key that has changed");
-    return { body: { results: body.operations.map((each, i) => resultOf(each, replies[i]!)) } };
+    return { body: { results: prepared.map(({ resultOf }, i) => resultOf(replies[i]!)) } };
   },
 );

@@ -1,4 +1,5 @@
 /** Geo commands. A geo index is a sorted set whose scores encode coordinates. */
+import { entriesOf } from "../../../../api/types/sorted-set/calls.ts";
 import { binaryBytes, binaryString } from "../../../../core/bytes.ts";
 import { fixedText } from "../../../../core/double-text.ts";
 import type { RecordReader } from "../../../../core/records.ts";
@@ -12,7 +13,7 @@ import { type Addition, parseAddFlags } from "../arguments.ts";
 import { afterKey } from "../../../engine/collection-commands.ts";
 import { sortedSetRead, sortedSetWrite } from "../define.ts";
 import { add } from "../members.ts";
-import { entriesOf, storingAnswer } from "../replies.ts";
+import { storingAnswer } from "../replies.ts";
 import { openSortedSet, replaceBySortedSet } from "../sorted-set.ts";
 import { mapped, type Work } from "../../../engine/work.ts";
 import { parsePoint, parseSearch, parseUnit, type Search, type SearchForm } from "./arguments.ts";

@@ -2,14 +2,22 @@
  * Interactive edits of a key. They are conditional on the element that the user saw, not on the key's
  * version; otherwise nobody could edit one field of a hash while another is being incremented.
  */
-import { randomUUID } from "node:crypto";
 import { z } from "zod";
+import type { Call } from "../../../../api/types/call.ts";
+import { randomUUID } from "node:crypto";
 import { unreachable } from "../../../../core/assert.ts";
 import { isMerging } from "../../../../core/replications.ts";
 import type { Reply } from "../../../../core/reply.ts";
+import * as hashCalls from "../../../../api/types/hash/calls.ts";
+import * as keyCalls from "../../../../api/types/key/calls.ts";
+import * as listCalls from "../../../../api/types/list/calls.ts";
+import * as setCalls from "../../../../api/types/set/calls.ts";
+import * as sortedSetCalls from "../../../../api/types/sorted-set/calls.ts";
+import * as streamCalls from "../../../../api/types/stream/calls.ts";
+import * as stringCalls from "../../../../api/types/string/calls.ts";
 import type { CommandCall } from "../../../../data/engine/contract.ts";
 import { HttpProblem, httpProblem, problem } from "../../problems.ts";
-import { commandCall, noSuchKey, transact, write, type WriteRequest } from "../calls.ts";
+import { commandCall, commandOf, noSuchKey, transact, write, type WriteRequest } from "../calls.ts";
 import { bounded, bytes, integer, jsonDuration, WRITING } from "../inputs.ts";
 import { type DataRoute, route } from "../route.ts";
 import { scoreText } from "./elements.ts";
@@ -65,62 +73,57 @@ interface Plan {
 }
 
 function planOf({ key, keyOf, body: { change: edit } }: Request, ask: Ask): Plan {
-  const call = (...[name, ...args]: Parameters<typeof commandCall>): CommandCall =>
-    commandCall(name, key, ...args);
+  const on = (...calls: Call<unknown>[]): CommandCall[] => calls.map((call) => commandOf(key, call));
   const score = (member: Uint8Array) => async (): Promise<Reply> => {
     const reply = await ask("zscore", member);
     return reply === null ? null : scoreText(reply);
   };
   switch (edit.op) {
     case "setValue":
-      return { calls: [call("set", edit.value, "KEEPTTL")], present: () => ask("get") };
+      return { calls: [commandCall("set", key, edit.value, "KEEPTTL")], present: () => ask("get") };
     case "increment":
-      return { calls: [call("incrby", edit.by)] };
+      return { calls: on(stringCalls.increment(edit.by)) };
     case "setField":
-      return { calls: [call("hset", edit.field, edit.value)], present: () => ask("hget", edit.field) };
+      return { calls: on(hashCalls.set([[edit.field, edit.value]])), present: () => ask("hget", edit.field) };
     case "removeField":
-      return { calls: [call("hdel", edit.field)], present: () => ask("hget", edit.field) };
+      return { calls: on(hashCalls.remove([edit.field])), present: () => ask("hget", edit.field) };
     case "addMember": {
       const { member, replaces = member } = edit;
       // Add before removing, so that the set never becomes empty and loses its expiry.
-      return { calls: [call("sadd", member), ...(member.equals(replaces) ? [] : [call("srem", replaces)])] };
+      const removal = member.equals(replaces) ? [] : [setCalls.remove([replaces])];
+      return { calls: on(setCalls.add([member]), ...removal) };
     }
     case "removeMember":
-      return { calls: [call("srem", edit.member)] };
+      return { calls: on(setCalls.remove([edit.member])) };
     case "setScore":
-      return { calls: [call("zadd", edit.score, edit.member)], present: score(edit.member) };
+      return {
+        calls: on(sortedSetCalls.add([{ member: edit.member, score: Buffer.from(edit.score) }])),
+        present: score(edit.member),
+      };
     case "removeScore":
-      return { calls: [call("zrem", edit.member)], present: score(edit.member) };
+      return { calls: on(sortedSetCalls.remove([edit.member])), present: score(edit.member) };
     case "pushElement":
-      return { calls: [call(edit.at === "head" ? "lpush" : "rpush", edit.value)] };
+      return { calls: on(listCalls.push(edit.at, [edit.value])) };
     case "setElement":
-      return { calls: [call("lset", edit.index, edit.value)], present: () => ask("lindex", edit.index) };
+      return { calls: on(listCalls.set(edit.index, edit.value)), present: () => ask("lindex", edit.index) };
     case "removeElement": {
       // No command removes by index.
       const mark = randomUUID();
       return {
-        calls: [call("lset", edit.index, mark), call("lrem", 1, mark)],
+        calls: on(listCalls.set(edit.index, mark), listCalls.remove(mark, 1)),
         present: () => ask("lindex", edit.index),
       };
     }
     case "appendEntry":
-      return {
-        calls: [
-          call(
-            "xadd",
-            "*",
-            edit.fields.flatMap(({ field, value }) => [field, value]),
-          ),
-        ],
-      };
+      return { calls: on(streamCalls.append(edit.fields.map(({ field, value }) => [field, value]))) };
     case "removeEntry":
-      return { calls: [call("xdel", edit.id)] };
+      return { calls: on(streamCalls.remove([Buffer.from(edit.id)])) };
     case "resolve":
-      return { calls: [call(".resolve", edit.token, edit.value, edit.field ?? [])] };
+      return { calls: [commandCall(".resolve", key, edit.token, edit.value, edit.field ?? [])] };
     case "expire":
-      return { calls: [edit.ttl === null ? call("persist") : call("pexpire", edit.ttl)] };
+      return { calls: on(edit.ttl === null ? keyCalls.persist() : keyCalls.expire(edit.ttl)) };
     case "rename":
-      return { calls: [call("renamenx", keyOf(edit.to))] };
+      return { calls: [commandCall("renamenx", key, keyOf(edit.to))] };
     default:
       return unreachable(edit);
   }
@@ -164,7 +167,7 @@ async function editAtomically(request: Request, ask: Ask, plan: Plan): Promise<v
     body: { change: edit, create },
   } = request;
   const isConditional = create !== undefined || "was" in edit || "replaces" in edit;
-  const expiry = create?.ttl === undefined ? [] : [commandCall("pexpire", key, create.ttl)];
+  const expiry = create?.ttl === undefined ? [] : [commandOf(key, keyCalls.expire(create.ttl))];
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
     const watched = isConditional ? [{ key, version: Number(await ask(".version")) }] : [];
     await verify(request, ask, plan);
@@ -214,7 +217,7 @@ async function editMerging(request: Request, ask: Ask, plan: Plan): Promise<void
   // Resolving writes a value without an expiry.
   const ttl = edit.op === "resolve" ? Number(await ask("pttl")) : (create?.ttl ?? -1);
   for (const call of plan.calls) await write(request, call);
-  if (ttl >= 0 && !(await hasSiblings())) await write(request, commandCall("pexpire", key, ttl));
+  if (ttl >= 0 && !(await hasSiblings())) await write(request, commandOf(key, keyCalls.expire(ttl)));
 }
 
 export const editRoute: DataRoute = route(

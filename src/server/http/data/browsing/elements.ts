@@ -1,8 +1,9 @@
 /** A page of any collection, bounded in elements, bytes and reads. */
 import { z } from "zod";
+import { pageOf } from "../../../../api/types/key/calls.ts";
 import { binaryBytes, binaryString } from "../../../../core/bytes.ts";
 import { Double, flattened, type Reply } from "../../../../core/reply.ts";
-import { cursorOf, fromCursor, notACursor, pageOf } from "../pages.ts";
+import { cursorOf, fromCursor, notACursor } from "../pages.ts";
 import { type Ask, type KeyType, show, shown, siblings, siblingsOf } from "./shown.ts";
 import { literalPrefix } from "./walk.ts";
 

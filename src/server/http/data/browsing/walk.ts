@@ -3,13 +3,14 @@
  * next, and everything before its position is complete, so a single key serves as the cursor for any number
  * of shards.
  */
-import { setImmediate as nextTurn } from "node:timers/promises";
 import { z } from "zod";
+import { pageOf } from "../../../../api/types/key/calls.ts";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { binaryBytes, binaryString } from "../../../../core/bytes.ts";
 import type { GroupId } from "../../../../core/ids.ts";
 import { readShard } from "../calls.ts";
 import { PAGING, READING } from "../inputs.ts";
-import { cursorOf, fromCursor, pageOf } from "../pages.ts";
+import { cursorOf, fromCursor } from "../pages.ts";
 import { type Checked, decodeName } from "../route.ts";
 import { keyType } from "./shown.ts";
 

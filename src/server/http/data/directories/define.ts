@@ -1,9 +1,8 @@
 /** Helpers shared by the directory routes. */
 import { z } from "zod";
 import type { DirectoryCall } from "../../../../api/types/directory/calls.ts";
-import { write } from "../calls.ts";
+import { ask, write } from "../calls.ts";
 import { COMMON, wait, WRITING } from "../inputs.ts";
-import { ask } from "../queues/define.ts";
 import { type DataRoute, route } from "../route.ts";
 
 export const group = "Directories";

@@ -1,12 +1,12 @@
 /** Directory routes for the clients and operators of a service. */
 import { z } from "zod";
-import { directoryCalls } from "../../../../api/types/directory/calls.ts";
+import * as directoryCalls from "../../../../api/types/directory/calls.ts";
 import { BATCH } from "../../../../api/types/directory/limits.ts";
 import type { DirectoryInfo } from "../../../../api/types/directory/replies.ts";
-import { block, read } from "../calls.ts";
+import { ask, block, read } from "../calls.ts";
 import { bounded, bytesOut, cursorOut, type JsonBytes, jsonDuration, PAGING, READING } from "../inputs.ts";
 import { describedPage, LISTING } from "../keys.ts";
-import { ask, optionalBody } from "../queues/define.ts";
+import { optionalBody } from "../queues/define.ts";
 import { text } from "../queues/schemas.ts";
 import { type DataRoute, route } from "../route.ts";
 import { action, FOLLOWING, group } from "./define.ts";

@@ -1,10 +1,9 @@
 /** Directory routes for the servers of a service: leases, and the keys that they gain and lose. */
 import { z } from "zod";
-import { directoryCalls } from "../../../../api/types/directory/calls.ts";
+import * as directoryCalls from "../../../../api/types/directory/calls.ts";
 import { BATCH, MAX_BACKLOG, MAX_HOT_KEYS } from "../../../../api/types/directory/limits.ts";
-import { block } from "../calls.ts";
+import { ask, block } from "../calls.ts";
 import { bounded, bytes, bytesOut, jsonDuration, jsonOf } from "../inputs.ts";
-import { ask } from "../queues/define.ts";
 import { text } from "../queues/schemas.ts";
 import { type DataRoute, route } from "../route.ts";
 import { action, FOLLOWING, group, serialInQuery } from "./define.ts";

@@ -1,28 +1,12 @@
 /** Helpers shared by the queue routes. */
 import { isUtf8 } from "node:buffer";
 import { z } from "zod";
-import type { Reply } from "../../../../core/reply.ts";
-import type { CommandCall } from "../../../../data/engine/contract.ts";
-import type { QueueCall } from "../../../../api/types/queue/calls.ts";
-import { commandCall, malformed, write } from "../calls.ts";
+import type { Call } from "../../../../api/types/call.ts";
+import { ask, malformed, write } from "../calls.ts";
 import { WRITING } from "../inputs.ts";
 import { type Checked, type DataRoute, route } from "../route.ts";
 
 export const group = "Queues";
-
-type Call<R> = Omit<QueueCall<R>, "name"> & { readonly name: string };
-
-export const commandOf = (key: Uint8Array, { name, rest }: Call<unknown>): CommandCall =>
-  commandCall(name, key, rest);
-
-/** Asks the key in the path, by `read`, `write` or `block`. */
-export async function ask<Request extends { readonly key: Uint8Array }, R>(
-  send: (request: Request, call: CommandCall) => Promise<Reply>,
-  request: Request,
-  call: Call<R>,
-): Promise<R> {
-  return call.decode(await send(request, commandOf(request.key, call)));
-}
 
 export function idInPath({ element }: Checked<unknown, unknown>): string {
   const id = element("id");
@@ -39,7 +23,7 @@ interface Action<Body extends z.ZodType, R, Gives extends z.ZodType> {
   readonly summary: string;
   readonly description?: string;
   readonly body: Body;
-  readonly call: (body: z.infer<Body>) => QueueCall<R>;
+  readonly call: (body: z.infer<Body>) => Call<R>;
   /** Without it the answer is 204. */
   readonly answer?: {
     readonly description: string;

@@ -1,23 +1,22 @@
 /** Queue routes for producers: adding jobs and following their outcome. */
 import { z } from "zod";
-import { queueCalls } from "../../../../api/types/queue/calls.ts";
+import * as queueCalls from "../../../../api/types/queue/calls.ts";
 import { CHILD_STATES, MAX_ADDED_JOBS } from "../../../../api/types/queue/limits.ts";
-import { enqueuedOf } from "../../../../api/types/queue/replies.ts";
 import { problem } from "../../problems.ts";
-import { block, read, write } from "../calls.ts";
+import { ask, block, read, write } from "../calls.ts";
 import { bounded, bytesOut, COMMON, cursorOut, PAGING, READING, wait, WRITING } from "../inputs.ts";
 import { operationKind } from "../operation-kind.ts";
 import { type DataRoute, route } from "../route.ts";
-import { action, ask, commandOf, group, idInPath } from "./define.ts";
+import { action, group, idInPath } from "./define.ts";
 import { jobOut, jsonJob, jsonOrNull, NEW_JOB, state } from "./schemas.ts";
 
 const enqueued = z.strictObject({ id: z.string(), outcome: z.enum(["added", "duplicate", "replaced"]) });
 
 export const enqueueOperation = operationKind({
   takes: NEW_JOB,
-  call: (key, job) => commandOf(key, queueCalls.add([job])),
+  call: (job) => queueCalls.add([job]),
   gives: enqueued,
-  result: (reply) => enqueuedOf(reply)[0]!,
+  result: ([job]) => job!,
 });
 
 const enqueue = action("jobs", {

@@ -1,13 +1,13 @@
 /** Queue routes for operators. */
 import { z } from "zod";
-import { queueCalls } from "../../../../api/types/queue/calls.ts";
+import * as queueCalls from "../../../../api/types/queue/calls.ts";
 import { MAX_JOBS_PER_COMMAND } from "../../../../api/types/queue/limits.ts";
 import type { QueueStats } from "../../../../api/types/queue/replies.ts";
-import { read } from "../calls.ts";
+import { ask, read } from "../calls.ts";
 import { bounded, bytesOut, cursorOut, type JsonBytes, READING } from "../inputs.ts";
 import { describedPage, LISTING } from "../keys.ts";
 import { type DataRoute, route } from "../route.ts";
-import { action, ask, group, optionalBody } from "./define.ts";
+import { action, group, optionalBody } from "./define.ts";
 import { LIMITS, state, STATS, text } from "./schemas.ts";
 
 export interface ListedQueue extends QueueStats {

@@ -1,12 +1,12 @@
 /** For workers: taking jobs, and all that needs a receipt. */
 import { z } from "zod";
-import { queueCalls } from "../../../../api/types/queue/calls.ts";
+import * as queueCalls from "../../../../api/types/queue/calls.ts";
 import { DEFAULT_LEASE_MS, MAX_JOBS_PER_COMMAND } from "../../../../api/types/queue/limits.ts";
-import { block } from "../calls.ts";
+import { ask, block } from "../calls.ts";
 import { bounded, bytes, bytesOut, COMMON, jsonDuration, jsonOf, wait } from "../inputs.ts";
 import { operationKind } from "../operation-kind.ts";
 import { type DataRoute, route } from "../route.ts";
-import { action, ask, commandOf, group, optionalBody } from "./define.ts";
+import { action, group, optionalBody } from "./define.ts";
 import { JOB_OUT, span, state, text } from "./schemas.ts";
 
 const FENCED = "Fails with 409 `fenced` once the lease has ended.";
@@ -54,7 +54,7 @@ const ACK = { receipt, result: bytes.optional() };
 
 export const ackOperation = operationKind({
   takes: ACK,
-  call: (key, ack) => commandOf(key, queueCalls.ack(ack)),
+  call: (ack) => queueCalls.ack(ack),
   gives: z.strictObject({}),
   result: () => ({}),
 });
