@@ -118,7 +118,7 @@ export type {
 } from "./sorted-sets/operations.ts";
 export type { Area, Nearby } from "./sorted-sets/places.ts";
 export type { Place } from "../api/types/sorted-set/calls.ts";
-export type { Combination } from "./keyspaces/algebra.ts";
+export type { Combination } from "../api/types/set/combining.ts";
 export { stream, type StreamOf } from "./streams/declare.ts";
 export type { FollowOptions, StreamKeyspace, StreamStart, StreamTake } from "./streams/keyspace.ts";
 export type {

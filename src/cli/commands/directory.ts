@@ -8,7 +8,7 @@ import { directoriesText, directoryText, placementsText, settingsText } from "..
 import { CliError, usage } from "../failure.ts";
 import { subcommands } from "../help.ts";
 import { nodeUrls, type Reached, reachNode } from "../remote/http-client.ts";
-import { oneLine } from "../queues/text.ts";
+import { oneLine } from "../text/printable.ts";
 import type { Style } from "../text/style.ts";
 import { plural } from "../text/units.ts";
 import { count } from "./keyspace.ts";
@@ -108,7 +108,7 @@ export function defineDirectory(parent: Command, { env, stdout, style }: CliCont
     "resume <directory> <server>",
     "Let a drained or shunned server take keys again.",
     async ({ directory, words }) => {
-      const server = await directory.post<ServerInfo>("resume", { server: words[0] });
+      const server = await directory.post("resume", { server: words[0] });
       return [server, ok(`${server.name} takes keys`, style)];
     },
   );
@@ -142,11 +142,11 @@ async function keys({ directory, flags, style }: Call): Promise<Outcome> {
 
 async function reassign(
   { directory, words, flags, style }: Call,
-  verb: string,
+  verb: "move" | "share",
   body: object,
 ): Promise<Outcome> {
   const key = words[0]!;
-  const begun = await directory.post<Placement>(verb, { key, ...body });
+  const begun = await directory.post(verb, { key, ...body });
   const isDone = ({ moving, owners }: Placement): boolean => !moving || owners.length === 0;
   const placement = flags.wait ? await polled(() => directory.placement(key), isDone) : begun;
   return [placement, placementsText([placement], style)];
@@ -154,7 +154,7 @@ async function reassign(
 
 async function drain({ directory, words, flags, style }: Call): Promise<Outcome> {
   const before = await directory.info();
-  const { name, lease, keys: had } = await directory.post<ServerInfo>("drain", { server: words[0] });
+  const { name, lease, keys: had } = await directory.post("drain", { server: words[0] });
   if (!flags.wait) return [{ name, keys: had }, ok(`${name} is handing over ${plural(had, "key")}`, style)];
   const own = ({ servers }: DirectoryInfo): ServerInfo | undefined =>
     servers.find((one) => one.lease === lease);
@@ -180,7 +180,7 @@ async function rebalance({ directory, flags, style }: Call): Promise<Outcome> {
       ({ moving }) => moving === 0,
     );
   await atRest();
-  const { moves } = await directory.post<{ readonly moves: number }>("rebalance", { budget });
+  const { moves } = await directory.post("rebalance", { budget });
   if (flags.wait) await atRest();
   return [
     { moves },
@@ -196,7 +196,7 @@ function decimal(flag: string, text: string | undefined): number | undefined {
 }
 
 async function configure({ directory, flags }: Call): Promise<Outcome> {
-  const settings = await directory.post<DirectorySettings>("configure", {
+  const settings = await directory.post("configure", {
     rebalanceEvery: /^(0[a-z]*|never|off)$/i.test(flags.rebalanceEvery ?? "") ? 0 : flags.rebalanceEvery,
     churn: decimal("--churn", flags.churn),
     tolerance: decimal("--tolerance", flags.tolerance),

@@ -4,7 +4,7 @@ import { open, rm } from "node:fs/promises";
 import { pipeline } from "node:stream/promises";
 import { createGzip } from "node:zlib";
 import type { Command } from "commander";
-import { type Receipt, verifyReceipt } from "../../client/ledger/receipts.ts";
+import { verifyReceipt } from "../../client/ledger/receipts.ts";
 import { headText, type LedgerHead, parseHead } from "../../api/types/ledger/verify.ts";
 import { ambiguity, parseNumber } from "../../server/options/notation.ts";
 import type { CliContext } from "../context.ts";
@@ -16,8 +16,8 @@ import { checkedPages, misfit } from "../ledger/checking.ts";
 import { exportLine, FORMAT } from "../ledger/export-file.ts";
 import { listLedgers, RemoteLedger } from "../ledger/remote.ts";
 import { entriesText, verify } from "../ledger/verify.ts";
-import { orderedKeyspaces } from "../queues/remote.ts";
-import { oneLine } from "../queues/text.ts";
+import { orderedKeyspaces } from "../remote/data.ts";
+import { oneLine } from "../text/printable.ts";
 import { typedPath } from "../input/text-file.ts";
 import { textPieces } from "../input/text-stream.ts";
 import { table } from "../text/table.ts";
@@ -89,7 +89,7 @@ export function defineLedger(ledger: Command, context: CliContext): void {
       const { root } = headIn(head);
       const remote = await find(name, flags, context);
       const { size } = await remote.existing();
-      report(name, await remote.post("/drop", { root }), `dropped with ${entriesText(size)}`, flags, context);
+      report(name, await remote.post("drop", { root }), `dropped with ${entriesText(size)}`, flags, context);
     },
   );
 }
@@ -170,7 +170,7 @@ async function append(name: string, entries: string[], flags: Flags, context: Cl
 }
 
 async function prove(name: string, index: number, flags: Flags, context: CliContext): Promise<void> {
-  const receipt = await (await find(name, flags, context)).get<Receipt>(`/entries/${index}`);
+  const receipt = await (await find(name, flags, context)).receipt(index);
   if (receipt.index !== index || !verifyReceipt(receipt, receipt.head))
     throw misfit(name, index, "its proof does not lead to the head");
   context.stdout.write(exportLine(receipt));

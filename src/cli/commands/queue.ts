@@ -1,13 +1,14 @@
 /** `kvorum queue`: ls, peek, retry, drain, pause, resume. */
 import type { Command } from "commander";
 import { JOB_STATES, type JobState, MAX_JOBS_PER_COMMAND } from "../../api/types/queue/limits.ts";
-import type { Round } from "../../api/types/queue/replies.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, oneOf, usage } from "../failure.ts";
 import { subcommands } from "../help.ts";
 import { nodeUrls, reachNode } from "../remote/http-client.ts";
-import { findQueue, type Found, listQueues, orderedKeyspaces, type RemoteQueue } from "../queues/remote.ts";
-import { jobsText, jobText, oneLine, queuesText } from "../queues/text.ts";
+import { findQueue, type Found, listQueues, type RemoteQueue } from "../queues/remote.ts";
+import { orderedKeyspaces } from "../remote/data.ts";
+import { jobsText, jobText, queuesText } from "../queues/text.ts";
+import { oneLine } from "../text/printable.ts";
 import { plural } from "../text/units.ts";
 import { count, noSuchKeyspace } from "./keyspace.ts";
 
@@ -166,9 +167,7 @@ async function retry(name: string, ids: readonly string[], flags: Flags, context
       `${queue.name} has ${plural(stats.dead, "dead letter")}, and none is named`,
       "Add their ids, or --all.",
     );
-  const { done, left } = flags.all
-    ? await queue.inRounds("retry", {})
-    : ((await queue.post("retry", { ids })) as Round);
+  const { done, left } = flags.all ? await queue.inRounds("retry", {}) : await queue.post("retry", { ids });
   if (done < ids.length)
     throw new CliError(
       `retried ${done} of ${plural(ids.length, "job")}: only dead letters of ${queue.name} can be retried`,
@@ -208,7 +207,7 @@ async function drain(name: string, flags: Flags, context: CliContext): Promise<v
 
 async function setPaused(name: string, paused: boolean, flags: Flags, context: CliContext): Promise<void> {
   const { queue } = await find(name, flags, context);
-  const { changed } = (await queue.post(paused ? "pause" : "resume")) as { readonly changed: boolean };
+  const { changed } = await queue.post(paused ? "pause" : "resume");
   const [news, noNews] = paused ? ["paused", "was paused already"] : ["resumed", "was not paused"];
   report(queue, { paused, changed }, changed ? news : noNews, flags, context);
 }

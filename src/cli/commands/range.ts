@@ -7,7 +7,8 @@ import type { ListedRanges, ScannedPage } from "../../server/http/data/ranges.ts
 import type { CliContext } from "../context.ts";
 import { usage } from "../failure.ts";
 import { addHelp, command, URL_OPTION } from "../help.ts";
-import { administer, lookUp, nodeUrls, reachNode } from "../remote/http-client.ts";
+import { type Query, RemoteData } from "../remote/data.ts";
+import { administer, nodeUrls, reachNode } from "../remote/http-client.ts";
 import { printable } from "../text/printable.ts";
 import { table } from "../text/table.ts";
 import { bytes } from "../text/units.ts";
@@ -138,22 +139,18 @@ export function defineScan(scan: Command, context: CliContext): void {
     .option(...URL_OPTION)
     .action(async (name: string, flags: ScanFlags) => {
       let left = count("--limit", flags.limit) ?? Infinity;
-      const url = await nodeWith(name, flags, context);
-      const query = new URLSearchParams();
-      for (const option of ["from", "to", "prefix", "reverse", "values"] as const)
-        if (flags[option] !== undefined) query.set(option, String(flags[option]));
+      const data = new RemoteData(await nodeWith(name, flags, context), name);
+      const { from, to, prefix, reverse, values } = flags;
+      const query: Record<string, Query[string]> = { from, to, prefix, reverse, values };
       while (left > 0) {
-        query.set("limit", String(Math.min(PAGE, left)));
-        const { entries, cursor } = (await lookUp(
-          url,
-          `/v1/keyspaces/${name}/scan?${query.toString()}`,
-        )) as ScannedPage;
+        query["limit"] = Math.min(PAGE, left);
+        const { entries, cursor } = await data.get("/scan", query);
         context.stdout.write(
           entries.map((entry) => `${flags.json === true ? JSON.stringify(entry) : lineOf(entry)}\n`).join(""),
         );
         left -= entries.length;
         if (cursor === null) return;
-        query.set("cursor", cursor);
+        query["cursor"] = cursor;
       }
     });
   addHelp(scan, [

@@ -1,12 +1,9 @@
 /** Accesses a cluster's directories by the names that users type. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { DirectoryInfo, Placement } from "../../api/types/directory/replies.ts";
-import { DEFAULT_KEYSPACE } from "../../node/catalog/state.ts";
-import type { ListedDirectory } from "../../server/http/data/directories/routes.ts";
 import { CliError } from "../failure.ts";
-import { change, lookUp, type Reached } from "../remote/http-client.ts";
-import { collect, encoded, ENCODING, orderedKeyspaces, wholeKey } from "../queues/remote.ts";
-import { textOf } from "../queues/text.ts";
+import type { Reached } from "../remote/http-client.ts";
+import { collect, orderedKeyspaces, RemoteData, textOf, wholeKey } from "../remote/data.ts";
 import { nearest } from "../text/suggest.ts";
 
 export interface NamedDirectory extends DirectoryInfo {
@@ -21,12 +18,10 @@ export async function listDirectories(
   keyspaces = orderedKeyspaces(reached),
 ): Promise<NamedDirectory[]> {
   const lists = keyspaces.map(async (keyspace) => {
-    const listed: ListedDirectory[] = await collect(
-      reached.url,
-      `/v1/keyspaces/${keyspace}/directories`,
-      {},
-      "directories",
-      Infinity,
+    const data = new RemoteData(reached.url, keyspace);
+    const listed = await collect(
+      (paging) => data.get("/directories", paging),
+      (page) => page.directories,
     );
     return listed.map(({ key, ...info }) => ({ name: wholeKey(keyspace, textOf(key)), ...info }));
   });
@@ -34,16 +29,11 @@ export async function listDirectories(
 }
 
 export class RemoteDirectory {
-  readonly #url: string;
-  readonly #path: string;
+  readonly #data: RemoteData;
 
   /** Reports a missing directory as an error, so that a typo does not look like an empty one. */
   static async find(reached: Reached, name: string): Promise<RemoteDirectory> {
-    const keyspace = reached.status.keyspaces.find(
-      (each) => each.name !== DEFAULT_KEYSPACE && name.startsWith(`${each.name}:`),
-    )?.name;
-    const key = keyspace === undefined ? name : name.slice(keyspace.length + 1);
-    const directory = new RemoteDirectory(reached.url, keyspace ?? DEFAULT_KEYSPACE, key);
+    const directory = new RemoteDirectory(RemoteData.ofKey(reached, name));
     if ((await directory.info()).version > 0) return directory;
     const near = nearest(
       name,
@@ -55,35 +45,31 @@ export class RemoteDirectory {
     );
   }
 
-  private constructor(url: string, keyspace: string, key: string) {
-    this.#url = url;
-    this.#path = `/v1/keyspaces/${keyspace}/directories/${encoded(key)}`;
+  private constructor(data: RemoteData) {
+    this.#data = data;
   }
 
   info(): Promise<DirectoryInfo> {
-    return lookUp(this.#url, this.#at("")) as Promise<DirectoryInfo>;
+    return this.#data.get("/directories/{key}");
   }
 
   placement(key: string): Promise<Placement> {
-    return lookUp(this.#url, this.#at("/owners", { of: key })) as Promise<Placement>;
+    return this.#data.get("/directories/{key}/owners", { of: key });
   }
 
   keys(server: string | undefined, most: number): Promise<Placement[]> {
     return collect(
-      this.#url,
-      `${this.#path}/keys`,
-      { ...ENCODING, ...(server !== undefined && { server }) },
-      "keys",
+      (paging) => this.#data.get("/directories/{key}/keys", { server, ...paging }),
+      (page) => page.keys,
       most,
     );
   }
 
-  post<R>(verb: string, body: object): Promise<R> {
-    return change(this.#url, this.#at(`/${verb}`), body, "kvorum directory show") as Promise<R>;
-  }
-
-  #at(below: string, query = {}): string {
-    return `${this.#path}${below}?${new URLSearchParams({ ...ENCODING, ...query }).toString()}`;
+  post<Verb extends "move" | "share" | "drain" | "resume" | "rebalance" | "configure">(
+    verb: Verb,
+    body: object,
+  ) {
+    return this.#data.post(`/directories/{key}/${verb}` as const, body, "kvorum directory show");
   }
 }
 

@@ -1,7 +1,7 @@
 /** Directories for a terminal. */
 import type { DirectorySettings } from "../../api/types/directory/limits.ts";
 import type { DirectoryInfo, Placement } from "../../api/types/directory/replies.ts";
-import { oneLine } from "../queues/text.ts";
+import { oneLine } from "../text/printable.ts";
 import type { Style } from "../text/style.ts";
 import { type Column, table } from "../text/table.ts";
 import { duration, plural } from "../text/units.ts";

@@ -1,9 +1,9 @@
 /** Waits for ranges that move, and shows how far they have come. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { JsonBytes } from "../../server/http/data/inputs.ts";
-import type { ListedRanges, ScannedPage } from "../../server/http/data/ranges.ts";
+import type { ListedRanges } from "../../server/http/data/ranges.ts";
 import type { CliContext } from "../context.ts";
-import { lookUp } from "../remote/http-client.ts";
+import { RemoteData } from "../remote/data.ts";
 import { withProgress } from "../text/progress.ts";
 
 type Range = ListedRanges["ranges"][number];
@@ -17,7 +17,7 @@ const POLLS_BEFORE_COUNTING = 4;
 type Marks = readonly (readonly [key: Buffer, keys: number])[];
 
 export const rangesOf = async (url: string, name: string): Promise<Range[]> =>
-  ((await lookUp(url, `/v1/keyspaces/${name}/ranges`)) as ListedRanges).ranges;
+  (await new RemoteData(url, name).get("/ranges")).ranges;
 
 const bytesOf = (key: JsonBytes): Buffer =>
   typeof key === "string" ? Buffer.from(key) : Buffer.from(key.base64, "base64");
@@ -46,21 +46,19 @@ export function untilStill(context: CliContext, url: string, name: string): Prom
 
 /** A move reports only the key that it has reached, so a scan is needed to convert that to a count. */
 async function marksOf(url: string, name: string, { from, to }: Range): Promise<Marks> {
-  const query = new URLSearchParams({
+  const data = new RemoteData(url, name);
+  const query: Record<string, string> = {
     keyEncoding: "base64url",
     limit: String(PAGE_KEYS),
     from: bytesOf(from).toString("base64url"),
     ...(to !== null && { to: bytesOf(to).toString("base64url") }),
-  });
+  };
   const marks: [Buffer, number][] = [];
   for (let keys = 0; ;) {
-    const { entries, cursor } = (await lookUp(
-      url,
-      `/v1/keyspaces/${name}/scan?${query.toString()}`,
-    )) as ScannedPage;
+    const { entries, cursor } = await data.get("/scan", query);
     keys += entries.length;
     if (entries.length > 0) marks.push([bytesOf(entries.at(-1)!.key), keys]);
     if (cursor === null) return marks;
-    query.set("cursor", cursor);
+    query["cursor"] = cursor;
   }
 }

@@ -50,7 +50,7 @@ export async function appendAll(
   let count = 0;
   try {
     for await (const data of steps) {
-      last = await ledger.post<Appended>("/append", {
+      last = await ledger.post("append", {
         data,
         ...(ifSize !== undefined && { ifSize: ifSize + count }),
       });

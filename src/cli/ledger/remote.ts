@@ -1,13 +1,10 @@
 /** The ledgers of a cluster, over HTTP. */
-import type { JsonEntry } from "../../client/ledger/receipts.ts";
+import type { JsonEntry, Receipt } from "../../client/ledger/receipts.ts";
 import { MAX_ENTRIES } from "../../api/types/ledger/limits.ts";
 import { isHead, type LedgerHead } from "../../api/types/ledger/verify.ts";
-import { DEFAULT_KEYSPACE } from "../../node/catalog/state.ts";
-import type { JsonBytes } from "../../server/http/data/inputs.ts";
 import { CliError } from "../failure.ts";
-import { change, lookUp, type Reached } from "../remote/http-client.ts";
-import { collect, encoded, ENCODING, wholeKey } from "../queues/remote.ts";
-import { textOf } from "../queues/text.ts";
+import type { Reached } from "../remote/http-client.ts";
+import { collect, type Query, RemoteData, textOf, wholeKey } from "../remote/data.ts";
 
 export interface NamedHead extends LedgerHead {
   /** The whole key, as Redis clients write it. */
@@ -15,31 +12,24 @@ export interface NamedHead extends LedgerHead {
 }
 
 export async function listLedgers(url: string, keyspace: string): Promise<NamedHead[]> {
-  const listed: (LedgerHead & { key: JsonBytes })[] = await collect(
-    url,
-    `/v1/keyspaces/${keyspace}/ledgers`,
-    {},
-    "ledgers",
-    Infinity,
+  const data = new RemoteData(url, keyspace);
+  const listed = await collect(
+    (paging) => data.get("/ledgers", paging),
+    (page) => page.ledgers,
   );
   return listed.map(({ key, ...head }) => ({ name: wholeKey(keyspace, textOf(key)), ...head }));
 }
 
-type Query = Readonly<Record<string, string | number>>;
-
 export class RemoteLedger {
   readonly reached: Reached;
   readonly name: string;
-  readonly #path: string;
+  readonly #data: RemoteData;
   readonly #query: Query;
 
   constructor(reached: Reached, name: string, query: Query = {}) {
-    const owner = reached.status.keyspaces.find(
-      (each) => each.name !== DEFAULT_KEYSPACE && name.startsWith(`${each.name}:`),
-    )?.name;
     this.reached = reached;
     this.name = name;
-    this.#path = `/v1/keyspaces/${owner ?? DEFAULT_KEYSPACE}/ledgers/${encoded(owner === undefined ? name : name.slice(owner.length + 1))}`;
+    this.#data = RemoteData.ofKey(reached, name);
     this.#query = query;
   }
 
@@ -48,16 +38,20 @@ export class RemoteLedger {
     return new RemoteLedger({ ...this.reached, url }, this.name, { consistency: "stale" });
   }
 
-  get<T>(below: string, query: Query = {}): Promise<T> {
-    return lookUp(this.reached.url, this.#at(below, query)) as Promise<T>;
+  receipt(index: number): Promise<Receipt> {
+    return this.#data.get("/ledgers/{key}/entries/{index}", this.#query, String(index));
   }
 
-  post<T>(below: string, body: object): Promise<T> {
-    return change(this.reached.url, this.#at(below, {}), body, "kvorum ledger ls") as Promise<T>;
+  verify(range: { readonly from?: number; readonly count: number }) {
+    return this.#data.get("/ledgers/{key}/verify", { ...this.#query, ...range });
+  }
+
+  post<Verb extends "append" | "drop">(verb: Verb, body: object) {
+    return this.#data.post(`/ledgers/{key}/${verb}` as const, body, "kvorum ledger ls");
   }
 
   async head(size?: number): Promise<LedgerHead> {
-    const head = await this.get("", size === undefined ? {} : { size });
+    const head = await this.#data.get("/ledgers/{key}", { ...this.#query, size });
     if (isHead(head)) return { size: head.size, root: head.root };
     throw new CliError(
       `${this.reached.url} answered with what is not a head`,
@@ -75,7 +69,8 @@ export class RemoteLedger {
   /** The first `size` entries, or as many of them as the server has. */
   async *pages(size: number): AsyncGenerator<readonly JsonEntry[], void, undefined> {
     for (let from = 0; from < size;) {
-      const { entries } = await this.get<{ entries: JsonEntry[] }>("/entries", {
+      const { entries } = await this.#data.get("/ledgers/{key}/entries", {
+        ...this.#query,
         from,
         limit: Math.min(MAX_ENTRIES, size - from),
       });
@@ -83,10 +78,5 @@ export class RemoteLedger {
       from += entries.length;
       yield entries;
     }
-  }
-
-  #at(below: string, query: Query): string {
-    const pairs = Object.entries({ ...ENCODING, ...this.#query, ...query }).map((pair) => pair.join("="));
-    return `${this.#path}${below}?${pairs.join("&")}`;
   }
 }

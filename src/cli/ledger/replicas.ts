@@ -2,8 +2,7 @@
  * Finds which replica of a ledger is corrupt, and where: each checks its own copy, and their roots are
  * compared.
  */
-import type { GroupId } from "../../core/ids.ts";
-import type { CheckStep } from "../../api/types/ledger/replies.ts";
+import { type GroupId, groupId } from "../../core/ids.ts";
 import { sameHead } from "../../api/types/ledger/verify.ts";
 import type { NodeStatus } from "../../api/status.ts";
 import { CliError } from "../failure.ts";
@@ -24,8 +23,9 @@ interface Copy {
   readonly size: number;
 }
 
+/** The node has just read from the shard, so it knows the group. */
 const groupOf = async (ledger: RemoteLedger): Promise<GroupId> =>
-  (await ledger.get<{ group: GroupId }>("/verify", { count: 1 })).group;
+  groupId((await ledger.verify({ count: 1 })).group!);
 
 /** Up to `size`, so that it ends while the ledger grows. */
 export async function checkReplicas(ledger: RemoteLedger, size: number): Promise<ReplicaReport[]> {
@@ -74,7 +74,7 @@ async function checkCopy(
   const failed = replicas.find((replica) => replica.group === group)?.failed;
   if (failed !== null) return { node, state: "unknown", problem: failed ?? "it has no replica yet" };
   for (let from = 0; ;) {
-    const { state, index, problem } = await copy.get<CheckStep>("/verify", { from, count: CHECKED_AT_ONCE });
+    const { state, index, problem } = await copy.verify({ from, count: CHECKED_AT_ONCE });
     if (state === "damaged") return { node, state, index, problem: String(problem) };
     if (state === "ok" || index >= size) return { node, state: "ok", size: index };
     if (!(index > from)) return { node, state: "unknown", problem: "its check does not advance" };

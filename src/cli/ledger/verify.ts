@@ -2,7 +2,7 @@
 import { headText, type LedgerHead } from "../../api/types/ledger/verify.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../failure.ts";
-import { oneLine } from "../queues/text.ts";
+import { oneLine } from "../text/printable.ts";
 import { inputName, textPieces } from "../input/text-stream.ts";
 import { type CheckedFile, checkedPages, DoesNotFit, misfit, openChecked } from "./checking.ts";
 import { objectsIn } from "./export-file.ts";

@@ -1,96 +1,69 @@
 /** Accesses a cluster's queues by the names that users type. */
-import { promisesOf } from "../../core/replications.ts";
 import { DEFAULT_QUEUE } from "../../api/types/queue/calls.ts";
-import { type JobState, MAX_JOBS_PER_COMMAND } from "../../api/types/queue/limits.ts";
+import type { JobState } from "../../api/types/queue/limits.ts";
 import type { QueueStats, Round } from "../../api/types/queue/replies.ts";
 import { DEFAULT_KEYSPACE } from "../../node/catalog/state.ts";
-import type { ListedQueue } from "../../server/http/data/queues/queues.ts";
 import type { JsonJob } from "../../server/http/data/queues/schemas.ts";
 import { CliError } from "../failure.ts";
-import { change, lookUp, type Reached } from "../remote/http-client.ts";
+import { collect, encoded, orderedKeyspaces, ownerOf, RemoteData, textOf, wholeKey } from "../remote/data.ts";
+import type { Reached } from "../remote/http-client.ts";
 import { nearest } from "../text/suggest.ts";
 import { plural } from "../text/units.ts";
-import { textOf } from "./text.ts";
 
-export interface NamedQueue extends ListedQueue {
+export interface NamedQueue extends QueueStats {
   /** Its whole key, as Redis clients write it. */
   readonly name: string;
   readonly keyspace: string;
 }
 
-type Page<Field extends string, T> = Readonly<Record<Field, readonly T[]>> & {
-  readonly cursor: string | null;
-};
-
-export async function collect<Field extends string, T>(
-  url: string,
-  path: string,
-  query: Readonly<Record<string, string>>,
-  field: Field,
-  most: number,
-): Promise<T[]> {
-  const all: T[] = [];
-  const parameters = new URLSearchParams(query);
-  for (;;) {
-    parameters.set("limit", String(Math.min(MAX_JOBS_PER_COMMAND, most - all.length)));
-    const page = (await lookUp(url, `${path}?${parameters.toString()}`)) as Page<Field, T>;
-    all.push(...page[field]);
-    if (page.cursor === null || all.length >= most) return all;
-    parameters.set("cursor", page.cursor);
-  }
-}
-
-export const orderedKeyspaces = ({ status }: Reached): string[] =>
-  status.keyspaces.filter(({ replication }) => promisesOf(replication).ordered).map(({ name }) => name);
-
 export async function listQueues(url: string, keyspace: string, most = Infinity): Promise<NamedQueue[]> {
-  const listed: ListedQueue[] = await collect(url, `/v1/keyspaces/${keyspace}/queues`, {}, "queues", most);
+  const data = new RemoteData(url, keyspace);
+  const listed = await collect(
+    (paging) => data.get("/queues", paging),
+    (page) => page.queues,
+    most,
+  );
   return listed.map((queue) => ({ name: wholeKey(keyspace, textOf(queue.key)), keyspace, ...queue }));
 }
-
-export const wholeKey = (keyspace: string, key: string): string =>
-  keyspace === DEFAULT_KEYSPACE ? key : `${keyspace}:${key}`;
-
-/** Also for names such as `..`, which a path cannot hold. */
-export const ENCODING = { keyEncoding: "base64url" };
-export const encoded = (name: string): string => Buffer.from(name).toString("base64url") || "=";
 
 export class RemoteQueue {
   readonly name: string;
   readonly keyspace: string;
-  readonly #url: string;
-  readonly #path: string;
+  readonly #data: RemoteData;
 
   constructor(url: string, keyspace: string, key: string) {
     this.name = wholeKey(keyspace, key);
     this.keyspace = keyspace;
-    this.#url = url;
-    this.#path = `/v1/keyspaces/${keyspace}/queues/${encoded(key)}`;
+    this.#data = new RemoteData(url, keyspace, key);
   }
 
   stats(): Promise<QueueStats> {
-    return lookUp(this.#url, this.#at("")) as Promise<QueueStats>;
+    return this.#data.get("/queues/{key}");
   }
 
   job(id: string): Promise<JsonJob> {
-    return lookUp(this.#url, this.#at(`/jobs/${encoded(id)}`)) as Promise<JsonJob>;
+    return this.#data.get("/queues/{key}/jobs/{id}", {}, encoded(id));
   }
 
   jobs(state: JobState, most: number): Promise<JsonJob[]> {
-    return collect(this.#url, `${this.#path}/jobs`, { ...ENCODING, state }, "jobs", most);
+    return collect(
+      (paging) => this.#data.get("/queues/{key}/jobs", { state, ...paging }),
+      (page) => page.jobs,
+      most,
+    );
   }
 
-  post(verb: string, body: object = {}): Promise<unknown> {
-    return change(this.#url, this.#at(`/${verb}`), body, "kvorum queue ls");
+  post<Verb extends "retry" | "drain" | "pause" | "resume">(verb: Verb, body: object = {}) {
+    return this.#data.post(`/queues/{key}/${verb}` as const, body, "kvorum queue ls");
   }
 
   /** Stops after about as many jobs as the first round found, so that it ends while new ones keep coming. */
   async inRounds(verb: "retry" | "drain", body: object): Promise<Round> {
-    let { done, left } = (await this.post(verb, body)) as Round;
+    let { done, left } = await this.post(verb, body);
     const found = done + left;
     while (left > 0 && done < found) {
       try {
-        const round = (await this.post(verb, body)) as Round;
+        const round = await this.post(verb, body);
         done += round.done;
         left = round.left;
       } catch (error) {
@@ -104,10 +77,6 @@ export class RemoteQueue {
       }
     }
     return { done, left };
-  }
-
-  #at(below: string): string {
-    return `${this.#path}${below}?keyEncoding=${ENCODING.keyEncoding}`;
   }
 }
 
@@ -141,7 +110,7 @@ export async function findQueue(reached: Reached, name: string): Promise<Found> 
 }
 
 async function queueCalled(url: string, keyspaces: readonly string[], name: string): Promise<RemoteQueue> {
-  const owner = keyspaces.find((each) => each !== DEFAULT_KEYSPACE && name.startsWith(`${each}:`));
+  const owner = ownerOf(keyspaces, name);
   if (owner !== undefined) return new RemoteQueue(url, owner, name.slice(owner.length + 1));
   // What `ls` shows under this very name goes before the abbreviation.
   const abbreviates =
@@ -152,8 +121,10 @@ async function queueCalled(url: string, keyspaces: readonly string[], name: stri
 }
 
 async function isListed(url: string, key: string): Promise<boolean> {
-  const query = { type: "queue", prefix: key };
-  return (await collect(url, `/v1/keyspaces/${DEFAULT_KEYSPACE}/keys`, query, "keys", Infinity)).includes(
-    key,
+  const data = new RemoteData(url, DEFAULT_KEYSPACE);
+  const keys = await collect(
+    (paging) => data.get("/keys", { type: "queue", prefix: key, ...paging }),
+    (page) => page.keys,
   );
+  return keys.includes(key);
 }

@@ -3,16 +3,11 @@ import { JOB_STATES, type JobState } from "../../api/types/queue/limits.ts";
 import type { QueueStats } from "../../api/types/queue/replies.ts";
 import type { JsonBytes } from "../../server/http/data/inputs.ts";
 import type { JsonJob } from "../../server/http/data/queues/schemas.ts";
-import { quote } from "../resp/format-reply.ts";
-import { printable } from "../text/printable.ts";
+import { oneLine, printable } from "../text/printable.ts";
+import { textOf } from "../remote/data.ts";
 import { type Style, width } from "../text/style.ts";
 import { table } from "../text/table.ts";
 import { duration, plural } from "../text/units.ts";
-
-export const textOf = (value: JsonBytes): string =>
-  typeof value === "string" ? value : quote(Buffer.from(value.base64, "base64"));
-
-export const oneLine = (text: string): string => printable(text).replaceAll("\n", "\\n");
 
 function cut(text: string, room: number): string {
   const letters = [...oneLine(text.slice(0, 2 * room + 2))];

@@ -7,3 +7,5 @@ export const printable = (text: string): string =>
     /(?!\n)[\p{Cc}\p{Bidi_Control}]/gu,
     (letter) => `\\u${letter.charCodeAt(0).toString(16).padStart(4, "0")}`,
   );
+
+export const oneLine = (text: string): string => printable(text).replaceAll("\n", "\\n");

@@ -83,7 +83,8 @@ export class Lookups {
 
   /** Leaves those in the batch that have no owner. */
   async #resolve(batch: Map<string, Asked>, how: "owners" | "lookup"): Promise<void> {
-    const { version, keys } = await this.#remote.ask(directoryCalls[how]([...batch.keys()]));
+    const call = how === "lookup" ? directoryCalls.lookup : directoryCalls.owners;
+    const { version, keys } = await this.#remote.ask(call([...batch.keys()]));
     for (const { key, owners } of keys) {
       if (owners.length === 0) continue;
       batch.get(key)!.resolve({ owners, version });

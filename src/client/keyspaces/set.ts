@@ -21,7 +21,8 @@ import type { Watch, WatchOptions } from "../watch/watch.ts";
 import type { Names } from "./names.ts";
 import { type Scoped, scoped, type TransactionScope, WITHIN } from "../transactions/scope.ts";
 import { readAcross, writeAcross } from "../calls/across-shards.ts";
-import { type Combination, combining } from "./algebra.ts";
+import type { Combination } from "../../api/types/set/combining.ts";
+import { combining } from "./algebra.ts";
 import { checkOptions } from "../calls/check-options.ts";
 
 /** The reads available in transactions. */

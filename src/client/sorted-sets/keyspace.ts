@@ -23,7 +23,8 @@ import {
   weightingOf,
 } from "./operations.ts";
 import { readAcross, writeAcross } from "../calls/across-shards.ts";
-import { type Combination, combining } from "../keyspaces/algebra.ts";
+import type { Combination } from "../../api/types/set/combining.ts";
+import { combining } from "../keyspaces/algebra.ts";
 import type { Area, Nearby } from "./places.ts";
 import type { Place } from "../../api/types/sorted-set/calls.ts";
 import { checkOptions } from "../calls/check-options.ts";

@@ -7,11 +7,12 @@ import { isOneElement, KeyOperations, orUndefined } from "../keyspaces/keyspace.
 import type { Names } from "../keyspaces/names.ts";
 import type { Values } from "../schema/values.ts";
 import { lexBounds } from "../../core/lex-bounds.ts";
+import type { Word } from "../../api/types/call.ts";
+import { type Combination, weightingWords } from "../../api/types/set/combining.ts";
 import * as sortedSetCalls from "../../api/types/sorted-set/calls.ts";
 import { encodeText } from "../schema/codec.ts";
 import type { Place } from "../../api/types/sorted-set/calls.ts";
 import type { Area, Nearby } from "./places.ts";
-import type { Combination } from "../keyspaces/algebra.ts";
 import { checkOptions, checkRange, type OptionNames } from "../calls/check-options.ts";
 import { nameText } from "../calls/name-text.ts";
 
@@ -258,11 +259,8 @@ export function weightingOf(
   how: Combination,
   sources: number,
   { weights, aggregate }: Weighting = {},
-): string[] {
-  const words = [
-    ...(weights ? ["weights", ...weights.map(scoreText)] : []),
-    ...(aggregate ? ["aggregate", aggregate] : []),
-  ];
+): Word[] {
+  const words = weightingWords(weights?.map(scoreText), aggregate);
   if (how === "difference" && words.length > 0)
     throw new KvorumError("bad-request", "A difference takes neither weights nor aggregate.");
   if (weights && weights.length !== sources)

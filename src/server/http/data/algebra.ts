@@ -1,13 +1,14 @@
 /** Unions, intersections and differences of sets and sorted sets, in any shards of a keyspace. */
 import { z } from "zod";
 import { entriesOf } from "../../../api/types/sorted-set/calls.ts";
-import type { SetReply } from "../../../core/reply.ts";
-import { commandCall, malformed, read, write } from "./calls.ts";
+import type { Word } from "../../../api/types/call.ts";
+import { bytesListOf } from "../../../api/types/replies.ts";
+import { type Combination, combine, weightingWords } from "../../../api/types/set/combining.ts";
+import { ask, malformed, read, write } from "./calls.ts";
 import { bounded, bytes, bytesOut, decimal, jsonOf, READING, WRITING } from "./inputs.ts";
 import { type Checked, type DataRoute, decodeName, route } from "./route.ts";
 import { ENTRIES } from "./sorted-sets.ts";
 
-const VERBS = { union: "union", intersection: "inter", difference: "diff" } as const;
 const MAX_SOURCES = 1000;
 
 const how = z
@@ -54,21 +55,18 @@ const sourcesOf = ({
 ];
 
 interface Weighting {
-  readonly how: keyof typeof VERBS;
+  readonly how: Combination;
   readonly weights?: readonly number[] | undefined;
   readonly aggregate?: string | undefined;
 }
 
-function weighted(sources: readonly Uint8Array[], given: Weighting): (Uint8Array | string | number)[] {
+function weighted(sources: readonly Uint8Array[], given: Weighting): Word[] {
   const { weights } = given;
-  const words = [
-    ...(weights ? ["weights", ...weights] : []),
-    ...(given.aggregate ? ["aggregate", given.aggregate] : []),
-  ];
+  const words = weightingWords(weights, given.aggregate);
   if (given.how === "difference" && words.length > 0)
     throw malformed("how", "a difference takes neither weights nor aggregate");
   if (weights && weights.length !== sources.length) throw malformed("weights", "expected one for each key");
-  return [sources.length, ...sources, ...words];
+  return words;
 }
 
 export const algebraRoutes: readonly DataRoute[] = [
@@ -84,16 +82,16 @@ export const algebraRoutes: readonly DataRoute[] = [
       },
     },
     async (request) => {
-      const reply = await read(request, commandCall(`s${VERBS[request.query.how]}`, sourcesOf(request)));
-      return { body: { members: ((reply as SetReply).members as Uint8Array[]).map(jsonOf) } };
+      const reply = await ask(read, request, combine("s", request.query.how, sourcesOf(request)));
+      return { body: { members: bytesListOf(reply).map(jsonOf) } };
     },
   ),
   route(
     { ...STORE, path: "/sets/{key}/store", id: "storeSet", group: "Sets", body: z.strictObject(BODY) },
     async (request) => {
       const { key, keyOf, body } = request;
-      const call = commandCall(`s${VERBS[body.how]}store`, key, body.sources.map(keyOf));
-      return { body: { size: await write(request, call) } };
+      const call = combine("s", body.how, body.sources.map(keyOf), { destination: key });
+      return { body: { size: await ask(write, request, call) } };
     },
   ),
   route(
@@ -113,8 +111,9 @@ export const algebraRoutes: readonly DataRoute[] = [
     },
     async (request) => {
       const { query } = request;
-      const call = commandCall(`z${VERBS[query.how]}`, weighted(sourcesOf(request), query), "withscores");
-      return { body: ENTRIES.result(entriesOf(await read(request, call))) };
+      const sources = sourcesOf(request);
+      const call = combine("z", query.how, sources, { words: [...weighted(sources, query), "withscores"] });
+      return { body: ENTRIES.result(entriesOf(await ask(read, request, call))) };
     },
   ),
   route(
@@ -127,8 +126,9 @@ export const algebraRoutes: readonly DataRoute[] = [
     },
     async (request) => {
       const { key, keyOf, body } = request;
-      const call = commandCall(`z${VERBS[body.how]}store`, key, weighted(body.sources.map(keyOf), body));
-      return { body: { size: await write(request, call) } };
+      const sources = body.sources.map(keyOf);
+      const call = combine("z", body.how, sources, { destination: key, words: weighted(sources, body) });
+      return { body: { size: await ask(write, request, call) } };
     },
   ),
 ];

@@ -147,3 +147,7 @@ export const decimal = z
   .trim()
   .regex(/^[+-]?(?:\d{1,20}(?:\.\d*)?|\.\d+)(?:[eE][+-]?\d{1,2})?$/, "expected a number such as 1.5")
   .transform(Number);
+
+/** A shape with an integer under each name. */
+export const counts = <Name extends string>(names: readonly Name[]) =>
+  Object.fromEntries(names.map((name) => [name, z.int()])) as Record<Name, z.ZodInt>;

@@ -7,7 +7,7 @@ import type { KeyspaceInfo } from "../../../api/keyspaces.ts";
 import { readShard } from "./calls.ts";
 import { bytesOut, cursorOut, type JsonBytes, jsonOf, PAGING, READING } from "./inputs.ts";
 import { notACursor } from "./pages.ts";
-import { type Checked, type DataRoute, route } from "./route.ts";
+import { type Checked, route } from "./route.ts";
 
 const TYPES = {
   value: "string",
@@ -77,7 +77,7 @@ const list = route(
   },
 );
 
-export const keyRoutes: readonly DataRoute[] = [list];
+export const keyRoutes = [list];
 
 /** Keys as they are called outside; an empty `type` stands for all. */
 async function keyPage(

@@ -8,7 +8,7 @@ import { ask, read } from "./calls.ts";
 import { bounded, bytes, bytesOut, cursorOut, jsonOf, PAGING, READING } from "./inputs.ts";
 import { describedPage, LISTING } from "./keys.ts";
 import { operationKind, operationRoutes } from "./operation-kind.ts";
-import { check, type DataRoute, route } from "./route.ts";
+import { check, route } from "./route.ts";
 
 const group = "Ledgers";
 const GET = { method: "GET", group, body: "none" } as const;
@@ -23,7 +23,7 @@ const HEAD = { size: z.int(), root: hash };
 const ENTRY = { index: z.int(), time: z.int(), previous: hash, hash, data: bytesOut };
 
 const entryOut = (entry: RawEntry) => ({ ...entry, data: jsonOf(entry.data) });
-const answering = (description: string, shape: z.ZodRawShape) => ({
+const answering = <Shape extends z.ZodRawShape>(description: string, shape: Shape) => ({
   200: { description, schema: z.strictObject(shape) },
 });
 
@@ -167,7 +167,7 @@ const verify = route(
   },
 );
 
-export const ledgerRoutes: readonly DataRoute[] = [
+export const ledgerRoutes = [
   list,
   head,
   entries,

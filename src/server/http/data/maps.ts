@@ -15,6 +15,7 @@ import {
   READING,
   WRITING,
 } from "./inputs.ts";
+import { ADDED, operationKind, operationRoutes, REMOVED } from "./operation-kind.ts";
 import { cursorOf, fromCursor } from "./pages.ts";
 import { type DataRoute, route } from "./route.ts";
 
@@ -51,43 +52,20 @@ const list = route(
   },
 );
 
-const set = route(
-  {
-    method: "POST",
-    path: "/maps/{key}/set",
-    id: "setFields",
-    group: "Maps",
-    summary: "Set fields atomically",
-    query: WRITING,
-    headers: ["idempotency-key", "kvorum-fence"],
-    body: z.strictObject({ fields: z.array(z.strictObject({ name: bytes, value: bytes })).min(1) }),
-    answers: {
-      200: { description: "How many were new.", schema: z.strictObject({ added: z.int() }) },
-    },
-  },
-  async (request) => {
-    const pairs = request.body.fields.map(({ name, value }) => [name, value] as const);
-    return { body: { added: await ask(write, request, hashCalls.set(pairs)) } };
-  },
-);
-
-const remove = route(
-  {
-    method: "POST",
-    path: "/maps/{key}/remove",
-    id: "removeFields",
-    group: "Maps",
-    summary: "Remove fields",
-    query: WRITING,
-    headers: ["idempotency-key", "kvorum-fence"],
-    body: z.strictObject({ fields: z.array(bytes).min(1) }),
-    answers: { 200: { description: "How many existed.", schema: z.strictObject({ removed: z.int() }) } },
-  },
-  async (request) => {
-    const removed = await ask(write, request, hashCalls.remove(request.body.fields));
-    return { body: { removed } };
-  },
-);
+const change = operationRoutes("Maps", "/maps", {
+  setFields: operationKind({
+    takes: { fields: z.array(z.strictObject({ name: bytes, value: bytes })).min(1) },
+    call: ({ fields }) => hashCalls.set(fields.map(({ name, value }) => [name, value])),
+    ...ADDED,
+  }),
+  removeFields: operationKind({
+    takes: { fields: z.array(bytes).min(1) },
+    call: ({ fields }) => hashCalls.remove(fields),
+    ...REMOVED,
+  }),
+});
+const set = change("set", "setFields", "Set fields atomically", "How many were new.");
+const remove = change("remove", "removeFields", "Remove fields", "How many existed.");
 
 const getField = route(
   {

@@ -3,7 +3,7 @@ import { z } from "zod";
 import type { Call, KeyedCall } from "../../../api/types/call.ts";
 import { ask, write } from "./calls.ts";
 import { WRITING } from "./inputs.ts";
-import { type DataRoute, route } from "./route.ts";
+import { route } from "./route.ts";
 
 export interface OperationKind<
   Takes extends z.ZodRawShape = z.ZodRawShape,
@@ -22,24 +22,34 @@ export interface OperationKind<
 /** Type-checks the functions against the schemas. */
 export const operationKind = <Takes extends z.ZodRawShape, Gives extends z.ZodType, R>(
   kind: OperationKind<Takes, Gives, z.infer<z.ZodObject<Takes>>, R>,
-): OperationKind => kind;
+): OperationKind<z.ZodRawShape, Gives> => kind;
 
 /** Makes routes that do one operation each, whose fields are the body. */
 export const operationRoutes =
-  <Id extends string>(group: string, base: string, kinds: Record<Id, OperationKind>) =>
-  (path: string, id: Id, summary: string, description: string): DataRoute => {
-    const kind = kinds[id];
+  <Base extends string, Kinds extends Record<keyof Kinds, OperationKind>>(
+    group: string,
+    base: Base,
+    kinds: Kinds,
+  ) =>
+  <Verb extends string, Id extends keyof Kinds & string>(
+    verb: Verb,
+    id: Id,
+    summary: string,
+    description: string,
+  ) => {
+    const kind: OperationKind = kinds[id];
+    const schema: Kinds[Id]["gives"] = kinds[id].gives;
     return route(
       {
         method: "POST",
-        path: `${base}/{key}/${path}`,
+        path: `${base}/{key}/${verb}` as const,
         id,
         group,
         summary,
         query: WRITING,
         headers: ["idempotency-key", "kvorum-fence"],
         body: z.strictObject(kind.takes),
-        answers: { 200: { description, schema: kind.gives } },
+        answers: { 200: { description, schema } },
       },
       async (request) => ({
         body: kind.result(await ask(write, request, kind.call(request.body, request.key))),
@@ -50,4 +60,9 @@ export const operationRoutes =
 export const REMOVED = {
   gives: z.strictObject({ removed: z.int() }),
   result: (removed: number) => ({ removed }),
+};
+
+export const ADDED = {
+  gives: z.strictObject({ added: z.int() }),
+  result: (added: number) => ({ added }),
 };

@@ -3,25 +3,19 @@ import { z } from "zod";
 import type { Reply } from "../../../core/reply.ts";
 import * as hashCalls from "../../../api/types/hash/calls.ts";
 import * as keyCalls from "../../../api/types/key/calls.ts";
-import * as setCalls from "../../../api/types/set/calls.ts";
 import * as stringCalls from "../../../api/types/string/calls.ts";
 import { isAbsentVersion } from "../../../data/engine/keys.ts";
 import { commandOf } from "./calls.ts";
 import { bytes, bytesOut, integer, integerOf, integerOut, jsonDuration, jsonOf } from "./inputs.ts";
-import { operationKind, type OperationKind, REMOVED } from "./operation-kind.ts";
+import { ADDED, operationKind, type OperationKind, REMOVED } from "./operation-kind.ts";
 import { enqueueOperation } from "./queues/jobs.ts";
 import { ackOperation } from "./queues/workers.ts";
 import { ledgerOperations } from "./ledgers.ts";
 import { listOperations } from "./lists.ts";
+import { setOperations } from "./sets.ts";
 import { sortedSetOperations } from "./sorted-sets.ts";
 import { streamOperations } from "./streams.ts";
 import { placeOperations } from "./places.ts";
-
-const members = z.array(bytes).min(1);
-const ADDED = {
-  gives: z.strictObject({ added: z.int() }),
-  result: (added: number) => ({ added }),
-};
 
 const KINDS: Readonly<Record<string, OperationKind>> = {
   get: operationKind({
@@ -54,16 +48,8 @@ const KINDS: Readonly<Record<string, OperationKind>> = {
     gives: z.strictObject({ value: integerOut }),
     result: (sum) => ({ value: integerOf(sum) }),
   }),
-  add: operationKind({
-    takes: { members },
-    call: (given) => setCalls.add(given.members),
-    ...ADDED,
-  }),
-  remove: operationKind({
-    takes: { members },
-    call: (given) => setCalls.remove(given.members),
-    ...REMOVED,
-  }),
+  add: setOperations.addMembers,
+  remove: setOperations.removeMembers,
   setField: operationKind({
     takes: { field: bytes, value: bytes },
     call: ({ field, value }) => hashCalls.set([[field, value]]),

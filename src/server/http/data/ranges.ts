@@ -10,7 +10,7 @@ import { malformed, readShard } from "./calls.ts";
 import { bytesOut, COMMON, cursorOut, type JsonBytes, jsonOf } from "./inputs.ts";
 import { LISTING } from "./keys.ts";
 import { cursorOf, fromCursor, notACursor } from "./pages.ts";
-import { type DataRoute, type Incoming, route } from "./route.ts";
+import { type Incoming, route } from "./route.ts";
 
 const flag = (description: string) => z.stringbool().default(false).meta({ description });
 
@@ -128,4 +128,4 @@ const list = route(
   },
 );
 
-export const rangeRoutes: readonly DataRoute[] = [scan, list];
+export const rangeRoutes = [scan, list];

@@ -49,8 +49,11 @@ export interface Incoming {
   addressingOf(keyspace: string): Addressing;
 }
 
+type Method = "GET" | "PUT" | "POST" | "DELETE";
+type Answers = Readonly<Record<number, AnswerInfo>>;
+
 export interface RouteInfo {
-  readonly method: "GET" | "PUT" | "POST" | "DELETE";
+  readonly method: Method;
   /** With parameters in braces. Those of `DATA_ROUTES` are below /v1/keyspaces/{keyspace}. */
   readonly path: string;
   /** `operationId` of OpenAPI. */
@@ -61,12 +64,28 @@ export interface RouteInfo {
   readonly query: z.ZodObject;
   readonly headers: readonly HeaderName[];
   readonly body: "none" | "bytes" | z.ZodType;
-  readonly answers: Readonly<Record<number, AnswerInfo>>;
+  readonly answers: Answers;
 }
 
-export interface DataRoute extends RouteInfo {
+export interface DataRoute<
+  M extends Method = Method,
+  P extends string = string,
+  A extends Answers = Answers,
+> extends RouteInfo {
+  readonly method: M;
+  readonly path: P;
+  readonly answers: A;
   handle(incoming: Incoming): Promise<Answer>;
 }
+
+type BodyIn<A> = A extends { readonly 200: { readonly schema: infer S extends z.ZodType } }
+  ? z.infer<S>
+  : never;
+
+/** The body with which each of these routes answers 200, under keys such as "GET /queues/{key}". */
+export type AnswersOf<Route extends DataRoute> = {
+  [R in Route as `${R["method"]} ${R["path"]}`]: BodyIn<R["answers"]>;
+};
 
 /** What a handler sees: everything checked, keys as the shards know them. */
 export interface Checked<Q, B> {
@@ -81,9 +100,9 @@ export interface Checked<Q, B> {
   readonly keyOf: (key: Uint8Array) => Uint8Array;
 }
 
-interface Definition<Q extends z.ZodRawShape, B> {
-  readonly method: DataRoute["method"];
-  readonly path: string;
+interface Definition<Q extends z.ZodRawShape, B, M, P, A> {
+  readonly method: M;
+  readonly path: P;
   readonly id: string;
   readonly group: string;
   readonly summary: string;
@@ -92,16 +111,22 @@ interface Definition<Q extends z.ZodRawShape, B> {
   readonly query: Q;
   readonly headers?: readonly HeaderName[];
   readonly body: B;
-  readonly answers: Readonly<Record<number, AnswerInfo>>;
+  readonly answers: A;
 }
 
 type BodyOf<B> = B extends z.ZodType ? z.infer<B> : B extends "bytes" ? Uint8Array : undefined;
 
 /** Makes a route of its description; `run` is called with what has passed the schemas. */
-export function route<Q extends typeof COMMON & z.ZodRawShape, B extends "none" | "bytes" | z.ZodType>(
-  definition: Definition<Q, B>,
+export function route<
+  Q extends typeof COMMON & z.ZodRawShape,
+  B extends "none" | "bytes" | z.ZodType,
+  M extends Method,
+  P extends string,
+  A extends Answers,
+>(
+  definition: Definition<Q, B, M, P, A>,
   run: (checked: Checked<z.infer<z.ZodObject<Q>>, BodyOf<B>>) => Promise<Answer>,
-): DataRoute {
+): DataRoute<M, P, A> {
   const query = z.strictObject(definition.query);
   const { body, method, headers = [] } = definition;
   const refusesFence = method !== "GET" && !headers.includes("kvorum-fence");

@@ -12,11 +12,12 @@ import { ledgerRoutes } from "./ledgers.ts";
 import { lockRoutes } from "./locks.ts";
 import { mapRoutes } from "./maps.ts";
 import { directoryRoutes } from "./directories/routes.ts";
+import { directoryServerRoutes } from "./directories/servers.ts";
 import { queueRoutes } from "./queues/queues.ts";
 import { jobRoutes } from "./queues/jobs.ts";
 import { workerRoutes } from "./queues/workers.ts";
 import { registerRoutes } from "./registers.ts";
-import type { DataRoute } from "./route.ts";
+import type { AnswersOf, DataRoute } from "./route.ts";
 import { setRoutes } from "./sets.ts";
 import { listRoutes } from "./lists.ts";
 import { sortedSetRoutes } from "./sorted-sets.ts";
@@ -47,7 +48,20 @@ export const DATA_ROUTES: readonly DataRoute[] = [
   ...workerRoutes,
   ...queueRoutes,
   ...directoryRoutes,
+  ...directoryServerRoutes,
   ...batchRoutes,
   inDoubtRoute,
   ...explainRoutes,
 ];
+
+/** What the routes that the command line uses answer, by their schemas. */
+export type DataAnswers = AnswersOf<
+  (
+    | typeof keyRoutes
+    | typeof rangeRoutes
+    | typeof ledgerRoutes
+    | typeof jobRoutes
+    | typeof queueRoutes
+    | typeof directoryRoutes
+  )[number]
+>;

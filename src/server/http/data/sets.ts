@@ -2,12 +2,13 @@
 import { z } from "zod";
 import { scanElements } from "../../../api/types/key/calls.ts";
 import * as setCalls from "../../../api/types/set/calls.ts";
-import { ask, read, write } from "./calls.ts";
-import { bytes, bytesOut, cursorOut, jsonOf, PAGING, READING, WRITING } from "./inputs.ts";
+import { ask, read } from "./calls.ts";
+import { bytes, bytesOut, cursorOut, jsonOf, PAGING, READING } from "./inputs.ts";
+import { ADDED, operationKind, operationRoutes, REMOVED } from "./operation-kind.ts";
 import { cursorOf, fromCursor } from "./pages.ts";
 import { type DataRoute, route } from "./route.ts";
 
-const members = z.strictObject({ members: z.array(bytes).min(1) });
+const members = z.array(bytes).min(1);
 
 const list = route(
   {
@@ -55,42 +56,24 @@ const has = route(
   },
 );
 
-const add = route(
-  {
-    method: "POST",
-    path: "/sets/{key}/add",
-    id: "addMembers",
-    group: "Sets",
-    summary: "Add members",
-    query: WRITING,
-    headers: ["idempotency-key", "kvorum-fence"],
-    body: members,
-    answers: {
-      200: { description: "How many were new.", schema: z.strictObject({ added: z.int() }) },
-    },
-  },
-  async (request) => {
-    const added = await ask(write, request, setCalls.add(request.body.members));
-    return { body: { added } };
-  },
-);
+export const setOperations = {
+  addMembers: operationKind({
+    takes: { members },
+    call: (given) => setCalls.add(given.members),
+    ...ADDED,
+  }),
+  removeMembers: operationKind({
+    takes: { members },
+    call: (given) => setCalls.remove(given.members),
+    ...REMOVED,
+  }),
+};
 
-const remove = route(
-  {
-    method: "POST",
-    path: "/sets/{key}/remove",
-    id: "removeMembers",
-    group: "Sets",
-    summary: "Remove members",
-    query: WRITING,
-    headers: ["idempotency-key", "kvorum-fence"],
-    body: members,
-    answers: { 200: { description: "How many existed.", schema: z.strictObject({ removed: z.int() }) } },
-  },
-  async (request) => {
-    const removed = await ask(write, request, setCalls.remove(request.body.members));
-    return { body: { removed } };
-  },
-);
+const change = operationRoutes("Sets", "/sets", setOperations);
 
-export const setRoutes: readonly DataRoute[] = [list, has, add, remove];
+export const setRoutes: readonly DataRoute[] = [
+  list,
+  has,
+  change("add", "addMembers", "Add members", "How many were new."),
+  change("remove", "removeMembers", "Remove members", "How many existed."),
+];

@@ -3,7 +3,7 @@ import { z } from "zod";
 import type { DirectoryCall } from "../../../../api/types/directory/calls.ts";
 import { ask, write } from "../calls.ts";
 import { COMMON, wait, WRITING } from "../inputs.ts";
-import { type DataRoute, route } from "../route.ts";
+import { route } from "../route.ts";
 
 export const group = "Directories";
 
@@ -19,23 +19,23 @@ export const FOLLOWING = {
   wait: wait.optional(),
 };
 
-interface Action<Body extends z.ZodType, R> {
+interface Action<Body extends z.ZodType, R, Gives> {
   readonly id: string;
   readonly summary: string;
   readonly description?: string;
   readonly body: Body;
   readonly call: (body: z.infer<Body>) => DirectoryCall<R>;
-  readonly answer: readonly [description: string, schema: z.ZodType];
+  readonly answer: readonly [description: string, schema: Gives];
   /** For a reply that is no object. */
   readonly wrap?: (reply: R) => object;
 }
 
 /** `POST /directories/{key}/verb`: one write. */
-export function action<Body extends z.ZodType, R>(
-  verb: string,
-  { call, answer: [description, schema], wrap, ...about }: Action<Body, R>,
-): DataRoute {
-  const path = `/directories/{key}/${verb}`;
+export function action<Verb extends string, Body extends z.ZodType, R, Gives extends z.ZodType>(
+  verb: Verb,
+  { call, answer: [description, schema], wrap, ...about }: Action<Body, R, Gives>,
+) {
+  const path = `/directories/{key}/${verb}` as const;
   return route(
     {
       ...about,

@@ -2,24 +2,18 @@
 import { z } from "zod";
 import * as directoryCalls from "../../../../api/types/directory/calls.ts";
 import { BATCH } from "../../../../api/types/directory/limits.ts";
-import type { DirectoryInfo } from "../../../../api/types/directory/replies.ts";
 import { ask, block, read } from "../calls.ts";
-import { bounded, bytesOut, cursorOut, type JsonBytes, jsonDuration, PAGING, READING } from "../inputs.ts";
+import { bounded, bytesOut, cursorOut, jsonDuration, PAGING, READING } from "../inputs.ts";
 import { describedPage, LISTING } from "../keys.ts";
 import { optionalBody } from "../queues/define.ts";
 import { text } from "../queues/schemas.ts";
-import { type DataRoute, route } from "../route.ts";
+import { route } from "../route.ts";
 import { action, FOLLOWING, group } from "./define.ts";
 import { dueIn, info, placement, placements, serial, server, serverInfo, settings } from "./schemas.ts";
-import { directoryServerRoutes } from "./servers.ts";
-
-export interface ListedDirectory extends DirectoryInfo {
-  readonly key: JsonBytes;
-}
 
 const GET = { method: "GET", group, body: "none" } as const;
 
-const reads: readonly DataRoute[] = [
+const reads = [
   route(
     {
       ...GET,
@@ -116,18 +110,22 @@ const reads: readonly DataRoute[] = [
   ),
 ];
 
-const switching = (verb: "drain" | "resume", summary: string): DataRoute =>
+const switching = <Verb extends "drain" | "resume">(
+  verb: Verb,
+  call: typeof directoryCalls.drain,
+  summary: string,
+) =>
   action(verb, {
     id: `${verb}DirectoryServer`,
     summary,
     body: z.strictObject({ server: text }),
-    call: (body) => directoryCalls[verb](body.server),
+    call: (body) => call(body.server),
     answer: ["The server as it is now.", serverInfo],
   });
 
 const UNDER_WAY = ["The key as it is now: `moving` until its owners have released it.", placement] as const;
 
-export const directoryRoutes: readonly DataRoute[] = [
+export const directoryRoutes = [
   ...reads,
   action("lookup", {
     id: "lookUpDirectoryKeys",
@@ -163,8 +161,8 @@ export const directoryRoutes: readonly DataRoute[] = [
     call: ({ key, owners }) => directoryCalls.share(key, owners),
     answer: UNDER_WAY,
   }),
-  switching("drain", "Make a server hand over all its keys"),
-  switching("resume", "Let a drained or shunned server take keys again"),
+  switching("drain", directoryCalls.drain, "Make a server hand over all its keys"),
+  switching("resume", directoryCalls.resume, "Let a drained or shunned server take keys again"),
   action("rebalance", {
     id: "rebalanceDirectory",
     summary: "Start evening out the load",
@@ -184,5 +182,4 @@ export const directoryRoutes: readonly DataRoute[] = [
     call: directoryCalls.configure,
     answer: ["All settings.", settings],
   }),
-  ...directoryServerRoutes,
 ];

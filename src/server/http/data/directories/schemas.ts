@@ -1,6 +1,7 @@
 /** The values of `api/types/directory/replies.ts`, for OpenAPI. */
 import { z } from "zod";
 import { SERVER_STATUSES, TOTALS } from "../../../../api/types/directory/limits.ts";
+import { counts } from "../inputs.ts";
 
 export const status = z.enum(SERVER_STATUSES);
 export const serial = z.int().min(0);
@@ -48,5 +49,5 @@ export const info = z.strictObject({
   parked: z.int().describe("States that wait for a server to come up."),
   servers: z.array(serverInfo),
   settings,
-  totals: z.strictObject(Object.fromEntries(TOTALS.map((total) => [total, z.int()]))),
+  totals: z.strictObject(counts(TOTALS)),
 });

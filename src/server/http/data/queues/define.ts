@@ -4,7 +4,7 @@ import { z } from "zod";
 import type { Call } from "../../../../api/types/call.ts";
 import { ask, malformed, write } from "../calls.ts";
 import { WRITING } from "../inputs.ts";
-import { type Checked, type DataRoute, route } from "../route.ts";
+import { type Checked, route } from "../route.ts";
 
 export const group = "Queues";
 
@@ -32,20 +32,24 @@ interface Action<Body extends z.ZodType, R, Gives extends z.ZodType> {
   };
 }
 
+const DONE = { 204: { description: "Done.", schema: null } };
+
 /** `POST /queues/{key}/verb`: one write. */
-export function action<Body extends z.ZodType, R, Gives extends z.ZodType>(
-  verb: string,
+export function action<Verb extends string, Body extends z.ZodType, R, Gives extends z.ZodType>(
+  verb: Verb,
   { call, answer, ...about }: Action<Body, R, Gives>,
-): DataRoute {
+) {
+  const answers: typeof DONE | { 200: NonNullable<typeof answer> } =
+    answer === undefined ? DONE : { 200: answer };
   return route(
     {
       ...about,
       method: "POST",
-      path: `/queues/{key}/${verb}`,
+      path: `/queues/{key}/${verb}` as const,
       group,
       query: WRITING,
       headers: ["idempotency-key", "kvorum-fence"],
-      answers: answer === undefined ? { 204: { description: "Done.", schema: null } } : { 200: answer },
+      answers,
     },
     async (request) => {
       const decoded = await ask(write, request, call(request.body as z.infer<Body>));

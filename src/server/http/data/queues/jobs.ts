@@ -6,7 +6,7 @@ import { problem } from "../../problems.ts";
 import { ask, block, read, write } from "../calls.ts";
 import { bounded, bytesOut, COMMON, cursorOut, PAGING, READING, wait, WRITING } from "../inputs.ts";
 import { operationKind } from "../operation-kind.ts";
-import { type DataRoute, route } from "../route.ts";
+import { route } from "../route.ts";
 import { action, group, idInPath } from "./define.ts";
 import { jobOut, jsonJob, jsonOrNull, NEW_JOB, state } from "./schemas.ts";
 
@@ -40,7 +40,7 @@ const enqueueMany = action("bulk", {
   },
 });
 
-const pageOf = (job: z.ZodType) => ({
+const pageOf = <Job extends z.ZodType>(job: Job) => ({
   200: { description: "A page of them.", schema: z.strictObject({ jobs: z.array(job), cursor: cursorOut }) },
 });
 
@@ -138,4 +138,4 @@ const remove = route(
   }),
 );
 
-export const jobRoutes: readonly DataRoute[] = [enqueue, enqueueMany, list, get, children, remove];
+export const jobRoutes = [enqueue, enqueueMany, list, get, children, remove];

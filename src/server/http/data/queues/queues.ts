@@ -1,18 +1,14 @@
 /** Queue routes for operators. */
 import { z } from "zod";
+import type { Call } from "../../../../api/types/call.ts";
 import * as queueCalls from "../../../../api/types/queue/calls.ts";
 import { MAX_JOBS_PER_COMMAND } from "../../../../api/types/queue/limits.ts";
-import type { QueueStats } from "../../../../api/types/queue/replies.ts";
 import { ask, read } from "../calls.ts";
-import { bounded, bytesOut, cursorOut, type JsonBytes, READING } from "../inputs.ts";
+import { bounded, bytesOut, cursorOut, READING } from "../inputs.ts";
 import { describedPage, LISTING } from "../keys.ts";
-import { type DataRoute, route } from "../route.ts";
+import { route } from "../route.ts";
 import { action, group, optionalBody } from "./define.ts";
 import { LIMITS, state, STATS, text } from "./schemas.ts";
-
-export interface ListedQueue extends QueueStats {
-  readonly key: JsonBytes;
-}
 
 const list = route(
   {
@@ -59,12 +55,12 @@ const stats = route(
 
 const round = z.strictObject({ done: z.int(), left: z.int() });
 
-const switching = (verb: "pause" | "resume", summary: string): DataRoute =>
+const switching = <Verb extends "pause" | "resume">(verb: Verb, call: () => Call<boolean>, summary: string) =>
   action(verb, {
     id: `${verb}Queue`,
     summary,
     body: optionalBody({}),
-    call: queueCalls[verb],
+    call,
     answer: {
       description: "False if it was so already.",
       schema: z.strictObject({ changed: z.boolean() }),
@@ -73,7 +69,7 @@ const switching = (verb: "pause" | "resume", summary: string): DataRoute =>
   });
 
 // To the commands an empty list means "all", which a caller who has computed one does not mean.
-export const queueRoutes: readonly DataRoute[] = [
+export const queueRoutes = [
   list,
   stats,
   action("retry", {
@@ -106,8 +102,8 @@ export const queueRoutes: readonly DataRoute[] = [
       of: (counts) => counts,
     },
   }),
-  switching("pause", "Stop handing out jobs"),
-  switching("resume", "Hand out jobs again"),
+  switching("pause", queueCalls.pause, "Stop handing out jobs"),
+  switching("resume", queueCalls.resume, "Hand out jobs again"),
   action("limit", {
     id: "limitQueue",
     summary: "Limit concurrency and rate",

@@ -2,7 +2,7 @@
 import { z } from "zod";
 import { JOB_STATES, MAX_ADDED_JOBS, TOP_PRIORITY, TOTALS } from "../../../../api/types/queue/limits.ts";
 import type { JobInfo } from "../../../../api/types/queue/replies.ts";
-import { bounded, bytes, bytesOut, type JsonBytes, jsonOf, parseDuration } from "../inputs.ts";
+import { bounded, bytes, bytesOut, counts, type JsonBytes, jsonOf, parseDuration } from "../inputs.ts";
 
 export const text = z
   .string()
@@ -95,9 +95,6 @@ export const LIMITS = {
     .nullable()
     .describe("At most `max` starts within `per` milliseconds."),
 };
-
-const counts = (names: readonly string[]): z.ZodRawShape =>
-  Object.fromEntries(names.map((name) => [name, z.int()]));
 
 export const STATS = {
   ...counts(JOB_STATES),
