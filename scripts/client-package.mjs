@@ -13,7 +13,7 @@ import { npmCommand } from "./programs.mjs";
 ensure({ say: (line) => console.error(line) });
 // Only now: a fresh clone has no packages.
 const { rolldown } = await import("rolldown");
-const { CLIENT_ENTRIES, writeCommonJs } = await import("./commonjs.mjs");
+const { CLIENT_ENTRIES, writeCommonJs } = await import("./bundles.mjs");
 
 /** As in the package `kvorum`: whatever can require an ES module gets the one that `import` gets. */
 function conditions(entry, commonJs) {

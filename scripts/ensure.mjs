@@ -78,7 +78,7 @@ function sources(root) {
   return [
     ...filesIn(join(root, "src")).filter((path) => path.endsWith(".ts")),
     ...filesIn(join(root, "console")).filter((path) => !relative(root, path).includes("node_modules")),
-    ...filesIn(join(root, "scripts")).filter((path) => /(api-types|commonjs[\w-]*)\.mjs$/.test(path)),
+    ...filesIn(join(root, "scripts")).filter((path) => /(api-types|bundles|commonjs[\w-]*)\.mjs$/.test(path)),
   ].filter((path) => !/\.(test|testkit)\.ts$/.test(path));
 }
 
@@ -122,7 +122,7 @@ export function build(root) {
   if (!run(toolCommand(root, "tsc", ["-p", "tsconfig.build.json", "--noCheck", "--checkers", "1"])))
     return false;
   if (!run([process.execPath, ["console/build.mjs"]])) return false;
-  if (!run([process.execPath, ["scripts/commonjs.mjs"]])) return false;
+  if (!run([process.execPath, ["scripts/bundles.mjs"]])) return false;
   // Programs may import `kvorum/postgres` by the path that it has in the released package.
   mkdirSync(join(root, "dist/postgres"), { recursive: true });
   writeFileSync(join(root, "dist/postgres/index.js"), 'export * from "../client/postgres/index.js";\n');
@@ -137,8 +137,8 @@ export function removeOrphans(root) {
   const dist = join(root, "dist");
   for (const path of filesIn(dist)) {
     const file = relative(dist, path).replaceAll(sep, "/");
-    // What is there for CommonJS and the console is written anew with every build.
-    if (/^(require\/|console\/|\.http-api)/.test(file)) continue;
+    // The bundles and the console are written anew with every build.
+    if (/^(import\/|require\/|console\/|\.http-api)/.test(file)) continue;
     const source = (/^\.types\/(.*)\.d\.ts$/.exec(file) ?? /^(.*)\.js$/.exec(file))?.[1];
     const isOrphan =
       source === undefined ? /\.(js\.map|d\.ts)$/.test(file) : !existsSync(join(root, "src", `${source}.ts`));

@@ -1,9 +1,6 @@
 /** A typed line as arguments, by the rules of redis-cli: words, "with escapes", 'without'. */
 import { binaryBytes, binaryString } from "./bytes.ts";
 
-/** Node and browsers have it; the types of pure code do not. */
-declare const TextEncoder: new () => { encode(text: string): Uint8Array };
-
 const SIMPLE: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t", b: "\b", a: "\u0007" };
 
 /** The arguments; null when quotes do not match or text follows a closing quote. */

@@ -4,12 +4,6 @@
  * undecodable letter would become one.
  */
 
-/** Every JavaScript host has one; the portable part compiles without the types of any. */
-declare const TextDecoder: new (
-  encoding: string,
-  options?: { readonly fatal?: boolean },
-) => { decode(bytes: Uint8Array): string };
-
 /** `line N: why`. The input is at fault, not the caller. */
 export class TextError extends Error {
   override readonly name = "TextError";

@@ -45,6 +45,11 @@ async function runs(): Promise<void> {
     `const { counter, createNode } = require("kvorum"); const { connect } = require("kvorum/client"); (async () => { ${USE} })();`,
   );
   expect(await run("node", "use.cjs")).toEqual({ stdout: "2 function\n", stderr: "" });
+  write(
+    "same.cjs",
+    `import("kvorum").then((all) => console.log(all.KvorumError === require("kvorum/client").KvorumError));`,
+  );
+  expect((await run("node", "same.cjs")).stdout).toBe("true\n");
 }
 
 const MODERN: readonly Settings[] = [

@@ -8,9 +8,6 @@ import { KvorumError } from "../../core/errors.ts";
 import type { Reply } from "../../core/reply.ts";
 import type { CommandName } from "../command-ids.ts";
 
-/** Every JavaScript host provides it, but portable code compiles without host types. */
-declare const TextEncoder: new () => { encode(text: string): Uint8Array };
-
 /** A command whose first argument is its only key. */
 export interface Call<R, Name extends CommandName = CommandName> {
   readonly name: Name;

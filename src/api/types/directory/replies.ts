@@ -6,12 +6,6 @@ import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import { Double, MapReply, type Reply } from "../../../core/reply.ts";
 import type { DirectorySettings, ServerStatus, Total } from "./limits.ts";
 
-/** Every JavaScript host provides it, but portable code compiles without host types. */
-declare const TextDecoder: new (
-  encoding: string,
-  options: { readonly ignoreBOM: boolean },
-) => { decode(bytes: Uint8Array): string };
-
 interface Endpoint {
   readonly name: string;
   readonly url: string;

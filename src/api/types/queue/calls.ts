@@ -19,9 +19,6 @@ import {
 } from "./replies.ts";
 import { offsetsOf } from "./zones.ts";
 
-/** Every JavaScript host provides it, but portable code compiles without host types. */
-declare const TextEncoder: new () => { encode(text: string): Uint8Array };
-
 /** The key, within its keyspace, of the queue that a typed client has under the keyspace's name. */
 export const DEFAULT_QUEUE = "default";
 

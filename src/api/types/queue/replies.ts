@@ -3,12 +3,6 @@ import { binaryString } from "../../../core/bytes.ts";
 import type { MapReply, Reply, Status } from "../../../core/reply.ts";
 import { type ChildState, JOB_STATES, type JobState, type Total, TOTALS } from "./limits.ts";
 
-/** Every JavaScript host provides it, but portable code compiles without host types. */
-declare const TextDecoder: new (
-  encoding: string,
-  options: { readonly ignoreBOM: boolean },
-) => { decode(bytes: Uint8Array): string };
-
 const decoder = /* @__PURE__ */ new TextDecoder("utf-8", { ignoreBOM: true });
 
 function text(reply: Reply): string {

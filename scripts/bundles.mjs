@@ -1,7 +1,10 @@
 /**
- * Writes `dist/require`: the package as CommonJS, and its declarations. Node.js itself requires the ES modules (the
- * condition `module-sync`), so that `require` and `import` give the same objects. This copy is for loaders that cannot:
- * Jest's, and that of Node.js 22 before 22.12. All entries are one bundle, so they share their classes.
+ * Bundles the package's entries, twice. In each copy the entries share their chunks, and so their classes.
+ *
+ * - `dist/import` is what Node.js imports and requires (the condition `module-sync`). Node.js takes a
+ *   millisecond to load a module, and the client alone has nearly 200. Bundlers and Bun get the modules.
+ * - `dist/require` is CommonJS, with the declarations, for loaders that cannot require an ES module: Jest's,
+ *   and that of Node.js 22 before 22.12.
  */
 import { rmSync, writeFileSync } from "node:fs";
 import { basename, isAbsolute, join, relative, sep } from "node:path";
@@ -25,10 +28,19 @@ const FOR_DEPENDENCIES = ["TextEncoder", "TextDecoder"]
   .join("\n");
 
 /** Modules find the console and package.json from their place in `dist`, which is not that of the bundle. */
-function urlOf(module) {
-  const path = JSON.stringify(`../${relative(DIST, module).replaceAll(sep, "/")}`);
-  return `require("node:url").pathToFileURL(require("node:path").join(__dirname, ${path})).href`;
-}
+const pathOf = (module) => JSON.stringify(`../${relative(DIST, module).replaceAll(sep, "/")}`);
+
+const urlOf = (module) =>
+  `require("node:url").pathToFileURL(require("node:path").join(__dirname, ${pathOf(module)})).href`;
+
+const relocate = {
+  name: "relocate",
+  transform: {
+    filter: { code: /import\.meta\.url/ },
+    handler: (code, id) =>
+      code.replaceAll("import.meta.url", () => `new URL(${pathOf(id)}, import.meta.url).href`),
+  },
+};
 
 const adapt = {
   name: "adapt",
@@ -45,29 +57,35 @@ const adapt = {
   intro: ({ isEntry, name }) => (isEntry && !(name in CLIENT_ENTRIES) ? FOR_DEPENDENCIES : ""),
 };
 
-export async function writeCommonJs(entries, target) {
+async function writeBundle(entries, target, { output, ...options }) {
   rmSync(target, { recursive: true, force: true });
   const inputs = Object.entries(entries).map(([name, module]) => [name, join(DIST, `${module}.js`)]);
   await build({
     input: Object.fromEntries(inputs),
     platform: "node",
     external: (id) => !id.startsWith(".") && !isAbsolute(id),
+    checks: { pluginTimings: false },
+    ...options,
+    output: { dir: target, chunkFileNames: "shared-[hash].js", comments: false, keepNames: true, ...output },
+  });
+}
+
+export async function writeCommonJs(entries, target) {
+  await writeBundle(entries, target, {
     plugins: [adapt],
     transform: { inject: Object.fromEntries(INJECTED.map((name) => [name, [GLOBALS, name]])) },
-    checks: { pluginTimings: false },
     output: {
-      dir: target,
       format: "cjs",
       strict: true,
-      chunkFileNames: "shared-[hash].js",
       // Jest refuses `import()`.
       dynamicImportInCjs: false,
-      comments: false,
-      keepNames: true,
     },
   });
   copyDeclarations(join(DIST, ".types"), Object.values(entries), target);
   writeFileSync(join(target, "package.json"), `${JSON.stringify({ type: "commonjs" })}\n`);
 }
 
-if (basename(process.argv[1]) === "commonjs.mjs") await writeCommonJs(ENTRIES, join(DIST, "require"));
+if (basename(process.argv[1]) === "bundles.mjs") {
+  await writeBundle(ENTRIES, join(DIST, "import"), { plugins: [relocate], output: { format: "esm" } });
+  await writeCommonJs(ENTRIES, join(DIST, "require"));
+}
