@@ -125,13 +125,16 @@ test.skipIf(lacks("bun"))("on Bun, a node runs in the process, and the client re
   expect(output).toEqual({ stdout: "2\n", stderr: "" });
 });
 
-test("the CommonJS copy finds the console and the version", async () => {
-  const program = `require("kvorum").createNode({ dataDir: "commonjs", httpPort: 0 }).then(async (node) => {
+test.each([
+  ["import", []],
+  ["require", ["--no-experimental-require-module"]],
+])("the bundle in dist/%s finds the console and the version", async (folder, flags) => {
+  const program = `require("kvorum").createNode({ dataDir: "bundle-${folder}", httpPort: 0 }).then(async (node) => {
     const page = await fetch("http://" + node.addresses.http, { headers: { accept: "text/html" } });
-    console.log(require.resolve("kvorum").includes("require"), (await page.text()).includes("<script"));
+    console.log(require.resolve("kvorum").includes("${folder}"), (await page.text()).includes("<script"));
     await node.close();
   });`;
-  const output = await project.run(process.execPath, ["--no-experimental-require-module", "-e", program]);
+  const output = await project.run(process.execPath, [...flags, "-e", program]);
   expect(output).toEqual({ stdout: "true true\n", stderr: "" });
 });
 

@@ -1,6 +1,6 @@
 /**
- * Frames over a socket upgraded from RESP. Uses the `frames` packet of the peer transport
- * (`src/io/transport`). All frames sent in one event-loop turn leave in one write.
+ * Frames over a socket upgraded from RESP. Uses the `frames` packet of `packet.ts`, as nodes do between each
+ * other. All frames sent in one event-loop turn leave in one write.
  */
 import type { Socket } from "node:net";
 import { CodecError } from "../../core/bytes.ts";

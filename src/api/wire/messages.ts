@@ -1,6 +1,6 @@
 /**
- * The messages between a typed client and a node after `KVORUM ATTACH`, one per frame of `api/socket/frame-stream.ts`. Replies
- * arrive in any order; the client chooses the numbers that match them to requests.
+ * The messages between a typed client and a node after `KVORUM ATTACH`, one per frame. Replies arrive
+ * in any order; the client chooses the numbers that match them to requests.
  *
  * ```
  * client: request | topology | admin           node: reply | topology | admin-result
