@@ -32,7 +32,7 @@ export type MigrationRequest =
   | { readonly type: "migration-start"; readonly name: string; readonly to: MigrationTarget }
   | { readonly type: "migration-cancel"; readonly name: string };
 
-/** Goes on from the replica at `node` though it may lack acknowledged writes (V9 in node/views/SPEC.md). */
+/** Goes on from the replica at `node` though it may lack acknowledged writes (V9 in core/views.ts). */
 export interface Promotion {
   readonly type: "shard-promote";
   readonly name: string;
