@@ -13,7 +13,7 @@ import { lockDirectory } from "../io/storage/directory.ts";
 import { FencedError, readFence } from "../io/storage/fence.ts";
 import { LEVEL_DEFAULTS, openLevelStore } from "../io/storage/state/level-store.ts";
 import { createTcpNetwork } from "../io/transport/tcp-network.ts";
-import { plainTcp, type SocketFactory } from "../io/transport/sockets.ts";
+import { peerSockets, plainTcp, type SocketFactory } from "../io/transport/sockets.ts";
 import { type TlsIdentity, tlsSockets } from "../io/transport/tls-sockets.ts";
 import { type LoopDelays, measureLoopLag } from "../io/world/loop-lag.ts";
 import { Holder } from "./backup/cluster/holder.ts";
@@ -120,7 +120,7 @@ export async function startServer(
         clock,
         random,
         log,
-        sockets: dev?.cable.carry(sockets) ?? sockets,
+        sockets: peerSockets(dev?.cable.carry(sockets) ?? sockets),
         options: { maxAnonymous: budget.maxAnonymousPeers },
       }),
     };

@@ -1,7 +1,7 @@
 /** Translates the reports of simulated replicas into events for the consensus checkers. */
 import type { ReplicaEvent } from "../node/options.ts";
 import type { LogEntry as Entry } from "../core/ordered.ts";
-import { crc32 } from "../io/storage/platform.ts";
+import { crc32 } from "../api/socket/platform.ts";
 import { electionSafety } from "./checkers/election-safety.ts";
 import { leaderCompleteness } from "./checkers/leader-completeness.ts";
 import { logMatching } from "./checkers/log-matching.ts";

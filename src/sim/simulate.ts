@@ -79,6 +79,8 @@ export interface SimulationOptions {
   readonly migrate?: readonly Replication[];
   /** Also puts nodes and typed clients into zones. */
   readonly mesh?: Mesh;
+  /** Runs the real peer transport over simulated sockets. Default: a model of it. */
+  readonly realLink?: boolean;
   /** Overrides the mix's cluster options. */
   readonly cluster?: Partial<Omit<ClusterOptions, "seed" | "nodes">>;
 }
@@ -162,6 +164,7 @@ export function simulate(options: SimulationOptions): SimulationResult {
   const clusterOptions = {
     defaultShards: 1,
     peerVersion: PEER_VERSION,
+    realLink: options.realLink ?? false,
     ...world,
     ...(options.mesh && meshLayout(options.mesh)),
     ...options.cluster,

@@ -44,6 +44,8 @@ export interface ClusterOptions {
   readonly quarantine?: Partial<QuarantineOptions>;
   readonly killer?: Killer;
   readonly tcp?: Partial<TcpOptions>;
+  /** Runs the real peer transport over simulated sockets. Default: a model of it. */
+  readonly realLink?: boolean;
   /** The number of shards of the keyspace `default`. */
   readonly defaultShards?: number;
   readonly node?: HostOptions["node"];
@@ -187,6 +189,7 @@ export class SimulatedCluster {
         integrity: this.#options.integrity ?? {},
         quarantine: this.#options.quarantine ?? { enabled: false },
         killer: this.#options.killer ?? (() => null),
+        realLink: this.#options.realLink ?? false,
         defaultShards: this.#options.defaultShards ?? null,
         node: this.#options.node ?? {},
         requestTimeout: this.#options.requestTimeout ?? 2000,

@@ -45,6 +45,7 @@ export interface HostOptions {
   readonly integrity: Partial<IntegrityOptions>;
   readonly quarantine: Partial<QuarantineOptions>;
   readonly killer: Killer;
+  readonly realLink: boolean;
   readonly defaultShards: number | null;
   readonly node: Pick<NodeOptions, "defaultKeyspace" | "merging" | "tracer" | "maxClockSkew">;
   /** Milliseconds that a request may take. */
@@ -178,12 +179,15 @@ export class SimulatedHost {
       return !clock.killed;
     };
     const random = this.#random.fork(`start ${this.#starts}`);
+    const network = this.#options.realLink
+      ? this.#network.realLinkFor(this.name, clock, this.#log)
+      : this.#network.forHost(this.name, clock);
     const world: World = {
       clock,
       random,
       log: this.#log,
       disk: gateDisk(this.#disk, clock, effect, this.writesDurably),
-      network: countNetwork(this.#network.forHost(this.name, clock), effect),
+      network: countNetwork(network, effect),
     };
     this.#clock = clock;
     const die = (): void => {

@@ -9,6 +9,7 @@ import { DATA_BUGS } from "./bugs/data.ts";
 import { RESP_BUGS } from "./bugs/resp.ts";
 import { ELECTION_BUGS } from "./bugs/elections.ts";
 import { LEDGER_BUGS } from "./bugs/ledger.ts";
+import { LINK_BUGS } from "./bugs/link.ts";
 import { DIRECTORY_BUGS } from "./bugs/directory.ts";
 import { LOCK_BUGS } from "./bugs/locks.ts";
 import { STREAM_BUGS } from "./bugs/streams.ts";
@@ -60,4 +61,5 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...MERGING_BUGS,
   ...PAXOS_BUGS,
   ...DAMAGE_BUGS,
+  ...LINK_BUGS,
 ];

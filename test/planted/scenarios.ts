@@ -116,6 +116,17 @@ const SCENARIOS = {
     interval: 700,
     lasts: 0.6,
   },
+  "real-link": {
+    ...USUAL,
+    meaning: "the real peer transport; partitions that outlast its connections, crashes",
+    clients: 3,
+    shards: 1,
+    duration: 7000,
+    faults: ["lasting-isolation", "crash"],
+    interval: 1500,
+    lasts: 1,
+    cluster: { realLink: true },
+  },
   "paxos-retries": {
     ...USUAL,
     meaning: "the typed client and rival proposers on a few keys, over uneven links",

@@ -1,6 +1,7 @@
 /** Batches outgoing frames into packets. */
 import { writeU32 } from "../../core/big-endian.ts";
 import { type Bytes, partsOf, Pieces } from "../../core/pieces.ts";
+import { uninitialized } from "./platform.ts";
 import { FRAME_HEADER_BYTES, HEADER_BYTES, KIND, writeHeader } from "./packet.ts";
 import type { DirectWriter } from "./direct-writer.ts";
 
@@ -28,7 +29,7 @@ export function maxPacketBytes(maxFrameBytes: number): number {
  * same system call (writev).
  */
 export class FrameQueue {
-  #buffer: Buffer = Buffer.allocUnsafeSlow(INITIAL_BUFFER);
+  #buffer = uninitialized(INITIAL_BUFFER);
   #length = 0;
   /** Where the packet being filled starts; -1: none is open. */
   #open = -1;
@@ -73,7 +74,7 @@ export class FrameQueue {
       sink.writeAll(pieces);
     }
     // The socket owns bytes that the kernel has not taken yet, so only a fully written buffer may be reused.
-    if (isLent || this.#buffer.length > KEPT_BUFFER) this.#buffer = Buffer.allocUnsafeSlow(INITIAL_BUFFER);
+    if (isLent || this.#buffer.length > KEPT_BUFFER) this.#buffer = uninitialized(INITIAL_BUFFER);
     this.clear();
   }
 
@@ -105,7 +106,7 @@ export class FrameQueue {
 
   #reserve(length: number): void {
     if (length <= this.#buffer.length) return;
-    const grown = Buffer.allocUnsafeSlow(Math.max(length, this.#buffer.length * 2));
+    const grown = uninitialized(Math.max(length, this.#buffer.length * 2));
     grown.set(this.#buffer.subarray(0, this.#length));
     this.#buffer = grown;
   }

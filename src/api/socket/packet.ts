@@ -9,10 +9,10 @@
  * The body of a `frames` packet is a sequence of (u32 length, frame): one packet carries what one turn had
  * for a peer. Integers are big endian.
  */
-import { crc32 } from "node:zlib";
 import { readU32, writeU32 } from "../../core/big-endian.ts";
 import { CodecError } from "../../core/bytes.ts";
 import { lengthOf } from "../../core/pieces.ts";
+import { crc32 } from "./platform.ts";
 
 export const PREFACE = Uint8Array.of(0x4b, 0x56, 0x52, 0x4d);
 export const HEADER_BYTES = 9;

@@ -2,7 +2,7 @@
  * Small, human-readable JSON files with a checksum, since a flipped digit still leaves valid JSON. The
  * checksum covers the other fields as `JSON.stringify` writes them, so white space does not matter.
  */
-import { crc32 } from "./platform.ts";
+import { crc32 } from "../../api/socket/platform.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 

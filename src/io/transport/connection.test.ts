@@ -1,6 +1,7 @@
 import { Socket } from "node:net";
 import { expect, test } from "vitest";
 import { Connection } from "./connection.ts";
+import { NodeSocket } from "./sockets.ts";
 
 const INTERVAL = 500;
 const LIMIT = 4 * INTERVAL;
@@ -19,7 +20,7 @@ function connected(): { socket: QuietSocket; connection: Connection; lost: strin
   const socket = new QuietSocket();
   const lost: string[] = [];
   const owner = { onPacket: () => true, onChunkEnd() {}, onLost: (reason: string) => void lost.push(reason) };
-  return { socket, connection: new Connection(socket, owner, () => 0), lost };
+  return { socket, connection: new Connection(new NodeSocket(socket), owner, () => 0), lost };
 }
 
 test("a ping leaves in each interval, whatever else was sent", () => {

@@ -1,12 +1,10 @@
 /** The packet and heartbeat layer shared by outgoing and incoming connections. */
-import type { Socket } from "node:net";
 import { CodecError } from "../../core/bytes.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { FrameQueue } from "../../api/socket/frame-queue.ts";
 import { encodeFirstPacket, encodePacket, KIND } from "../../api/socket/packet.ts";
 import { PacketDecoder, type PacketLimit } from "../../api/socket/packet-decoder.ts";
-import { describeSocketError } from "./sockets.ts";
-import { DirectWriter } from "../../api/socket/direct-writer.ts";
+import type { PeerSocket } from "./peer-socket.ts";
 
 export interface ConnectionOwner {
   /** False: the owner closes the connection, no further packet is wanted. */
@@ -17,9 +15,6 @@ export interface ConnectionOwner {
   onLost(reason: string, malformed: boolean): void;
 }
 
-/** Milliseconds without progress after which a closing socket is given up. */
-const LINGER = 1000;
-
 /** A node with TLS closes the connection silently when the other side has none. */
 const SILENTLY = " without a word (TLS on one side only?)";
 
@@ -29,10 +24,7 @@ const PING = encodePacket(KIND.ping, new Uint8Array(0));
  * A socket that carries packets, with the heartbeat in both directions. Either side of a connection uses it.
  */
 export class Connection {
-  /** Address and port of the other side; known for connections that we accepted. */
-  readonly remote: string;
-  readonly #socket: Socket;
-  readonly #output: DirectWriter;
+  readonly #socket: PeerSocket;
   readonly #owner: ConnectionOwner;
   readonly #decoder: PacketDecoder;
   #open = true;
@@ -42,17 +34,15 @@ export class Connection {
   #spoke = false;
   #silence: Millis = 0;
 
-  constructor(socket: Socket, owner: ConnectionOwner, limit: PacketLimit) {
-    // Read the address now: a closed socket no longer has it.
-    this.remote = `${socket.remoteAddress ?? "?"}:${socket.remotePort ?? "?"}`;
+  constructor(socket: PeerSocket, owner: ConnectionOwner, limit: PacketLimit) {
     this.#socket = socket;
-    this.#output = new DirectWriter(socket);
     this.#owner = owner;
     this.#decoder = new PacketDecoder(limit);
-    socket.on("data", (chunk: Buffer) => this.#receive(chunk));
-    socket.on("end", () => this.#lose(`the other side closed the connection${this.#heard ? "" : SILENTLY}`));
-    socket.on("close", () => this.#lose("the connection is closed"));
-    socket.on("error", (error) => this.#lose(describeSocketError(error)));
+    socket.read({
+      onData: (chunk) => this.#receive(chunk),
+      onEnd: () => this.#lose(`the other side closed the connection${this.#heard ? "" : SILENTLY}`),
+      onBroken: (reason) => this.#lose(reason),
+    });
   }
 
   /** Which packets may come from now on. */
@@ -62,7 +52,7 @@ export class Connection {
 
   /** Bytes that were written and that the kernel has not taken. */
   get unsentBytes(): number {
-    return this.#socket.writableLength;
+    return this.#socket.unsentBytes;
   }
 
   /** Writes one packet at once. */
@@ -73,7 +63,7 @@ export class Connection {
 
   flush(queue: FrameQueue): void {
     this.#spoke = true;
-    queue.writeTo(this.#output);
+    queue.writeTo(this.#socket.frames);
   }
 
   /**
@@ -88,7 +78,7 @@ export class Connection {
       return false;
     }
     // Bytes still queued in the socket already serve as a heartbeat; adding a ping would only use memory.
-    if (!this.#spoke && this.#socket.writableLength === 0) this.#socket.write(PING);
+    if (!this.#spoke && this.#socket.unsentBytes === 0) this.#socket.write(PING);
     this.#spoke = false;
     return this.#silence > silenceLimit / 2;
   }
@@ -97,8 +87,7 @@ export class Connection {
   end(): void {
     if (!this.#open) return;
     this.#open = false;
-    this.#socket.setTimeout(LINGER, () => this.#socket.destroy());
-    this.#socket.destroySoon();
+    this.#socket.end();
   }
 
   /** Closes without `onLost`, at once; what was not sent is lost. */
@@ -107,16 +96,13 @@ export class Connection {
     this.#socket.destroy();
   }
 
-  #receive(chunk: Buffer): void {
+  #receive(chunk: Uint8Array): void {
     if (!this.#open) return;
     this.#silence = 0;
     this.#heard = true;
-    // Plain Uint8Arrays from here on: a Buffer's `slice` shares memory, and those who keep frames expect a
-    // copy.
-    const bytes = new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length);
     let malformed: CodecError | null = null;
     try {
-      this.#decoder.push(bytes, this.#onPacket);
+      this.#decoder.push(chunk, this.#onPacket);
     } catch (error) {
       if (!(error instanceof CodecError)) throw error;
       malformed = error;

@@ -1,5 +1,4 @@
 /** The accepting side of a connection: its handshake, then frames or a call. */
-import type { Socket } from "node:net";
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Clock, Peer, PeerIdentity, TimerHandle } from "../../core/world.ts";
@@ -21,6 +20,7 @@ import {
 import type { TcpOptions } from "./options.ts";
 import { KIND, splitFrames } from "../../api/socket/packet.ts";
 import { silenceLimit } from "./peer-link.ts";
+import type { PeerSocket } from "./peer-socket.ts";
 import type { RateLimitedLog } from "./rate-limited-log.ts";
 
 export interface IncomingHost {
@@ -54,7 +54,7 @@ const MAX_CALL_MS: Millis = 60_000;
 export class IncomingConnection implements ConnectionOwner {
   /** Set once the other side has been welcomed as a peer. */
   peer: NodeId | null = null;
-  readonly socket: Socket;
+  readonly socket: PeerSocket;
   readonly #host: IncomingHost;
   readonly #connection: Connection;
   #deadline: TimerHandle | null;
@@ -62,7 +62,7 @@ export class IncomingConnection implements ConnectionOwner {
   #silenceLimit: Millis = 0;
   #closed = false;
 
-  constructor(socket: Socket, host: IncomingHost) {
+  constructor(socket: PeerSocket, host: IncomingHost) {
     const { options } = host;
     this.socket = socket;
     this.#host = host;
@@ -180,7 +180,7 @@ export class IncomingConnection implements ConnectionOwner {
 
   #warn(message: string, subject: string, fields: object = {}): void {
     const peer = this.peer === null ? {} : { peer: this.peer };
-    this.#host.warnings.warn(subject, { remote: this.#connection.remote, ...peer, ...fields }, message);
+    this.#host.warnings.warn(subject, { remote: this.socket.remote, ...peer, ...fields }, message);
   }
 
   #close(): void {

@@ -6,12 +6,12 @@ import { Connection, type ConnectionOwner } from "./connection.ts";
 import { decodeRefusal, describeRefusal, encodeCall, MAX_HANDSHAKE_BYTES } from "./handshake.ts";
 import type { TcpOptions } from "./options.ts";
 import { KIND } from "../../api/socket/packet.ts";
-import type { SocketFactory } from "./sockets.ts";
+import type { PeerSockets } from "./peer-socket.ts";
 
 export interface CallHost {
   readonly clock: Clock;
   readonly options: TcpOptions;
-  readonly sockets: SocketFactory;
+  readonly sockets: PeerSockets;
   callEnded(call: OutgoingCall): void;
 }
 

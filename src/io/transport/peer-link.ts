@@ -28,7 +28,7 @@ import {
 } from "./handshake.ts";
 import { SILENT_INTERVALS, type TcpOptions } from "./options.ts";
 import { KIND } from "../../api/socket/packet.ts";
-import type { SocketFactory } from "./sockets.ts";
+import type { PeerSockets } from "./peer-socket.ts";
 import { AddressCandidates } from "./address-candidates.ts";
 
 export interface LinkHost {
@@ -36,7 +36,7 @@ export interface LinkHost {
   readonly random: Random;
   readonly log: Logger;
   readonly options: TcpOptions;
-  readonly sockets: SocketFactory;
+  readonly sockets: PeerSockets;
   readonly identity: PeerIdentity;
   readonly incarnation: Incarnation;
   linkUp(peer: NodeId): void;

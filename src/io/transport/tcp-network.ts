@@ -12,7 +12,6 @@
  * - A peer that `setPeers` leaves out while it is up gets its `onDown` in the next turn; after `close`
  *   nothing is called.
  */
-import type { Server, Socket } from "node:net";
 import { invariant } from "../../core/assert.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
@@ -28,22 +27,21 @@ import type {
   Transport,
   TransportHandlers,
 } from "../../core/world.ts";
-import { describeListenError } from "./address.ts";
 import type { Hello } from "./handshake.ts";
 import { IncomingConnection, type IncomingHost } from "./incoming.ts";
 import { DEFAULT_TCP_OPTIONS, type TcpOptions } from "./options.ts";
 import { OutgoingCall, type CallHost } from "./outgoing-call.ts";
 import { PeerLink, type LinkHost } from "./peer-link.ts";
+import type { PeerListener, PeerSocket, PeerSockets } from "./peer-socket.ts";
 import { PeerTransport } from "./peer-transport.ts";
 import { RateLimitedLog } from "./rate-limited-log.ts";
-import { plainTcp, type SocketFactory } from "./sockets.ts";
 
 export interface TcpNetworkSetup {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
   readonly options?: Partial<TcpOptions>;
-  readonly sockets?: SocketFactory;
+  readonly sockets: PeerSockets;
 }
 
 export interface TcpNetwork extends Network {
@@ -56,16 +54,20 @@ export interface TcpNetwork extends Network {
 
 export function createTcpNetwork(setup: TcpNetworkSetup): TcpNetwork {
   const options = { ...DEFAULT_TCP_OPTIONS, ...setup.options };
-  const sockets = setup.sockets ?? plainTcp;
   return {
     listen(address, handlers, done) {
       let transport: TcpTransport | null = null;
-      const server = sockets.server((socket) => transport!.accept(socket));
-      server.once("error", (error) => {
-        if (transport === null) done(describeListenError(error, address));
-      });
-      server.listen({ host: address.host, port: address.port }, () => {
-        transport = new TcpTransport(server, address.host, handlers, { ...setup, options, sockets });
+      const acceptor = {
+        onSocket: (socket: PeerSocket) => transport!.accept(socket),
+        onFailure: (reason: string) =>
+          transport!.warnings.warn("accept", { reason }, "cannot accept a connection"),
+      };
+      setup.sockets.listen(address, acceptor, (error, listener) => {
+        if (listener === undefined) {
+          done(error);
+          return;
+        }
+        transport = new TcpTransport(listener, address.host, handlers, { ...setup, options });
         done(null, transport);
       });
     },
@@ -82,28 +84,26 @@ export class TcpTransport
   readonly random: Random;
   readonly log: Logger;
   readonly options: TcpOptions;
-  readonly sockets: SocketFactory;
+  readonly sockets: PeerSockets;
   readonly warnings: RateLimitedLog;
   /** Where it listens, with the port that the system chose when 0 was asked for. */
   readonly address: Address;
   readonly incarnation: string;
-  readonly #server: Server;
+  readonly #listener: PeerListener;
   readonly #handlers: TransportHandlers;
   /** Unidentified connections, and calls. */
   readonly #anonymous = new Set<IncomingConnection>();
   /** Their sockets, until they are closed: what counts towards `maxAnonymous`. */
-  readonly #anonymousSockets = new Set<Socket>();
+  readonly #anonymousSockets = new Set<PeerSocket>();
   readonly #calls = new Set<OutgoingCall>();
   /** Every socket that is not closed yet: `close` waits for them. */
-  readonly #openSockets = new Set<Socket>();
+  readonly #openSockets = new Set<PeerSocket>();
   #ticker: TimerHandle;
   #lastTick: Millis;
 
-  constructor(server: Server, host: string, handlers: TransportHandlers, setup: TransportSetup) {
+  constructor(listener: PeerListener, host: string, handlers: TransportHandlers, setup: TransportSetup) {
     super();
-    const bound = server.address();
-    invariant(bound !== null && typeof bound === "object", "a listening server has an address");
-    this.address = { host, port: bound.port };
+    this.address = { host, port: listener.port };
     this.clock = setup.clock;
     this.random = setup.random;
     this.log = setup.log;
@@ -113,12 +113,8 @@ export class TcpTransport
     this.incarnation = Array.from(setup.random.bytes(8), (byte) => byte.toString(16).padStart(2, "0")).join(
       "",
     );
-    this.#server = server;
+    this.#listener = listener;
     this.#handlers = handlers;
-    // Accepting can fail later, when the process has no file descriptors left: what is connected goes on.
-    server.on("error", (error) =>
-      this.warnings.warn("accept", { reason: error.message }, "cannot accept a connection"),
-    );
     this.#boundSockets();
     this.#lastTick = this.clock.now();
     this.#ticker = this.#armTicker();
@@ -182,15 +178,13 @@ export class TcpTransport
       impatient.cancel();
       done();
     };
-    for (const socket of this.#openSockets) socket.once("close", oneLess);
-    if (this.#server.listening) this.#server.close(oneLess);
-    else this.clock.defer(oneLess);
+    for (const socket of this.#openSockets) socket.onClose(oneLess);
+    this.#listener.close(oneLess);
   }
 
   /** A connection that the server took. */
-  accept(socket: Socket): void {
+  accept(socket: PeerSocket): void {
     if (this.closed || this.#anonymousSockets.size >= this.options.maxAnonymous) {
-      socket.on("error", () => undefined); // it is being thrown away, whatever happens to it
       socket.destroy();
       if (!this.closed) {
         const limit = this.options.maxAnonymous;
@@ -199,7 +193,7 @@ export class TcpTransport
       return;
     }
     this.#anonymousSockets.add(socket);
-    socket.once("close", () => this.#anonymousSockets.delete(socket));
+    socket.onClose(() => this.#anonymousSockets.delete(socket));
     this.#anonymous.add(new IncomingConnection(this.#track(socket), this));
   }
 
@@ -235,7 +229,7 @@ export class TcpTransport
    * extra, so that `accept` can warn.
    */
   #boundSockets(): void {
-    this.#server.maxConnections = this.accepted.size + this.options.maxAnonymous + 1;
+    this.#listener.limit(this.accepted.size + this.options.maxAnonymous + 1);
   }
 
   incomingFrames(peer: NodeId, frames: readonly Uint8Array[]): void {
@@ -261,9 +255,9 @@ export class TcpTransport
     if (!this.closed) callback();
   }
 
-  #track(socket: Socket): Socket {
+  #track(socket: PeerSocket): PeerSocket {
     this.#openSockets.add(socket);
-    socket.once("close", () => this.#openSockets.delete(socket));
+    socket.onClose(() => this.#openSockets.delete(socket));
     return socket;
   }
 

@@ -3,7 +3,7 @@ import type { Address } from "../../core/world.ts";
 import { NodeClock } from "../world/node-clock.ts";
 import { createNodeRandom } from "../world/node-random.ts";
 import type { TcpOptions } from "./options.ts";
-import type { SocketFactory } from "./sockets.ts";
+import { peerSockets, plainTcp, type SocketFactory } from "./sockets.ts";
 import { createTcpNetwork, type TcpTransport } from "./tcp-network.ts";
 import { WAIT_LIMIT_MS } from "../../../test/timeout.ts";
 import { Recorder, RecordingLog, type Endpoint, type TransportFixture } from "./transport.testkit.ts";
@@ -31,7 +31,7 @@ export class TcpWorld implements TransportFixture {
   listen(
     at: Address = LOOPBACK,
     options: Partial<TcpOptions> = {},
-    sockets?: SocketFactory,
+    sockets: SocketFactory = plainTcp,
   ): Promise<TcpEndpoint> {
     const seen = new Recorder();
     const network = createTcpNetwork({
@@ -39,7 +39,7 @@ export class TcpWorld implements TransportFixture {
       random: createNodeRandom(),
       log: this.log,
       options: { ...this.#options, ...options },
-      ...(sockets === undefined ? {} : { sockets }),
+      sockets: peerSockets(sockets),
     });
     return new Promise((resolve, reject) => {
       network.listen(at, seen, (error, transport) => {

@@ -17,7 +17,7 @@ function connected(count: number, setup: Setup = {}): { world: SimulatedWorld; n
   return { world, nodes };
 }
 
-function three(setup: Setup = {}): {
+function threeWith(setup: Setup = {}): {
   world: SimulatedWorld;
   a: SimulatedEndpoint;
   b: SimulatedEndpoint;
@@ -26,6 +26,12 @@ function three(setup: Setup = {}): {
   const { world, nodes } = connected(3, setup);
   return { world, a: nodes[0]!, b: nodes[1]!, c: nodes[2]! };
 }
+
+/** The model of the peer link and the real one must agree on what faults do to their user. */
+const LINKS = [
+  ["the model", false],
+  ["the real link", true],
+] as const;
 
 /** Sends numbered frames, one a flush, `gap` milliseconds apart. */
 function stream(world: SimulatedWorld, from: SimulatedEndpoint, to: typeof N1, count: number, gap = 1): void {
@@ -39,7 +45,9 @@ function stream(world: SimulatedWorld, from: SimulatedEndpoint, to: typeof N1, c
 const numbers = (endpoint: SimulatedEndpoint): number[] =>
   endpoint.seen.texts().map((line) => Number(line.split(":")[1]));
 
-describe("a partition", () => {
+describe.each(LINKS)("with %s, a partition", (_name, realLink) => {
+  const three = (setup: Setup = {}) => threeWith({ ...setup, realLink });
+
   it("holds frames back and lets them through when it heals soon, as TCP repeats them", () => {
     const { world, a, b, c } = three();
     world.network.partition(partitions.isolate(["a", "b", "c"], "b"));
@@ -83,7 +91,7 @@ describe("a partition", () => {
     expect(b.transport.isUp(N1)).toBe(false);
   });
 
-  it("in one direction lets the other one through for ever, where connections are made not to notice", () => {
+  it.skipIf(realLink)("in one direction lets the other through for ever, if silence is ignored", () => {
     const { world, a, b } = three({ faults: { silenceCloses: false, blocked: "lose" } });
     world.network.partition(partitions.oneWay(["a"], ["b"]));
     world.run(60_000);
@@ -98,7 +106,7 @@ describe("a partition", () => {
   });
 
   it("does not let new connections through, and they come when it heals", () => {
-    const world = new SimulatedWorld();
+    const world = new SimulatedWorld({ realLink });
     const nodes = [world.start(), world.start()];
     world.network.block(partitions.oneWay(["b"], ["a"]));
     identifyAll(nodes);
@@ -117,7 +125,8 @@ describe("a partition", () => {
       if (a.transport.send(N2, new Uint8Array(100))) accepted++;
       a.transport.flush();
     }
-    expect(accepted).toBe(10);
+    // The real link counts the headers of packets too.
+    expect(accepted).toBe(realLink ? 8 : 10);
   });
 
   it("loses calls, which then time out", () => {
@@ -179,7 +188,9 @@ describe("shapes of partitions", () => {
   });
 });
 
-describe("a host", () => {
+describe.each(LINKS)("with %s, a host", (_name, realLink) => {
+  const three = (setup: Setup = {}) => threeWith({ ...setup, realLink });
+
   it("that crashes sends nothing more, but what it sent still arrives", () => {
     const { world, a, b } = three({ faults: { delayMin: 10, delayMax: 10 } });
     b.transport.send(N1, bytes("under way"));
@@ -290,7 +301,7 @@ describe("a host", () => {
     world.run(10);
     world.network.crashHost("b");
     world.run(10);
-    expect(outcomes).toEqual(["b:7412: the connection was reset"]);
+    expect(outcomes).toEqual([expect.stringMatching(/^b:7412: .*(was reset|closed the connection)/)]);
   });
 
   it("cannot run twice, nor listen at an address that is not its own", async () => {
@@ -310,7 +321,9 @@ describe("a host", () => {
   });
 });
 
-describe("connections that are reset", () => {
+describe.each(LINKS)("with %s, connections that are reset", (_name, realLink) => {
+  const three = (setup: Setup = {}) => threeWith({ ...setup, realLink });
+
   it("lose what is under way, and come back", () => {
     const { world, a, b } = three({ faults: { delayMin: 5, delayMax: 5 } });
     a.transport.send(N2, bytes("lost"));
@@ -342,7 +355,7 @@ describe("connections that are reset", () => {
 
 describe("the network's own memory", () => {
   it("keeps no connection that is over", () => {
-    const { world, a } = three();
+    const { world, a } = threeWith();
     expect(world.network.connections).toBe(6);
     for (let i = 0; i < 50; i++) {
       world.network.resetConnections("a", "b");
@@ -383,7 +396,7 @@ describe("the network's own memory", () => {
 
 describe("delays", () => {
   it("lie in their range, may differ for each link and direction, and never reorder", () => {
-    const { world, a, b, c } = three({ faults: { delayMin: 10, delayMax: 40 } });
+    const { world, a, b, c } = threeWith({ faults: { delayMin: 10, delayMax: 40 } });
     world.network.setDelay("a", "c", { min: 100, max: 100 });
     stream(world, a, N2, 300);
     stream(world, a, N3, 1);
@@ -401,7 +414,7 @@ describe("delays", () => {
   });
 
   it("are sometimes much longer, if wanted", () => {
-    const { world, a, b } = three({ faults: { slowProbability: 0.2, slowMax: 500 } });
+    const { world, a, b } = threeWith({ faults: { slowProbability: 0.2, slowMax: 500 } });
     stream(world, a, N2, 100, 600);
     const took = world.events.flatMap((event) =>
       event.type === "delivered" ? [event.at - event.sentAt] : [],
@@ -413,7 +426,7 @@ describe("delays", () => {
 
 describe("faults beyond what TCP does", () => {
   it("drop frames", () => {
-    const { world, a, b } = three({ faults: { dropProbability: 0.3 } });
+    const { world, a, b } = threeWith({ faults: { dropProbability: 0.3 } });
     stream(world, a, N2, 1000);
     world.run(100);
     const arrived = numbers(b);
@@ -423,7 +436,7 @@ describe("faults beyond what TCP does", () => {
   });
 
   it("repeat frames", () => {
-    const { world, a, b } = three({ faults: { duplicateProbability: 0.3 } });
+    const { world, a, b } = threeWith({ faults: { duplicateProbability: 0.3 } });
     stream(world, a, N2, 1000);
     world.run(100);
     expect(numbers(b).length).toBeGreaterThan(1200);
@@ -431,7 +444,7 @@ describe("faults beyond what TCP does", () => {
   });
 
   it("reorder frames, also those of one flush", () => {
-    const { world, a, b } = three({ faults: { reorderProbability: 0.1 } });
+    const { world, a, b } = threeWith({ faults: { reorderProbability: 0.1 } });
     for (let i = 0; i < 1000; i++) a.transport.send(N2, bytes(`${i}`));
     a.transport.flush();
     world.run(100);
@@ -441,7 +454,7 @@ describe("faults beyond what TCP does", () => {
   });
 
   it("can be turned off again", () => {
-    const { world, a, b } = three({ faults: { dropProbability: 1 } });
+    const { world, a, b } = threeWith({ faults: { dropProbability: 1 } });
     stream(world, a, N2, 10);
     world.network.setFaults({ dropProbability: 0 });
     stream(world, a, N2, 10);
@@ -459,7 +472,7 @@ describe("faults beyond what TCP does", () => {
 
 describe("a frame", () => {
   it("that is changed after it was sent is found out", () => {
-    const { world, a } = three();
+    const { world, a } = threeWith();
     const frame = bytes("immutable");
     a.transport.send(N2, frame);
     a.transport.flush();

@@ -4,7 +4,12 @@ import { SimulatedClock } from "../simulated-clock.ts";
 import { SimulatedRandom } from "../simulated-random.ts";
 import { SimulatedNetwork, type SimulatedNetworkSetup } from "./simulated-network.ts";
 import type { NetworkEvent } from "./simulated-transport.ts";
-import { Recorder, type Endpoint, type TransportFixture } from "../../io/transport/transport.testkit.ts";
+import {
+  Recorder,
+  RecordingLog,
+  type Endpoint,
+  type TransportFixture,
+} from "../../io/transport/transport.testkit.ts";
 
 export interface SimulatedEndpoint extends Endpoint {
   readonly clock: SimulatedClock;
@@ -17,9 +22,13 @@ export class SimulatedWorld implements TransportFixture {
   readonly network: SimulatedNetwork;
   readonly events: NetworkEvent[] = [];
   readonly #networks = new Map<string, Network>();
+  readonly #realLink: boolean;
   #hosts = 0;
 
-  constructor(setup: Partial<SimulatedNetworkSetup> & { readonly seed?: number } = {}) {
+  constructor(
+    setup: Partial<SimulatedNetworkSetup> & { readonly seed?: number; readonly realLink?: boolean } = {},
+  ) {
+    this.#realLink = setup.realLink ?? false;
     this.network = new SimulatedNetwork({
       time: this.scheduler,
       random: new SimulatedRandom(setup.seed ?? 1),
@@ -35,7 +44,9 @@ export class SimulatedWorld implements TransportFixture {
   start(at: Address = this.#freshAddress()): SimulatedEndpoint {
     const clock = new SimulatedClock(this.scheduler);
     const seen = new Recorder();
-    const network = this.network.forHost(at.host, clock);
+    const network = this.#realLink
+      ? this.network.realLinkFor(at.host, clock, new RecordingLog())
+      : this.network.forHost(at.host, clock);
     this.#networks.set(at.host, network);
     let endpoint: SimulatedEndpoint | undefined;
     network.listen(at, seen, (error, transport) => {

@@ -5,7 +5,7 @@
  */
 import { invariant } from "../../core/assert.ts";
 import type { Millis } from "../../core/machine.ts";
-import type { Address, Network, Random } from "../../core/world.ts";
+import type { Address, Clock, Logger, Network, Random } from "../../core/world.ts";
 import { describeListenError, formatAddress } from "../../io/transport/address.ts";
 import {
   link,
@@ -15,12 +15,14 @@ import {
   type NetworkFaults,
 } from "../../io/transport/network-faults.ts";
 import { DEFAULT_TCP_OPTIONS } from "../../io/transport/options.ts";
+import { createTcpNetwork } from "../../io/transport/tcp-network.ts";
 import type {
   ProcessGate,
   SimulatedConnection,
   SimulatedProcess,
   SimulatedTime,
 } from "./simulated-connection.ts";
+import { SimulatedSockets } from "./simulated-sockets.ts";
 import {
   SimulatedTransport,
   type Courier,
@@ -77,6 +79,7 @@ export class SimulatedNetwork implements SimulatedWire {
   readonly #processes = new Map<string, HostProcess>();
   readonly #listeners = new Map<string, SimulatedTransport>();
   readonly #connections = new Set<SimulatedConnection>();
+  readonly #sockets = new SimulatedSockets(this);
   readonly #blocked = new Set<DirectedLink>();
   readonly #delays = new Map<DirectedLink, LinkDelay>();
   #nextPort = FIRST_EPHEMERAL_PORT;
@@ -96,9 +99,7 @@ export class SimulatedNetwork implements SimulatedWire {
    * (`crashHost`).
    */
   forHost(host: string, gate: ProcessGate = ALWAYS_RUNNING): Network {
-    invariant(this.#processes.get(host)?.alive !== true, `a process runs on ${host} already: crash it first`);
-    const process = new HostProcess(host, gate);
-    this.#processes.set(host, process);
+    const process = this.#spawn(host, gate);
     return {
       listen: (address, handlers, done) => {
         this.time.at(this.time.now(), () => {
@@ -119,6 +120,30 @@ export class SimulatedNetwork implements SimulatedWire {
   }
 
   /**
+   * Like `forHost`, but with the real peer transport over simulated sockets instead of its model; the two
+   * cannot talk to each other. It decides by itself when a connection is silent, so the faults about silence
+   * have no effect on it, and neither `courier` nor `observe` sees its frames.
+   */
+  realLinkFor(host: string, clock: Clock & ProcessGate, log: Logger): Network {
+    const process = this.#spawn(host, clock);
+    const ifAlive = (task: () => void) => (): void => {
+      if (process.alive) task();
+    };
+    return createTcpNetwork({
+      clock: {
+        now: () => clock.now(),
+        wall: () => clock.wall(),
+        setTimer: (delay, fire) => clock.setTimer(delay, ifAlive(fire)),
+        defer: (task) => clock.defer(ifAlive(task)),
+      },
+      random: this.random,
+      log,
+      options: this.options,
+      sockets: this.#sockets.forProcess(process),
+    });
+  }
+
+  /**
    * The host's process is killed: nothing reaches it any more. What it sent is still under way and arrives;
    * then its peers see their connections close. With `silently` they see nothing, as when a machine loses its
    * power.
@@ -127,6 +152,7 @@ export class SimulatedNetwork implements SimulatedWire {
     const process = this.#processes.get(host);
     if (process === undefined || !process.alive) return;
     process.alive = false;
+    this.#sockets.crash(process, silently);
     for (const transport of this.#listeners.values()) {
       if (transport.process === process) transport.crash(silently);
     }
@@ -177,6 +203,7 @@ export class SimulatedNetwork implements SimulatedWire {
   resetConnections(one: string, other: string): void {
     const [a, b] = [this.#processes.get(one), this.#processes.get(other)];
     if (a === undefined || b === undefined) return;
+    this.#sockets.reset(one, other);
     for (const connection of this.#connections) {
       const joins = (dialler: SimulatedProcess, acceptor: SimulatedProcess): boolean =>
         connection.belongsTo(dialler, "dialler") && connection.belongsTo(acceptor, "acceptor");
@@ -189,7 +216,7 @@ export class SimulatedNetwork implements SimulatedWire {
    * heartbeat.
    */
   get connections(): number {
-    return this.#connections.size;
+    return this.#connections.size + Math.ceil(this.#sockets.open.size / 2);
   }
 
   // SimulatedWire
@@ -231,6 +258,13 @@ export class SimulatedNetwork implements SimulatedWire {
     this.#observe?.(event);
   }
 
+  #spawn(host: string, gate: ProcessGate): HostProcess {
+    invariant(this.#processes.get(host)?.alive !== true, `a process runs on ${host} already: crash it first`);
+    const process = new HostProcess(host, gate);
+    this.#processes.set(host, process);
+    return process;
+  }
+
   #cannotListen(host: string, address: Address): "EADDRNOTAVAIL" | "EADDRINUSE" | null {
     if (address.host !== host && address.host !== "0.0.0.0") return "EADDRNOTAVAIL";
     return this.#listeners.has(formatAddress({ host, port: address.port })) ? "EADDRINUSE" : null;
@@ -238,6 +272,7 @@ export class SimulatedNetwork implements SimulatedWire {
 
   #release(): void {
     for (const connection of this.#connections) connection.release();
+    this.#sockets.release();
   }
 
   /** One timer event serves all connections, as long as there are any. */

@@ -13,7 +13,7 @@ import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import { groupId } from "../../../core/ids.ts";
 import type { GroupId } from "../../../core/ids.ts";
 import { type Bytes, partsOf, Pieces } from "../../../core/pieces.ts";
-import { crc32, crc32OfPart, uninitialized } from "../platform.ts";
+import { crc32, crc32OfPart, uninitialized } from "../../../api/socket/platform.ts";
 
 export const FORMAT_VERSION = 1;
 

@@ -8,7 +8,7 @@
  * same for the last batch; the segment sizes and the newest segment in use (`reached.ts`) prove it for
  * truncated data.
  */
-import { areEqual } from "../platform.ts";
+import { areEqual } from "../../../api/socket/platform.ts";
 import { DiskError } from "../../../core/world.ts";
 import type { Disk, DiskFile, Done } from "../../../core/world.ts";
 import {

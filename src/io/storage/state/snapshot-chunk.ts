@@ -8,7 +8,7 @@
  *       space:u8          1: a space's name follows (binary); 0: as the entry before
  *       id:binary value:bytes
  */
-import { crc32 } from "../platform.ts";
+import { crc32 } from "../../../api/socket/platform.ts";
 import { ByteReader, ByteWriter, CodecError } from "../../../core/bytes.ts";
 import type { LogIndex } from "../../../core/machine.ts";
 

@@ -2,7 +2,7 @@
  * The files that hold large values, as raw bytes. Length and checksum are in the record, and are verified on
  * every read.
  */
-import { crc32 } from "../../platform.ts";
+import { crc32 } from "../../../../api/socket/platform.ts";
 import { DiskError } from "../../../../core/world.ts";
 import type { Clock, Disk, Done } from "../../../../core/world.ts";
 import type { Reference } from "./reference.ts";

@@ -1,6 +1,6 @@
 /**
- * Node's fast primitives where they exist, and portable ones for the playground, whose nodes run in a
- * browser.
+ * Checksums and buffers for packets and files: Node's fast ones where they exist, and portable ones for the
+ * playground, whose nodes run in a browser.
  */
 import { sameBytes } from "../../core/bytes.ts";
 
