@@ -111,7 +111,7 @@ test("the package can be imported, required and compiled against, and has what u
   const kvorum = "node_modules/kvorum/dist/cli/main.js";
   expect((await run("node", kvorum, "--version")).stdout).toContain(version);
   expect((await run("node", kvorum, "sim", "--seeds", "1-1", "--seconds", "1")).stdout).toContain(
-    "1 histories",
+    "1 history",
   );
   const files = (await run("tar", "tzf", file)).stdout;
   expect(files).not.toMatch(/\.map$|\.test\.|testkit|experiments|error-page|buildinfo|build-stamp|http-api/m);
