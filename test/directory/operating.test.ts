@@ -1,12 +1,13 @@
 /** A service that takes part over HTTP alone, `kvorum directory`, and the metrics. The tests build on each other. */
 import { expect, test } from "vitest";
 import type { Changes, Lease, Orders, Placements } from "../../src/api/types/directory/replies.ts";
-import { directoryRoutes } from "../../src/server/http/data/directories/routes.ts";
+import { DATA_ROUTES } from "../../src/server/http/data/routes.ts";
 import { as, served } from "../queues/served.testkit.ts";
 
 const { ask, cli } = served("directory");
 
 const ROOMS = "/v1/keyspaces/jobs/directories/rooms";
+const directoryRoutes = DATA_ROUTES.filter(({ group }) => group === "Directories");
 const leases = { a: 0, b: 0 };
 
 /** Checks the answer against the schema that the route publishes. */
