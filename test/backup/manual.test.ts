@@ -22,7 +22,8 @@ import { choosePoint, withPoint } from "../../src/cli/backup/choose.ts";
 import { fakeProcess } from "../../src/cli/context.testkit.ts";
 import { RECOVERY_LEAP } from "../../src/core/recovery-leap.ts";
 import { linkTo, type Piece } from "../../src/data/engine/backup-pieces.ts";
-import { newCollectionHeader, SET } from "../../src/data/engine/header.ts";
+import { newCollectionHeader } from "../../src/data/engine/header.ts";
+import { SET } from "../../src/data/types/set/sets.ts";
 import { createNode } from "../../src/create-node.ts";
 import { Restores } from "../../src/server/backup/cluster/restores.ts";
 

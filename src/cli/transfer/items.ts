@@ -1,7 +1,6 @@
 /** The items that a transfer moves from a source to a target. Keys are binary strings. */
 import type { Amount } from "../../core/amount.ts";
-import type { StreamValue, Value } from "../../data/commands/rdb/value.ts";
-import { stringsOf } from "../../data/commands/whole-values.ts";
+import { type StreamValue, stringsOf, type Value } from "../../data/types/value.ts";
 import { printable } from "../text/printable.ts";
 
 /** A key's value, or a part of a large one. The pieces of a key follow each other. */
@@ -44,11 +43,8 @@ export const BATCH_BYTES = 4 * 1024 * 1024;
 /** About what an element costs besides its bytes. */
 const ELEMENT_BYTES = 64;
 
-export const allStrings = (value: Value): readonly Uint8Array[] =>
-  value.type === "stream" ? value.entries.flatMap(({ fields }) => fields) : stringsOf(value);
-
 export const bytesOf = (value: Value): number =>
-  allStrings(value).reduce((sum, { length }) => sum + length + ELEMENT_BYTES, 0);
+  stringsOf(value).reduce((sum, { length }) => sum + length + ELEMENT_BYTES, 0);
 
 export function countOf(value: Value): number {
   if (value.type === "string") return 1;

@@ -2,7 +2,8 @@
 import { statSync } from "node:fs";
 import { Readable } from "node:stream";
 import { binaryString, CodecError } from "../../core/bytes.ts";
-import { check, type Value } from "../../data/commands/rdb/value.ts";
+import { check } from "../../data/commands/rdb/input.ts";
+import type { Value } from "../../data/types/value.ts";
 import { CliError } from "../failure.ts";
 import { textPieces } from "../input/text-stream.ts";
 import { countOf, type Piece, quoted, type Source } from "./items.ts";

@@ -1,6 +1,7 @@
 /** Builds values from JSON whose numbers were kept as text. Throws `CodecError` on invalid input. */
 import { CodecError } from "../../core/bytes.ts";
-import { check, type GroupValue, type StreamValue, type Value } from "../../data/commands/rdb/value.ts";
+import { check } from "../../data/commands/rdb/input.ts";
+import type { GroupValue, StreamValue, Value } from "../../data/types/value.ts";
 import { nearestDouble } from "../../data/types/sorted-set/scores.ts";
 import { parseId } from "../../data/types/stream/ids.ts";
 

@@ -2,7 +2,7 @@
 import { isUtf8 } from "node:buffer";
 import { binaryString } from "../../core/bytes.ts";
 import { doubleText } from "../../core/double-text.ts";
-import type { Value } from "../../data/commands/rdb/value.ts";
+import type { Value } from "../../data/types/value.ts";
 import { idReply } from "../../data/types/stream/ids.ts";
 import { printable } from "../text/printable.ts";
 import { asBuffer, type Piece } from "./items.ts";

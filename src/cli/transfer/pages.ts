@@ -1,6 +1,6 @@
 /** Reads a value of any size with ordinary commands, none of which holds up the server for long. */
 import { Failure, type Reply } from "../../core/reply.ts";
-import type { GroupValue, Pending, Value } from "../../data/commands/rdb/value.ts";
+import type { GroupValue, Pending, Value } from "../../data/types/value.ts";
 import { nearestDouble } from "../../data/types/sorted-set/scores.ts";
 import { idReply, LAST_ID, parseId } from "../../data/types/stream/ids.ts";
 import type { Words } from "../resp/connection.ts";

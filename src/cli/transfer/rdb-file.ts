@@ -9,7 +9,8 @@ import { advanceCrc, CRC_BYTES, NEWEST_VERSION } from "../../data/commands/rdb/p
 import { COLLECTIONS, STREAMS, UNSUPPORTED } from "../../data/commands/rdb/reader.ts";
 import { StreamReader } from "../../data/commands/rdb/stream-reader.ts";
 import { RdbReader } from "../../data/commands/rdb/strings.ts";
-import { check, type Input, type Value } from "../../data/commands/rdb/value.ts";
+import { check, type Input } from "../../data/commands/rdb/input.ts";
+import type { Value } from "../../data/types/value.ts";
 import { nearestDouble } from "../../data/types/sorted-set/scores.ts";
 import { atOnce } from "../../data/engine/work.ts";
 import { CliError } from "../failure.ts";

@@ -4,31 +4,24 @@ import { Failure, type Reply } from "../../core/reply.ts";
 import { MAX_VALUE_BYTES } from "../../core/sizes.ts";
 import { unseal } from "../../data/commands/rdb/payload.ts";
 import { readValue } from "../../data/commands/rdb/reader.ts";
-import { UnsupportedValue, type Value } from "../../data/commands/rdb/value.ts";
+import { UnsupportedValue } from "../../data/commands/rdb/input.ts";
+import type { Value } from "../../data/types/value.ts";
 import { atOnce } from "../../data/engine/work.ts";
 import type { Words } from "../resp/connection.ts";
 import { BATCH_BYTES, BATCH_KEYS, countOf, type Item, PIECE_BYTES, quoted } from "./items.ts";
 import { listOf, textOf } from "./link.ts";
 import { isLostCursor, pagesOf } from "./pages.ts";
 import { infoField, mergesAt, type Server } from "./server.ts";
+import { typeNamed } from "../../api/types/table.ts";
 
 /** So much of a string is fetched without asking for its length. */
 const SHORT_BYTES = 8_192;
 const DUMP_BOUNDS = { elements: 100_000, bytes: BATCH_BYTES };
-const LENGTHS: Readonly<Record<string, string>> = {
-  string: "STRLEN",
-  list: "LLEN",
-  set: "SCARD",
-  hash: "HLEN",
-  zset: "ZCARD",
-  stream: "XLEN",
-};
 /**
  * Among collections of up to `elements`, the `first` and then one in `every` are measured. The others count
  * as at least `leastBytes`.
  */
 const SAMPLE = { elements: 128, first: 4, every: 64, leastBytes: 16_384 };
-const OWN_TYPES: readonly string[] = ["queue", "ledger", "lock", "directory"];
 
 interface Head {
   readonly key: string;
@@ -131,11 +124,12 @@ async function* readBySize(server: Server, others: readonly Head[]): AsyncGenera
   for (const [at, head] of others.entries()) {
     const { key, type } = head;
     const size = sizes[at];
-    if (!Object.hasOwn(LENGTHS, type))
+    const facts = typeNamed(type);
+    if (facts?.size === undefined)
       yield {
         kind: "unfit",
         key,
-        why: OWN_TYPES.includes(type) ? `a ${type}` : `a value of a module (${type})`,
+        why: facts === undefined ? `a value of a module (${type})` : `a ${type}`,
       };
     else if (type === "string" && typeof size === "number" && size > MAX_VALUE_BYTES)
       yield { kind: "unfit", key, why: `a string of more than ${MAX_VALUE_BYTES} bytes` };
@@ -158,9 +152,8 @@ async function sizesOf({ link, keyspaces }: Server, heads: readonly Head[]): Pro
   const weigh = ({ key, type }: Head): Words =>
     type === "string" ? ["STRLEN", key] : ["MEMORY", "USAGE", key];
   if (keyspaces.size === 0) return link.each(heads.map(weigh));
-  const lengths = (await link.each(heads.map(({ key, type }) => [LENGTHS[type] ?? "EXISTS", key]))).map(
-    Number,
-  );
+  const count = ({ key, type }: Head): Words => [typeNamed(type)?.size?.toUpperCase() ?? "EXISTS", key];
+  const lengths = (await link.each(heads.map(count))).map(Number);
   const sample = [...heads.keys()]
     .filter((at) => heads[at]!.type !== "string")
     .filter((at, nth) => lengths[at]! > SAMPLE.elements || nth < SAMPLE.first || nth % SAMPLE.every === 0);

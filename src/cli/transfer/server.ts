@@ -13,7 +13,8 @@ import { connectResp, type RespConnection, type Words } from "../resp/connection
 import { loginOf } from "../remote/target.ts";
 import { readTextFile } from "../input/text-file.ts";
 import { bytes, plural } from "../text/units.ts";
-import { allStrings, binaryOf, type Piece } from "./items.ts";
+import { stringsOf } from "../../data/types/value.ts";
+import { binaryOf, type Piece } from "./items.ts";
 import { Link, passes, textOf } from "./link.ts";
 import type { Report } from "./report.ts";
 
@@ -162,7 +163,7 @@ export function whyUnfit(server: Server, { key, value, expiresAt }: Piece): stri
   const { name, replication, limits, conflicts } = keyspace;
   const where = `the ${replication} keyspace ${name}`;
   if (key.length > limits.maxKeyBytes) return `${where} takes keys of up to ${bytes(limits.maxKeyBytes)}`;
-  if (allStrings(value).some(({ length }) => length > limits.maxValueBytes))
+  if (stringsOf(value).some(({ length }) => length > limits.maxValueBytes))
     return `${where} takes values of up to ${bytes(limits.maxValueBytes)}`;
   const { ordered, merges } = promisesOf(replication);
   if (ordered) return null;

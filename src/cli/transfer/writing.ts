@@ -3,7 +3,7 @@ import { ByteWriter } from "../../core/bytes.ts";
 import { doubleText } from "../../core/double-text.ts";
 import { Failure } from "../../core/reply.ts";
 import { seal } from "../../data/commands/rdb/payload.ts";
-import type { StreamValue, Value } from "../../data/commands/rdb/value.ts";
+import type { StreamValue, Value } from "../../data/types/value.ts";
 import { writeValue } from "../../data/commands/rdb/writer.ts";
 import { idReply } from "../../data/types/stream/ids.ts";
 import { atOnce } from "../../data/engine/work.ts";

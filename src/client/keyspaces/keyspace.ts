@@ -36,6 +36,7 @@ import {
   type ScanOptions,
 } from "./scan.ts";
 import { type AnyOptionNames, checkOptions, type OptionNames } from "../calls/check-options.ts";
+import type { TypeName } from "../../api/types/table.ts";
 
 /** Operations that every type of data has. */
 export class KeyOperations {
@@ -123,16 +124,13 @@ export function notAString(): never {
   throw new InvalidValueError([{ path: [], message: "The key holds another type." }]);
 }
 
-/** The keyspace's data type, as `.scan` names it. */
-export type StoredType = "string" | "list" | "set" | "zset" | "stream" | "hash" | "lock" | "ledger";
-
 /** The base class of keyspaces. `Choices` is the extra options of its writes. */
 export abstract class Keyspace<Ops extends KeyOperations, Choices = unknown> {
   readonly #caller: Caller;
   readonly #operations: Ops;
-  readonly #type: StoredType;
+  readonly #type: TypeName;
 
-  constructor(caller: Caller, operations: Ops, type: StoredType) {
+  constructor(caller: Caller, operations: Ops, type: TypeName) {
     this.#caller = caller;
     this.#operations = operations;
     this.#type = type;

@@ -6,11 +6,11 @@ import type { Caller } from "../calls/caller.ts";
 import { word } from "../calls/operation.ts";
 import type { ReadOptions } from "../calls/options.ts";
 import { arrayOf, bytesOf, bytesOrNull } from "../../api/types/replies.ts";
-import type { StoredType } from "./keyspace.ts";
 import type { Names } from "./names.ts";
 import { scanArgs, type ScanPage } from "../../api/scan-call.ts";
 import { intersection, restOf, spanOfPrefix } from "../../core/placement/spans.ts";
 import type { OptionNames } from "../calls/check-options.ts";
+import type { TypeName } from "../../api/types/table.ts";
 
 export type ScanOptions = ReadOptions & {
   /** Only keys with this prefix. */
@@ -62,7 +62,7 @@ const LARGEST_PAGE = 10_000;
 export async function readPage(
   caller: Caller,
   names: Names,
-  type: StoredType,
+  type: TypeName,
   shards: readonly ShardInfo[],
   { prefix = "", pageSize = PAGE_SIZE, limit = Infinity, cursor, ...options }: PageOptions,
 ): Promise<KeyPage> {
@@ -95,7 +95,7 @@ export const asksForOrder = ({ from, to, reverse }: ScanOptions): boolean =>
 export async function readOrderedPage<T = undefined>(
   caller: Caller,
   names: Names,
-  type: StoredType,
+  type: TypeName,
   {
     prefix = "",
     from = "",

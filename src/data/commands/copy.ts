@@ -6,28 +6,22 @@ import type { Args, CommandSpec } from "../engine/contract.ts";
 import { firstTwoKeys, writeCommand } from "../engine/define.ts";
 import { CANNOT_MERGE } from "../engine/cannot-merge.ts";
 import { isCutShort, MAX_ELEMENTS, NOTHING_TO_LOAD, wholeCollection } from "../engine/elements.ts";
-import {
-  COLLECTION_TOO_LARGE,
-  fencesStay,
-  NOT_AN_INTEGER,
-  outsideRange,
-  SYNTAX_ERROR,
-} from "../engine/failures.ts";
+import { COLLECTION_TOO_LARGE, NOT_AN_INTEGER, outsideRange, SYNTAX_ERROR } from "../engine/failures.ts";
 import {
   elementCount,
   expireAt,
-  givesFences,
   isCollection,
-  typeName,
   newElementSpace,
   withExpiry,
   withNewCollectionId,
+  headerType,
 } from "../engine/header.ts";
 import { findKey, findKeyToWrite, storeKey } from "../engine/keys.ts";
 import { parseInteger } from "../engine/numbers.ts";
 import type { ShardContext } from "../engine/shard-state.ts";
 import { inPieces, type Work } from "../engine/work.ts";
 import { type Plan, transfer } from "../engine/plans.ts";
+import { dataTypeOf } from "../types/table.ts";
 
 const SAME_OBJECT = new Failure("ERR source and destination objects are the same");
 const NO_SUCH_DATABASE = new Failure("ERR DB index is out of range");
@@ -75,7 +69,8 @@ function* copy(records: RecordWriter, args: Args, context: ShardContext): Work {
   if (options instanceof Failure) return options;
   const header = findKeyToWrite(records, context, keyArg(args, 0));
   if (header === undefined) return 0;
-  if (givesFences(header)) return fencesStay(typeName(header));
+  const { whyNoCopy } = dataTypeOf(headerType(header));
+  if (whyNoCopy !== undefined) return whyNoCopy;
   const to = keyArg(args, 1);
   const old = findKeyToWrite(records, context, to);
   if (old !== undefined && !options.replace) return 0;

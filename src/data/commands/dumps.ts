@@ -6,21 +6,21 @@ import { MAX_VALUE_BYTES } from "../../core/sizes.ts";
 import { failureOrNull, keyArg, offsetArg, optionName } from "../engine/arguments.ts";
 import type { Args, CommandSpec } from "../engine/contract.ts";
 import { firstKey, readCommand, writeCommand } from "../engine/define.ts";
-import { loadWhole, MAX_ELEMENTS } from "../engine/elements.ts";
-import { SYNTAX_ERROR, VALUE_TOO_LARGE } from "../engine/failures.ts";
-import { HASH, headerType, SET, STREAM, typeName, withExpiry } from "../engine/header.ts";
+import { MAX_ELEMENTS, NOTHING_TO_LOAD, wholeCollection } from "../engine/elements.ts";
+import { SYNTAX_ERROR } from "../engine/failures.ts";
+import { headerType, typeName, withExpiry, elementCount } from "../engine/header.ts";
 import { findKey, storeKey } from "../engine/keys.ts";
 import { clampToSafe } from "../engine/numbers.ts";
-import { failureOf } from "../engine/refusal.ts";
 import { seal, unseal } from "./rdb/payload.ts";
 import { readValue } from "./rdb/reader.ts";
 import type { Bounds } from "./rdb/strings.ts";
-import { UnsupportedValue, type Value } from "./rdb/value.ts";
+import { UnsupportedValue } from "./rdb/input.ts";
+import { type Value, clearKey } from "../types/value.ts";
 import { writeValue } from "./rdb/writer.ts";
 import type { ShardContext } from "../engine/shard-state.ts";
-import { replaceByStream, wholeStream } from "../types/stream/whole.ts";
-import { replaceValue, stringsOf, wholeValue } from "./whole-values.ts";
 import type { Work } from "../engine/work.ts";
+import { dataTypeOf, DATA_TYPES } from "../types/table.ts";
+import type { DataType } from "../types/descriptor.ts";
 
 const BOUNDS: Bounds = { elements: MAX_ELEMENTS, bytes: MAX_VALUE_BYTES };
 
@@ -32,23 +32,13 @@ const BAD_FRAME = new Failure("ERR DUMP payload version or checksum are wrong");
 const BAD_FORMAT = new Failure("ERR Bad data format");
 const TOO_LARGE = new Failure(`ERR Kvorum cannot dump more than ${BOUNDS.bytes} bytes`);
 
-function* unlessRefused<T>(work: Work<T>): Work<T | Failure> {
-  try {
-    return yield* work;
-  } catch (error) {
-    return failureOf(error);
-  }
-}
-
 function* dump(records: RecordReader, args: Args, context: ShardContext): Work {
   const key = keyArg(args, 0);
   const header = findKey(records, context, key);
   if (header === undefined) return null;
-  const value =
-    headerType(header) === STREAM
-      ? yield* unlessRefused(wholeStream(records, context, header))
-      : yield* wholeValue(records, context, key, header);
-  if (value === null) return new Failure(`ERR Kvorum cannot dump a ${typeName(header)}`);
+  const { whole } = dataTypeOf(headerType(header));
+  if (whole === undefined) return new Failure(`ERR Kvorum cannot dump a ${typeName(header)}`);
+  const value = yield* whole.read(records, context, key, header);
   if (value instanceof Failure) return value;
   const body = new ByteWriter();
   yield* writeValue(body, value);
@@ -85,20 +75,6 @@ function* decode(payload: Uint8Array): Work<Value | Failure> {
   }
 }
 
-function* store(
-  records: RecordWriter,
-  context: ShardContext,
-  args: Args,
-  value: Value | null,
-): Work<Failure | null> {
-  if (value?.type === "stream")
-    return yield* unlessRefused(replaceByStream(records, context, keyArg(args, 0), value));
-  if (value !== null && stringsOf(value).some(({ length }) => length > context.maxValueBytes))
-    return VALUE_TOO_LARGE;
-  yield* replaceValue(records, context, args[0]!, value);
-  return null;
-}
-
 function* restore(records: RecordWriter, args: Args, context: ShardContext): Work {
   const options = parseOptions(args);
   if (options instanceof Failure) return options;
@@ -111,7 +87,12 @@ function* restore(records: RecordWriter, args: Args, context: ShardContext): Wor
   if (value instanceof Failure) return value;
 
   const expiry = options.has("absttl") ? ttl : clampToSafe(context.time + ttl);
-  const refusal = yield* store(records, context, args, ttl > 0 && expiry <= context.time ? null : value);
+  if (ttl > 0 && expiry <= context.time) {
+    clearKey(records, context, key);
+    return OK;
+  }
+  const { whole }: DataType = DATA_TYPES[value.type];
+  const refusal = yield* whole!.replace(records, context, args[0]!, value);
   if (refusal !== null) return refusal;
   const header = ttl > 0 ? findKey(records, context, key) : undefined;
   if (header !== undefined)
@@ -129,8 +110,13 @@ export const dumpCommands: readonly CommandSpec[] = [
     arity: 2,
     keys: firstKey,
     peerVersion: 4,
-    ranges: (records, args, context) =>
-      ([SET, HASH] as const).flatMap((type) => loadWhole(records, context, keyArg(args, 0), type)),
+    ranges(records, args, context) {
+      const header = findKey(records, context, keyArg(args, 0));
+      if (header === undefined || elementCount(header) > MAX_ELEMENTS) return NOTHING_TO_LOAD;
+      return dataTypeOf(headerType(header)).whole?.loadsElements
+        ? [wholeCollection(header)]
+        : NOTHING_TO_LOAD;
+    },
     run: dump,
   }),
   writeCommand({

@@ -7,10 +7,10 @@ import type { Args, CommandSpec } from "../engine/contract.ts";
 import { firstKey, readCommand, writeCommand, type CommandFacts } from "../engine/define.ts";
 import { expireMoment, EXPIRY_UNITS, type ExpiryUnit } from "../engine/expiry-time.ts";
 import { quotedAtEnd } from "../engine/failures.ts";
-import { expireAt, withExpiry } from "../engine/header.ts";
+import { expireAt, withExpiry, headerType } from "../engine/header.ts";
 import { expiryInEffect, findKey, findKeyToWrite, removeKey, storeKey } from "../engine/keys.ts";
-import { whyNoExpiry } from "../engine/protected-keys.ts";
 import type { ShardContext } from "../engine/shard-state.ts";
+import { dataTypeOf } from "../types/table.ts";
 
 const NX_WITH_OTHERS = new Failure("ERR NX and XX, GT or LT options at the same time are not compatible");
 const GT_WITH_LT = new Failure("ERR GT and LT options at the same time are not compatible");
@@ -75,7 +75,7 @@ function expire(
   if (moment instanceof Failure) return moment;
   const key = keyArg(args, 0);
   const header = findKeyToWrite(records, context, key);
-  const refusal = header && whyNoExpiry(header);
+  const refusal = header && dataTypeOf(headerType(header)).whyNoExpiry;
   if (refusal) return refusal;
   if (header === undefined) return 0;
   if (!permits(conditions, moment, expiryInEffect(records, context, key, header))) return 0;

@@ -7,12 +7,13 @@ import type { Args, CommandSpec } from "../engine/contract.ts";
 import { allKeys, firstKey, firstTwoKeys, readCommand, writeCommand } from "../engine/define.ts";
 import { CANNOT_MERGE } from "../engine/cannot-merge.ts";
 import { renames } from "../engine/key-events.ts";
-import { LEDGER_STAYS, fencesStay, NO_SUCH_KEY } from "../engine/failures.ts";
-import { expireAt, givesFences, isLedger, typeName, withExpiry } from "../engine/header.ts";
+import { NO_SUCH_KEY } from "../engine/failures.ts";
+import { expireAt, typeName, withExpiry, headerType } from "../engine/header.ts";
 import { findKey, findKeyToReplace, findKeyToWrite, forgetKey, removeKey, storeKey } from "../engine/keys.ts";
 import type { ShardContext } from "../engine/shard-state.ts";
 import { inPieces, type Work } from "../engine/work.ts";
 import { transfer } from "../engine/plans.ts";
+import { dataTypeOf } from "../types/table.ts";
 
 function* del(records: RecordWriter, args: Args, context: ShardContext): Work {
   let removed = 0;
@@ -59,8 +60,8 @@ function move(records: RecordWriter, args: Args, context: ShardContext, replace:
   const to = keyArg(args, 1);
   const header = findKeyToWrite(records, context, from);
   if (header === undefined) return NO_SUCH_KEY;
-  if (givesFences(header)) return fencesStay(typeName(header));
-  if (isLedger(header)) return LEDGER_STAYS;
+  const { whyNoRename } = dataTypeOf(headerType(header));
+  if (whyNoRename !== undefined) return whyNoRename;
   if (from === to) return false;
   const old = findKeyToWrite(records, context, to);
   if (old !== undefined && !replace) return false;

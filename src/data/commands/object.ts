@@ -12,27 +12,17 @@ import { NOTHING_TO_LOAD, wholeCollection } from "../engine/elements.ts";
 import {
   elementCount,
   elementSpace,
-  HASH,
   headerType,
   headerVersion,
   isCollection,
-  LIST,
-  SET,
-  SORTED_SET,
-  stringValue,
   typeName,
   type Header,
 } from "../engine/header.ts";
 import { findKey } from "../engine/keys.ts";
-import { parseInteger } from "../engine/numbers.ts";
 import type { ShardContext } from "../engine/shard-state.ts";
 import { HELP, helpReply, refuseSubcommand } from "../engine/subcommands.ts";
-
-/** Redis 7.0's defaults for hash-max-listpack-entries and set-max-intset-entries. */
-const SMALL_COLLECTION = 512;
-/** hash-max-listpack-value. */
-const SMALL_ELEMENT = 64;
-const SHORT_STRING = 44;
+import { dataTypeOf } from "../types/table.ts";
+import { SMALL_COLLECTION } from "../types/descriptor.ts";
 
 const NO_FREQUENCY = new Failure(
   "ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note that when switching between " +
@@ -76,28 +66,8 @@ function ranges(records: RecordReader, args: Args, context: ShardContext): reado
 }
 
 function encodingOf(header: Header, context: ShardContext): string {
-  if (headerType(header) === LIST) return "quicklist";
-  if (headerType(header) === SORTED_SET) return elementCount(header) === 1 ? "listpack" : "skiplist";
-  if (!isCollection(header)) return stringEncoding(stringValue(header));
-  if (headerType(header) !== HASH && headerType(header) !== SET) return typeName(header);
-  if (elementCount(header) > SMALL_COLLECTION) return "hashtable";
-  const entries = context.loaded[0]?.entries ?? [];
-  if (headerType(header) === HASH) {
-    const small = entries.every(
-      ({ id, value }) => id.length <= SMALL_ELEMENT && value.length <= SMALL_ELEMENT,
-    );
-    return small ? "listpack" : "hashtable";
-  }
-  return entries.every(({ id }) => isInteger(id)) ? "intset" : "hashtable";
-}
-
-function stringEncoding(value: Uint8Array): string {
-  if (parseInteger(value) !== undefined) return "int";
-  return value.length <= SHORT_STRING ? "embstr" : "raw";
-}
-
-function isInteger(id: string): boolean {
-  return /^(?:0|-?[1-9]\d{0,18})$/.test(id) && BigInt.asIntN(64, BigInt(id)) === BigInt(id);
+  const elements = context.loaded[0]?.entries ?? [];
+  return dataTypeOf(headerType(header)).encoding?.(header, elements) ?? typeName(header);
 }
 
 /** For MEMORY USAGE of any collection: how many records it has, and their bytes as its first ones suggest. */

@@ -1,10 +1,12 @@
 /** The context of a command: its inputs besides records and arguments. */
-import type { LoadedRange } from "../../core/records.ts";
+import type { LoadedRange, RecordReader } from "../../core/records.ts";
 import type { BatchHeader } from "../shard/batch.ts";
 import { SeededRandom } from "../engine/random.ts";
 import type { ShardContext, ShardState } from "../engine/shard-state.ts";
 import type { Scope } from "../engine/scope.ts";
 import { Meter } from "../engine/meter.ts";
+import type { Failure } from "../../core/reply.ts";
+import { dataTypeOf } from "../types/table.ts";
 
 /** What ranges loaded, for commands that asked for nothing. */
 const NOTHING_LOADED: readonly LoadedRange[] = [];
@@ -77,6 +79,10 @@ export class OperationContext implements ShardContext {
     if (expiry === 0 || expiry > this.clock) return false;
     if (expiry > this.time) this.early = Math.max(this.early, expiry);
     return true;
+  }
+
+  whyKeyStays(records: RecordReader, key: string, type: number): Failure | null {
+    return dataTypeOf(type).whyKeyStays?.(records, this, key) ?? null;
   }
 
   random(): number {

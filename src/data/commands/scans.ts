@@ -1,77 +1,16 @@
-/**
- * Single steps of SCAN, HSCAN, SSCAN and RANDOMKEY on one shard. A cursor is the key or element to resume
- * from (inclusive), so a scan is stateless, survives failover, and returns everything that exists throughout
- * it.
- */
+/** One step of SCAN, and RANDOMKEY, on one shard. */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
-import type { LoadedRange, RangeRequest, RecordReader } from "../../core/records.ts";
+import type { RangeRequest, RecordReader } from "../../core/records.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
-import { countArg, failureOrNull, keyArg } from "../engine/arguments.ts";
+import { failureOrNull, keyArg } from "../engine/arguments.ts";
 import type { Args, CommandSpec } from "../engine/contract.ts";
-import { firstKey, noKeys, readCommand, type CommandFacts } from "../engine/define.ts";
-import { findCollection, NOTHING_TO_LOAD } from "../engine/elements.ts";
-import {
-  DIRECTORY,
-  elementSpace,
-  expireAt,
-  HASH,
-  type IndexedType,
-  indexSpaceOf,
-  LEDGER,
-  LOCK,
-  QUEUE,
-  SET,
-  typeName,
-  type CollectionType,
-} from "../engine/header.ts";
-import { compileGlob, refuseGlobs } from "../engine/glob.ts";
-import { findKey } from "../engine/keys.ts";
+import { noKeys, readCommand } from "../engine/define.ts";
+import { NOTHING_TO_LOAD } from "../engine/elements.ts";
+import { expireAt, typeName } from "../engine/header.ts";
 import { chooseOne, sampleOf, sampleRanges } from "../engine/sampling.ts";
 import type { ShardContext } from "../engine/shard-state.ts";
-import { isPieceFull, type Work } from "../engine/work.ts";
-
-/** One step looks at no more records than this, whatever COUNT says. */
-const MAX_RECORDS_PER_STEP = 10_000;
-
-type Entry = LoadedRange["entries"][number];
-
-export function stepSize(arg: Uint8Array): number | Failure {
-  const count = countArg(arg);
-  return count instanceof Failure ? count : Math.min(Math.max(count, 1), MAX_RECORDS_PER_STEP);
-}
-
-/** Builds the reply: [next cursor, or null at the end; the items found]. */
-function stepReply(loaded: LoadedRange | undefined, items: readonly Reply[]): Reply {
-  const last = loaded?.entries.at(-1);
-  return [loaded?.more === true && last !== undefined ? binaryBytes(`${last.id}\0`) : null, items];
-}
-
-/** Filters the entries of a step, pausing according to the cost of pattern matching. */
-export function* matching(entries: readonly Entry[], isWanted: (entry: Entry) => boolean): Work<Entry[]> {
-  const found: Entry[] = [];
-  for (const entry of entries) {
-    if (isPieceFull()) yield;
-    if (isWanted(entry)) found.push(entry);
-  }
-  return found;
-}
-
-/**
- * Returns the step size, or a failure for a bad size or pattern. Log entries that predate the limits may have
- * any pattern.
- */
-export function parseStep(count: Uint8Array, pattern: Uint8Array, areLimitsInForce = true): number | Failure {
-  return (areLimitsInForce ? refuseGlobs([pattern]) : null) ?? stepSize(count);
-}
-
-/** Whether the key is a stale copy of one that a new keyspace has taken over. */
-const isLeftOver = ({ shard }: ShardContext, key: string): boolean =>
-  shard.prefixes?.stateOfId(key) === "purging";
-
-/** An empty pattern matches everything. */
-export function matcher(pattern: Uint8Array): (text: string) => boolean {
-  return pattern.length === 0 ? () => true : compileGlob(binaryString(pattern));
-}
+import type { Work } from "../engine/work.ts";
+import { isLeftOver, matcher, matching, parseStep, stepReply, stepSize } from "../engine/scan-steps.ts";
 
 /** `.scan from count pattern type`: keys in byte order; an empty type stands for all. */
 function rangesOfScan(_records: RecordReader, args: Args, context: ShardContext): readonly RangeRequest[] {
@@ -99,64 +38,6 @@ function* scan(_records: RecordReader, args: Args, context: ShardContext): Work 
     found.map(({ id }) => binaryBytes(id)),
   );
 }
-
-/**
- * `.hscan key from count pattern` and `.sscan key from count pattern`. A hash yields fields and values in
- * turn.
- */
-function elementScan(type: CollectionType, facts: CommandFacts): CommandSpec {
-  return readCommand({
-    ...facts,
-    cost: { work: "page", written: "nothing", reply: "values" },
-    arity: 5,
-    keys: firstKey,
-    forClients: true,
-    validate: (args) => failureOrNull(stepSize(args[2]!)),
-    ranges(records, args, context) {
-      const header = findCollection(records, context, keyArg(args, 0), type);
-      const limit = stepSize(args[2]!);
-      if (header === undefined || header instanceof Failure || limit instanceof Failure)
-        return NOTHING_TO_LOAD;
-      return [{ space: elementSpace(header), from: keyArg(args, 1), limit }];
-    },
-    *run(records, args, context) {
-      const header = findCollection(records, context, keyArg(args, 0), type);
-      const limit = parseStep(args[2]!, args[3]!, context.meter.inForce);
-      if (header instanceof Failure) return header;
-      if (limit instanceof Failure) return limit;
-      const matches = matcher(args[3]!);
-      const found = yield* matching(context.loaded[0]?.entries ?? [], ({ id }) => matches(id));
-      return stepReply(
-        context.loaded[0],
-        found.flatMap(({ id, value }) => (type === SET ? [binaryBytes(id)] : [binaryBytes(id), value])),
-      );
-    },
-  });
-}
-
-/** `.queues from count` and the like: the keys of one type, at a cost that other keys do not add to. */
-const indexScan = (type: IndexedType, facts: CommandFacts): CommandSpec =>
-  readCommand({
-    ...facts,
-    cost: { work: "page", written: "nothing", reply: "values" },
-    arity: 3,
-    keys: noKeys,
-    peerVersion: 4,
-    validate: (args) => failureOrNull(stepSize(args[1]!)),
-    ranges(_records, args, { shard }) {
-      const limit = stepSize(args[1]!);
-      if (limit instanceof Failure || shard.collections === 0) return NOTHING_TO_LOAD;
-      return [{ space: indexSpaceOf(type, shard.epoch), from: keyArg(args, 0), limit }];
-    },
-    run: (records, args, context) =>
-      failureOrNull(stepSize(args[1]!)) ??
-      stepReply(
-        context.loaded[0],
-        (context.loaded[0]?.entries ?? [])
-          .filter(({ id }) => findKey(records, context, id) !== undefined && !isLeftOver(context, id))
-          .map(({ id }) => binaryBytes(id)),
-      ),
-  });
 
 function rangesOfRandomKey(
   _records: RecordReader,
@@ -192,12 +73,6 @@ export const scanCommands: readonly CommandSpec[] = [
     ranges: rangesOfScan,
     run: scan,
   }),
-  indexScan(QUEUE, { id: 495, name: ".queues" }),
-  indexScan(LEDGER, { id: 551, name: ".ledgers" }),
-  indexScan(DIRECTORY, { id: 577, name: ".directories" }),
-  indexScan(LOCK, { id: 700, name: ".locks" }),
-  elementScan(HASH, { id: 23, name: ".hscan" }),
-  elementScan(SET, { id: 24, name: ".sscan" }),
   readCommand({
     id: 19,
     name: ".randomkey",

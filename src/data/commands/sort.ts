@@ -7,15 +7,20 @@ import type { Args, CommandSpec } from "../engine/contract.ts";
 import { firstKey, readCommand, writeCommand } from "../engine/define.ts";
 import { loadWhole } from "../engine/elements.ts";
 import { SYNTAX_ERROR, untilNul, WRONG_TYPE } from "../engine/failures.ts";
-import { headerType, LIST, SET, SORTED_SET } from "../engine/header.ts";
+import { headerType } from "../engine/header.ts";
+import { LIST } from "../types/list/list.ts";
+import { SET } from "../types/set/sets.ts";
+import { SORTED_SET } from "../types/sorted-set/sorted-set.ts";
 import { EMPTY, findKey } from "../engine/keys.ts";
 import type { ShardContext } from "../engine/shard-state.ts";
 import { parseDouble } from "../types/sorted-set/scores.ts";
 import { answering, type Plan, type Words } from "../engine/plans.ts";
 import { compareBytes } from "../engine/tree/page.ts";
-import { replaceValue, stringsOf, wholeValue } from "./whole-values.ts";
 import { mapped, sorted, type Work } from "../engine/work.ts";
 import { type Cell, lookUp, parsePattern, type Pattern } from "./sort-patterns.ts";
+import { dataTypeOf } from "../types/table.ts";
+import { clearKey, stringsOf } from "../types/value.ts";
+import { storeList } from "../types/list/type.ts";
 
 const NOT_NUMBERS = new Failure("ERR One or more scores can't be converted into double");
 
@@ -117,7 +122,7 @@ function* select(
   const header = findKey(records, context, key);
   if (header === undefined) return [];
   if (![LIST, SET, SORTED_SET].includes(headerType(header))) return WRONG_TYPE;
-  const value = (yield* wholeValue(records, context, key, header))!;
+  const value = yield* dataTypeOf(headerType(header)).whole!.read(records, context, key, header);
   if (value instanceof Failure) return value;
   const all = yield* arrange(records, context, stringsOf(value), sorting);
   if (all instanceof Failure) return all;
@@ -139,7 +144,8 @@ function* sort(records: RecordWriter, args: Args, context: ShardContext): Work {
   const cells = yield* select(records, context, keyArg(args, 0), sorting);
   const target = sorting.targets.at(-1);
   if (cells instanceof Failure || target === undefined) return cells;
-  yield* replaceValue(records, context, args[target]!, { type: "list", elements: asElements(cells) });
+  clearKey(records, context, keyArg(args, target));
+  yield* storeList(records, context, keyArg(args, target), asElements(cells));
   return cells.length;
 }
 

@@ -3,7 +3,14 @@ import { binaryBytes } from "../../core/bytes.ts";
 import type { LoadedRange, LoadedRecord, RangeRequest, RecordReader } from "../../core/records.ts";
 import { Failure } from "../../core/reply.ts";
 import { COLLECTION_TOO_LARGE, WRONG_TYPE } from "./failures.ts";
-import { elementCount, elementSpace, headerType, SET, type CollectionType, type Header } from "./header.ts";
+import {
+  elementCount,
+  elementSpace,
+  headerType,
+  type CollectionType,
+  type Header,
+  typeFacts,
+} from "./header.ts";
 import { findKey } from "./keys.ts";
 import type { ShardContext } from "./shard-state.ts";
 
@@ -29,7 +36,7 @@ export function wholeCollection(header: Header): RangeRequest {
     from: "",
     limit: elementCount(header),
     whole: true,
-    valueless: headerType(header) === SET,
+    valueless: typeFacts(header)?.valueless === true,
   };
 }
 

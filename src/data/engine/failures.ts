@@ -12,17 +12,6 @@ export const NOT_POSITIVE = new Failure("ERR value is out of range, must be posi
 export const WOULD_OVERFLOW = new Failure("ERR increment or decrement would overflow");
 export const WOULD_BE_NAN = new Failure("ERR increment would produce NaN or Infinity");
 export const NO_SUCH_KEY = new Failure("ERR no such key");
-export const fencesStay = (type: string): Failure =>
-  new Failure(`WRONGTYPE A ${type} cannot be renamed or copied: its fencing tokens belong to its key`);
-export const LEDGER_STAYS = new Failure(
-  "WRONGTYPE A ledger is append-only: it is not replaced, renamed, expired or deleted, except by LEDGER.DROP",
-);
-export const DIRECTORY_IN_USE = new Failure(
-  "WRONGTYPE A directory is not replaced or deleted while servers hold leases in it: stop them first",
-);
-export const DIRECTORY_NEVER_EXPIRES = new Failure(
-  "WRONGTYPE A directory cannot expire: that would end leases which their servers still act on",
-);
 export const VALUE_TOO_LARGE = tooLarge("value", " (proto-max-bulk-len)");
 export const COLLECTION_TOO_LARGE = tooLarge("collection", " to be read at once; use SSCAN or HSCAN");
 export const COUNT_TOO_LARGE = tooLarge("reply", "; ask for fewer");

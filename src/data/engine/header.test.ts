@@ -1,7 +1,8 @@
 import { describe, expect, test } from "vitest";
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { Shard } from "../data.testkit.ts";
-import { expireAt, expiryId, headerVersion, newHeader, SET, splitExpiryId, withExpiry } from "./header.ts";
+import { expireAt, expiryId, headerVersion, newHeader, splitExpiryId, withExpiry } from "./header.ts";
+import { SET } from "../types/set/sets.ts";
 
 const hex = (text: string): string =>
   [...text].map((char) => char.charCodeAt(0).toString(16).padStart(2, "0")).join("");

@@ -6,29 +6,12 @@
 import { readU64, writeU64 } from "../../core/big-endian.ts";
 import { binaryBytes } from "../../core/bytes.ts";
 import { allocate } from "./slab.ts";
+import { ALL_TYPES, type NamedType, type TypeName, TYPES } from "../../api/types/table.ts";
 
-export const STRING = 1;
-export const HASH = 2;
-export const SET = 3;
-export const LIST = 4;
-export const SORTED_SET = 5;
-export const STREAM = 6;
-export const LOCK = 7;
-export const QUEUE = 9;
-export const LEDGER = 10;
-export const DIRECTORY = 11;
-/** The types that have their own element space. */
-export type CollectionType =
-  | typeof HASH
-  | typeof SET
-  | typeof LIST
-  | typeof SORTED_SET
-  | typeof STREAM
-  | typeof DIRECTORY
-  | typeof LOCK
-  | typeof QUEUE
-  | typeof LEDGER;
-export type KeyType = typeof STRING | CollectionType;
+/** A string is its header alone. All other types are collections, which have their own element space. */
+export const STRING = TYPES.string.code;
+export type KeyType = (typeof TYPES)[TypeName]["code"];
+export type CollectionType = Exclude<KeyType, typeof STRING>;
 
 const TYPE_MASK = 0x0f;
 const HAS_EXPIRY = 0x80;
@@ -40,18 +23,7 @@ const EXPIRING_BODY = 17;
 
 const TWO_32 = 0x1_0000_0000;
 
-const TYPE_NAMES: Readonly<Record<number, string>> = {
-  [STRING]: "string",
-  [HASH]: "hash",
-  [SET]: "set",
-  [LIST]: "list",
-  [SORTED_SET]: "zset",
-  [STREAM]: "stream",
-  [DIRECTORY]: "directory",
-  [LOCK]: "lock",
-  [QUEUE]: "queue",
-  [LEDGER]: "ledger",
-};
+const BY_CODE = Array.from({ length: TYPE_MASK + 1 }, (_, at) => ALL_TYPES.find(({ code }) => code === at));
 
 /** A header record, as the store keeps it. Never changed in place. */
 export type Header = Uint8Array;
@@ -65,22 +37,18 @@ export function isPlainString(firstByte: number): boolean {
   return firstByte === STRING;
 }
 
-/** Whether the key issues fencing tokens. Its name is part of each fence. */
-export function givesFences(header: Header): boolean {
-  return headerType(header) === LOCK || headerType(header) === DIRECTORY;
+/** Undefined if a newer version wrote the header. */
+export function typeFacts(header: Header): NamedType | undefined {
+  return BY_CODE[headerType(header)];
 }
 
 /** The type's name in the reply of TYPE. */
 export function typeName(header: Header): string {
-  return TYPE_NAMES[headerType(header)] ?? "unknown";
+  return typeFacts(header)?.name ?? "unknown";
 }
 
 export function isCollection(header: Header): boolean {
   return headerType(header) !== STRING;
-}
-
-export function isLedger(header: Header | undefined): boolean {
-  return header !== undefined && headerType(header) === LEDGER;
 }
 
 export function headerVersion(header: Header): number {
@@ -185,28 +153,25 @@ export function isKeySpace(space: string): boolean {
 
 export const isElementSpace = (space: string): boolean => space.length === 9 && space.startsWith("e");
 
-/** Types whose keys can be listed without a scan. */
-export const INDEXED_TYPES = [QUEUE, LEDGER, DIRECTORY, LOCK] as const;
-export type IndexedType = (typeof INDEXED_TYPES)[number];
+/** A type whose keys can be listed without a scan. */
+export interface IndexedType extends NamedType {
+  readonly index: NonNullable<NamedType["index"]>;
+}
 
-const INDEX_LETTERS: Readonly<Record<IndexedType, string>> = {
-  [QUEUE]: "q",
-  [LEDGER]: "g",
-  [DIRECTORY]: "y",
-  [LOCK]: "o",
-};
+export const INDEXED_TYPES = ALL_TYPES.filter((type): type is IndexedType => type.index !== undefined);
+
+const INDEXED_BY_CODE = BY_CODE.map((facts) => INDEXED_TYPES.find((type) => type === facts) ?? null);
 
 export function indexedTypeOf(header: Header | undefined): IndexedType | null {
-  const type = header === undefined ? STRING : headerType(header);
-  return type === QUEUE || type === LEDGER || type === DIRECTORY || type === LOCK ? type : null;
+  return header === undefined ? null : (INDEXED_BY_CODE[headerType(header)] ?? null);
 }
 
 export const indexedTypeNamed = (name: string): IndexedType | undefined =>
-  INDEXED_TYPES.find((type) => TYPE_NAMES[type] === name);
+  INDEXED_TYPES.find((type) => type.name === name);
 
 /** The keys of an epoch that have this type. */
-export function indexSpaceOf(type: IndexedType, epoch: number): string {
-  return INDEX_LETTERS[type] + u32(epoch);
+export function indexSpaceOf({ index }: Pick<IndexedType, "index">, epoch: number): string {
+  return index.letter + u32(epoch);
 }
 
 export function expirySpaceOf(epoch: number): string {

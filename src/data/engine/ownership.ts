@@ -1,4 +1,6 @@
-/** Which keys a shard serves, once it has taken part in a move (data/shard/ranges/SPEC.md). Part of its meta. */
+/**
+ * Which keys a shard serves, once it has taken part in a move (data/shard/ranges/SPEC.md). Part of its meta.
+ */
 import { type ByteReader, type ByteWriter, CodecError } from "../../core/bytes.ts";
 import { readList } from "../../core/fields.ts";
 import { rangeOf } from "../../core/placement/ranges.ts";

@@ -1,6 +1,6 @@
 /**
- * The prefixes that a shard does not serve because other keyspaces own them (data/shard/prefixes/SPEC.md). Part of the shard's
- * meta.
+ * The prefixes that a shard does not serve because other keyspaces own them (data/shard/prefixes/SPEC.md).
+ * Part of the shard's meta.
  */
 import { binaryString, ByteWriter, type ByteReader, CodecError } from "../../core/bytes.ts";
 import { readList } from "../../core/fields.ts";

@@ -24,12 +24,12 @@ export function checkRecords({ records, machine }: Shard): void {
   const headers = [...(records.spaces.get(state.keySpace) ?? [])];
   const collections = headers.filter(([, header]) => isCollection(header));
 
-  // R1: the indexes hold exactly the keys that expire, and those that are queues or ledgers.
+  // R1: the indexes hold exactly the keys that expire, and those of the indexed types.
   const expiring = headers.filter(([, header]) => expireAt(header) !== 0);
   const index = [...(records.spaces.get(state.expirySpace)?.keys() ?? [])];
   expect(index.sort()).toEqual(expiring.map(([key, header]) => expiryId(expireAt(header), key)).sort());
   for (const type of INDEXED_TYPES) {
-    const listed = headers.filter(([, header]) => headerType(header) === type).map(([key]) => key);
+    const listed = headers.filter(([, header]) => headerType(header) === type.code).map(([key]) => key);
     expect(new Set(records.spaces.get(indexSpaceOf(type, state.epoch))?.keys())).toEqual(new Set(listed));
   }
 

@@ -15,6 +15,7 @@ import type { Scope } from "./scope.ts";
 import { Prefixes } from "./prefixes.ts";
 import { Ownership } from "./ownership.ts";
 import type { Meter } from "./meter.ts";
+import type { Failure } from "../../core/reply.ts";
 
 /**
  * Format 1 had no removals, format 2 no sessions or idempotency keys. Format 3 has no transactions, and is
@@ -200,6 +201,8 @@ export interface ShardContext extends CommandContext {
    * read then waits for the log.
    */
   isDue(expiry: number): boolean;
+  /** Null if the key, whose type has this code, may be replaced or removed. */
+  whyKeyStays(records: RecordReader, key: string, type: number): Failure | null;
 }
 
 export function encodeShardState(state: ShardState): Uint8Array {

@@ -16,7 +16,7 @@ import {
   sampleOf,
   sampleRanges,
 } from "../engine/sampling.ts";
-import { matcher, matching, parseStep, stepSize } from "../commands/scans.ts";
+import { matcher, matching, parseStep, stepSize } from "../engine/scan-steps.ts";
 import {
   addressOf,
   type ElementKind,

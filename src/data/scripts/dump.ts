@@ -4,7 +4,7 @@ import { Failure } from "../../core/reply.ts";
 import type { Args } from "../engine/contract.ts";
 import { seal, unseal } from "../commands/rdb/payload.ts";
 import { RdbReader, writeString } from "../commands/rdb/strings.ts";
-import { UnsupportedValue } from "../commands/rdb/value.ts";
+import { UnsupportedValue } from "../commands/rdb/input.ts";
 import { atOnce, type Work } from "../engine/work.ts";
 import { MAX_BYTES, MAX_FUNCTIONS, TOO_MANY } from "./libraries.ts";
 

@@ -6,7 +6,8 @@ import type { LoadedRange, RangeRequest, RecordReader, RecordWriter } from "../.
 import type { Reply } from "../../core/reply.ts";
 import type { BatchHeader } from "../shard/batch.ts";
 import type { Args, CommandSpec } from "../engine/contract.ts";
-import { elementSpace, HASH, headerType, newElementSpace } from "../engine/header.ts";
+import { elementSpace, headerType, newElementSpace } from "../engine/header.ts";
+import { HASH } from "../types/hash/hashes.ts";
 import { OperationContext } from "../commands/operation-context.ts";
 import type { ShardContext } from "../engine/shard-state.ts";
 import { TrialRecords } from "../engine/trial-records.ts";

@@ -3,24 +3,23 @@
  * time back").
  */
 import type { RangeRequest, RecordReader, RecordWriter } from "../../core/records.ts";
-import { Failure } from "../../core/reply.ts";
 import type { Args, CommandSpec } from "../engine/contract.ts";
 import { noKeys, writeCommand } from "../engine/define.ts";
-import { rewindDirectory } from "../types/directory/rewinding.ts";
 import { firstDeadline, rangesOfNextExpiry } from "./freeing.ts";
-import { DIRECTORY, indexSpaceOf, LOCK, QUEUE, u64 } from "../engine/header.ts";
-import { Lock } from "../types/lock/lock.ts";
-import { rewindQueue } from "../types/queue/rewinding.ts";
+import { indexSpaceOf, u64, INDEXED_TYPES } from "../engine/header.ts";
 import { DEADLINE_INDEXES, MAX_LEAD_MS, Rewind, withRewind } from "../engine/rewinds.ts";
 import { forgetToldTime } from "../scripts/told-time.ts";
 import type { ShardContext } from "../engine/shard-state.ts";
 import type { Work } from "../engine/work.ts";
+import { DATA_TYPES } from "../types/table.ts";
 
 /** Keys rewound for each type with leases. Leases of further keys run until their stored deadlines. */
 const MAX_KEYS = 1_000_000;
 
+const REWOUND_TYPES = INDEXED_TYPES.filter(({ name }) => "rewind" in DATA_TYPES[name]);
+
 function ranges(records: RecordReader, args: Args, context: ShardContext): readonly RangeRequest[] {
-  const indexes = ([LOCK, QUEUE, DIRECTORY] as const).map((type) => indexSpaceOf(type, context.shard.epoch));
+  const indexes = REWOUND_TYPES.map((type) => indexSpaceOf(type, context.shard.epoch));
   return [
     ...rangesOfNextExpiry(records, args, context),
     ...indexes.map((space) => ({ space, from: "", limit: MAX_KEYS })),
@@ -38,18 +37,9 @@ function* run(records: RecordWriter, _args: Args, context: ShardContext): Work {
     return 0;
   const cursors = Array.from({ length: DEADLINE_INDEXES }, () => u64(time));
   const rewind = new Rewind(time, shard.stamp, cursors);
-  const [locks, queues, directories] = loaded.slice(DEADLINE_INDEXES);
-  for (const { id } of locks!.entries) {
-    const lock = Lock.open(records, context, id);
-    if (lock instanceof Failure) continue;
-    lock.rewind(rewind);
-    lock.save(records);
-    yield;
-  }
-  for (const { id } of queues!.entries) yield* rewindQueue(records, context, id, rewind);
-  for (const { id } of directories!.entries) {
-    rewindDirectory(records, context, id, rewind);
-    yield;
+  for (const [at, { name }] of REWOUND_TYPES.entries()) {
+    for (const { id } of loaded[DEADLINE_INDEXES + at]!.entries)
+      yield* DATA_TYPES[name].rewind!(records, context, id, rewind);
   }
   forgetToldTime(records);
   shard.logTime = rewind.to;

@@ -9,6 +9,7 @@ import type { Args, CommandCall } from "../../data/engine/contract.ts";
 import { textOfKey } from "../../data/engine/failures.ts";
 import { internalCall } from "../../data/shard/internal-call.ts";
 import { EMPTY } from "../../data/engine/keys.ts";
+import { typeNamed } from "../../api/types/table.ts";
 
 export type Side = "source" | "target";
 
@@ -36,19 +37,6 @@ const GROWTH = 16;
 const BYTES_OF_COLLECTION = 2048;
 /** What PEXPIRETIME answers. */
 const NO_SUCH_KEY = -2;
-
-interface Commands {
-  readonly scan: string;
-  readonly find: string;
-  readonly add: string;
-  readonly remove: string;
-}
-
-const COLLECTIONS: Readonly<Record<string, Commands>> = {
-  hash: { scan: ".hscan", find: "hmget", add: "hset", remove: "hdel" },
-  set: { scan: ".sscan", find: "smismember", add: "sadd", remove: "srem" },
-  zset: { scan: ".zscan", find: "zmscore", add: "zadd", remove: "zrem" },
-};
 
 /** The message completes a sentence whose subject is the key. */
 class Unmergeable extends Error {}
@@ -124,8 +112,7 @@ function* copyKey(key: Uint8Array): Job<unknown> {
     return yield* replace("set", key, value, ...(expiry > 0 ? ["pxat", expiry] : []));
   }
   const type = binaryString(entry[0]);
-  const commands = COLLECTIONS[type];
-  if (commands === undefined) throw new Unmergeable(`is a ${type}`);
+  if (typeNamed(type)?.merging === undefined) throw new Unmergeable(`is a ${type}`);
   if (ttl >= 0) throw new Unmergeable(`is a ${type} that expires`);
   const present = yield* ask<Entry>("target", ".entry", key);
   if (present === null || binaryString(present[0]) !== type) yield* replace("del", key);
@@ -150,7 +137,7 @@ function* replace(name: "del" | "set", key: Uint8Array, ...words: Words): Job<un
  * source.
  */
 function* reconcile(side: Side, key: Uint8Array, type: string): Job {
-  const { scan, find, add, remove } = COLLECTIONS[type]!;
+  const { scan, find, add, remove } = typeNamed(type)!.merging!;
   const width = type === "set" ? 1 : 2;
   let count = GROWTH;
   for (let from: Uint8Array | null = EMPTY; from !== null;) {

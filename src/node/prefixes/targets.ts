@@ -27,6 +27,7 @@ import {
 } from "./asking.ts";
 import { eachBatch, type Page } from "./source.ts";
 import { yielding } from "./yielding.ts";
+import { typeNamed } from "../../api/types/table.ts";
 
 /** The outcome for the keys of a page. Keys that expired meanwhile are in none of the fields. */
 export interface Stored {
@@ -47,7 +48,6 @@ export interface Destination {
   readonly floor: number;
 }
 
-const MERGING_TYPES: readonly string[] = ["string", "hash", "set", "zset"];
 /** The batch size where each key needs its own requests. */
 const KEYS_AT_A_TIME = 250;
 const SPREAD_POLL_MS = 20;
@@ -60,7 +60,8 @@ export function whyUnfit(
   if (id.length > limits.maxKeyBytes) return `${textOfKey(id)} is longer than ${limits.maxKeyBytes} bytes`;
   if (promisesOf(replication).ordered || !isCollection(value)) return null;
   const type = typeName(value);
-  if (!isMerging(replication) || !MERGING_TYPES.includes(type)) return `${textOfKey(id)} is a ${type}`;
+  if (!isMerging(replication) || typeNamed(type)?.merging === undefined)
+    return `${textOfKey(id)} is a ${type}`;
   return expireAt(value) === 0 ? null : `${textOfKey(id)} is a ${type} that expires`;
 }
 

@@ -13,7 +13,7 @@ import { internalCall } from "../../data/shard/internal-call.ts";
 import { EMPTY } from "../../data/engine/keys.ts";
 import { type Scan, scanArgs, scanOf, type ScanPage } from "../../api/scan-call.ts";
 import { SCAN_PAGE_BYTES, type Standing } from "../../data/shard/ranges/scans.ts";
-import { matcher, stepSize } from "../../data/commands/scans.ts";
+import { matcher, stepSize } from "../../data/engine/scan-steps.ts";
 import { firstPart, shardAt } from "../../core/placement/layout.ts";
 import { intersection, isEmpty, restOf, spanOfKeyspace } from "../../core/placement/spans.ts";
 import type { CallOptions } from "../api.ts";
@@ -22,6 +22,7 @@ import { onEach } from "../calls/on-each.ts";
 import type { BackgroundTaskHost } from "./background-task.ts";
 import { DROPPED, type RangeRouting, type RoutingHost } from "./routing.ts";
 import { NOT_HERE } from "../../data/engine/ownership.ts";
+import { INDEXED_TYPES } from "../../data/engine/header.ts";
 
 type Host = RoutingHost & Pick<BackgroundTaskHost, "change">;
 type Done = (reply: Reply) => void;
@@ -29,12 +30,8 @@ type Done = (reply: Reply) => void;
 /** A page ends after so many ranges, however few keys they have. */
 const MAX_RANGES_PER_PAGE = 16;
 
-const LISTED_TYPES: ReadonlyMap<string, string> = new Map([
-  [".locks", "lock"],
-  [".queues", "queue"],
-  [".ledgers", "ledger"],
-  [".directories", "directory"],
-]);
+/** The names of types, by the commands that list their keys. */
+const LISTED_TYPES = new Map(INDEXED_TYPES.map(({ name, index }) => [index.list, name]));
 
 const OF_AN_EMPTY_SHARD: ReadonlyMap<string, Reply> = new Map<string, Reply>([
   ...[".scan", ...LISTED_TYPES.keys()].map((name): [string, Reply] => [name, [null, []]]),

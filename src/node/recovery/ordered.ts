@@ -6,8 +6,7 @@ import type { Reply } from "../../core/reply.ts";
 import { PEER_VERSION } from "../../core/world.ts";
 import { type RunStep, ShardMachine } from "../../data/shard/apply.ts";
 import { decodeBatch, type Operation } from "../../data/shard/batch.ts";
-import { Directory } from "../../data/types/directory/directory.ts";
-import { DIRECTORY, indexSpaceOf } from "../../data/engine/header.ts";
+import { indexSpaceOf, INDEXED_TYPES } from "../../data/engine/header.ts";
 import { OperationContext } from "../../data/commands/operation-context.ts";
 import { decodeShardState, encodeShardState, type ShardState } from "../../data/engine/shard-state.ts";
 import { claimOf } from "../../data/engine/holds.ts";
@@ -16,6 +15,7 @@ import type { Stepped } from "../replication/hosting/quarantine-guard.ts";
 import { bestCopy, firstLog, type OrderedCopy } from "./ordered-logs.ts";
 import { namesOf, type Rebirth, type Remains, type Salvaged } from "./salvaged.ts";
 import type { Workbench } from "./workbench.ts";
+import { DATA_TYPES } from "../../data/types/table.ts";
 
 export class OrderedShard implements Salvaged {
   readonly remains: Remains;
@@ -75,7 +75,7 @@ export class OrderedShard implements Salvaged {
   }
 
   async renew(rebirth: Rebirth): Promise<readonly Uint8Array[]> {
-    await this.#renewDirectories(rebirth.floor);
+    await this.#skipTokens(rebirth.floor);
     this.edit((state) => {
       state.version = rebirth.floor;
       // A client that watches an absent key may have missed its creation and deletion.
@@ -84,21 +84,21 @@ export class OrderedShard implements Salvaged {
     return firstLog(this.remains.keyspace.replication, rebirth);
   }
 
-  /** Locks and queues take their tokens from the shard's version; a directory counts by itself. */
-  async #renewDirectories(version: number): Promise<void> {
+  /** Most types take their fencing tokens from the shard's version; some count their own. */
+  async #skipTokens(version: number): Promise<void> {
     const { bench } = this;
     const state = this.state();
     const context = new OperationContext(state, () => undefined);
     context.beginUnder({ time: state.logTime, seed: 0, maxValueBytes: Infinity }, version);
-    for await (const page of bench.pages({ space: indexSpaceOf(DIRECTORY, state.epoch), from: "" })) {
-      const skip = (): void => {
-        for (const { id } of page) {
-          const directory = new Directory(bench.records, context, id);
-          directory.skipAhead();
-          directory.save(bench.records);
-        }
-      };
-      await bench.change(skip, () => this.#machine.encodeMeta());
+    for (const type of INDEXED_TYPES) {
+      const { skipTokens } = DATA_TYPES[type.name];
+      if (skipTokens === undefined) continue;
+      for await (const page of bench.pages({ space: indexSpaceOf(type, state.epoch), from: "" })) {
+        const skip = (): void => {
+          for (const { id } of page) skipTokens(bench.records, context, id);
+        };
+        await bench.change(skip, () => this.#machine.encodeMeta());
+      }
     }
   }
 

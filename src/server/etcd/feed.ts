@@ -6,14 +6,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Millis } from "../../core/machine.ts";
 import type { Reply } from "../../core/reply.ts";
 import { encodeEvent } from "../../data/shard/changes.ts";
-import {
-  bodyOffset,
-  type Header,
-  LOCK,
-  newCollectionHeader,
-  newHeader,
-  STRING,
-} from "../../data/engine/header.ts";
+import { bodyOffset, type Header, newCollectionHeader, newHeader, STRING } from "../../data/engine/header.ts";
+import { LOCK } from "../../data/types/lock/records.ts";
 import { type ChangeEvent, History, type HistoryLimits } from "../../data/engine/history.ts";
 import { decodeChanges, endOf, STEPS } from "./layout.ts";
 import { only, type RangeResponse } from "./messages.ts";

@@ -3,7 +3,7 @@
  * distance:8` repeats earlier ones.
  */
 import { ByteReader } from "../../../core/bytes.ts";
-import { check } from "./value.ts";
+import { check } from "./input.ts";
 import { charge } from "../../engine/work.ts";
 
 /** Three bytes stand for at most 264. */

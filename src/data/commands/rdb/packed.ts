@@ -1,6 +1,6 @@
 /** Redis' compact encodings of small collections. Integers are decoded to their decimal digits. */
 import { binaryBytes, ByteReader, ByteWriter } from "../../../core/bytes.ts";
-import { check, type Input } from "./value.ts";
+import { check, type Input } from "./input.ts";
 
 export type Unpack = (bytes: Uint8Array) => Iterable<Uint8Array>;
 

@@ -6,7 +6,8 @@ import { inPieces, PIECE, PIECE_BYTES, type Work } from "../../engine/work.ts";
 import { intset, listpack, type Unpack, ziplist } from "./packed.ts";
 import { StreamReader } from "./stream-reader.ts";
 import { type Bounds, RdbReader } from "./strings.ts";
-import { check, UnsupportedValue, type Value } from "./value.ts";
+import { check, UnsupportedValue } from "./input.ts";
+import type { Value } from "../../types/value.ts";
 
 const PLAIN_NODE = 1;
 const PACKED_NODE = 2;

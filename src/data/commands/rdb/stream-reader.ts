@@ -10,7 +10,8 @@ import { decodeId, ID_BYTES, LAST_SEQUENCE } from "../../types/stream/ids.ts";
 import { PIECE, type Work } from "../../engine/work.ts";
 import { listpack, unsigned } from "./packed.ts";
 import type { RdbReader } from "./strings.ts";
-import { check, type GroupValue, type Pending, type StreamValue, UnsupportedValue } from "./value.ts";
+import { check, UnsupportedValue } from "./input.ts";
+import type { GroupValue, Pending, StreamValue } from "../../types/value.ts";
 
 const DELETED = 1n;
 const SHARED_NAMES = 2n;

@@ -4,7 +4,7 @@ import { encodeId, LAST_SEQUENCE } from "../../types/stream/ids.ts";
 import { endsPiece, inPieces, type Work } from "../../engine/work.ts";
 import { listpackOf, writeInteger } from "./packed.ts";
 import { writeLength, writeLong, writeString } from "./strings.ts";
-import type { GroupValue, StreamValue } from "./value.ts";
+import type { GroupValue, StreamValue } from "../../types/value.ts";
 
 const NODE_ENTRIES = 100;
 

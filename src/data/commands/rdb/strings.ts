@@ -2,7 +2,7 @@
 import type { ByteWriter } from "../../../core/bytes.ts";
 import { expand } from "./lzf.ts";
 import { integerText } from "./packed.ts";
-import { check, type Input, UnsupportedValue } from "./value.ts";
+import { check, type Input, UnsupportedValue } from "./input.ts";
 
 /** Size limits for one value. */
 export interface Bounds {

@@ -3,7 +3,7 @@ import type { ByteWriter } from "../../../core/bytes.ts";
 import { inPieces, type Work } from "../../engine/work.ts";
 import { writeStream } from "./stream-writer.ts";
 import { writeLength, writeString } from "./strings.ts";
-import type { Value } from "./value.ts";
+import type { Value } from "../../types/value.ts";
 
 const TYPE_BYTES: Readonly<Record<Value["type"], number>> = {
   string: 0,

@@ -1,7 +1,8 @@
 import { expect, test } from "vitest";
 import { ByteWriter } from "../../../core/bytes.ts";
 import { bytes, Shard } from "../../data.testkit.ts";
-import { newCollectionHeader, SET, withExpiry } from "../../engine/header.ts";
+import { newCollectionHeader, withExpiry } from "../../engine/header.ts";
+import { SET } from "../../types/set/sets.ts";
 import { spanOfKey } from "../../merging/address.ts";
 import { ITEMS } from "../../merging/items.ts";
 import { type Replica, threeReplicas } from "../../merging/merging.testkit.ts";

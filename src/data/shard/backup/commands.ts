@@ -5,11 +5,9 @@ import { Failure } from "../../../core/reply.ts";
 import { keyArg } from "../../engine/arguments.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { everyOtherKey, firstKey, noKeys, readCommand, writeCommand } from "../../engine/define.ts";
-import { Directory } from "../../types/directory/directory.ts";
 import {
   bodyOffset,
   copyOf,
-  DIRECTORY,
   expireAt,
   headerType,
   headerVersion,
@@ -24,6 +22,7 @@ import { numberArg } from "../ranges/define.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { endsPiece, inPieces, PIECE, type Work } from "../../engine/work.ts";
 import { FATE, linkTo, type Piece, piecesOf } from "../../engine/backup-pieces.ts";
+import { dataTypeOf } from "../../types/table.ts";
 
 const BACKUP_VERSION = 4;
 
@@ -49,7 +48,7 @@ function checked(piece: Piece): Piece {
 interface Restoring {
   /** Tells the pieces of one restore from those of others. */
   readonly token: string;
-  /** Directories skip the fencing tokens that may have been given out since the backup. */
+  /** Types that count their own fencing tokens skip those that may have been issued since the backup. */
   readonly skipsTokens?: boolean;
   /** Only for a shard in which no key has had a version before. */
   readonly keepsVersions?: boolean;
@@ -129,12 +128,8 @@ function* store(
   const fates: number[] = [];
   for (const piece of pieces) {
     const fate = yield* restorePiece(records, context, how, piece);
-    // A directory counts its own fencing tokens.
-    if (fate === FATE.restored && how.skipsTokens === true && headerType(piece.header!) === DIRECTORY) {
-      const directory = new Directory(records, context, piece.key);
-      directory.skipAhead();
-      directory.save(records);
-    }
+    if (fate === FATE.restored && how.skipsTokens === true)
+      dataTypeOf(headerType(piece.header!)).skipTokens?.(records, context, piece.key);
     if (endsPiece(fates.push(fate))) yield;
   }
   return fates;

@@ -16,7 +16,7 @@ import {
   stringValue,
   typeName,
 } from "../../engine/header.ts";
-import { stepSize } from "../../commands/scans.ts";
+import { stepSize } from "../../engine/scan-steps.ts";
 import { LOOK, numberArg, spanArg } from "./define.ts";
 import { NOT_HERE } from "../../engine/ownership.ts";
 import { scanOf, type ScanPage } from "../../../api/scan-call.ts";

@@ -15,21 +15,19 @@ import {
   elementCount,
   elementSpace,
   expireAt,
-  HASH,
   type Header,
   headerType,
   isCollection,
-  givesFences,
-  QUEUE,
   stringValue,
-  typeName,
   withNewCollectionId,
 } from "../../engine/header.ts";
+import { HASH } from "../../types/hash/hashes.ts";
 import { findKey, findKeyToReplace, keyVersion, storeKey, storeString } from "../../engine/keys.ts";
 import { hasLine } from "../../commands/pops/line.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { PAGE_BYTES } from "../../engine/tree/page.ts";
 import { inPieces, isWork, type Work } from "../../engine/work.ts";
+import { dataTypeOf } from "../../types/table.ts";
 
 const NO_READ = new Failure("ERR only a read of one key can be asked for with its version");
 const NO_PART = new Failure("ERR that is no part of a command");
@@ -104,10 +102,9 @@ export function partCommand(find: (name: string) => CommandSpec | undefined): Co
   });
 }
 
-/** Tokens of locks and jobs are command numbers, which mean nothing in another shard. */
 function refuseExport(collection: Header): Failure | null {
-  if (givesFences(collection) || headerType(collection) === QUEUE)
-    return new Failure(`WRONGTYPE A ${typeName(collection)} cannot be brought to another shard`);
+  const { whyNoExport } = dataTypeOf(headerType(collection));
+  if (whyNoExport !== undefined) return whyNoExport;
   return elementCount(collection) > MAX_ELEMENTS ? TOO_LARGE_TO_MOVE : null;
 }
 

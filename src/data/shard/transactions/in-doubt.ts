@@ -5,7 +5,7 @@ import { Failure, type Reply } from "../../../core/reply.ts";
 import { keyArg } from "../../engine/arguments.ts";
 import type { CommandSpec } from "../../engine/contract.ts";
 import { noKeys, readCommand } from "../../engine/define.ts";
-import { stepSize } from "../../commands/scans.ts";
+import { stepSize } from "../../engine/scan-steps.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import type { Prepared } from "../../engine/open-transactions.ts";
 import type { AttemptId } from "./steps.ts";

@@ -5,13 +5,16 @@ import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Failure } from "../../../core/reply.ts";
 import { Draft } from "../../engine/draft.ts";
 import { findCollection } from "../../engine/elements.ts";
-import { DIRECTORY, elementCount, type Header, withCount } from "../../engine/header.ts";
+import { elementCount, type Header, withCount } from "../../engine/header.ts";
 import { elementSpaceToWrite, findKeyToWrite, storeCollection, storeKeyQuietly } from "../../engine/keys.ts";
 import { refuse } from "../../engine/refusal.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { Tree } from "../../engine/tree/tree.ts";
 import { DEFAULT_SETTINGS, KEPT_CHANGES } from "../../../api/types/directory/limits.ts";
 import { type Entry, Index, type Root, type Server, Table, type Ownership } from "./records.ts";
+import { TYPES } from "../../../api/types/table.ts";
+
+export const DIRECTORY = TYPES.directory.code;
 
 /**
  * No command takes more serial numbers, so a directory that is deleted and recreated starts above all that it

@@ -10,10 +10,13 @@ import { CANNOT_MERGE } from "../../engine/cannot-merge.ts";
 import { removes } from "../../engine/key-events.ts";
 import { findCollection, loadWhole, nameOf, wholeEntries } from "../../engine/elements.ts";
 import { VALUE_TOO_LARGE, WRONG_TYPE, wrongArity } from "../../engine/failures.ts";
-import { copyOf, elementCount, elementSpace, HASH, headerType, type Header } from "../../engine/header.ts";
+import { copyOf, elementCount, elementSpace, headerType, type Header } from "../../engine/header.ts";
 import { elementSpaceToWrite, findKeyToWrite, storeCollection } from "../../engine/keys.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { inPieces, mapped, valuesOf, type Work } from "../../engine/work.ts";
+import { TYPES } from "../../../api/types/table.ts";
+
+export const HASH = TYPES.hash.code;
 
 export function findHash(
   records: RecordReader,

@@ -8,14 +8,13 @@ import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { type CommandFacts, firstKey, readCommand, writeCommand } from "../../engine/define.ts";
 import { findCollection } from "../../engine/elements.ts";
 import { failureReply, textOfKey, storedFailure } from "../../engine/failures.ts";
-import { LEDGER } from "../../engine/header.ts";
+import { LEDGER, Damage, Ledger, type StoredEntry } from "./ledger.ts";
 import { findKeyToWrite, removeKey } from "../../engine/keys.ts";
 import { parsed, type Words } from "../../engine/argument-reader.ts";
 import { failureOf, orFailure, refuse } from "../../engine/refusal.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { isWork, type Work } from "../../engine/work.ts";
 import { hexBytes, isHex, unhex } from "../../../api/types/ledger/hashes.ts";
-import { Damage, Ledger, type StoredEntry } from "./ledger.ts";
 import {
   MAX_APPEND_BYTES,
   MAX_CHECKED_ENTRIES,

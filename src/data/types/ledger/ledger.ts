@@ -1,15 +1,7 @@
 /** A ledger in the records of a shard; ../../RECORDS.md has the layout. */
 import { sameBytes } from "../../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
-import {
-  bodyOffset,
-  copyOf,
-  elementCount,
-  type Header,
-  LEDGER,
-  newHeader,
-  u64,
-} from "../../engine/header.ts";
+import { bodyOffset, copyOf, elementCount, type Header, newHeader, u64 } from "../../engine/header.ts";
 import { readU64, writeU64 } from "../../../core/big-endian.ts";
 import { elementSpaceToWrite, storeKey } from "../../engine/keys.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
@@ -19,6 +11,9 @@ import { entryHash, type Hash, HASH_BYTES, NO_HASH } from "../../../api/types/le
 import { MAX_CHECKED_BYTES } from "../../../api/types/ledger/limits.ts";
 import { addLeaf, peaksOf, type PerfectHashes, rootOf } from "../../../api/types/ledger/merkle.ts";
 import { WRONG_HASH, WRONG_LINK } from "../../../api/types/ledger/verify.ts";
+import { TYPES } from "../../../api/types/table.ts";
+
+export const LEDGER = TYPES.ledger.code;
 
 /** Longer data has a record of its own, so that a proof does not read the data of other entries. */
 const INLINE_BYTES = 1024;

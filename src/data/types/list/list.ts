@@ -5,11 +5,14 @@ import { Failure } from "../../../core/reply.ts";
 import { Draft } from "../../engine/draft.ts";
 import { findCollection, MAX_ELEMENTS } from "../../engine/elements.ts";
 import { COUNT_TOO_LARGE } from "../../engine/failures.ts";
-import { elementCount, type Header, LIST } from "../../engine/header.ts";
+import { elementCount, type Header } from "../../engine/header.ts";
 import { elementSpaceToWrite, findKeyToWrite, storeCollection } from "../../engine/keys.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { Tree } from "../../engine/tree/tree.ts";
 import { endsPiece } from "../../engine/work.ts";
+import { TYPES } from "../../../api/types/table.ts";
+
+export const LIST = TYPES.list.code;
 
 export type End = "left" | "right";
 

@@ -18,17 +18,9 @@ import type { Millis } from "../../../core/machine.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Failure } from "../../../core/reply.ts";
 import { findCollection } from "../../engine/elements.ts";
-import { type Header, LOCK } from "../../engine/header.ts";
+import type { Header } from "../../engine/header.ts";
 import {
-  elementSpaceToWrite,
-  findKeyToWrite,
-  forgetKey,
-  storeKey,
-  storeKeyQuietly,
-} from "../../engine/keys.ts";
-import type { Rewind } from "../../engine/rewinds.ts";
-import type { ShardContext } from "../../engine/shard-state.ts";
-import {
+  LOCK,
   type Claim,
   claimId,
   decodeClaim,
@@ -40,6 +32,15 @@ import {
   ownerId,
   type Root,
 } from "./records.ts";
+import {
+  elementSpaceToWrite,
+  findKeyToWrite,
+  forgetKey,
+  storeKey,
+  storeKeyQuietly,
+} from "../../engine/keys.ts";
+import type { Rewind } from "../../engine/rewinds.ts";
+import type { ShardContext } from "../../engine/shard-state.ts";
 
 /**
  * Waiters that each command checks for expiry: more than it can add, so dead ones do not pile up behind a

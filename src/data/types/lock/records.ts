@@ -4,12 +4,14 @@ import type { Millis } from "../../../core/machine.ts";
 import {
   bodyOffset,
   type Header,
-  LOCK,
   newCollectionHeader,
   newHeader,
   u64,
   withCount,
 } from "../../engine/header.ts";
+import { TYPES } from "../../../api/types/table.ts";
+
+export const LOCK = TYPES.lock.code;
 
 /** A holder or a waiter. Neighbours are given by their tokens; 0: there is none. */
 export interface Claim {

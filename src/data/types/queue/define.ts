@@ -11,13 +11,12 @@ import { because } from "../../engine/cannot-merge.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { type CommandFacts, firstKey, readCommand, writeCommand } from "../../engine/define.ts";
 import { findCollection } from "../../engine/elements.ts";
-import { QUEUE } from "../../engine/header.ts";
+import { QUEUE, Queue } from "./queue.ts";
 import { failureOf, orFailure, refuse } from "../../engine/refusal.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { isWork, type Work } from "../../engine/work.ts";
 import { settle, settleUnfinished } from "./due.ts";
 import { MAX_JOBS_PER_COMMAND } from "../../../api/types/queue/limits.ts";
-import { Queue } from "./queue.ts";
 import { parsed, type Words } from "../../engine/argument-reader.ts";
 
 /**

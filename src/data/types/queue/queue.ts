@@ -5,13 +5,16 @@
 import { invariant } from "../../../core/assert.ts";
 import { ByteReader, CodecError } from "../../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
-import { elementCount, type Header, QUEUE, withCount } from "../../engine/header.ts";
+import { elementCount, type Header, withCount } from "../../engine/header.ts";
 import { elementSpaceToWrite, findKeyToWrite, storeCollection, storeKeyQuietly } from "../../engine/keys.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { Draft, numberedId } from "../../engine/draft.ts";
 import { isGeneratedId, Job, writer } from "./job.ts";
 import { type JobState, type Total, TOTALS } from "../../../api/types/queue/limits.ts";
 import { Tree } from "./tree.ts";
+import { TYPES } from "../../../api/types/table.ts";
+
+export const QUEUE = TYPES.queue.code;
 
 const SUMMARY = "m";
 const FORMAT = 1;

@@ -9,7 +9,8 @@ import { CANNOT_MERGE } from "../../engine/cannot-merge.ts";
 import { removes } from "../../engine/key-events.ts";
 import { findCollection, MAX_ELEMENTS, NOTHING_TO_LOAD } from "../../engine/elements.ts";
 import { COUNT_TOO_LARGE, SYNTAX_ERROR } from "../../engine/failures.ts";
-import { elementCount, elementSpace, SET } from "../../engine/header.ts";
+import { elementCount, elementSpace } from "../../engine/header.ts";
+import { SET, findSetToWrite, removeMembers } from "./sets.ts";
 import { removeKey } from "../../engine/keys.ts";
 import {
   chooseDistinct,
@@ -19,7 +20,6 @@ import {
   sampleOf,
   sampleRanges,
 } from "../../engine/sampling.ts";
-import { findSetToWrite, removeMembers } from "./sets.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { mapped, type Work } from "../../engine/work.ts";
 

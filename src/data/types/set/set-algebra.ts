@@ -17,9 +17,9 @@ import {
   wholeCollection,
 } from "../../engine/elements.ts";
 import { COLLECTION_TOO_LARGE, SYNTAX_ERROR } from "../../engine/failures.ts";
-import { elementCount, newCollectionHeader, newElementSpace, SET, type Header } from "../../engine/header.ts";
+import { elementCount, newCollectionHeader, newElementSpace, type Header } from "../../engine/header.ts";
+import { SET, hasMember } from "./sets.ts";
 import { EMPTY, findKeyToWrite, removeKey, storeKey } from "../../engine/keys.ts";
-import { hasMember } from "./sets.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import {
   charge,

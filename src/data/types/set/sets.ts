@@ -9,11 +9,14 @@ import { CANNOT_MERGE } from "../../engine/cannot-merge.ts";
 import { removes } from "../../engine/key-events.ts";
 import { findCollection, loadWhole, nameOf, wholeEntries } from "../../engine/elements.ts";
 import { VALUE_TOO_LARGE, WRONG_TYPE } from "../../engine/failures.ts";
-import { elementCount, elementSpace, headerType, SET, type Header } from "../../engine/header.ts";
+import { elementCount, elementSpace, headerType, type Header } from "../../engine/header.ts";
 import { elementSpaceToWrite, EMPTY, findKeyToWrite, storeCollection } from "../../engine/keys.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { inPieces, mapped, type Work } from "../../engine/work.ts";
 import { moveMember } from "../../engine/plans.ts";
+import { TYPES } from "../../../api/types/table.ts";
+
+export const SET = TYPES.set.code;
 
 export function findSetToWrite(
   records: RecordWriter,

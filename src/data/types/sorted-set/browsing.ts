@@ -9,7 +9,7 @@ import { firstKey, readCommand } from "../../engine/define.ts";
 import { MAX_ELEMENTS, NOTHING_TO_LOAD } from "../../engine/elements.ts";
 import { COUNT_TOO_LARGE } from "../../engine/failures.ts";
 import { parseDraw } from "../hash/random-fields.ts";
-import { matcher, parseStep, stepSize } from "../../commands/scans.ts";
+import { matcher, parseStep, stepSize } from "../../engine/scan-steps.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { endsPiece, inPieces, type Work } from "../../engine/work.ts";
 import type { Scored } from "./arguments.ts";

@@ -8,13 +8,13 @@ import { Failure } from "../../../core/reply.ts";
 import type { Args } from "../../engine/contract.ts";
 import { MAX_ELEMENTS, NOTHING_TO_LOAD, wholeCollection } from "../../engine/elements.ts";
 import { COLLECTION_TOO_LARGE, WRONG_TYPE } from "../../engine/failures.ts";
-import { elementCount, type Header, headerType, SET, SORTED_SET } from "../../engine/header.ts";
+import { elementCount, type Header, headerType } from "../../engine/header.ts";
+import { SET, hasMember } from "../set/sets.ts";
+import { SORTED_SET, SortedSet } from "./sorted-set.ts";
 import { findKey } from "../../engine/keys.ts";
-import { hasMember } from "../set/sets.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { isMetered, mapped, type Work } from "../../engine/work.ts";
 import type { Scored } from "./arguments.ts";
-import { SortedSet } from "./sorted-set.ts";
 
 export interface Operand {
   readonly size: number;

@@ -5,13 +5,7 @@ import { Failure } from "../../../core/reply.ts";
 import { Draft } from "../../engine/draft.ts";
 import { findCollection, MAX_ELEMENTS } from "../../engine/elements.ts";
 import { COUNT_TOO_LARGE } from "../../engine/failures.ts";
-import {
-  elementCount,
-  elementSpace,
-  type Header,
-  newCollectionHeader,
-  SORTED_SET,
-} from "../../engine/header.ts";
+import { elementCount, elementSpace, type Header, newCollectionHeader } from "../../engine/header.ts";
 import {
   elementSpaceToWrite,
   EMPTY,
@@ -28,6 +22,9 @@ import { charge, endsPiece, inPieces, PIECE, type Work } from "../../engine/work
 import type { Scored } from "./arguments.ts";
 import { beyondScore, decodeScore, encodeScore, SCORE_BYTES } from "./scores.ts";
 import type { Ranked, Span } from "./spans.ts";
+import { TYPES } from "../../../api/types/table.ts";
+
+export const SORTED_SET = TYPES.zset.code;
 
 /** Before a member in the id of its record. These come last in the space. */
 export const MEMBER = "m";

@@ -6,7 +6,7 @@ import type { Args } from "../../engine/contract.ts";
 import { Draft } from "../../engine/draft.ts";
 import { findCollection, MAX_ELEMENTS } from "../../engine/elements.ts";
 import { COUNT_TOO_LARGE } from "../../engine/failures.ts";
-import { elementCount, type Header, newCollectionHeader, STREAM, withCount } from "../../engine/header.ts";
+import { elementCount, type Header, newCollectionHeader, withCount } from "../../engine/header.ts";
 import {
   elementSpaceToWrite,
   findKeyToReplace,
@@ -20,6 +20,9 @@ import { Tree } from "../../engine/tree/tree.ts";
 import type { Work } from "../../engine/work.ts";
 import { decodeId, encodeId, type Id, ID_BYTES, idReply } from "./ids.ts";
 import { collect, type Walk } from "./walks.ts";
+import { TYPES } from "../../../api/types/table.ts";
+
+export const STREAM = TYPES.stream.code;
 
 const SUMMARY = "S";
 const MAX_STREAM_REPLY_BYTES = 64 * 1024 * 1024;

@@ -33,7 +33,7 @@ import {
   storeKey,
   storeString,
 } from "../../engine/keys.ts";
-import { CHECKS_ITSELF, whyKeyStays } from "../../engine/protected-keys.ts";
+import { CHECKS_ITSELF } from "../../engine/protected-keys.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { inPieces, valuesOf, type Work } from "../../engine/work.ts";
 import { parseStringOptions } from "./string-options.ts";
@@ -68,7 +68,7 @@ function set(records: RecordWriter, args: Args, context: ShardContext): Reply {
   if (args.length > 2) return setWithOptions(records, args, context);
   const key = keyArg(args, 0);
   const old = findKeyToReplace(records, context, key);
-  const refusal = old && whyKeyStays(records, context, key, headerType(old));
+  const refusal = old && context.whyKeyStays(records, key, headerType(old));
   if (refusal) return refusal;
   storeString(records, context, key, old, value, 0);
   return OK;
@@ -93,7 +93,7 @@ function setWithOptions(records: RecordWriter, args: Args, context: ShardContext
   const previous = options.get ? valueReply(old) : null;
   if (previous instanceof Failure) return previous;
   if (condition === (old === undefined ? "xx" : "nx")) return options.get ? previous : null;
-  const refusal = old && whyKeyStays(records, context, key, headerType(old));
+  const refusal = old && context.whyKeyStays(records, key, headerType(old));
   if (refusal) return refusal;
 
   const kept = expiry === "keep" && old !== undefined ? expireAt(old) : moment;
@@ -165,7 +165,7 @@ function setExpiring(unit: ExpiryUnit, facts: CommandFacts): CommandSpec {
       if (value.length > context.maxValueBytes) return VALUE_TOO_LARGE;
       const key = keyArg(args, 0);
       const old = findKeyToReplace(records, context, key);
-      const refusal = old && whyKeyStays(records, context, key, headerType(old));
+      const refusal = old && context.whyKeyStays(records, key, headerType(old));
       if (refusal) return refusal;
       storeString(records, context, key, old, value, moment, unit);
       return OK;

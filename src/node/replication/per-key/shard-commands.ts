@@ -9,7 +9,7 @@ import type { Operation } from "../../../data/shard/batch.ts";
 import type { CommandCall } from "../../../data/engine/contract.ts";
 import { internalCall } from "../../../data/shard/internal-call.ts";
 import { SESSIONS_KEY } from "../../../data/shard/per-key/interpreter.ts";
-import { matcher, parseStep } from "../../../data/commands/scans.ts";
+import { matcher, parseStep } from "../../../data/engine/scan-steps.ts";
 import type { Page } from "../../../protocols/paxos/messages.ts";
 import { together } from "../../../protocols/paxos/together.ts";
 

@@ -1,7 +1,8 @@
 import { expect, test } from "vitest";
 import { decodeChanges } from "../../backup/changes.ts";
 import type { RecordTap } from "../../../core/records.ts";
-import { keySpaceOf, newCollectionHeader, newElementSpace, SET } from "../../../data/engine/header.ts";
+import { keySpaceOf, newCollectionHeader, newElementSpace } from "../../../data/engine/header.ts";
+import { SET } from "../../../data/types/set/sets.ts";
 import { Journal } from "./journal.ts";
 import { hiddenChunks, type Ranges } from "./snapshot-chunks.ts";
 

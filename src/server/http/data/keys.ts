@@ -8,27 +8,9 @@ import { readShard } from "./calls.ts";
 import { bytesOut, cursorOut, type JsonBytes, jsonOf, PAGING, READING } from "./inputs.ts";
 import { notACursor } from "./pages.ts";
 import { type Checked, route } from "./route.ts";
+import { ALL_TYPES, type TypeName, typeNamed } from "../../../api/types/table.ts";
 
-const TYPES = {
-  value: "string",
-  map: "hash",
-  set: "set",
-  list: "list",
-  "sorted-set": "zset",
-  stream: "stream",
-  lock: "lock",
-  queue: "queue",
-  ledger: "ledger",
-  directory: "directory",
-} as const;
-
-/** The commands that list the keys of a type without a scan. */
-const INDEXES: Readonly<Record<string, string>> = {
-  lock: ".locks",
-  queue: ".queues",
-  ledger: ".ledgers",
-  directory: ".directories",
-};
+const BY_HTTP_NAME = new Map(ALL_TYPES.map(({ name, httpName = name }) => [httpName, name]));
 
 /** The limit on scan steps per request. With sparse keys, a page may therefore be shorter than its limit. */
 const MAX_STEPS = 16;
@@ -58,7 +40,7 @@ const list = route(
     query: {
       ...LISTING,
       type: z
-        .enum(["value", "map", "list", "set", "sorted-set", "stream", "lock", "queue", "ledger", "directory"])
+        .enum([...BY_HTTP_NAME.keys()])
         .optional()
         .meta({ description: "Only keys of this type." }),
     },
@@ -72,7 +54,7 @@ const list = route(
   },
   async (request) => {
     const { type } = request.query;
-    const { keys, cursor } = await keyPage(request, type === undefined ? "" : TYPES[type]);
+    const { keys, cursor } = await keyPage(request, type === undefined ? "" : BY_HTTP_NAME.get(type)!);
     return { body: { keys: keys.map(jsonOf), cursor } };
   },
 );
@@ -82,13 +64,13 @@ export const keyRoutes = [list];
 /** Keys as they are called outside; an empty `type` stands for all. */
 async function keyPage(
   request: Checked<z.infer<z.ZodObject<typeof LISTING>>, unknown>,
-  type: string,
+  type: TypeName | "",
 ): Promise<{ readonly keys: readonly Uint8Array[]; readonly cursor: string | null }> {
   const { query, incoming } = request;
   const { addressing, keyspace } = incoming;
   const prefix = Buffer.from(addressing.insidePrefix(Buffer.from(query.prefix)));
-  const indexed = type in INDEXES && promisesOf(keyspace.replication).ordered;
-  const filters = indexed ? [] : [new Uint8Array(0), Buffer.from(type)];
+  const index = promisesOf(keyspace.replication).ordered ? typeNamed(type)?.index : undefined;
+  const filters = index !== undefined ? [] : [new Uint8Array(0), Buffer.from(type)];
   const keys: Uint8Array[] = [];
   let position = query.cursor === undefined ? start(keyspace) : parseCursor(keyspace, query.cursor);
   for (let steps = 0; position !== null && keys.length < query.limit && steps < MAX_STEPS; steps++) {
@@ -96,7 +78,7 @@ async function keyPage(
     const count = query.limit - keys.length;
     const call = [from, Buffer.from(String(count)), ...filters];
     const shard = keyspace.shardList.find(({ group }) => group === position?.group)!;
-    const page = pageOf(await readShard(request, shard.group, indexed ? INDEXES[type]! : ".scan", call));
+    const page = pageOf(await readShard(request, shard.group, index?.list ?? ".scan", call));
     for (const element of page.elements) {
       const key = begins(element, prefix) ? addressing.outside(element) : null;
       if (key !== null) keys.push(key);
@@ -113,7 +95,7 @@ const DESCRIBED_AT_ONCE = 8;
 /** A page of the keys of one type, each with the result of `describe` for its internal key. */
 export async function describedPage<Facts extends object>(
   request: Parameters<typeof keyPage>[0],
-  type: string,
+  type: TypeName,
   describe: (key: Uint8Array) => Promise<Facts>,
 ): Promise<{ readonly described: readonly (Facts & { key: JsonBytes })[]; readonly cursor: string | null }> {
   const { keys, cursor } = await keyPage(request, type);

@@ -4,8 +4,9 @@ import { pageOf } from "../../../../api/types/key/calls.ts";
 import { binaryBytes, binaryString } from "../../../../core/bytes.ts";
 import { Double, flattened, type Reply } from "../../../../core/reply.ts";
 import { cursorOf, fromCursor, notACursor } from "../pages.ts";
-import { type Ask, type KeyType, show, shown, siblings, siblingsOf } from "./shown.ts";
+import { type Ask, show, shown, siblings, siblingsOf } from "./shown.ts";
 import { literalPrefix } from "./walk.ts";
+import type { TypeName } from "../../../../api/types/table.ts";
 
 const PAGE_BYTES = 1024 * 1024;
 const MAX_READS = 24;
@@ -104,7 +105,7 @@ function latestFirst(ask: Ask): Reader {
   };
 }
 
-function readerOf(ask: Ask, type: KeyType, pattern: Uint8Array): Reader | null {
+function readerOf(ask: Ask, type: TypeName, pattern: Uint8Array): Reader | null {
   if (type === "hash") return byName(ask, ".hscan", pattern);
   if (type === "set") return byName(ask, ".sscan", pattern);
   if (type === "zset" && binaryString(pattern) !== "*") return byName(ask, ".zscan", pattern);
@@ -134,7 +135,7 @@ interface Wanted {
 
 export async function elementPage(
   ask: Ask,
-  type: KeyType,
+  type: TypeName,
   { pattern, cursor, limit, withSiblings }: Wanted,
 ): Promise<{ readonly elements: readonly z.infer<typeof element>[]; readonly cursor: string | null }> {
   const reader = readerOf(ask, type, pattern);

@@ -5,21 +5,9 @@ import type { Reply, Status } from "../../../../core/reply.ts";
 import { HttpProblem } from "../../problems.ts";
 import { commandCall, read } from "../calls.ts";
 import { bytesOut, jsonOf } from "../inputs.ts";
+import { TYPE_NAMES, type TypeName, typeNamed } from "../../../../api/types/table.ts";
 
-export const keyType = z.enum([
-  "string",
-  "hash",
-  "list",
-  "set",
-  "zset",
-  "stream",
-  "lock",
-  "queue",
-  "ledger",
-  "directory",
-]);
-
-export type KeyType = z.infer<typeof keyType>;
+export const keyType = z.enum(TYPE_NAMES);
 
 export const SHOWN_BYTES = 256 * 1024;
 
@@ -65,22 +53,13 @@ export const summary = z.strictObject({
   size: z.int().nullable().meta({ description: "Bytes of a string, elements of a collection." }),
 });
 
-const SIZES: Readonly<Partial<Record<KeyType, string>>> = {
-  string: "strlen",
-  hash: "hlen",
-  list: "llen",
-  set: "scard",
-  zset: "zcard",
-  stream: "xlen",
-};
-
 /** Null: there is no such key. */
 export async function summaryOf(ask: Ask): Promise<z.infer<typeof summary> | null> {
   const [status, left] = await Promise.all([ask("type"), ask("pttl")]);
-  const type = (status as Status).text as KeyType | "none";
+  const type = (status as Status).text as TypeName | "none";
   if (type === "none") return null;
   const ttl = Number(left) < 0 ? null : Number(left);
-  const command = SIZES[type];
+  const command = typeNamed(type)?.size;
   try {
     return { type, ttl, size: command === undefined ? null : Number(await ask(command)) };
   } catch (error) {

@@ -1,0 +1,32 @@
+/** Directories, which assign keys to servers under leases (SPEC.md). */
+import { TYPES } from "../../../api/types/table.ts";
+import { Failure } from "../../../core/reply.ts";
+import { indexScan } from "../../engine/scan-steps.ts";
+import { boundToKey, type DataType } from "../descriptor.ts";
+import { directoryCommands } from "./commands.ts";
+import { Directory } from "./directory.ts";
+import { rewindDirectory } from "./rewinding.ts";
+
+const IN_USE = new Failure(
+  "WRONGTYPE A directory is not replaced or deleted while servers hold leases in it: stop them first",
+);
+
+export const directoryType: DataType<"directory"> = {
+  commands: [...directoryCommands, indexScan(TYPES.directory, 577)],
+  ...boundToKey("directory"),
+  // Even a directory without servers may not expire: servers could join before it does.
+  whyNoExpiry: new Failure(
+    "WRONGTYPE A directory cannot expire: that would end leases which their servers still act on",
+  ),
+  whyKeyStays: (records, context, key) =>
+    new Directory(records, context, key).members().length > 0 ? IN_USE : null,
+  *rewind(records, context, key, rewind) {
+    rewindDirectory(records, context, key, rewind);
+    yield;
+  },
+  skipTokens(records, context, key) {
+    const directory = new Directory(records, context, key);
+    directory.skipAhead();
+    directory.save(records);
+  },
+};

@@ -1,0 +1,19 @@
+/** Locks and semaphores, held under leases. */
+import { TYPES } from "../../../api/types/table.ts";
+import { Failure } from "../../../core/reply.ts";
+import { indexScan } from "../../engine/scan-steps.ts";
+import { boundToKey, type DataType } from "../descriptor.ts";
+import { lockCommands } from "./commands.ts";
+import { Lock } from "./lock.ts";
+
+export const lockType: DataType<"lock"> = {
+  commands: [...lockCommands, indexScan(TYPES.lock, 700)],
+  ...boundToKey("lock"),
+  *rewind(records, context, key, rewind) {
+    const lock = Lock.open(records, context, key);
+    if (lock instanceof Failure) return;
+    lock.rewind(rewind);
+    lock.save(records);
+    yield;
+  },
+};

@@ -1,0 +1,33 @@
+/** Sorted sets, and the geospatial indexes that they hold. */
+import { Failure } from "../../../core/reply.ts";
+import { elementCount } from "../../engine/header.ts";
+import type { DataType } from "../descriptor.ts";
+import { replacing, TOO_LARGE_TO_READ } from "../value.ts";
+import { algebraCommands } from "./algebra.ts";
+import { browsingCommands } from "./browsing.ts";
+import { geoCommands } from "./geo/commands.ts";
+import { memberCommands } from "./members.ts";
+import { popCommands } from "./pops.ts";
+import { rangeCommands } from "./ranges.ts";
+import { replaceBySortedSet, SortedSet } from "./sorted-set.ts";
+
+export const sortedSetType: DataType<"zset"> = {
+  commands: [
+    ...memberCommands,
+    ...rangeCommands,
+    ...popCommands,
+    ...browsingCommands,
+    ...algebraCommands,
+    ...geoCommands,
+  ],
+  whole: {
+    *read(records, context, _key, header) {
+      const entries = yield* new SortedSet(records, context, header).entries();
+      return entries instanceof Failure ? TOO_LARGE_TO_READ : { type: "zset", entries };
+    },
+    replace: replacing((records, context, key, { entries }) =>
+      replaceBySortedSet(records, context, key, entries),
+    ),
+  },
+  encoding: (header) => (elementCount(header) === 1 ? "listpack" : "skiplist"),
+};
