@@ -7,7 +7,7 @@ import { directImportsOf, filesIn } from "./runner/imports.ts";
  * layers, even for types. Tests and testkits may import anything.
  */
 const LAYERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
-  // One entry for each folder.
+  "src/data": [["engine", "lua"], ["types"], ["commands"], ["merging", "scripts"], ["shard"]],
 };
 
 const isSource = (file: string): boolean => file.endsWith(".ts") && !/\.test(kit)?\.ts$/.test(file);

@@ -15,7 +15,7 @@ import { measure, part, pool, report } from "../lib/micro.mjs";
 import { Records } from "../lib/records.mjs";
 
 const { ShardMachine } = await part("data/shard/apply.js");
-const { BatchBuilder, decodeBatch } = await part("data/shard/batch.js");
+const { BatchBuilder, decodeBatch } = await part("data/shard/batch-codec.js");
 const { findCommand } = await part("data/shard/command-table.js");
 
 const BATCH = 30;

@@ -19,7 +19,7 @@ import { unlessSmoke } from "../lib/smoke.mjs";
 const dist = process.env["KVORUM_DIST"] ?? new URL("../../dist", import.meta.url).pathname;
 const load = (file) => import(join(dist, file));
 const { MergingShard } = await load("data/merging/index.js");
-const { BatchBuilder, decodeBatch } = await load("data/shard/batch.js");
+const { BatchBuilder, decodeBatch } = await load("data/shard/batch-codec.js");
 const { findCommand } = await load("data/shard/command-table.js");
 const { nodeId, replicaOf } = await load("core/ids.js");
 const { Layer } = await load("io/storage/state/layer.js");

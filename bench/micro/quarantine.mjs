@@ -9,7 +9,7 @@
 import { temporaryFolder } from "../lib/cleanup.mjs";
 import { measure, part, report } from "../lib/micro.mjs";
 
-const { BatchBuilder, decodeBatch } = await part("data/shard/batch.js");
+const { BatchBuilder, decodeBatch } = await part("data/shard/batch-codec.js");
 const { findCommand } = await part("data/shard/command-table.js");
 const { EMPTY_CATALOG } = await part("node/catalog/state.js");
 const { DEFAULT_QUARANTINE } = await part("node/quarantine/black-box.js");

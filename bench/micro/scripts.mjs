@@ -16,7 +16,7 @@ import { unlessSmoke } from "../lib/smoke.mjs";
 import { table } from "../lib/table.mjs";
 
 const { ShardMachine } = await part("data/shard/apply.js");
-const { BatchBuilder, decodeBatch } = await part("data/shard/batch.js");
+const { BatchBuilder, decodeBatch } = await part("data/shard/batch-codec.js");
 const { findCommand } = await part("data/shard/command-table.js");
 const { encodeScope } = await part("data/engine/scope.js");
 

@@ -18,7 +18,7 @@ import { part, report } from "../lib/micro.mjs";
 import { unlessSmoke } from "../lib/smoke.mjs";
 
 const { ShardMachine } = await part("data/shard/apply.js");
-const { BatchBuilder, decodeBatch } = await part("data/shard/batch.js");
+const { BatchBuilder, decodeBatch } = await part("data/shard/batch-codec.js");
 const { findCommand } = await part("data/shard/command-table.js");
 const { isKeySpace } = await part("data/engine/header.js");
 const { NodeDisk } = await part("io/storage/disk/node-disk.js");

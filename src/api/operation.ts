@@ -1,6 +1,6 @@
 /**
  * Operations as a client sends them, with commands by their numbers. Nodes forward and log the same bytes,
- * and decode them with the table of commands (`data/shard/batch.ts`).
+ * and decode them with the table of commands (`data/shard/batch-codec.ts`).
  *
  * ```
  * operation = id varint (16 and above) | arguments   a command

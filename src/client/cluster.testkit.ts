@@ -10,13 +10,13 @@ import { groupId, nodeId, type GroupId, type NodeId } from "../core/ids.ts";
 import { Failure, type Reply } from "../core/reply.ts";
 import { PEER_VERSION } from "../core/world.ts";
 import { ShardMachine } from "../data/shard/apply.ts";
-import type { Operation } from "../data/shard/batch.ts";
+import type { Operation } from "../data/engine/batch.ts";
 import { findCommand } from "../data/shard/command-table.ts";
 import { SESSION_WINDOW } from "../api/envelope.ts";
 import type { CommandCall } from "../data/engine/contract.ts";
 import { MapRecords } from "../data/data.testkit.ts";
 import type { AdminResult } from "../api/admin.ts";
-import type { KeyspaceInfo, KeyspaceSpec } from "../api/keyspaces.ts";
+import type { KeyspaceInfo, KeyspaceSpec, KeyspaceDeclaration } from "../api/keyspaces.ts";
 import { DEFAULT_HISTORY_LIMITS, type History } from "../data/engine/history.ts";
 import { Scheduler } from "../sim/scheduler.ts";
 import { SimulatedRandom } from "../sim/simulated-random.ts";
@@ -32,7 +32,6 @@ import type {
   Topology,
   TransportListener,
 } from "../api/transport.ts";
-import type { KeyspaceDeclaration } from "../api/keyspaces.ts";
 
 /** Probabilities in [0, 1] for each request, times in milliseconds. */
 export interface Faults {

@@ -4,7 +4,8 @@ import type { LoadedRange, RangeRequest, RecordWriter } from "../core/records.ts
 import { Double, Failure, MapReply, NullArray, SetReply, Status, type Reply } from "../core/reply.ts";
 import { PEER_VERSION } from "../core/world.ts";
 import { ShardMachine, type ReadStep, type RunStep } from "./shard/apply.ts";
-import { BatchBuilder, decodeBatch, type Operation } from "./shard/batch.ts";
+import { BatchBuilder, decodeBatch } from "./shard/batch-codec.ts";
+import type { Operation } from "./engine/batch.ts";
 import { findCommand } from "./shard/command-table.ts";
 import type { CommandCall } from "./engine/contract.ts";
 import type { WatchedKey } from "../api/operation.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { BatchBuilder } from "../data/shard/batch.ts";
+import { BatchBuilder } from "../data/shard/batch-codec.ts";
 import { MapRecords, call } from "../data/data.testkit.ts";
 import { DEFAULT_HISTORY_LIMITS } from "../data/engine/history.ts";
 import { Scheduler } from "../sim/scheduler.ts";

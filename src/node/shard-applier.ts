@@ -8,7 +8,8 @@ import type { LoadedRange } from "../core/records.ts";
 import type { Reply } from "../core/reply.ts";
 import type { Clock, TimerHandle } from "../core/world.ts";
 import { type ReadStep, ShardMachine } from "../data/shard/apply.ts";
-import { type Operation, decodeBatch } from "../data/shard/batch.ts";
+import type { Operation } from "../data/engine/batch.ts";
+import { decodeBatch } from "../data/shard/batch-codec.ts";
 import type { CommandCall } from "../data/engine/contract.ts";
 import type { WatchedKey } from "../api/operation.ts";
 import type { History, HistoryLimits } from "../data/engine/history.ts";
@@ -19,7 +20,7 @@ import { MAX_LEAD_MS } from "../data/engine/rewinds.ts";
 import type { Prefixes } from "../data/engine/prefixes.ts";
 import type { Blocker } from "../data/engine/holds.ts";
 import type { OpenTransactions, Prepared } from "../data/engine/open-transactions.ts";
-import type { AttemptId } from "../data/shard/transactions/steps.ts";
+import type { AttemptId } from "../data/engine/transaction-steps.ts";
 import type { QuarantineGuard } from "./replication/hosting/quarantine-guard.ts";
 
 export interface ShardApplierHost {

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { replicaId } from "../core/ids.ts";
-import { decodeBatch } from "../data/shard/batch.ts";
+import { decodeBatch } from "../data/shard/batch-codec.ts";
 import { Meta } from "../data/merging/meta.ts";
 import { decodeShardState } from "../data/engine/shard-state.ts";
 import { decodeCatalog } from "../node/catalog/state.ts";

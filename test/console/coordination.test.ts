@@ -1,7 +1,7 @@
 /** The pages from locks to users, as a visitor uses them. What they did is checked over the Redis protocol or HTTP. */
 import type { Locator, Page } from "playwright-core";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
-import { attemptId } from "../../src/data/shard/transactions/steps.ts";
+import { attemptId } from "../../src/data/engine/transaction-steps.ts";
 import { Requests } from "../../src/node/requests/requests.ts";
 import { commandCall } from "../../src/server/http/data/calls.ts";
 import { extent } from "../extent.ts";

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { groupId } from "../../core/ids.ts";
-import { BatchBuilder } from "../../data/shard/batch.ts";
+import { BatchBuilder } from "../../data/shard/batch-codec.ts";
 import { call } from "../../data/data.testkit.ts";
 import { describeLost } from "../../node/replication/log/lost-writes.ts";
 import { type FakeNode, fakeNode } from "../../server/http/fake-node.testkit.ts";

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { extent } from "../../../test/extent.ts";
 import { Failure, type Reply, SetReply } from "../../core/reply.ts";
 import { admitsArguments } from "../engine/arguments.ts";
-import type { Operation } from "../shard/batch.ts";
+import type { Operation } from "../engine/batch.ts";
 import { allCommands } from "../shard/command-table.ts";
 import type { CommandCall, CommandSpec } from "../engine/contract.ts";
 import { hasSmallReply, MAX_REPLY_BYTES, maxBytesWritten } from "../engine/cost.ts";

@@ -3,7 +3,7 @@ import type { LoadedRange, RangeRequest } from "../../core/records.ts";
 import type { Reply } from "../../core/reply.ts";
 import { PEER_VERSION } from "../../core/world.ts";
 import { BatchRun } from "../shard/apply.ts";
-import type { Operation } from "../shard/batch.ts";
+import type { Operation } from "../engine/batch.ts";
 import type { CommandSpec } from "../engine/contract.ts";
 import { bytes, call, Shard, type Word } from "../data.testkit.ts";
 import { Meter } from "../engine/meter.ts";

@@ -1,6 +1,6 @@
 /** The context of a command: its inputs besides records and arguments. */
 import type { LoadedRange, RecordReader } from "../../core/records.ts";
-import type { BatchHeader } from "../shard/batch.ts";
+import type { BatchHeader } from "../engine/batch.ts";
 import { SeededRandom } from "../engine/random.ts";
 import type { ShardContext, ShardState } from "../engine/shard-state.ts";
 import type { Scope } from "../engine/scope.ts";

@@ -1,8 +1,8 @@
 /** Tracks which transactions hold which keys, and finds conflicts with other claims. */
 import { binaryString } from "../../core/bytes.ts";
 import { textOfKey } from "./failures.ts";
-import type { Operation } from "../shard/batch.ts";
-import type { Claim } from "../shard/transactions/steps.ts";
+import type { Operation } from "./batch.ts";
+import type { Claim } from "./transaction-steps.ts";
 import type { CommandCall } from "./contract.ts";
 
 export const NO_CLAIM: Claim = { reads: [], writes: [] };

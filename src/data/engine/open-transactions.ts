@@ -16,7 +16,7 @@ import {
   readIds,
   writeClaim,
   writeNames,
-} from "../shard/transactions/steps.ts";
+} from "./transaction-steps.ts";
 
 /** Spaces of RECORDS.md. */
 const PREPARED = "p";

@@ -6,7 +6,7 @@ import { readList } from "../../core/fields.ts";
 import { rangeOf } from "../../core/placement/ranges.ts";
 import { includes, type Span } from "../../core/placement/spans.ts";
 import { failureReply } from "./failures.ts";
-import type { Claim } from "../shard/transactions/steps.ts";
+import type { Claim } from "./transaction-steps.ts";
 
 const PHASES = ["idle", "frozen", "released", "receiving"] as const;
 

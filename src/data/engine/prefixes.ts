@@ -4,7 +4,7 @@
  */
 import { binaryString, ByteWriter, type ByteReader, CodecError } from "../../core/bytes.ts";
 import { readList } from "../../core/fields.ts";
-import type { Operation } from "../shard/batch.ts";
+import type { Operation } from "./batch.ts";
 import type { CommandCall } from "./contract.ts";
 import { failureReply } from "./failures.ts";
 import { declaredKeysOf } from "./scope.ts";

@@ -2,7 +2,7 @@
 import { invariant } from "../../core/assert.ts";
 import type { RangeRequest } from "../../core/records.ts";
 import type { Reply } from "../../core/reply.ts";
-import type { Batch, BatchObserver, Operation } from "../shard/batch.ts";
+import type { Batch, BatchObserver, Operation } from "../engine/batch.ts";
 import { isWork } from "../engine/work.ts";
 import { mergingCommand } from "./commands.ts";
 import type { BatchDone } from "./contract.ts";

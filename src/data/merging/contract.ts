@@ -13,7 +13,7 @@ import type { OwnDelta, StateAnswer, StateQuery, Summary } from "../../core/merg
 import type { Hash64 } from "../../core/hash64.ts";
 import type { LoadedRange, RangeRequest } from "../../core/records.ts";
 import type { Reply } from "../../core/reply.ts";
-import type { Batch } from "../shard/batch.ts";
+import type { Batch } from "../engine/batch.ts";
 import type { CommandCall } from "../engine/contract.ts";
 import type { PauseStep } from "../engine/work.ts";
 import type { Trace } from "./reading.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { binaryBytes } from "../../core/bytes.ts";
 import { MAX_SHORT_DELTA_BYTES } from "../../core/merging.ts";
-import { decodeBatch } from "../shard/batch.ts";
+import { decodeBatch } from "../shard/batch-codec.ts";
 import { threeReplicas } from "./merging.testkit.ts";
 
 test("a removal arrives with the deltas that it was joined with", () => {

@@ -5,7 +5,7 @@ import type { Conflicts } from "../../core/replications.ts";
 import type { Reply } from "../../core/reply.ts";
 import type { LoadedRange } from "../../core/records.ts";
 import { PEER_VERSION } from "../../core/world.ts";
-import { BatchBuilder, decodeBatch } from "../shard/batch.ts";
+import { BatchBuilder, decodeBatch } from "../shard/batch-codec.ts";
 import type { CommandCall } from "../engine/contract.ts";
 import { call, MapRecords, type Plain, plain, type Word } from "../data.testkit.ts";
 import type { PauseStep } from "../engine/work.ts";

@@ -7,7 +7,7 @@ import type { ReplicaId } from "../../core/ids.ts";
 import type { StateQuery, Summary } from "../../core/merging.ts";
 import type { LoadedRange, RangeRequest, RecordWriter } from "../../core/records.ts";
 import type { Conflicts } from "../../core/replications.ts";
-import type { Batch, BatchObserver } from "../shard/batch.ts";
+import type { Batch, BatchObserver } from "../engine/batch.ts";
 import type { CommandCall } from "../engine/contract.ts";
 import { causalContexts, fromBytes } from "./lattices/index.ts";
 import { batchSteps } from "./batch-run.ts";

@@ -4,7 +4,7 @@
 import { binaryString } from "../../core/bytes.ts";
 import type { LoadedRange, RangeRequest, RecordReader, RecordWriter } from "../../core/records.ts";
 import type { Reply } from "../../core/reply.ts";
-import type { BatchHeader } from "../shard/batch.ts";
+import type { BatchHeader } from "../engine/batch.ts";
 import type { Args, CommandSpec } from "../engine/contract.ts";
 import { elementSpace, headerType, newElementSpace } from "../engine/header.ts";
 import { HASH } from "../types/hash/hashes.ts";

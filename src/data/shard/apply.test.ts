@@ -2,7 +2,7 @@ import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { InvariantError } from "../../core/assert.ts";
 import { CodecError } from "../../core/bytes.ts";
-import { BatchBuilder, decodeBatch } from "./batch.ts";
+import { BatchBuilder, decodeBatch } from "./batch-codec.ts";
 import { call, MapRecords, plain, Shard, type Plain } from "../data.testkit.ts";
 import { checkRecords } from "../engine/records.testkit.ts";
 import { tries } from "../../../test/extent.ts";

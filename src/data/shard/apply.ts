@@ -17,7 +17,13 @@ import { invariant, InvariantError } from "../../core/assert.ts";
 import { binaryString } from "../../core/bytes.ts";
 import type { LoadedRange, RangeRequest, RecordWriter } from "../../core/records.ts";
 import { NULL_ARRAY, type Reply } from "../../core/reply.ts";
-import { type Batch, type BatchObserver, callsOf, type Operation, type Transaction } from "./batch.ts";
+import {
+  type Batch,
+  type BatchObserver,
+  callsOf,
+  type Operation,
+  type Transaction,
+} from "../engine/batch.ts";
 import type { Args, CommandCall } from "../engine/contract.ts";
 import type { WatchedKey } from "../../api/operation.ts";
 import type { Serial } from "../engine/serial.ts";
@@ -44,7 +50,7 @@ import { claimOf, heldSentence, namedKeys, type Blocker } from "../engine/holds.
 import { blockersOfRead, blockerOf } from "./transactions/blockers.ts";
 import type { OpenTransactions } from "../engine/open-transactions.ts";
 import { isAllOrNothing } from "./transactions/perform.ts";
-import type { AttemptId } from "./transactions/steps.ts";
+import type { AttemptId } from "../engine/transaction-steps.ts";
 import { transact } from "./transactions/transact.ts";
 import type { Prefixes } from "../engine/prefixes.ts";
 import { NOT_HERE, type Ownership } from "../engine/ownership.ts";

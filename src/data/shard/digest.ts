@@ -1,5 +1,5 @@
 /** Fingerprints requests to detect accidental, not malicious, reuse of an idempotency key. */
-import type { Operation } from "./batch.ts";
+import type { Operation } from "../engine/batch.ts";
 import type { CommandCall } from "../engine/contract.ts";
 
 const FNV_OFFSETS = [0x811c9dc5, 0x050c5d1f] as const;

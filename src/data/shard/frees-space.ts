@@ -1,5 +1,5 @@
 /** Decides which operations a node accepts on a nearly full disk: those that free space or need none. */
-import type { Operation } from "./batch.ts";
+import type { Operation } from "../engine/batch.ts";
 
 export function freesSpace(operation: Operation): boolean {
   const calls = operation.kind === "command" ? [operation] : operation.calls;

@@ -13,7 +13,7 @@
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { Failure } from "../../core/reply.ts";
-import { callsOf, type Operation } from "../../data/shard/batch.ts";
+import { callsOf, type Operation } from "../../data/engine/batch.ts";
 import { type Catalog, type CatalogNode, committedVersion } from "../catalog/state.ts";
 import { failureReply } from "../../data/engine/failures.ts";
 

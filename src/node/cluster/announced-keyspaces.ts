@@ -4,7 +4,7 @@
  * these keys. Needed only until all nodes are upgraded; then the default keyspace's log refuses them.
  */
 import type { Failure } from "../../core/reply.ts";
-import type { Operation } from "../../data/shard/batch.ts";
+import type { Operation } from "../../data/engine/batch.ts";
 import { failureReply } from "../../data/engine/failures.ts";
 import { namedKeys } from "../../data/engine/holds.ts";
 import type { AdministrationHost } from "./administration.ts";

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
 import { groupId } from "../../core/ids.ts";
 import { ACKS } from "../../core/replications.ts";
-import { decodeOperation, encodeOperation } from "../../data/shard/batch.ts";
+import { decodeOperation, encodeOperation } from "../../data/shard/batch-codec.ts";
 import { call } from "../../data/data.testkit.ts";
 import { decodePeerFrame, encodeLoadFrame, protocolFrameStart, type ForwardedRequest } from "./frames.ts";
 import { decodeRequest, encodeRequest } from "../../api/request.ts";

@@ -25,7 +25,8 @@ import { decodeReply, encodeReply } from "../../core/reply-codec.ts";
 import type { Reply } from "../../core/reply.ts";
 import { decodeSeen, encodeSeen, type Seen } from "../../core/seen.ts";
 import { decodeRequest, encodeRequest, type NumberedRequest } from "../../api/request.ts";
-import { decodeOperation, encodeOperation, type Operation } from "../../data/shard/batch.ts";
+import { decodeOperation, encodeOperation } from "../../data/shard/batch-codec.ts";
+import type { Operation } from "../../data/engine/batch.ts";
 
 const KIND = {
   protocol: 1,

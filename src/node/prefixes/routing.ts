@@ -7,7 +7,7 @@ import type { GroupId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { Clock } from "../../core/world.ts";
-import type { Operation } from "../../data/shard/batch.ts";
+import type { Operation } from "../../data/engine/batch.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import type { WatchedKey } from "../../api/operation.ts";
 import { digestOf } from "../../data/shard/digest.ts";

@@ -4,7 +4,7 @@
  */
 import type { Millis } from "../../core/machine.ts";
 import { DEFAULT_RELEASE_AFTER } from "./judging/cases.ts";
-import type { Operation } from "../../data/shard/batch.ts";
+import type { Operation } from "../../data/engine/batch.ts";
 
 /** Callbacks that interrupt the running operation. */
 export interface Interrupts {

@@ -9,7 +9,7 @@ import type { LogIndex, Millis } from "../../core/machine.ts";
 import type { Accusation, Incident, Fingerprint } from "../../api/quarantine.ts";
 import { Recent } from "./judging/recent.ts";
 import { type Clock, DiskError, type Logger } from "../../core/world.ts";
-import type { Operation } from "../../data/shard/batch.ts";
+import type { Operation } from "../../data/engine/batch.ts";
 import type { QuarantineReport } from "./docket.ts";
 import type { BlackBox, Interrupts, QuarantineOptions, Stage } from "./black-box.ts";
 import type { DocketStore } from "./docket-store.ts";

@@ -6,7 +6,7 @@ import { binaryString } from "../../core/bytes.ts";
 import { MAX_REQUEST_CHARACTERS } from "./judging/cases.ts";
 import type { Fingerprint } from "../../api/quarantine.ts";
 import { fingerprintOf, outlineIn, outlineOf } from "./judging/fingerprint.ts";
-import { callsOf, type Operation } from "../../data/shard/batch.ts";
+import { callsOf, type Operation } from "../../data/engine/batch.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import { admitsArguments } from "../../data/engine/arguments.ts";
 

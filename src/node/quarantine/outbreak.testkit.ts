@@ -1,7 +1,7 @@
 /** A simulated cluster in which every request for a key that ends in `killer` does harm. */
 import { binaryString } from "../../core/bytes.ts";
 import { PEER_VERSION } from "../../core/world.ts";
-import { callsOf } from "../../data/shard/batch.ts";
+import { callsOf } from "../../data/engine/batch.ts";
 import type { ClusterOptions } from "../../sim/simulated-cluster.ts";
 import { Story } from "../../sim/stories.testkit.ts";
 import type { Kill } from "../../sim/world/simulated-box.ts";

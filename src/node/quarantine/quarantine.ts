@@ -9,7 +9,7 @@ import { refusalOf } from "./judging/cases.ts";
 import type { Logger, Transport } from "../../core/world.ts";
 import type { Failure } from "../../core/reply.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
-import type { Operation } from "../../data/shard/batch.ts";
+import type { Operation } from "../../data/engine/batch.ts";
 import type { Replica } from "../replication/replica.ts";
 import type { Request } from "../replication/request.ts";
 import type { QuarantineReport, CatalogView } from "./docket.ts";

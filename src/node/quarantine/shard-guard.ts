@@ -7,7 +7,8 @@ import type { LogIndex, Millis } from "../../core/machine.ts";
 import type { Fingerprint } from "../../api/quarantine.ts";
 import type { Failure } from "../../core/reply.ts";
 import type { Clock } from "../../core/world.ts";
-import { type Batch, decodeBatch, type Operation } from "../../data/shard/batch.ts";
+import type { Batch, Operation } from "../../data/engine/batch.ts";
+import { decodeBatch } from "../../data/shard/batch-codec.ts";
 import type {
   AnyStep,
   BatchState,

@@ -4,11 +4,10 @@
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
-import type { Incident } from "../../api/quarantine.ts";
-import type { Fingerprint } from "../../api/quarantine.ts";
+import type { Incident, Fingerprint } from "../../api/quarantine.ts";
 import { Recent } from "./judging/recent.ts";
 import type { Clock } from "../../core/world.ts";
-import type { Operation } from "../../data/shard/batch.ts";
+import type { Operation } from "../../data/engine/batch.ts";
 import { kindOf, WatchList } from "./operations.ts";
 import type { Stage } from "./black-box.ts";
 

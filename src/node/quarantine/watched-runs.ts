@@ -4,7 +4,7 @@ import type { Accusation, Fingerprint } from "../../api/quarantine.ts";
 import { refusalOf } from "./judging/cases.ts";
 import type { LoadedRange } from "../../core/records.ts";
 import type { Failure } from "../../core/reply.ts";
-import type { Batch, BatchObserver, Operation } from "../../data/shard/batch.ts";
+import type { Batch, BatchObserver, Operation } from "../../data/engine/batch.ts";
 import { failureReply } from "../../data/engine/failures.ts";
 import type { AnyStep, BatchState, Stepped } from "../replication/hosting/quarantine-guard.ts";
 import type { DocketStore } from "./docket-store.ts";

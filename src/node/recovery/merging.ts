@@ -2,7 +2,7 @@
 import { invariant } from "../../core/assert.ts";
 import { replicaId, type ReplicaId, replicaOf } from "../../core/ids.ts";
 import type { StateAnswer } from "../../core/merging.ts";
-import { decodeBatch } from "../../data/shard/batch.ts";
+import { decodeBatch } from "../../data/shard/batch-codec.ts";
 import { MergingShard } from "../../data/merging/index.ts";
 import { Meta } from "../../data/merging/meta.ts";
 import { gossipCodec } from "../../protocols/gossip/index.ts";

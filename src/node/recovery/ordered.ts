@@ -5,12 +5,13 @@
 import type { Reply } from "../../core/reply.ts";
 import { PEER_VERSION } from "../../core/world.ts";
 import { type RunStep, ShardMachine } from "../../data/shard/apply.ts";
-import { decodeBatch, type Operation } from "../../data/shard/batch.ts";
+import { decodeBatch } from "../../data/shard/batch-codec.ts";
+import type { Operation } from "../../data/engine/batch.ts";
 import { indexSpaceOf, INDEXED_TYPES } from "../../data/engine/header.ts";
 import { OperationContext } from "../../data/commands/operation-context.ts";
 import { decodeShardState, encodeShardState, type ShardState } from "../../data/engine/shard-state.ts";
 import { claimOf } from "../../data/engine/holds.ts";
-import type { Step } from "../../data/shard/transactions/steps.ts";
+import type { Step } from "../../data/engine/transaction-steps.ts";
 import type { Stepped } from "../replication/hosting/quarantine-guard.ts";
 import { bestCopy, firstLog, type OrderedCopy } from "./ordered-logs.ts";
 import { namesOf, type Rebirth, type Remains, type Salvaged } from "./salvaged.ts";

@@ -3,7 +3,7 @@
  */
 import type { GroupId } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/machine.ts";
-import type { Batch } from "../../data/shard/batch.ts";
+import type { Batch } from "../../data/engine/batch.ts";
 import { EMPTY_DOCKET, type Hold, withReport } from "../quarantine/docket.ts";
 import type { Catalog } from "../catalog/state.ts";
 import { describeOperation, identify, WatchList } from "../quarantine/operations.ts";

@@ -5,7 +5,7 @@
  */
 import type { GroupId } from "../../core/ids.ts";
 import { textOfKey } from "../../data/engine/failures.ts";
-import { type AttemptId, stampOf } from "../../data/shard/transactions/steps.ts";
+import { type AttemptId, stampOf } from "../../data/engine/transaction-steps.ts";
 import type { OrderedShard } from "./ordered.ts";
 
 export interface TransactionReport {

@@ -5,7 +5,7 @@ import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Ack, Millis } from "../../core/machine.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { Seen } from "../../core/seen.ts";
-import type { Operation } from "../../data/shard/batch.ts";
+import type { Operation } from "../../data/engine/batch.ts";
 import { OUT_OF_ORDER } from "../../data/engine/node-sessions.ts";
 
 export interface RequestFailure {

@@ -5,7 +5,8 @@
  */
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Failure } from "../../core/reply.ts";
-import { callOfWrongArity, callsOf, type Operation } from "../../data/shard/batch.ts";
+import { callOfWrongArity } from "../../data/shard/batch-codec.ts";
+import { callsOf, type Operation } from "../../data/engine/batch.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import type { CallOptions, KvorumNode, ReplyCallback } from "../api.ts";
 import { failureReply, wrongArity } from "../../data/engine/failures.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { groupId } from "../../core/ids.ts";
 import type { Clock } from "../../core/world.ts";
-import type { Operation } from "../../data/shard/batch.ts";
+import type { Operation } from "../../data/engine/batch.ts";
 import { Deadlines } from "./deadlines.ts";
 import { Request } from "../replication/request.ts";
 

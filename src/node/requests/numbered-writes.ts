@@ -14,7 +14,7 @@
  */
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Clock, TimerHandle } from "../../core/world.ts";
-import { withSerial } from "../../data/shard/batch.ts";
+import { withSerial } from "../../data/engine/batch.ts";
 import type { Request } from "../replication/request.ts";
 
 /**

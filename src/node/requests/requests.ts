@@ -8,7 +8,7 @@ import type { Millis } from "../../core/machine.ts";
 import { Failure, NullArray, type Reply } from "../../core/reply.ts";
 import type { Seen } from "../../core/seen.ts";
 import type { Clock } from "../../core/world.ts";
-import { inEnvelope, isLasting, opensSession, type Operation } from "../../data/shard/batch.ts";
+import { inEnvelope, isLasting, opensSession, type Operation } from "../../data/engine/batch.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import type { WatchedKey } from "../../api/operation.ts";
 import { isAbsentVersion } from "../../data/engine/keys.ts";

@@ -4,7 +4,7 @@
  * envelope and numbered writes are also retried after an unknown outcome.
  */
 import { ERRORS, type ErrorCode, mayPass } from "../../core/errors.ts";
-import { type Operation, opensSession, withSerial } from "../../data/shard/batch.ts";
+import { type Operation, opensSession, withSerial } from "../../data/engine/batch.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Seen } from "../../core/seen.ts";

@@ -7,7 +7,7 @@ import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/machine.ts";
 import type { Bytes } from "../../core/pieces.ts";
 import type { DiskError, World } from "../../core/world.ts";
-import type { Operation } from "../../data/shard/batch.ts";
+import type { Operation } from "../../data/engine/batch.ts";
 import { freesSpace } from "../../data/shard/frees-space.ts";
 import { Persister } from "../replication/hosting/persister.ts";
 import { Elections } from "../replication/log/elections.ts";

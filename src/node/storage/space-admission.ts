@@ -10,7 +10,7 @@
 import type { GroupId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Clock } from "../../core/world.ts";
-import { callsOf, type Operation } from "../../data/shard/batch.ts";
+import { callsOf, type Operation } from "../../data/engine/batch.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import { amplifiesWrites, MAX_WRITTEN_BYTES, maxBytesWritten } from "../../data/engine/cost.ts";
 import { freesSpace } from "../../data/shard/frees-space.ts";

@@ -14,7 +14,7 @@ import type { Ack, Millis } from "../../core/machine.ts";
 import { Failure, NULL_ARRAY, type Reply } from "../../core/reply.ts";
 import type { Seen } from "../../core/seen.ts";
 import { MAX_OPERATION_BYTES } from "../../core/sizes.ts";
-import type { Transaction } from "../../data/shard/batch.ts";
+import type { Transaction } from "../../data/engine/batch.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import type { WatchedKey } from "../../api/operation.ts";
 import { digestOf } from "../../data/shard/digest.ts";
@@ -28,7 +28,7 @@ import {
   type Step,
   VERDICT,
   type Verdict,
-} from "../../data/shard/transactions/steps.ts";
+} from "../../data/engine/transaction-steps.ts";
 import { type GroupOf, type Hand, keysOf, Rounds, spansShards } from "./rounds.ts";
 import { finishAt, insist, type Shards, type StepCallback } from "./shards.ts";
 

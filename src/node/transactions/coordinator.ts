@@ -1,6 +1,6 @@
 /** Coordinates the multi-shard transactions that arrive at this node. It keeps no durable state. */
 import type { GroupId, NodeId } from "../../core/ids.ts";
-import { type AttemptId, attemptId } from "../../data/shard/transactions/steps.ts";
+import { type AttemptId, attemptId } from "../../data/engine/transaction-steps.ts";
 import type { ReplyCallback } from "../api.ts";
 import { Attempt, type Commit, type Tactics } from "./attempt.ts";
 import { finishAt, insist, type Shards } from "./shards.ts";

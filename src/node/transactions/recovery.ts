@@ -6,7 +6,7 @@ import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import { Failure } from "../../core/reply.ts";
 import type { OpenTransactions } from "../../data/engine/open-transactions.ts";
-import { type AttemptId, coordinatorOf, VERDICT } from "../../data/shard/transactions/steps.ts";
+import { type AttemptId, coordinatorOf, VERDICT } from "../../data/engine/transaction-steps.ts";
 import { COORDINATOR_TIMEOUT_MS } from "./coordinator.ts";
 import { finishAt, insist, type Shards } from "./shards.ts";
 

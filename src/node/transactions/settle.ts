@@ -7,7 +7,7 @@ import type { GroupId } from "../../core/ids.ts";
 import { Failure } from "../../core/reply.ts";
 import { internalCall } from "../../data/shard/internal-call.ts";
 import { preparedOf, type PreparedPart } from "../../data/shard/transactions/in-doubt.ts";
-import { type AttemptId, VERDICT } from "../../data/shard/transactions/steps.ts";
+import { type AttemptId, VERDICT } from "../../data/engine/transaction-steps.ts";
 import type { AdminResult } from "../../api/admin.ts";
 import type { KvorumNode } from "../api.ts";
 import { finishAt, insist, type Shards } from "./shards.ts";

@@ -4,8 +4,8 @@ import type { Ack, Millis } from "../../core/machine.ts";
 import { Failure } from "../../core/reply.ts";
 import type { Seen } from "../../core/seen.ts";
 import type { Clock } from "../../core/world.ts";
-import type { Transaction } from "../../data/shard/batch.ts";
-import type { AttemptId, Step, Verdict } from "../../data/shard/transactions/steps.ts";
+import type { Transaction } from "../../data/engine/batch.ts";
+import type { AttemptId, Step, Verdict } from "../../data/engine/transaction-steps.ts";
 
 export type StepCallback = (answer: Verdict | Failure, seen: Seen | null) => void;
 

@@ -3,7 +3,7 @@ import { binaryString } from "../../core/bytes.ts";
 import { isExternal } from "../../core/replications.ts";
 import { Failure } from "../../core/reply.ts";
 import { optionName } from "../../data/engine/arguments.ts";
-import { callsOf } from "../../data/shard/batch.ts";
+import { callsOf } from "../../data/engine/batch.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import { failureReply } from "../../data/engine/failures.ts";
 import { u64 } from "../../data/engine/header.ts";

@@ -11,7 +11,7 @@ import type { LoadedRange, RangeRequest, RecordWriter } from "../../core/records
 import type { Reply } from "../../core/reply.ts";
 import { PEER_VERSION } from "../../core/world.ts";
 import { BatchRun } from "../../data/shard/apply.ts";
-import type { Operation } from "../../data/shard/batch.ts";
+import type { Operation } from "../../data/engine/batch.ts";
 import { elementSpace, expireAt, isCollection, withCollectionId } from "../../data/engine/header.ts";
 import { readU64 } from "../../core/big-endian.ts";
 import { OperationContext } from "../../data/commands/operation-context.ts";

@@ -2,7 +2,7 @@
 import type { GroupId } from "../../core/ids.ts";
 import { Failure } from "../../core/reply.ts";
 import { promisesOf } from "../../core/replications.ts";
-import type { Operation } from "../../data/shard/batch.ts";
+import type { Operation } from "../../data/engine/batch.ts";
 import type { Args } from "../../data/engine/contract.ts";
 import { failureReply } from "../../data/engine/failures.ts";
 import { HOME_KEY } from "../../data/engine/scope.ts";

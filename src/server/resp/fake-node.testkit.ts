@@ -4,7 +4,7 @@ import { hashSlot, shardOfSlot } from "../../core/placement/hash-slot.ts";
 import { groupId, nodeId, type GroupId, type NodeId } from "../../core/ids.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import { PEER_VERSION } from "../../core/world.ts";
-import { BatchBuilder } from "../../data/shard/batch.ts";
+import { BatchBuilder } from "../../data/shard/batch-codec.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import type { WatchedKey } from "../../api/operation.ts";
 import { call, Shard } from "../../data/data.testkit.ts";

@@ -3,7 +3,7 @@ import { connect, type Socket } from "node:net";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import type { Failure } from "../../core/reply.ts";
 import type { GroupId } from "../../core/ids.ts";
-import type { Operation } from "../../data/shard/batch.ts";
+import type { Operation } from "../../data/engine/batch.ts";
 import { call } from "../../data/data.testkit.ts";
 import {
   type ClientMessage,

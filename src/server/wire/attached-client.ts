@@ -12,7 +12,8 @@ import type { KvorumNode } from "../../node/api.ts";
 import { nextToAsk } from "../../node/requests/client-request.ts";
 import { failureReply } from "../../data/engine/failures.ts";
 import type { ForwardedRequest } from "../../node/peers/frames.ts";
-import { decodeUncheckedOperation, type Operation } from "../../data/shard/batch.ts";
+import { decodeUncheckedOperation } from "../../data/shard/batch-codec.ts";
+import type { Operation } from "../../data/engine/batch.ts";
 import {
   type ClientMessage,
   decodeClientMessage,

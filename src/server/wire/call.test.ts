@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { groupId, SYSTEM_GROUP, type GroupId } from "../../core/ids.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
-import type { Operation } from "../../data/shard/batch.ts";
+import type { Operation } from "../../data/engine/batch.ts";
 import { call, plain } from "../../data/data.testkit.ts";
 import type { Obstacle } from "../../api/status.ts";
 import { Access, FULL_ACCESS } from "../security/access.ts";

@@ -2,7 +2,7 @@ import { expect, test, vi } from "vitest";
 import type { GroupId } from "../../core/ids.ts";
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { call } from "../../data/data.testkit.ts";
-import { decodeUncheckedOperation } from "../../data/shard/batch.ts";
+import { decodeUncheckedOperation } from "../../data/shard/batch-codec.ts";
 import {
   type ClientMessage,
   decodeClientMessage,

@@ -4,7 +4,8 @@ import type { NodeId } from "../../core/ids.ts";
 import type { PlainData } from "../../core/machine.ts";
 import type { LogEntry } from "../../core/ordered.ts";
 import { Double, Failure, MapReply, NullArray, type Reply, SetReply, Status } from "../../core/reply.ts";
-import { callsOf, decodeBatch, type Operation } from "../../data/shard/batch.ts";
+import { callsOf, type Operation } from "../../data/engine/batch.ts";
+import { decodeBatch } from "../../data/shard/batch-codec.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import type { Ballot } from "../../protocols/paxos/ballot.ts";
 

@@ -11,7 +11,7 @@ import { type Content, type Interpreter, NEVER } from "../../../core/per-key.ts"
 import type { RecordWriter } from "../../../core/records.ts";
 import type { Reply } from "../../../core/reply.ts";
 import { BatchRun } from "../apply.ts";
-import { callsOf, type Operation } from "../batch.ts";
+import { callsOf, type Operation } from "../../engine/batch.ts";
 import { expireAt, type Header, isKeySpace } from "../../engine/header.ts";
 import { EMPTY } from "../../engine/keys.ts";
 import { OperationContext } from "../../commands/operation-context.ts";

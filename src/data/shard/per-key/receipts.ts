@@ -6,7 +6,7 @@
 import { binaryString, type ByteReader, type ByteWriter } from "../../../core/bytes.ts";
 import { NEVER } from "../../../core/per-key.ts";
 import type { Reply } from "../../../core/reply.ts";
-import type { Operation } from "../batch.ts";
+import type { Operation } from "../../engine/batch.ts";
 import { type IdempotencyEnvelope, SESSION_WINDOW, type SessionEnvelope } from "../../../api/envelope.ts";
 import { digestOf } from "../digest.ts";
 import { failureReply } from "../../engine/failures.ts";

@@ -2,7 +2,7 @@
 import { binaryString } from "../../../core/bytes.ts";
 import { Failure } from "../../../core/reply.ts";
 import { optionName } from "../../engine/arguments.ts";
-import { callsOf, type Operation } from "../batch.ts";
+import { callsOf, type Operation } from "../../engine/batch.ts";
 import type { CommandCall, CommandSpec } from "../../engine/contract.ts";
 
 const GROUPS: ReadonlySet<string | undefined> = new Set(["string", "bitmap", "hyperloglog"]);

@@ -6,7 +6,7 @@ import type { ExportedElements, ExportedKeys } from "./transfer.ts";
 import { groupId, nodeId } from "../../../core/ids.ts";
 import type { CommandCall } from "../../engine/contract.ts";
 import { NO_CLAIM } from "../../engine/holds.ts";
-import { attemptId, type Step } from "../transactions/steps.ts";
+import { attemptId, type Step } from "../../engine/transaction-steps.ts";
 
 const REFUSED = { error: NOT_HERE.message };
 

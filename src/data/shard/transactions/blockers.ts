@@ -1,10 +1,10 @@
 /** Finds the prepared transactions that block other operations on their shard. */
 import type { RecordReader } from "../../../core/records.ts";
-import type { Operation } from "../batch.ts";
+import type { Operation } from "../../engine/batch.ts";
 import { expireAt } from "../../engine/header.ts";
 import type { ShardState } from "../../engine/shard-state.ts";
 import { claimOf, NO_CLAIM, type Blocker } from "../../engine/holds.ts";
-import type { AttemptId, Claim } from "./steps.ts";
+import type { AttemptId, Claim } from "../../engine/transaction-steps.ts";
 
 export function blockerOf(
   records: RecordReader,

@@ -1,9 +1,9 @@
 /** The decider in two-phase commit: the shard whose log records whether a transaction committed (SPEC.md). */
 import type { Reply } from "../../../core/reply.ts";
-import type { Transaction } from "../batch.ts";
+import type { Transaction } from "../../engine/batch.ts";
 import { decodeKept, encodeKept, recall, remember } from "../../engine/remembered.ts";
 import { performWhole, type Site } from "./perform.ts";
-import { type Receipt, stampOf, type StepOf, VERDICT, type Verdict } from "./steps.ts";
+import { type Receipt, stampOf, type StepOf, VERDICT, type Verdict } from "../../engine/transaction-steps.ts";
 import type { Task } from "../../engine/work.ts";
 
 export function* decide(

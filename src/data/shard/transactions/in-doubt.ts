@@ -8,7 +8,7 @@ import { noKeys, readCommand } from "../../engine/define.ts";
 import { stepSize } from "../../engine/scan-steps.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import type { Prepared } from "../../engine/open-transactions.ts";
-import type { AttemptId } from "./steps.ts";
+import type { AttemptId } from "../../engine/transaction-steps.ts";
 
 /** How many held keys are listed for a part, and how many bytes of each. */
 export const SHOWN = { keys: 10, keyBytes: 256 };

@@ -4,7 +4,8 @@
 import { ByteReader, ByteWriter } from "../../../core/bytes.ts";
 import { readList } from "../../../core/fields.ts";
 import { Failure } from "../../../core/reply.ts";
-import { type BatchHeader, readCall, type Transaction } from "../batch.ts";
+import type { BatchHeader, Transaction } from "../../engine/batch.ts";
+import { readCall } from "../batch-codec.ts";
 import { writeCall } from "../../../api/operation.ts";
 import { claimOf } from "../../engine/holds.ts";
 import type { Prepared } from "../../engine/open-transactions.ts";
@@ -16,7 +17,7 @@ import {
   type Site,
   type VersionedCall,
 } from "./perform.ts";
-import { type AttemptId, type StepOf, VERDICT, type Verdict } from "./steps.ts";
+import { type AttemptId, type StepOf, VERDICT, type Verdict } from "../../engine/transaction-steps.ts";
 import type { Task } from "../../engine/work.ts";
 
 /** The writes that were tried, with all that their effect depends on besides the held keys. */

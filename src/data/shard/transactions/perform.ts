@@ -5,7 +5,7 @@
 import { binaryString } from "../../../core/bytes.ts";
 import type { LoadedRange, RangeRequest, RecordWriter } from "../../../core/records.ts";
 import { Failure, NULL_ARRAY, type Reply } from "../../../core/reply.ts";
-import type { BatchHeader, Transaction } from "../batch.ts";
+import type { BatchHeader, Transaction } from "../../engine/batch.ts";
 import type { CommandCall } from "../../engine/contract.ts";
 import { failureReply, textOfKey } from "../../engine/failures.ts";
 import { isAbsentVersion, keyVersion } from "../../engine/keys.ts";

@@ -7,7 +7,7 @@ import type { CommandCall } from "../../engine/contract.ts";
 import { bytes, call, type Plain, Shard } from "../../data.testkit.ts";
 import { checkRecords } from "../../engine/records.testkit.ts";
 import { NO_CLAIM } from "../../engine/holds.ts";
-import { type AttemptId, attemptId, type Step, VERDICT } from "./steps.ts";
+import { type AttemptId, attemptId, type Step, VERDICT } from "../../engine/transaction-steps.ts";
 
 const idOf = (stamp: number): AttemptId => attemptId(stamp, nodeId(1), 1);
 const parsed = (text: string): CommandCall => call(...(text.split(" ") as [string, ...string[]]));

@@ -2,11 +2,11 @@
 import type { LogIndex, Millis } from "../../../core/machine.ts";
 import type { LoadedRange, RangeRequest } from "../../../core/records.ts";
 import type { Reply } from "../../../core/reply.ts";
-import type { Operation } from "../../../data/shard/batch.ts";
+import type { Operation } from "../../../data/engine/batch.ts";
 import type { WatchedKey } from "../../../api/operation.ts";
 import type { Blocker } from "../../../data/engine/holds.ts";
 import type { Prepared } from "../../../data/engine/open-transactions.ts";
-import type { AttemptId } from "../../../data/shard/transactions/steps.ts";
+import type { AttemptId } from "../../../data/engine/transaction-steps.ts";
 
 export type RunStep =
   | { readonly type: "load"; readonly requests: readonly RangeRequest[] }

@@ -5,7 +5,7 @@
 import type { LogIndex } from "../../../core/machine.ts";
 import type { LoadedRange } from "../../../core/records.ts";
 import type { Failure, Reply } from "../../../core/reply.ts";
-import type { Batch, BatchObserver, Operation } from "../../../data/shard/batch.ts";
+import type { Batch, BatchObserver, Operation } from "../../../data/engine/batch.ts";
 
 export interface AnyStep {
   readonly type: string;

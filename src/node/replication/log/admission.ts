@@ -9,11 +9,12 @@ import type { NodeId } from "../../../core/ids.ts";
 import type { LogIndex, Millis } from "../../../core/machine.ts";
 import type { Clock } from "../../../core/world.ts";
 import type { OrderedMachine } from "../../../core/ordered.ts";
-import { decodeBatch, type Operation } from "../../../data/shard/batch.ts";
+import { decodeBatch } from "../../../data/shard/batch-codec.ts";
+import type { Operation } from "../../../data/engine/batch.ts";
 import type { WatchedKey } from "../../../api/operation.ts";
 import { claimOf, heldSentence, Holds, NO_CLAIM } from "../../../data/engine/holds.ts";
 import type { Prepared } from "../../../data/engine/open-transactions.ts";
-import type { AttemptId, Claim, Step } from "../../../data/shard/transactions/steps.ts";
+import type { AttemptId, Claim, Step } from "../../../data/engine/transaction-steps.ts";
 import type { Request } from "../request.ts";
 
 /**

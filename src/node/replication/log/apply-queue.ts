@@ -3,7 +3,7 @@ import type { RequestId } from "../../../core/ids.ts";
 import type { Committed, LogIndex } from "../../../core/machine.ts";
 import type { OrderedVocabulary } from "../../../core/ordered.ts";
 import type { Reply } from "../../../core/reply.ts";
-import type { Operation } from "../../../data/shard/batch.ts";
+import type { Operation } from "../../../data/engine/batch.ts";
 import type { ShardRecords } from "../../../io/storage/state/records.ts";
 import type { Applier } from "../hosting/applier.ts";
 import type { Runs } from "./runs.ts";

@@ -12,7 +12,7 @@ import type { Millis } from "../../../core/machine.ts";
 import { decodeReply, encodeReply, replyBytes } from "../../../core/reply-codec.ts";
 import type { Reply } from "../../../core/reply.ts";
 import type { Clock } from "../../../core/world.ts";
-import type { Operation } from "../../../data/shard/batch.ts";
+import type { Operation } from "../../../data/engine/batch.ts";
 import type { Place } from "../hosted.ts";
 import type { Request } from "../request.ts";
 import { stepOf } from "./admission.ts";

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
-import { BatchBuilder, type Operation } from "../../../data/shard/batch.ts";
+import { BatchBuilder } from "../../../data/shard/batch-codec.ts";
+import type { Operation } from "../../../data/engine/batch.ts";
 import { commandNamed } from "../../../data/shard/command-table.ts";
 import { describeLost } from "./lost-writes.ts";
 

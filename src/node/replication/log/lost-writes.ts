@@ -1,7 +1,8 @@
 /** Formats the writes that only a former primary had, so that an operator can redo some of them. */
 import type { Committed } from "../../../core/machine.ts";
 import type { OrderedVocabulary } from "../../../core/ordered.ts";
-import { callsOf, decodeBatch } from "../../../data/shard/batch.ts";
+import { callsOf } from "../../../data/engine/batch.ts";
+import { decodeBatch } from "../../../data/shard/batch-codec.ts";
 
 /** One line of the saved text. */
 export interface LostWrite {

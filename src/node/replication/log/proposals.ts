@@ -3,7 +3,8 @@ import type { RequestId } from "../../../core/ids.ts";
 import type { Ack } from "../../../core/machine.ts";
 import { strongerAck } from "../../../core/replications.ts";
 import { MAX_BATCH_BYTES } from "../../../core/sizes.ts";
-import { BatchBuilder, type BatchHeader, type Operation } from "../../../data/shard/batch.ts";
+import { BatchBuilder } from "../../../data/shard/batch-codec.ts";
+import type { BatchHeader, Operation } from "../../../data/engine/batch.ts";
 import type { Request } from "../request.ts";
 import { PendingMap } from "../../../core/pending-map.ts";
 

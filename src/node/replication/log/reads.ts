@@ -16,7 +16,7 @@ import type { LeaseGate } from "./lease-gate.ts";
 import type { Runs } from "./runs.ts";
 import type { Unfinished } from "./unfinished.ts";
 import { heldSentence, type Blocker } from "../../../data/engine/holds.ts";
-import type { AttemptId } from "../../../data/shard/transactions/steps.ts";
+import type { AttemptId } from "../../../data/engine/transaction-steps.ts";
 import { hasWaitedEnough } from "./admission.ts";
 import { PendingMap } from "../../../core/pending-map.ts";
 

@@ -2,7 +2,7 @@
  * A seal is the entry at which a log stops for a migration (src/node/migration/SPEC.md): an empty batch whose
  * seed is the step.
  */
-import { BatchBuilder, decodeBatch } from "../../../data/shard/batch.ts";
+import { BatchBuilder, decodeBatch } from "../../../data/shard/batch-codec.ts";
 
 export const encodeSeal = (step: number): Uint8Array =>
   new BatchBuilder().finish({ time: 0, seed: step, maxValueBytes: 0 });

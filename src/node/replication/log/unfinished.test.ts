@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import type { LogEntry, OrderedMachine } from "../../../core/ordered.ts";
-import { BatchBuilder, type Operation } from "../../../data/shard/batch.ts";
+import { BatchBuilder } from "../../../data/shard/batch-codec.ts";
+import type { Operation } from "../../../data/engine/batch.ts";
 import { findCommand } from "../../../data/shard/command-table.ts";
 import { Unfinished } from "./unfinished.ts";
 

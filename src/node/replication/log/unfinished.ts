@@ -6,7 +6,8 @@
 import { hash64 } from "../../../core/hash64.ts";
 import type { LogIndex, Millis } from "../../../core/machine.ts";
 import type { OrderedMachine } from "../../../core/ordered.ts";
-import { callsOf, decodeBatch, type Operation } from "../../../data/shard/batch.ts";
+import { callsOf, type Operation } from "../../../data/engine/batch.ts";
+import { decodeBatch } from "../../../data/shard/batch-codec.ts";
 import type { CommandCall } from "../../../data/engine/contract.ts";
 import { sealOf } from "./seal.ts";
 

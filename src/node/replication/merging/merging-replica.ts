@@ -22,7 +22,7 @@ import type {
   QueryId,
   StateQuery,
 } from "../../../core/merging.ts";
-import { decodeBatch } from "../../../data/shard/batch.ts";
+import { decodeBatch } from "../../../data/shard/batch-codec.ts";
 import type { MergeRun, MergingShard } from "../../../data/merging/index.ts";
 import type { ShardRecords } from "../../../io/storage/state/records.ts";
 import { MachineTimers } from "../hosting/machine-timers.ts";

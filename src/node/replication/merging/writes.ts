@@ -8,7 +8,8 @@ import { PendingMap } from "../../../core/pending-map.ts";
 import type { Reply } from "../../../core/reply.ts";
 import type { Seen } from "../../../core/seen.ts";
 import { MAX_BATCH_BYTES } from "../../../core/sizes.ts";
-import { BatchBuilder, type Operation } from "../../../data/shard/batch.ts";
+import { BatchBuilder } from "../../../data/shard/batch-codec.ts";
+import type { Operation } from "../../../data/engine/batch.ts";
 import type { ReplicaHost } from "../replica.ts";
 import type { Request } from "../request.ts";
 

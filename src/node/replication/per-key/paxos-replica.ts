@@ -7,7 +7,7 @@ import type { GroupMembers } from "../../../core/merging.ts";
 import { everyAcceptor, newcomers } from "../../../core/per-key.ts";
 import type { ReplicaDescription } from "../../../core/replica-description.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
-import { callsOf, type Operation } from "../../../data/shard/batch.ts";
+import { callsOf, type Operation } from "../../../data/engine/batch.ts";
 import { KeyInterpreter, lastToken, SESSIONS_KEY } from "../../../data/shard/per-key/interpreter.ts";
 import { soleKeyOf } from "../../../data/shard/per-key/refusals.ts";
 import { paxosCodec } from "../../../protocols/paxos/codec.ts";

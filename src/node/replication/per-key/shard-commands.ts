@@ -5,7 +5,7 @@
 import { InvariantError } from "../../../core/assert.ts";
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
-import type { Operation } from "../../../data/shard/batch.ts";
+import type { Operation } from "../../../data/engine/batch.ts";
 import type { CommandCall } from "../../../data/engine/contract.ts";
 import { internalCall } from "../../../data/shard/internal-call.ts";
 import { SESSIONS_KEY } from "../../../data/shard/per-key/interpreter.ts";

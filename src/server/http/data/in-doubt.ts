@@ -2,7 +2,7 @@
 import { z } from "zod";
 import { promisesOf } from "../../../core/replications.ts";
 import { preparedOf, type PreparedPart, SHOWN } from "../../../data/shard/transactions/in-doubt.ts";
-import { type AttemptId, coordinatorOf, stampOf } from "../../../data/shard/transactions/steps.ts";
+import { type AttemptId, coordinatorOf, stampOf } from "../../../data/engine/transaction-steps.ts";
 import { HttpProblem } from "../problems.ts";
 import { readShard } from "./calls.ts";
 import { bytesOut, COMMON, cursorOut, duration, jsonOf, PAGING } from "./inputs.ts";

@@ -1,7 +1,8 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
-import { BatchBuilder, decodeBatch, decodeOperation, encodeOperation, type Operation } from "./batch.ts";
+import { BatchBuilder, decodeBatch, decodeOperation, encodeOperation } from "./batch-codec.ts";
+import type { Operation } from "../engine/batch.ts";
 import { publicCommands } from "./command-table.ts";
 import { bytes, call } from "../data.testkit.ts";
 import type { Envelope } from "../../api/envelope.ts";

@@ -4,7 +4,7 @@
  * ```
  * format u8 | time f64 (ms) | seed u32 | maxValueBytes f64 | count u32 | operation × count
  * operation = as in api/operation.ts
- *           | 4 | step | transaction (0 or 2)   two-phase commit (transactions/steps.ts)
+ *           | 4 | step | transaction (0 or 2)   two-phase commit (data/engine/transaction-steps.ts)
  *           | 5 | serial | operation            numbered by a node (data/engine/serial.ts)
  * ```
  *
@@ -16,15 +16,22 @@ import type { CommandCall } from "../engine/contract.ts";
 import {
   OPERATION_TAG,
   type WatchedKey,
-  type WireOperation,
   writeCall,
   writeEnvelope,
   writeTransaction,
 } from "../../api/operation.ts";
-import { decodeEnvelope, type Envelope } from "../../api/envelope.ts";
-import { decodeSerial, encodeSerial, type Serial } from "../engine/serial.ts";
+import { decodeEnvelope } from "../../api/envelope.ts";
+import { decodeSerial, encodeSerial } from "../engine/serial.ts";
 import { admitsArguments } from "../engine/arguments.ts";
-import { decodeStep, encodeStep, type Step } from "./transactions/steps.ts";
+import { decodeStep, encodeStep } from "../engine/transaction-steps.ts";
+import {
+  type Batch,
+  type BatchHeader,
+  type Operation,
+  type Transaction,
+  inEnvelope,
+  withSerial,
+} from "../engine/batch.ts";
 
 /** The cluster version that each format stands for, from format 1 on. */
 const FORMAT_VERSIONS: readonly number[] = [1, 4, 5];
@@ -37,67 +44,6 @@ const LIMIT_OFFSET = 13;
 const COUNT_OFFSET = 21;
 const HEADER_BYTES = 25;
 const HEADER = new Uint8Array(HEADER_BYTES);
-
-/** The inputs that the proposer fixes for a whole batch. */
-export interface BatchHeader {
-  /** The proposer's wall clock, whole milliseconds. */
-  readonly time: number;
-  /** An integer below 2^32. */
-  readonly seed: number;
-  readonly maxValueBytes: number;
-  /**
-   * The peer protocol version that all members had committed to; 1 if absent. Commands must write and reply
-   * exactly as nodes of that version do, since those may apply the batch too.
-   */
-  readonly clusterVersion?: number;
-}
-
-export type Operation = WireOperation<CommandCall> &
-  (
-    | { readonly kind: "command" }
-    | {
-        readonly kind: "transaction";
-        /** Set if this is one shard's part of a cross-shard transaction. */
-        readonly step?: Step;
-      }
-  ) & {
-    /** In place of an envelope, from cluster version 5 on. */
-    readonly serial?: Serial | undefined;
-  };
-
-export type Transaction = Extract<Operation, { readonly kind: "transaction" }>;
-
-/** The calls of an operation, in order. */
-export const callsOf = (operation: Operation): readonly CommandCall[] =>
-  operation.kind === "transaction" ? operation.calls : [operation];
-
-/** Commands are copied field by field, which is many times as fast as a spread. */
-export const inEnvelope = (operation: Operation, envelope: Envelope): Operation =>
-  operation.kind === "command"
-    ? { kind: "command", spec: operation.spec, args: operation.args, envelope }
-    : { ...operation, envelope };
-
-export const withSerial = (operation: Operation, serial: Serial | undefined): Operation =>
-  operation.kind === "command"
-    ? { kind: "command", spec: operation.spec, args: operation.args, serial }
-    : { ...operation, serial };
-
-export const opensSession = (operation: Operation): boolean =>
-  operation.kind === "command" && operation.spec.name === ".session-open";
-
-export const isLasting = (operation: Operation): boolean =>
-  operation.kind === "command"
-    ? operation.spec.lasting
-    : operation.step !== undefined || operation.calls.some(({ spec }) => spec.lasting);
-
-/** Follows a batch that is being applied. */
-export interface BatchObserver {
-  onOperationDone(): void;
-}
-
-export interface Batch extends BatchHeader {
-  readonly operations: readonly Operation[];
-}
 
 /**
  * Encodes operations as they are added. Large arguments are copied only by `finish`, which also resets the
