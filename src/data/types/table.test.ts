@@ -15,8 +15,14 @@ test.each(ALL_TYPES)("the descriptor of $name fits its facts", ({ name, code, si
   expect(type.commands.map((spec) => spec.name)).toEqual(expect.arrayContaining(named));
   // `kvorum export` dumps the types that have a size.
   expect("whole" in type).toBe(size !== undefined);
-  // Both find their keys in the index.
-  if ("rewind" in type || "skipTokens" in type) expect(index).toBeDefined();
-  // Protected keys are recognised by the first byte of their header, which an expiry would change.
-  if ("whyKeyStays" in type) expect(type.whyNoExpiry).toBeDefined();
+});
+
+test("types that are rewound or skip tokens have an index, in which their keys are found", () => {
+  const unindexed = ALL_TYPES.filter(({ index }) => index === undefined).map(({ name }) => DATA_TYPES[name]);
+  expect(unindexed.filter((type) => "rewind" in type || "skipTokens" in type)).toEqual([]);
+});
+
+test("protected keys cannot expire, so the first byte of their header is their type", () => {
+  const guarded = Object.values(DATA_TYPES).filter((type) => "whyKeyStays" in type);
+  expect(guarded.map(({ whyNoExpiry }) => whyNoExpiry)).not.toContain(undefined);
 });
