@@ -121,7 +121,7 @@ function* select(
 ): Work<Cells | Failure> {
   const header = findKey(records, context, key);
   if (header === undefined) return [];
-  if (![LIST, SET, SORTED_SET].includes(headerType(header))) return WRONG_TYPE;
+  if (![LIST, SET, SORTED_SET].some((type) => type === headerType(header))) return WRONG_TYPE;
   const value = yield* dataTypeOf(headerType(header)).whole!.read(records, context, key, header);
   if (value instanceof Failure) return value;
   const all = yield* arrange(records, context, stringsOf(value), sorting);

@@ -1,6 +1,7 @@
 /** Streams and their consumer groups (RECORDS.md). */
 import { binaryString } from "../../../core/bytes.ts";
 import type { Failure } from "../../../core/reply.ts";
+import { failureOf } from "../../engine/refusal.ts";
 import type { Work } from "../../engine/work.ts";
 import type { DataType } from "../descriptor.ts";
 import { addingCommands } from "./adding.ts";
