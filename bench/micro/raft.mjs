@@ -12,6 +12,7 @@
  */
 import { measure, part, report } from "../lib/micro.mjs";
 
+const { joined } = await part("core/pieces.js");
 const { Raft } = await part("protocols/raft/raft.js");
 const { raftCodec } = await part("protocols/raft/codec.js");
 const { configuration } = await part("protocols/raft/configuration.js");
@@ -87,7 +88,7 @@ class Group {
   }
 
   #sent(message) {
-    return this.#codec ? raftCodec.decodeMessage(raftCodec.encodeMessage(message)) : message;
+    return this.#codec ? raftCodec.decodeMessage(joined(raftCodec.encodeMessage(message))) : message;
   }
 }
 

@@ -271,14 +271,14 @@ export interface Machine<V extends Vocabulary> {
   checkpoint(): readonly V["record"][];
 }
 
-/** How a protocol's messages and records become bytes. Decoding throws `CodecError` on anything malformed. */
+/**
+ * How a protocol's messages and records become bytes. The result may refer to large payloads instead of
+ * copying them. Decoding throws `CodecError` on anything malformed.
+ */
 export interface Codec<V extends Vocabulary> {
   /** The result begins with `before`, because prepending it later would copy the message. */
-  encodeMessage(message: V["message"], before?: Uint8Array): Uint8Array;
+  encodeMessage(message: V["message"], before?: Uint8Array): Bytes;
   decodeMessage(bytes: Uint8Array): V["message"];
-  encodeRecord(record: V["record"]): Uint8Array;
+  encodeRecord(record: V["record"]): Bytes;
   decodeRecord(bytes: Uint8Array): V["record"];
-  /** The same bytes, without a copy of large payloads. */
-  encodeMessageInPieces?(message: V["message"], before: Uint8Array): Bytes;
-  encodeRecordInPieces?(record: V["record"]): Bytes;
 }

@@ -3,6 +3,7 @@
  */
 import type { LogIndex } from "../../core/machine.ts";
 import type { LogEntry } from "../../core/ordered.ts";
+import { type Bytes, joined } from "../../core/pieces.ts";
 import type { Replication } from "../../core/replications.ts";
 import { activeCodec } from "../../protocols/active/index.ts";
 import { chainCodec } from "../../protocols/chain/index.ts";
@@ -30,7 +31,7 @@ interface Reading {
 interface LogFormat {
   /** Returns null if the replica has no state. */
   read(log: readonly Uint8Array[], applied: LogIndex): Reading | null;
-  first(rebirth: Rebirth): readonly Uint8Array[];
+  first(rebirth: Rebirth): readonly Bytes[];
 }
 
 const RAFT: LogFormat = {
@@ -50,7 +51,7 @@ const RAFT: LogFormat = {
 };
 
 const underViews = (codec: {
-  encodeRecord(record: RelayRecord): Uint8Array;
+  encodeRecord(record: RelayRecord): Bytes;
   decodeRecord(bytes: Uint8Array): RelayRecord;
 }): LogFormat => ({
   read(log, applied) {
@@ -80,7 +81,7 @@ const FORMATS = new Map([
 ]);
 
 export const firstLog = (replication: Replication, rebirth: Rebirth): readonly Uint8Array[] =>
-  FORMATS.get(PROTOCOLS[replication].format)!.first(rebirth);
+  FORMATS.get(PROTOCOLS[replication].format)!.first(rebirth).map(joined);
 
 export interface OrderedCopy extends Copy {
   readonly start: LogIndex;

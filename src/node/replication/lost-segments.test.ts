@@ -1,6 +1,7 @@
 /** The log and the state store, each intact, and what one of them shows of the other. */
 import { describe, expect, test } from "vitest";
 import { type GroupId, groupId, nodeId, SYSTEM_GROUP } from "../../core/ids.ts";
+import { joined } from "../../core/pieces.ts";
 import { raftCodec } from "../../protocols/raft/codec.ts";
 import { configuration } from "../../protocols/raft/configuration.ts";
 import type { RaftRecord } from "../../protocols/raft/messages.ts";
@@ -20,7 +21,7 @@ function logOf(...groups: (readonly [GroupId, readonly RaftRecord[]])[]): Recove
   const log = new RecoveredLog();
   for (const [group, records] of groups)
     for (const record of records)
-      log.visit({ group, checkpoint: false, bytes: raftCodec.encodeRecord(record) });
+      log.visit({ group, checkpoint: false, bytes: joined(raftCodec.encodeRecord(record)) });
   return log;
 }
 

@@ -1,13 +1,14 @@
 import { expect, test } from "vitest";
 import { CodecError } from "../../core/bytes.ts";
 import { nodeId } from "../../core/ids.ts";
+import { type Bytes, joined } from "../../core/pieces.ts";
 import { activeCodec, decodeNote, encodeNote } from "./codec.ts";
 import type { ActiveMessage, Note } from "./messages.ts";
 
 const command = Uint8Array.of(7, 8);
 
-function check<T>(value: T, encode: (value: T) => Uint8Array, decode: (bytes: Uint8Array) => T): void {
-  const bytes = encode(value);
+function check<T>(value: T, encode: (value: T) => Bytes, decode: (bytes: Uint8Array) => T): void {
+  const bytes = joined(encode(value));
   expect(decode(bytes)).toEqual(value);
   for (let length = 0; length < bytes.length; length++)
     expect(() => decode(bytes.subarray(0, length))).toThrow(CodecError);
@@ -43,6 +44,6 @@ test("an entry with a ticket keeps its bytes: they are on disks", () => {
     start: 5,
     entries: [{ kind: "command", term: 4, command, ticket }],
   } as const;
-  expect([...activeCodec.encodeRecord(record)]).toEqual([0x31, 5, 1, 4, 3, 2, 9, 1, 2, 7, 8]);
+  expect([joined(...activeCodec.encodeRecord(record))]).toEqual([0x31, 5, 1, 4, 3, 2, 9, 1, 2, 7, 8]);
   check(record, activeCodec.encodeRecord, activeCodec.decodeRecord);
 });

@@ -2,6 +2,7 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { tries } from "../../../test/extent.ts";
 import { CodecError } from "../../core/bytes.ts";
+import { joined } from "../../core/pieces.ts";
 import { chainCodec } from "./codec.ts";
 import type { ChainMessage, ChainRecord } from "./messages.ts";
 
@@ -24,13 +25,13 @@ const record: fc.Arbitrary<ChainRecord> = fc.oneof(
 test("what was written is read back", () => {
   fc.assert(
     fc.property(message, (one) => {
-      expect(chainCodec.decodeMessage(chainCodec.encodeMessage(one))).toEqual(one);
+      expect(chainCodec.decodeMessage(joined(chainCodec.encodeMessage(one)))).toEqual(one);
     }),
     tries(),
   );
   fc.assert(
     fc.property(record, (one) => {
-      const bytes = chainCodec.encodeRecord(one);
+      const bytes = joined(chainCodec.encodeRecord(one));
       expect(bytes[0]! >> 4).toBe(2);
       expect(chainCodec.decodeRecord(bytes)).toEqual(one);
     }),

@@ -6,7 +6,6 @@
 import { ByteReader, ByteWriter } from "../../core/bytes.ts";
 import type { Codec } from "../../core/machine.ts";
 import type { OrderedVocabulary } from "../../core/ordered.ts";
-import { type Bytes, joined } from "../../core/pieces.ts";
 
 interface FramedVocabulary extends OrderedVocabulary {
   readonly message: { readonly type: string; readonly term: number };
@@ -32,22 +31,14 @@ const w = new ByteWriter(1024, { slabs: true, refers: true });
 export function codecOf<V extends FramedVocabulary>(formats: Formats<V>): Codec<V> {
   const messageKinds: Readonly<Record<string, number>> = formats.messageKinds;
   const recordKinds: Readonly<Record<string, number>> = formats.recordKinds;
-  const encodeMessageInPieces = (message: V["message"], before?: Uint8Array): Bytes => {
-    if (before !== undefined) w.raw(before);
-    w.u8(messageKinds[message.type]!);
-    w.varint(message.term);
-    formats.writeMessage(w, message);
-    return w.finishInPieces();
-  };
-  const encodeRecordInPieces = (record: V["record"]): Bytes => {
-    w.u8(recordKinds[record.type]!);
-    formats.writeRecord(w, record);
-    return w.finishInPieces();
-  };
   return {
-    encodeMessageInPieces,
-    encodeRecordInPieces,
-    encodeMessage: (message, before) => joined(encodeMessageInPieces(message, before)),
+    encodeMessage(message, before) {
+      if (before !== undefined) w.raw(before);
+      w.u8(messageKinds[message.type]!);
+      w.varint(message.term);
+      formats.writeMessage(w, message);
+      return w.finishInPieces();
+    },
     decodeMessage(bytes) {
       const reader = new ByteReader(bytes);
       const kind = reader.u8();
@@ -55,7 +46,11 @@ export function codecOf<V extends FramedVocabulary>(formats: Formats<V>): Codec<
       reader.end();
       return message;
     },
-    encodeRecord: (record) => joined(encodeRecordInPieces(record)),
+    encodeRecord(record) {
+      w.u8(recordKinds[record.type]!);
+      formats.writeRecord(w, record);
+      return w.finishInPieces();
+    },
     decodeRecord(bytes) {
       const reader = new ByteReader(bytes);
       const record = formats.readRecord(reader, reader.u8());

@@ -16,6 +16,7 @@ import type {
   SnapshotId,
 } from "../../core/machine.ts";
 import type { Members, OrderedMachine, OrderedVocabulary } from "../../core/ordered.ts";
+import { joined } from "../../core/pieces.ts";
 
 /** What a driver and its observers are told. */
 export interface HostEvents<V extends OrderedVocabulary> {
@@ -101,7 +102,7 @@ export class OrderedHost<V extends OrderedVocabulary> {
     this.#protocol = protocol;
     this.linesPerChunk = linesPerChunk;
     this.#events = events;
-    for (const record of founding) this.#disk.push(protocol.codec.encodeRecord(record));
+    for (const record of founding) this.#disk.push(joined(protocol.codec.encodeRecord(record)));
   }
 
   get alive(): boolean {
@@ -184,7 +185,7 @@ export class OrderedHost<V extends OrderedVocabulary> {
     if (this.machine === null || this.#unsynced.length > 0) return;
     const records = this.machine.checkpoint();
     this.#disk.length = 0;
-    for (const record of records) this.#disk.push(this.#protocol.codec.encodeRecord(record));
+    for (const record of records) this.#disk.push(joined(this.#protocol.codec.encodeRecord(record)));
   }
 
   /** The state store catches up; the log before it may go. */
@@ -197,13 +198,13 @@ export class OrderedHost<V extends OrderedVocabulary> {
     const events = this.#events;
     switch (effect.type) {
       case "persist": {
-        const records = effect.records.map((record) => this.#protocol.codec.encodeRecord(record));
+        const records = effect.records.map((record) => joined(this.#protocol.codec.encodeRecord(record)));
         this.#unsynced.push({ id: effect.id, records });
         events.write(this, effect.id);
         return;
       }
       case "send":
-        events.send(this, effect.to, this.#protocol.codec.encodeMessage(effect.message));
+        events.send(this, effect.to, joined(this.#protocol.codec.encodeMessage(effect.message)));
         return;
       case "apply":
         for (const entry of effect.entries) this.#apply(entry);

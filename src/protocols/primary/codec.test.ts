@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { tries } from "../../../test/extent.ts";
 import { CodecError } from "../../core/bytes.ts";
 import type { LogEntry } from "../../core/ordered.ts";
+import { joined } from "../../core/pieces.ts";
 import { primaryCodec } from "./codec.ts";
 import type { Run } from "../relay/history.ts";
 import type { PrimaryMessage, PrimaryRecord } from "./messages.ts";
@@ -81,13 +82,13 @@ const record: fc.Arbitrary<PrimaryRecord> = fc.oneof(
 test("what was written is read back", () => {
   fc.assert(
     fc.property(message, (one) => {
-      expect(primaryCodec.decodeMessage(primaryCodec.encodeMessage(one))).toEqual(one);
+      expect(primaryCodec.decodeMessage(joined(primaryCodec.encodeMessage(one)))).toEqual(one);
     }),
     tries(),
   );
   fc.assert(
     fc.property(record, (one) => {
-      const bytes = primaryCodec.encodeRecord(one);
+      const bytes = joined(primaryCodec.encodeRecord(one));
       expect(bytes[0]! >> 4).toBe(1);
       expect(primaryCodec.decodeRecord(bytes)).toEqual(one);
     }),
@@ -105,7 +106,7 @@ function decodeOrProblem(bytes: Uint8Array): PrimaryMessage | Error {
 
 test("damaged bytes are refused, or read as something else that could have been written", () => {
   const damaged = fc.tuple(message, fc.nat(), fc.nat(255)).map(([one, at, byte]) => {
-    const bytes = primaryCodec.encodeMessage(one).slice();
+    const bytes = joined(primaryCodec.encodeMessage(one)).slice();
     bytes[at % bytes.length] = byte;
     return bytes;
   });
@@ -113,7 +114,7 @@ test("damaged bytes are refused, or read as something else that could have been 
     fc.property(fc.oneof(damaged, payload), (bytes) => {
       const decoded = decodeOrProblem(bytes);
       if (decoded instanceof Error) return decoded instanceof CodecError;
-      expect(primaryCodec.decodeMessage(primaryCodec.encodeMessage(decoded))).toEqual(decoded);
+      expect(primaryCodec.decodeMessage(joined(primaryCodec.encodeMessage(decoded)))).toEqual(decoded);
       return true;
     }),
     tries(300),
@@ -144,6 +145,6 @@ test("what contradicts itself is refused", () => {
     },
   ];
   for (const one of contradictions) {
-    expect(() => primaryCodec.decodeMessage(primaryCodec.encodeMessage(one))).toThrow(CodecError);
+    expect(() => primaryCodec.decodeMessage(joined(primaryCodec.encodeMessage(one)))).toThrow(CodecError);
   }
 });

@@ -2,6 +2,7 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { CodecError } from "../../core/bytes.ts";
 import { nodeId } from "../../core/ids.ts";
+import { joined } from "../../core/pieces.ts";
 import { raftCodec } from "./codec.ts";
 import { configuration } from "./configuration.ts";
 import type { Entry, RaftMessage, RaftRecord } from "./messages.ts";
@@ -105,13 +106,13 @@ const record: fc.Arbitrary<RaftRecord> = fc.oneof(
 test("every message and every record comes back as it was", () => {
   fc.assert(
     fc.property(message, (one) => {
-      expect(raftCodec.decodeMessage(raftCodec.encodeMessage(one))).toEqual(one);
+      expect(raftCodec.decodeMessage(joined(raftCodec.encodeMessage(one)))).toEqual(one);
     }),
     tries(),
   );
   fc.assert(
     fc.property(record, (one) => {
-      expect(raftCodec.decodeRecord(raftCodec.encodeRecord(one))).toEqual(one);
+      expect(raftCodec.decodeRecord(joined(raftCodec.encodeRecord(one)))).toEqual(one);
     }),
     tries(),
   );
@@ -138,7 +139,7 @@ test("records are written as they were in the logs that nodes have", () => {
       [3, 9, 2, 3, 1, 2, 172, 2, 1, 4, 1, 5],
     ],
   ];
-  for (const [one, bytes] of records) expect([...raftCodec.encodeRecord(one)]).toEqual(bytes);
+  for (const [one, bytes] of records) expect([joined(...raftCodec.encodeRecord(one))]).toEqual(bytes);
 });
 
 test("whatever the bytes, decoding ends in a value or a CodecError", () => {
@@ -161,7 +162,7 @@ test("whatever the bytes, decoding ends in a value or a CodecError", () => {
   // One byte changed, and every prefix, of something valid.
   fc.assert(
     fc.property(message, fc.nat(), fc.nat(255), (one, at, byte) => {
-      const bytes = raftCodec.encodeMessage(one);
+      const bytes = joined(raftCodec.encodeMessage(one));
       const changed = bytes.slice();
       changed[at % bytes.length] = byte;
       decodes(changed);
@@ -195,11 +196,13 @@ test("trailing bytes, counts beyond the frame, and contradictions are refused", 
 
 test("a command is decoded as a view of its frame, not as a copy", () => {
   const command = new Uint8Array([1, 2, 3]);
-  const bytes = raftCodec.encodeRecord({
-    type: "entries",
-    start: 1,
-    entries: [{ kind: "command", term: 1, command }],
-  });
+  const bytes = joined(
+    raftCodec.encodeRecord({
+      type: "entries",
+      start: 1,
+      entries: [{ kind: "command", term: 1, command }],
+    }),
+  );
   const back = raftCodec.decodeRecord(bytes);
   if (back.type !== "entries" || back.entries[0]?.kind !== "command") throw new Error("not what was encoded");
   expect(back.entries[0].command).toEqual(command);

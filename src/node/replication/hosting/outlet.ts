@@ -15,10 +15,7 @@ export interface OutletHost {
   send(to: NodeId, frame: Bytes): void;
 }
 
-type AnyCodec = Pick<
-  Codec<Vocabulary>,
-  "encodeMessage" | "decodeMessage" | "encodeRecord" | "encodeMessageInPieces" | "encodeRecordInPieces"
->;
+type AnyCodec = Pick<Codec<Vocabulary>, "encodeMessage" | "decodeMessage" | "encodeRecord">;
 
 export class Outlet {
   readonly #group: GroupId;
@@ -54,9 +51,7 @@ export class Outlet {
   send(to: NodeId, message: unknown): void {
     let sent = this.#sent;
     if (sent === null || sent.message !== message) {
-      const frame =
-        this.#codec.encodeMessageInPieces?.(message, this.#frameStart) ??
-        this.#codec.encodeMessage(message, this.#frameStart);
+      const frame = this.#codec.encodeMessage(message, this.#frameStart);
       sent = this.#sent = { message, frame };
     }
     this.#host.send(to, sent.frame);
@@ -80,8 +75,6 @@ export class Outlet {
   }
 
   #encoded(records: readonly unknown[]): Bytes[] {
-    return records.map(
-      (record) => this.#codec.encodeRecordInPieces?.(record) ?? this.#codec.encodeRecord(record),
-    );
+    return records.map((record) => this.#codec.encodeRecord(record));
   }
 }
