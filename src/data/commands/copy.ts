@@ -1,7 +1,7 @@
 /** COPY: a string is one record, a collection is copied element by element. */
 import type { RangeRequest, RecordReader, RecordWriter } from "../../core/records.ts";
 import { Failure } from "../../core/reply.ts";
-import { failureOrNull, keyArg, optionName } from "../engine/arguments.ts";
+import { failureOrNull, keyArg, optionsIn } from "../engine/arguments.ts";
 import type { Args, CommandSpec } from "../engine/contract.ts";
 import { firstTwoKeys, writeCommand } from "../engine/define.ts";
 import { CANNOT_MERGE } from "../engine/cannot-merge.ts";
@@ -28,17 +28,14 @@ const NO_SUCH_DATABASE = new Failure("ERR DB index is out of range");
 const INT_MIN = -0x8000_0000;
 const INT_MAX = 0x7fff_ffff;
 
-function parseOptions(args: Args): { readonly replace: boolean } | Failure {
+function copyOptions(args: Args): { readonly replace: boolean } | Failure {
   let replace = false;
-  for (let i = 2; i < args.length; i++) {
-    const name = optionName(args[i]!);
-    const next = args[i + 1];
+  for (const [name, value] of optionsIn(args, 2, ["db"])) {
     if (name === "replace") {
       replace = true;
-    } else if (name === "db" && next !== undefined) {
-      const refused = refuseDatabase(next);
+    } else if (name === "db" && value !== undefined) {
+      const refused = refuseDatabase(value);
       if (refused !== null) return refused;
-      i++;
     } else {
       return SYNTAX_ERROR;
     }
@@ -55,7 +52,7 @@ function refuseDatabase(arg: Uint8Array): Failure | null {
 }
 
 function ranges(records: RecordReader, args: Args, context: ShardContext): readonly RangeRequest[] {
-  const options = parseOptions(args);
+  const options = copyOptions(args);
   if (options instanceof Failure) return NOTHING_TO_LOAD;
   const header = findKey(records, context, keyArg(args, 0));
   if (header === undefined || !isCollection(header) || elementCount(header) > MAX_ELEMENTS)
@@ -65,7 +62,7 @@ function ranges(records: RecordReader, args: Args, context: ShardContext): reado
 }
 
 function* copy(records: RecordWriter, args: Args, context: ShardContext): Work {
-  const options = parseOptions(args);
+  const options = copyOptions(args);
   if (options instanceof Failure) return options;
   const header = findKeyToWrite(records, context, keyArg(args, 0));
   if (header === undefined) return 0;
@@ -86,7 +83,7 @@ function* copy(records: RecordWriter, args: Args, context: ShardContext): Work {
 }
 
 function copyApart(args: Args): Plan {
-  const options = parseOptions(args);
+  const options = copyOptions(args);
   const replaces = !(options instanceof Failure) && options.replace;
   return transfer(args, { replaces, keepsSource: true, missing: 0, done: 1 });
 }
@@ -103,7 +100,7 @@ export const copyCommands: readonly CommandSpec[] = [
     keyFlags: ["RO access", "OW update"],
     event: "g copy_to",
     cannotMerge: CANNOT_MERGE.moves,
-    validate: (args) => failureOrNull(parseOptions(args)),
+    validate: (args) => failureOrNull(copyOptions(args)),
     ranges,
     apart: copyApart,
     run: copy,

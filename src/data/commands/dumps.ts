@@ -3,7 +3,7 @@ import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../core/records.ts";
 import { Failure, OK } from "../../core/reply.ts";
 import { MAX_VALUE_BYTES } from "../../core/sizes.ts";
-import { failureOrNull, keyArg, offsetArg, optionName } from "../engine/arguments.ts";
+import { failureOrNull, keyArg, offsetArg, optionsIn } from "../engine/arguments.ts";
 import type { Args, CommandSpec } from "../engine/contract.ts";
 import { firstKey, readCommand, writeCommand } from "../engine/define.ts";
 import { MAX_ELEMENTS, NOTHING_TO_LOAD, wholeCollection } from "../engine/elements.ts";
@@ -46,15 +46,14 @@ function* dump(records: RecordReader, args: Args, context: ShardContext): Work {
 }
 
 /** Returns the names of the given options. IDLETIME and FREQ concern eviction, so they are only validated. */
-function parseOptions(args: Args): ReadonlySet<string> | Failure {
+function restoreOptions(args: Args): ReadonlySet<string> | Failure {
   const given = new Set<string>();
-  for (let at = 3; at < args.length; at++) {
-    const name = optionName(args[at]!);
+  for (const [name, value] of optionsIn(args, 3, ["idletime", "freq"])) {
     given.add(name);
     if (name === "replace" || name === "absttl") continue;
-    if ((name !== "idletime" && name !== "freq") || ++at === args.length) return SYNTAX_ERROR;
+    if (value === undefined) return SYNTAX_ERROR;
     if (given.has("idletime") && given.has("freq")) return SYNTAX_ERROR;
-    const amount = offsetArg(args[at]!);
+    const amount = offsetArg(value);
     if (amount instanceof Failure) return amount;
     if (name === "freq" && (amount < 0 || amount > 255)) return BAD_FREQUENCY;
     if (amount < 0) return BAD_IDLE_TIME;
@@ -76,7 +75,7 @@ function* decode(payload: Uint8Array): Work<Value | Failure> {
 }
 
 function* restore(records: RecordWriter, args: Args, context: ShardContext): Work {
-  const options = parseOptions(args);
+  const options = restoreOptions(args);
   if (options instanceof Failure) return options;
   const key = keyArg(args, 0);
   if (!options.has("replace") && findKey(records, context, key) !== undefined) return BUSY_KEY;
@@ -130,7 +129,7 @@ export const dumpCommands: readonly CommandSpec[] = [
     keyFlags: ["OW update"],
     peerVersion: 4,
     event: "g restore",
-    validate: (args) => failureOrNull(parseOptions(args)),
+    validate: (args) => failureOrNull(restoreOptions(args)),
     run: restore,
   }),
 ];

@@ -13,6 +13,21 @@ export function optionName(arg: Uint8Array): string {
   return arg.length > MAX_OPTION_BYTES ? "" : binaryString(arg).toLowerCase();
 }
 
+/**
+ * Iterates over the options from `args[from]` on. Those named in `valued` take the next argument as their
+ * value, which is undefined if the arguments end first.
+ */
+export function* optionsIn(
+  args: Args,
+  from: number,
+  valued: readonly string[],
+): Generator<readonly [name: string, value: Uint8Array | undefined], void, void> {
+  for (let at = from; at < args.length; at++) {
+    const name = optionName(args[at]!);
+    yield [name, valued.includes(name) ? args[++at] : undefined];
+  }
+}
+
 /** The argument as a key, member or field. */
 export function keyArg(args: Args, index: number): string {
   return binaryString(args[index]!);

@@ -77,7 +77,7 @@ class RaftTranscript extends TranscriptRunner<RaftVocabulary, TestHost> implemen
 
   #create(args: readonly string[], records: (ids: readonly NodeId[]) => readonly RaftRecord[]): void {
     const ids = args.filter((arg) => !arg.includes("=")).map((id) => nodeId(Number(id)));
-    for (const id of ids) this.#add(id, records(ids), parseOptions(args)).start(this.now);
+    for (const id of ids) this.#add(id, records(ids), raftOptions(args)).start(this.now);
   }
 
   #createWithLogs(args: readonly string[]): void {
@@ -99,7 +99,7 @@ class RaftTranscript extends TranscriptRunner<RaftVocabulary, TestHost> implemen
           { type: "hard-state", term, vote: null, life: 0 },
           { type: "entries", start: 1, entries },
         ],
-        parseOptions(args),
+        raftOptions(args),
       );
       host.start(this.now);
     }
@@ -187,7 +187,7 @@ class RaftTranscript extends TranscriptRunner<RaftVocabulary, TestHost> implemen
   leader(_host: TestHost, _leader: NodeId | null, _epoch: number): void {}
 }
 
-function parseOptions(args: readonly string[]): Partial<RaftOptions> {
+function raftOptions(args: readonly string[]): Partial<RaftOptions> {
   const bytes = args.find((arg) => arg.startsWith("bytes="));
   const sleep = args.find((arg) => arg.startsWith("sleep="));
   return {

@@ -2,7 +2,7 @@
 import { binaryString } from "../../../core/bytes.ts";
 import type { Millis } from "../../../core/machine.ts";
 import { Failure } from "../../../core/reply.ts";
-import { optionName } from "../../engine/arguments.ts";
+import { optionsIn } from "../../engine/arguments.ts";
 import type { Args } from "../../engine/contract.ts";
 import { SYNTAX_ERROR } from "../../engine/failures.ts";
 import { parseInteger } from "../../engine/numbers.ts";
@@ -36,17 +36,15 @@ function wholeNumber(arg: Uint8Array, what: string, least: number, most = Number
 const ttlArg = (arg: Uint8Array): Millis | Failure =>
   wholeNumber(arg, "the ttl of a lock, in milliseconds,", MIN_LEASE_MS, MAX_LEASE_MS);
 
-function parseOptions(args: Args, from: number, known: readonly (keyof Options)[]): Options | Failure {
+function lockOptions(args: Args, from: number, known: readonly (keyof Options)[]): Options | Failure {
   const options: Options = {};
-  for (let at = from; at < args.length; at++) {
-    const word = optionName(args[at]!);
+  for (const [word, arg] of optionsIn(args, from, known)) {
     const name = known.find((option) => option === (word === "shared" ? "permits" : word));
     if (name === undefined || name in options) return SYNTAX_ERROR;
     if (word === "shared") {
       options.permits = MAX_HOLDERS;
       continue;
     }
-    const arg = args[++at];
     if (arg === undefined) return SYNTAX_ERROR;
     if (name === "after") options.after = binaryString(arg);
     else if (name === "value") {
@@ -83,7 +81,7 @@ export function parseClaim(args: Args): Claiming | Failure {
   if (owner instanceof Failure) return owner;
   const ttl = ttlArg(args[2]!);
   if (ttl instanceof Failure) return ttl;
-  const options = parseOptions(args, 3, ["permits", "value", "block"]);
+  const options = lockOptions(args, 3, ["permits", "value", "block"]);
   return options instanceof Failure ? options : { owner, ttl, ...options };
 }
 
@@ -92,12 +90,12 @@ export function parseRenewal(args: Args): (Options & { token: number; ttl: Milli
   if (token instanceof Failure) return token;
   const ttl = ttlArg(args[2]!);
   if (ttl instanceof Failure) return ttl;
-  const options = parseOptions(args, 3, ["value"]);
+  const options = lockOptions(args, 3, ["value"]);
   return options instanceof Failure ? options : { token, ttl, ...options };
 }
 
 export function parseInfo(args: Args): Options | Failure {
-  const options = parseOptions(args, 1, ["after", "block"]);
+  const options = lockOptions(args, 1, ["after", "block"]);
   if (options instanceof Failure || (options.after === undefined) === (options.block === undefined))
     return options;
   return new Failure("ERR AFTER and BLOCK go together: a known state, and how long to wait for another one");

@@ -54,7 +54,7 @@ function refuseKeyCount({ name }: Form, args: Args): Failure | null {
 
 const weighs = ({ operation, output }: Form): boolean => operation !== difference && output !== "count";
 
-function parseOptions(form: Form, args: Args, keyCount: number): Options | Failure {
+function algebraOptions(form: Form, args: Args, keyCount: number): Options | Failure {
   const options: Options = { weights: [], aggregate: AGGREGATES.get("sum")!, withScores: false, limit: 0 };
   for (let at = 1 + keyCount; at < args.length;) {
     const name = optionName(args[at++]!);
@@ -82,7 +82,7 @@ const inOrder = (a: Scored, b: Scored): number =>
 
 function* evaluate(form: Form, args: Args, operands: readonly Operand[] | Failure): Work<Result | Failure> {
   if (operands instanceof Failure) return operands;
-  const options = parseOptions(form, args, operands.length);
+  const options = algebraOptions(form, args, operands.length);
   if (options instanceof Failure) return options;
   const entries = yield* form.operation.combine(operands, options);
   if (entries instanceof Failure) return entries;

@@ -31,7 +31,7 @@ function amount(arg: Uint8Array, option: string): number {
   return value < 0 ? refuse(`The ${option} argument must be >= 0.`) : value;
 }
 
-function parseOptions(args: Args, adds: boolean): Options {
+function trimOptions(args: Args, adds: boolean): Options {
   const options: Options = { keep: null, roughly: false, limit: null, creates: true, end: 0 };
   let at = 1;
   for (; at < args.length; at++) {
@@ -59,7 +59,7 @@ function checkOptions({ keep, roughly, limit }: Options, adds: boolean): void {
 }
 
 function parseTrim(args: Args): Options {
-  const options = parseOptions(args, false);
+  const options = trimOptions(args, false);
   if (options.end < args.length) refuse(SYNTAX_ERROR);
   checkOptions(options, false);
   return options;
@@ -77,7 +77,7 @@ function parseWanted(arg: Uint8Array | undefined): Wanted {
 }
 
 function parseAdd(args: Args): { options: Options; wanted: Wanted; fields: Args } {
-  const options = parseOptions(args, true);
+  const options = trimOptions(args, true);
   const wanted = parseWanted(args[options.end]);
   checkOptions(options, true);
   const fields = args.slice(options.end + 1);

@@ -1,7 +1,7 @@
 /** XGROUP. */
 import { binaryBytes } from "../../../core/bytes.ts";
 import { Failure, OK, type Reply } from "../../../core/reply.ts";
-import { optionName } from "../../engine/arguments.ts";
+import { optionName, optionsIn } from "../../engine/arguments.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { refuse } from "../../engine/refusal.ts";
 import type { Work } from "../../engine/work.ts";
@@ -25,13 +25,12 @@ function openStream(streams: Streams, [subcommand, key]: Args, creates = false):
 const openGroup = (streams: Streams, args: Args): Group =>
   Group.find(openStream(streams, args), args[2]!) ?? refuse(noGroup(args[1]!, args[2]!));
 
-function parseOptions(args: Args, mayCreate: boolean): { creates: boolean; entriesRead: number | null } {
+function groupOptions(args: Args, mayCreate: boolean): { creates: boolean; entriesRead: number | null } {
   let creates = false;
   let read = -1;
-  for (let at = 4; at < args.length; at++) {
-    const option = optionName(args[at]!);
+  for (const [option, value] of optionsIn(args, 4, ["entriesread"])) {
     if (option === "mkstream" && mayCreate) creates = true;
-    else if (option === "entriesread" && at + 1 < args.length) read = integer(args[++at]!);
+    else if (option === "entriesread" && value !== undefined) read = integer(value);
     else refuse(misused("XGROUP", args[0]!));
     if (read < -1) refuse("value for ENTRIESREAD must be positive or -1");
   }
@@ -39,7 +38,7 @@ function parseOptions(args: Args, mayCreate: boolean): { creates: boolean; entri
 }
 
 function create(streams: Streams, args: Args): Reply {
-  const { creates, entriesRead } = parseOptions(args, true);
+  const { creates, entriesRead } = groupOptions(args, true);
   const stream = openStream(streams, args, creates);
   const lastId = isSign(args[3]!, "$") ? stream.lastId : idArg(args[3]!);
   if (Group.find(stream, args[2]!)) refuse(new Failure("BUSYGROUP Consumer Group name already exists"));
@@ -58,7 +57,7 @@ function ensure(streams: Streams, args: Args): Reply {
 }
 
 function move(streams: Streams, args: Args): Reply {
-  const { entriesRead } = parseOptions(args, false);
+  const { entriesRead } = groupOptions(args, false);
   const group = openGroup(streams, args);
   group.lastId = isSign(args[3]!, "$") ? group.stream.lastId : positionArg(args[3]!);
   group.entriesRead = entriesRead;

@@ -2,7 +2,7 @@
 import { binaryString } from "../../../core/bytes.ts";
 import type { RecordReader } from "../../../core/records.ts";
 import { Failure, MapReply, type Reply } from "../../../core/reply.ts";
-import { integerArg, optionName } from "../../engine/arguments.ts";
+import { integerArg, optionsIn } from "../../engine/arguments.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { firstTwoKeys, readCommand } from "../../engine/define.ts";
 import { SYNTAX_ERROR } from "../../engine/failures.ts";
@@ -32,19 +32,16 @@ interface Options {
   matchLengths: boolean;
 }
 
-function parseOptions(args: Args): Options | Failure {
+function lcsOptions(args: Args): Options | Failure {
   const options: Options = { length: false, indexes: false, shortest: 0, matchLengths: false };
-  for (let i = 2; i < args.length; i++) {
-    const name = optionName(args[i]!);
-    const next = args[i + 1];
+  for (const [name, value] of optionsIn(args, 2, ["minmatchlen"])) {
     if (name === "idx") options.indexes = true;
     else if (name === "len") options.length = true;
     else if (name === "withmatchlen") options.matchLengths = true;
-    else if (name === "minmatchlen" && next !== undefined) {
-      const shortest = integerArg(next);
+    else if (name === "minmatchlen" && value !== undefined) {
+      const shortest = integerArg(value);
       if (shortest instanceof Failure) return shortest;
       options.shortest = Math.max(clampToSafe(shortest), 0);
-      i++;
     } else return SYNTAX_ERROR;
   }
   return options.length && options.indexes ? BOTH_FORMS : options;
@@ -74,7 +71,7 @@ const lcsApart = (args: Args): Plan => ({
 });
 
 function* compare(a: Uint8Array, b: Uint8Array, args: Args): Work {
-  const options = parseOptions(args);
+  const options = lcsOptions(args);
   if (options instanceof Failure) return options;
   if ((a.length + 1) * (b.length + 1) > MAX_CELLS) return TOO_MUCH_WORK;
 
