@@ -2,6 +2,7 @@
  * Background tasks of many round trips, written as generators because the layers below the server use no
  * promises.
  */
+import { type Backoff, delayAfter } from "../../core/backoff.ts";
 import { binaryBytes } from "../../core/bytes.ts";
 import type { GroupId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
@@ -30,8 +31,9 @@ export type BackgroundTask<T = void> = Generator<
 
 type Word = Uint8Array | string | number;
 
-const FIRST_RETRY_MS = 5;
-const LAST_RETRY_MS = 250;
+const BACKOFF: Backoff = { base: 5, cap: 250 };
+/** The failure with which the backoff reaches its cap. */
+const WARN_AT_FAILURE = 7;
 
 /** Runs a task, abandoning it at any point once it is no longer wanted. `ended` is called in either case. */
 export function runBackgroundTask(
@@ -84,14 +86,14 @@ export function ask(
 export function* insist<T extends Reply>(
   ...question: Parameters<typeof ask>
 ): BackgroundTask<[T, Seen | null]> {
-  for (let pause = FIRST_RETRY_MS; ; pause *= 2) {
+  for (let failures = 1; ; failures++) {
     const [reply, seen] = yield* ask(...question);
     if (!(reply instanceof Failure)) return [reply as T, seen];
-    if (pause >= LAST_RETRY_MS && pause < 2 * LAST_RETRY_MS)
+    if (failures === WARN_AT_FAILURE)
       yield ({ logger }, resume) => {
         logger.warn({ group: question[0], problem: reply.message }, "work on ranges waits for a shard");
         resume();
       };
-    yield* rest(Math.min(pause, LAST_RETRY_MS));
+    yield* rest(delayAfter(failures, BACKOFF));
   }
 }
