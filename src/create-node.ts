@@ -2,13 +2,13 @@
 import { type ClientOptions, type Database, type Keyspaces, openClient } from "./client/connect.ts";
 import { directories } from "./client/directory/directory.ts";
 import { KvorumError } from "./core/errors.ts";
+import { SILENT } from "./core/silent-logger.ts";
 import type { Address, Logger } from "./core/world.ts";
 import type { NodeStatus } from "./api/status.ts";
 import { startServer } from "./server/start-server.ts";
 import { packageVersion } from "./io/package-version.ts";
 import { NodeClock } from "./io/world/node-clock.ts";
 import { createNodeRandom } from "./io/world/node-random.ts";
-import { SILENT } from "./server/diagnostics/log-levels.ts";
 import { readSettings } from "./server/embedded/node-settings.ts";
 import { NodeTransport } from "./server/embedded/node-transport.ts";
 import type { NodeSettings } from "./server/embedded/settings.ts";

@@ -9,12 +9,12 @@ import { type ClientOptions, type Database, type Keyspaces, openClient } from ".
 import { directories } from "./client/directory/directory.ts";
 import { KvorumError } from "./core/errors.ts";
 import { Failure, type Reply } from "./core/reply.ts";
+import { SILENT } from "./core/silent-logger.ts";
 import { commandNamed } from "./data/shard/command-table.ts";
 import { startServer } from "./server/start-server.ts";
 import { packageVersion } from "./io/package-version.ts";
 import { NodeClock } from "./io/world/node-clock.ts";
 import { createNodeRandom } from "./io/world/node-random.ts";
-import { SILENT } from "./server/diagnostics/log-levels.ts";
 import { readSettings } from "./server/embedded/node-settings.ts";
 import { NodeTransport } from "./server/embedded/node-transport.ts";
 import { TestProcess } from "./client/test-process.ts";

@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { createServer, type AddressInfo, type Server, type Socket } from "node:net";
 import { groupId, nodeId } from "../core/ids.ts";
 import type { LeadershipInfo } from "../api/status.ts";
+import { SILENT } from "../core/silent-logger.ts";
 import { fakeNode, fakeStatus, type FakeNode } from "../server/http/fake-node.testkit.ts";
 import { startHttpServer } from "../server/http/http-server.ts";
 
@@ -30,18 +31,11 @@ export async function cleanUp(): Promise<void> {
   for (const undo of cleanup.splice(0)) await undo();
 }
 
-const quiet = {
-  debug: () => undefined,
-  info: () => undefined,
-  warn: () => undefined,
-  error: () => undefined,
-};
-
 export async function http(node: FakeNode): Promise<string> {
   const server = await startHttpServer(
     node,
     { host: "127.0.0.1", port: 0, allowedHosts: [], corsOrigins: [] },
-    quiet,
+    SILENT,
   );
   cleanup.push(() => server.close());
   return `127.0.0.1:${server.address.port}`;

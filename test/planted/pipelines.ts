@@ -7,7 +7,7 @@ import { EventEmitter } from "node:events";
 import type { Socket } from "node:net";
 import { ReplyParser } from "../../src/cli/resp/reply-parser.ts";
 import { Failure } from "../../src/core/reply.ts";
-import type { Logger } from "../../src/core/world.ts";
+import { SILENT } from "../../src/core/silent-logger.ts";
 import { findCommand } from "../../src/data/shard/command-table.ts";
 import type { KvorumNode } from "../../src/node/api.ts";
 import { CommandTable } from "../../src/server/resp/command-table.ts";
@@ -31,12 +31,6 @@ const KEYS = ["k0", "k1", "k2", "k3"];
 const CLIENTS = 3;
 const BURSTS = 30;
 const MAX_PIPELINE_COMMANDS = 6;
-const LOG: Logger = {
-  debug: () => undefined,
-  info: () => undefined,
-  warn: () => undefined,
-  error: () => undefined,
-};
 
 /** As much of a socket as a connection uses. */
 class FakeSocket extends EventEmitter {
@@ -73,14 +67,14 @@ function connectionHostOf(node: KvorumNode, defer: (work: () => void) => void): 
   return {
     node,
     door: { keyspace: null, encrypted: false },
-    log: LOG,
+    log: SILENT,
     options: DEFAULT_OPTIONS,
-    shared: new Shared(node, LOG),
+    shared: new Shared(node, SILENT),
     stats: newStats(),
     clients: new Map(),
     cursors: new CursorTable(1),
     commands: COMMANDS,
-    security: new Security({ node, log: LOG, trustNetwork: true }),
+    security: new Security({ node, log: SILENT, trustNetwork: true }),
     probe: dataCommand(".version"),
     writer: new ReplyWriter(),
     startedAt: 0,

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
+import { VirtualClock } from "../world/clocks.testkit.ts";
 import { Pacer } from "./pacer.ts";
 import type { Demand } from "./pacer.ts";
-import { VirtualClock } from "./state/world.testkit.ts";
 
 /** Does five pieces of `took` ms each, and says when they began. */
 function startsOf(took: number, each: (clock: VirtualClock, demand: Demand) => void): number[] {

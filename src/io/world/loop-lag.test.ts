@@ -1,8 +1,6 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, describe, expect, it, vi } from "vitest";
 import { measureLoopLag } from "./loop-lag.ts";
-
-const wait = (milliseconds: number): Promise<void> =>
-  new Promise((resolve) => setTimeout(resolve, milliseconds));
 
 function block(milliseconds: number): void {
   const end = performance.now() + milliseconds;
@@ -14,10 +12,10 @@ describe("event-loop lag", () => {
 
   it("is seen while the stall is going on, is remembered for a while, and is then forgotten", async () => {
     const lag = measureLoopLag();
-    await wait(50);
+    await sleep(50);
     block(200);
     expect(lag.lagMilliseconds()).toBeGreaterThan(150);
-    await wait(100);
+    await sleep(100);
     expect(lag.lagMilliseconds()).toBeGreaterThan(150);
     expect(lag.delays.max / 1e6).toBeGreaterThan(150);
     await expect.poll(() => lag.lagMilliseconds()).toBeLessThan(150);

@@ -1,5 +1,6 @@
 /** Channels of a node that is alone, in real time: for tests of the endpoints. */
 import { nodeId } from "../../core/ids.ts";
+import { SILENT } from "../../core/silent-logger.ts";
 import { changeChannels, NO_CHANNEL_MEMBERS } from "../catalog/channels.ts";
 import { NodeClock } from "../../io/world/node-clock.ts";
 import { Channels } from "./channels.ts";
@@ -7,9 +8,8 @@ import { Channels } from "./channels.ts";
 /** `delay`: milliseconds until the system group has ordered a change; 0: at once. */
 export function channelsAlone(delay = 0, limit = 10_000): Channels {
   const clock = new NodeClock();
-  const silent = { debug() {}, info() {}, warn() {}, error() {} };
   const random = { next: () => 0.5, bytes: (length: number) => new Uint8Array(length) };
-  const channels = new Channels({ clock, random, logger: silent, joinTimeout: 5000, limit });
+  const channels = new Channels({ clock, random, logger: SILENT, joinTimeout: 5000, limit });
   let membership = NO_CHANNEL_MEMBERS;
   channels.start({
     self: nodeId(1),

@@ -1,6 +1,7 @@
 /** Stories of publish/subscribe in a simulated cluster. The machine's own: src/protocols/broadcast. */
 import { describe, expect, test } from "vitest";
 import { extent, seeds } from "../../../test/extent.ts";
+import { SILENT } from "../../core/silent-logger.ts";
 import { agreement, causal, fifo, integrity, total, validity } from "../../protocols/broadcast/index.ts";
 import { Story } from "../../sim/stories.testkit.ts";
 import { partitions } from "../../io/transport/network-faults.ts";
@@ -177,9 +178,8 @@ test("a node refuses more subscriptions than its limit, until some have ended", 
 test("a node that has missed a view gives its membership up, and takes part again as a new member", () => {
   const story = new Story({ nodes: 1 });
   const { clock } = story.host("n1");
-  const silent = { debug() {}, info() {}, warn() {}, error() {} };
   const random = { next: () => 0.5, bytes: (length: number) => new Uint8Array(length) };
-  const channels = new Channels({ clock: clock!, random, logger: silent, joinTimeout: 5000, limit: 1000 });
+  const channels = new Channels({ clock: clock!, random, logger: SILENT, joinTimeout: 5000, limit: 1000 });
   const ordered: ChannelCommand[] = [];
   const interrupted: string[] = [];
   channels.start({

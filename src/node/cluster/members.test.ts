@@ -2,6 +2,7 @@
 import { expect, test, vi } from "vitest";
 import { CodecError } from "../../core/bytes.ts";
 import { nodeId } from "../../core/ids.ts";
+import { SILENT } from "../../core/silent-logger.ts";
 import { encodeSwimMessage } from "../../protocols/swim/index.ts";
 import { Story } from "../../sim/stories.testkit.ts";
 import { NodeClock } from "../../io/world/node-clock.ts";
@@ -85,13 +86,12 @@ test("switched off, nothing is sent and nothing said", () => {
 test("what a peer says in another's name, or malformed, is refused", () => {
   const story = new Story({ nodes: 1 });
   const { clock } = story.host("n1");
-  const silent = { debug() {}, info() {}, warn() {}, error() {} };
   const address = { host: "n1", port: 7412 };
   const sent: number[] = [];
   const members = new Members({
     clock: clock!,
     random: { next: () => 0.5, bytes: (length) => new Uint8Array(length) },
-    logger: silent,
+    logger: SILENT,
     self: nodeId(1),
     name: "n1",
     address,
@@ -120,7 +120,7 @@ test("nodes probe at the same times, so that each wakes up once for all that it 
   const members = new Members({
     clock: new NodeClock(),
     random: { next: () => 0.5, bytes: (length) => new Uint8Array(length) },
-    logger: { debug() {}, info() {}, warn() {}, error() {} },
+    logger: SILENT,
     self: nodeId(1),
     name: "n1",
     address: { host: "n1", port: 7412 },

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { nodeId, type NodeId } from "../../core/ids.ts";
-import { VirtualClock } from "../../io/storage/state/world.testkit.ts";
+import { VirtualClock } from "../../io/world/clocks.testkit.ts";
 import { askEach, Questions } from "./questions.ts";
 
 const [N1, N2] = [nodeId(1), nodeId(2)];

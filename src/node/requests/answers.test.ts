@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { nodeId } from "../../core/ids.ts";
-import { VirtualClock } from "../../io/storage/state/world.testkit.ts";
+import { VirtualClock } from "../../io/world/clocks.testkit.ts";
 import { Answers } from "./answers.ts";
 import { decodePeerFrame } from "../peers/frames.ts";
 

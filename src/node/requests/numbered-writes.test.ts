@@ -2,10 +2,10 @@
 import { describe, expect, test } from "vitest";
 import { extent } from "../../../test/extent.ts";
 import { groupId, nodeId } from "../../core/ids.ts";
+import { VirtualClock } from "../../io/world/clocks.testkit.ts";
 import type { Request } from "../replication/request.ts";
 import { type Asked, Story } from "../../sim/stories.testkit.ts";
 import type { SimulatedHost } from "../../sim/simulated-host.ts";
-import { VirtualClock } from "../../io/storage/state/world.testkit.ts";
 import { link } from "../../io/transport/network-faults.ts";
 import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
 import { TransactionStory } from "../transactions/transactions.testkit.ts";

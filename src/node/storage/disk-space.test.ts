@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { findCommand } from "../../data/shard/command-table.ts";
 import { freesSpace } from "../../data/shard/frees-space.ts";
-import { VirtualClock } from "../../io/storage/state/world.testkit.ts";
+import { VirtualClock } from "../../io/world/clocks.testkit.ts";
 import { DiskSpace } from "./disk-space.ts";
 
 test("below its reserve a disk is low, until there is room again", () => {

@@ -3,6 +3,7 @@ import { unreachable } from "../../core/assert.ts";
 import type { ErrorCode } from "../../core/errors.ts";
 import { nodeId, requestId } from "../../core/ids.ts";
 import type { NodeId } from "../../core/ids.ts";
+import { seededRandom } from "../../core/seeded-random.testkit.ts";
 import { Broadcast } from "./broadcast.ts";
 import type { DeliveryLog, LogEvent } from "./checkers.ts";
 import { decodeBroadcastMessage, encodeBroadcastMessage } from "./codec.ts";
@@ -21,18 +22,6 @@ export interface Weather {
 
 export const FAIR: Weather = { lost: 0, doubled: 0, delayMin: 1, delayMax: 1 };
 export const STORM: Weather = { lost: 0.2, doubled: 0.1, delayMin: 1, delayMax: 80 };
-
-/** mulberry32 */
-export function chanceOf(seed: number): () => number {
-  let state = seed >>> 0;
-  return () => {
-    state = (state + 0x6d2b79f5) >>> 0;
-    let t = state;
-    t = Math.imul(t ^ (t >>> 15), t | 1);
-    t ^= t + Math.imul(t ^ (t >>> 7), t | 61);
-    return ((t ^ (t >>> 14)) >>> 0) / 2 ** 32;
-  };
-}
 
 interface Life {
   readonly member: Member;
@@ -76,7 +65,7 @@ export class Group {
   /** Starts `count` members, from 1 on, in one view. */
   constructor(count: number, options: GroupOptions, seed = 1) {
     this.#options = options;
-    this.chance = chanceOf(seed);
+    this.chance = seededRandom(seed);
     this.change({ join: Array.from({ length: count }, (_, at) => at + 1) }, FAIR);
     this.run(10);
   }

@@ -8,7 +8,7 @@ import type { Effect, Input, LogIndex, Millis, SnapshotChunk, SnapshotId } from 
 import type { OrderedVocabulary } from "../../core/ordered.ts";
 import { Agenda } from "./agenda.testkit.ts";
 import type { OrderedHost } from "./host.testkit.ts";
-import { seededRandom } from "./seeded-random.testkit.ts";
+import { seededRandom } from "../../core/seeded-random.testkit.ts";
 
 /** Rule H6. */
 const MIN_TIMER_MS = 1;

@@ -6,7 +6,7 @@ import { invariant } from "../../core/assert.ts";
 import { type NodeId, nodeId, requestId } from "../../core/ids.ts";
 import { type Acceptors, aimedAt, everyAcceptor, firstAcceptors, moved } from "../../core/per-key.ts";
 import { Agenda } from "../ordered/agenda.testkit.ts";
-import { seededRandom } from "../ordered/seeded-random.testkit.ts";
+import { seededRandom } from "../../core/seeded-random.testkit.ts";
 import { type Seen, type Surroundings, TestHost, wordLists } from "./host.testkit.ts";
 import { KeyJudge } from "./invariants.testkit.ts";
 import type { Effect, Outcome } from "./messages.ts";

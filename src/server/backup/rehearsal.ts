@@ -4,6 +4,7 @@
  */
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
+import { SILENT } from "../../core/silent-logger.ts";
 import type { Supervision } from "../../server/backup/attempts.ts";
 import { digestOf } from "../../server/backup/digest.ts";
 import { BackupError } from "../../server/backup/errors.ts";
@@ -11,7 +12,6 @@ import type { Manifest } from "./repository/manifest.ts";
 import { Repository } from "./repository/repository.ts";
 import { Restore, type Transfer } from "../../server/backup/restore.ts";
 import { takeBackup } from "../../server/backup/take.ts";
-import { SILENT } from "../diagnostics/log-levels.ts";
 import { readSettings } from "../../server/embedded/node-settings.ts";
 import { DEFAULT_KEYSPACE } from "../../node/catalog/state.ts";
 import { Backups } from "./cluster/backups.ts";

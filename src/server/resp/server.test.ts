@@ -1,10 +1,8 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { encodeCommand, memoryLog, startServer, TestClient } from "./client.testkit.ts";
 import { FakeNode } from "./fake-node.testkit.ts";
 import { createRespServer } from "./server.ts";
-
-const pause = (milliseconds: number): Promise<void> =>
-  new Promise((resolve) => setTimeout(resolve, milliseconds));
 
 describe("the server", () => {
   test("a port that is taken is a clear error", async () => {
@@ -58,7 +56,7 @@ describe("the server", () => {
     ];
     node.held = [];
     waiting.write(encodeCommand(["GET", "a"]));
-    while (node.held.length === 0) await pause(5);
+    while (node.held.length === 0) await sleep(5);
     for (let i = 0; i < 50; i++) {
       await busy.call("PING");
       vi.advanceTimersByTime(30);
@@ -77,7 +75,7 @@ describe("the server", () => {
     const client = await running.connect();
     node.held = [];
     client.write(encodeCommand(["SET", "a", 1]));
-    while (node.held.length === 0) await pause(5);
+    while (node.held.length === 0) await sleep(5);
     const closed = running.close();
     client.write(encodeCommand(["SET", "b", 1]));
     await expect(TestClient.connect(running.address)).rejects.toThrow(/ECONNREFUSED/);
@@ -93,7 +91,7 @@ describe("the server", () => {
     const client = await running.connect();
     node.held = [];
     client.write(encodeCommand(["SET", "a", 1]));
-    while (node.held.length === 0) await pause(5);
+    while (node.held.length === 0) await sleep(5);
     await running.close();
     expect(await client.closed).toEqual([]);
   });

@@ -1,19 +1,9 @@
 /** Histories for tests: written by hand in a short form, or recorded from a correct object under random delays. */
+import { seededRandom } from "../../core/seeded-random.testkit.ts";
 import type { HistoryEvent, HistoryKey, HistoryValue, Operation } from "../history/event.ts";
 import { pairOperations } from "../history/pair.ts";
 import type { Decision, Model } from "./model.ts";
 import type { ModelName } from "./models.ts";
-
-/** A small deterministic source of chance (mulberry32). */
-export function random(seed: number): () => number {
-  let state = seed >>> 0;
-  return () => {
-    state = (state + 0x6d2b79f5) >>> 0;
-    let mixed = Math.imul(state ^ (state >>> 15), 1 | state);
-    mixed = (mixed + Math.imul(mixed ^ (mixed >>> 7), 61 | mixed)) ^ mixed;
-    return ((mixed ^ (mixed >>> 14)) >>> 0) / 2 ** 32;
-  };
-}
 
 /**
  * A history drawn by hand, one operation a row: process, from, to (moments; null: never seen to end), what, and the result.
@@ -62,7 +52,7 @@ export interface Workload {
 
 /** What clients of a correct object see when messages take random times. */
 export function record(workload: Workload, seed: number): readonly HistoryEvent[] {
-  const chance = random(seed);
+  const chance = seededRandom(seed);
   const events: HistoryEvent[] = [];
   const queue = new Agenda();
   let invoked = 0;

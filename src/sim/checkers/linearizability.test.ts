@@ -1,5 +1,6 @@
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
+import { seededRandom } from "../../core/seeded-random.testkit.ts";
 import type { HistoryValue, Operation } from "../history/event.ts";
 import { HistoryError } from "../history/event.ts";
 import { DEFAULT_BUDGET } from "./configurations.ts";
@@ -10,7 +11,6 @@ import {
   flawInOrder,
   kvObject,
   listObject,
-  random,
   recorded,
   registerObject,
   setObject,
@@ -378,7 +378,7 @@ const WORKLOADS: readonly (readonly [string, ModelName, () => Pick<Workload, "ne
 
 /** Exchanges the results of some operations of the same function. */
 function corrupted(operations: readonly Operation[], seed: number, exchanges: number): readonly Operation[] {
-  const chance = random(seed);
+  const chance = seededRandom(seed);
   const result = [...operations];
   for (let i = 0; i < exchanges; i++) {
     const a = Math.floor(chance() * result.length);

@@ -1,12 +1,12 @@
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
+import { seededRandom } from "../../core/seeded-random.testkit.ts";
 import type { HistoryValue, Operation } from "../history/event.ts";
 import {
   bruteForce,
   counterObject,
   drawn,
   listObject,
-  random,
   recorded,
   registerObject,
   setObject,
@@ -150,7 +150,7 @@ describe("compared with trying every order", () => {
 
 /** The results of reads, dealt anew among them; and sometimes two keys. */
 function shuffled(operations: readonly Operation[], seed: number): readonly Operation[] {
-  const chance = random(seed);
+  const chance = seededRandom(seed);
   const reads = operations.filter((operation) => operation.f === "read" && operation.outcome === "ok");
   const outputs = reads.map((read) => read.output);
   return operations.map((operation) =>

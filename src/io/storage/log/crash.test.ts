@@ -3,8 +3,9 @@
  * what one opening found is found by every later one.
  */
 import { describe, expect, test } from "vitest";
+import { SeededRandom } from "../../../core/seeded-random.testkit.ts";
 import type { CrashKind } from "../../../sim/world/simulated-disk.ts";
-import { SeededRandom, simulatedWorld } from "../disk/test-world.testkit.ts";
+import { simulatedWorld } from "../disk/test-world.testkit.ts";
 import type { SimulatedWorld } from "../disk/test-world.testkit.ts";
 import type { DiskFaults } from "../../../sim/world/disk-faults.ts";
 import { INSTANCE, record, show } from "./log.testkit.ts";
@@ -77,7 +78,7 @@ class Story {
         this.#appendNext(log!);
       },
     );
-    this.world.clock.run();
+    this.world.clock.drain();
   }
 
   hasAll(found: State): boolean {
@@ -184,7 +185,7 @@ function reopen(story: Story): "refused" | "complete" | "wrong" {
     if (error === null) outcome = story.hasAll(found) ? "complete" : "wrong";
     else if (error.kind === "corrupt") outcome = "refused";
   });
-  clock.run();
+  clock.drain();
   return outcome;
 }
 

@@ -602,10 +602,10 @@ describe("a disk that fails", () => {
       log.append(records("1:b"), (error) => {
         answer = error?.kind ?? null;
       });
-      world.clock.run(undefined, 10_000);
+      world.clock.run(10_000);
       expect(answer).toBeUndefined();
       world.disk.setCapacity(1_000_000);
-      world.clock.run();
+      world.clock.drain();
       expect(answer).toBe("full");
       await append(world, log, "1:c");
       world.disk.crash();
@@ -636,7 +636,7 @@ describe("a disk that fails", () => {
     await append(world, log, `1:${"x".repeat(3000)}`);
     await append(world, log, `1!${"x".repeat(3000)}`);
     await append(world, log, "1:b");
-    world.clock.run();
+    world.clock.drain();
     expect(log.stats().failed).toMatchObject({ kind: "io", path: "log/000001.log" });
     await expect(append(world, log, "1:a")).rejects.toMatchObject({ kind: "io" });
   });
@@ -680,7 +680,7 @@ test("stats tell sizes and counts", async () => {
     failed: null,
   });
   await append(world, log, `1:${"x".repeat(1500)}`);
-  world.clock.run();
+  world.clock.drain();
   expect(log.stats()).toEqual({
     bytes: 8192,
     segments: 2,

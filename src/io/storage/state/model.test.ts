@@ -3,7 +3,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
+import { SeededRandom } from "../../../core/seeded-random.testkit.ts";
 import type { Clock, Disk, DiskError, Done, Store } from "../../../core/world.ts";
+import { realClock } from "../../world/clocks.testkit.ts";
 import { NodeDisk } from "../disk/node-disk.ts";
 import { VALUE_MARK_KEY } from "./keys.ts";
 import { openLevelStore } from "./level-store.ts";
@@ -12,7 +14,7 @@ import type { Stage } from "./model.testkit.ts";
 import { StateStore } from "./state-store.ts";
 import { TestNode } from "./state.testkit.ts";
 import type { ValueDisk } from "./values/value-folder.ts";
-import { call, realClock, SeededRandom } from "./world.testkit.ts";
+import { call } from "./world.testkit.ts";
 import { tries } from "../../../../test/extent.ts";
 
 function simulatedStage(seed: number): Stage {

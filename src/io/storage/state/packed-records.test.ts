@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
+import { SeededRandom } from "../../../core/seeded-random.testkit.ts";
 import { hashOf, PackedRecords } from "./packed-records.ts";
-import { bytes, SeededRandom, text } from "./world.testkit.ts";
+import { bytes, text } from "./world.testkit.ts";
 
 const MiB = 1024 * 1024;
 

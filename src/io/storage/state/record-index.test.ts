@@ -1,8 +1,8 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
+import { SeededRandom } from "../../../core/seeded-random.testkit.ts";
 import { KeyedHash } from "./keyed-hash.ts";
 import { ABSENT, IndexChanges, RecordIndex, UNKNOWN } from "./record-index.ts";
-import { SeededRandom } from "./world.testkit.ts";
 import { tries } from "../../../../test/extent.ts";
 
 const KEY = Uint8Array.from({ length: 16 }, (_, i) => i);

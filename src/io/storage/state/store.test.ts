@@ -2,11 +2,13 @@ import { mkdtemp, readFile, readdir, rm, stat, truncate, writeFile } from "node:
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { SeededRandom } from "../../../core/seeded-random.testkit.ts";
 import type { Store } from "../../../core/world.ts";
+import { realClock, VirtualClock } from "../../world/clocks.testkit.ts";
 import { openLevelStore } from "./level-store.ts";
 import { SimulatedStoreDisk } from "../../../sim/world/simulated-store.ts";
 import { describeStore } from "./store.testkit.ts";
-import { bytes, call, realClock, SeededRandom, text, VirtualClock } from "./world.testkit.ts";
+import { bytes, call, text } from "./world.testkit.ts";
 import { extent, seeds } from "../../../../test/extent.ts";
 
 describeStore("the level store", async () => {

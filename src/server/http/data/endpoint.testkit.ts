@@ -1,15 +1,8 @@
 /** An HTTP door in front of a node in memory, with the real commands behind it. */
-import type { Logger } from "../../../core/world.ts";
+import { SILENT } from "../../../core/silent-logger.ts";
 import type { KvorumNode } from "../../../node/api.ts";
 import { FakeNode } from "../../resp/fake-node.testkit.ts";
 import { type HttpServer, startHttpServer } from "../http-server.ts";
-
-const quiet: Logger = {
-  debug: () => undefined,
-  info: () => undefined,
-  warn: () => undefined,
-  error: () => undefined,
-};
 
 export interface Answered {
   readonly status: number;
@@ -33,7 +26,7 @@ export class TestEndpoint {
 
   static async open(node: KvorumNode = new FakeNode({ maxValueBytes: 100_000 })): Promise<TestEndpoint> {
     const options = { host: "127.0.0.1", port: 0, allowedHosts: [], corsOrigins: ["https://app.example"] };
-    return new TestEndpoint(await startHttpServer(node, options, quiet));
+    return new TestEndpoint(await startHttpServer(node, options, SILENT));
   }
 
   close(): Promise<void> {
