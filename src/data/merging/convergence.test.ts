@@ -2,19 +2,13 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { CONFLICTS, type Conflicts } from "../../core/replications.ts";
 import { causal, dotMap } from "./lattices/causal.testkit.ts";
-import {
-  knows,
-  lwwAdd,
-  lwwElements,
-  lwwElementSets,
-  lwwRemove,
-  maxRegisters,
-  minRegisters,
-} from "./lattices/index.ts";
+import { knows } from "./lattices/index.ts";
 import { call, plain } from "../data.testkit.ts";
 import { atOnce } from "../engine/work.ts";
 import { splitAddress } from "./address.ts";
 import { decodeDelta, type Store, storesOf } from "./delta.ts";
+import { lwwAdd, lwwElements, lwwElementSets, lwwRemove } from "./lattices/lww-element-set.testkit.ts";
+import { maxRegisters, minRegisters } from "./lattices/monotonic-register.testkit.ts";
 import { type Replica, threeReplicas } from "./merging.testkit.ts";
 import { checkRecords } from "./records.testkit.ts";
 import { tries } from "../../../test/extent.ts";

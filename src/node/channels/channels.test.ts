@@ -2,7 +2,14 @@
 import { describe, expect, test } from "vitest";
 import { extent, seeds } from "../../../test/extent.ts";
 import { SILENT } from "../../core/silent-logger.ts";
-import { agreement, causal, fifo, integrity, total, validity } from "../../protocols/broadcast/index.ts";
+import {
+  agreement,
+  causal,
+  fifo,
+  integrity,
+  total,
+  validity,
+} from "../../protocols/broadcast/checkers.testkit.ts";
 import { Story } from "../../sim/stories.testkit.ts";
 import { partitions } from "../../io/transport/network-faults.ts";
 import { nodeId } from "../../core/ids.ts";

@@ -1,7 +1,8 @@
 /** Publishes and listens at the nodes of a simulated cluster, and writes down what a checker of broadcast wants to know. */
 import { nodeId } from "../../core/ids.ts";
 import { Failure } from "../../core/reply.ts";
-import type { DeliveryLog, LogEvent, Member } from "../../protocols/broadcast/index.ts";
+import { type DeliveryLog, type LogEvent } from "../../protocols/broadcast/checkers.testkit.ts";
+import type { Member } from "../../protocols/broadcast/index.ts";
 import type { Story } from "../../sim/stories.testkit.ts";
 import type { ChannelListener } from "../api.ts";
 import type { Guarantee } from "./guarantees.ts";

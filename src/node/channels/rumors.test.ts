@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { extent, seeds } from "../../../test/extent.ts";
 import { PEER_VERSION } from "../../core/world.ts";
-import { integrity } from "../../protocols/broadcast/index.ts";
+import { integrity } from "../../protocols/broadcast/checkers.testkit.ts";
 import { Story } from "../../sim/stories.testkit.ts";
 import type { SimulatedCluster } from "../../sim/simulated-cluster.ts";
 import { bytes, Recorder } from "./channels.testkit.ts";

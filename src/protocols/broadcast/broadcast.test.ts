@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { nodeId, requestId } from "../../core/ids.ts";
 import { FAIR, Group } from "./broadcast.testkit.ts";
-import { agreement, causal, fifo, integrity, total, validity } from "./checkers.ts";
-import type { DeliveryLog, LogEvent } from "./checkers.ts";
+import { agreement, causal, fifo, integrity, total, validity } from "./checkers.testkit.ts";
+import type { DeliveryLog, LogEvent } from "./checkers.testkit.ts";
 
 const waits = (group: Group, node: number) =>
   (group.machine(node).status() as { readonly heldBack: readonly string[] }).heldBack;

@@ -5,7 +5,7 @@ import { nodeId, requestId } from "../../core/ids.ts";
 import type { NodeId } from "../../core/ids.ts";
 import { seededRandom } from "../../core/seeded-random.testkit.ts";
 import { Broadcast } from "./broadcast.ts";
-import type { DeliveryLog, LogEvent } from "./checkers.ts";
+import type { DeliveryLog, LogEvent } from "./checkers.testkit.ts";
 import { decodeBroadcastMessage, encodeBroadcastMessage } from "./codec.ts";
 import type { BroadcastEffect, BroadcastInput, LossReason, Member, View } from "./messages.ts";
 import { DEFAULT_BROADCAST_OPTIONS } from "./options.ts";

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { FAIR, Group, STORM } from "./broadcast.testkit.ts";
 import type { GroupOptions } from "./broadcast.testkit.ts";
-import { agreement, causal, fifo, integrity, total, validity } from "./checkers.ts";
-import type { DeliveryLog } from "./checkers.ts";
+import { agreement, causal, fifo, integrity, total, validity } from "./checkers.testkit.ts";
+import type { DeliveryLog } from "./checkers.testkit.ts";
 import type { Order, Reliability } from "./options.ts";
 import { extent, seeds } from "../../../test/extent.ts";
 

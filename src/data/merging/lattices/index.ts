@@ -8,7 +8,5 @@ export * from "./dot-store.ts";
 export * from "../../../core/lattices/encoding.ts";
 export * from "./hybrid-logical-clock.ts";
 export * from "../../../core/lattices/lattice.ts";
-export * from "./lww-element-set.ts";
-export * from "./monotonic-register.ts";
 export * from "./pointwise.ts";
 export * from "./resettable-counter.ts";

@@ -1,20 +1,9 @@
 import * as fc from "fast-check";
 import { causal, change, dotMap, remove } from "./causal.testkit.ts";
-import {
-  causalContexts,
-  contextOf,
-  counterStores,
-  counting,
-  dotSets,
-  extremumWrite,
-  lwwAdd,
-  lwwElementSets,
-  lwwRemove,
-  maxRegisters,
-  minRegisters,
-  nextDot,
-} from "./index.ts";
+import { causalContexts, contextOf, counterStores, counting, dotSets, nextDot } from "./index.ts";
 import { adding, lawsOf } from "./laws.testkit.ts";
+import { lwwAdd, lwwElementSets, lwwRemove } from "./lww-element-set.testkit.ts";
+import { extremumWrite, maxRegisters, minRegisters } from "./monotonic-register.testkit.ts";
 
 const element = fc.constantFrom("", "a", "b", "\xff\x00");
 const numbers = fc.oneof(fc.integer(), fc.constantFrom(-0, 0, Infinity, -Infinity, 0.1));

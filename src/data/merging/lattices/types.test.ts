@@ -9,18 +9,13 @@ import {
   counting,
   type DotFun,
   dotSets,
-  extremumWrite,
-  lwwAdd,
-  lwwElements,
-  lwwElementSets,
-  lwwRemove,
   fromBytes,
   MAX_ADDED,
-  maxRegisters,
-  minRegisters,
   toBytes,
 } from "./index.ts";
 import { A, adding, B, C, check, joinAll, runs, type Subject, unseen } from "./laws.testkit.ts";
+import { lwwAdd, lwwElements, lwwElementSets, lwwRemove } from "./lww-element-set.testkit.ts";
+import { extremumWrite, maxRegisters, minRegisters } from "./monotonic-register.testkit.ts";
 
 const stamp = (wall: number, node = A) => ({ wall, logical: 0, node });
 
