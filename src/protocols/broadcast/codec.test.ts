@@ -1,10 +1,10 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { CodecError } from "../../core/bytes.ts";
+import { describeCodec } from "../../core/codec.testkit.ts";
 import { nodeId } from "../../core/ids.ts";
 import { decodeBroadcastMessage, encodeBroadcastMessage } from "./codec.ts";
 import type { BroadcastMessage, Item, Lane, Receipt } from "./messages.ts";
-import { tries } from "../../../test/extent.ts";
 
 const small = fc.oneof(fc.nat({ max: 300 }), fc.integer({ min: 0, max: 2 ** 40 }));
 const member = fc.record({ node: fc.integer({ min: 1, max: 2 ** 32 - 1 }).map(nodeId), since: small });
@@ -54,50 +54,7 @@ const message: fc.Arbitrary<BroadcastMessage> = fc.oneof(
     })),
 );
 
-test("what is written is read again", () => {
-  fc.assert(
-    fc.property(message, (one) => {
-      expect(decodeBroadcastMessage(encodeBroadcastMessage(one))).toEqual(one);
-    }),
-    tries(500),
-  );
-});
-
-function refusalOf(bytes: Uint8Array): unknown {
-  try {
-    decodeBroadcastMessage(bytes);
-    return null;
-  } catch (error) {
-    return error;
-  }
-}
-
-test("malformed bytes throw CodecError and nothing else", () => {
-  const mangled = fc
-    .tuple(message, fc.nat(), fc.nat({ max: 255 }), fc.nat())
-    .map(([one, place, byte, length]) => {
-      const bytes = encodeBroadcastMessage(one).slice();
-      bytes[place % bytes.length] = byte;
-      return bytes.subarray(0, length % 2 === 0 ? bytes.length : length % bytes.length);
-    });
-  fc.assert(
-    fc.property(fc.oneof(mangled, fc.uint8Array({ maxLength: 100 })), (bytes) => {
-      expect(refusalOf(bytes)).toSatisfy((error) => error === null || error instanceof CodecError);
-    }),
-    tries(2000),
-  );
-});
-
-test("a message cut short, or with something after it, is refused", () => {
-  fc.assert(
-    fc.property(message, fc.nat(), (one, cut) => {
-      const bytes = encodeBroadcastMessage(one);
-      expect(() => decodeBroadcastMessage(bytes.subarray(0, cut % bytes.length))).toThrow(CodecError);
-      expect(() => decodeBroadcastMessage(Uint8Array.of(...bytes, 0))).toThrow(CodecError);
-    }),
-    tries(200),
-  );
-});
+describeCodec("messages", message, encodeBroadcastMessage, decodeBroadcastMessage);
 
 test.each([
   ["an unknown kind", [9, 1, 1, 0]],

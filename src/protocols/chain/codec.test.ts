@@ -2,6 +2,7 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { tries } from "../../../test/extent.ts";
 import { CodecError } from "../../core/bytes.ts";
+import { describeCodec } from "../../core/codec.testkit.ts";
 import { joined } from "../../core/pieces.ts";
 import { chainCodec } from "./codec.ts";
 import type { ChainMessage, ChainRecord } from "./messages.ts";
@@ -22,18 +23,13 @@ const record: fc.Arbitrary<ChainRecord> = fc.oneof(
   fc.record({ type: type("life"), life: number }),
 );
 
-test("what was written is read back", () => {
-  fc.assert(
-    fc.property(message, (one) => {
-      expect(chainCodec.decodeMessage(joined(chainCodec.encodeMessage(one)))).toEqual(one);
-    }),
-    tries(),
-  );
+describeCodec("messages", message, chainCodec.encodeMessage, chainCodec.decodeMessage);
+describeCodec("records", record, chainCodec.encodeRecord, chainCodec.decodeRecord);
+
+test("the first byte of a record names the protocol", () => {
   fc.assert(
     fc.property(record, (one) => {
-      const bytes = joined(chainCodec.encodeRecord(one));
-      expect(bytes[0]! >> 4).toBe(2);
-      expect(chainCodec.decodeRecord(bytes)).toEqual(one);
+      expect(joined(chainCodec.encodeRecord(one))[0]! >> 4).toBe(2);
     }),
     tries(),
   );

@@ -1,12 +1,12 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { CodecError } from "../../core/bytes.ts";
+import { decodedOrNull } from "../../core/codec.testkit.ts";
 import { nodeId, replicaId } from "../../core/ids.ts";
 import { gossipCodec } from "../gossip/codec.ts";
 import type { GossipMessage } from "../gossip/gossip.ts";
 import { quorumCodec } from "../quorum/codec.ts";
 import type { QuorumMessage } from "../quorum/quorum.ts";
-import type { MergingCodec } from "./codec.ts";
 import { decodeMergingRecord, encodeMergingRecord } from "./codec.ts";
 import type { SharedMessage } from "./messages.ts";
 import { drawSession } from "./messages.ts";
@@ -69,17 +69,6 @@ const RECORDS: readonly MergingRecord[] = [
   { type: "entry", index: 3, kind: "adopt", bytes: context },
 ];
 
-/** Decodes, or says that it is malformed. Nothing else may happen. */
-function fate<M>(codec: MergingCodec<M>, data: Uint8Array): "message" | "malformed" {
-  try {
-    codec.decodeMessage(data);
-    return "message";
-  } catch (error) {
-    if (error instanceof CodecError) return "malformed";
-    throw error;
-  }
-}
-
 describe("messages and records", () => {
   test("come back as they were", () => {
     for (const message of [...SHARED, ...GOSSIP])
@@ -93,13 +82,13 @@ describe("messages and records", () => {
     for (const message of [...SHARED, ...QUORUM]) {
       const whole = quorumCodec.encodeMessage(message);
       for (let length = 0; length < whole.length; length++)
-        expect(fate(quorumCodec, whole.subarray(0, length))).toBe("malformed");
-      expect(fate(quorumCodec, Uint8Array.from([...whole, 0]))).toBe("malformed");
+        expect(() => quorumCodec.decodeMessage(whole.subarray(0, length))).toThrow(CodecError);
+      expect(() => quorumCodec.decodeMessage(Uint8Array.from([...whole, 0]))).toThrow(CodecError);
     }
     for (const message of GOSSIP) {
       const whole = gossipCodec.encodeMessage(message);
       for (let length = 0; length < whole.length; length++)
-        expect(fate(gossipCodec, whole.subarray(0, length))).toBe("malformed");
+        expect(() => gossipCodec.decodeMessage(whole.subarray(0, length))).toThrow(CodecError);
     }
   });
 
@@ -107,8 +96,8 @@ describe("messages and records", () => {
     fc.assert(
       fc.property(fc.integer({ min: 0, max: 40 }), fc.uint8Array({ maxLength: 40 }), (kind, rest) => {
         const data = Uint8Array.from([kind, ...rest]);
-        expect(["message", "malformed"]).toContain(fate(gossipCodec, data));
-        expect(["message", "malformed"]).toContain(fate(quorumCodec, data));
+        expect(() => decodedOrNull(gossipCodec.decodeMessage, data)).not.toThrow();
+        expect(() => decodedOrNull(quorumCodec.decodeMessage, data)).not.toThrow();
       }),
       tries(1000),
     );

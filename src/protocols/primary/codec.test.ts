@@ -2,6 +2,7 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { tries } from "../../../test/extent.ts";
 import { CodecError } from "../../core/bytes.ts";
+import { decodedOrNull, describeCodec } from "../../core/codec.testkit.ts";
 import type { LogEntry } from "../../core/ordered.ts";
 import { joined } from "../../core/pieces.ts";
 import { primaryCodec } from "./codec.ts";
@@ -79,30 +80,17 @@ const record: fc.Arbitrary<PrimaryRecord> = fc.oneof(
   runs.map((made): PrimaryRecord => ({ type: "installing", index: endOf(made), runs: made })),
 );
 
-test("what was written is read back", () => {
-  fc.assert(
-    fc.property(message, (one) => {
-      expect(primaryCodec.decodeMessage(joined(primaryCodec.encodeMessage(one)))).toEqual(one);
-    }),
-    tries(),
-  );
+describeCodec("messages", message, primaryCodec.encodeMessage, primaryCodec.decodeMessage);
+describeCodec("records", record, primaryCodec.encodeRecord, primaryCodec.decodeRecord);
+
+test("the first byte of a record names the protocol", () => {
   fc.assert(
     fc.property(record, (one) => {
-      const bytes = joined(primaryCodec.encodeRecord(one));
-      expect(bytes[0]! >> 4).toBe(1);
-      expect(primaryCodec.decodeRecord(bytes)).toEqual(one);
+      expect(joined(primaryCodec.encodeRecord(one))[0]! >> 4).toBe(1);
     }),
     tries(),
   );
 });
-
-function decodeOrProblem(bytes: Uint8Array): PrimaryMessage | Error {
-  try {
-    return primaryCodec.decodeMessage(bytes);
-  } catch (error) {
-    return error as Error;
-  }
-}
 
 test("damaged bytes are refused, or read as something else that could have been written", () => {
   const damaged = fc.tuple(message, fc.nat(), fc.nat(255)).map(([one, at, byte]) => {
@@ -112,10 +100,9 @@ test("damaged bytes are refused, or read as something else that could have been 
   });
   fc.assert(
     fc.property(fc.oneof(damaged, payload), (bytes) => {
-      const decoded = decodeOrProblem(bytes);
-      if (decoded instanceof Error) return decoded instanceof CodecError;
+      const decoded = decodedOrNull(primaryCodec.decodeMessage, bytes);
+      if (decoded === null) return;
       expect(primaryCodec.decodeMessage(joined(primaryCodec.encodeMessage(decoded)))).toEqual(decoded);
-      return true;
     }),
     tries(300),
   );

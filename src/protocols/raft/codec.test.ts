@@ -1,12 +1,12 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { CodecError } from "../../core/bytes.ts";
+import { describeCodec } from "../../core/codec.testkit.ts";
 import { nodeId } from "../../core/ids.ts";
 import { joined } from "../../core/pieces.ts";
 import { raftCodec } from "./codec.ts";
 import { configuration } from "./configuration.ts";
 import type { Entry, RaftMessage, RaftRecord } from "./messages.ts";
-import { tries } from "../../../test/extent.ts";
 
 const number = fc.oneof(fc.nat(300), fc.nat(), fc.constant(Number.MAX_SAFE_INTEGER));
 const payload = fc.uint8Array({ maxLength: 300 });
@@ -103,20 +103,8 @@ const record: fc.Arbitrary<RaftRecord> = fc.oneof(
   fc.record({ type: type("log-start"), index: number, term: number, configuration: config }),
 );
 
-test("every message and every record comes back as it was", () => {
-  fc.assert(
-    fc.property(message, (one) => {
-      expect(raftCodec.decodeMessage(joined(raftCodec.encodeMessage(one)))).toEqual(one);
-    }),
-    tries(),
-  );
-  fc.assert(
-    fc.property(record, (one) => {
-      expect(raftCodec.decodeRecord(joined(raftCodec.encodeRecord(one)))).toEqual(one);
-    }),
-    tries(),
-  );
-});
+describeCodec("messages", message, raftCodec.encodeMessage, raftCodec.decodeMessage);
+describeCodec("records", record, raftCodec.encodeRecord, raftCodec.decodeRecord);
 
 test("records are written as they were in the logs that nodes have", () => {
   const members = configuration([1, 2, 300].map(nodeId), [nodeId(5)], [nodeId(4)]);
@@ -140,37 +128,6 @@ test("records are written as they were in the logs that nodes have", () => {
     ],
   ];
   for (const [one, bytes] of records) expect([joined(...raftCodec.encodeRecord(one))]).toEqual(bytes);
-});
-
-test("whatever the bytes, decoding ends in a value or a CodecError", () => {
-  let refused = 0;
-  const refuses = (decode: (bytes: Uint8Array) => unknown, bytes: Uint8Array): boolean => {
-    try {
-      decode(bytes);
-      return false;
-    } catch (error) {
-      if (!(error instanceof CodecError)) throw error;
-      refused++;
-      return true;
-    }
-  };
-  const decodes = (bytes: Uint8Array): void => {
-    refuses(raftCodec.decodeMessage, bytes);
-    refuses(raftCodec.decodeRecord, bytes);
-  };
-  fc.assert(fc.property(fc.uint8Array({ maxLength: 60 }), decodes), tries(2000));
-  // One byte changed, and every prefix, of something valid.
-  fc.assert(
-    fc.property(message, fc.nat(), fc.nat(255), (one, at, byte) => {
-      const bytes = joined(raftCodec.encodeMessage(one));
-      const changed = bytes.slice();
-      changed[at % bytes.length] = byte;
-      decodes(changed);
-      return refuses(raftCodec.decodeMessage, bytes.subarray(0, at % bytes.length));
-    }),
-    tries(2000),
-  );
-  expect(refused).toBeGreaterThan(2000);
 });
 
 test("trailing bytes, counts beyond the frame, and contradictions are refused", () => {

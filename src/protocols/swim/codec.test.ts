@@ -1,6 +1,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { CodecError } from "../../core/bytes.ts";
+import { describeCodec } from "../../core/codec.testkit.ts";
 import { nodeId } from "../../core/ids.ts";
 import { decodeSwimMessage, encodeSwimMessage, envelopeBytes, recordBytes } from "./codec.ts";
 import type { MemberRecord, SwimMessage } from "./messages.ts";
@@ -47,50 +48,7 @@ const message: fc.Arbitrary<SwimMessage> = fc.oneof(
     }),
 );
 
-test("what is written is read again", () => {
-  fc.assert(
-    fc.property(message, (one) => {
-      expect(decodeSwimMessage(encodeSwimMessage(one))).toEqual(one);
-    }),
-    tries(500),
-  );
-});
-
-function refusalOf(bytes: Uint8Array): unknown {
-  try {
-    decodeSwimMessage(bytes);
-    return null;
-  } catch (error) {
-    return error;
-  }
-}
-
-test("malformed bytes throw CodecError and nothing else", () => {
-  const mangled = fc
-    .tuple(message, fc.nat(), fc.nat({ max: 255 }), fc.nat())
-    .map(([one, place, byte, length]) => {
-      const bytes = encodeSwimMessage(one).slice();
-      bytes[place % bytes.length] = byte;
-      return bytes.subarray(0, length % 2 === 0 ? bytes.length : length % bytes.length);
-    });
-  fc.assert(
-    fc.property(fc.oneof(mangled, fc.uint8Array({ maxLength: 100 })), (bytes) => {
-      expect(refusalOf(bytes)).toSatisfy((error) => error === null || error instanceof CodecError);
-    }),
-    tries(2000),
-  );
-});
-
-test("a message cut short, or with something after it, is refused", () => {
-  fc.assert(
-    fc.property(message, fc.nat(), (one, cut) => {
-      const bytes = encodeSwimMessage(one);
-      expect(() => decodeSwimMessage(bytes.subarray(0, cut % bytes.length))).toThrow(CodecError);
-      expect(() => decodeSwimMessage(Uint8Array.of(...bytes, 0))).toThrow(CodecError);
-    }),
-    tries(200),
-  );
-});
+describeCodec("messages", message, encodeSwimMessage, decodeSwimMessage);
 
 test("sizes are known before a message is made: exactly for records, never too little for the rest", () => {
   fc.assert(
