@@ -2,18 +2,15 @@
  * One seed, one history: the faults of the primary's fuzzer, and clients that write and read at all replicas at once. Every step is checked against
  * `Invariants`; at the end the faults stop, and everybody must have the same.
  */
-import { invariant, InvariantError } from "../../core/assert.ts";
-import { type NodeId, type RequestId, requestId } from "../../core/ids.ts";
+import { invariant } from "../../core/assert.ts";
+import type { NodeId, RequestId } from "../../core/ids.ts";
 import type { Committed, Effect, LogIndex, RequestOutcome } from "../../core/machine.ts";
 import { type Answer, ANSWERS, ORDERINGS } from "../../core/replications.ts";
-import { Proposals } from "../ordered/fuzz-proposals.testkit.ts";
 import type { FuzzNode } from "../ordered/fuzz-world.testkit.ts";
 import { bytes, type HostEvents } from "../ordered/host.testkit.ts";
 import { mixOf } from "../primary/fuzz-mix.testkit.ts";
 import { FuzzViews, type ViewsMix } from "../relay/fuzz-views.testkit.ts";
-import type { RelayRecord } from "../relay/messages.ts";
 import { testOptions } from "../relay/options.testkit.ts";
-import { epochOf } from "../relay/terms.ts";
 import { activeCodec } from "./codec.ts";
 import { TestHost } from "./host.testkit.ts";
 import { type Executed, Invariants } from "./invariants.testkit.ts";
@@ -55,8 +52,8 @@ export class FuzzCluster
 {
   readonly #mix: ViewsMix;
   readonly #answer: Answer;
-  readonly #invariants = new Invariants(this.service.views);
-  readonly #proposals = new Proposals();
+  protected readonly invariants = new Invariants(this.service.views);
+  protected readonly codec = activeCodec;
   /** By their lines, which are their ids. */
   readonly #proposed = new Map<string, Proposed>();
   readonly #acknowledged = new Set<Executed>();
@@ -77,7 +74,6 @@ export class FuzzCluster
     rejoins: 0,
     installs: 0,
   };
-  #nextRequest = 1;
 
   constructor(seed: number) {
     const mix = activeMixOf(seed);
@@ -93,7 +89,7 @@ export class FuzzCluster
     for (const id of this.ids) {
       const host = new TestHost({ ...testOptions(id, mix.options), ...choice }, this);
       this.add(host);
-      this.#invariants.added(host);
+      this.invariants.added(host);
     }
   }
 
@@ -126,22 +122,17 @@ export class FuzzCluster
     };
   }
 
-  protected crashed({ host }: Node): void {
-    this.service.leased.delete(host.id);
-    this.#invariants.crashed(host);
-  }
-
   // ---- clients
 
   #write(node: Node): string {
     const { host, life } = node;
-    const id = requestId(this.#nextRequest++);
+    const id = this.nextRequest();
     const line = String(id);
     if (!host.alive || this.now < node.pausedUntil) return line;
     const ack = this.random() < 0.15 ? "majority" : "primary";
     const barrier = !this.healed && this.random() < 0.08;
-    if (ack === "majority" || this.#answer === "uniform") this.#invariants.uniform.add(line);
-    this.#proposals.add(id, line, { node: host.id, life });
+    if (ack === "majority" || this.#answer === "uniform") this.invariants.uniform.add(line);
+    this.proposals.add(id, line, { node: host.id, life });
     this.#proposed.set(line, { node: host.id, barrier, knew: host.machine!.frontEndFrom ?? 0 });
     this.step(node, { type: "propose", id, command: bytes(line), ack, barrier });
     return line;
@@ -155,47 +146,33 @@ export class FuzzCluster
 
   #read(node: Node): void {
     if (!node.host.alive) return;
-    const id = requestId(this.#nextRequest++);
+    const id = this.nextRequest();
     this.#reads.set(id, { node, life: node.life, before: this.#acknowledged.size });
     this.onNode(node, 0, () => this.step(node, { type: "read", id, lease: true }));
   }
 
   // ---- what hosts say
 
-  stepped(host: TestHost, input: ActiveInput, effects: readonly Effect<ActiveVocabulary>[]): void {
-    this.noteStep(host, input, effects);
-    this.#invariants.stepped(host, effects);
+  override stepped(host: TestHost, input: ActiveInput, effects: readonly Effect<ActiveVocabulary>[]): void {
+    super.stepped(host, input, effects);
     if (input.type !== "message") return;
     if (input.message.type === "rejoin") this.#counts.rejoins++;
     if (input.message.type === "cast" && effects.some(({ type }) => type === "reply"))
       this.#counts.overtaken++;
   }
 
-  send(host: TestHost, to: NodeId, frame: Uint8Array): void {
-    this.#invariants.sent(host, activeCodec.decodeMessage(frame));
-    this.transport(host, to, frame);
-  }
-
-  watch(): void {
-    throw new InvariantError("it need not know who is there");
-  }
-
   leader(): void {}
 
-  durable(host: TestHost, records: readonly RelayRecord[]): void {
-    this.#invariants.durable(host, records);
-  }
-
   applied(host: TestHost, entry: Committed<ActiveVocabulary>, line: string): void {
-    this.#invariants.applied(host, entry);
+    this.invariants.applied(host, entry);
     // A replica that was dropped may execute what never counts; what does count is seen at the end.
     if (entry.kind !== "command" || entry.request === null) return;
-    this.#acknowledged.add(this.#invariants.executed.get(line)!);
-    this.#proposals.applied(line, entry.request);
+    this.#acknowledged.add(this.invariants.executed.get(line)!);
+    this.proposals.applied(line, entry.request);
   }
 
   answered(_host: TestHost, id: RequestId, index: LogIndex, result: string): void {
-    const done = this.#invariants.executed.get(String(id));
+    const done = this.invariants.executed.get(String(id));
     invariant(
       done?.line === result && done.index === index,
       `I8: ${id} is answered with the result of ${result}`,
@@ -207,7 +184,7 @@ export class FuzzCluster
   }
 
   replied(_host: TestHost, id: RequestId, outcome: RequestOutcome<ActiveVocabulary>): void {
-    invariant(this.#proposals.replied(id, outcome) || this.#reads.delete(id), `read ${id} is answered twice`);
+    invariant(this.proposals.replied(id, outcome) || this.#reads.delete(id), `read ${id} is answered twice`);
   }
 
   readReady(host: TestHost, ids: readonly RequestId[], index: LogIndex): void {
@@ -221,15 +198,6 @@ export class FuzzCluster
       for (const done of [...this.#acknowledged].slice(0, read.before))
         if (host.state[done.index - 1] !== done.line) this.#missed.add(done);
     }
-  }
-
-  synchronised(_host: TestHost, epoch: number): void {
-    this.in(this.random() * 30, () => this.service.synchronised(epoch));
-  }
-
-  caughtUp(host: TestHost, peer: NodeId): void {
-    const epoch = epochOf(host.machine!.term);
-    this.in(this.random() * 30, () => this.service.caughtUp(epoch, peer));
   }
 
   diverged(host: TestHost, _entries: unknown, count: number): void {
@@ -248,17 +216,17 @@ export class FuzzCluster
       last.every((line) => state.includes(line)),
       "I10: not all are front ends after healing",
     );
-    for (const done of this.#invariants.executed.values()) {
+    for (const done of this.invariants.executed.values()) {
       if (state[done.index - 1] === done.line) {
         invariant(!this.#missed.has(done), `I6: a read has missed ${done.line}`);
-        this.#proposals.applied(done.line, null);
+        this.proposals.applied(done.line, null);
       } else {
-        this.#invariants.checkMayBeLost(done);
+        this.invariants.checkMayBeLost(done);
         if (this.#acknowledged.has(done)) this.#counts.lost++;
       }
     }
     this.#checkOrder(state);
-    this.#proposals.checkAnswered((node) => this.nodes.get(node)!.life);
+    this.proposals.checkAnswered((node) => this.nodes.get(node)!.life);
     for (const { node, life } of this.#reads.values())
       invariant(node.life !== life, `I10: a read was never answered at ${node.host.id}`);
   }

@@ -3,19 +3,17 @@
  * `Invariants`; at the end the faults stop, and everybody must have the same.
  */
 import { InvariantError } from "../../core/assert.ts";
-import { type NodeId, type RequestId, requestId } from "../../core/ids.ts";
+import type { NodeId, RequestId } from "../../core/ids.ts";
 import type { Committed, LogIndex } from "../../core/machine.ts";
 import { FuzzViews } from "../relay/fuzz-views.testkit.ts";
 import type { FuzzNode } from "../ordered/fuzz-world.testkit.ts";
-import { Proposals } from "../ordered/fuzz-proposals.testkit.ts";
 import { bytes, text } from "../ordered/host.testkit.ts";
-import { epochOf } from "../relay/terms.ts";
 import { testOptions } from "../relay/options.testkit.ts";
 import { chainCodec } from "./codec.ts";
 import { type FuzzMix, mixOf } from "./fuzz-mix.testkit.ts";
 import { type HostEvents, TestHost } from "./host.testkit.ts";
 import { Invariants } from "./invariants.testkit.ts";
-import type { ChainEffect, ChainInput, ChainOutcome, ChainRecord, ChainVocabulary } from "./messages.ts";
+import type { ChainOutcome, ChainVocabulary } from "./messages.ts";
 
 type Node = FuzzNode<ChainVocabulary, TestHost>;
 
@@ -52,13 +50,12 @@ const thingOf = (line: string): number => line.length % THINGS;
 export class FuzzCluster extends FuzzViews<ChainVocabulary, TestHost> implements HostEvents {
   readonly mix: FuzzMix;
   readonly invariants: Invariants;
-  #nextRequest = 1;
-  readonly #proposals = new Proposals();
+  protected readonly codec = chainCodec;
   readonly #acknowledged: string[] = [];
   readonly #reads = new Map<RequestId, Read>();
   /** Reads that wait until their replica has applied so much. */
   #ready: { readonly read: Read; readonly index: LogIndex }[] = [];
-  #counts = { reads: 0, readsElsewhere: 0, joined: 0, truncated: 0 };
+  #counts = { reads: 0, readsElsewhere: 0, truncated: 0 };
 
   constructor(seed: number, mix: FuzzMix = mixOf(seed)) {
     super(seed, mix);
@@ -91,6 +88,7 @@ export class FuzzCluster extends FuzzViews<ChainVocabulary, TestHost> implements
       acknowledged: this.#acknowledged.length,
       views: service.view.epoch,
       installs,
+      joined: this.joined,
       ...this.#counts,
     };
   }
@@ -113,10 +111,9 @@ export class FuzzCluster extends FuzzViews<ChainVocabulary, TestHost> implements
     this.makeViews();
   }
 
-  protected crashed({ host }: Node): void {
-    this.service.leased.delete(host.id);
-    this.invariants.crashed(host);
-    this.#ready = this.#ready.filter(({ read }) => read.node !== host.id);
+  protected override crashed(node: Node): void {
+    super.crashed(node);
+    this.#ready = this.#ready.filter(({ read }) => read.node !== node.host.id);
   }
 
   // ---- clients
@@ -124,16 +121,16 @@ export class FuzzCluster extends FuzzViews<ChainVocabulary, TestHost> implements
   #write(node: Node, line?: string): void {
     const { host, life } = node;
     if (!host.alive) return;
-    const id = requestId(this.#nextRequest++);
+    const id = this.nextRequest();
     const command = line ?? `w${id}${"x".repeat(Math.floor(this.random() * 40))}`;
-    this.#proposals.add(id, command, { node: host.id, life });
+    this.proposals.add(id, command, { node: host.id, life });
     this.onNode(node, 0, () => this.step(node, { type: "propose", id, command: bytes(command) }));
   }
 
   #read(node: Node): void {
     const { host, life } = node;
     if (!host.alive) return;
-    const id = requestId(this.#nextRequest++);
+    const id = this.nextRequest();
     this.onNode(node, this.random() * 2, () => {
       const thing = Math.floor(this.random() * 2 * THINGS);
       const { lastIndex: clean } = host.chain!;
@@ -163,27 +160,9 @@ export class FuzzCluster extends FuzzViews<ChainVocabulary, TestHost> implements
 
   // ---- what hosts say
 
-  stepped(host: TestHost, input: ChainInput, effects: readonly ChainEffect[]): void {
-    this.noteStep(host, input, effects);
-    this.invariants.stepped(host, effects);
-  }
-
-  send(host: TestHost, to: NodeId, frame: Uint8Array): void {
-    this.invariants.sent(host, chainCodec.decodeMessage(frame));
-    this.transport(host, to, frame);
-  }
-
-  watch(): void {
-    throw new InvariantError("it need not know who is there");
-  }
-
-  durable(host: TestHost, records: readonly ChainRecord[]): void {
-    this.invariants.durable(host, records);
-  }
-
   applied(host: TestHost, entry: Committed<ChainVocabulary>, line: string): void {
     this.invariants.applied(host, entry);
-    if (entry.kind === "command") this.#proposals.applied(line, entry.request);
+    if (entry.kind === "command") this.proposals.applied(line, entry.request);
     this.#serveReads(host);
     if (entry.kind !== "command" || entry.request === null) return;
     if (!this.service.leased.has(host.id)) return;
@@ -192,7 +171,7 @@ export class FuzzCluster extends FuzzViews<ChainVocabulary, TestHost> implements
   }
 
   replied(_host: TestHost, id: RequestId, outcome: ChainOutcome): void {
-    if (this.#proposals.replied(id, outcome)) return;
+    if (this.proposals.replied(id, outcome)) return;
     if (outcome.ok || !this.#reads.delete(id)) throw new InvariantError(`read ${id} is answered twice`);
   }
 
@@ -225,21 +204,6 @@ export class FuzzCluster extends FuzzViews<ChainVocabulary, TestHost> implements
     // Nobody asks.
   }
 
-  synchronised(_host: TestHost, epoch: number): void {
-    this.invariants.synchronised(epoch);
-    this.in(this.random() * 30, () => this.service.synchronised(epoch));
-  }
-
-  caughtUp(host: TestHost, peer: NodeId): void {
-    this.invariants.caughtUp(host, peer);
-    const epoch = epochOf(host.chain!.term);
-    this.in(this.random() * 30, () => {
-      const before = this.service.view;
-      this.service.caughtUp(epoch, peer);
-      if (this.service.view !== before) this.#counts.joined++;
-    });
-  }
-
   diverged(host: TestHost, entries: readonly Committed<ChainVocabulary>[], count: number): void {
     if (entries.length !== count) throw new InvariantError(`${host.id} gives up what it has applied`);
     this.#counts.truncated++;
@@ -269,7 +233,7 @@ export class FuzzCluster extends FuzzViews<ChainVocabulary, TestHost> implements
     const lines = new Set(host.state);
     for (const line of this.#acknowledged)
       if (!lines.has(line)) throw new InvariantError(`${line} was acknowledged, and is gone`);
-    this.#proposals.checkAnswered((node) => this.nodes.get(node)!.life);
+    this.proposals.checkAnswered((node) => this.nodes.get(node)!.life);
     for (const { node, life } of this.#reads.values()) {
       if (this.nodes.get(node)!.life === life)
         throw new InvariantError(`a read was never answered at ${node}`);

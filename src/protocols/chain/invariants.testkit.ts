@@ -2,20 +2,14 @@
  * What must hold between members, checked after every step. It keeps its own picture of every log from the records alone, independently of `recover` and of the
  * machines.
  */
-import { InvariantError } from "../../core/assert.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { Committed, LogIndex } from "../../core/machine.ts";
-import type { LogEntry } from "../../core/ordered.ts";
 import type { View } from "../../core/views.ts";
-import { entryLine, text } from "../ordered/host.testkit.ts";
-import { Mirror } from "../relay/mirror.testkit.ts";
+import { entryLine, fail } from "../ordered/host.testkit.ts";
+import { LogMatching, Mirror } from "../relay/mirror.testkit.ts";
 import { epochOf } from "../relay/terms.ts";
 import type { TestHost } from "./host.testkit.ts";
 import type { ChainEffect, ChainMessage, ChainRecord, ChainVocabulary } from "./messages.ts";
-
-function fail(message: string): never {
-  throw new InvariantError(message);
-}
 
 interface Seen {
   readonly memory: Mirror;
@@ -31,7 +25,7 @@ export class Invariants {
   /** A client has seen so much, by an acknowledgement or a read: it must never be gone. */
   shown: LogIndex = 0;
   readonly #views: ReadonlyMap<number, View>;
-  readonly #entries = new Map<string, { readonly line: string; readonly before: number | undefined }>();
+  readonly #matching = new LogMatching();
   readonly #seen = new Map<NodeId, Seen>();
 
   constructor(views: ReadonlyMap<number, View>) {
@@ -44,11 +38,7 @@ export class Invariants {
   }
 
   durable(host: TestHost, records: readonly ChainRecord[]): void {
-    const { disk } = this.#of(host.id);
-    for (const record of records) {
-      disk.apply(record);
-      if (record.type === "entries") this.#checkLogMatching(disk, record.start, record.entries);
-    }
+    this.#matching.durable(this.#of(host.id).disk, records);
   }
 
   crashed(host: TestHost): void {
@@ -97,23 +87,10 @@ export class Invariants {
     const { memory } = this.#of(id);
     const { shown } = this;
     if (shown === 0) return;
-    const entry = this.#entries.get(`${shown}/${memory.termAt(shown)}`);
+    const line = this.#matching.lineAt(shown, memory.termAt(shown));
     // In a view that is long over somebody may still begin: it will never commit anything.
     const isOver = [...this.#views.keys()].at(-1)! > epochOf(memory.term);
-    if (!isOver && entry?.line !== this.lines[shown - 1]) fail(`head ${id} lacks ${shown}`);
-  }
-
-  /** Index and term determine the entry and, by induction, everything before it. */
-  #checkLogMatching(log: Mirror, start: LogIndex, entries: readonly LogEntry[]): void {
-    entries.forEach((entry, at) => {
-      const key = `${start + at}/${entry.term}`;
-      const line = entry.kind === "command" ? text(entry.command) : "-";
-      const before = log.termAt(start + at - 1);
-      const known = this.#entries.get(key);
-      if (known === undefined) this.#entries.set(key, { line, before });
-      else if (known.line !== line || known.before !== before)
-        fail(`log matching: ${key} is ${line} after ${before}, and ${known.line} after ${known.before}`);
-    });
+    if (!isOver && line !== this.lines[shown - 1]) fail(`head ${id} lacks ${shown}`);
   }
 
   caughtUp(host: TestHost, learner: NodeId): void {
@@ -133,7 +110,7 @@ export class Invariants {
     for (const id of members) {
       const { disk } = this.#of(id);
       const { shown } = this;
-      const line = shown === 0 ? undefined : this.#entries.get(`${shown}/${disk.termAt(shown)}`)?.line;
+      const line = shown === 0 ? undefined : this.#matching.lineAt(shown, disk.termAt(shown));
       if (line !== this.lines[shown - 1]) fail(`view ${epoch} is synchronised, and ${id} lacks ${shown}`);
     }
   }

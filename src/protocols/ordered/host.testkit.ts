@@ -49,6 +49,10 @@ export interface HostEvents<V extends OrderedVocabulary> {
   diverged?(host: OrderedHost<V>, entries: readonly Committed<V>[], count: number): void;
 }
 
+export function fail(message: string): never {
+  throw new InvariantError(message);
+}
+
 export const text = (bytes: Uint8Array): string => String.fromCharCode(...bytes);
 export const bytes = (line: string): Uint8Array => Uint8Array.from(line, (c) => c.charCodeAt(0));
 

@@ -3,26 +3,16 @@
  * against `Invariants`; at the end the faults stop, and everybody must have the same.
  */
 import { InvariantError } from "../../core/assert.ts";
-import { type NodeId, type RequestId, requestId } from "../../core/ids.ts";
+import type { NodeId, RequestId } from "../../core/ids.ts";
 import type { Ack, Committed, LogIndex } from "../../core/machine.ts";
 import { FuzzViews } from "../relay/fuzz-views.testkit.ts";
-import type { FuzzNode } from "../ordered/fuzz-world.testkit.ts";
-import { Proposals } from "../ordered/fuzz-proposals.testkit.ts";
 import { bytes, entryLine } from "../ordered/host.testkit.ts";
 import { primaryCodec } from "./codec.ts";
 import { type FuzzMix, mixOf } from "./fuzz-mix.testkit.ts";
 import { type HostEvents, TestHost, testOptions } from "./host.testkit.ts";
 import { Invariants } from "./invariants.testkit.ts";
-import type {
-  PrimaryEffect,
-  PrimaryInput,
-  PrimaryOutcome,
-  PrimaryRecord,
-  PrimaryVocabulary,
-} from "./messages.ts";
+import type { PrimaryOutcome, PrimaryVocabulary } from "./messages.ts";
 import { epochOf } from "../relay/terms.ts";
-
-type Node = FuzzNode<PrimaryVocabulary, TestHost>;
 
 export interface FuzzReport {
   readonly seed: number;
@@ -48,8 +38,7 @@ const THE_END = "the end";
 export class FuzzCluster extends FuzzViews<PrimaryVocabulary, TestHost> implements HostEvents {
   readonly mix: FuzzMix;
   readonly invariants: Invariants;
-  #nextRequest = 1;
-  readonly #proposals = new Proposals();
+  protected readonly codec = primaryCodec;
   readonly #acks = new Map<string, Ack>();
   /** Lines of which a host was told that they are lost. */
   readonly #given = new Set<string>();
@@ -57,7 +46,7 @@ export class FuzzCluster extends FuzzViews<PrimaryVocabulary, TestHost> implemen
     RequestId,
     { readonly node: NodeId; readonly life: number; readonly floor: LogIndex }
   >();
-  #counts = { reigns: 0, reads: 0, asked: 0, joined: 0, truncated: 0, undone: 0 };
+  #counts = { reigns: 0, reads: 0, asked: 0, truncated: 0, undone: 0 };
 
   constructor(seed: number, mix: FuzzMix = mixOf(seed)) {
     super(seed, mix);
@@ -96,6 +85,7 @@ export class FuzzCluster extends FuzzViews<PrimaryVocabulary, TestHost> implemen
       acknowledged: acknowledged.length,
       views,
       installs,
+      joined: this.joined,
       ...this.#counts,
     };
   }
@@ -108,20 +98,15 @@ export class FuzzCluster extends FuzzViews<PrimaryVocabulary, TestHost> implemen
     this.makeViews();
   }
 
-  protected crashed({ host }: Node): void {
-    this.service.leased.delete(host.id);
-    this.invariants.crashed(host);
-  }
-
   // ---- clients
 
   #write(ack: Ack, line?: string): void {
     const node = this.target(0.9);
     const { host, life } = node;
     if (!host.alive) return;
-    const id = requestId(this.#nextRequest++);
+    const id = this.nextRequest();
     const command = line ?? `w${id}${"x".repeat(Math.floor(this.random() * 40))}`;
-    this.#proposals.add(id, command, { node: host.id, life });
+    this.proposals.add(id, command, { node: host.id, life });
     this.#acks.set(command, ack);
     this.onNode(node, 0, () => this.step(node, { type: "propose", id, command: bytes(command), ack }));
   }
@@ -130,7 +115,7 @@ export class FuzzCluster extends FuzzViews<PrimaryVocabulary, TestHost> implemen
     const node = this.target(0.8);
     const { host, life } = node;
     if (!host.alive) return;
-    const id = requestId(this.#nextRequest++);
+    const id = this.nextRequest();
     this.onNode(node, this.random() * 2, () => {
       this.#reads.set(id, { node: host.id, life, floor: this.invariants.floor(this.first()?.host ?? host) });
       this.step(node, { type: "read", id, lease: true });
@@ -139,34 +124,16 @@ export class FuzzCluster extends FuzzViews<PrimaryVocabulary, TestHost> implemen
 
   // ---- what hosts say
 
-  stepped(host: TestHost, input: PrimaryInput, effects: readonly PrimaryEffect[]): void {
-    this.noteStep(host, input, effects);
-    this.invariants.stepped(host, effects);
-  }
-
-  send(host: TestHost, to: NodeId, frame: Uint8Array): void {
-    this.invariants.sent(host, primaryCodec.decodeMessage(frame));
-    this.transport(host, to, frame);
-  }
-
-  watch(): void {
-    throw new InvariantError("it need not know who is there");
-  }
-
-  durable(host: TestHost, records: readonly PrimaryRecord[]): void {
-    this.invariants.durable(host, records);
-  }
-
   applied(host: TestHost, entry: Committed<PrimaryVocabulary>, line: string): void {
     this.invariants.applied(host, entry);
     if (entry.kind !== "command") return;
-    this.#proposals.applied(line, entry.request);
+    this.proposals.applied(line, entry.request);
     if (entry.request === null) return;
     if (this.service.leased.has(host.id)) this.invariants.acknowledge(host, entry.index, line);
   }
 
   replied(_host: TestHost, id: RequestId, outcome: PrimaryOutcome): void {
-    if (this.#proposals.replied(id, outcome)) return;
+    if (this.proposals.replied(id, outcome)) return;
     if (outcome.ok || !this.#reads.delete(id)) throw new InvariantError(`read ${id} is answered twice`);
   }
 
@@ -185,21 +152,6 @@ export class FuzzCluster extends FuzzViews<PrimaryVocabulary, TestHost> implemen
   leader(host: TestHost, leader: NodeId | null): void {
     if (leader !== host.id || !host.primary!.isReady) return;
     this.#counts.reigns++;
-  }
-
-  synchronised(_host: TestHost, epoch: number): void {
-    this.invariants.synchronised(epoch);
-    this.in(this.random() * 30, () => this.service.synchronised(epoch));
-  }
-
-  caughtUp(host: TestHost, peer: NodeId): void {
-    this.invariants.caughtUp(host, peer);
-    const epoch = epochOf(host.primary!.term);
-    this.in(this.random() * 30, () => {
-      const before = this.service.view;
-      this.service.caughtUp(epoch, peer);
-      if (this.service.view !== before) this.#counts.joined++;
-    });
   }
 
   diverged(host: TestHost, entries: readonly Committed<PrimaryVocabulary>[], count: number): void {
@@ -241,9 +193,9 @@ export class FuzzCluster extends FuzzViews<PrimaryVocabulary, TestHost> implemen
   protected override heal(): void {
     super.heal();
     this.in(2500, () => {
-      const id = requestId(this.#nextRequest++);
+      const id = this.nextRequest();
       const node = this.first()!;
-      this.#proposals.add(id, THE_END, { node: node.host.id, life: node.life });
+      this.proposals.add(id, THE_END, { node: node.host.id, life: node.life });
       this.#acks.set(THE_END, "all");
       this.step(node, { type: "propose", id, command: bytes(THE_END), ack: "all" });
     });
@@ -258,7 +210,7 @@ export class FuzzCluster extends FuzzViews<PrimaryVocabulary, TestHost> implemen
   #checkEnd(): void {
     this.checkHealed();
     const { host } = this.first()!;
-    if (!host.primary!.isReady || !this.#proposals.isApplied(THE_END))
+    if (!host.primary!.isReady || !this.proposals.isApplied(THE_END))
       throw new InvariantError("liveness: no progress after healing");
     const lines = new Set(host.state);
     for (const line of this.#given)
@@ -267,7 +219,7 @@ export class FuzzCluster extends FuzzViews<PrimaryVocabulary, TestHost> implemen
       if (!lines.has(line) && (this.invariants.outlasts(ack) || !this.#given.has(line)))
         throw new InvariantError(`${line} was acknowledged, is gone, and nobody was told`);
     }
-    this.#proposals.checkAnswered((node) => this.nodes.get(node)!.life);
+    this.proposals.checkAnswered((node) => this.nodes.get(node)!.life);
     for (const { node, life } of this.#reads.values()) {
       if (this.nodes.get(node)!.life === life)
         throw new InvariantError(`a read was never answered at ${node}`);

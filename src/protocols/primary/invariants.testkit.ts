@@ -2,20 +2,14 @@
  * What must hold between replicas, checked after every step. It keeps its own picture of every log from the records alone, independently of `recover` and of
  * the machines.
  */
-import { InvariantError } from "../../core/assert.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { Ack, Committed, LogIndex } from "../../core/machine.ts";
-import type { LogEntry } from "../../core/ordered.ts";
 import type { View } from "../../core/views.ts";
-import { entryLine, text } from "../ordered/host.testkit.ts";
+import { entryLine, fail } from "../ordered/host.testkit.ts";
 import type { TestHost } from "./host.testkit.ts";
-import { Mirror } from "../relay/mirror.testkit.ts";
+import { LogMatching, Mirror } from "../relay/mirror.testkit.ts";
 import type { PrimaryEffect, PrimaryMessage, PrimaryRecord, PrimaryVocabulary } from "./messages.ts";
 import { epochOf } from "../relay/terms.ts";
-
-function fail(message: string): never {
-  throw new InvariantError(message);
-}
 
 interface Seen {
   readonly memory: Mirror;
@@ -49,7 +43,7 @@ export class Invariants {
   readonly #ackOf: (line: string) => Ack;
   /** What was acknowledged for so many is in the log of every later primary: V4 is kept for it. */
   readonly outlasts: (ack: Ack) => boolean;
-  readonly #entries = new Map<string, { readonly line: string; readonly before: number | undefined }>();
+  readonly #matching = new LogMatching();
   readonly #seen = new Map<NodeId, Seen>();
 
   constructor(
@@ -68,11 +62,7 @@ export class Invariants {
   }
 
   durable(host: TestHost, records: readonly PrimaryRecord[]): void {
-    const { disk } = this.#of(host);
-    for (const record of records) {
-      disk.apply(record);
-      if (record.type === "entries") this.#checkLogMatching(disk, record.start, record.entries);
-    }
+    this.#matching.durable(this.#of(host).disk, records);
   }
 
   crashed(host: TestHost): void {
@@ -115,20 +105,6 @@ export class Invariants {
     seen.commit = commitIndex;
   }
 
-  /** Index and term determine the entry and, by induction, everything before it. What was never durable does not count: nobody else has heard of its term. */
-  #checkLogMatching(log: Mirror, start: LogIndex, entries: readonly LogEntry[]): void {
-    entries.forEach((entry, at) => {
-      const key = `${start + at}/${entry.term}`;
-      const line = entry.kind === "command" ? text(entry.command) : "-";
-      const before = log.termAt(start + at - 1);
-      const known = this.#entries.get(key);
-      if (known === undefined) this.#entries.set(key, { line, before });
-      else if (known.line !== line || known.before !== before) {
-        fail(`log matching: ${key} is ${line} after ${before}, and ${known.line} after ${known.before}`);
-      }
-    });
-  }
-
   /** A new primary has everything that must not be lost. */
   #checkComplete(host: TestHost, seen: Seen): void {
     const view = this.#views.get(epochOf(seen.term));
@@ -143,7 +119,7 @@ export class Invariants {
   /** It is durable where it has to be, and so is everything at each learner that was reported. */
   #checkCommitted(host: TestHost, seen: Seen, index: LogIndex): void {
     const term = seen.memory.termAt(index)!;
-    const { line } = this.#entries.get(`${index}/${term}`)!;
+    const line = this.#matching.lineAt(index, term)!;
     // What others proposed before this term is committed with its first entry.
     this.#checkDurable(host, index, this.#ackOf(term === seen.term ? line : "-"));
     for (const learner of seen.reported) {

@@ -2,9 +2,9 @@
  * What must hold between replicas (figure 3 of the paper, and more), checked after every step. It keeps its own picture of
  * every log from the records alone, independently of `recover` and of the machines.
  */
-import { InvariantError } from "../../core/assert.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { Committed, LogIndex, Millis } from "../../core/machine.ts";
+import { fail } from "../ordered/host.testkit.ts";
 import { describeConfiguration, isJoint, sameIds } from "./configuration.ts";
 import type { Configuration } from "./configuration.ts";
 import type { TestHost } from "./host.testkit.ts";
@@ -81,10 +81,6 @@ interface Seen {
   commit: LogIndex;
   role: string;
   term: number;
-}
-
-function fail(message: string): never {
-  throw new InvariantError(message);
 }
 
 export class Invariants {

@@ -1,11 +1,13 @@
 /** The world of a fuzzed history in which a service makes the views of the group: who is out of touch with it is left out, and comes back. */
 import { InvariantError } from "../../core/assert.ts";
-import { type NodeId, nodeId } from "../../core/ids.ts";
-import type { Millis } from "../../core/machine.ts";
+import { type NodeId, nodeId, type RequestId, requestId } from "../../core/ids.ts";
+import { type Codec, type Effect, type Input, type Millis } from "../../core/machine.ts";
 import type { OrderedVocabulary } from "../../core/ordered.ts";
 import type { View } from "../../core/views.ts";
+import { Proposals } from "../ordered/fuzz-proposals.testkit.ts";
 import { type FuzzNode, FuzzWorld, type WorldMix } from "../ordered/fuzz-world.testkit.ts";
 import type { OrderedHost } from "../ordered/host.testkit.ts";
+import { epochOf } from "./terms.ts";
 import { type Policy, ViewService } from "./view-service.testkit.ts";
 
 export interface ViewsMix extends WorldMix {
@@ -28,12 +30,28 @@ export interface ViewsMix extends WorldMix {
   readonly readEvery: Millis;
 }
 
+/** A protocol's invariants, which are told of everything that hosts do. */
+interface Observer<V extends OrderedVocabulary, H> {
+  crashed(host: H): void;
+  stepped(host: H, effects: readonly Effect<V>[]): void;
+  sent(host: H, message: V["message"]): void;
+  durable(host: H, records: readonly V["record"][]): void;
+  synchronised?(epoch: number): void;
+  caughtUp?(host: H, learner: NodeId): void;
+}
+
 export abstract class FuzzViews<V extends OrderedVocabulary, H extends OrderedHost<V>> extends FuzzWorld<
   V,
   H
 > {
   readonly service: ViewService;
   protected readonly ids: readonly NodeId[];
+  protected abstract readonly codec: Codec<V>;
+  protected abstract readonly invariants: Observer<V, H>;
+  protected readonly proposals = new Proposals();
+  /** Learners that became members. */
+  protected joined = 0;
+  #requests = 0;
   readonly #faults: ViewsMix;
   /** Who is out of touch with the service. */
   readonly #alone = new Set<NodeId>();
@@ -121,6 +139,48 @@ export abstract class FuzzViews<V extends OrderedVocabulary, H extends OrderedHo
 
   protected target(firstChance: number): FuzzNode<V, H> {
     return (this.random() < firstChance ? this.first() : undefined) ?? this.anyNode();
+  }
+
+  protected nextRequest(): RequestId {
+    return requestId(++this.#requests);
+  }
+
+  protected crashed({ host }: FuzzNode<V, H>): void {
+    this.service.leased.delete(host.id);
+    this.invariants.crashed(host);
+  }
+
+  stepped(host: H, input: Input<V>, effects: readonly Effect<V>[]): void {
+    this.noteStep(host, input, effects);
+    this.invariants.stepped(host, effects);
+  }
+
+  send(host: H, to: NodeId, frame: Uint8Array): void {
+    this.invariants.sent(host, this.codec.decodeMessage(frame));
+    this.transport(host, to, frame);
+  }
+
+  watch(): void {
+    throw new InvariantError("a protocol under views watches no peers");
+  }
+
+  durable(host: H, records: readonly V["record"][]): void {
+    this.invariants.durable(host, records);
+  }
+
+  synchronised(_host: H, epoch: number): void {
+    this.invariants.synchronised?.(epoch);
+    this.in(this.random() * 30, () => this.service.synchronised(epoch));
+  }
+
+  caughtUp(host: H, peer: NodeId): void {
+    this.invariants.caughtUp?.(host, peer);
+    const epoch = epochOf(host.machine!.term);
+    this.in(this.random() * 30, () => {
+      const before = this.service.view;
+      this.service.caughtUp(epoch, peer);
+      if (this.service.view !== before) this.joined++;
+    });
   }
 
   protected override heal(): void {

@@ -1,4 +1,5 @@
 import type { LogIndex } from "../../core/machine.ts";
+import { fail, text } from "../ordered/host.testkit.ts";
 import type { Run } from "./history.ts";
 import type { RelayRecord } from "./messages.ts";
 
@@ -44,5 +45,31 @@ export class Mirror {
 
   termAt(index: LogIndex): number | undefined {
     return index === 0 ? 0 : this.terms[index - 1];
+  }
+}
+
+/** Log matching: index and term determine an entry and, by induction, everything before it. */
+export class LogMatching {
+  readonly #entries = new Map<string, { readonly line: string; readonly before: number | undefined }>();
+
+  /** Applies records that became durable. Others do not count: nobody else has heard of their term. */
+  durable(disk: Mirror, records: readonly RelayRecord[]): void {
+    for (const record of records) {
+      disk.apply(record);
+      if (record.type !== "entries") continue;
+      record.entries.forEach((entry, at) => {
+        const key = `${record.start + at}/${entry.term}`;
+        const line = entry.kind === "command" ? text(entry.command) : "-";
+        const before = disk.termAt(record.start + at - 1);
+        const known = this.#entries.get(key);
+        if (known === undefined) this.#entries.set(key, { line, before });
+        else if (known.line !== line || known.before !== before)
+          fail(`log matching: ${key} is ${line} after ${before}, and ${known.line} after ${known.before}`);
+      });
+    }
+  }
+
+  lineAt(index: LogIndex, term: number | undefined): string | undefined {
+    return this.#entries.get(`${index}/${term}`)?.line;
   }
 }
