@@ -70,7 +70,7 @@ export function* rest(time: Millis): BackgroundTask {
 /** After a failure this only pauses: the next task is derived from the layout at that time. */
 export function* change(command: RangeCommand): BackgroundTask {
   const { ok } = yield* awaited<CatalogResult>((host, done) => host.change(command, done));
-  if (!ok) yield* rest(LAST_RETRY_MS);
+  if (!ok) yield* rest(BACKOFF.cap);
 }
 
 export function ask(

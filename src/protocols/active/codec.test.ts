@@ -44,6 +44,6 @@ test("an entry with a ticket keeps its bytes: they are on disks", () => {
     start: 5,
     entries: [{ kind: "command", term: 4, command, ticket }],
   } as const;
-  expect([joined(...activeCodec.encodeRecord(record))]).toEqual([0x31, 5, 1, 4, 3, 2, 9, 1, 2, 7, 8]);
+  expect([...joined(activeCodec.encodeRecord(record))]).toEqual([0x31, 5, 1, 4, 3, 2, 9, 1, 2, 7, 8]);
   check(record, activeCodec.encodeRecord, activeCodec.decodeRecord);
 });

@@ -127,7 +127,7 @@ test("records are written as they were in the logs that nodes have", () => {
       [3, 9, 2, 3, 1, 2, 172, 2, 1, 4, 1, 5],
     ],
   ];
-  for (const [one, bytes] of records) expect([joined(...raftCodec.encodeRecord(one))]).toEqual(bytes);
+  for (const [one, bytes] of records) expect([...joined(raftCodec.encodeRecord(one))]).toEqual(bytes);
 });
 
 test("trailing bytes, counts beyond the frame, and contradictions are refused", () => {

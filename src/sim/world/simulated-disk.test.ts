@@ -99,9 +99,9 @@ describe("a power failure", () => {
       disk.create("created", 1000, dead);
       disk.replace("replaced", filled(1, 2), dead);
       disk.remove("removed", dead);
-      world.clock.run(undefined, 3);
+      world.clock.run(3);
       disk.crash();
-      world.clock.run();
+      world.clock.drain();
       const paths = disk.paths();
       seen.created.add(paths.includes("created") ? Math.sign(disk.peek("created").length) : -1);
       seen.replaced.add(String(disk.peek("replaced")));
@@ -117,7 +117,7 @@ describe("a power failure", () => {
     const file = await fileOf(world, 10);
     world.disk.crash();
     file.write([filled(1, 1)], 0, () => expect.unreachable("a dead handle answered"));
-    world.clock.run();
+    world.clock.drain();
     const again = await world.call<DiskFile>((done) => world.disk.open("file", done));
     expect(await world.call((done) => again.read(0, 10, done))).toEqual(filled(10, 0));
   });
@@ -259,7 +259,7 @@ describe("boundaries", () => {
       file.write([filled(10, 1)], 0, () => {
         file.sync(() => expect.unreachable("answered after a crash"));
       });
-      world.clock.run();
+      world.clock.drain();
       expect(survivors(world, 10, 1)).toBe(survives ? "1" : "0");
     }
   });
