@@ -67,8 +67,7 @@ export function missing(declared: Declarations, { keyspaces }: Topology): Keyspa
 function definitionOf(name: string, descriptor: Descriptor): KeyspaceDeclaration {
   const { replication, replicas, limits, quorum, conflicts, placement, ack, answer, order, minInSync } =
     descriptor.options;
-  const shards =
-    descriptor.options.shards ?? (descriptor.kind === "opened" ? descriptor.defaultShards : undefined);
+  const shards = descriptor.options.shards ?? descriptor.defaultShards;
   return {
     name,
     ...(replication === undefined ? {} : { replication }),

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { FakeCluster, passing } from "./cluster.testkit.ts";
 import { type ClientOptions, type Keyspaces, openClient } from "./connect.ts";
-import { counter, map, register, set } from "./schema/keyspaces.ts";
+import { counter, map, register, set } from "./keyspaces/declare.ts";
 
 const open = <const K extends Keyspaces>(cluster: FakeCluster, options: ClientOptions<K>) =>
   passing(cluster, openClient(cluster.connect(), cluster.runtime, options));

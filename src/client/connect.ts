@@ -5,9 +5,8 @@ import { Caller } from "./calls/caller.ts";
 import { BOUNDS, type CallDefaults, type OfAck, READ_OPTIONS } from "./calls/options.ts";
 import type { directories, Directory } from "./directory/directory.ts";
 import { ClientDriver, type ClientRuntime } from "./driver.ts";
-import { CounterKeyspace } from "./keyspaces/counter.ts";
-import { asBigint, asNumber } from "./keyspaces/integers.ts";
-import { MapKeyspace } from "./keyspaces/map.ts";
+import type { CounterKeyspace } from "./keyspaces/counter.ts";
+import type { MapKeyspace } from "./keyspaces/map.ts";
 import type {
   MergingCounterKeyspace,
   MergingMapKeyspace,
@@ -17,8 +16,7 @@ import type {
 import { Names } from "./keyspaces/names.ts";
 import type { PerKeyCounterKeyspace, PerKeyRegisterKeyspace } from "./keyspaces/per-key.ts";
 import type { RegisterKeyspace } from "./keyspaces/register.ts";
-import { SiblingRegisterKeyspace } from "./keyspaces/sibling-register.ts";
-import { SetKeyspace } from "./keyspaces/set.ts";
+import type { SetKeyspace } from "./keyspaces/set.ts";
 import { type ClientStatus, DEFAULT_MACHINE_OPTIONS, type MachineOptions } from "./machine/machine.ts";
 import { type ReachOptions, reachProblem } from "./machine/reach.ts";
 import { opened } from "./opening.ts";
@@ -220,7 +218,7 @@ export async function openClient<const K extends Keyspaces = Record<never, never
     transaction: (body, how) => caller.transact((tx: Transaction<K>) => body(tx), how),
   };
   for (const [name, descriptor] of Object.entries<Descriptor>(keyspaces))
-    caller.handles.set(name, handleOf(caller, new Names(keyspaceNameOf(name)), descriptor));
+    caller.handles.set(name, descriptor.open(caller, new Names(keyspaceNameOf(name))));
   return Object.freeze({
     ...transactions,
     directory: options.directories?.(caller, driver.status().zone) ?? refuseDirectory,
@@ -255,21 +253,4 @@ function byClusterName(keyspaces: Keyspaces): Keyspaces {
     declaredAs.set(name, declared);
   }
   return Object.fromEntries([...declaredAs].map(([name, declared]) => [name, keyspaces[declared]!]));
-}
-
-function handleOf(caller: Caller, names: Names, descriptor: Descriptor): KeyspaceOf<Descriptor> {
-  switch (descriptor.kind) {
-    case "opened":
-      return descriptor.open(caller, names);
-    case "register":
-      return new SiblingRegisterKeyspace(caller, names, descriptor.values);
-    case "counter":
-      return descriptor.bigint === true
-        ? new CounterKeyspace(caller, names, asBigint)
-        : new CounterKeyspace(caller, names, asNumber);
-    case "set":
-      return new SetKeyspace(caller, names, descriptor.values);
-    case "map":
-      return new MapKeyspace(caller, names, descriptor.values);
-  }
 }

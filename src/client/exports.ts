@@ -64,30 +64,27 @@ export type { ReachOptions } from "./machine/reach.ts";
 export type { ClientStatus, MachineOptions } from "./machine/machine.ts";
 export type { Delivery } from "./machine/outcome.ts";
 export { bigint, bytes, type Codec, json, text } from "./schema/codec.ts";
-export {
-  type BigintCounter,
-  type Counter,
-  counter,
-  type KeyspaceOptions,
-  map,
-  type MapOf,
-  type MergingBigintCounter,
-  type MergingCounter,
-  type MergingMapOf,
-  type MergingOptions,
-  type MergingRegister,
-  type MergingSetOf,
-  type Opened,
-  type EtcdOptions,
-  type OrderedOptions,
-  type PerKeyBigintCounter,
-  type PerKeyCounter,
-  type PerKeyOptions,
-  type PerKeyRegister,
-  type Register,
-  register,
-  set,
-  type SetOf,
+export { counter, map, register, set } from "./keyspaces/declare.ts";
+export type {
+  BigintCounter,
+  Counter,
+  KeyspaceOptions,
+  MapOf,
+  MergingBigintCounter,
+  MergingCounter,
+  MergingMapOf,
+  MergingOptions,
+  MergingRegister,
+  MergingSetOf,
+  Opened,
+  EtcdOptions,
+  OrderedOptions,
+  PerKeyBigintCounter,
+  PerKeyCounter,
+  PerKeyOptions,
+  PerKeyRegister,
+  Register,
+  SetOf,
 } from "./schema/keyspaces.ts";
 export { richJson } from "./schema/rich-json.ts";
 export type { StandardSchema } from "./schema/standard-schema.ts";

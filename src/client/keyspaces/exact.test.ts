@@ -3,7 +3,7 @@ import { describe, expect, expectTypeOf, test } from "vitest";
 import { FakeCluster, passing } from "../cluster.testkit.ts";
 import { type KeyspaceOf, openClient } from "../connect.ts";
 import { bigint, text } from "../schema/codec.ts";
-import { counter, map, register } from "../schema/keyspaces.ts";
+import { counter, map, register } from "./declare.ts";
 import type { MergingCounterKeyspace } from "./merging.ts";
 
 const FIRST = 2n ** 53n + 1n;

@@ -6,7 +6,7 @@ import type { CallDefaults } from "../calls/options.ts";
 import { BatchError } from "../errors.ts";
 import { text } from "../schema/codec.ts";
 import type { MapKeyspace } from "./map.ts";
-import { counter, map, register, set } from "../schema/keyspaces.ts";
+import { counter, map, register, set } from "./declare.ts";
 
 interface Account {
   readonly balance: number;

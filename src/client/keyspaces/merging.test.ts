@@ -3,7 +3,7 @@ import { FakeCluster, NO_FAULTS, passing } from "../cluster.testkit.ts";
 import type { CallDefaults } from "../calls/options.ts";
 import { type KeyspaceOf, openClient } from "../connect.ts";
 import { text } from "../schema/codec.ts";
-import { counter, map, register, set } from "../schema/keyspaces.ts";
+import { counter, map, register, set } from "./declare.ts";
 import type { CounterKeyspace } from "./counter.ts";
 import type { MapKeyspace } from "./map.ts";
 import type {

@@ -16,11 +16,9 @@ import type { Placement } from "../../api/keyspaces.ts";
 import type { Caller } from "../calls/caller.ts";
 import type { Names } from "../keyspaces/names.ts";
 import type { Codec } from "./codec.ts";
-import type { InputOf, OutputOf, StandardSchema } from "./standard-schema.ts";
-import { type Values, valuesOf } from "./values.ts";
-import { checkDeclared, VALUE_OPTIONS } from "./declared-options.ts";
-import type { OptionNames } from "../calls/check-options.ts";
-import { type FitsJson } from "./json-type.ts";
+import type { OutputOf, StandardSchema } from "./standard-schema.ts";
+import type { Values } from "./values.ts";
+import type { FitsJson } from "./json-type.ts";
 
 interface CommonOptions {
   /** Copies of each shard. */
@@ -129,84 +127,91 @@ export type CheckedOptions<S extends StandardSchema, O = OrderedOptions> = O & {
   readonly codec?: Codec<OutputOf<S>> | Codec<unknown>;
 } & Encodable<OutputOf<S>>;
 
+/** A declaration brings the code of its keyspace, so that programs which lack it do not bundle that. */
+interface Declared<Handle = object> {
+  /** For `ensure`, unless the options name a number; not compared with the catalog. */
+  readonly defaultShards?: number;
+  open(caller: Caller, names: Names): Handle;
+}
+
 /** Marks a keyspace whose writes can choose their `ack`. */
 export interface Acked {
   readonly options: AckedOptions;
 }
 
-export interface Register<In, Out = In> {
+export interface Register<In, Out = In> extends Declared {
   readonly kind: "register";
   readonly options: OrderedOptions | EtcdOptions;
   readonly values: Values<In, Out>;
 }
 
-export interface MergingRegister<In, Out = In> {
+export interface MergingRegister<In, Out = In> extends Declared {
   readonly kind: "register";
   readonly options: MergingOptions;
   readonly values: Values<In, Out>;
 }
 
-export interface Counter {
+export interface Counter extends Declared {
   readonly kind: "counter";
   readonly options: OrderedOptions | EtcdOptions;
   readonly bigint?: false;
 }
 
-export interface BigintCounter {
+export interface BigintCounter extends Declared {
   readonly kind: "counter";
   readonly options: OrderedOptions | EtcdOptions;
   readonly bigint: true;
 }
 
-export interface MergingCounter {
+export interface MergingCounter extends Declared {
   readonly kind: "counter";
   readonly options: MergingOptions;
   readonly bigint?: false;
 }
 
-export interface MergingBigintCounter {
+export interface MergingBigintCounter extends Declared {
   readonly kind: "counter";
   readonly options: MergingOptions;
   readonly bigint: true;
 }
 
-export interface PerKeyRegister<In, Out = In> {
+export interface PerKeyRegister<In, Out = In> extends Declared {
   readonly kind: "register";
   readonly options: PerKeyOptions;
   readonly values: Values<In, Out>;
 }
 
-export interface PerKeyCounter {
+export interface PerKeyCounter extends Declared {
   readonly kind: "counter";
   readonly options: PerKeyOptions;
   readonly bigint?: false;
 }
 
-export interface PerKeyBigintCounter {
+export interface PerKeyBigintCounter extends Declared {
   readonly kind: "counter";
   readonly options: PerKeyOptions;
   readonly bigint: true;
 }
 
-export interface SetOf<In, Out = In> {
+export interface SetOf<In, Out = In> extends Declared {
   readonly kind: "set";
   readonly options: OrderedOptions;
   readonly values: Values<In, Out>;
 }
 
-export interface MergingSetOf<In, Out = In> {
+export interface MergingSetOf<In, Out = In> extends Declared {
   readonly kind: "set";
   readonly options: MergingOptions;
   readonly values: Values<In, Out>;
 }
 
-export interface MapOf<In, Out = In> {
+export interface MapOf<In, Out = In> extends Declared {
   readonly kind: "map";
   readonly options: OrderedOptions;
   readonly values: Values<In, Out>;
 }
 
-export interface MergingMapOf<In, Out = In> {
+export interface MergingMapOf<In, Out = In> extends Declared {
   readonly kind: "map";
   readonly options: MergingOptions;
   readonly values: Values<In, Out>;
@@ -226,141 +231,12 @@ type Merging =
   | MergingMapOf<never, unknown>;
 type PerKey = PerKeyRegister<never, unknown> | PerKeyCounter | PerKeyBigintCounter;
 
-/** A kind of keyspace that brings its own code, so that programs which do not declare it do not bundle it. */
-export interface Opened<Handle> {
+/** A declaration whose type names its handle, whatever the options are. */
+export interface Opened<Handle> extends Declared<Handle> {
   readonly kind: "opened";
   readonly options: KeyspaceOptions;
-  /** For `ensure`, unless the options name a number; not compared with the catalog. */
-  readonly defaultShards?: number;
   /** False for channels, which the catalog does not know. */
   readonly stored?: false;
-  open(caller: Caller, names: Names): Handle;
 }
 
 export type Descriptor = Ordered | Merging | PerKey | Opened<object>;
-
-type AnyValueOptions = KeyspaceOptions & {
-  readonly schema?: StandardSchema;
-  readonly codec?: Pick<Codec<never>, "name" | "encode"> & Pick<Codec<unknown>, "decode">;
-};
-
-/** The return type of the overloads of the four functions below. */
-type Described<Kind extends "register" | "set" | "map"> = Descriptor & {
-  readonly kind: Kind;
-  readonly values: Values<never, never>;
-};
-
-const described = <Kind extends "register" | "set" | "map">(
-  kind: Kind,
-  { schema, codec, ...options }: AnyValueOptions,
-): Described<Kind> =>
-  ({
-    kind,
-    options,
-    values: valuesOf<never, never>({
-      ...(schema === undefined ? {} : { schema: schema as StandardSchema<never, never> }),
-      ...(codec === undefined ? {} : { codec: codec as Codec<never> }),
-    }),
-  }) as Described<Kind>;
-
-/** Declares a keyspace with one versioned value for each key, read and replaced as a whole. */
-export function register<S extends StandardSchema>(
-  options: CheckedOptions<S, AckedOptions>,
-): Register<InputOf<S>, OutputOf<S>> & Acked;
-export function register<T>(options: EncodedOptions<T, AckedOptions>): Register<T> & Acked;
-export function register<T>(options: TypedOptions<T, AckedOptions>): Register<NoInfer<T>> & Acked;
-export function register<S extends StandardSchema>(
-  options: CheckedOptions<S, OrderedOptions | EtcdOptions>,
-): Register<InputOf<S>, OutputOf<S>>;
-export function register<S extends StandardSchema>(
-  options: CheckedOptions<S, MergingOptions>,
-): MergingRegister<InputOf<S>, OutputOf<S>>;
-export function register<T>(options: EncodedOptions<T, OrderedOptions | EtcdOptions>): Register<T>;
-export function register<T>(options: EncodedOptions<T, MergingOptions>): MergingRegister<T>;
-export function register<T>(options: TypedOptions<T, MergingOptions>): MergingRegister<NoInfer<T>>;
-export function register<S extends StandardSchema>(
-  options: CheckedOptions<S, PerKeyOptions>,
-): PerKeyRegister<InputOf<S>, OutputOf<S>>;
-export function register<T>(options: EncodedOptions<T, PerKeyOptions>): PerKeyRegister<T>;
-export function register<T>(options: TypedOptions<T, PerKeyOptions>): PerKeyRegister<NoInfer<T>>;
-export function register<T>(
-  this: FitsJson<T>,
-  options?: TypedOptions<T, OrderedOptions | EtcdOptions>,
-): Register<NoInfer<T>>;
-export function register(options: AnyValueOptions = {}): Descriptor {
-  checkDeclared(options);
-  return described("register", options);
-}
-
-interface AsBigint {
-  /** Reads counts as exact `bigint`s. Default: as `number`, where a count beyond 2^53 - 1 is an error. */
-  readonly bigint: true;
-}
-
-/** Declares a keyspace with a 64-bit integer for each key. A missing key counts as 0. */
-export function counter(options: AckedOptions & AsBigint): BigintCounter & Acked;
-export function counter(options: AckedOptions): Counter & Acked;
-export function counter(options: MergingOptions & AsBigint): MergingBigintCounter;
-export function counter(options: (OrderedOptions | EtcdOptions) & AsBigint): BigintCounter;
-export function counter(options: MergingOptions): MergingCounter;
-export function counter(options: PerKeyOptions & AsBigint): PerKeyBigintCounter;
-export function counter(options: PerKeyOptions): PerKeyCounter;
-export function counter(options?: OrderedOptions | EtcdOptions): Counter;
-export function counter({ bigint, ...options }: KeyspaceOptions & Partial<AsBigint> = {}): Descriptor {
-  checkDeclared(options, { bigint: "" } satisfies OptionNames<AsBigint>);
-  return { kind: "counter", options, ...(bigint === true ? { bigint } : {}) } as Descriptor;
-}
-
-/** The later of an add and a removal wins: short for `conflicts: "timestamps"`, by default with `gossip`. */
-type LatestOptions = Partial<MergingOptions> & { readonly conflict: "latest"; readonly conflicts?: never };
-
-/**
- * Declares a keyspace with a set for each key. Members are compared by their bytes, so JSON members by
- * content.
- */
-export function set<S extends StandardSchema>(
-  options: CheckedOptions<S, LatestOptions>,
-): MergingSetOf<InputOf<S>, OutputOf<S>>;
-export function set<T>(options: EncodedOptions<T, LatestOptions>): MergingSetOf<T>;
-export function set<T>(options: TypedOptions<T, LatestOptions>): MergingSetOf<NoInfer<T>>;
-export function set<S extends StandardSchema>(
-  options: CheckedOptions<S, AckedOptions>,
-): SetOf<InputOf<S>, OutputOf<S>> & Acked;
-export function set<T>(options: EncodedOptions<T, AckedOptions>): SetOf<T> & Acked;
-export function set<T>(options: TypedOptions<T, AckedOptions>): SetOf<NoInfer<T>> & Acked;
-export function set<S extends StandardSchema>(options: CheckedOptions<S>): SetOf<InputOf<S>, OutputOf<S>>;
-export function set<S extends StandardSchema>(
-  options: CheckedOptions<S, MergingOptions>,
-): MergingSetOf<InputOf<S>, OutputOf<S>>;
-export function set<T>(options: EncodedOptions<T>): SetOf<T>;
-export function set<T>(options: EncodedOptions<T, MergingOptions>): MergingSetOf<T>;
-export function set<T>(options: TypedOptions<T, MergingOptions>): MergingSetOf<NoInfer<T>>;
-export function set<T>(this: FitsJson<T>, options?: TypedOptions<T>): SetOf<NoInfer<T>>;
-export function set({
-  conflict,
-  ...options
-}: Partial<AnyValueOptions> & { readonly conflict?: "latest" } = {}): Descriptor {
-  checkDeclared(options, { ...VALUE_OPTIONS, conflict: "" });
-  const chosen =
-    conflict === "latest" ? { replication: "gossip", ...options, conflicts: "timestamps" } : options;
-  return described("set", chosen as AnyValueOptions);
-}
-
-/** Declares a keyspace with a map of fields for each key. Each field is read and replaced on its own. */
-export function map<S extends StandardSchema>(
-  options: CheckedOptions<S, AckedOptions>,
-): MapOf<InputOf<S>, OutputOf<S>> & Acked;
-export function map<T>(options: EncodedOptions<T, AckedOptions>): MapOf<T> & Acked;
-export function map<T>(options: TypedOptions<T, AckedOptions>): MapOf<NoInfer<T>> & Acked;
-export function map<S extends StandardSchema>(options: CheckedOptions<S>): MapOf<InputOf<S>, OutputOf<S>>;
-export function map<S extends StandardSchema>(
-  options: CheckedOptions<S, MergingOptions>,
-): MergingMapOf<InputOf<S>, OutputOf<S>>;
-export function map<T>(options: EncodedOptions<T>): MapOf<T>;
-export function map<T>(options: EncodedOptions<T, MergingOptions>): MergingMapOf<T>;
-export function map<T>(options: TypedOptions<T, MergingOptions>): MergingMapOf<NoInfer<T>>;
-export function map<T>(this: FitsJson<T>, options?: TypedOptions<T>): MapOf<NoInfer<T>>;
-export function map(options: AnyValueOptions = {}): Descriptor {
-  checkDeclared(options);
-  return described("map", options);
-}

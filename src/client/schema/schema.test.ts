@@ -10,7 +10,8 @@ import type { OfAck } from "../calls/options.ts";
 import type { KeyspaceOf } from "../connect.ts";
 import { canonicalJson } from "./canonical-json.ts";
 import { bytes, json, text } from "./codec.ts";
-import { counter, map, register, set, type Register } from "./keyspaces.ts";
+import { counter, map, register, set } from "../keyspaces/declare.ts";
+import type { Register } from "./keyspaces.ts";
 import type { StandardSchema } from "./standard-schema.ts";
 import { tries } from "../../../test/extent.ts";
 

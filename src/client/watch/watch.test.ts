@@ -4,7 +4,7 @@ import { openClient } from "../connect.ts";
 import { nodeId } from "../../core/ids.ts";
 import { CompactedError } from "../errors.ts";
 import { text } from "../schema/codec.ts";
-import { counter, register, set } from "../schema/keyspaces.ts";
+import { counter, register, set } from "../keyspaces/declare.ts";
 import type { Change, Watch } from "./watch.ts";
 import { extent, seeds } from "../../../test/extent.ts";
 
