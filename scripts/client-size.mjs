@@ -14,7 +14,7 @@ export const PAGES = {
   "registers and counters": `export { connect, counter, register } from "kvorum/client";`,
 };
 
-/** Bytes of the minified bundle and of what travels; `imports`: what a browser would not find. */
+/** The minified bundle, its bytes and those that travel; `imports`: what a browser would not find. */
 export async function clientSize(source) {
   const page = join(CLIENT, "../page.js");
   const bundle = await rolldown({
@@ -32,7 +32,7 @@ export async function clientSize(source) {
   try {
     const { output } = await bundle.generate({ format: "esm", minify: true });
     const [{ code, imports }] = output;
-    return { minified: Buffer.byteLength(code), compressed: gzipSync(code).length, imports };
+    return { code, minified: Buffer.byteLength(code), compressed: gzipSync(code).length, imports };
   } finally {
     await bundle.close();
   }

@@ -115,9 +115,14 @@ export interface ChannelLinkListener {
   onEnd(code: ErrorCode, detail: string): void;
 }
 
+/** The numbers by which commands are sent to nodes. */
+export type CommandIds = Readonly<Partial<Record<CommandName, number>>>;
+
 export interface ClientTransport {
   /** Called once, before anything is sent. */
   listen(listener: TransportListener): void;
+  /** Names commands that will be sent, for a transport that does not carry the table of all of them. */
+  addCommands?(ids: CommandIds): void;
   /** Asks for the present topology; any number of calls may be answered by one `onTopology`. */
   refresh(): void;
   /**

@@ -217,8 +217,10 @@ export async function openClient<const K extends Keyspaces = Record<never, never
   const transactions: Transactions<K> = {
     transaction: (body, how) => caller.transact((tx: Transaction<K>) => body(tx), how),
   };
-  for (const [name, descriptor] of Object.entries<Descriptor>(keyspaces))
+  for (const [name, descriptor] of Object.entries<Descriptor>(keyspaces)) {
+    transport.addCommands?.(descriptor.commandIds);
     caller.handles.set(name, descriptor.open(caller, new Names(keyspaceNameOf(name))));
+  }
   return Object.freeze({
     ...transactions,
     directory: options.directories?.(caller, driver.status().zone) ?? refuseDirectory,

@@ -1,8 +1,12 @@
 import { expect, test } from "vitest";
+import { COMMAND_IDS } from "../../src/api/command-ids.ts";
+import { BASIC_COMMAND_IDS } from "../../src/client/socket/basic-commands.ts";
 
 interface Sizes {
   readonly PAGES: Readonly<Record<string, string>>;
-  clientSize(source: string): Promise<{ readonly minified: number; readonly imports: readonly string[] }>;
+  clientSize(
+    source: string,
+  ): Promise<{ readonly code: string; readonly minified: number; readonly imports: readonly string[] }>;
 }
 
 const { PAGES, clientSize } = (await import(
@@ -16,4 +20,15 @@ test.each([
   const { minified, imports } = await clientSize(PAGES[page]!);
   expect(imports).toEqual([]);
   expect(minified).toBeLessThan(budgetBytes);
+});
+
+test("keyspaces that bring no table of commands name only the basic ones", async () => {
+  const { code } = await clientSize(
+    `export { channel, connect, counter, max, register } from "kvorum/client";`,
+  );
+  // The minifier writes every string in backticks. "object" is a `typeof` there, and "expire" a method.
+  const named = Object.entries(COMMAND_IDS).filter(
+    ([name]) => !["object", "expire"].includes(name) && code.includes(`\`${name}\``),
+  );
+  expect(BASIC_COMMAND_IDS).toEqual(Object.fromEntries(named));
 });

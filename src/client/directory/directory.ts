@@ -1,4 +1,5 @@
 /** The public API of a directory: docs/DIRECTORY.md. */
+import { COMMAND_IDS } from "../../api/command-ids.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import * as directoryCalls from "../../api/types/directory/calls.ts";
@@ -314,6 +315,7 @@ const mayFindOwner = (error: unknown): boolean =>
  * it.
  */
 export function directories(caller: Caller, zone: string | undefined): (name: string) => Directory {
+  caller.driver.transport.addCommands?.(COMMAND_IDS);
   const opened = new Map<string, Directory>();
   return (name) => {
     if (!opened.has(name)) opened.set(name, new Directory(caller, name, zone));

@@ -1,4 +1,6 @@
 /** Declares keyspaces of registers, counters, sets and maps. */
+import { COMMAND_IDS } from "../../api/command-ids.ts";
+import type { CommandIds } from "../../api/transport.ts";
 import type { Caller } from "../calls/caller.ts";
 import type { OptionNames } from "../calls/check-options.ts";
 import type { Codec } from "../schema/codec.ts";
@@ -48,6 +50,7 @@ type AnyValueOptions = KeyspaceOptions & {
 function ofValues(
   kind: "register" | "set" | "map",
   Handle: new (caller: Caller, names: Names, values: Values<never, never>) => object,
+  commandIds: CommandIds,
   { schema, codec, ...options }: AnyValueOptions,
 ): Descriptor {
   const values = valuesOf<never, never>({
@@ -55,7 +58,7 @@ function ofValues(
     ...(codec === undefined ? {} : { codec: codec as Codec<never> }),
   });
   const open = (caller: Caller, names: Names): object => new Handle(caller, names, values);
-  return { kind, options, values, open } as Descriptor;
+  return { kind, options, values, commandIds, open } as Descriptor;
 }
 
 /** Declares a keyspace with one versioned value for each key, read and replaced as a whole. */
@@ -84,7 +87,7 @@ export function register<T>(
 ): Register<NoInfer<T>>;
 export function register(options: AnyValueOptions = {}): Descriptor {
   checkDeclared(options);
-  return ofValues("register", SiblingRegisterKeyspace, options);
+  return ofValues("register", SiblingRegisterKeyspace, {}, options);
 }
 
 interface AsBigint {
@@ -105,7 +108,13 @@ export function counter({ bigint, ...options }: KeyspaceOptions & Partial<AsBigi
   checkDeclared(options, { bigint: "" } satisfies OptionNames<AsBigint>);
   const type: IntegerType<number | bigint> = bigint === true ? asBigint : asNumber;
   const open = (caller: Caller, names: Names): object => new CounterKeyspace(caller, names, type);
-  return { kind: "counter", options, ...(bigint === true ? { bigint } : {}), open } as Descriptor;
+  return {
+    kind: "counter",
+    options,
+    ...(bigint === true && { bigint }),
+    commandIds: {},
+    open,
+  } as Descriptor;
 }
 
 /** The later of an add and a removal wins: short for `conflicts: "timestamps"`, by default with `gossip`. */
@@ -140,7 +149,7 @@ export function set({
   checkDeclared(options, { ...VALUE_OPTIONS, conflict: "" });
   const chosen =
     conflict === "latest" ? { replication: "gossip", ...options, conflicts: "timestamps" } : options;
-  return ofValues("set", SetKeyspace, chosen as AnyValueOptions);
+  return ofValues("set", SetKeyspace, COMMAND_IDS, chosen as AnyValueOptions);
 }
 
 /** Declares a keyspace with a map of fields for each key. Each field is read and replaced on its own. */
@@ -159,5 +168,5 @@ export function map<T>(options: TypedOptions<T, MergingOptions>): MergingMapOf<N
 export function map<T>(this: FitsJson<T>, options?: TypedOptions<T>): MapOf<NoInfer<T>>;
 export function map(options: AnyValueOptions = {}): Descriptor {
   checkDeclared(options);
-  return ofValues("map", MapKeyspace, options);
+  return ofValues("map", MapKeyspace, COMMAND_IDS, options);
 }

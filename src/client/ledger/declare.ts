@@ -1,4 +1,5 @@
 /** Declares a keyspace of ledgers. */
+import { COMMAND_IDS } from "../../api/command-ids.ts";
 import type { OfAck } from "../calls/options.ts";
 import type {
   AckedOptions,
@@ -48,6 +49,7 @@ export function ledger<In, Out>(
   return {
     kind: "opened",
     options,
+    commandIds: COMMAND_IDS,
     open: (caller, names) =>
       new LedgerKeyspace(caller, names, valuesOf(given), new TrustedHeads(names.keyspace, heads)),
   };

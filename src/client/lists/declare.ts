@@ -1,4 +1,5 @@
 /** Declares a keyspace of lists. */
+import { COMMAND_IDS } from "../../api/command-ids.ts";
 import type { OfAck } from "../calls/options.ts";
 import type {
   AckedOptions,
@@ -30,6 +31,7 @@ export function list<In, Out>(given: OrderedOptions & ValueOptions<In, Out> = {}
   return {
     kind: "opened",
     options,
+    commandIds: COMMAND_IDS,
     open: (caller, names) => new ListKeyspace(caller, names, valuesOf(given)),
   };
 }

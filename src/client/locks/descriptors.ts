@@ -1,4 +1,5 @@
 /** Declarations of keyspaces of locks, elections and ephemeral keys. */
+import { COMMAND_IDS } from "../../api/command-ids.ts";
 import { KvorumError } from "../../core/errors.ts";
 import { hasRevisions } from "../../core/replications.ts";
 import type {
@@ -28,7 +29,12 @@ function leased<Handle>(options: Options, handleOf: (leases: Leases) => Handle):
       "contradiction",
       `Leases need one order, which ${replication} does not have: use raft.`,
     );
-  return { kind: "opened", options, open: (caller, names) => handleOf(new Leases(caller, names, options)) };
+  return {
+    kind: "opened",
+    options,
+    commandIds: COMMAND_IDS,
+    open: (caller, names) => handleOf(new Leases(caller, names, options)),
+  };
 }
 
 /** Declares a keyspace with a mutex, read/write lock or semaphore for each key. */

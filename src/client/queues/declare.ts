@@ -1,4 +1,5 @@
 /** Declares a queue among a client's keyspaces: `jobs: queue<T>()`. */
+import { COMMAND_IDS } from "../../api/command-ids.ts";
 import { DEFAULT_QUEUE, type JobSettings } from "../../api/types/queue/calls.ts";
 import type { Codec } from "../schema/codec.ts";
 import type {
@@ -65,6 +66,7 @@ export function queue(options: QueueOptions & ValueOptions<unknown, unknown> = {
     options,
     values,
     results,
+    commandIds: COMMAND_IDS,
     open: (caller, names) => new QueueKeyspace(new Remote(caller, names, DEFAULT_QUEUE), declared),
   };
 }

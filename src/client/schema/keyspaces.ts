@@ -13,6 +13,7 @@ import type {
 } from "../../core/replications.ts";
 import type { KeyspaceLimits } from "../../api/keyspaces.ts";
 import type { Placement } from "../../api/keyspaces.ts";
+import type { CommandIds } from "../../api/transport.ts";
 import type { Caller } from "../calls/caller.ts";
 import type { Names } from "../keyspaces/names.ts";
 import type { Codec } from "./codec.ts";
@@ -131,6 +132,8 @@ export type CheckedOptions<S extends StandardSchema, O = OrderedOptions> = O & {
 interface Declared<Handle = object> {
   /** For `ensure`, unless the options name a number; not compared with the catalog. */
   readonly defaultShards?: number;
+  /** Covers the commands that the keyspace sends besides `BASIC_COMMAND_IDS`. */
+  readonly commandIds: CommandIds;
   open(caller: Caller, names: Names): Handle;
 }
 

@@ -3,12 +3,13 @@
  * discovers the nodes from the first seed that answers.
  */
 import { delayAfter } from "../../core/backoff.ts";
+import { invariant } from "../../core/assert.ts";
 import { ERRORS, type ErrorCode, KvorumError } from "../../core/errors.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import { Failure } from "../../core/reply.ts";
 import type { AdminResult } from "../../api/admin.ts";
 import type { WatchHandle, WatchListener, WatchOptions } from "../../api/watch.ts";
-import { COMMAND_IDS, type CommandName } from "../../api/command-ids.ts";
+import type { CommandName } from "../../api/command-ids.ts";
 import { toForwarded } from "../../api/transport.ts";
 import { topologyFrom } from "../topology.ts";
 import type { WireTopology } from "../../api/wire/messages.ts";
@@ -16,10 +17,12 @@ import type {
   ChannelLinkListener,
   ClientRequest,
   ClientTransport,
+  CommandIds,
   ReplyListener,
   TransportListener,
 } from "../../api/transport.ts";
 import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
+import { BASIC_COMMAND_IDS } from "./basic-commands.ts";
 import type { LinkError, SocketAddress } from "./channel.ts";
 import { Link, type LinkOptions } from "./link.ts";
 
@@ -55,6 +58,7 @@ const TRIM_INTERVAL_MS = 1_000;
 export class SocketTransport implements ClientTransport {
   readonly #options: SocketOptions;
   readonly #places = new Map<NodeId, Place>();
+  readonly #commandIds = { ...BASIC_COMMAND_IDS };
   #listener: TransportListener | null = null;
   /** Connections whose node is not yet known. */
   readonly #unnamed = new Set<Link>();
@@ -87,13 +91,23 @@ export class SocketTransport implements ClientTransport {
     else this.#askSeeds();
   }
 
+  addCommands(ids: CommandIds): void {
+    Object.assign(this.#commandIds, ids);
+  }
+
+  readonly #numberOf = (name: CommandName): { readonly id: number } => {
+    const id = this.#commandIds[name];
+    invariant(id !== undefined, "a keyspace sent a command that its declaration lacks");
+    return { id };
+  };
+
   send(node: NodeId, request: ClientRequest, done: ReplyListener): void {
     const understood =
       this.#takesTraces || request.traceparent === undefined
         ? request
         : { ...request, traceparent: undefined };
     this.#at(node, {
-      start: (link) => link.request(toForwarded(understood, numberOf), done),
+      start: (link) => link.request(toForwarded(understood, this.#numberOf), done),
       fail: ({ code, detail }) => done(failureOf(code, detail), null, null),
     });
   }
@@ -310,8 +324,6 @@ export class SocketTransport implements ClientTransport {
     }
   }
 }
-
-const numberOf = (name: CommandName): { readonly id: number } => ({ id: COMMAND_IDS[name] });
 
 const failureOf = (code: ErrorCode, detail: string): Failure =>
   new Failure(`${code.toUpperCase()} ${ERRORS[code].sentence} ${detail}`, code);

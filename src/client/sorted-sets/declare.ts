@@ -1,4 +1,5 @@
 /** Declares a keyspace of sorted sets. */
+import { COMMAND_IDS } from "../../api/command-ids.ts";
 import type { OfAck } from "../calls/options.ts";
 import type {
   AckedOptions,
@@ -45,6 +46,7 @@ export function sortedSet<In, Out>(given: KeyspaceOptions & ValueOptions<In, Out
   return {
     kind: "opened",
     options,
+    commandIds: COMMAND_IDS,
     open: (caller, names) => new SortedSetKeyspace(caller, names, valuesOf(given)),
   };
 }

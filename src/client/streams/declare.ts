@@ -1,4 +1,5 @@
 /** Declares a keyspace of streams. */
+import { COMMAND_IDS } from "../../api/command-ids.ts";
 import type { OfAck } from "../calls/options.ts";
 import type {
   AckedOptions,
@@ -34,6 +35,7 @@ export function stream<In, Out>(given: OrderedOptions & ValueOptions<In, Out> = 
   return {
     kind: "opened",
     options,
+    commandIds: COMMAND_IDS,
     open: (caller, names) => new StreamKeyspace(caller, names, valuesOf(given)),
   };
 }
