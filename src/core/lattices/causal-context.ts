@@ -9,7 +9,7 @@
 import { type ByteReader, type ByteWriter, CodecError } from "../bytes.ts";
 import type { ReplicaId } from "../ids.ts";
 import { counts, readPositive, replicas } from "./encoding.ts";
-import { lattice, type Lattice } from "./lattice.ts";
+import { type Codec, lattice, type Lattice } from "./lattice.ts";
 
 export interface Dot {
   readonly replica: ReplicaId;
@@ -112,7 +112,7 @@ function ascending(counters: number[]): readonly number[] {
   return counters;
 }
 
-function joinContexts(left: CausalContext, right: CausalContext): CausalContext {
+export function joinContexts(left: CausalContext, right: CausalContext): CausalContext {
   const joined: Events[] = [];
   let l = 0;
   let r = 0;
@@ -218,7 +218,10 @@ function readCounters(reader: ByteReader): readonly number[] {
 }
 
 /** Sets of events under union. */
-export const causalContexts: Lattice<CausalContext> = lattice({
+/** For the typed client, which only joins contexts: web pages do not bundle the rest of the lattice. */
+export const contextCodec: Codec<CausalContext> = { encode: encodeContext, decode: decodeContext };
+
+export const causalContexts: Lattice<CausalContext> = /* @__PURE__ */ lattice({
   name: "causal context",
   bottom: EMPTY_CONTEXT,
   join: joinContexts,
