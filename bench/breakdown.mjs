@@ -110,11 +110,11 @@ try {
     const folder = join(profiles, node.name);
     mkdirSync(folder);
     cluster.nodeFlags = ["--cpu-prof", `--cpu-prof-dir=${folder}`, "--cpu-prof-interval=250"];
-    cluster.startNode(node, [`--initial=${cluster.initial}`]);
+    cluster.startNode(node, { initial: cluster.nodes });
   }
   await Promise.all(cluster.nodes.map((node) => cluster.untilReady(node)));
   const [asked, other] = cluster.nodes;
-  const shape = { protocol: "resp", ports: [asked.port], keys: 1000, value: "x".repeat(100) };
+  const shape = { protocol: "resp", ports: [asked.resp], keys: 1000, value: "x".repeat(100) };
   await generate({ ...shape, kind: "fill", clients: 8, pipeline: 16, setUp: true });
   // Until leaderships have come here, and the code is compiled.
   const many = { ...shape, kind: "write", clients: 64, pipeline: 1 };

@@ -99,7 +99,7 @@ async function portOfFollower(cluster, name) {
   const { keyspaces, nodes } = await cluster.status(cluster.nodes[0]);
   const { leader } = keyspaces.find((keyspace) => keyspace.name === name).shardList[0];
   const follower = nodes.find(({ id }) => id !== leader);
-  return cluster.nodes.find((node) => node.name === follower.name).port;
+  return cluster.nodes.find((node) => node.name === follower.name).resp;
 }
 
 /** Lets nodes of the cluster stand still now and then, until the returned function is called. */

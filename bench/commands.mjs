@@ -52,7 +52,7 @@ async function startKvorum() {
   let port;
   const leads = ({ keyspace, role }) => keyspace === "default" && role === "leader";
   await until("the shard has a leader", async () => {
-    for (const node of cluster.nodes) if ((await cluster.status(node)).replicas.some(leads)) port = node.port;
+    for (const node of cluster.nodes) if ((await cluster.status(node)).replicas.some(leads)) port = node.resp;
     return port !== undefined;
   });
   return { servers: cluster, clients: connect(port), cpu: () => cluster.cpuOfAll().all, flushes: true };

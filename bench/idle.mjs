@@ -13,7 +13,7 @@ import { spawn } from "node:child_process";
 import { parseArgs } from "node:util";
 import { atExit } from "./lib/cleanup.mjs";
 import { Cluster, sleep, ticks } from "./lib/cluster.mjs";
-import { startLoad } from "./lib/load.mjs";
+import { startLoad } from "./lib/generator.mjs";
 import { locate } from "./lib/peers.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
 
@@ -64,21 +64,20 @@ async function measure(shards) {
   await lose(cluster, shards, "idle");
   if (values.load) {
     const prefix = shards > DEFAULT_SHARDS ? "many:" : "";
-    const load = startLoad({
+    const stopLoad = await startLoad({
       // Not the node that is killed: the generator ends with a connection of its own.
       ports: cluster.ports.filter((_, i) => i !== LOST),
-      connections: 64,
-      pipeline: 1,
-      seconds: 3600,
-      reads: 0,
+      kind: "write",
+      clients: 64,
       valueBytes: 100,
-      keys: { from: 0, count: 100_000, order: "random", prefix },
+      keys: 100_000,
+      prefix,
+      tolerant: true,
     });
     await sleep(unlessSmoke(10_000, 200));
     console.log(`${shards} shards under load: ${await countLed(cluster.nodes)} are led`);
     await lose(cluster, shards, "under load");
-    load.stop();
-    const { ops, perSecond, p50, p99 } = await load.done;
+    const { ops, perSecond, p50, p99 } = await stopLoad();
     console.log(`${shards} shards: ${ops} writes, ${perSecond}/s, p50 ${p50} µs, p99 ${p99} µs`);
   }
   await cluster.stop();
@@ -115,7 +114,7 @@ async function lose(cluster, shards, when) {
 async function countLed(nodes) {
   const led = new Set();
   for (const node of nodes) {
-    const url = `http://127.0.0.1:${node.port + 1}/v1/status`;
+    const url = `http://127.0.0.1:${node.http}/v1/status`;
     const { replicas } = await (await fetch(url)).json();
     for (const { group, role } of replicas) if (group !== 0 && role === "leader") led.add(group);
   }

@@ -118,7 +118,7 @@ const setValues = (port, keys, bytes, isOver) =>
 
 /** Milliseconds of processor time for a MiB that is set, and for one that is read: a pair for each size. */
 async function cpuPerMib(cluster) {
-  const { port } = cluster.nodes[0];
+  const port = cluster.nodes[0].resp;
   const kinds = sizes.map((bytes) => {
     const keys = Math.ceil(STORED_BYTES / bytes);
     const set = (client, key = anyOf(keys)) => client.set(`${bytes} ${key}`, randomValue(bytes));
@@ -180,7 +180,7 @@ for (const bytes of wanted.includes("disk") ? sizes : []) {
   const total = Math.ceil((Number(flags.mib) * MIB) / bytes);
   await withCluster(1, async ({ nodes: [node] }) => {
     const before = await writtenInTheEnd(node);
-    const count = await setValues(node.port, Math.ceil(total / 2), bytes, (done) => done >= total);
+    const count = await setValues(node.resp, Math.ceil(total / 2), bytes, (done) => done >= total);
     const after = await writtenInTheEnd(node);
     const set = count * bytes;
     rows.push([`${bytes / KIB} KiB`, mib(set), mib(after - before), ((after - before) / set).toFixed(2)]);
@@ -199,7 +199,7 @@ if (costs.length > 0) console.log(`\n${table(["nodes", "values of", "CPU ms/MiB:
 const loads = [];
 for (const nodes of wanted.includes("load") ? nodeCounts : []) {
   await withCluster(nodes, async (cluster) => {
-    const port = cluster.nodes[0].port;
+    const port = cluster.nodes[0].resp;
     const until = performance.now() + Number(flags.seconds) * 1000;
     const isOver = () => performance.now() >= until;
     const times = [];

@@ -23,7 +23,7 @@
 import { mkdirSync, rmSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { Cluster, sleep } from "./lib/cluster.mjs";
-import { load, startLoad } from "./lib/load.mjs";
+import { generate, startLoad } from "./lib/generator.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
 import { mib, table, times } from "./lib/table.mjs";
 
@@ -51,7 +51,8 @@ const SECONDS = Number(flags.seconds);
 const RATE = Number(flags.rate);
 const CONNECTIONS = 64;
 const VALUE_BYTES = 100;
-const LOADING = { connections: 8, pipeline: 100 };
+const WRITING = { kind: "write", valueBytes: VALUE_BYTES, seconds: Infinity };
+const LOADING = { ...WRITING, kind: "fill", clients: 8, pipeline: 100 };
 const say = (line) => {
   if (!flags.json) console.log(line);
 };
@@ -85,26 +86,16 @@ async function settle(of = cluster) {
   return (performance.now() - from) / 1000;
 }
 
-function checked(result) {
-  if (result.errors > 0) throw new Error(`${result.errors} requests failed: ${result.firstError}`);
-  return result;
-}
-
 /** The load, and what it cost the nodes for each request. */
 async function measured(options, of = cluster) {
   const before = of.cpuOfAll();
-  const result = checked(await load({ ports: [of.nodes[0].port], valueBytes: VALUE_BYTES, ...options }));
+  const result = await generate({ ports: [of.nodes[0].resp], ...WRITING, ...options });
   const after = of.cpuOfAll();
   const cpu = (after.all - before.all) / result.ops;
   return { ...result, cpu, loop: (after.loop - before.loop) / result.ops };
 }
 
-async function addKeys(from, to, of = cluster) {
-  const keys = { from, count: to - from, order: "sequential" };
-  return checked(
-    await load({ ports: of.ports, count: to - from, keys, ...LOADING, valueBytes: VALUE_BYTES }),
-  );
-}
+const addKeys = (from, to, of = cluster) => generate({ ports: of.ports, ...LOADING, from, keys: to });
 
 const median = (numbers) => numbers.toSorted((a, b) => a - b)[numbers.length >> 1];
 const MEASURES = ["cpu", "loop", "perSecond", "p50", "p99"];
@@ -114,8 +105,8 @@ async function compared(size, options) {
   const rounds = [];
   for (let i = 0; i < ROUNDS; i++) {
     const seconds = SECONDS / ROUNDS;
-    const here = await measured({ ...options, seconds, keys: { count: SIZES[0] } }, reference);
-    const there = await measured({ ...options, seconds, keys: { count: size } });
+    const here = await measured({ ...options, seconds, keys: SIZES[0] }, reference);
+    const there = await measured({ ...options, seconds, keys: size });
     rounds.push({ here, there });
   }
   const over = (of) => Object.fromEntries(MEASURES.map((name) => [name, median(rounds.map(of(name)))]));
@@ -136,7 +127,7 @@ async function compared(size, options) {
 /** Until the leaderships have come to the node that is asked, or half a minute has passed. */
 async function warm(size, of) {
   for (let rounds = 0; rounds < unlessSmoke(10, 1); rounds++) {
-    await measured({ connections: CONNECTIONS, seconds: WARM_SECONDS, keys: { count: size } }, of);
+    await measured({ clients: CONNECTIONS, seconds: WARM_SECONDS, keys: size }, of);
     const { replicas } = await of.status(of.nodes[0]);
     const here = replicas.filter(({ keyspace }) => keyspace === "default");
     if (here.every(({ role }) => role === "leader")) return;
@@ -149,10 +140,10 @@ async function step(from, size) {
   // The compiler of the runtime has to see the path before anything is worth measuring.
   await Promise.all([warm(SIZES[0], reference), warm(size, cluster)]);
   const settled = await settle();
-  const write = await compared(size, { connections: CONNECTIONS });
+  const write = await compared(size, { clients: CONNECTIONS });
   await settle();
-  const single = await compared(size, { connections: 1 });
-  const read = await compared(size, { connections: CONNECTIONS, reads: 1 });
+  const single = await compared(size, { clients: 1 });
+  const read = await compared(size, { clients: CONNECTIONS, reads: 1 });
   await settle();
   const memory = cluster.memory(first);
   const heap = await cluster.metric(first, "kvorum_nodejs_heap_size_used_bytes");
@@ -161,7 +152,7 @@ async function step(from, size) {
   for (const node of cluster.nodes) cluster.startNode(node);
   const restarts = await Promise.all(cluster.nodes.map((node) => cluster.untilReady(node)));
   // Every key is still there, and the node answers for it.
-  await measured({ keys: { count: size }, connections: 4, count: 1000, reads: 1 });
+  await measured({ keys: size, clients: 4, requests: 1000, reads: 1 });
   return {
     size,
     loaded,
@@ -178,18 +169,16 @@ async function step(from, size) {
 
 /** Writes at a fixed rate, for a while or while `work` goes on. */
 async function under(name, size, work) {
-  const options = { connections: 16, rate: RATE, valueBytes: VALUE_BYTES, keys: { count: size } };
-  const running = startLoad({ ports: [first.port], ...options });
+  const stop = await startLoad({ ports: [first.resp], ...WRITING, clients: 16, rate: RATE, keys: size });
   await work();
-  running.stop();
-  const result = { name, ...checked(await running.done) };
+  const result = { name, ...(await stop()) };
   say(`${name}: ${result.seconds.toFixed(1)} s, p99 ${us(result.p99)} us`);
   return result;
 }
 
 async function background(size) {
   // After the restart everything is cold.
-  await measured({ keys: { count: size }, connections: CONNECTIONS, seconds: WARM_SECONDS });
+  await measured({ keys: size, clients: CONNECTIONS, seconds: WARM_SECONDS });
   await settle();
   const results = [];
   const next = async (name, work) => {
@@ -197,23 +186,16 @@ async function background(size) {
     const alone = await under("nothing else", size, () => sleep(SECONDS * 1000));
     results.push({ ...(await under(name, size, work)), alone });
   };
-  const large = { connections: 1, valueBytes: 8192, keys: { count: 20_000, prefix: "L" } };
+  const large = { ...WRITING, clients: 1, valueBytes: 8192, keys: 20_000, prefix: "L" };
   const megabytes = Number(flags.megabytes);
   await next(`${megabytes} MB of large values, flushed and compacted`, async () => {
-    checked(
-      await load({
-        ports: [first.port],
-        ...large,
-        rate: Number(flags["large-rate"]),
-        count: megabytes * 128,
-      }),
-    );
+    const rate = Number(flags["large-rate"]);
+    await generate({ ports: [first.resp], ...large, rate, requests: megabytes * 128 });
     await settleUnderLoad();
   });
   await cluster.admin({ type: "keyspace-create", spec: { name: "gone" } });
   await sleep(1000);
-  const gone = { from: 0, count: DROPPED_KEYS, order: "sequential", prefix: "gone:" };
-  checked(await load({ ports: [first.port], ...LOADING, count: gone.count, keys: gone }));
+  await generate({ ports: [first.resp], ...LOADING, keys: DROPPED_KEYS, prefix: "gone:" });
   await next(`a keyspace of ${count(DROPPED_KEYS)} keys is dropped`, async () => {
     await cluster.admin({ type: "keyspace-drop", name: "gone" });
     await settleUnderLoad();
@@ -241,8 +223,8 @@ async function settleUnderLoad() {
 /** The third node's directory is lost: it comes back empty, under its name. */
 async function replaceNode() {
   const node = cluster.nodes[2];
-  rmSync(node.directory, { recursive: true, force: true });
-  cluster.startNode(node, [`--join=127.0.0.1:${first.port + 2}`]);
+  rmSync(node.dataDir, { recursive: true, force: true });
+  cluster.startNode(node, { join: [first] });
   await untilCopied(node);
 }
 

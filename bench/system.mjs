@@ -14,7 +14,7 @@
 import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
 import { Cluster, sleep } from "./lib/cluster.mjs";
-import { load } from "./lib/load.mjs";
+import { generate } from "./lib/generator.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
 import { table, times } from "./lib/table.mjs";
 
@@ -102,14 +102,13 @@ async function once(point, seconds = SECONDS) {
   const cluster = await clusterOf(point.nodes);
   const prefix = await keyspace(cluster, point);
   // Fewer keys where they are large: the disk should hold them, and the cache does not matter here.
-  const keys = { count: point.value > 16_384 ? 64 : KEYS, prefix };
+  const keys = point.value > 16_384 ? 64 : KEYS;
   const { connections, value, reads } = point;
-  const shape = { ports: [cluster.ports[0]], connections, valueBytes: value, keys };
-  if (reads > 0) await load({ ...shape, count: 4 * keys.count, connections: 16 });
+  const shape = { ports: [cluster.ports[0]], valueBytes: value, keys, prefix };
+  if (reads > 0) await generate({ ...shape, kind: "fill", clients: 16, seconds: Infinity });
   const before = cluster.cpuOfAll();
-  const result = await load({ ...shape, seconds, reads });
+  const result = await generate({ ...shape, kind: "write", clients: connections, seconds, reads });
   const after = cluster.cpuOfAll();
-  if (result.errors > 0) throw new Error(`${result.errors} of ${result.ops} failed: ${result.firstError}`);
   return { ...result, cpu: (after.all - before.all) / result.ops };
 }
 

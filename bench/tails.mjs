@@ -57,7 +57,7 @@ for (const spec of KEYSPACES) await cluster.admin({ type: "keyspace-create", spe
 const clients = new Map(
   cluster.nodes.map((node) => [
     node,
-    Array.from({ length: CONNECTIONS }, () => new Redis(node.port, "127.0.0.1")),
+    Array.from({ length: CONNECTIONS }, () => new Redis(node.resp, "127.0.0.1")),
   ]),
 );
 await sleep(1000);

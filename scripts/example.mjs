@@ -5,12 +5,11 @@
  */
 import { spawn, spawnSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
-import { createServer } from "node:net";
 import { join } from "node:path";
 import { ensure, fail, ROOT } from "./ensure.mjs";
 import { toolCommand } from "./programs.mjs";
 
-const SITES = 3;
+const SITES = [0, 1, 2];
 
 const examples = readdirSync(join(ROOT, "examples")).filter((name) =>
   existsSync(join(ROOT, "examples", name, "main.ts")),
@@ -23,6 +22,9 @@ if (!examples.includes(name))
   );
 
 ensure();
+const launch = (module) => import(new URL(`../dist/cli/launch/${module}.js`, import.meta.url).href);
+const { isFree } = await launch("free-ports");
+const { HOST, nodeLayout } = await launch("layout");
 const tsc = toolCommand(ROOT, "tsc", ["-p", "tsconfig.examples.json"]);
 if (spawnSync(...tsc, { cwd: ROOT, stdio: "inherit" }).status !== 0)
   fail("the examples do not compile", "The compiler's lines above say where.");
@@ -39,7 +41,9 @@ process.on("SIGINT", () => {
 // An example with a cluster of its own starts it itself.
 const bringsCluster = existsSync(join(ROOT, "examples", name, "cluster.ts"));
 const url = namedCluster() ?? (bringsCluster ? undefined : await startCluster());
-const port = process.env.PORT ?? String(await freePorts([8080, 8180, 8280, 8380], SITES, 1));
+const port =
+  process.env.PORT ??
+  String(await firstFree([8080, 8180, 8280, 8380], (first) => SITES.map((site) => first + site)));
 const site = start(join(ROOT, `examples/dist/${name}/main.js`), rest, {
   PORT: port,
   ...(url === undefined ? {} : { KVORUM_URL: url }),
@@ -64,7 +68,10 @@ async function startCluster() {
   const directory = process.env.KVORUM_EXAMPLE_DIR ?? join(ROOT, "examples/.kvorum", name);
   const marker = join(directory, "kvorum-dev.json");
   const known = existsSync(marker) ? JSON.parse(readFileSync(marker, "utf8")).basePort : undefined;
-  const base = known ?? (await freePorts([7610, 7710, 7810, 7910], 3 * 3, 10));
+  const nodesAt = (first) => [1, 2, 3].map((number) => nodeLayout(number, first, directory));
+  const portsAt = (first) => nodesAt(first).flatMap(({ resp, http, peer }) => [resp, http, peer]);
+  const base = known ?? (await firstFree([7610, 7710, 7810, 7910], portsAt));
+  const nodes = nodesAt(base);
   console.log(`starting a cluster of three nodes (data in ${directory}) …`);
   const cluster = start(join(ROOT, "dist/cli/main.js"), [
     "dev",
@@ -81,19 +88,16 @@ async function startCluster() {
     end(code ?? 1);
   });
   // However long it takes: it says itself what it waits for.
-  while (!(await isReady(base + 1))) {
+  while (!(await isReady(nodes[0].http))) {
     if (ended) fail("the cluster did not start", "Its own lines above say why.");
     await new Promise((done) => void setTimeout(done, 200));
   }
-  return [0, 10, 20]
-    .map((offset) => `127.0.0.1:${base + offset}`)
-    .join(",")
-    .replace(/^/, "kvorum://");
+  return `kvorum://${nodes.map(({ resp }) => `${HOST}:${resp}`).join(",")}`;
 }
 
 async function isReady(httpPort) {
   try {
-    const response = await fetch(`http://127.0.0.1:${httpPort}/v1/status`, {
+    const response = await fetch(`http://${HOST}:${httpPort}/v1/status`, {
       signal: AbortSignal.timeout(10_000),
     });
     return (await response.json()).ready === true;
@@ -121,24 +125,13 @@ function end(code = 0) {
   for (const child of children.reverse()) child.kill("SIGTERM");
 }
 
-/** The first of these from which on all are free: as many as said, or the nodes' three ports in steps of ten. */
-async function freePorts(firsts, count, step) {
+/** The first of these for which all of `portsAt(first)` are free. */
+async function firstFree(firsts, portsAt) {
   for (const first of firsts) {
-    const ports = Array.from({ length: count }, (_, i) =>
-      step === 1 ? first + i : first + step * Math.floor(i / 3) + (i % 3),
-    );
-    if ((await Promise.all(ports.map(isFree))).every(Boolean)) return first;
+    if ((await Promise.all(portsAt(first).map(isFree))).every(Boolean)) return first;
   }
   return fail(
     `all of the ports ${firsts.join(", ")} are in use`,
     "Set PORT, or KVORUM_URL, to choose yourself.",
   );
-}
-
-function isFree(port) {
-  return new Promise((resolve) => {
-    const probe = createServer();
-    probe.once("error", () => resolve(false));
-    probe.listen({ host: "127.0.0.1", port, exclusive: true }, () => probe.close(() => resolve(true)));
-  });
 }

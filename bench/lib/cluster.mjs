@@ -7,9 +7,11 @@ import { readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { entryArguments, nodeLayout, serveArguments } from "../../dist/cli/launch/layout.js";
 import { atExit, temporaryFolder } from "./cleanup.mjs";
 import { unlessSmoke } from "./smoke.mjs";
 
+/** KVORUM_DIST names another build for the nodes. What launches them is always this one's. */
 const dist = process.env["KVORUM_DIST"] ?? fileURLToPath(new URL("../../dist", import.meta.url));
 const MAIN = join(dist, "cli/main.js");
 /** Without what is meant for this process: a node takes variables of that prefix for its options. */
@@ -31,19 +33,18 @@ export class Cluster {
     this.stdio = ["ignore", "ignore", "inherit", ...(ipc ? ["ipc"] : [])];
     this.basePort = port;
     this.nodes = Array.from({ length: nodes }, (_, i) => this.#node(i));
-    this.initial = this.nodes.map(({ name, port: at }) => `${name}=127.0.0.1:${at + 2}`).join(",");
+    this.founders = [...this.nodes];
     atExit(() => {
       for (const node of this.nodes) node.process?.kill("SIGKILL");
     });
   }
 
   #node(i) {
-    const name = `n${i + 1}`;
-    return { name, port: this.basePort + 10 * i, directory: join(this.directory, name), process: null };
+    return { ...nodeLayout(i + 1, this.basePort, this.directory), process: null };
   }
 
   get ports() {
-    return this.nodes.map((node) => node.port);
+    return this.nodes.map((node) => node.resp);
   }
 
   /** All nodes, until each is ready. */
@@ -51,7 +52,7 @@ export class Cluster {
     // Or another cluster would be taken for this one, and be written to.
     for (const node of this.nodes)
       if (node.process === null && (await this.status(node)) !== null)
-        throw new Error(`another node already answers at port ${node.port + 1}`);
+        throw new Error(`another node already answers at port ${node.http}`);
     for (const node of this.nodes) this.startNode(node);
     await Promise.all(this.nodes.map((node) => this.untilReady(node)));
   }
@@ -60,27 +61,20 @@ export class Cluster {
   addNode() {
     const node = this.#node(this.nodes.length);
     this.nodes.push(node);
-    this.startNode(node, [`--join=127.0.0.1:${this.nodes[0].port + 2}`]);
+    this.startNode(node, { join: [this.nodes[0]] });
     return node;
   }
 
-  startNode(node, how = this.nodes.length > 1 ? [`--initial=${this.initial}`] : []) {
-    const { name, port, directory } = node;
-    const ports = [`--resp-port=${port}`, `--http-port=${port + 1}`, `--peer-port=${port + 2}`];
-    const fixed = [`--name=${name}`, `--data-dir=${directory}`, ...ports, "--log-level=error"];
-    node.process = spawn(
-      process.execPath,
-      [...this.nodeFlags, MAIN, "serve", ...fixed, ...how, ...this.flags],
-      {
-        stdio: this.stdio,
-        env: ENVIRONMENT,
-      },
-    );
+  /** `entry`: see `Entry` in src/cli/launch/layout.ts. A node that is alone needs none. */
+  startNode(node, entry = this.nodes.length > 1 ? { initial: this.founders } : null) {
+    const serve = [...serveArguments(node), ...(entry === null ? [] : entryArguments(entry))];
+    const args = [...this.nodeFlags, MAIN, ...serve, "--log-level=error", ...this.flags];
+    node.process = spawn(process.execPath, args, { stdio: this.stdio, env: ENVIRONMENT });
   }
 
   async status(node) {
     try {
-      return await (await fetch(`http://127.0.0.1:${node.port + 1}/v1/status`)).json();
+      return await (await fetch(`http://127.0.0.1:${node.http}/v1/status`)).json();
     } catch {
       // It does not run (yet).
       return null;
@@ -114,7 +108,7 @@ export class Cluster {
 
   /** One value of /metrics, 0 when there is none. */
   async metric(node, name) {
-    const text = await (await fetch(`http://127.0.0.1:${node.port + 1}/metrics`)).text();
+    const text = await (await fetch(`http://127.0.0.1:${node.http}/metrics`)).text();
     const line = text.split("\n").find((each) => each.startsWith(`${name} `));
     return line === undefined ? 0 : Number(line.slice(name.length + 1));
   }
@@ -122,7 +116,7 @@ export class Cluster {
   async admin(request) {
     const body = JSON.stringify(request);
     const headers = { "content-type": "application/json" };
-    const url = `http://127.0.0.1:${this.nodes[0].port + 1}/v1/admin`;
+    const url = `http://127.0.0.1:${this.nodes[0].http}/v1/admin`;
     const response = await fetch(url, { method: "POST", headers, body });
     if (!response.ok) throw new Error(`${request.type}: ${await response.text()}`);
   }
@@ -168,7 +162,7 @@ export class Cluster {
 
   /** Bytes on the disk, of the log and of the rest. */
   disk(node) {
-    return { log: bytesIn(join(node.directory, "log")), all: bytesIn(node.directory) };
+    return { log: bytesIn(join(node.dataDir, "log")), all: bytesIn(node.dataDir) };
   }
 }
 

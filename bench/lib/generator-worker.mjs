@@ -1,8 +1,11 @@
 /**
- * The process behind generator.mjs: one closed loop for all protocols. A client has `pipeline` requests under way; when all
- * of them are answered, the next ones go.
+ * The process behind generator.mjs: the load generator of `kvorum bench`, with lanes for every protocol. An
+ * operation is `pipeline` requests; when all of them are answered, a client's next ones go.
  */
 import process from "node:process";
+import { arrivalsOf } from "../../dist/cli/bench/generator/arrivals.js";
+import { LoadGenerator } from "../../dist/cli/bench/generator/generator.js";
+import { MetronomeClock } from "../../dist/cli/bench/load-clock.js";
 import { Histogram } from "./histogram.mjs";
 import { EtcdConnection } from "./wire/etcd.mjs";
 import { NatsConnection } from "./wire/nats.mjs";
@@ -17,17 +20,25 @@ const PROTOCOLS = {
 };
 /** Clients of protocols that allow it share so many connections. */
 const SHARED_CONNECTIONS = 8;
+/** Requests that an open loop may have under way for each client. */
+const OPEN_LOOP_DEPTH = 512;
+/** generator.mjs gives up first. */
+const GRACE_MS = 3_600_000;
 
 const told = () => new Promise((done) => process.once("message", done));
 const {
-  protocol,
+  protocol = "resp",
   ports,
   kind,
   clients,
-  pipeline,
+  pipeline = 1,
   seconds,
+  requests = Infinity,
+  rate = 0,
+  reads = 0,
   warmSeconds = 0,
   keys,
+  from = 0,
   setUp,
   ...options
 } = await told();
@@ -43,10 +54,7 @@ if (setUp) await Protocol.setUp?.(connections[0], options);
 process.send("connected");
 await told();
 
-let filled = 0;
-let busy = clients;
-/** Set when the warm-up ends, so that a stall cannot end the load before anything is counted. */
-let deadline = Infinity;
+const clock = new MetronomeClock();
 /** What counts, from its start on. */
 let counted;
 
@@ -56,73 +64,102 @@ function count() {
     // Failures count from the beginning.
     errors: counted?.errors ?? 0,
     histogram: new Histogram(),
-    from: performance.now(),
+    since: performance.now(),
     utilization: performance.eventLoopUtilization(),
     cpu: process.cpuUsage(),
   };
   process.send("counting");
 }
 
-const NONE = [];
+let filled = from;
 const chosen = Array.from({ length: pipeline }, () => 0);
 
-/** The keys of a client's next requests, good until the next call; none: it is done. Filling takes each key once. */
-function keysFor() {
+/** The next operation, whose keys are good until the next call. Filling takes each key once. */
+function next() {
   if (kind === "fill") {
-    const from = filled;
+    const first = filled;
     filled = Math.min(keys, filled + pipeline);
-    return Array.from({ length: filled - from }, (_, i) => from + i);
+    return { kind, keys: Array.from({ length: filled - first }, (_, i) => first + i) };
   }
-  if (performance.now() >= deadline) return NONE;
   for (let i = 0; i < pipeline; i++) chosen[i] = Math.floor(Math.random() * keys);
-  return chosen;
+  return { kind: reads > 0 && Math.random() < reads ? "read" : kind, keys: chosen };
 }
 
-function go(client) {
-  const next = keysFor();
-  if (next.length === 0) {
-    if (--busy === 0) finish();
-    return;
-  }
-  client.left = next.length;
-  client.since = performance.now();
-  client.connection.request(client, kind, next);
+/** One for each operation that may be under way: protocols tell clients apart by their objects. */
+function laneOf(_, i) {
+  const connection = connections[i % connections.length];
+  const client = { left: 0, since: 0, done: null };
+  return {
+    send(operation, done) {
+      client.left = operation.keys.length;
+      client.done = done;
+      if (pipeline > 1) client.since = clock.now();
+      connection.request(client, operation.kind, operation.keys);
+      // In a closed loop the connection flushes, once it has taken all answers that have come.
+      if (rate > 0) connection.flush();
+    },
+  };
 }
 
+const record = (milliseconds) => counted.histogram.record(1000 * milliseconds);
+
+/** The generator times the last answer of an operation; the earlier ones of a pipeline are timed here. */
 function answered(client, times, failed) {
-  const took = (performance.now() - client.since) * 1000;
-  for (let i = 0; i < times; i++) counted.histogram.record(took);
   counted.ops += times;
   counted.errors += failed;
   client.left -= times;
-  if (client.left === 0) go(client);
+  const earlier = client.left === 0 ? times - 1 : times;
+  const took = earlier > 0 ? clock.now() - client.since : 0;
+  for (let i = 0; i < earlier; i++) record(took);
+  if (client.left === 0) client.done(null);
 }
 
 function finish() {
-  const { ops, errors, histogram, from, utilization, cpu } = counted;
+  const { ops, errors, histogram, since, utilization, cpu } = counted;
   const { user, system } = process.cpuUsage(cpu);
   for (const connection of connections) connection.close();
   process.send({
     ops,
     errors,
     firstError: connections.find(({ firstError }) => firstError !== null)?.firstError ?? null,
-    seconds: (performance.now() - from) / 1000,
+    seconds: (performance.now() - since) / 1000,
     histogram: histogram.export(),
     busy: performance.eventLoopUtilization(utilization).utilization,
     cpu: user + system,
   });
+  clock.close();
   process.disconnect();
 }
 
+const start = clock.now();
+const slots = rate > 0 ? clients * OPEN_LOOP_DEPTH : clients;
+const generator = new LoadGenerator(
+  {
+    lanes: Array.from({ length: slots }, laneOf),
+    slots,
+    plan: { next },
+    arrivals: rate > 0 ? arrivalsOf("constant", { rate, start }) : null,
+    start,
+    // `measure` times the load, so that a stall in the warm-up cannot end it before anything is counted.
+    warmup: 0,
+    duration: null,
+    requests: Math.ceil((kind === "fill" ? keys - from : requests) / pipeline),
+    gracePeriod: GRACE_MS,
+  },
+  clock,
+  { measuring() {}, late() {}, answered: (_kind, due, _sent, now) => record(now - due) },
+);
+
 function measure() {
   count();
-  deadline = performance.now() + seconds * 1000;
+  if (kind !== "fill" && seconds < Infinity) setTimeout(() => generator.interrupt(), seconds * 1000).unref();
 }
 
 if (warmSeconds > 0) {
   count();
   setTimeout(measure, warmSeconds * 1000);
 } else measure();
+process.once("message", () => generator.interrupt());
 for (const connection of connections) connection.onAnswer = answered;
-for (let i = 0; i < clients; i++) go({ connection: connections[i % connections.length], left: 0, since: 0 });
+generator.run(finish);
 for (const connection of connections) connection.flush();

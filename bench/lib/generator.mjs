@@ -1,4 +1,4 @@
-/** Load on any of the stores that Kvorum is compared with, from processes of its own. */
+/** Load on Kvorum or a store that it is compared with, from processes of their own. */
 import { fork } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { atExit } from "./cleanup.mjs";
@@ -14,23 +14,33 @@ const MAX_WARM_SECONDS = unlessSmoke(Infinity, 0.01);
 /**
  * Runs one load to its end.
  *
- *   protocol     "resp", "etcd", "nats" or "zookeeper"
+ *   protocol     "resp" (the default), "etcd", "nats" or "zookeeper"
  *   ports        where to connect; connections go to them in turn
- *   kind         "write", "read", or "fill": writes every key once
- *   clients      closed loops, each with `pipeline` requests under way
- *   seconds      how long, after `warmSeconds` (0) that do not count: a generator has to be compiled first
+ *   kind         "write", "read", or "fill": writes every key once, from the number `from` (0) on
+ *   reads        the share of writes that are reads instead
+ *   clients      closed loops, each with `pipeline` (1) requests under way
+ *   rate         makes an open loop: requests a second of each generator, timed from when each was due
+ *   seconds      how long, after `warmSeconds` (0) that do not count: a generator has to be compiled first.
+ *                Infinity: until the keys are filled, `requests` are sent, or it is ended
  *   keys         how many there are
  *   value        what is written
  *   setUp        true: whatever the store needs before its first write
  *   generators   among how many processes the clients are divided
- *   onStart      called when it begins to count
- *   wait, replicas   of the protocol "resp", see there
+ *   onStart      called when it begins to count, with a function that ends the load early
+ *   tolerant     true: failed requests are no error
+ *   wait, replicas, valueBytes, prefix   of the protocol "resp", see there
  *
  * Gives { ops, seconds, perSecond, p50, p90, p99, p999, max, busy, cpu }: latencies in microseconds; `busy` is the share of time
  * that the busiest event loop of a generator had work, `cpu` the microseconds of processor time of all generators. Rejects
  * when a request fails, and when there is no end long after there should be one.
  */
-export async function generate({ generators = 1, clients, onStart = () => undefined, ...options }) {
+export async function generate({
+  generators = 1,
+  clients,
+  tolerant = false,
+  onStart = () => undefined,
+  ...options
+}) {
   const warmSeconds = Math.min(options.warmSeconds ?? 0, MAX_WARM_SECONDS);
   const count = Math.min(generators, clients);
   const workers = Array.from({ length: count }, (_, i) => {
@@ -40,19 +50,32 @@ export async function generate({ generators = 1, clients, onStart = () => undefi
   try {
     const all = (name) => Promise.all(workers.map((worker) => worker.until(name)));
     await all("connected");
-    for (const worker of workers) worker.go();
+    for (const worker of workers) worker.tell("go");
     await all("counting");
     if (warmSeconds > 0) await all("counting");
-    onStart();
-    return merged(await all("result"));
+    onStart(() => workers.forEach((worker) => worker.tell("stop")));
+    return merged(await all("result"), tolerant);
   } finally {
     for (const worker of workers) worker.kill();
   }
 }
 
+/** Starts a load that lasts while something else happens. Gives a function that ends it and gives its result. */
+export function startLoad(options) {
+  return new Promise((started, failed) => {
+    const onStart = (stop) =>
+      started(() => {
+        stop();
+        return done;
+      });
+    const done = generate({ ...options, seconds: Infinity, onStart });
+    done.catch(failed);
+  });
+}
+
 /** What a generator says comes one after the other; `until` takes the next. */
 function start(options) {
-  const child = fork(WORKER, { stdio: ["ignore", "inherit", "pipe", "ipc"] });
+  const child = fork(WORKER, { serialization: "advanced", stdio: ["ignore", "inherit", "pipe", "ipc"] });
   const cancelKill = atExit(() => child.kill("SIGKILL"));
   const said = [];
   let waiting = null;
@@ -71,7 +94,8 @@ function start(options) {
     wake();
   });
   const { seconds = 0, warmSeconds = 0 } = options;
-  const timeout = setTimeout(() => child.kill("SIGKILL"), (seconds + warmSeconds + GRACE_SECONDS) * 1000);
+  const limitMs = (seconds + warmSeconds + GRACE_SECONDS) * 1000;
+  const timeout = limitMs < Infinity ? setTimeout(() => child.kill("SIGKILL"), limitMs) : undefined;
   const until = async (name) => {
     while (said.length === 0) {
       if (ended !== null) throw ended;
@@ -89,15 +113,16 @@ function start(options) {
     child.kill("SIGKILL");
   };
   child.send(options);
-  return { until, go: () => child.send("go"), kill };
+  // Telling fails only when the generator has ended, which `until` reports.
+  return { until, tell: (word) => child.send(word, () => undefined), kill };
 }
 
-function merged(results) {
+function merged(results, tolerant) {
   const histogram = new Histogram();
   const sum = (name) => results.reduce((total, each) => total + each[name], 0);
   for (const each of results) histogram.add(each.histogram);
   const errors = sum("errors");
-  if (errors > 0) {
+  if (errors > 0 && !tolerant) {
     const { firstError } = results.find((each) => each.errors > 0);
     throw new Error(`${errors} of ${sum("ops")} requests failed: ${firstError}`);
   }

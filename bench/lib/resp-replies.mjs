@@ -1,6 +1,9 @@
 const CR = 13;
 
-/** Counts whole replies in a stream: simple strings, numbers, errors, bulk strings, arrays. Its pieces may be used again. */
+/**
+ * Counts whole replies in a stream: simple strings, numbers, errors, bulk strings, arrays. A null counts as an
+ * error, since a load reads only keys that it has written. The stream's pieces may be used again.
+ */
 export class RespReplies {
   #rest = null;
   #skip = 0;
@@ -41,6 +44,7 @@ export class RespReplies {
       if (kind === 45) this.#onError(data.toString("latin1", at, end));
       if (kind === 42) this.#owed += Math.max(0, Number(data.toString("latin1", at + 1, end)));
       const length = kind === 36 ? Number(data.toString("latin1", at + 1, end)) : -1;
+      if (kind === 36 && length < 0 && this.#owed === 0) this.#onError("a key has no value");
       at = end + 2;
       if (length >= 0) {
         if (at + length + 2 > data.length) {

@@ -1,7 +1,8 @@
 /** Nodes whose addresses change, as on a container platform, on real processes. */
 import { cpSync, readFileSync, rmSync } from "node:fs";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { TestCluster, TestNode, portsOf, until } from "./cluster.testkit.ts";
+import { freeNodePorts } from "../../src/cli/launch/free-ports.ts";
+import { TestCluster, TestNode, until } from "./cluster.testkit.ts";
 
 let cluster: TestCluster;
 
@@ -27,7 +28,7 @@ test("given a copy of a running node's directory, then the copy is told to end, 
   cpSync(original.directory, directory, { recursive: true });
   original.start();
   await cluster.untilReady();
-  const [ports] = await portsOf(1);
+  const [ports] = await freeNodePorts(1);
   const copy = new TestNode(original.name, ports!, directory, original.args);
   copy.start();
   await until(async () => !copy.isRunning, "the copy to end");

@@ -4,20 +4,13 @@ import { createWriteStream, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Redis } from "ioredis";
-import { freePorts } from "../../src/cli/launch/free-ports.ts";
+import { freeNodePorts } from "../../src/cli/launch/free-ports.ts";
+import { entryArguments, type Ports, serveArguments } from "../../src/cli/launch/layout.ts";
 import { redundancyMissing } from "../../src/cli/launch/redundancy.ts";
 import { WAIT_LIMIT_MS } from "../timeout.ts";
 import type { AdminRequest, AdminResult } from "../../src/api/admin.ts";
 import type { NodeStatus } from "../../src/api/status.ts";
 import { MAIN } from "../runner/bundle.ts";
-
-export interface Ports {
-  readonly resp: number;
-  readonly http: number;
-  readonly peer: number;
-  /** For cluster-aware clients, where the cluster is made with such ports. */
-  readonly cluster: number;
-}
 
 export interface ClusterOptions {
   /** Opens the ports for cluster-aware clients. */
@@ -43,7 +36,7 @@ export const SHORT_LIVED: readonly string[] = ["--no-opt"];
 
 export class TestNode {
   readonly name: string;
-  ports: Ports;
+  ports: Required<Ports>;
   readonly directory: string;
   args: readonly string[];
   /** What the kit chooses for the node. `args` override it. */
@@ -54,7 +47,7 @@ export class TestNode {
   main = MAIN;
   #process: ChildProcess | null = null;
 
-  constructor(name: string, ports: Ports, directory: string, args: readonly string[]) {
+  constructor(name: string, ports: Required<Ports>, directory: string, args: readonly string[]) {
     this.name = name;
     this.ports = ports;
     this.directory = directory;
@@ -66,23 +59,9 @@ export class TestNode {
   }
 
   start(): void {
-    const { resp, http, peer } = this.ports;
-    const child = spawn(
-      process.execPath,
-      [
-        ...this.execArgv,
-        this.main,
-        "serve",
-        `--name=${this.name}`,
-        `--data-dir=${this.directory}`,
-        `--resp-port=${resp}`,
-        `--http-port=${http}`,
-        `--peer-port=${peer}`,
-        ...this.presets,
-        ...this.args,
-      ],
-      { stdio: ["ignore", "pipe", "pipe"] },
-    );
+    const serve = serveArguments({ ...this.ports, name: this.name, dataDir: this.directory });
+    const args = [...this.execArgv, this.main, ...serve, ...this.presets, ...this.args];
+    const child = spawn(process.execPath, args, { stdio: ["ignore", "pipe", "pipe"] });
     const log = createWriteStream(`${this.directory}.log`, { flags: "a" });
     child.stdout.pipe(log, { end: false });
     child.stderr.pipe(log, { end: false });
@@ -166,11 +145,11 @@ export class TestCluster {
 
   static async create(size: number, options: ClusterOptions = {}): Promise<TestCluster> {
     const cluster = new TestCluster(options);
-    const ports = await portsOf(size);
-    const initial = ports.map(({ peer }, i) => `n${i + 1}=127.0.0.1:${peer}`).join(",");
+    const ports = await freeNodePorts(size);
+    const initial = ports.map(({ peer }, i) => ({ name: `n${i + 1}`, peer }));
     ports.forEach((own, i) => {
       const more = options.clusterPorts === true ? [`--cluster-port=${own.cluster}`] : [];
-      cluster.#add(`n${i + 1}`, own, ["--initial", initial, ...more]);
+      cluster.#add(`n${i + 1}`, own, [...entryArguments({ initial }), ...more]);
     });
     return cluster;
   }
@@ -194,26 +173,26 @@ export class TestCluster {
 
   /** A further node, started with the addresses of the present ones. */
   async join(name: string): Promise<TestNode> {
-    const [own] = await portsOf(1);
-    const addresses = this.nodes.map((node) => `127.0.0.1:${node.ports.peer}`).join(",");
-    const node = this.#add(name, own!, ["--join", addresses]);
+    const [own] = await freeNodePorts(1);
+    const members = this.nodes.map((node) => ({ name: node.name, peer: node.ports.peer }));
+    const node = this.#add(name, own!, entryArguments({ join: members }));
     node.start();
     return node;
   }
 
   /** All nodes end, and are started where `ports` says, by their places in the cluster. */
-  async move(ports: readonly Ports[]): Promise<void> {
+  async move(ports: readonly Required<Ports>[]): Promise<void> {
     await Promise.all(this.nodes.map((node) => node.signal("SIGTERM")));
-    const initial = this.nodes.map(({ name }, i) => `${name}=127.0.0.1:${ports[i]!.peer}`);
+    const initial = this.nodes.map(({ name }, i) => ({ name, peer: ports[i]!.peer }));
     this.nodes.forEach((node, i) => {
       node.ports = ports[i]!;
       // Each has the list in another order.
-      node.args = ["--initial", [...initial.slice(i), ...initial.slice(0, i)].join(",")];
+      node.args = entryArguments({ initial: [...initial.slice(i), ...initial.slice(0, i)] });
       node.start();
     });
   }
 
-  #add(name: string, ports: Ports, args: readonly string[]): TestNode {
+  #add(name: string, ports: Required<Ports>, args: readonly string[]): TestNode {
     const node = new TestNode(name, ports, join(this.#directory, name), args);
     const { shards = SHARDS, args: common = [], optimised = false, defaults = false } = this.#options;
     if (defaults || optimised) node.execArgv = [];
@@ -290,14 +269,3 @@ export async function until(condition: () => Promise<boolean>, what: string): Pr
 
 export const sleep = (milliseconds: number): Promise<void> =>
   new Promise((done) => void setTimeout(done, milliseconds));
-
-/** Four ports for each of `count` nodes, free at this moment. */
-export async function portsOf(count: number): Promise<Ports[]> {
-  const ports = await freePorts(count * 4);
-  return Array.from({ length: count }, (_, i) => ({
-    resp: ports[4 * i]!,
-    http: ports[4 * i + 1]!,
-    peer: ports[4 * i + 2]!,
-    cluster: ports[4 * i + 3]!,
-  }));
-}

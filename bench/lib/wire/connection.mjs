@@ -77,6 +77,8 @@ export class Connection {
 export const u32 = (n) =>
   String.fromCharCode((n >>> 24) & 0xff, (n >>> 16) & 0xff, (n >>> 8) & 0xff, n & 0xff);
 
+export const keyName = (number) => `k${String(number).padStart(6, "0")}`;
+
 const KEPT_KEYS = 1000;
 
 /** Requests that `make(name)` makes for the key of a number, each of them once. */
@@ -91,6 +93,6 @@ export class PerKey {
     return number < KEPT_KEYS ? (this.#made[number] ??= this.#fresh(number)) : this.#fresh(number);
   }
   #fresh(number) {
-    return this.#make(`k${String(number).padStart(6, "0")}`);
+    return this.#make(keyName(number));
   }
 }

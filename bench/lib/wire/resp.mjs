@@ -1,9 +1,10 @@
 /**
- * Redis and Kvorum. A connection serves one client, which may have many requests under way. With `wait`, WAIT follows what is
- * written at once, and nothing of that counts before it is answered.
+ * Redis and Kvorum. With `wait`, WAIT follows what is written at once, and nothing of that counts before it is
+ * answered.
  */
+import { randomBytes } from "node:crypto";
 import { RespReplies } from "../resp-replies.mjs";
-import { Connection, PerKey } from "./connection.mjs";
+import { Connection, keyName, PerKey } from "./connection.mjs";
 
 const bulk = (text) => `$${text.length}\r\n${text}\r\n`;
 const command = (...words) => `*${words.length}\r\n${words.map(bulk).join("")}`;
@@ -17,6 +18,15 @@ const WRITES = {
   sadd: (key) => command("SADD", key.slice(0, -3), key),
 };
 
+let block = "";
+
+/** Values that differ, and do not compress to nothing: slices of one random block. */
+function randomValue(bytes) {
+  if (block.length < 2 * bytes) block = randomBytes(Math.max(1 << 20, 2 * bytes)).toString("base64");
+  const at = Math.floor(Math.random() * (block.length - bytes));
+  return block.slice(at, at + bytes);
+}
+
 export class RespConnection extends Connection {
   static sharesConnections = false;
   #replies = new RespReplies((error) => {
@@ -24,24 +34,18 @@ export class RespConnection extends Connection {
     this.fail(error);
   });
   #failed = 0;
-  #client = null;
-  #asked = 0;
-  /** Replies that are still to come; with `#together` nothing counts before the last of them. */
-  #left = 0;
-  #together = false;
-  /** Bytes that have to come before all is answered. */
-  #missing = 0;
-  #size;
+  /** The clients that wait, in order, and how many replies each still needs. */
+  #waiting = [];
   #wait;
   #sets;
   #gets;
 
-  /** `prefix`: of all keys, such as the name of a keyspace. */
-  constructor({ value, wait = 0, write = "set", prefix = "" }) {
+  /** `prefix`: of all keys, such as the name of a keyspace. With `valueBytes`, each write has a new value. */
+  constructor({ value, valueBytes, wait = 0, write = "set", prefix = "" }) {
     super();
-    this.#size = value.length;
     this.#wait = wait > 0 ? command("WAIT", String(wait), "0") : "";
-    this.#sets = new PerKey((key) => WRITES[write](prefix + key, value));
+    const request = (key) => WRITES[write](prefix + key, value ?? randomValue(valueBytes));
+    this.#sets = value === undefined ? { get: (number) => request(keyName(number)) } : new PerKey(request);
     this.#gets = new PerKey((key) => command("GET", prefix + key));
   }
 
@@ -62,30 +66,25 @@ export class RespConnection extends Connection {
     const waits = this.#wait !== "" && kind !== "read";
     if (waits) this.put(this.#wait);
     this.#expect(client, keys.length, waits);
-    if (kind === "read") this.#missing = keys.length * this.#size;
   }
 
+  /** `together`: one more reply follows, and nothing counts before it. */
   #expect(client, asked, together) {
-    this.#client = client;
-    this.#asked = asked;
-    this.#missing = 0;
-    this.#together = together;
-    this.#left = together ? asked + 1 : asked;
+    this.#waiting.push({ client, asked, together, left: together ? asked + 1 : asked });
   }
 
   take(data) {
-    const found = this.#replies.take(data);
-    this.#left -= found;
-    this.#missing -= data.length;
-    // Nulls are shorter than values.
-    if (this.#left === 0 && this.#missing > 0) {
-      this.#failed++;
-      this.fail("a key has no value");
+    for (let found = this.#replies.take(data); found > 0;) {
+      const first = this.#waiting[0];
+      const taken = Math.min(found, first.left);
+      found -= taken;
+      first.left -= taken;
+      if (first.left === 0) this.#waiting.shift();
+      else if (first.together) break;
+      const failed = this.#failed;
+      this.#failed = 0;
+      this.onAnswer(first.client, first.together ? first.asked : taken, failed);
     }
-    if (this.#together && this.#left > 0) return data.length;
-    const failed = this.#failed;
-    this.#failed = 0;
-    this.onAnswer(this.#client, this.#together ? this.#asked : found, failed);
     return data.length;
   }
 }

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isEmpty } from "../dev/directory.ts";
 import { lastWords } from "../launch/node-log.ts";
-import { hostOf, type DevNode } from "../launch/layout.ts";
+import { filesOf, hostOf, type NodeLayout } from "../launch/layout.ts";
 import { NodeProcess } from "../launch/node-process.ts";
 import { administer, fetchStatus } from "../remote/http-client.ts";
 import type { NodeStatus } from "../../api/status.ts";
@@ -51,15 +51,10 @@ export class ChaosCluster {
     mkdirSync(join(directory, "logs"), { recursive: true });
     const ports = await place.ports(nodes);
     const processes = ports.map((own, index) => {
-      const name = `n${index + 1}`;
-      const node: DevNode = {
-        number: index + 1,
-        name,
-        host: place.host(index + 1),
-        ...own,
-        dataDir: join(volumes[index]?.path ?? directory, name),
-        logFile: join(directory, "logs", `${name}.log`),
-      };
+      const files = filesOf(index + 1, directory);
+      const { name } = files;
+      const dataDir = join(volumes[index]?.path ?? directory, name);
+      const node: NodeLayout = { ...files, ...own, dataDir, host: place.host(index + 1) };
       return new NodeProcess({
         node,
         self: place.command(index + 1, settings.self),
@@ -77,7 +72,7 @@ export class ChaosCluster {
     return new ChaosCluster(processes, volumes);
   }
 
-  get nodes(): readonly DevNode[] {
+  get nodes(): readonly NodeLayout[] {
     return this.#processes.map(({ node }) => node);
   }
 

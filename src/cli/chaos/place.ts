@@ -1,6 +1,6 @@
 /** Places a cluster's nodes on the network: all on loopback, or each in its own network namespace. */
-import { HOST } from "../launch/layout.ts";
-import { freePorts } from "../launch/free-ports.ts";
+import { HOST, type Ports } from "../launch/layout.ts";
+import { freeNodePorts } from "../launch/free-ports.ts";
 
 type Command = readonly [program: string, ...args: string[]];
 
@@ -13,22 +13,6 @@ export interface Place {
 
 export const LOOPBACK: Place = {
   host: () => HOST,
-  ports: loopbackPorts,
+  ports: async (nodes) => (await freeNodePorts(nodes)).map(({ resp, http, peer }) => ({ resp, http, peer })),
   command: (_node, program) => program,
 };
-
-export interface Ports {
-  readonly resp: number;
-  readonly http: number;
-  readonly peer: number;
-}
-
-/** Three ports of loopback for each node. */
-async function loopbackPorts(nodes: number): Promise<readonly Ports[]> {
-  const ports = await freePorts(nodes * 3);
-  return Array.from({ length: nodes }, (_, i) => ({
-    resp: ports[3 * i]!,
-    http: ports[3 * i + 1]!,
-    peer: ports[3 * i + 2]!,
-  }));
-}

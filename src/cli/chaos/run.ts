@@ -7,7 +7,7 @@ import { checkedChoice } from "../../sim/checked-choice.ts";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { hostOf, type DevNode } from "../launch/layout.ts";
+import { hostOf, type NodeLayout } from "../launch/layout.ts";
 import { connectFirst } from "../resp/resp-client.ts";
 import { Failure } from "../../core/reply.ts";
 import type { HistoryEvent } from "../../sim/history/event.ts";
@@ -208,12 +208,12 @@ async function observe(
   };
 }
 
-function endpointOf(node: DevNode): Endpoint {
+function endpointOf(node: NodeLayout): Endpoint {
   return { name: node.name, connect: () => connect(node) };
 }
 
 /** RESP3, in which a set is a set. A node that is paused accepts connections and says nothing. */
-async function connect(node: DevNode): Promise<ClientConnection> {
+async function connect(node: NodeLayout): Promise<ClientConnection> {
   const connection = await connectFirst([{ host: hostOf(node), port: node.resp }], REPLY_TIMEOUT_MS);
   const giveUp = setTimeout(() => connection.close(), HELLO_TIMEOUT_MS);
   try {

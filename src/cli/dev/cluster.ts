@@ -10,7 +10,7 @@ import type { NodeStatus } from "../../api/status.ts";
 import { HAS_SIGNALS } from "../../io/world/platform/signals.ts";
 import { lastWords } from "../launch/node-log.ts";
 import { isEmpty, nextNumber, writeMarker, type Marker } from "./directory.ts";
-import { devNode, HOST, nodeNumber, portsFit, type DevNode, type Entry } from "../launch/layout.ts";
+import { nodeLayout, HOST, nodeNumber, portsFit, type NodeLayout, type Entry } from "../launch/layout.ts";
 import {
   NodeProcess,
   type ExitInfo,
@@ -22,15 +22,15 @@ import { waitForPorts } from "../launch/ports.ts";
 export type DevEvent =
   | {
       readonly type: "died";
-      readonly node: DevNode;
+      readonly node: NodeLayout;
       readonly exit: ExitInfo;
       readonly lastWords: readonly string[];
     }
-  | { readonly type: "started"; readonly node: DevNode; readonly pid: number | null }
-  | { readonly type: "ready"; readonly node: DevNode; readonly afterMs: number }
+  | { readonly type: "started"; readonly node: NodeLayout; readonly pid: number | null }
+  | { readonly type: "ready"; readonly node: NodeLayout; readonly afterMs: number }
   | {
       readonly type: "stopped" | "killed" | "paused" | "resumed" | "cut" | "healed" | "removed";
-      readonly node: DevNode;
+      readonly node: NodeLayout;
     }
   /** Every shard has a living leader again. */
   | { readonly type: "led"; readonly afterMs: number; readonly view: ClusterView }
@@ -48,7 +48,7 @@ export interface DevClusterSettings {
 
 /** One node as `kvorum dev status` shows it. */
 export interface DevNodeView {
-  readonly node: DevNode;
+  readonly node: NodeLayout;
   readonly state: ProcessState;
   readonly isCut: boolean;
   readonly pid: number | null;
@@ -89,11 +89,11 @@ export class DevCluster {
     for (const number of settings.marker.nodes) this.#processes.set(number, this.#process(number));
   }
 
-  get nodes(): readonly DevNode[] {
+  get nodes(): readonly NodeLayout[] {
     return [...this.#processes.values()].map((process) => process.node);
   }
 
-  get alive(): readonly DevNode[] {
+  get alive(): readonly NodeLayout[] {
     return [...this.#processes.values()].filter((process) => process.alive).map((process) => process.node);
   }
 
@@ -321,7 +321,7 @@ export class DevCluster {
 
   #process(number: number): NodeProcess {
     const { directory, self, env, logLevel, link } = this.#settings;
-    const node = devNode(number, this.#marker.basePort, directory);
+    const node = nodeLayout(number, this.#marker.basePort, directory);
     return new NodeProcess({
       node,
       self,
@@ -342,7 +342,7 @@ export class DevCluster {
   }
 
   /** Founders bootstrap together. A later node, or one that lost its directory, joins. */
-  #entryOf(node: DevNode): Entry {
+  #entryOf(node: NodeLayout): Entry {
     const others = this.nodes.filter((other) => other.number !== node.number);
     const founder = node.number <= this.#marker.founders;
     const lost = this.#marker.founded && isEmpty(node.dataDir);
@@ -350,7 +350,7 @@ export class DevCluster {
     const { basePort, founders } = this.#marker;
     return {
       initial: Array.from({ length: founders }, (_, index) =>
-        devNode(index + 1, basePort, this.#settings.directory),
+        nodeLayout(index + 1, basePort, this.#settings.directory),
       ),
     };
   }
@@ -460,7 +460,7 @@ export class DevCluster {
     }
   }
 
-  async #ask(node: DevNode): Promise<NodeView> {
+  async #ask(node: NodeLayout): Promise<NodeView> {
     const info = infoOf(node, true);
     const before = performance.now();
     const timeoutMs = this.#askMs;
@@ -484,7 +484,7 @@ export class DevCluster {
   }
 }
 
-function infoOf(node: DevNode, up: boolean): NodeView["info"] {
+function infoOf(node: NodeLayout, up: boolean): NodeView["info"] {
   return {
     id: 0 as NodeView["info"]["id"],
     name: node.name,

@@ -11,7 +11,7 @@ import { freePorts } from "../launch/free-ports.ts";
 import { fakeProcess, type FakeProcess } from "../context.testkit.ts";
 import { socketPath } from "./control.ts";
 import { readMarker } from "./directory.ts";
-import { devNode } from "../launch/layout.ts";
+import { nodeLayout } from "../launch/layout.ts";
 import { waitForPorts } from "../launch/ports.ts";
 
 const FAKE_NODE = fileURLToPath(new URL("fake-node.testkit.mjs", import.meta.url));
@@ -224,7 +224,7 @@ describe("what is refused", () => {
     const server = createServer().listen(basePort + 11, "127.0.0.1");
     servers.push(server);
     await once(server, "listening");
-    const nodes = [1, 2, 3].map((number) => devNode(number, basePort, directory));
+    const nodes = [1, 2, 3].map((number) => nodeLayout(number, basePort, directory));
     const reasons: string[] = [];
     await expect(waitForPorts(nodes, (reason) => reasons.push(reason), 300)).rejects.toThrow(
       `port ${basePort + 11} (HTTP of n2) is in use by another program`,

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { ErrorBody } from "../../server/http/errors.ts";
 import { problem } from "../../server/http/problems.ts";
 import { whyUnreachable } from "../remote/endpoint-probe.ts";
-import { type DevNode, HOST } from "../launch/layout.ts";
+import { type NodeLayout, HOST } from "../launch/layout.ts";
 import { ProbeRecord, WINDOW_MS } from "./probe-record.ts";
 import type { Lane, ProbeReport } from "./routes.ts";
 
@@ -34,7 +34,7 @@ interface Watched {
 export class Probes {
   readonly #watched = new Map<string, Watched>();
 
-  report(keyspace: string, nodes: readonly DevNode[], login: LoginHeaders): ProbeReport {
+  report(keyspace: string, nodes: readonly NodeLayout[], login: LoginHeaders): ProbeReport {
     for (const [name, { records }] of this.#watched) if (records.size === 0) this.#watched.delete(name);
     if (!this.#watched.has(keyspace) && this.#watched.size >= MAX_KEYSPACES)
       throw problem("overloaded", `At most ${MAX_KEYSPACES} keyspaces are probed at a time.`);

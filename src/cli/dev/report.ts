@@ -6,7 +6,7 @@ import { table } from "../text/table.ts";
 import { duration, plural } from "../text/units.ts";
 import type { DevEvent, DevNodeView } from "./cluster.ts";
 import { DEFAULT_BASE_PORT, DEFAULT_DIRECTORY } from "./directory.ts";
-import { HOST, type DevNode } from "../launch/layout.ts";
+import { HOST, type NodeLayout } from "../launch/layout.ts";
 import type { ExitInfo } from "../launch/node-process.ts";
 
 export interface Summary {
@@ -92,7 +92,7 @@ function exitText(exit: ExitInfo | null): string {
   return exit.signal === null ? `ended with code ${exit.code}` : `ended by ${exit.signal}`;
 }
 
-function leadsText(view: ClusterView, node: DevNode, style: Style): string {
+function leadsText(view: ClusterView, node: NodeLayout, style: Style): string {
   const { shards, system } = leadership(view, node.name);
   if (shards === 0 && !system) return style.dim("nothing");
   const parts = [...(shards === 0 ? [] : [plural(shards, "shard")]), ...(system ? ["the system group"] : [])];

@@ -4,8 +4,8 @@
  */
 import { createSocket } from "node:dgram";
 import { createServer } from "node:net";
+import { HOST, type Ports, portsFrom } from "./layout.ts";
 
-const HOST = "127.0.0.1";
 const FIRST = 10_000;
 const END = 32_000;
 
@@ -17,6 +17,12 @@ export async function freePorts(count: number): Promise<number[]> {
     const free = await Promise.all(ports.map(async (port) => (await claim(port)) && isFree(port)));
     if (!free.includes(false)) return ports;
   }
+}
+
+/** Four free ports for each of `count` nodes. */
+export async function freeNodePorts(count: number): Promise<Required<Ports>[]> {
+  const ports = await freePorts(4 * count);
+  return ports.filter((_, i) => i % 4 === 0).map(portsFrom);
 }
 
 /**
@@ -35,7 +41,7 @@ function claim(port: number): Promise<boolean> {
   });
 }
 
-function isFree(port: number): Promise<boolean> {
+export function isFree(port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const probe = createServer();
     probe.once("error", () => resolve(false));

@@ -1,42 +1,48 @@
-/** Where the nodes of a development cluster live: their names, ports and files. */
+/**
+ * Where the nodes of a cluster on this machine live, and the arguments that start them. Shared by `kvorum dev`,
+ * `kvorum chaos`, the benchmarks, the examples and the tests.
+ */
 import { join } from "node:path";
 
 export const HOST = "127.0.0.1";
 const PORTS_PER_NODE = 10;
 const MAX_NODES = 32;
 
-/** One node of `kvorum dev` or `kvorum chaos`. */
-export interface DevNode {
-  /** From 1. */
-  readonly number: number;
-  readonly name: string;
-  /** Where it listens; `HOST` when it is not said. */
-  readonly host?: string;
+export interface Ports {
   readonly resp: number;
   readonly http: number;
   readonly peer: number;
-  /** For cluster-aware Redis clients. None when it is not said. */
+  /** For cluster-aware Redis clients. Absent: that port stays closed. */
   readonly cluster?: number;
+}
+
+export interface NodeLayout extends Ports {
+  /** From 1. */
+  readonly number: number;
+  readonly name: string;
+  /** Where it listens; `HOST` if absent. */
+  readonly host?: string;
   readonly dataDir: string;
   readonly logFile: string;
 }
 
-/**
- * Node i's ports start at base + 10·(i−1): RESP, then HTTP (+1), peers (+2) and cluster-aware clients (+3).
- */
-export function devNode(number: number, basePort: number, directory: string): DevNode {
-  const resp = basePort + PORTS_PER_NODE * (number - 1);
+/** A node's four ports in a row. */
+export const portsFrom = (first: number): Required<Ports> => ({
+  resp: first,
+  http: first + 1,
+  peer: first + 2,
+  cluster: first + 3,
+});
+
+/** Node i's ports start at base + 10·(i−1). */
+export const nodeLayout = (number: number, basePort: number, directory: string): NodeLayout => ({
+  ...filesOf(number, directory),
+  ...portsFrom(basePort + PORTS_PER_NODE * (number - 1)),
+});
+
+export function filesOf(number: number, directory: string): Omit<NodeLayout, keyof Ports> {
   const name = `n${number}`;
-  return {
-    number,
-    name,
-    resp,
-    http: resp + 1,
-    peer: resp + 2,
-    cluster: resp + 3,
-    dataDir: join(directory, name),
-    logFile: join(directory, "logs", `${name}.log`),
-  };
+  return { number, name, dataDir: join(directory, name), logFile: join(directory, "logs", `${name}.log`) };
 }
 
 /** The port of `kvorum dev` itself: the last of the first node's ten. */
@@ -53,29 +59,28 @@ export function portsFit(nodes: number, basePort: number): boolean {
   return basePort >= 1 && basePort + PORTS_PER_NODE * (nodes - 1) + 3 <= 65_535;
 }
 
-/** How a node is started: as a founder with the others, or into a cluster that exists. */
-export type Entry = { readonly initial: readonly DevNode[] } | { readonly join: readonly DevNode[] };
+type Peer = Pick<NodeLayout, "name" | "host" | "peer">;
 
-/** The arguments of `kvorum serve`. */
-export function serveArguments(node: DevNode, entry: Entry, logLevel: string): string[] {
-  const peers: readonly [string, string] =
-    "initial" in entry
-      ? ["--initial", entry.initial.map((other) => `${other.name}=${hostOf(other)}:${other.peer}`).join(",")]
-      : ["--join", entry.join.map((other) => `${hostOf(other)}:${other.peer}`).join(",")];
-  const flags: readonly (readonly [flag: string, value: string])[] = [
+/** How a node is started: as a founder with the others, or into a cluster that exists. */
+export type Entry = { readonly initial: readonly Peer[] } | { readonly join: readonly Peer[] };
+
+/** The arguments of `kvorum serve` that every launched node needs. Released versions understand them too. */
+export function serveArguments(node: Ports & Pick<NodeLayout, "name" | "dataDir">): string[] {
+  return [
+    ["serve"],
     ["--name", node.name],
     ["--data-dir", node.dataDir],
-    ["--host", hostOf(node)],
     ["--resp-port", String(node.resp)],
     ["--http-port", String(node.http)],
     ["--peer-port", String(node.peer)],
-    ...(node.cluster === undefined ? [] : [["--cluster-port", String(node.cluster)] as const]),
-    ["--log-level", logLevel],
-    peers,
-  ];
-  // A network that only this machine has: between network namespaces.
-  const foreign = hostOf(node) === HOST ? [] : ["--insecure"];
-  return ["serve", ...flags.flat(), ...foreign];
+  ].flat();
 }
 
-export const hostOf = (node: DevNode): string => node.host ?? HOST;
+export function entryArguments(entry: Entry): string[] {
+  const address = (node: Peer): string => `${hostOf(node)}:${node.peer}`;
+  return "initial" in entry
+    ? ["--initial", entry.initial.map((node) => `${node.name}=${address(node)}`).join(",")]
+    : ["--join", entry.join.map(address).join(",")];
+}
+
+export const hostOf = (node: Pick<NodeLayout, "host">): string => node.host ?? HOST;

@@ -1,4 +1,4 @@
-/** One node of a development cluster as a process of its own. */
+/** One node of `kvorum dev` or `kvorum chaos` as a supervised process. */
 import { spawn, type ChildProcess } from "node:child_process";
 import { closeSync, openSync } from "node:fs";
 import type { FromDevNode, ToDevNode } from "../../server/processes/dev-link.ts";
@@ -6,7 +6,7 @@ import { RESTART_EXIT_CODE, SUPERVISED_VARIABLE } from "../../server/processes/r
 import { askToStop, PAUSE_STDIO, pauseChild, resumeChild } from "../../io/world/platform/children.ts";
 import { rotateLog } from "./node-log.ts";
 import { nodeEnvironment } from "./environment.ts";
-import { serveArguments, type DevNode, type Entry } from "./layout.ts";
+import { entryArguments, HOST, hostOf, serveArguments, type NodeLayout, type Entry } from "./layout.ts";
 
 export type ProcessState = "running" | "paused" | "stopped" | "died";
 
@@ -18,7 +18,7 @@ export interface ExitInfo {
 }
 
 export interface NodeProcessSettings {
-  readonly node: DevNode;
+  readonly node: NodeLayout;
   readonly self: readonly [program: string, ...args: string[]];
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly logLevel: string;
@@ -28,7 +28,7 @@ export interface NodeProcessSettings {
 }
 
 export class NodeProcess {
-  readonly node: DevNode;
+  readonly node: NodeLayout;
   readonly #settings: NodeProcessSettings;
   #child: ChildProcess | null = null;
   #state: ProcessState = "stopped";
@@ -78,12 +78,23 @@ export class NodeProcess {
   start(entry: Entry): void {
     if (this.alive) return;
     const { node, self, logLevel, link } = this.#settings;
-    const linked = link === undefined ? [] : ["--dev-port", String(link.port)];
+    const args = [
+      ...serveArguments(node),
+      ...entryArguments(entry),
+      "--host",
+      hostOf(node),
+      "--log-level",
+      logLevel,
+      ...(node.cluster === undefined ? [] : ["--cluster-port", String(node.cluster)]),
+      ...(link === undefined ? [] : ["--dev-port", String(link.port)]),
+      // Any other host is on a network that only this machine has: between network namespaces.
+      ...(hostOf(node) === HOST ? [] : ["--insecure"]),
+    ];
     rotateLog(node.logFile);
     const log = openSync(node.logFile, "a", 0o600);
     try {
       const [program, ...first] = self;
-      const child = spawn(program, [...first, ...serveArguments(node, entry, logLevel), ...linked], {
+      const child = spawn(program, [...first, ...args], {
         // The log is the node's standard error; standard output is for interactive use. The node gets its own
         // process group, so that Ctrl-C reaches only `kvorum dev`, which stops its nodes in order. The IPC
         // channel tells the node when `kvorum dev` is gone.

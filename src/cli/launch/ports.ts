@@ -1,7 +1,7 @@
 /** Checks that the ports are free before any node starts, so that a conflict gives one clear error. */
 import { createServer } from "node:net";
 import { CliError, codeOf, EXIT, messageOf } from "../failure.ts";
-import { HOST, type DevNode } from "./layout.ts";
+import { HOST, type NodeLayout } from "./layout.ts";
 
 /** Longer than nodes get to end in order. */
 const MAX_WAIT_MS = 15_000;
@@ -18,7 +18,7 @@ const LISTENERS = [
  * Retries taken ports for some seconds, since the nodes of a run that was just killed may still be exiting.
  */
 export async function waitForPorts(
-  nodes: readonly DevNode[],
+  nodes: readonly NodeLayout[],
   waiting: (reason: string) => void,
   maxWaitMs = MAX_WAIT_MS,
 ): Promise<void> {
