@@ -8,6 +8,24 @@ import { directImportsOf, filesIn } from "./runner/imports.ts";
  */
 const LAYERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
   "src/data": [["engine", "lua"], ["types"], ["commands"], ["merging", "scripts"], ["shard"]],
+  "src/node": [
+    ["replication", "peers", "seen-positions.ts"],
+    ["quarantine", "shard-applier.ts", "loop.ts"],
+    ["catalog"],
+    ["replica-set.ts", "mesh", "backup", "external.ts"],
+    ["api.ts"],
+    ["calls", "channels"],
+    ["options.ts"],
+    ["context.ts"],
+    ["storage", "transactions", "views"],
+    ["ranges", "migration"],
+    ["prefixes", "requests"],
+    ["cluster"],
+    ["running"],
+    ["report"],
+    ["lifecycle", "recovery"],
+    ["node.ts"],
+  ],
 };
 
 const isSource = (file: string): boolean => file.endsWith(".ts") && !/\.test(kit)?\.ts$/.test(file);

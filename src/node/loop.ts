@@ -3,25 +3,30 @@
  * the turn batches the output: one proposal per group, one log append, one write per peer. Delaying proposals
  * for larger batches gained nothing.
  */
+import type { NodeId } from "../core/ids.ts";
+import type { Bytes } from "../core/pieces.ts";
 import type { Clock, Transport } from "../core/world.ts";
-import type { Persister } from "./replication/hosting/persister.ts";
 import type { Replica } from "./replication/replica.ts";
-import type { Router } from "./requests/router.ts";
 
 export class TurnLoop {
   readonly #clock: Clock;
-  readonly #persister: Persister;
   readonly #transport: Transport;
-  readonly #router: () => Router;
+  readonly #flush: () => void;
   #dirty = new Set<Replica>();
   #scheduled = false;
   turns = 0;
 
-  constructor(clock: Clock, persister: Persister, transport: Transport, router: () => Router) {
+  /** `flush` ends each turn, after the replicas have added their output. */
+  constructor(clock: Clock, transport: Transport, flush: () => void) {
     this.#clock = clock;
-    this.#persister = persister;
     this.#transport = transport;
-    this.#router = router;
+    this.#flush = flush;
+  }
+
+  /** The frame leaves at the end of the turn. False: it was dropped, and surely not sent. */
+  send(to: NodeId, frame: Bytes): boolean {
+    this.schedule();
+    return this.#transport.send(to, frame);
   }
 
   /** The replica has something for the end of the turn. */
@@ -57,10 +62,7 @@ export class TurnLoop {
       this.#dirty = new Set();
       for (const replica of dirty) replica.flushTurn();
     }
-    this.#router().flush();
-    // Messages leave before the disk is asked: a leader replicates while its own disk writes.
-    this.#transport.flush();
-    this.#persister.flush();
+    this.#flush();
     this.#scheduled = false;
   }
 }

@@ -20,7 +20,6 @@ import { Channels } from "./channels/channels.ts";
 import { ClusterClock } from "./cluster/cluster-clock.ts";
 import type { Identity } from "./cluster/formation.ts";
 import { Loads } from "./cluster/loads.ts";
-import { verifyGroup } from "./cluster/verify-group.ts";
 import { Lifecycle } from "./lifecycle/lifecycle.ts";
 import { MeshTransport } from "./mesh/mesh-transport.ts";
 import type { NodeState } from "./lifecycle/node-state.ts";
@@ -253,7 +252,7 @@ export class Node implements KvorumNode {
       done({ ok: false, code: "no-leader", message: `Not ready: ${reason}.` });
       return;
     }
-    if (request.type === "verify") verifyGroup(running, request.group, done);
+    if (request.type === "verify") running.verify(request.group, done);
     else if (request.type === "transaction-settle") settle(this.#requests, request.group, request.id, done);
     else running.administration.execute(request, done);
   }

@@ -59,6 +59,12 @@ export class RoutingTable {
     return this.#groups.get(id);
   }
 
+  /** A shard's display name, such as `users/3`. */
+  titleOf(id: GroupId): string {
+    const group = this.#groups.get(id);
+    return group === undefined ? `group ${id}` : `${group.keyspace}/${group.shard}`;
+  }
+
   keyspace(name: string): CatalogKeyspace | undefined {
     return this.#keyspaces.get(name);
   }

@@ -6,7 +6,6 @@ import type { Millis } from "../../core/machine.ts";
 import type { TimeAlone } from "../../core/ordered.ts";
 import { isExternal } from "../../core/replications.ts";
 import { NO_ETCD } from "../external.ts";
-import type { Clock } from "../../core/world.ts";
 import type { AdminRequest, AdminResult } from "../../api/admin.ts";
 import type { LeadershipInfo } from "../../api/status.ts";
 import { encodeCatalogCommand } from "../catalog/applier.ts";
@@ -14,20 +13,18 @@ import type { CatalogCommand, CatalogResult } from "../catalog/commands.ts";
 import { encodeAdminFrame } from "../peers/frames.ts";
 import { askEach, Questions, type Silence } from "../peers/questions.ts";
 import type { OrderedReplica } from "../replication/log/ordered-replica.ts";
-import { Request } from "../replication/request.ts";
-import type { RoutingTable } from "../catalog/routing-table.ts";
+import { Request, NO_OPERATION } from "../replication/request.ts";
 import { awaitedVersion, awaitsMinInSync, unknownTo } from "../catalog/known-everywhere.ts";
 import { lackOfRoom } from "../catalog/room.ts";
-import { clusterVersion, DEFAULT_KEYSPACE } from "../catalog/state.ts";
+import { clusterVersion, DEFAULT_KEYSPACE, committedVersion } from "../catalog/state.ts";
 import { SeenRequests } from "../peers/seen-requests.ts";
 import { whyNotYet } from "../catalog/upgrade.ts";
 import { QUARANTINE_VERSION } from "../quarantine/messages.ts";
 import { isRangeCommand, isRanged, refuseUnranged } from "../catalog/ranges.ts";
 import type { TrafficReport } from "../ranges/traffic.ts";
-import type { Inquiry } from "../peers/inquiries.ts";
+import type { Inquiry, Inquiries } from "../peers/inquiries.ts";
 import { MIGRATION_VERSION } from "../catalog/migration.ts";
-import { Failure, type Reply } from "../../core/reply.ts";
-import type { CommandCall } from "../../data/engine/contract.ts";
+import { Failure } from "../../core/reply.ts";
 import { PREFIXES_VERSION } from "../../data/engine/prefixes.ts";
 import { type HandoverRequest, ordersHandovers } from "../catalog/handovers.ts";
 import { KEYSPACE_NAME } from "../catalog/keyspace.ts";
@@ -36,33 +33,10 @@ import { findHidden } from "../prefixes/hidden.ts";
 import { keysText } from "../prefixes/phases.ts";
 import { AnnouncedKeyspaces } from "./announced-keyspaces.ts";
 import { transferAsAsked } from "./asked-transfer.ts";
-
-export interface AdministrationHost {
-  readonly clock: Clock;
-  readonly self: NodeId;
-  /** Drawn at the start of this process, below 2^32. */
-  readonly epoch: number;
-  table(): RoutingTable;
-  /** True: the catalog here holds everything from before the call. */
-  readCatalog(done: (isCurrent: boolean) => void): void;
-  replica(group: GroupId): OrderedReplica | undefined;
-  isUp(node: NodeId): boolean;
-  /** The node's peer protocol version; 0 if it is unreachable. */
-  versionOf(node: NodeId): number;
-  /** A node holds at most so many shards; asked where the system group is led. */
-  readonly maxShards: number;
-  /** This node can serve keyspaces in etcd. */
-  readonly hasEngine: boolean;
-  /** Null: this node does not lead the group. */
-  leadership(group: GroupId): LeadershipInfo | null;
-  /** The peer protocol version of this build. */
-  readonly ownVersion: number;
-  askShard(group: GroupId, call: CommandCall, done: (reply: Reply) => void): void;
-  onTraffic(report: TrafficReport): void;
-  answer(inquiry: Inquiry): unknown;
-  /** False: the frame was dropped, and surely not sent. */
-  send(to: NodeId, frame: Uint8Array): boolean;
-}
+import type { NodeContext } from "../context.ts";
+import type { RangeKeeper } from "../ranges/keeper.ts";
+import type { Deadlines } from "../requests/deadlines.ts";
+import type { Leaderships } from "./leaderships.ts";
 
 /** The requests that are sent between nodes. */
 type Remote =
@@ -114,19 +88,28 @@ const NEW_COMMANDS = [
 
 const MIN_IN_SYNC = { version: IN_SYNC_VERSION, what: "minInSync", code: "upgrade-pending" } as const;
 
+export interface AdministrationParts {
+  readonly deadlines: Pick<Deadlines, "watch">;
+  readonly leaderships: Pick<Leaderships, "describe">;
+  readonly inquiries: Pick<Inquiries, "answer">;
+  readonly ranges: Pick<RangeKeeper, "onTraffic">;
+}
+
 export class Administration {
   readonly announced: AnnouncedKeyspaces;
-  readonly #host: AdministrationHost;
+  readonly #node: NodeContext;
+  readonly #parts: AdministrationParts;
   readonly #questions: Questions<Asked>;
   readonly #seen = new SeenRequests();
   /** Selects the node to ask when the leader is unknown. */
   #turn = 0;
   #closed = false;
 
-  constructor(host: AdministrationHost) {
-    this.#host = host;
-    this.announced = new AnnouncedKeyspaces(host);
-    this.#questions = new Questions<Asked>(host.clock, host.epoch, ({ done }, why) => done(UNANSWERED[why]));
+  constructor(node: NodeContext, parts: AdministrationParts) {
+    this.#node = node;
+    this.#parts = parts;
+    this.announced = new AnnouncedKeyspaces(node, (done) => this.readCatalog(done));
+    this.#questions = new Questions<Asked>(node.clock, node.epoch, ({ done }, why) => done(UNANSWERED[why]));
   }
 
   execute(
@@ -136,7 +119,7 @@ export class Administration {
     if (
       request.type === "keyspace-create" &&
       isExternal(request.spec.replication ?? "raft") &&
-      !this.#host.hasEngine
+      this.#node.options.openExternal === undefined
     ) {
       done({ ok: false, code: "contradiction", message: NO_ETCD });
       return;
@@ -157,8 +140,8 @@ export class Administration {
       isRangeCommand(request) ||
       (request.type === "keyspace-alter" &&
         (request.limits.maxRangeBytes ?? request.limits.maxRangeLoad) !== undefined);
-    if (needsRanges && !isRanged(this.#host.table().keyspace(request.name))) {
-      done({ ok: false, ...refuseUnranged(this.#host.table().keyspace(request.name), request.name) });
+    if (needsRanges && !isRanged(this.#node.table().keyspace(request.name))) {
+      done({ ok: false, ...refuseUnranged(this.#node.table().keyspace(request.name), request.name) });
       return;
     }
     if (request.type !== "transfer-leader") {
@@ -168,7 +151,7 @@ export class Administration {
       );
       return;
     }
-    const { catalog } = this.#host.table();
+    const { catalog } = this.#node.table();
     const to = catalog.nodes.find((node) => node.name === request.to);
     if (to === undefined) {
       done({
@@ -191,7 +174,8 @@ export class Administration {
   }
 
   #handOver(request: HandoverRequest, name: string, done: (result: AdminResult) => void): void {
-    const { clock, table, readCatalog } = this.#host;
+    const { clock, table } = this.#node;
+    const readCatalog = this.readCatalog.bind(this);
     const host = { clock, table, readCatalog, change: this.change.bind(this), isClosed: () => this.#closed };
     requestHandover(host, request, (result) => {
       if (!result.ok) done(failed(result.code, result.message));
@@ -202,21 +186,27 @@ export class Administration {
 
   /** While some nodes are too old to hand keys over, a keyspace is not created over keys that are there. */
   #refuseToHide(name: string, done: (refusal: CatalogResult | null) => void): void {
-    const host = this.#host;
-    const table = host.table();
+    const { options, askShard, versionOf } = this.#node;
+    const table = this.#node.table();
     const home = table.keyspace(DEFAULT_KEYSPACE);
-    const isUpgrading = table.clusterVersion < PREFIXES_VERSION && host.ownVersion >= PREFIXES_VERSION;
+    const isUpgrading =
+      table.clusterVersion < PREFIXES_VERSION && committedVersion(options.addresses) >= PREFIXES_VERSION;
     if (!isUpgrading || home === undefined || table.keyspace(name) !== undefined || !KEYSPACE_NAME.test(name))
       return done(null);
-    return findHidden(host.askShard, home.groups, [name], (found) => {
-      if (found instanceof Failure)
-        return done(failed("no-leader", `"${name}" was not created: ${found.message}`));
-      if (found.length === 0) return done(null);
-      const keys = keysText(found[0]!.keys);
-      const what = `Taking over the ${keys} that ${DEFAULT_KEYSPACE} has with the prefix "${name}:"`;
-      const requirement = { version: PREFIXES_VERSION, what, code: "upgrade-pending" } as const;
-      return done(failed(...whyNotYet(table.catalog, requirement, (node) => host.versionOf(node))));
-    });
+    return findHidden(
+      (group, call, next) => askShard(group, call, {}, next),
+      home.groups,
+      [name],
+      (found) => {
+        if (found instanceof Failure)
+          return done(failed("no-leader", `"${name}" was not created: ${found.message}`));
+        if (found.length === 0) return done(null);
+        const keys = keysText(found[0]!.keys);
+        const what = `Taking over the ${keys} that ${DEFAULT_KEYSPACE} has with the prefix "${name}:"`;
+        const requirement = { version: PREFIXES_VERSION, what, code: "upgrade-pending" } as const;
+        return done(failed(...whyNotYet(table.catalog, requirement, versionOf)));
+      },
+    );
   }
 
   /**
@@ -226,12 +216,12 @@ export class Administration {
    * these keys.
    */
   #untilKnown(name: string, exists: boolean, done: () => void): void {
-    const { catalog } = this.#host.table();
-    const others = catalog.nodes.filter(({ id }) => id !== this.#host.self && this.#host.isUp(id));
+    const { catalog } = this.#node.table();
+    const others = catalog.nodes.filter(({ id }) => id !== this.#node.self && this.#node.transport.isUp(id));
     askEach<NodeId, CatalogResult>(
-      [this.#host.self, ...others.map(({ id }) => id)],
+      [this.#node.self, ...others.map(({ id }) => id)],
       (node, answer) => {
-        if (node === this.#host.self) this.#awaitKeyspace(name, exists, () => answer(null));
+        if (node === this.#node.self) this.#awaitKeyspace(name, exists, () => answer(null));
         else this.#ask(node, { type: "await-keyspace", name, exists }, NOTICE_MS, answer);
       },
       done,
@@ -239,15 +229,15 @@ export class Administration {
   }
 
   #awaitKeyspace(name: string, exists: boolean, done: () => void): void {
-    const deadline = this.#host.clock.now() + NOTICE_MS;
-    const isAnnounced = exists && !this.#closed && !ordersHandovers(this.#host.table().catalog);
+    const deadline = this.#node.clock.now() + NOTICE_MS;
+    const isAnnounced = exists && !this.#closed && !ordersHandovers(this.#node.table().catalog);
     const settle = isAnnounced ? this.announced.add(name) : null;
     const look = (): void => {
-      const known = this.#host.table().catalog.keyspaces.some((keyspace) => keyspace.name === name);
-      if (known === exists || this.#closed || this.#host.clock.now() >= deadline) {
+      const known = this.#node.table().catalog.keyspaces.some((keyspace) => keyspace.name === name);
+      if (known === exists || this.#closed || this.#node.clock.now() >= deadline) {
         settle?.();
         done();
-      } else this.#host.clock.setTimer(NOTICE_POLL_MS, look);
+      } else this.#node.clock.setTimer(NOTICE_POLL_MS, look);
     };
     look();
   }
@@ -268,9 +258,9 @@ export class Administration {
     done: (told: readonly Told[T][]) => void,
   ): void {
     const own = this.#tell(type, groups);
-    const holders = new Set(groups.flatMap((group) => this.#host.table().group(group)?.replicas ?? []));
+    const holders = new Set(groups.flatMap((group) => this.#node.table().group(group)?.replicas ?? []));
     askEach<NodeId, CatalogResult>(
-      [...holders].filter((node) => node !== this.#host.self && this.#host.isUp(node)),
+      [...holders].filter((node) => node !== this.#node.self && this.#node.transport.isUp(node)),
       (node, answer) => this.#ask(node, { type, groups }, LEADERSHIPS_MS, answer),
       (answers) => {
         const told = [...answers.values()].flatMap((result) =>
@@ -283,30 +273,48 @@ export class Administration {
 
   #tell<T extends keyof Told>(type: T, groups: readonly GroupId[]): readonly Told[T][] {
     const tell: { readonly [K in keyof Told]: (group: GroupId) => Told[K] | null } = {
-      leaderships: (group) => this.#host.leadership(group),
-      "times-alone": (group) => this.#host.replica(group)?.machine.timeAlone?.() ?? null,
+      leaderships: (group) => this.#parts.leaderships.describe(group),
+      "times-alone": (group) => this.#node.replicas.ordered(group)?.machine.timeAlone?.() ?? null,
     };
     return groups.flatMap((group) => tell[type](group) ?? []);
   }
 
   /** Null: no answer. */
   inquire(to: NodeId, inquiry: Inquiry, done: (answer: unknown) => void): void {
-    if (this.#closed || this.#host.versionOf(to) < INQUIRY_VERSION) done(null);
+    if (this.#closed || this.#node.versionOf(to) < INQUIRY_VERSION) done(null);
     else
       this.#ask(to, { type: "inquiry", inquiry }, INQUIRY_MS, (result) =>
         done(result.ok ? JSON.parse(result.detail) : null),
       );
   }
 
+  /**
+   * A linearizable read of the system group: once it is served, this node's catalog holds everything from
+   * before it.
+   */
+  readCatalog(done: (isCurrent: boolean) => void): void {
+    const { clock, options, replicas } = this.#node;
+    const deadline = clock.now() + options.requestTimeout;
+    const request = new Request(
+      { group: SYSTEM_GROUP, operation: NO_OPERATION, write: false, deadline },
+      null,
+      (_reply, failure) => done(failure === null),
+    );
+    this.#parts.deadlines.watch(request, options.requestTimeout);
+    const system = replicas.ordered(SYSTEM_GROUP)!;
+    if (system.leader === null) request.fail("no-leader");
+    else system.read(request);
+  }
+
   /** One command of the catalog, through the system group's leader. */
   change(command: CatalogCommand, done: (result: CatalogResult) => void): void {
-    const { catalog } = this.#host.table();
+    const { catalog } = this.#node.table();
     // Here, as a leader of an older version would log it unchecked.
     const requirement = awaitsMinInSync(catalog, command)
       ? MIN_IN_SYNC
       : NEW_COMMANDS.find(({ prefix }) => command.type.startsWith(prefix));
     if (requirement !== undefined && clusterVersion(catalog) < requirement.version) {
-      done(failed(...whyNotYet(catalog, requirement, (node) => this.#host.versionOf(node))));
+      done(failed(...whyNotYet(catalog, requirement, this.#node.versionOf)));
       return;
     }
     this.#route(SYSTEM_GROUP, { type: "change", command }, done);
@@ -315,8 +323,8 @@ export class Administration {
   /** A report that is lost makes a load seem lower for some seconds. */
   reportTraffic(report: TrafficReport): void {
     // Do not wake the system group: a follower that woke beside a quiesced leader would start an election.
-    const leader = this.#host.replica(SYSTEM_GROUP)?.leader ?? null;
-    if (leader === this.#host.self) this.#host.onTraffic(report);
+    const leader = this.#node.replicas.ordered(SYSTEM_GROUP)?.leader ?? null;
+    if (leader === this.#node.self) this.#parts.ranges.onTraffic(report);
     else if (leader !== null && !this.#closed)
       this.#ask(leader, { type: "range-traffic", report }, TIMEOUT_MS, () => undefined);
   }
@@ -326,13 +334,13 @@ export class Administration {
    * repeated.
    */
   #route(group: GroupId, remote: Decided, done: (result: CatalogResult) => void): void {
-    const deadline = this.#host.clock.now() + TIMEOUT_MS;
+    const deadline = this.#node.clock.now() + TIMEOUT_MS;
     const attempt = (): void => {
       if (this.#closed) {
         done(failed("closing", "The node is shutting down."));
         return;
       }
-      const replica = this.#host.replica(group);
+      const replica = this.#node.replicas.ordered(group);
       if (replica?.isLeader === true) {
         this.#decide(replica, remote, (result) => (isMisplaced(result) ? again() : done(result)));
         return;
@@ -343,7 +351,7 @@ export class Administration {
       else this.#ask(leader, remote, TIMEOUT_MS, (result) => (isMisplaced(result) ? again() : done(result)));
     };
     const again = (): void => {
-      if (this.#host.clock.now() >= deadline) {
+      if (this.#node.clock.now() >= deadline) {
         done(
           failed(
             "no-leader",
@@ -351,7 +359,7 @@ export class Administration {
           ),
         );
       } else {
-        this.#host.clock.setTimer(RETRY_MS, attempt);
+        this.#node.clock.setTimer(RETRY_MS, attempt);
       }
     };
     attempt();
@@ -361,56 +369,56 @@ export class Administration {
   #anyHolder(group: GroupId, replica: OrderedReplica | undefined): NodeId | null {
     if (replica !== undefined) return null;
     const holders =
-      this.#host
+      this.#node
         .table()
         .group(group)
-        ?.replicas.filter((node) => this.#host.isUp(node)) ?? [];
+        ?.replicas.filter((node) => this.#node.transport.isUp(node)) ?? [];
     return holders[this.#turn++ % Math.max(1, holders.length)] ?? null;
   }
 
   #ask(to: NodeId, remote: Remote, timeout: Millis, done: (result: CatalogResult) => void): void {
     const id = this.#questions.add({ to, done }, timeout);
-    if (this.#host.send(to, encodeAdminFrame("admin", this.#host.epoch, id, remote))) return;
+    if (this.#node.send(to, encodeAdminFrame("admin", this.#node.epoch, id, remote))) return;
     this.#questions.take(id);
     done(failed("not-leader", "The node could not be asked."));
   }
 
   #decide(replica: OrderedReplica, remote: Decided, done: (result: CatalogResult) => void): void {
     if (remote.type === "transfer") {
-      if (remote.to === this.#host.self) done({ ok: true, detail: "it leads already" });
-      else transferAsAsked(replica, remote.to, (node) => this.#host.isUp(node), done);
+      if (remote.to === this.#node.self) done({ ok: true, detail: "it leads already" });
+      else transferAsAsked(replica, remote.to, (node) => this.#node.transport.isUp(node), done);
       return;
     }
     if (remote.type === "range-traffic") {
-      this.#host.onTraffic(remote.report);
+      this.#parts.ranges.onTraffic(remote.report);
       done({ ok: true, detail: "" });
       return;
     }
     const { command } = remote;
     if (command.type === "keyspace-create" && command.spec.name !== DEFAULT_KEYSPACE) {
-      const { catalog } = this.#host.table();
+      const { catalog } = this.#node.table();
       const awaited = awaitedVersion(catalog, command.spec);
       if (awaited !== null) {
         const requirement = { ...awaited, code: "upgrade-pending" } as const;
-        done(failed(...whyNotYet(catalog, requirement, (node) => this.#host.versionOf(node))));
+        done(failed(...whyNotYet(catalog, requirement, this.#node.versionOf)));
         return;
       }
       const problem =
-        unknownTo(catalog, command.spec, (node) => this.#host.versionOf(node)) ??
-        lackOfRoom(catalog, command, this.#host.maxShards);
+        unknownTo(catalog, command.spec, this.#node.versionOf) ??
+        lackOfRoom(catalog, command, this.#node.options.limits.maxShards);
       if (problem !== null) {
         done(failed("contradiction", problem));
         return;
       }
     }
     if (command.type === "migration-start") {
-      const problem = lackOfRoom(this.#host.table().catalog, command, this.#host.maxShards);
+      const problem = lackOfRoom(this.#node.table().catalog, command, this.#node.options.limits.maxShards);
       if (problem !== null) {
         done(failed("contradiction", `The migration needs a copy of each shard. ${problem}`));
         return;
       }
     }
-    const deadline = this.#host.clock.now() + TIMEOUT_MS;
+    const deadline = this.#node.clock.now() + TIMEOUT_MS;
     const request = new Request(
       { group: SYSTEM_GROUP, operation: NO_OPERATION, write: true, deadline },
       null,
@@ -420,7 +428,7 @@ export class Administration {
         else done(JSON.parse(new TextDecoder().decode(reply as Uint8Array)) as CatalogResult);
       },
     );
-    const timer = this.#host.clock.setTimer(TIMEOUT_MS, () =>
+    const timer = this.#node.clock.setTimer(TIMEOUT_MS, () =>
       request.giveUp("timeout", "The change was not confirmed in time."),
     );
     replica.proposeRaw(encodeCatalogCommand(command), request);
@@ -429,11 +437,11 @@ export class Administration {
   onRequest(from: NodeId, epoch: number, id: number, body: unknown): void {
     if (!this.#seen.isNew(from, epoch, id)) return;
     const answer = (result: CatalogResult): void => {
-      this.#host.send(from, encodeAdminFrame("admin-result", epoch, id, result));
+      this.#node.send(from, encodeAdminFrame("admin-result", epoch, id, result));
     };
     const remote = body as Remote;
     if (remote.type === "inquiry") {
-      answer({ ok: true, detail: JSON.stringify(this.#host.answer(remote.inquiry)) });
+      answer({ ok: true, detail: JSON.stringify(this.#parts.inquiries.answer(remote.inquiry)) });
       return;
     }
     if (remote.type === "await-keyspace") {
@@ -444,7 +452,7 @@ export class Administration {
       answer({ ok: true, detail: JSON.stringify(this.#tell(remote.type, remote.groups)) });
       return;
     }
-    const replica = this.#host.replica(remote.type === "transfer" ? remote.group : SYSTEM_GROUP);
+    const replica = this.#node.replicas.ordered(remote.type === "transfer" ? remote.group : SYSTEM_GROUP);
     if (replica?.isLeader === true) this.#decide(replica, remote, answer);
     else answer(failed("not-leader", "This node does not lead the group."));
   }
@@ -463,8 +471,6 @@ export class Administration {
     this.#questions.close();
   }
 }
-
-const NO_OPERATION = { kind: "transaction", calls: [], watched: [] } as const;
 
 const failed = (code: ErrorCode, message: string): CatalogResult => ({ ok: false, code, message });
 

@@ -7,18 +7,21 @@ import type { Failure } from "../../core/reply.ts";
 import type { Operation } from "../../data/engine/batch.ts";
 import { failureReply } from "../../data/engine/failures.ts";
 import { namedKeys } from "../../data/engine/holds.ts";
-import type { AdministrationHost } from "./administration.ts";
+import type { NodeContext } from "../context.ts";
 
 const RETRY_MS = 250;
 
-type Host = Pick<AdministrationHost, "clock" | "table" | "readCatalog">;
+/** True: the catalog here holds everything from before the call. */
+type ReadCatalog = (done: (isCurrent: boolean) => void) => void;
 
 export class AnnouncedKeyspaces {
-  readonly #host: Host;
+  readonly #node: NodeContext;
+  readonly #readCatalog: ReadCatalog;
   readonly #announced = new Set<{ readonly name: string }>();
 
-  constructor(host: Host) {
-    this.#host = host;
+  constructor(node: NodeContext, readCatalog: ReadCatalog) {
+    this.#node = node;
+    this.#readCatalog = readCatalog;
   }
 
   /** Call the result once the catalog has had its time. */
@@ -29,9 +32,9 @@ export class AnnouncedKeyspaces {
       if (this.#isKnown(name)) this.#announced.delete(entry);
       if (!this.#announced.has(entry)) return;
       // It may have been dropped since, and never show up.
-      this.#host.readCatalog((isCurrent) => {
+      this.#readCatalog((isCurrent) => {
         if (isCurrent) this.#announced.delete(entry);
-        else this.#host.clock.setTimer(RETRY_MS, settle);
+        else this.#node.clock.setTimer(RETRY_MS, settle);
       });
     };
     return settle;
@@ -52,6 +55,6 @@ export class AnnouncedKeyspaces {
   }
 
   #isKnown(name: string): boolean {
-    return this.#host.table().keyspace(name) !== undefined;
+    return this.#node.table().keyspace(name) !== undefined;
   }
 }

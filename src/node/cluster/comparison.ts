@@ -25,7 +25,7 @@
  */
 import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
 import type { LogIndex, Millis } from "../../core/machine.ts";
-import { type Clock, DiskError, type Done, type TimerHandle } from "../../core/world.ts";
+import { DiskError, type TimerHandle } from "../../core/world.ts";
 import { RecordCheck } from "../../data/merging/index.ts";
 import type { SnapshotHandle } from "../../io/storage/state/snapshot-export.ts";
 import { LEADER_CHANGED, type Verification } from "../../api/admin.ts";
@@ -35,26 +35,8 @@ import { SlotCheck } from "../replication/per-key/slot-store.ts";
 import type { OrderedReplica } from "../replication/log/ordered-replica.ts";
 import { RecordDigest } from "./record-digest.ts";
 import type { Replica } from "../replication/replica.ts";
-
-export interface ComparisonHost {
-  readonly clock: Clock;
-  readonly self: NodeId;
-  /** Drawn at the start of this process. */
-  readonly epoch: number;
-  /** Only replicas of one version of Kvorum are compared: another one may store the same in another way. */
-  readonly version: string;
-  replica(group: GroupId): Replica | undefined;
-  exportSnapshot(group: GroupId, done: Done<SnapshotHandle>): void;
-  /** False: the frame was dropped, and surely not sent. */
-  send(to: NodeId, frame: Uint8Array): boolean;
-  nameOf(node: NodeId): string;
-  /** A shard's display name, such as `users/3`. */
-  titleOf(group: GroupId): string;
-  /** The replica here is wrong: it must not serve any longer. */
-  onWrong(replica: Replica, problem: DiskError): void;
-  /** Replicas differ and there is no telling which is right; null: they are equal again. */
-  onDoubt(group: GroupId, problem: string | null): void;
-}
+import type { NodeContext } from "../context.ts";
+import type { StateStore } from "../../io/storage/state/state-store.ts";
 
 type Leaderless = Exclude<Replica, OrderedReplica>;
 
@@ -129,8 +111,17 @@ function checkOf(replica: Replica): RecordCheck | SlotCheck | null {
 
 const NOT_LEVEL = "its records are intact, but comparing them takes all replicas";
 
+export interface Findings {
+  /** One replica here is wrong, and has stopped. */
+  foundWrong(problem: DiskError): void;
+  /** The group's replicas differ and there is no telling which is right; null: they are equal again. */
+  onDoubt(group: GroupId, problem: string | null): void;
+}
+
 export class Comparisons {
-  readonly #host: ComparisonHost;
+  readonly #node: NodeContext;
+  readonly #state: Pick<StateStore, "exportSnapshot">;
+  readonly #findings: Findings;
   readonly #questions: Questions<Asked>;
   readonly #held = new Map<string, Held>();
   /** For each shard that this node compares periodically: when it last did, and the state found equal. */
@@ -142,9 +133,11 @@ export class Comparisons {
   #restUntil: Millis = 0;
   #closed = false;
 
-  constructor(host: ComparisonHost) {
-    this.#host = host;
-    this.#questions = new Questions<Asked>(host.clock, host.epoch, ({ answer }) => answer(null));
+  constructor(node: NodeContext, state: Pick<StateStore, "exportSnapshot">, findings: Findings) {
+    this.#node = node;
+    this.#state = state;
+    this.#findings = findings;
+    this.#questions = new Questions<Asked>(node.clock, node.epoch, ({ answer }) => answer(null));
   }
 
   onPeerDown(peer: NodeId): void {
@@ -167,7 +160,7 @@ export class Comparisons {
    * and that have changed since they were last found equal.
    */
   tend(replicas: Iterable<Replica>, every: Millis, share: number): void {
-    const { clock, self } = this.#host;
+    const { clock, self } = this.#node;
     const now = clock.now();
     if (every === 0 || this.#tending || now < this.#restUntil) return;
     for (const replica of replicas) {
@@ -200,18 +193,18 @@ export class Comparisons {
       if (this.#aborts.delete(abort)) done(result);
     };
     const abort = (): void =>
-      end(this.#unknown(group, [this.#host.self], "it has stopped: ask another node"));
+      end(this.#unknown(group, [this.#node.self], "it has stopped: ask another node"));
     this.#aborts.add(abort);
     if (this.#closed) abort();
     else this.#compare(group, through, share, end);
   }
 
   #compare(group: GroupId, through: NodeId, share: number, done: (result: Verification) => void): void {
-    const replica = this.#host.replica(group);
+    const replica = this.#node.replicas.get(group);
     const isHolder = replica?.failure === null && replica.kind !== "ordered";
     // Any holder can lead it. If another did, this node might stop to heal before it has the result.
     if (isHolder) this.#compareLeaderless(replica, share, done);
-    else if (through !== this.#host.self) {
+    else if (through !== this.#node.self) {
       this.#ask(through, { type: "verify", group }, Infinity, (answer) => {
         const { verification, problem = "its node did not answer" } = answer ?? {};
         done(verification ?? this.#unknown(group, [through], problem));
@@ -234,7 +227,7 @@ export class Comparisons {
     const message = body as Message;
     if ("question" in message) {
       this.#onQuestion(from, message.id, message.question, (answer) => {
-        if (!this.#closed) this.#host.send(from, encodeJsonFrame("comparison", { id: message.id, answer }));
+        if (!this.#closed) this.#node.send(from, encodeJsonFrame("comparison", { id: message.id, answer }));
       });
     } else this.#onAnswer(message.id, message.answer);
   }
@@ -304,7 +297,7 @@ export class Comparisons {
               ? "equal"
               : "wrong";
       const detail = digest === undefined ? (this.#problemOf(answer) ?? "it did not answer") : null;
-      return { node: this.#host.nameOf(node), state, records, detail };
+      return { node: this.#nameOf(node), state, records, detail };
     });
     return { group, equal: replicas.every(({ state }) => state === "equal"), replicas };
   }
@@ -318,18 +311,17 @@ export class Comparisons {
       this.#digestAll(ready, snapshots, share, (checked) => {
         for (const node of ready) this.#end(node, snapshots, "unknown");
         const sound = ready.filter((node) => this.#problemOf(checked.get(node)) === null);
-        const own = checked.get(this.#host.self);
+        const own = checked.get(this.#node.self);
         this.#converge(replica, sound, (verdict) => {
           const replicas = holders.map((node) => {
             const answer = checked.get(node) ?? taken.get(node);
             const detail = this.#problemOf(answer) ?? (verdict === "unknown" ? NOT_LEVEL : null);
             const isWrong = answer?.again === false;
             const state: Verdict = isWrong ? "wrong" : detail !== null ? "unknown" : verdict;
-            return { node: this.#host.nameOf(node), state, records: answer?.records ?? null, detail };
+            return { node: this.#nameOf(node), state, records: answer?.records ?? null, detail };
           });
           done({ group, equal: replicas.every(({ state }) => state === "equal"), replicas });
-          if (own?.again === false)
-            this.#host.onWrong(replica, new DiskError("corrupt", "state", own.problem!));
+          if (own?.again === false) this.#onWrong(replica, new DiskError("corrupt", "state", own.problem!));
         });
       });
     });
@@ -363,7 +355,7 @@ export class Comparisons {
   }
 
   #later(attempt: number, again: () => void): void {
-    this.#host.clock.setTimer(ATTEMPT_MS * attempt, () => {
+    this.#node.clock.setTimer(ATTEMPT_MS * attempt, () => {
       if (!this.#closed) again();
     });
   }
@@ -373,14 +365,15 @@ export class Comparisons {
     if (answer === undefined) return "it did not answer";
     if (answer.problem !== undefined) return answer.problem;
     const { version } = answer;
-    return version === undefined || version === this.#host.version
+    // Another version of Kvorum may store the same data in another way.
+    return version === undefined || version === this.#node.options.version
       ? null
       : `it runs version ${version}, which is not compared`;
   }
 
   #unknown(group: GroupId, nodes: readonly NodeId[], detail: string): Verification {
     const replicas = nodes.map((node) => ({
-      node: this.#host.nameOf(node),
+      node: this.#nameOf(node),
       state: "unknown" as const,
       records: null,
       detail,
@@ -417,7 +410,7 @@ export class Comparisons {
       nodes,
       (node, answer) => ids.set(node, this.#ask(node, questionTo(node), timeout, answer)),
       (answers) =>
-        this.#host.clock.defer(() => {
+        this.#node.clock.defer(() => {
           if (!this.#closed) done(answers);
         }),
     );
@@ -426,11 +419,11 @@ export class Comparisons {
 
   /** Returns the question's id. */
   #ask(to: NodeId, question: Question, timeout: Millis, answer: (answer: Answer | null) => void): string {
-    const { epoch, self } = this.#host;
+    const { epoch, self } = this.#node;
     const number = this.#questions.add({ to, answer }, timeout);
     const id = `${epoch}-${number}`;
     if (to === self) this.#onQuestion(self, id, question, (own) => this.#onAnswer(id, own));
-    else if (!this.#host.send(to, encodeJsonFrame("comparison", { id, question })))
+    else if (!this.#node.send(to, encodeJsonFrame("comparison", { id, question })))
       this.#questions.take(number)?.answer(null);
     return id;
   }
@@ -451,13 +444,13 @@ export class Comparisons {
         this.#digest(asker, question.snapshot, question.share, reply);
         return;
       case "root": {
-        const replica = this.#host.replica(question.group);
+        const replica = this.#node.replicas.get(question.group);
         if (replica?.kind !== "merging") reply({ problem: "it has no replica" });
         else reply({ digest: stateOf(replica) });
         return;
       }
       case "verify":
-        this.verify(question.group, this.#host.self, 1, (verification) => reply({ verification }));
+        this.verify(question.group, this.#node.self, 1, (verification) => reply({ verification }));
         return;
       case "forgotten":
         this.#forgot(question.group, question.index);
@@ -471,14 +464,15 @@ export class Comparisons {
   }
 
   #take(id: string, group: GroupId, index: LogIndex | null, reply: (answer: Answer) => void): void {
-    const { version, clock } = this.#host;
-    const replica = this.#host.replica(group);
+    const { clock } = this.#node;
+    const { version } = this.#node.options;
+    const replica = this.#node.replicas.get(group);
     if (replica === undefined || replica.failure !== null) {
       reply({ problem: replica?.failure?.message ?? "it has no replica" });
       return;
     }
     const take = (): void =>
-      this.#host.exportSnapshot(group, (error, handle) => {
+      this.#state.exportSnapshot(group, (error, handle) => {
         if (error !== null || handle === undefined) reply({ problem: error?.message ?? "no snapshot" });
         else if (this.#closed || (index !== null && handle.index !== index)) {
           handle.release();
@@ -502,7 +496,7 @@ export class Comparisons {
 
   #digest(asker: NodeId, snapshot: string, share: number, reply: (answer: Answer) => void): void {
     const held = this.#held.get(snapshot);
-    const replica = held === undefined ? undefined : this.#host.replica(held.group);
+    const replica = held === undefined ? undefined : this.#node.replicas.get(held.group);
     if (held === undefined || held.handle === null || replica === undefined) {
       reply({ problem: "it has given up its snapshot" });
       return;
@@ -521,11 +515,10 @@ export class Comparisons {
         else if (check === null) reply({ digest: digest.toString(), records: digest.records });
         else if (check.fits) reply({ records: check.items });
         else {
-          const problem = `${this.#host.titleOf(held.group)}: the replica here has records that contradict each other or their checksums`;
+          const problem = `${this.#node.table().titleOf(held.group)}: the replica here has records that contradict each other or their checksums`;
           reply({ problem, again: false });
           // Healing ends this node's comparisons: one that it leads itself is reported first.
-          if (asker !== this.#host.self)
-            this.#host.onWrong(replica, new DiskError("corrupt", "state", problem));
+          if (asker !== this.#node.self) this.#onWrong(replica, new DiskError("corrupt", "state", problem));
         }
       },
     );
@@ -533,10 +526,10 @@ export class Comparisons {
   }
 
   #forgot(group: GroupId, index: LogIndex): void {
-    const replica = this.#host.replica(group);
+    const replica = this.#node.replicas.get(group);
     if (replica === undefined || replica.failure !== null) return;
-    const detail = `${this.#host.titleOf(group)}: entry ${index} is missing, though this node had stored it: the data directory is an older copy, or its disk loses what it has confirmed`;
-    this.#host.onWrong(replica, new DiskError("corrupt", "log", detail));
+    const detail = `${this.#node.table().titleOf(group)}: entry ${index} is missing, though this node had stored it: the data directory is an older copy, or its disk loses what it has confirmed`;
+    this.#onWrong(replica, new DiskError("corrupt", "log", detail));
   }
 
   /** The leader has compared. */
@@ -547,16 +540,26 @@ export class Comparisons {
     held.handle?.release();
     held.timeout.cancel();
     const { group } = held;
-    const replica = this.#host.replica(group);
-    const title = this.#host.titleOf(group);
+    const replica = this.#node.replicas.get(group);
+    const title = this.#node.table().titleOf(group);
     if (verdict === "wrong" && replica !== undefined) {
       const detail = `${title}: the replica here holds something else than the others, which agree`;
-      this.#host.onWrong(replica, new DiskError("corrupt", "state", detail));
+      this.#onWrong(replica, new DiskError("corrupt", "state", detail));
     } else if (verdict === "differs") {
-      this.#host.onDoubt(
+      this.#findings.onDoubt(
         group,
         `${title}: its replicas differ, and there is no majority to say which is right. Restore the keyspace from a backup, or read both and decide.`,
       );
-    } else if (verdict === "equal") this.#host.onDoubt(group, null);
+    } else if (verdict === "equal") this.#findings.onDoubt(group, null);
+  }
+
+  /** The replica here must not serve any longer. */
+  #onWrong(replica: Replica, problem: DiskError): void {
+    replica.fail(problem);
+    this.#findings.foundWrong(problem);
+  }
+
+  #nameOf(id: NodeId): string {
+    return this.#node.table().catalog.nodes.find((node) => node.id === id)?.name ?? `node ${id}`;
   }
 }

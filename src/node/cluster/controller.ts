@@ -4,38 +4,25 @@
  * change, in groups with views). Leaderships are moved to their desired nodes (leaderships.ts). The system
  * group's leader bootstraps a new cluster and forgets nodes that have left.
  */
-import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
 import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { GroupRequest } from "../../core/ordered.ts";
 import { untilNextPeriod } from "../../core/periods.ts";
-import type { Clock, Logger, TimerHandle } from "../../core/world.ts";
+import type { TimerHandle } from "../../core/world.ts";
 import { type CatalogCommand, holdsAnything } from "../catalog/commands.ts";
 import { dueReport } from "../catalog/numbers.ts";
-import { type Catalog, type CatalogGroup, type CatalogNode, DEFAULT_KEYSPACE } from "../catalog/state.ts";
+import {
+  type Catalog,
+  type CatalogNode,
+  DEFAULT_KEYSPACE,
+  SHARDS_OF_DEFAULT_KEYSPACE,
+} from "../catalog/state.ts";
 import { bestTransferee, isCaughtUp } from "../replication/log/transferee.ts";
 import type { Leaderships } from "./leaderships.ts";
 import type { OrderedReplica } from "../replication/log/ordered-replica.ts";
 import type { Replica } from "../replication/replica.ts";
-
-export interface ControllerHost {
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly self: NodeId;
-  /** Null on a node that joined later. */
-  readonly founders: readonly CatalogNode[] | null;
-  catalog(): Catalog;
-  /** Looks a group up by id in the same catalog. */
-  group(id: GroupId): CatalogGroup | undefined;
-  replicas(): Iterable<Replica>;
-  isUp(node: NodeId): boolean;
-  /** The keyspace that every cluster has. */
-  readonly defaultKeyspace: Omit<KeyspaceDeclaration, "name">;
-  /** Nothing can be written here for now. */
-  diskFull(): boolean;
-  /** Proposes a command to the system group's leader. `done` is told whether it was accepted. */
-  change(command: CatalogCommand, done: (ok: boolean) => void): void;
-}
+import type { NodeContext } from "../context.ts";
+import type { Space } from "../storage/space.ts";
 
 const INTERVAL_MS = 250;
 /** The interval while all groups are quiesced and the catalog is unchanged. */
@@ -50,7 +37,10 @@ interface Desired {
 }
 
 export class Controller {
-  readonly #host: ControllerHost;
+  readonly #node: NodeContext;
+  readonly #space: Space;
+  /** Null on a node that joined later. */
+  readonly #founders: readonly CatalogNode[] | null;
   readonly #leaderships: Leaderships;
   /** Groups whose leader (this node) has a change under way. */
   readonly #changing = new Set<GroupId>();
@@ -64,8 +54,15 @@ export class Controller {
   #isIdle = false;
   #timer: TimerHandle | null = null;
 
-  constructor(host: ControllerHost, leaderships: Leaderships) {
-    this.#host = host;
+  constructor(
+    node: NodeContext,
+    leaderships: Leaderships,
+    space: Space,
+    founders: readonly CatalogNode[] | null,
+  ) {
+    this.#node = node;
+    this.#space = space;
+    this.#founders = founders;
     this.#leaderships = leaderships;
   }
 
@@ -82,7 +79,7 @@ export class Controller {
   }
 
   #schedule(interval: Millis): void {
-    const { clock } = this.#host;
+    const { clock } = this.#node;
     if (this.#stopped) return;
     this.#timer = clock.setTimer(untilNextPeriod(interval, clock.wall()), () => {
       this.run();
@@ -96,7 +93,7 @@ export class Controller {
   }
 
   run(): void {
-    const catalog = this.#host.catalog();
+    const catalog = this.#node.table().catalog;
     this.#leaderships.begin();
     for (const replica of this.#due(catalog)) {
       if (replica.membersBy === "acceptors") {
@@ -112,7 +109,7 @@ export class Controller {
         continue;
       }
       this.#reportNumber(catalog, replica.group, replica.applier.commandNumber ?? 0);
-      if (this.#host.diskFull()) {
+      if (this.#space.isFull) {
         this.#giveAway(replica);
         continue;
       }
@@ -128,8 +125,8 @@ export class Controller {
   }
 
   #due(catalog: Catalog): Replica[] {
-    const replicas = [...this.#host.replicas()];
-    const diskFull = this.#host.diskFull();
+    const replicas = [...this.#node.replicas.all()];
+    const diskFull = this.#space.isFull;
     if (this.#seen?.catalog !== catalog || this.#seen.diskFull !== diskFull) {
       this.#seen = { catalog, diskFull };
       this.#isIdle = false;
@@ -158,7 +155,7 @@ export class Controller {
       return false;
     }
     // In a quiet group a learner stays caught up long after its node has gone.
-    if (missing.some((node) => !this.#host.isUp(node) || !isCaughtUp(replica, node))) return false;
+    if (missing.some((node) => !this.#node.isUp(node) || !isCaughtUp(replica, node))) return false;
     if (sameNodes(present.voters, desired.voters) && sameNodes(present.learners, desired.learners))
       return true;
     this.#change(replica, desired);
@@ -168,14 +165,14 @@ export class Controller {
   #change(replica: OrderedReplica, to: Desired): void {
     this.#changing.add(replica.group);
     const request: GroupRequest = { type: "change", voters: [...to.voters], learners: [...to.learners] };
-    this.#host.logger.info(
+    this.#node.logger.info(
       { group: replica.group, voters: to.voters, learners: to.learners },
       "changing the members of a group",
     );
     replica.administer(request, (outcome) => {
       this.#changing.delete(replica.group);
       if (!outcome.ok && outcome.error !== "not-leader") {
-        this.#host.logger.warn(
+        this.#node.logger.warn(
           { group: replica.group, error: outcome.error },
           "the membership change failed, retrying",
         );
@@ -184,15 +181,15 @@ export class Controller {
   }
 
   #reportSettled(replica: OrderedReplica): void {
-    const group = this.#host.group(replica.group);
+    const group = this.#node.table().group(replica.group);
     if (group === undefined || sameNodes(group.settled, group.replicas)) return;
     this.#proposeOnce({ type: "group-settled", group: group.id, replicas: group.replicas });
   }
 
   /** Reports that a new holder of a merging shard has caught up, and counts from now on. */
   #reportHeld(id: GroupId): void {
-    const { self } = this.#host;
-    const group = this.#host.group(id);
+    const { self } = this.#node;
+    const group = this.#node.table().group(id);
     if (group === undefined || !group.replicas.includes(self) || group.settled.includes(self)) return;
     this.#proposeOnce({ type: "group-held", group: id, node: self, held: true });
   }
@@ -203,8 +200,8 @@ export class Controller {
 
   /** A former holder has handed over everything. */
   reportLeft(id: GroupId): void {
-    const { self } = this.#host;
-    const group = this.#host.group(id);
+    const { self } = this.#node;
+    const group = this.#node.table().group(id);
     if (group?.settled.includes(self) === true)
       this.#proposeOnce({ type: "group-held", group: id, node: self, held: false });
   }
@@ -214,8 +211,8 @@ export class Controller {
    * once it is not the first member.
    */
   #makesWay(replica: OrderedReplica): boolean {
-    const { self, isUp } = this.#host;
-    const wanted = this.#host.group(replica.group)?.replicas ?? [self];
+    const { self, isUp } = this.#node;
+    const wanted = this.#node.table().group(replica.group)?.replicas ?? [self];
     const { voters } = replica.configuration;
     if (wanted.includes(self) || wanted.some((node) => isUp(node) && !voters.includes(node))) return false;
     const transferee = this.#transfereeOf(replica, (node) => wanted.includes(node));
@@ -225,9 +222,9 @@ export class Controller {
 
   /** Picks the transferee; null if no replica can take over, or a transfer was tried recently. */
   #transfereeOf(replica: OrderedReplica, isFit: (node: NodeId) => boolean): NodeId | null {
-    const now = this.#host.clock.now();
+    const now = this.#node.clock.now();
     const last = this.#gaveAwayAt.get(replica.group);
-    const transferee = bestTransferee(replica, (node) => this.#host.isUp(node) && isFit(node));
+    const transferee = bestTransferee(replica, (node) => this.#node.isUp(node) && isFit(node));
     if (transferee === null || (last !== undefined && now - last < GIVE_AWAY_RETRY_MS)) return null;
     this.#gaveAwayAt.set(replica.group, now);
     return transferee;
@@ -245,20 +242,23 @@ export class Controller {
   }
 
   #tendLeadership(replica: OrderedReplica): void {
-    const preferred = this.#host.group(replica.group)?.replicas[0] ?? null;
+    const preferred = this.#node.table().group(replica.group)?.replicas[0] ?? null;
     this.#leaderships.tend(replica, preferred, !this.#changing.has(replica.group));
   }
 
   #tendCatalog(catalog: Catalog, system: OrderedReplica): void {
     if (catalog.version === 0) {
-      if (this.#host.founders !== null)
-        this.#proposeOnce({ type: "cluster-found", nodes: this.#host.founders });
+      if (this.#founders !== null) this.#proposeOnce({ type: "cluster-found", nodes: this.#founders });
       return;
     }
     if (!catalog.keyspaces.some((keyspace) => keyspace.name === DEFAULT_KEYSPACE)) {
       this.#proposeOnce({
         type: "keyspace-create",
-        spec: { name: DEFAULT_KEYSPACE, ...this.#host.defaultKeyspace },
+        spec: {
+          name: DEFAULT_KEYSPACE,
+          shards: this.#node.options.defaultShards ?? SHARDS_OF_DEFAULT_KEYSPACE,
+          ...this.#node.options.defaultKeyspace,
+        },
       });
     }
     for (const node of catalog.nodes) {
@@ -278,12 +278,12 @@ export class Controller {
         learners: catalog.nodes.map((node) => node.id).filter((node) => !voters.includes(node)),
       };
     }
-    const shard = this.#host.group(group);
+    const shard = this.#node.table().group(group);
     return shard === undefined ? null : { voters: shard.replicas, learners: [] };
   }
 
   #reportNumber(catalog: Catalog, id: GroupId, commandNumber: number): void {
-    const group = this.#host.group(id);
+    const group = this.#node.table().group(id);
     const report = group === undefined ? null : dueReport(catalog, group, commandNumber);
     if (report !== null) this.#proposeOnce(report);
   }
@@ -292,7 +292,7 @@ export class Controller {
     const key = JSON.stringify(command);
     if (this.#proposing.has(key)) return;
     this.#proposing.add(key);
-    this.#host.change(command, () => this.#proposing.delete(key));
+    this.#node.change(command, () => this.#proposing.delete(key));
   }
 }
 

@@ -3,29 +3,15 @@
  * in src/core/placement; this file gathers its inputs and performs the transfer.
  */
 import type { GroupId, NodeId } from "../../core/ids.ts";
-import type { Clock, Logger } from "../../core/world.ts";
 import type { Distance, LeaderCandidate } from "../../core/placement/leader-choice.ts";
 import { LeaderSeat, type SeatDecision, type SeatRules } from "../../core/placement/leader-seat.ts";
 import type { LeadershipInfo } from "../../api/status.ts";
 import { isCaughtUp } from "../replication/log/transferee.ts";
 import type { OrderedReplica } from "../replication/log/ordered-replica.ts";
-
-export interface LeadershipsHost {
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly self: NodeId;
-  /** False: only preferences count, wherever requests come from. */
-  readonly follow: boolean;
-  readonly rules: SeatRules;
-  isUp(node: NodeId): boolean;
-  /** The node has far more to do than this one. */
-  isBusy(node: NodeId): boolean;
-  readonly distance: Distance;
-  /** Few elections are running and the event loop keeps up. Each transfer adds an election. */
-  isCalm(): boolean;
-  /** There is a replica of the group here. */
-  holds(group: GroupId): boolean;
-}
+import type { NodeContext } from "../context.ts";
+import { zoneDistance } from "../../core/placement/zone-distance.ts";
+import type { Elections } from "../replication/log/elections.ts";
+import type { Loads } from "./loads.ts";
 
 /** Why leaderships were handed over: to follow requests, to the preferred node, because the disk was full. */
 export type MoveReason = "requests" | "preferred" | "disk-full";
@@ -42,7 +28,10 @@ const MAX_TRANSFERS_TO_PREFERRED = 5;
 const NOTHING: ReadonlyMap<NodeId, number> = new Map();
 
 export class Leaderships {
-  readonly #host: LeadershipsHost;
+  readonly #node: NodeContext;
+  readonly #loads: Loads;
+  readonly #elections: Elections;
+  readonly #distance: Distance;
   readonly #seats = new Map<GroupId, Seat>();
   /**
    * At most one transfer of an active shard per round: the shard is unavailable for the time of an election.
@@ -52,15 +41,21 @@ export class Leaderships {
   #toPreferred = MAX_TRANSFERS_TO_PREFERRED;
   readonly moves: Record<MoveReason, number> = { requests: 0, preferred: 0, "disk-full": 0 };
 
-  constructor(host: LeadershipsHost) {
-    this.#host = host;
+  constructor(node: NodeContext, loads: Loads, elections: Elections) {
+    this.#node = node;
+    this.#loads = loads;
+    this.#elections = elections;
+    this.#distance = zoneDistance((id) => node.table().catalog.nodes.find((each) => each.id === id)?.zone);
   }
 
   /** A new round of looking at all replicas begins. */
   begin(): void {
     this.#mayFollow = true;
-    this.#toPreferred = this.#host.isCalm() ? MAX_TRANSFERS_TO_PREFERRED : 0;
-    for (const group of this.#seats.keys()) if (!this.#host.holds(group)) this.#seats.delete(group);
+    // Each transfer adds an election, so none is made while elections queue or an event loop lags.
+    const isCalm = !this.#elections.isBacklogged && this.#loads.lateness(this.#node.clock.now()) === 0;
+    this.#toPreferred = isCalm ? MAX_TRANSFERS_TO_PREFERRED : 0;
+    for (const group of this.#seats.keys())
+      if (this.#node.replicas.get(group) === undefined) this.#seats.delete(group);
   }
 
   /** This node does not lead the group, or has reasons of its own to give it away. */
@@ -77,7 +72,8 @@ export class Leaderships {
    * group just now.
    */
   tend(replica: OrderedReplica, preferred: NodeId | null, mayMove: boolean): void {
-    const { clock, follow, rules, self, distance } = this.#host;
+    const { clock, self, options } = this.#node;
+    const { leadersFollowWrites: follow, rules } = options.placement;
     const now = clock.now();
     const held = this.#seatOf(replica.group, rules);
     const counts = replica.demand.take();
@@ -85,7 +81,7 @@ export class Leaderships {
     held.decision = held.seat.look(now, follow ? counts : NOTHING, {
       self,
       preferred,
-      distance,
+      distance: this.#distance,
       others: this.#candidates(replica),
     });
     const { node, reason, movesAt, costs } = held.decision;
@@ -100,7 +96,7 @@ export class Leaderships {
 
   /** The leader cannot go on. */
   giveAway(replica: OrderedReplica, transferee: NodeId): void {
-    this.#host.logger.info(
+    this.#node.logger.info(
       { group: replica.group, to: transferee },
       "handing a leadership over: the disk is full",
     );
@@ -112,7 +108,7 @@ export class Leaderships {
     const held = this.#seats.get(group);
     return held === undefined || held.decision === null
       ? null
-      : describe(group, held.preferred, held.decision, this.#host);
+      : describe(group, held.preferred, held.decision, this.#node);
   }
 
   #seatOf(group: GroupId, rules: SeatRules): Seat {
@@ -125,13 +121,13 @@ export class Leaderships {
   }
 
   #candidates(replica: OrderedReplica): LeaderCandidate[] {
-    const { self } = this.#host;
+    const { self } = this.#node;
     return replica.configuration.voters
       .filter((node) => node !== self)
       .map((node) => ({
         node,
-        fit: this.#host.isUp(node) && isCaughtUp(replica, node),
-        busy: this.#host.isBusy(node),
+        fit: this.#node.transport.isUp(node) && isCaughtUp(replica, node),
+        busy: this.#loads.isBusy(this.#node.clock.now(), node),
       }));
   }
 
@@ -141,16 +137,16 @@ export class Leaderships {
       const { rates } = held.decision!;
       const all = [...rates.values()].reduce((sum, rate) => sum + rate, 0);
       const percent = Math.round((100 * (rates.get(to) ?? 0)) / all);
-      this.#host.logger.info(
+      this.#node.logger.info(
         { group, to, percent, rate: Math.round(all) },
         "handing a leadership over to the node that receives most of its requests",
       );
     } else {
-      this.#host.logger.info({ group, to }, "handing a leadership over to the preferred node");
+      this.#node.logger.info({ group, to }, "handing a leadership over to the preferred node");
     }
     const hadASay = held.decision!.costs.size > 0;
     this.#transfer(replica, to, reason, () => {
-      if (hadASay) held.seat.gaveAway(this.#host.clock.now());
+      if (hadASay) held.seat.gaveAway(this.#node.clock.now());
     });
   }
 
@@ -161,7 +157,7 @@ export class Leaderships {
         moved();
         return;
       }
-      this.#host.logger.debug(
+      this.#node.logger.debug(
         { group: replica.group, error: outcome.error },
         "the hand-over did not happen; it is tried again",
       );
@@ -174,8 +170,9 @@ function describe(
   group: GroupId,
   preferred: NodeId | null,
   decision: SeatDecision,
-  { clock, self, follow }: LeadershipsHost,
+  { clock, self, options }: NodeContext,
 ): LeadershipInfo {
+  const follow = options.placement.leadersFollowWrites;
   const now = clock.now();
   const { node, reason, ideal, since, ledSince, restsUntil, movesAt, rates, costs } = decision;
   const rate = [...rates.values()].reduce((sum, each) => sum + each, 0);

@@ -1,11 +1,19 @@
 /** `kvorum verify` for one group: finds a node that can compare its replicas, and asks it. */
 import type { GroupId } from "../../core/ids.ts";
 import type { AdminResult } from "../../api/admin.ts";
-import type { Running } from "../running/running.ts";
+import type { NodeContext } from "../context.ts";
+import type { Router } from "../requests/router.ts";
+import type { Comparisons } from "./comparison.ts";
 
-export function verifyGroup(running: Running, group: GroupId, done: (result: AdminResult) => void): void {
-  const { comparisons, replicas, router } = running;
-  const table = running.host.table();
+export function verifyGroup(
+  context: NodeContext,
+  comparisons: Comparisons,
+  router: Router,
+  group: GroupId,
+  done: (result: AdminResult) => void,
+): void {
+  const { replicas, isUp } = context;
+  const table = context.table();
   const shard = table.group(group);
   if (shard === undefined) {
     done({
@@ -16,9 +24,7 @@ export function verifyGroup(running: Running, group: GroupId, done: (result: Adm
     return;
   }
   const through =
-    table.isLeaderless(group) || !replicas.get(group)
-      ? shard.replicas.find((node) => running.isUp(node))
-      : router.leaderOf(group);
+    table.isLeaderless(group) || !replicas.get(group) ? shard.replicas.find(isUp) : router.leaderOf(group);
   if (through === undefined || through === null) {
     done({
       ok: false,

@@ -10,9 +10,9 @@ export function decideJoin(
   running: Running,
   ...[{ name, instance, addresses }, answer]: Parameters<JoinDecision>
 ): void {
-  const { nodes } = running.host.table().catalog;
+  const { nodes } = running.context.table().catalog;
   const namesake = nodes.find((node) => node.name === name);
-  if (namesake !== undefined && namesake.instance !== instance && running.isUp(namesake.id)) {
+  if (namesake !== undefined && namesake.instance !== instance && running.context.isUp(namesake.id)) {
     const reason = `a node ${name} runs already, at ${formatAddress(namesake.peer)}: stop it, or choose another name`;
     answer({ ok: false, reason });
     return;
@@ -22,7 +22,7 @@ export function decideJoin(
       answer({ ok: false, reason: result.ok ? "no node id was given" : result.message });
       return;
     }
-    const { nodes } = running.host.table().catalog;
+    const { nodes } = running.context.table().catalog;
     const members = nodes.length > 0 ? nodes : running.identity.members;
     answer({ ok: true, cluster: running.identity.cluster, node: result.node, members, founding: false });
   });
@@ -40,7 +40,7 @@ export function tellHoldings(
     refuse(`${state.identity.name} is not ready itself`);
     return;
   }
-  running.readCatalog((isCurrent) => {
+  running.administration.readCatalog((isCurrent) => {
     if (!isCurrent || running !== state.running) {
       refuse("the system group has no leader");
       return;
@@ -50,7 +50,7 @@ export function tellHoldings(
     if (asker === undefined) {
       const reason = `The cluster does not know this directory any more: ${name} was removed, or another directory has taken its place. To join again, start with an empty one.`;
       answer({ ok: false, reason, expelled: true });
-    } else if (id === null && running.host.transport.isUp(asker.id)) refuse(`another ${name} is up`);
+    } else if (id === null && running.context.transport.isUp(asker.id)) refuse(`another ${name} is up`);
     else
       answer(holdingsFor(asker.id, running.identity.node, catalog, (group) => running.replicas.get(group)));
   });

@@ -42,15 +42,14 @@ export class Announcer {
 
   /** Steps 1 and 2 of `node/catalog/upgrade.ts`. */
   commitToVersion(running: Running): void {
-    const peerVersion = committedVersion(running.host.options.addresses);
+    const peerVersion = committedVersion(running.context.options.addresses);
     if (committedVersion(this.#state.identity) >= peerVersion || !this.#mayNote) return;
-    if (laggards(this.#state.table.catalog, peerVersion, (node) => running.versionOf(node)).length > 0)
-      return;
+    if (laggards(this.#state.table.catalog, peerVersion, running.context.versionOf).length > 0) return;
     this.#isNoting = true;
     this.#host.note({ peerVersion }, () => {
       this.#isNoting = false;
       if (this.#state.identity.peerVersion !== peerVersion) return;
-      running.host.world.log.info(
+      running.context.logger.info(
         { peerVersion },
         "all nodes are upgraded: older versions refuse this data directory from now on",
       );
@@ -63,10 +62,10 @@ export class Announcer {
     const { node } = running.identity;
     const known = this.#state.table.catalog.nodes.find((candidate) => candidate.id === node);
     if (known === undefined || this.#state.closing || running !== this.#state.running) return;
-    const addresses = announcement(known, running.host.options.addresses, this.#state.identity);
+    const addresses = announcement(known, running.context.options.addresses, this.#state.identity);
     if (addresses === null) return;
     running.administration.change({ type: "node-update", node, addresses }, (result) => {
-      if (!result.ok) running.host.world.clock.setTimer(1000, () => this.announceAddresses(running));
+      if (!result.ok) running.context.clock.setTimer(1000, () => this.announceAddresses(running));
     });
   }
 }

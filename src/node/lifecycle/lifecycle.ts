@@ -10,23 +10,22 @@ import { type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
 import { untilNextPeriod } from "../../core/periods.ts";
 import { DiskError, type World } from "../../core/world.ts";
 import type { Catalog } from "../catalog/state.ts";
-import { tellHoldings } from "./admission.ts";
+import { decideJoin, tellHoldings } from "./admission.ts";
 import { Announcer } from "./announcer.ts";
 import { Fencing } from "../cluster/fencing.ts";
 import { type EstablishedIdentity, Formation, type Identity } from "../cluster/formation.ts";
-import { handOverEverything } from "../cluster/hand-over.ts";
 import { Healing } from "../cluster/healing.ts";
 import { saveIdentity } from "../cluster/identity.ts";
 import type { NodeState } from "./node-state.ts";
-import type { PrefixRouting } from "../prefixes/routing.ts";
 import type { Report } from "../report/report.ts";
 import { RoutingTable } from "../catalog/routing-table.ts";
 import { removeBallast } from "../storage/ballast.ts";
-import { Running, type RunningHost } from "../running/running.ts";
+import { Running } from "../running/running.ts";
 import { type OpenStorage, openStorage } from "../storage/open-storage.ts";
 import { Trouble } from "./trouble.ts";
 import { KnownUsers } from "../catalog/known-users.ts";
 import { plural } from "../../core/plural.ts";
+import type { RunningHost } from "../running/host.ts";
 
 const SWEEP_REPLICAS_MS = 1000;
 const REOPEN_WHILE_LOW_MS = 15_000;
@@ -39,6 +38,7 @@ interface LastingParts extends Pick<
   | "options"
   | "transport"
   | "requests"
+  | "prefixes"
   | "watches"
   | "channels"
   | "lost"
@@ -47,7 +47,6 @@ interface LastingParts extends Pick<
   | "clusterClock"
 > {
   readonly report: Report;
-  readonly prefixes: PrefixRouting;
   onFatal(error: Error): void;
 }
 
@@ -171,10 +170,7 @@ export class Lifecycle {
         hasServed: identity.served === true,
         limits: this.#parts.options.limits,
         waitFor: (reason) => this.#waitFor(reason),
-        onPressure: (groups) => {
-          for (const group of groups) this.#state.running?.replicas.get(group)?.writeCheckpoint();
-          this.#state.running?.loop.schedule();
-        },
+        onPressure: (groups) => this.#state.running?.checkpoint(groups),
         onFlushed: (group, index) => this.#state.running?.compact(group, index),
         onFailed: (error) => {
           if (error.kind === "full" && this.#state.running === null) {
@@ -191,10 +187,10 @@ export class Lifecycle {
    * Below the reserve too, or deletions would never reach the store. But not often, as it may fail again at
    * once.
    */
-  #mayReopen({ space, sizes }: Running): boolean {
+  #mayReopen({ space, storage }: Running): boolean {
     if (!space.isLow) return true;
     const hasRested = this.#world.clock.now() - this.#reopenedAt > REOPEN_WHILE_LOW_MS;
-    return hasRested && (space.free ?? 0) > sizes.ballastBytes / 2;
+    return hasRested && (space.free ?? 0) > storage.sizes.ballastBytes / 2;
   }
 
   /** What was acknowledged is in the log, which is read again. */
@@ -213,6 +209,7 @@ export class Lifecycle {
     this.trouble.onOpened();
     this.formation.tellHoldings = (...question) =>
       tellHoldings(this.#state, this.trouble.isDamaged, ...question);
+    this.formation.decideJoin = (...question) => decideJoin(running, ...question);
     try {
       running.start();
     } catch (error) {
@@ -250,7 +247,7 @@ export class Lifecycle {
 
   #becomeCurrent(running: Running): void {
     if (running !== this.#state.running || this.#state.closing) return;
-    running.readCatalog((isCurrent) => {
+    running.administration.readCatalog((isCurrent) => {
       if (running !== this.#state.running) return;
       if (!isCurrent) {
         this.#world.clock.setTimer(CURRENT_RETRY_MS, () => this.#becomeCurrent(running));
@@ -320,10 +317,7 @@ export class Lifecycle {
     this.users.follow(catalog);
     const running = this.#state.running;
     if (running === null) return;
-    const { peers, replicas, router, controller, views } = running;
-    peers.update();
-    running.quarantine.follow(catalog);
-    controller.hurry();
+    running.onCatalog(catalog);
     // Deliver every catalog state in order, so that no view is skipped.
     if (catalog.channels.epoch > 0)
       this.#world.clock.defer(() => this.#parts.channels.follow(catalog.channels));
@@ -333,17 +327,7 @@ export class Lifecycle {
       if (this.#state.closing || running !== this.#state.running) return;
       const { catalog } = this.#state.table;
       this.#announcer.noteUsers();
-      replicas.follow(catalog);
-      // After the replicas: a new lease lets them answer, so they must know their view first.
-      views.follow(catalog);
-      router.retryParked();
-      this.#parts.requests.ranges.retry();
-      this.#parts.prefixes.retry();
-      running.ranges.tend();
-      // The upgrade that allows a log time to be set back may have come.
-      running.tendLogTimes();
-      running.handovers.tend();
-      running.migrations.follow();
+      running.follow(catalog);
     });
   }
 
@@ -424,25 +408,20 @@ export class Lifecycle {
   #sweep(running: Running): void {
     if (this.#state.closing || running !== this.#state.running) return;
     if (this.trouble.isReopening) return;
-    const { identity, peers, replicas, router } = running;
-    if (running.state.isStuck && this.#mayReopen(running) && this.trouble.problem === null) {
+    const { identity, replicas, storage } = running;
+    if (storage.state.isStuck && this.#mayReopen(running) && this.trouble.problem === null) {
       this.#reopenStorage(identity);
       return;
     }
-    for (const replica of replicas.all()) replica.sweep();
-    router.sweep();
-    running.tendTime();
-    running.peerRoom.sweep();
-    running.quarantine.sweep();
+    running.sweep();
     this.#parts.report.obstacle();
     this.#fencing.sweep();
     this.#finishHealing(running);
     this.#announcer.commitToVersion(running);
     this.#announcer.noteUsers();
-    const { compareEvery, compareLoad } = this.#parts.options.integrity;
-    running.comparisons.tend(replicas.all(), compareEvery, compareLoad / 100);
+    running.compareReplicas();
     this.#leaderlessSweeps = replicas.ordered(SYSTEM_GROUP)?.leader === null ? this.#leaderlessSweeps + 1 : 0;
-    if (this.#leaderlessSweeps >= 2) peers.askWhoIsThere();
+    if (this.#leaderlessSweeps >= 2) running.seekMembers();
     running.tellLoad(this.#parts.report.storageTrouble() !== null);
     const { clock } = this.#world;
     clock.setTimer(untilNextPeriod(SWEEP_REPLICAS_MS, clock.wall()), () => this.#sweep(running));
@@ -465,10 +444,7 @@ export class Lifecycle {
       this.#parts.transport.close(done);
       return;
     }
-    running.controller.stop();
-    running.loop.schedule();
-    const isUp = (node: NodeId): boolean => this.#parts.transport.isUp(node);
-    handOverEverything([...running.replicas.all()], running.views, isUp, this.#world.clock, () => {
+    running.handOver(() => {
       this.#state.closing = true;
       this.formation.close();
       this.#healing.close();

@@ -33,7 +33,7 @@ export function requestsHost(
       const requirement =
         clusterVersion >= ownVersion ? null : requiredVersionOf(operation, shards, clusterVersion);
       if (requirement === null) return state.running!.administration.announced.refuse(operation);
-      return refuseUnsupported(catalog, requirement, (node) => state.running!.versionOf(node));
+      return refuseUnsupported(catalog, requirement, state.running!.context.versionOf);
     },
     retryPart: (...part) => prefixes.retryPart(...part),
     quarantine: () => state.running?.quarantine,

@@ -4,7 +4,6 @@
  */
 import { binaryBytes } from "../../core/bytes.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
-import type { Clock } from "../../core/world.ts";
 import type { History } from "../../data/engine/history.ts";
 import { EMPTY } from "../../data/engine/keys.ts";
 import type { OrderedReplica } from "../replication/log/ordered-replica.ts";
@@ -12,12 +11,7 @@ import type { MergingReplica } from "../replication/merging/merging-replica.ts";
 import { Request } from "../replication/request.ts";
 import type { ShardApplier } from "../shard-applier.ts";
 import { copyKeys, type Job, PAGE, scanKeys, type Side } from "./copy-keys.ts";
-
-export interface CopierHost {
-  readonly clock: Clock;
-  /** False: the disk is full, or does not keep up. */
-  takesWrites(): boolean;
-}
+import type { MigrationContext } from "./context.ts";
 
 const MAX_CHANGED_KEYS = 500_000;
 const MAX_PASSES = 10;
@@ -29,7 +23,7 @@ export class Copier {
   copied = 0;
   /** Why the shard cannot be copied. */
   problem: string | null = null;
-  readonly #host: CopierHost;
+  readonly #context: MigrationContext;
   readonly #target: MergingReplica;
   readonly #changed = new Set<string>();
   /** The history has been read up to there. */
@@ -42,8 +36,8 @@ export class Copier {
   #isBusy = false;
   #isStopped = false;
 
-  constructor(host: CopierHost, source: OrderedReplica, target: MergingReplica) {
-    this.#host = host;
+  constructor(context: MigrationContext, source: OrderedReplica, target: MergingReplica) {
+    this.#context = context;
     this.source = source;
     this.#target = target;
     this.#unknownUpTo = target.machine.lastIndex;
@@ -70,7 +64,7 @@ export class Copier {
   tend(): void {
     this.#readHistory();
     if (this.#isBusy || this.isExact || this.problem !== null) return;
-    if (this.#target.appliedIndex < this.#unknownUpTo || !this.#host.takesWrites()) return;
+    if (this.#target.appliedIndex < this.#unknownUpTo || !this.#context.space.takesWrites) return;
     this.#isBusy = true;
     this.#run(this.#copyPage(), []);
   }
@@ -154,7 +148,7 @@ export class Copier {
         replies[at] = reply;
         failed ||= failure !== null || (side === "source" && reply instanceof Failure && reply.code !== null);
         if (--open === 0)
-          this.#host.clock.defer(() => (failed ? this.#giveUpPage() : this.#run(job, replies)));
+          this.#context.clock.defer(() => (failed ? this.#giveUpPage() : this.#run(job, replies)));
       });
       request.byLogTime = true;
       replica.take(request);

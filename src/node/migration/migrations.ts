@@ -6,7 +6,8 @@ import type { GroupId } from "../../core/ids.ts";
 import { isUnderWay } from "../../core/migration.ts";
 import type { TimerHandle } from "../../core/world.ts";
 import type { RoutingTable } from "../catalog/routing-table.ts";
-import { type MigrationHost, Participant } from "./participant.ts";
+import { Participant } from "./participant.ts";
+import type { MigrationContext } from "./context.ts";
 
 const TICK_MS = 50;
 /** Polled, because no event signals that a shadow is complete. */
@@ -22,20 +23,20 @@ export function isSealLifted(table: RoutingTable, group: GroupId, era: number, s
 }
 
 export class Migrations {
-  readonly #host: MigrationHost;
+  readonly #context: MigrationContext;
   readonly #participants = new Map<string, Participant>();
   #timer: TimerHandle | null = null;
   #isDue = false;
 
-  constructor(host: MigrationHost) {
-    this.#host = host;
+  constructor(context: MigrationContext) {
+    this.#context = context;
   }
 
   /** The catalog is current, and the replicas here follow it. */
   follow(): void {
-    for (const { name, migration } of this.#host.table().catalog.keyspaces)
+    for (const { name, migration } of this.#context.table().catalog.keyspaces)
       if (isUnderWay(migration) && !this.#participants.has(name))
-        this.#participants.set(name, new Participant(this.#host, name));
+        this.#participants.set(name, new Participant(this.#context, name));
     this.#tend();
   }
 
@@ -43,18 +44,18 @@ export class Migrations {
   hurry(): void {
     if (this.#isDue || this.#participants.size === 0) return;
     this.#isDue = true;
-    this.#host.clock.defer(() => this.#tend());
+    this.#context.clock.defer(() => this.#tend());
   }
 
   #tend(): void {
     this.#isDue = false;
     this.#timer?.cancel();
     this.#timer = null;
-    if (this.#host.isStopped()) return;
+    if (this.#context.isStopped()) return;
     for (const [name, participant] of this.#participants)
       if (!participant.tend()) this.#participants.delete(name);
     if (this.#participants.size === 0) return;
-    const { clock, table } = this.#host;
+    const { clock, table } = this.#context;
     const seals = table().catalog.keyspaces.some(({ migration }) => migration?.phase === "sealing");
     this.#timer = clock.setTimer(seals ? SEALING_TICK_MS : TICK_MS, () => this.#tend());
   }

@@ -3,20 +3,12 @@ import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Migration } from "../../core/migration.ts";
 import { isMerging } from "../../core/replications.ts";
-import type { Done } from "../../core/world.ts";
 import { CAUGHT_UP_ENTRIES, isCaughtUp } from "../replication/log/transferee.ts";
 import type { OrderedReplica } from "../replication/log/ordered-replica.ts";
-import type { Finding, MigrationCommand } from "../catalog/migration.ts";
+import type { Finding } from "../catalog/migration.ts";
 import type { CatalogGroup } from "../catalog/state.ts";
-import { Shadows, type ShadowsHost } from "./shadows.ts";
-
-export interface MigrationHost extends ShadowsHost {
-  isUp(node: NodeId): boolean;
-  isStopped(): boolean;
-  /** `done`: what these groups have applied is in the store. */
-  flush(groups: readonly GroupId[], done: Done): void;
-  change(command: MigrationCommand, done: (ok: boolean) => void): void;
-}
+import { Shadows } from "./shadows.ts";
+import type { MigrationContext } from "./context.ts";
 
 /** How long the keyspace may stand still before an attempt is given up. */
 const timeoutOf = (attempt: number, shards: number): Millis => 500 * attempt + 5 * shards;
@@ -27,7 +19,7 @@ const MEASURE_MS = 10_000;
 const PROGRESS_MS = 2000;
 
 export class Participant {
-  readonly #host: MigrationHost;
+  readonly #context: MigrationContext;
   readonly #name: string;
   readonly #shadows: Shadows;
   #progress = { at: -Infinity, keys: 0 };
@@ -41,22 +33,22 @@ export class Participant {
   readonly #announced = new Set<GroupId>();
   readonly #pauses = new Map<GroupId, Millis>();
 
-  constructor(host: MigrationHost, name: string) {
-    this.#host = host;
+  constructor(context: MigrationContext, name: string) {
+    this.#context = context;
     this.#name = name;
-    this.#shadows = new Shadows(host);
+    this.#shadows = new Shadows(context);
   }
 
   /** False: there is nothing more to do. */
   tend(): boolean {
     this.#shadows.prune();
-    const table = this.#host.table();
+    const table = this.#context.table();
     const keyspace = table.keyspace(this.#name);
     if (keyspace?.migration === undefined) return false;
     const { migration } = keyspace;
     if (migration.step !== this.#step) this.#enter(migration);
     const all = keyspace.groups.map((id) => table.group(id)!);
-    const own = all.filter(({ replicas }) => replicas.includes(this.#host.self));
+    const own = all.filter(({ replicas }) => replicas.includes(this.#context.self));
     if (own.length === 0) return false;
     if (migration.phase === "catching-up") this.#catchUp(migration, own, all);
     else if (migration.phase === "sealing") this.#seal(migration, own, all);
@@ -66,7 +58,7 @@ export class Participant {
 
   #enter({ step, phase }: Migration): void {
     this.#step = step;
-    this.#since = this.#host.clock.now();
+    this.#since = this.#context.clock.now();
     this.#told = new Set();
     this.#pauses.clear();
     this.#announced.clear();
@@ -74,18 +66,18 @@ export class Participant {
   }
 
   get #elapsed(): Millis {
-    return this.#host.clock.now() - this.#since;
+    return this.#context.clock.now() - this.#since;
   }
 
   /** Also undefined while the replica is of an earlier protocol generation. */
   #replicaOf({ id, era }: CatalogGroup): OrderedReplica | undefined {
-    const replica = this.#host.replica(id);
+    const replica = this.#context.replicas.get(id);
     return replica?.kind === "ordered" && replica.era === (era?.number ?? 0) ? replica : undefined;
   }
 
   #catchUp({ attempt, to }: Migration, own: readonly CatalogGroup[], all: readonly CatalogGroup[]): void {
     if (isMerging(to.replication) && !this.#copy(own, null)) return;
-    if (this.#elapsed < BACKOFF_MS * (attempt - 1) || !holdersOf(all).every(this.#host.isUp)) return;
+    if (this.#elapsed < BACKOFF_MS * (attempt - 1) || !holdersOf(all).every(this.#context.isUp)) return;
     if (this.#told.has("ready") || !own.every((group) => this.#isFit(group))) return;
     // A follower that sends requests is not deferred, and so gets the seal at once.
     for (const group of own)
@@ -99,7 +91,7 @@ export class Participant {
     const finding = this.#shadows.copy(own, seal);
     if (finding !== null) this.#report(finding, []);
     if (finding !== null && finding.is !== "copied") return false;
-    const progress = { at: this.#host.clock.now(), keys: this.#shadows.copiedKeys };
+    const progress = { at: this.#context.clock.now(), keys: this.#shadows.copiedKeys };
     if (
       seal === null &&
       progress.keys !== this.#progress.keys &&
@@ -127,7 +119,7 @@ export class Participant {
     all: readonly CatalogGroup[],
   ): void {
     const awaited = holdersOf(all).filter((node) => !reported.includes(node));
-    const down = awaited.filter((node) => !this.#host.isUp(node));
+    const down = awaited.filter((node) => !this.#context.isUp(node));
     const timeout = timeoutOf(attempt, all.length);
     if (down.length > 0 || this.#elapsed > timeout) {
       const reason =
@@ -154,7 +146,7 @@ export class Participant {
     const before = this.#seals.get(replica.group);
     if (!replica.isLeader || !replica.isReady) return;
     if (before?.term !== term) {
-      this.#seals.set(replica.group, { at: before?.at ?? this.#host.clock.now(), term });
+      this.#seals.set(replica.group, { at: before?.at ?? this.#context.clock.now(), term });
       replica.seal(step);
     } else if (replica.sealedBy === step && !this.#announced.has(replica.group)) {
       // Followers learn of a commit with the next entry, or else only after a delay.
@@ -164,7 +156,7 @@ export class Participant {
   }
 
   #measure({ reported, to }: Migration): boolean {
-    const { clock, self, table } = this.#host;
+    const { clock, self, table } = this.#context;
     if (this.#seals.size === 0 || reported.includes(self) || this.#elapsed > MEASURE_MS) return false;
     for (const [id, { at }] of this.#seals) {
       const serves = isMerging(to.replication) || this.#serves(table().group(id));
@@ -184,7 +176,7 @@ export class Participant {
    * Reports once these groups are flushed. After a failure, a later pass finds the same and reports it again.
    */
   #report(finding: Finding, flushed: readonly CatalogGroup[]): void {
-    const host = this.#host;
+    const context = this.#context;
     const told = this.#told;
     if (told.has(finding.is)) return;
     told.add(finding.is);
@@ -192,18 +184,21 @@ export class Participant {
       type: "migration-report",
       name: this.#name,
       step: this.#step,
-      node: host.self,
+      node: context.self,
       finding,
     } as const;
     const ended = (ok: boolean): void => {
       if (!ok) told.delete(finding.is);
     };
     const groups = flushed.map(({ id }) => id);
-    host.flush(groups, (error) => (error === null ? host.change(report, ended) : ended(false)));
+    context.state.flush(
+      (error) => (error === null ? context.change(report, ({ ok }) => ended(ok)) : ended(false)),
+      groups,
+    );
   }
 
   #names(ids: readonly NodeId[]): string {
-    const { nodes } = this.#host.table().catalog;
+    const { nodes } = this.#context.table().catalog;
     return nodes.flatMap(({ id, name }) => (ids.includes(id) ? name : [])).join(", ") || "a replica";
   }
 }

@@ -3,21 +3,14 @@
  * until they have what it has.
  */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
-import type { GroupId, NodeId } from "../../core/ids.ts";
-import type { Replica } from "../replication/replica.ts";
+import type { GroupId } from "../../core/ids.ts";
 import type { MergingReplica } from "../replication/merging/merging-replica.ts";
 import type { Finding } from "../catalog/migration.ts";
 import { shadowOf } from "../catalog/shadow.ts";
 import type { CatalogGroup } from "../catalog/state.ts";
-import type { RoutingTable } from "../catalog/routing-table.ts";
 import type { ShardApplier } from "../shard-applier.ts";
-import { Copier, type CopierHost } from "./copier.ts";
-
-export interface ShadowsHost extends CopierHost {
-  readonly self: NodeId;
-  table(): RoutingTable;
-  replica(group: GroupId): Replica | undefined;
-}
+import { Copier } from "./copier.ts";
+import type { MigrationContext } from "./context.ts";
 
 /** The limit per node: each scan adds a page of keys to an event-loop turn, which delays clients. */
 const MAX_CONCURRENT_SCANS = 2;
@@ -28,12 +21,12 @@ const rootOf = ({ state }: MergingReplica): string =>
 const contextOf = ({ state }: MergingReplica): string => binaryString(state.summary.context());
 
 export class Shadows {
-  readonly #host: ShadowsHost;
+  readonly #context: MigrationContext;
   /** By the group of the shadow. */
   readonly #copiers = new Map<GroupId, Copier>();
 
-  constructor(host: ShadowsHost) {
-    this.#host = host;
+  constructor(context: MigrationContext) {
+    this.#context = context;
   }
 
   get copiedKeys(): number {
@@ -44,11 +37,11 @@ export class Shadows {
   copy(own: readonly CatalogGroup[], seal: number | null): Finding | null {
     if (own.some((group) => this.#shadowOf(group).founders.join() !== group.replicas.join()))
       return { is: "impossible", reason: "its replicas have moved to other nodes" };
-    const groups = own.filter(({ replicas }) => replicas[0] === this.#host.self);
+    const groups = own.filter(({ replicas }) => replicas[0] === this.#context.self);
     const marks: Record<GroupId, string> = {};
     let scanning = 0;
     for (const group of groups) {
-      const source = this.#host.replica(group.id);
+      const source = this.#context.replicas.get(group.id);
       const target = this.#targetOf(group);
       if (source?.kind !== "ordered" || source.era !== (group.era?.number ?? 0) || target === null) continue;
       let copier = this.#copiers.get(target.group);
@@ -57,7 +50,7 @@ export class Shadows {
         if (seal !== null) return { is: "stuck", reason: "a node that copies has restarted" };
         if (scanning >= MAX_CONCURRENT_SCANS) continue;
         copier?.stop();
-        copier = new Copier(this.#host, source, target);
+        copier = new Copier(this.#context, source, target);
         this.#copiers.set(target.group, copier);
       }
       copier.tend();
@@ -96,19 +89,19 @@ export class Shadows {
   /** Stops those whose shadow has been promoted or dropped. */
   prune(): void {
     for (const [id, copier] of this.#copiers) {
-      if (this.#host.table().isShadow(id)) continue;
+      if (this.#context.table().isShadow(id)) continue;
       copier.stop();
       this.#copiers.delete(id);
     }
   }
 
   #shadowOf({ keyspace, shard }: CatalogGroup): CatalogGroup {
-    const table = this.#host.table();
+    const table = this.#context.table();
     return table.group(table.keyspace(shadowOf(keyspace))!.groups[shard]!)!;
   }
 
   #targetOf(group: CatalogGroup): MergingReplica | null {
-    const replica = this.#host.replica(this.#shadowOf(group).id);
+    const replica = this.#context.replicas.get(this.#shadowOf(group).id);
     return replica?.kind === "merging" && replica.isReady ? replica : null;
   }
 }

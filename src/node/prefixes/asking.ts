@@ -6,21 +6,14 @@ import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { Seen } from "../../core/seen.ts";
-import type { Clock } from "../../core/world.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import { internalCall } from "../../data/shard/internal-call.ts";
-import type { CallOptions, ReplyCallback } from "../api.ts";
-import type { CatalogCommand, CatalogResult } from "../catalog/commands.ts";
+import type { CallOptions } from "../api.ts";
 import { awaited, type BackgroundTask, rest } from "../ranges/background-task.ts";
 import { onEach } from "../calls/on-each.ts";
-import type { RoutingTable } from "../catalog/routing-table.ts";
+import type { NodeContext } from "../context.ts";
 
-export interface HandoverHost {
-  readonly clock: Clock;
-  table(): RoutingTable;
-  askShard(group: GroupId, call: CommandCall, options: CallOptions, done: ReplyCallback): void;
-  change(command: CatalogCommand, done: (result: CatalogResult) => void): void;
-  isUp(node: NodeId): boolean;
+export interface HandoverHost extends NodeContext {
   /** Whether that node's replica of a group that merges has all events of this causal context. */
   covers(node: NodeId, group: GroupId, context: Uint8Array, done: (covers: boolean) => void): void;
 }

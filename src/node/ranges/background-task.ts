@@ -8,26 +8,13 @@ import type { GroupId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { Seen } from "../../core/seen.ts";
-import type { Clock, Logger } from "../../core/world.ts";
-import type { CommandCall } from "../../data/engine/contract.ts";
 import { internalCall } from "../../data/shard/internal-call.ts";
-import type { ReplyCallback } from "../api.ts";
 import type { CatalogResult } from "../catalog/commands.ts";
 import type { RangeCommand } from "../catalog/ranges.ts";
-
-export interface BackgroundTaskHost {
-  readonly clock: Clock;
-  readonly logger: Logger;
-  ask(group: GroupId, call: CommandCall, done: ReplyCallback): void;
-  change(command: RangeCommand, done: (result: CatalogResult) => void): void;
-}
+import type { NodeContext } from "../context.ts";
 
 /** A background task, which yields the operations that it waits for. */
-export type BackgroundTask<T = void> = Generator<
-  (host: BackgroundTaskHost, resume: () => void) => void,
-  T,
-  void
->;
+export type BackgroundTask<T = void> = Generator<(node: NodeContext, resume: () => void) => void, T, void>;
 
 type Word = Uint8Array | string | number;
 
@@ -37,26 +24,26 @@ const WARN_AT_FAILURE = 7;
 
 /** Runs a task, abandoning it at any point once it is no longer wanted. `ended` is called in either case. */
 export function runBackgroundTask(
-  host: BackgroundTaskHost,
+  node: NodeContext,
   task: BackgroundTask,
   isWanted: () => boolean,
   ended: () => void,
 ): void {
   const resume = (): void =>
-    host.clock.defer(() => {
+    node.clock.defer(() => {
       const step = isWanted() ? task.next() : task.return();
       if (step.done === true) ended();
-      else step.value(host, resume);
+      else step.value(node, resume);
     });
   resume();
 }
 
 export function* awaited<T>(
-  start: (host: BackgroundTaskHost, done: (result: T) => void) => void,
+  start: (node: NodeContext, done: (result: T) => void) => void,
 ): BackgroundTask<T> {
   let outcome: T;
-  yield (host, resume) =>
-    start(host, (result) => {
+  yield (node, resume) =>
+    start(node, (result) => {
       outcome = result;
       resume();
     });
@@ -69,7 +56,7 @@ export function* rest(time: Millis): BackgroundTask {
 
 /** After a failure this only pauses: the next task is derived from the layout at that time. */
 export function* change(command: RangeCommand): BackgroundTask {
-  const { ok } = yield* awaited<CatalogResult>((host, done) => host.change(command, done));
+  const { ok } = yield* awaited<CatalogResult>((node, done) => node.change(command, done));
   if (!ok) yield* rest(BACKOFF.cap);
 }
 
@@ -79,7 +66,9 @@ export function ask(
   ...words: readonly Word[]
 ): BackgroundTask<[Reply, Seen | null]> {
   const args = words.map((word) => (word instanceof Uint8Array ? word : binaryBytes(String(word))));
-  return awaited((host, done) => host.ask(group, internalCall(name, ...args), (...answer) => done(answer)));
+  return awaited((node, done) =>
+    node.askShard(group, internalCall(name, ...args), {}, (...answer) => done(answer)),
+  );
 }
 
 /** Asks until the shard answers. */

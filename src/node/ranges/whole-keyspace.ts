@@ -19,12 +19,12 @@ import { intersection, isEmpty, restOf, spanOfKeyspace } from "../../core/placem
 import type { CallOptions } from "../api.ts";
 import { isRanged, notRanged, type RangedKeyspace } from "../catalog/ranges.ts";
 import { onEach } from "../calls/on-each.ts";
-import type { BackgroundTaskHost } from "./background-task.ts";
+import type { NodeContext } from "../context.ts";
 import { DROPPED, type RangeRouting, type RoutingHost } from "./routing.ts";
 import { NOT_HERE } from "../../data/engine/ownership.ts";
 import { INDEXED_TYPES } from "../../data/engine/header.ts";
 
-type Host = RoutingHost & Pick<BackgroundTaskHost, "change">;
+type Host = RoutingHost & Pick<NodeContext, "change">;
 type Done = (reply: Reply) => void;
 
 /** A page ends after so many ranges, however few keys they have. */

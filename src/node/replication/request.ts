@@ -60,7 +60,7 @@ export type RequestListener = (reply: Reply, failure: RequestFailure | null, see
  */
 export type RetryPolicy = (request: Request, error: ErrorCode, leader: NodeId | null) => boolean;
 
-const NOTHING: Operation = { kind: "transaction", watched: [], calls: [] };
+export const NO_OPERATION: Operation = { kind: "transaction", watched: [], calls: [] };
 const NOBODY: RequestListener = () => undefined;
 
 /**
@@ -175,7 +175,7 @@ export class Request {
     const done = this.#done;
     this.settled = true;
     this.releaseSpace?.();
-    this.operation = NOTHING;
+    this.operation = NO_OPERATION;
     this.#done = NOBODY;
     this.trace?.end(reply, failure);
     this.trace = null;

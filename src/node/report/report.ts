@@ -57,14 +57,6 @@ type Trouble = Pick<Obstacle, "problem" | "reason">;
 
 const NO_USERS: Trouble = { problem: "no-users", reason: "the first administrator to be made" };
 
-function describeClock(running: Running): NonNullable<NodeStatus["clock"]> {
-  const { clusterClock } = running.host;
-  return {
-    skewMilliseconds: Math.round(clusterClock.skew) || 0,
-    logAheadMilliseconds: Math.max(0, Math.round(running.latestLogTime() - clusterClock.wall())),
-  };
-}
-
 export class Report {
   readonly counters = { leaderChanges: 0, framesDropped: 0, writesLost: 0 };
   /** The totals of the replicas that this node has deleted. */
@@ -111,7 +103,7 @@ export class Report {
   storageTrouble(): Trouble | null {
     const { running, storageProblem, needsRoom } = this.#host.condition();
     if (storageProblem !== null) return { problem: "disk-failed", reason: storageProblem };
-    return needsRoom || running?.persister.full === true || running?.space.isLow === true
+    return needsRoom || running?.space.isFull === true
       ? { problem: "disk-full", reason: "the disk is full" }
       : null;
   }
@@ -134,18 +126,18 @@ export class Report {
         healthy: trouble === null && doubt === null,
         problem: trouble?.reason ?? doubt ?? describeRelapses(identity, world.clock.wall()),
         ...(identity.damaged === undefined ? {} : { healing: identity.damaged.problem }),
-        logBytes: running?.log.stats().bytes ?? 0,
-        overlayBytes: running?.state.overlayBytes() ?? 0,
+        logBytes: running?.storage.log.stats().bytes ?? 0,
+        overlayBytes: running?.storage.state.overlayBytes() ?? 0,
       },
       loopLagMilliseconds: options.loopLag(),
     });
     if (running === null) return status;
     const usesEngine = table.catalog.keyspaces.some(({ groups }) => table.isExternal(groups[0]!));
-    const handovers = running.handovers.lasting();
+    const handovers = running.lastingHandovers();
     return {
       ...status,
       ...(handovers.length > 0 && { handovers }),
-      clock: describeClock(running),
+      clock: running.describeClock(),
       quarantine: running.quarantine.describe(),
       ...(usesEngine && { external: running.external.status() }),
     };
@@ -193,8 +185,9 @@ export class Report {
   metrics(): NodeMetrics {
     const { identity, running } = this.#host.condition();
     const { channels, requests, options } = this.#host;
-    const log = running?.log.stats();
-    const clock = running === null ? null : describeClock(running);
+    const log = running?.storage.log.stats();
+    const totals = running?.totals();
+    const clock = running === null ? null : running.describeClock();
     const described = describeMetrics({
       self: identity.node ?? nodeId(0),
       membership: this.members(),
@@ -208,14 +201,14 @@ export class Report {
         transactions_committed_total: running?.coordinator.counters.committed ?? 0,
         transactions_failed_total: running?.coordinator.counters.failed ?? 0,
         transactions_repeated_total: running?.coordinator.counters.repeated ?? 0,
-        transactions_recovered_total: running?.recovery.recovered ?? 0,
+        transactions_recovered_total: totals?.recoveredTransactions ?? 0,
         quarantine_refusals_total: running?.quarantine.counters.refused ?? 0,
         quarantine_notes_total: running?.quarantine.notes ?? 0,
         writes_lost_total: this.counters.writesLost,
         leader_changes_total: this.counters.leaderChanges,
-        leader_moves_requests_total: running?.leaderships.moves.requests ?? 0,
-        leader_moves_preferred_total: running?.leaderships.moves.preferred ?? 0,
-        leader_moves_disk_full_total: running?.leaderships.moves["disk-full"] ?? 0,
+        leader_moves_requests_total: totals?.leaderMoves.requests ?? 0,
+        leader_moves_preferred_total: totals?.leaderMoves.preferred ?? 0,
+        leader_moves_disk_full_total: totals?.leaderMoves["disk-full"] ?? 0,
         writes_repeated_total: running?.router.repeatedTotal ?? 0,
         requests_forwarded_total: running?.router.forwardedTotal ?? 0,
         peer_frames_dropped_total: this.counters.framesDropped,
@@ -223,7 +216,7 @@ export class Report {
         mesh_resent_total: this.#host.transport.counters.resent,
         spans_exported_total: options.tracer?.counters.exported ?? 0,
         spans_dropped_total: options.tracer?.counters.dropped ?? 0,
-        turns_total: running?.loop.turns ?? 0,
+        turns_total: totals?.turns ?? 0,
         log_appends_total: log?.appends ?? 0,
         log_syncs_total: log?.syncs ?? 0,
       },
@@ -271,9 +264,9 @@ export class Report {
       requests_in_flight: requests.inFlight,
       requests_waiting_for_leader: running?.router.parkedCount ?? 0,
       requests_forwarded: running?.router.forwardCount ?? 0,
-      log_bytes: running?.log.stats().bytes ?? 0,
+      log_bytes: running?.storage.log.stats().bytes ?? 0,
       log_unsynced_bytes: running?.persister.pendingBytes ?? 0,
-      overlay_bytes: running?.state.overlayBytes() ?? 0,
+      overlay_bytes: running?.storage.state.overlayBytes() ?? 0,
       watches: watches.count,
       quarantined_requests: cases.filter(({ state }) => state === "quarantined").length,
       quarantine_held_writes: held.length,

@@ -42,7 +42,7 @@ import { watchAnew } from "./watch-anew.ts";
 import type { Commit } from "../transactions/attempt.ts";
 import type { Shards } from "../transactions/shards.ts";
 import type { Quarantine } from "../quarantine/quarantine.ts";
-import type { BackgroundTaskHost } from "../ranges/background-task.ts";
+import type { NodeContext } from "../context.ts";
 import { RangeRouting, type RoutingHost } from "../ranges/routing.ts";
 import { WholeKeyspace } from "../ranges/whole-keyspace.ts";
 import { Meter } from "../calls/meter.ts";
@@ -78,7 +78,7 @@ export interface RequestsHost {
   retryPart(call: CommandCall, options: CallOptions, table: RoutingTable, done: ReplyCallback): void;
   random(): number;
   /** Only while there is a router. */
-  readonly change: BackgroundTaskHost["change"];
+  readonly change: NodeContext["change"];
   /** A transaction over several shards. Only while there is a router. */
   commit(commit: Commit, done: ReplyCallback): void;
 }

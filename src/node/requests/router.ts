@@ -10,7 +10,6 @@ import type { Millis } from "../../core/machine.ts";
 import type { Seen } from "../../core/seen.ts";
 import { replyBytes } from "../../core/reply-codec.ts";
 import type { Reply } from "../../core/reply.ts";
-import type { Clock } from "../../core/world.ts";
 import {
   type ForwardedOutcome,
   type ForwardedRequest,
@@ -26,51 +25,23 @@ import { Questions } from "../peers/questions.ts";
 import { SeenRequests } from "../peers/seen-requests.ts";
 import { MAX_GATHERED_BYTES, MAX_OPERATION_BYTES } from "../../core/sizes.ts";
 import type { Quarantine } from "../quarantine/quarantine.ts";
-import type { SpaceAdmission } from "../storage/space-admission.ts";
 import { refusalOf } from "../../data/merging/index.ts";
-import type { Shortage } from "../views/short-shards.ts";
+import type { ShortShards } from "../views/short-shards.ts";
 import { MERGES_NOW } from "../../core/migration.ts";
+import type { NodeContext } from "../context.ts";
+import type { TurnLoop } from "../loop.ts";
+import type { Space } from "../storage/space.ts";
+import type { Deadlines } from "./deadlines.ts";
 
-export interface RouterHost {
-  readonly clock: Clock;
-  readonly self: NodeId;
-  /** Drawn at the start of this process, below 2^32. */
-  readonly epoch: number;
+export interface RouterParts {
+  readonly loop: Pick<TurnLoop, "schedule">;
   readonly quarantine: Pick<Quarantine, "refuses" | "delays">;
-  readonly space: Pick<SpaceAdmission, "queuesBehindOthers" | "admits">;
-  replica(group: GroupId): Replica | undefined;
-  /** The group's keyspace merges. */
-  merges(group: GroupId): boolean;
-  /** The external engine that stores the group in place of replicas. */
-  engine(group: GroupId): ExternalEngine | null;
-  /** After a migration to a protocol that merges: the new group of an old one, and the other way round. */
-  successorOf(group: GroupId): GroupId | undefined;
-  predecessorOf(group: GroupId): GroupId | undefined;
-  /**
-   * A replica that takes writes here for holders that cannot be reached; null where the keyspace does not
-   * allow it.
-   */
-  standIn(group: GroupId): Replica | null;
-  /** The nodes that should hold the group; used by nodes without a replica. */
-  holders(group: GroupId): readonly NodeId[];
-  /** Those of them in this node's zone, if any replica can answer the request. */
-  nearby(request: Request): readonly NodeId[];
-  isUp(node: NodeId): boolean;
-  /** False: the disk is full, and followers here do not keep up. */
-  canLog(): boolean;
-  /** False: the frame was dropped, and surely not sent. */
-  send(to: NodeId, frame: Uint8Array): boolean;
-  /** Why this node accepts no write for now (disk full, memory), or null. */
-  refusesWrite(operation: Operation): { readonly error: ErrorCode; readonly detail: string } | null;
-  /** Null: the group has the replicas that it needs to take writes, as far as is known here. */
-  shortage(group: GroupId): Shortage | null;
-  scheduleFlush(): void;
+  readonly space: Pick<Space, "admission" | "canLog" | "refusesWrite">;
+  readonly short: Pick<ShortShards, "of">;
+  readonly external: ExternalEngine;
+  readonly deadlines: Pick<Deadlines, "watch">;
   /** Continues another node's trace, if tracing is enabled here. */
   trace(request: Request, traceparent: string): void;
-  /** All nodes understand a `traceparent`. */
-  takesTraces(): boolean;
-  /** Gives the request up at its deadline. */
-  watch(request: Request, timeout: number): void;
 }
 
 interface Outgoing {
@@ -113,7 +84,8 @@ const RETRY_INTERVAL_MS = 20;
 const EARLIER_WRITES_TIMEOUT_MS = 250;
 
 export class Router {
-  readonly #host: RouterHost;
+  readonly #node: NodeContext;
+  readonly #parts: RouterParts;
   readonly #forwards: Questions<Forward>;
   readonly #outgoing = new Map<NodeId, Outgoing>();
   readonly #answers: Answers;
@@ -138,17 +110,22 @@ export class Router {
   /** Numbered writes whose outcome became unknown, since the start. */
   repeatedTotal = 0;
 
-  constructor(host: RouterHost) {
-    this.#host = host;
-    this.#answers = new Answers(host);
-    const { clock, self, epoch } = host;
+  constructor(node: NodeContext, parts: RouterParts) {
+    this.#node = node;
+    this.#parts = parts;
+    const { clock, self, epoch, transport } = node;
+    this.#answers = new Answers({
+      clock,
+      send: (to, frame) => transport.send(to, frame),
+      scheduleFlush: () => parts.loop.schedule(),
+    });
     this.#numbered = new NumberedWrites({
       clock,
       self,
       epoch,
       repeat: (group, requests) => this.#repeat(group, requests),
     });
-    this.#forwards = new Questions<Forward>(host.clock, host.epoch, (forward) => {
+    this.#forwards = new Questions<Forward>(clock, epoch, (forward) => {
       this.#leaveLane(forward);
       // Requests sent there may have been executed: writes become indefinite, reads are simply retried.
       forward.request.fail(forward.request.exposed ? "unknown" : "not-leader");
@@ -165,7 +142,7 @@ export class Router {
 
   /** The leader according to the local replica, or else to other nodes' answers. */
   leaderOf(group: GroupId): NodeId | null {
-    const replica = this.#host.replica(group);
+    const replica = this.#node.replicas.get(group);
     return replica === undefined ? (this.#hints.get(group) ?? null) : replica.leader;
   }
 
@@ -179,44 +156,45 @@ export class Router {
    * and names it again only after it has served another.
    */
   redirect(group: GroupId): NodeId | null {
-    const replica = this.#host.replica(group);
+    const replica = this.#node.replicas.get(group);
     let target: NodeId | null = null;
     if (replica === undefined) {
       target = this.#served.get(group) ?? null;
       this.#served.delete(group);
     } else target = replica.leader;
-    const { self } = this.#host;
-    return target !== null && target !== self && this.#host.isUp(target) ? target : null;
+    const { self } = this.#node;
+    return target !== null && target !== self && this.#node.transport.isUp(target) ? target : null;
   }
 
   submit(request: Request): void {
-    if (request.settled || this.#host.quarantine.refuses(request)) return;
+    if (request.settled || this.#parts.quarantine.refuses(request)) return;
     const { group, write, forwarded } = request;
     if (request.isNumbered && request.number === 0) this.#numbered.add(request);
-    if (write && this.#host.space.queuesBehindOthers(request)) return;
+    if (write && this.#parts.space.admission.queuesBehindOthers(request)) return;
     if (write && !forwarded && this.#waitsInLine(request)) {
       this.#park(request);
       return;
     }
-    const shortage = write ? this.#host.shortage(group) : null;
+    const shortage = write ? this.#parts.short.of(group) : null;
     if (shortage !== null) {
       // The code by which clients of every version know a shard that is unavailable for now.
       if (shortage.isLasting) request.giveUp("no-leader", shortage.detail);
       else this.#park(request);
       return;
     }
-    const replica = this.#host.replica(group);
-    const engine = replica === undefined ? this.#host.engine(group) : null;
+    const replica = this.#node.replicas.get(group);
+    const engine =
+      replica === undefined && this.#node.table().isExternal(group) ? this.#parts.external : null;
     if (engine !== null) {
-      if (this.#host.quarantine.delays(request)) this.#park(request);
+      if (this.#parts.quarantine.delays(request)) this.#park(request);
       else engine.take(request);
       return;
     }
-    const merges = this.#host.merges(group);
+    const merges = this.#node.table().merges(group);
     if (merges && write && !forwarded && this.#waitsForPredecessor(request)) return;
     if (replica === undefined && (this.#sendToSuccessor(request) || this.#sendNearby(request))) return;
     const unknown = merges ? "holder" : "leader";
-    switch (replica?.placeOf(request, this.#host.canLog()) ?? unknown) {
+    switch (replica?.placeOf(request, this.#parts.space.canLog) ?? unknown) {
       case "here":
         this.#give(request, replica!);
         break;
@@ -237,18 +215,18 @@ export class Router {
   }
 
   #give(request: Request, replica: Replica): void {
-    if (this.#host.quarantine.delays(request)) {
+    if (this.#parts.quarantine.delays(request)) {
       this.#park(request);
       return;
     }
     if (request.write) {
-      if (this.#waitsForEarlier(request, this.#host.self)) return;
-      const refusal = this.#host.refusesWrite(request.operation);
+      if (this.#waitsForEarlier(request, this.#node.self)) return;
+      const refusal = this.#parts.space.refusesWrite(request.operation);
       if (refusal !== null) {
         request.fail(refusal.error, refusal.detail);
         return;
       }
-      if (!this.#host.space.admits(request)) return;
+      if (!this.#parts.space.admission.admits(request)) return;
       if (request.isNumbered) this.#numbered.stamp(request);
     }
     request.trace?.enter(!request.write ? "read" : replica.kind === "ordered" ? "queue" : "replicate");
@@ -256,7 +234,7 @@ export class Router {
   }
 
   #sendToSuccessor(request: Request): boolean {
-    const successor = request.forwarded ? undefined : this.#host.successorOf(request.group);
+    const successor = request.forwarded ? undefined : this.#node.table().successorOf(request.group);
     if (successor === undefined) return false;
     const { operation } = request;
     // A typed client then fetches the topology, and makes its calls anew without a session.
@@ -281,20 +259,23 @@ export class Router {
 
   /** Writes that the old group has yet to give back come first. */
   #waitsForPredecessor(request: Request): boolean {
-    const old = this.#host.predecessorOf(request.group);
+    const old = this.#node.table().group(request.group)?.replaces;
     if (old === undefined) return false;
-    if (this.#host.replica(old) === undefined && !this.#parkedWrites.has(old))
-      return this.#waitsForEarlier(request, this.#host.self, old);
+    if (this.#node.replicas.get(old) === undefined && !this.#parkedWrites.has(old))
+      return this.#waitsForEarlier(request, this.#node.self, old);
     this.#park(request);
     return true;
   }
 
   #sendNearby(request: Request): boolean {
     if (request.forwarded || request.triedNearby) return false;
-    const nearby = this.#host.nearby(request).filter((node) => this.#host.isUp(node));
+    const nearby = this.#node
+      .table()
+      .nearby(this.#node.self, request)
+      .filter((node) => this.#node.transport.isUp(node));
     if (nearby.length === 0) return false;
     request.triedNearby = true;
-    this.#forward(request, nearby[(this.#host.self + request.group) % nearby.length]!);
+    this.#forward(request, nearby[(this.#node.self + request.group) % nearby.length]!);
     return true;
   }
 
@@ -311,7 +292,8 @@ export class Router {
       this.submit(request);
       return;
     }
-    const standIn = write ? this.#host.standIn(group) : null;
+    const standIn =
+      write && this.#node.options.addresses.mesh !== "proxy" ? this.#node.replicas.standIn(group) : null;
     if (standIn !== null) this.#give(request, standIn);
     else if (forwarded) request.fail("not-leader");
     else this.#park(request);
@@ -322,9 +304,8 @@ export class Router {
    * ready.
    */
   #otherHolder(group: GroupId): NodeId | null {
-    const others = this.#host
-      .holders(group)
-      .filter((node) => node !== this.#host.self && this.#host.isUp(node));
+    const holders = this.#node.table().group(group)?.replicas ?? [];
+    const others = holders.filter((node) => node !== this.#node.self && this.#node.transport.isUp(node));
     return others.length === 0 ? null : others[this.forwardedTotal % others.length]!;
   }
 
@@ -348,7 +329,7 @@ export class Router {
   #waitsForEarlier(request: Request, to: NodeId, group = request.group): boolean {
     const lane = this.#lanes.get(group);
     if (lane === undefined || lane.peer === to || lane.open === 0 || request.forwarded) return false;
-    const now = this.#host.clock.now();
+    const now = this.#node.clock.now();
     lane.blockedAt ??= now;
     if (now - lane.blockedAt > EARLIER_WRITES_TIMEOUT_MS) return false;
     this.#park(request);
@@ -377,17 +358,17 @@ export class Router {
   }
 
   #target(group: GroupId, replica: Replica | undefined): NodeId | null {
-    const { self } = this.#host;
+    const { self } = this.#node;
     const known = replica?.leader ?? this.#hints.get(group) ?? null;
-    if (known !== null && known !== self && this.#host.isUp(known)) return known;
-    if (replica !== undefined && replica.failure === null && this.#host.canLog()) return null;
+    if (known !== null && known !== self && this.#node.transport.isUp(known)) return known;
+    if (replica !== undefined && replica.failure === null && this.#parts.space.canLog) return null;
     return this.#otherHolder(group);
   }
 
   #forward(request: Request, peer: NodeId, lane: Lane | null = null): void {
     let outgoing = this.#outgoing.get(peer);
     if (outgoing === undefined) {
-      outgoing = { builder: new RequestFrameBuilder(this.#host.epoch), ids: [] };
+      outgoing = { builder: new RequestFrameBuilder(this.#node.epoch), ids: [] };
       this.#outgoing.set(peer, outgoing);
     }
     const id = this.#forwards.add({ to: peer, request, lane });
@@ -406,12 +387,12 @@ export class Router {
       maxStaleness: request.maxStaleness,
       quorum: request.quorum,
       ack: request.ack,
-      timeout: request.deadline - this.#host.clock.now(),
+      timeout: request.deadline - this.#node.clock.now(),
       operation: request.operation,
-      traceparent: trace !== null && this.#host.takesTraces() ? trace.traceparent : undefined,
+      traceparent: trace !== null && this.#node.table().takesTraces ? trace.traceparent : undefined,
     });
     if (outgoing.builder.length > MAX_GATHERED_BYTES) this.#flushTo(peer, outgoing);
-    else this.#host.scheduleFlush();
+    else this.#parts.loop.schedule();
   }
 
   /** The end of a turn: one frame of requests and one of responses per peer. */
@@ -420,13 +401,13 @@ export class Router {
       if (outgoing.ids.length > 0) this.#flushTo(peer, outgoing);
     }
     this.#answers.flush();
-    if (this.#numbered.takeDrained()) this.#host.clock.defer(() => this.retryParked());
+    if (this.#numbered.takeDrained()) this.#node.clock.defer(() => this.retryParked());
   }
 
   #flushTo(peer: NodeId, outgoing: Outgoing): void {
     const ids = outgoing.ids;
     outgoing.ids = [];
-    const sent = this.#host.send(peer, outgoing.builder.finish());
+    const sent = this.#node.transport.send(peer, outgoing.builder.finish());
     for (const id of ids) {
       const forward = this.#forwards.get(id);
       if (forward === undefined) continue;
@@ -449,7 +430,7 @@ export class Router {
     if (request.write) this.#parkedWrites.add(request.group);
     if (this.#retryTimer) return;
     this.#retryTimer = true;
-    this.#host.clock.setTimer(RETRY_INTERVAL_MS, () => {
+    this.#node.clock.setTimer(RETRY_INTERVAL_MS, () => {
       this.#retryTimer = false;
       this.retryParked();
     });
@@ -522,15 +503,15 @@ export class Router {
   }
 
   #learn({ request: { group, write }, to }: Forward): void {
-    if (this.#host.replica(group) !== undefined) return;
+    if (this.#node.replicas.get(group) !== undefined) return;
     this.#served.set(group, to);
     // Only a write identifies the leader: followers answer reads too.
-    if (write && !this.#host.merges(group)) this.#hints.set(group, to);
+    if (write && !this.#node.table().merges(group)) this.#hints.set(group, to);
   }
 
   /** Requests of another node. They are answered, once each, and never passed on. */
   onRequests(from: NodeId, epoch: number, requests: readonly ForwardedRequest[]): void {
-    const now = this.#host.clock.now();
+    const now = this.#node.clock.now();
     for (const asked of requests) {
       const { id, write, timeout } = asked;
       if (!this.#seen.isNew(from, epoch, id)) continue;
@@ -556,8 +537,8 @@ export class Router {
               : { ok: false, error: failure.error, detail: failure.detail, leader: failure.leader },
         });
       });
-      if (asked.traceparent !== undefined) this.#host.trace(request, asked.traceparent);
-      this.#host.watch(request, timeout);
+      if (asked.traceparent !== undefined) this.#parts.trace(request, asked.traceparent);
+      this.#parts.deadlines.watch(request, timeout);
       this.submit(request);
     }
   }

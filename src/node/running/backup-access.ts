@@ -12,10 +12,11 @@ export const backupAccess = (requests: Requests, running: Running, catalog: Cata
   catalog,
   pause: requests.pause,
   snapshot(group, done) {
-    if (running.replicas.get(group)?.failure === null) running.state.exportSnapshot(group, done);
+    if (running.replicas.get(group)?.failure === null) running.storage.state.exportSnapshot(group, done);
     else done(new DiskError("missing", "state", "it has no working replica"));
   },
-  records: (group) => (running.replicas.get(group)?.failure === null ? running.state.openGroup(group) : null),
+  records: (group) =>
+    running.replicas.get(group)?.failure === null ? running.storage.state.openGroup(group) : null,
   ask: (group, call, done) => requests.askShard(group, call, {}, done),
-  confirmCatalog: (done) => running.readCatalog(done),
+  confirmCatalog: (done) => running.administration.readCatalog(done),
 });

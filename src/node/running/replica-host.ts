@@ -19,12 +19,18 @@ import { CatalogApplier } from "../catalog/applier.ts";
 import type { CatalogCommand } from "../catalog/commands.ts";
 import { MAX_SKEW_MS } from "../cluster/cluster-clock.ts";
 import { isSealLifted } from "../migration/migrations.ts";
-import type { ReplicaSet, ReplicaSetHost } from "../replica-set.ts";
+import { ReplicaSet, type ReplicaSetHost } from "../replica-set.ts";
 import { protocolFrameStart } from "../peers/frames.ts";
-import type { Running } from "./running.ts";
 import { ShardApplier } from "../shard-applier.ts";
-import { handOverPlace } from "../views/stepping-down.ts";
 import type { NodeLimits } from "../options.ts";
+import type { EstablishedIdentity } from "../cluster/formation.ts";
+import type { NodeContext } from "../context.ts";
+import type { TurnLoop } from "../loop.ts";
+import type { Persister } from "../replication/hosting/persister.ts";
+import type { Elections } from "../replication/log/elections.ts";
+import type { OpenStorage } from "../storage/open-storage.ts";
+import type { RunningHost } from "./host.ts";
+import type { Quarantine } from "../quarantine/quarantine.ts";
 
 const REPORT_RETRY_MS = 100;
 const SHADOW_EXPIRY_MS = 1000;
@@ -32,83 +38,109 @@ const SHADOW_EXPIRY_MS = 1000;
 /** The retry interval for storing lost writes when the disk is full. */
 const KEEP_RETRY_MS = 5000;
 
-export function replicaSetHost(running: Running): ReplicaSetHost {
-  const { world, options, transport, requests, table, onDeleted } = running.host;
+/** The calls from replicas to the parts that are built after them. */
+export interface ReplicaCallbacks
+  extends
+    Pick<NodeContext, "change" | "isStopped">,
+    Pick<Quarantine, "quarantineGuard">,
+    Pick<ReplicaSetHost, "leaseUntil" | "handOver" | "onReady" | "onMoved" | "onForgotten"> {
+  onLeaderChange(group: GroupId): void;
+  /** A replica has reached the seal of a migration. */
+  onSeal(): void;
+  onOpenTransactions(group: GroupId): void;
+  /** A merging replica has handed over all that it had. */
+  onRetired(group: GroupId): void;
+  onFailed(): void;
+  onDeleted(group: GroupId): void;
+}
+
+interface Parts extends RunningHost {
+  readonly identity: EstablishedIdentity;
+  readonly storage: OpenStorage;
+  readonly loop: TurnLoop;
+  readonly persister: Persister;
+  readonly elections: Elections;
+  readonly above: ReplicaCallbacks;
+}
+
+export function openReplicas(parts: Parts): ReplicaSet {
+  const { world, options, transport, requests, table, identity, storage, loop, persister, above } = parts;
   const { clock, random, log: logger } = world;
-  const { identity, loop, persister } = running;
-  return {
+  const host: ReplicaSetHost = {
     clock,
     random,
     logger,
     persister,
     pulses: sharedPulses(clock),
     crowd: new ActiveGroupCounter(clock, options.raft.sleepAfter ?? DEFAULT_RAFT_OPTIONS.sleepAfter),
-    elections: running.elections,
-    lateness: () => running.lateness(),
+    elections: parts.elections,
+    lateness: () => parts.loads.lateness(clock.now()),
     self: identity.node,
     timings: options.raft,
     merging: options.merging ?? {},
     snapshotChunkBytes: options.limits.snapshotChunkBytes,
     isUp: (node) => transport.isUp(node),
-    followsCatalog: () => running.replicas.ordered(SYSTEM_GROUP)?.cutOff === null,
+    followsCatalog: () => replicas.ordered(SYSTEM_GROUP)?.cutOff === null,
     versionOf: (node) => transport.versionOf(node),
     founders: identity.founding ? identity.members.map((member) => member.id) : null,
     frameStart: protocolFrameStart,
     send: (to, frame) => {
-      if (!running.send(to, frame)) running.host.counters.framesDropped++;
+      if (!loop.send(to, frame)) parts.counters.framesDropped++;
     },
     schedule: (replica) => loop.scheduleReplica(replica),
-    onLeaderChange: (replica) => onLeaderChange(running, replica),
+    onLeaderChange: (replica) => onLeaderChange(parts, replica),
     mayPassSeal: ({ group, era }, step) => {
-      running.migrations.hurry();
+      above.onSeal();
       return isSealLifted(table(), group, era, step);
     },
-    onDamaged: (problem) => running.host.storageFailed(problem),
-    leaseUntil: (group) => running.views.leaseUntil(group),
-    onViewReport: (replica, report) => onViewReport(running, replica, report),
-    handOver: (replica, to, done) => handOverPlace(replica, to, running.views, clock, done),
-    quarantineGuard: (group) => running.quarantine.quarantineGuard(group),
-    onOpened: (replica) => running.quarantine.quarantineGuard(replica.group).onOpened(replica),
+    onDamaged: (problem) => parts.storageFailed(problem),
+    leaseUntil: above.leaseUntil,
+    onViewReport: (replica, report) => onViewReport(parts, replica, report),
+    handOver: above.handOver,
+    quarantineGuard: above.quarantineGuard,
+    onOpened: (replica) => above.quarantineGuard(replica.group).onOpened(replica),
     onDeleted: (replica) => {
-      running.quarantine.onDeleted(replica.group);
-      onDeleted(replica);
+      above.onDeleted(replica.group);
+      parts.onDeleted(replica);
     },
-    onReady: () => running.router.retryParked(),
-    onMoved: (group, epoch) => running.controller.reportMoved(group, epoch),
+    onReady: above.onReady,
+    onMoved: above.onMoved,
     onRetired: (replica) => {
-      running.controller.reportLeft(replica.group);
-      running.replicas.onRetired(replica);
+      above.onRetired(replica.group);
+      replicas.onRetired(replica);
     },
     expire: (replica: MergingReplica, done) => {
       const operation = { kind: "command", ...internalCall(".expire") } as const;
       // The replicas of a shadow have to become equal, whatever their clocks show.
       // And a clock that nobody has confirmed yet must not delete keys on all replicas.
-      if (table().isShadow(replica.group) || !running.host.clusterClock.isConfirmed)
+      if (table().isShadow(replica.group) || !parts.clusterClock.isConfirmed)
         clock.setTimer(SHADOW_EXPIRY_MS, done);
       else requests.internalWrite(replica, { group: replica.group, operation, quorum: 1 }, done);
     },
-    ...observation(running),
+    ...observation(parts),
     onFailed: (replica, error) => {
       logger.error({ group: replica.group, problem: error.message }, "a replica stopped itself");
-      running.views.wake();
+      above.onFailed();
       // The replica cannot decode what it stored. If that is a bug and not damage, the other replicas stop
       // too, and no data is discarded.
       if (!(error instanceof CodecError)) return;
-      const problem = `${running.titleOf(replica.group)}: ${error.message}`;
-      running.host.foundWrong(new DiskError("corrupt", "state", problem));
+      const problem = `${table().titleOf(replica.group)}: ${error.message}`;
+      parts.foundWrong(new DiskError("corrupt", "state", problem));
     },
-    onDiverged: (replica, entries, applied) => onDiverged(running, replica, entries, applied),
-    onForgotten: ({ group }, peer, index) => running.comparisons.tellForgotten(peer, group, index),
+    onDiverged: (replica, entries, applied) => onDiverged(parts, replicas, replica, entries, applied),
+    onForgotten: above.onForgotten,
     proposalTime: steadyWallTime(clock),
     clusterVersion: () => table().clusterVersion,
     maxValueBytes: (group) => table().keyspaceOfGroup(group)?.limits.maxValueBytes ?? Number.MAX_SAFE_INTEGER,
-    createApplier: (group, records) => createApplier(running, group, records),
+    createApplier: (group, records) => createApplier(parts, replicas, group, records),
   };
+  const replicas = new ReplicaSet(host, storage.log, storage.state, storage.recovered);
+  return replicas;
 }
 
-function observation(running: Running): Pick<ReplicaSetHost, "onApply" | "onStep"> {
-  const { observe } = running.host.options;
-  const { node } = running.identity;
+function observation(parts: Parts): Pick<ReplicaSetHost, "onApply" | "onStep"> {
+  const { observe } = parts.options;
+  const { node } = parts.identity;
   if (observe === undefined) return {};
   return {
     onApply: ({ group, era }, index, command) =>
@@ -129,29 +161,27 @@ function observation(running: Running): Pick<ReplicaSetHost, "onApply" | "onStep
   };
 }
 
-function createApplier(running: Running, group: GroupId, records: ShardRecords): Applier {
-  const { world, options, watches, requests, onCatalog } = running.host;
+function createApplier(parts: Parts, replicas: ReplicaSet, group: GroupId, records: ShardRecords): Applier {
+  const { world, options, watches, requests, onCatalog } = parts;
   if (group === SYSTEM_GROUP) return new CatalogApplier(records, onCatalog);
   const { limits } = options;
-  const replicas = (): ReplicaSet => running.replicas;
   const history = new SharedHistoryLimits(limits, replicas);
   return new ShardApplier(records, {
     clock: world.clock,
-    isLeader: () => replicas().ordered(group)?.isReady ?? false,
-    mayRewind: () => running.host.clusterClock.isAgreed && running.host.table().clusterVersion >= 5,
-    doubtsClock: () =>
-      running.host.clusterClock.awaitsConfirmation && running.host.table().clusterVersion >= 5,
+    isLeader: () => replicas.ordered(group)?.isReady ?? false,
+    mayRewind: () => parts.clusterClock.isAgreed && parts.table().clusterVersion >= 5,
+    doubtsClock: () => parts.clusterClock.awaitsConfirmation && parts.table().clusterVersion >= 5,
     onRewound: (milliseconds) =>
       world.log.warn(
-        { group, title: running.titleOf(group), milliseconds },
+        { group, title: parts.table().titleOf(group), milliseconds },
         "the log time was ahead of the clock, and is set back",
       ),
     history,
-    quarantineGuard: running.quarantine.quarantineGuard(group),
+    quarantineGuard: parts.above.quarantineGuard(group),
     onChanges: () => watches.onChanges(group),
-    onOpenTransactions: () => running.recovery.watch(group),
+    onOpenTransactions: () => parts.above.onOpenTransactions(group),
     propose: (call, done) => {
-      const replica = replicas().ordered(group);
+      const replica = replicas.ordered(group);
       if (replica?.isLeader === true)
         requests.internalWrite(replica, { group, operation: { kind: "command", ...call } }, done);
       else done(null);
@@ -159,35 +189,32 @@ function createApplier(running: Running, group: GroupId, records: ShardRecords):
   });
 }
 
-function onLeaderChange(running: Running, replica: OrderedReplica): void {
-  running.host.counters.leaderChanges++;
+function onLeaderChange(parts: Parts, replica: OrderedReplica): void {
+  parts.counters.leaderChanges++;
   const { group, era, machine } = replica;
   if (replica.isLeader)
-    running.host.options.observe?.({
+    parts.options.observe?.({
       type: "leader",
-      node: running.identity.node,
+      node: parts.identity.node,
       group,
       era,
       term: machine.term,
     });
-  running.router.onLeaderChange(group);
-  if (group === SYSTEM_GROUP) running.views.onSystemLeader();
-  if (group === SYSTEM_GROUP) running.ranges.tend();
-  if (group === SYSTEM_GROUP) running.handovers.tend();
-  running.migrations.hurry();
+  parts.above.onLeaderChange(group);
   if (replica.isReady && replica.applier instanceof ShardApplier) replica.applier.onLead();
 }
 
 /** A primary acknowledged writes that its successor lacks. Keep them, since users may want to redo them. */
 function onDiverged(
-  running: Running,
+  parts: Parts,
+  replicas: ReplicaSet,
   { group }: OrderedReplica,
   entries: readonly Committed<OrderedVocabulary>[],
   applied: boolean,
 ): void {
-  const { clock, log: logger } = running.host.world;
+  const { clock, log: logger } = parts.world;
   const renew = (): void => {
-    if (applied) clock.defer(() => running.replicas.renew(group));
+    if (applied) clock.defer(() => replicas.renew(group));
   };
   const [first] = entries;
   const { writes, text } = describeLost(entries);
@@ -196,11 +223,11 @@ function onDiverged(
     renew();
     return;
   }
-  running.host.counters.writesLost += writes;
-  const title = running.titleOf(group);
+  parts.counters.writesLost += writes;
+  const title = parts.table().titleOf(group);
   const keep = (): void =>
-    running.host.lost.keep(group, first.index, text, (error, file) => {
-      if (error?.kind === "full" && !running.isStopped) {
+    parts.lost.keep(group, first.index, text, (error, file) => {
+      if (error?.kind === "full" && !parts.above.isStopped()) {
         // A state that is to be replaced stays as it is until then.
         clock.setTimer(KEEP_RETRY_MS, keep);
         return;
@@ -216,9 +243,9 @@ function onDiverged(
   keep();
 }
 
-function onViewReport(running: Running, { group }: OrderedReplica, report: ViewReport): void {
+function onViewReport(parts: Parts, { group }: OrderedReplica, report: ViewReport): void {
   const { epoch } = report;
-  const view = running.host.table().group(group)?.view;
+  const view = parts.table().group(group)?.view;
   // The catalog would refuse it, and the replica repeats it until there is another view.
   if (view !== undefined && view.members.length < (view.minimum ?? 1)) return;
   const command: CatalogCommand =
@@ -226,9 +253,9 @@ function onViewReport(running: Running, { group }: OrderedReplica, report: ViewR
       ? { type: "view-established", group, epoch }
       : { type: "view-join", group, epoch, node: report.peer };
   const tell = (): void =>
-    running.administration.change(command, ({ ok }) => {
-      const isOver = running.host.table().group(group)?.view?.epoch !== epoch;
-      if (!ok && !isOver && !running.isStopped) running.host.world.clock.setTimer(REPORT_RETRY_MS, tell);
+    parts.above.change(command, ({ ok }) => {
+      const isOver = parts.table().group(group)?.view?.epoch !== epoch;
+      if (!ok && !isOver && !parts.above.isStopped()) parts.world.clock.setTimer(REPORT_RETRY_MS, tell);
     });
   tell();
 }
@@ -249,15 +276,15 @@ function steadyWallTime(clock: Clock): () => number {
 class SharedHistoryLimits implements HistoryLimits {
   readonly changes: number;
   readonly #limits: NodeLimits;
-  readonly #replicas: () => ReplicaSet;
+  readonly #replicas: ReplicaSet;
 
-  constructor(limits: NodeLimits, replicas: () => ReplicaSet) {
+  constructor(limits: NodeLimits, replicas: ReplicaSet) {
     this.changes = limits.watchHistoryChanges;
     this.#limits = limits;
     this.#replicas = replicas;
   }
 
   get bytes(): number {
-    return Math.min(this.#limits.watchHistoryBytes, this.#limits.watchTotalBytes / this.#replicas().size);
+    return Math.min(this.#limits.watchHistoryBytes, this.#limits.watchTotalBytes / this.#replicas.size);
   }
 }

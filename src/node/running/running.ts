@@ -1,234 +1,276 @@
 /**
- * A node with an identity and open storage: the parts that serve, connected in `wiring/`. Whatever outlives
- * them (the identity, the transport, waiting requests) belongs to the node and is passed in.
+ * A node with an identity and open storage: the parts that serve. Whatever outlives them (the identity, the
+ * transport, waiting requests) belongs to the node and is passed in.
+ *
+ * The parts are built from the bottom up, and each gets only finished ones. Where a part has to reach one
+ * that is built later, it gets a callback, which nothing calls before the constructor has returned.
  */
-import type { ErrorCode } from "../../core/errors.ts";
+import type { AdminResult } from "../../api/admin.ts";
+import type { HandoverStatus } from "../../api/status.ts";
 import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/machine.ts";
-import type { Bytes } from "../../core/pieces.ts";
-import type { DiskError, World } from "../../core/world.ts";
-import type { Operation } from "../../data/engine/batch.ts";
-import { freesSpace } from "../../data/shard/frees-space.ts";
-import { Persister } from "../replication/hosting/persister.ts";
-import { Elections } from "../replication/log/elections.ts";
-import type { Replica } from "../replication/replica.ts";
-import { Request } from "../replication/request.ts";
-import type { WriteAheadLog } from "../../io/storage/log/write-ahead-log.ts";
-import type { StateStore } from "../../io/storage/state/state-store.ts";
 import type { CatalogApplier } from "../catalog/applier.ts";
-import type { Catalog } from "../catalog/state.ts";
-import type { Channels } from "../channels/channels.ts";
-import type { Administration } from "../cluster/administration.ts";
-import { decideJoin } from "../lifecycle/admission.ts";
-import type { ClockMessage, ClusterClock } from "../cluster/cluster-clock.ts";
-import type { Comparisons } from "../cluster/comparison.ts";
-import type { Controller } from "../cluster/controller.ts";
-import type { EstablishedIdentity, Formation } from "../cluster/formation.ts";
-import type { Leaderships } from "../cluster/leaderships.ts";
-import type { Loads } from "../cluster/loads.ts";
-import type { Members } from "../cluster/members.ts";
+import { type Catalog, committedVersion } from "../catalog/state.ts";
+import { Administration } from "../cluster/administration.ts";
+import type { ClockMessage } from "../cluster/cluster-clock.ts";
+import { Comparisons } from "../cluster/comparison.ts";
+import { Controller } from "../cluster/controller.ts";
+import type { EstablishedIdentity } from "../cluster/formation.ts";
+import { handOverEverything } from "../cluster/hand-over.ts";
+import { Leaderships } from "../cluster/leaderships.ts";
+import { Members } from "../cluster/members.ts";
 import { PeerBook } from "../cluster/peer-book.ts";
+import { verifyGroup } from "../cluster/verify-group.ts";
+import type { NodeContext } from "../context.ts";
 import { type ExternalEngine, NO_ENGINE } from "../external.ts";
 import { TurnLoop } from "../loop.ts";
-import type { MeshTransport } from "../mesh/mesh-transport.ts";
-import type { Migrations } from "../migration/migrations.ts";
-import type { NodeOptions } from "../options.ts";
-import type { HandoverKeeper } from "../prefixes/keeper.ts";
+import { Migrations } from "../migration/migrations.ts";
+import { decodePeerFrame, encodeLoadFrame, type PeerFrame, encodeJsonFrame } from "../peers/frames.ts";
+import { HandoverKeeper } from "../prefixes/keeper.ts";
 import type { QuarantineMessage } from "../quarantine/messages.ts";
-import type { Quarantine } from "../quarantine/quarantine.ts";
-import type { RangeKeeper } from "../ranges/keeper.ts";
-import { ReplicaSet } from "../replica-set.ts";
-import type { Inquiries } from "../peers/inquiries.ts";
-import { decodePeerFrame, encodeLoadFrame, type PeerFrame } from "../peers/frames.ts";
-import type { Requests } from "../requests/requests.ts";
-import type { Router } from "../requests/router.ts";
-import type { RoutingTable } from "../catalog/routing-table.ts";
-import type { Watches } from "../requests/watches.ts";
+import { Quarantine } from "../quarantine/quarantine.ts";
+import { RangeKeeper } from "../ranges/keeper.ts";
+import type { ReplicaSet } from "../replica-set.ts";
+import { Persister } from "../replication/hosting/persister.ts";
+import { Elections } from "../replication/log/elections.ts";
+import { Router } from "../requests/router.ts";
 import { ShardApplier } from "../shard-applier.ts";
-import type { DiskSpace } from "../storage/disk-space.ts";
-import type { LostFiles } from "../replication/log/lost-files.ts";
 import type { OpenStorage } from "../storage/open-storage.ts";
-import type { PeerRoom } from "../storage/peer-room.ts";
-import type { StorageSizes } from "../storage/volume.ts";
+import { Space } from "../storage/space.ts";
 import { Coordinator } from "../transactions/coordinator.ts";
-import type { Recovery } from "../transactions/recovery.ts";
+import { Recovery } from "../transactions/recovery.ts";
 import type { LeaseMessage } from "../views/leases.ts";
+import { openViews } from "../views/open-views.ts";
+import { handOverPlace } from "../views/stepping-down.ts";
 import type { Views } from "../views/views.ts";
-import {
-  clockPeers,
-  createAdministration,
-  createLeaderships,
-  createController,
-  createMembers,
-  createComparisons,
-  createViews,
-} from "../wiring/cluster.ts";
-import {
-  createQuarantine,
-  createRouter,
-  createRecovery,
-  createRangeKeeper,
-  createHandoverKeeper,
-  createMigrations,
-  startChannels,
-} from "../wiring/data.ts";
-import { replicaSetHost } from "./replica-host.ts";
-import { createDiskSpace, createPeerRoom } from "../wiring/space.ts";
-
-export interface RunningHost {
-  readonly world: World;
-  readonly options: NodeOptions;
-  readonly transport: MeshTransport;
-  readonly formation: Formation;
-  readonly requests: Requests;
-  readonly watches: Watches;
-  readonly channels: Channels;
-  readonly lost: LostFiles;
-  readonly inquiries: Inquiries;
-  readonly loads: Loads;
-  /** The same as `world.clock`. */
-  readonly clusterClock: ClusterClock;
-  readonly counters: { leaderChanges: number; framesDropped: number; writesLost: number };
-  /** The routing table of the newest locally known catalog. */
-  table(): RoutingTable;
-  onCatalog(catalog: Catalog): void;
-  storageFailed(error: DiskError): void;
-  /** One replica here is wrong, and has stopped. */
-  foundWrong(problem: DiskError): void;
-  /** The group's replicas differ and there is no telling which is right; null: resolved. */
-  onDoubt(group: GroupId, problem: string | null): void;
-  /** A replica was deleted here; its counters remain part of the totals. */
-  onDeleted(replica: Replica): void;
-}
-
-const NO_OPERATION: Operation = { kind: "transaction", calls: [], watched: [] };
+import type { RunningHost } from "./host.ts";
+import { openReplicas, type ReplicaCallbacks } from "./replica-host.ts";
 
 export class Running {
   readonly identity: EstablishedIdentity;
-  readonly log: WriteAheadLog;
-  readonly state: StateStore;
-  readonly sizes: StorageSizes;
+  readonly storage: OpenStorage;
   readonly persister: Persister;
-  readonly space: DiskSpace;
-  readonly peerRoom: PeerRoom;
-  readonly loop: TurnLoop;
-  readonly router: Router;
   readonly replicas: ReplicaSet;
-  readonly controller: Controller;
-  readonly leaderships: Leaderships;
+  readonly context: NodeContext;
+  readonly space: Space;
+  readonly quarantine: Quarantine;
+  readonly external: ExternalEngine;
+  readonly router: Router;
+  readonly coordinator: Coordinator;
   readonly administration: Administration;
-  readonly comparisons: Comparisons;
   /** Null: switched off. */
   readonly members: Members | null;
-  readonly peers: PeerBook;
-  readonly views: Views;
-  readonly coordinator: Coordinator;
-  readonly recovery: Recovery;
-  readonly quarantine: Quarantine;
-  readonly ranges: RangeKeeper;
-  readonly handovers: HandoverKeeper;
-  readonly migrations: Migrations;
-  readonly external: ExternalEngine;
-  readonly host: RunningHost;
-  readonly elections: Elections;
-  /** Distinguishes this incarnation of the node from others. */
-  readonly epoch: number;
+  readonly #host: RunningHost;
+  readonly #loop: TurnLoop;
+  readonly #views: Views;
+  readonly #recovery: Recovery;
+  readonly #ranges: RangeKeeper;
+  readonly #handovers: HandoverKeeper;
+  readonly #migrations: Migrations;
+  readonly #leaderships: Leaderships;
+  readonly #controller: Controller;
+  readonly #peers: PeerBook;
+  readonly #comparisons: Comparisons;
   #stopped = false;
 
   constructor(host: RunningHost, identity: EstablishedIdentity, storage: OpenStorage) {
-    const { clock, random, log: logger } = host.world;
-    const { log, state, recovered, sizes } = storage;
-    this.host = host;
+    const { world, options, transport, formation, requests, watches, inquiries, loads, table } = host;
+    const { clock, random, log: logger } = world;
+    const { log, state } = storage;
+    const self = identity.node;
+    this.#host = host;
     this.identity = identity;
-    this.log = log;
-    this.state = state;
-    this.sizes = sizes;
-    this.persister = new Persister(log, {
+    this.storage = storage;
+
+    const loop = new TurnLoop(clock, transport, () => this.#endTurn());
+    const persister = new Persister(log, {
       clock,
       logger,
-      turn: (work) => this.loop.turn(work),
+      turn: (work) => loop.turn(work),
       stateLag: () => state.lag,
       onFailed: (error) => host.storageFailed(error),
     });
-    this.peerRoom = createPeerRoom(this);
-    this.space = createDiskSpace(this);
-    this.loop = new TurnLoop(clock, this.persister, host.transport, () => this.router);
-    this.epoch = Math.floor(random.next() * 2 ** 32);
-    this.quarantine = createQuarantine(this);
+    const elections = new Elections(clock, random, () => loads.lateness(clock.now()));
+    const above = this.#replicaCallbacks();
+    const replicas = openReplicas({ ...host, identity, storage, loop, persister, elections, above });
+    const node: NodeContext = {
+      clock,
+      random,
+      logger,
+      options,
+      self,
+      epoch: Math.floor(random.next() * 2 ** 32),
+      transport,
+      replicas,
+      table,
+      isUp: (id) => id === self || transport.isUp(id),
+      versionOf: (id) => (id === self ? Infinity : transport.versionOf(id)),
+      send: (to, frame) => loop.send(to, frame),
+      askShard: (...asked) => requests.askShard(...asked),
+      leadsSystemGroup: () => replicas.ordered(SYSTEM_GROUP)?.isReady ?? false,
+      change: above.change,
+      isStopped: above.isStopped,
+    };
+    this.#loop = loop;
+    this.persister = persister;
+    this.replicas = replicas;
+    this.context = node;
+
+    // The path of a request.
+    const space = new Space(node, world.disk, storage, persister, (request) => this.router.submit(request));
+    const quarantine = new Quarantine({
+      ...node,
+      box: options.box,
+      options: options.quarantine,
+      name: options.name,
+      instance: identity.instance,
+      life: node.epoch,
+      committedVersion: committedVersion(identity),
+      clusterVersion: () => table().clusterVersion,
+      catalog: () => table().catalog,
+      file: (report, done) => node.change(report, ({ ok }) => done(ok)),
+      replica: (group) => replicas.get(group),
+      schedule: (replica) => loop.scheduleReplica(replica),
+    });
+    this.space = space;
+    this.quarantine = quarantine;
     this.external =
-      host.options.openExternal?.({
+      options.openExternal?.({
         wall: () => Math.floor(clock.wall()),
-        table: host.table,
-        quarantineGuard: (group) => this.quarantine.quarantineGuard(group),
-        onChanges: (group) => host.watches.onChanges(group),
+        table,
+        quarantineGuard: (group) => quarantine.quarantineGuard(group),
+        onChanges: (group) => watches.onChanges(group),
       }) ?? NO_ENGINE;
-    this.router = createRouter(this);
-    this.coordinator = new Coordinator(host.requests.shards, identity.node, this.epoch);
-    this.recovery = createRecovery(this);
-    this.ranges = createRangeKeeper(this);
-    this.handovers = createHandoverKeeper(this);
-    this.migrations = createMigrations(this);
-    this.elections = new Elections(clock, random, () => this.lateness());
-    this.replicas = new ReplicaSet(replicaSetHost(this), log, state, recovered);
-    this.administration = createAdministration(this);
-    this.leaderships = createLeaderships(this);
-    this.controller = createController(this);
-    this.members = createMembers(this);
-    this.peers = new PeerBook({
+    this.#views = openViews(node);
+    this.router = new Router(node, {
+      loop,
+      quarantine,
+      space,
+      short: this.#views.short,
+      external: this.external,
+      deadlines: requests.deadlines,
+      trace: (request, traceparent) => requests.trace(request, traceparent),
+    });
+    this.coordinator = new Coordinator(requests.shards, self, node.epoch);
+
+    // Background work on the data.
+    this.#recovery = new Recovery(node, requests.shards);
+    this.#ranges = new RangeKeeper(node, () => {
+      for (const report of requests.ranges.traffic.take()) this.administration.reportTraffic(report);
+    });
+    this.#handovers = new HandoverKeeper(node, inquiries);
+    this.#migrations = new Migrations({ ...node, space, state });
+    this.#comparisons = new Comparisons(node, state, host);
+
+    // The cluster.
+    this.#leaderships = new Leaderships(node, loads, elections);
+    this.administration = new Administration(node, {
+      deadlines: requests.deadlines,
+      leaderships: this.#leaderships,
+      inquiries,
+      ranges: this.#ranges,
+    });
+    const founders = identity.founding ? identity.members : null;
+    this.#controller = new Controller(node, this.#leaderships, space, founders);
+    const { name, addresses, membership } = options;
+    this.members = membership.enabled
+      ? new Members({ ...node, name, address: addresses.peer, options: membership })
+      : null;
+    this.#peers = new PeerBook({
       identity,
-      options: host.options,
-      transport: host.transport,
-      formation: host.formation,
-      catalog: () => host.table().catalog,
+      options,
+      transport,
+      formation,
+      catalog: () => table().catalog,
       onMembers: (known) => this.members?.follow(known),
     });
-    this.comparisons = createComparisons(this);
-    this.views = createViews(this);
   }
+
+  #endTurn(): void {
+    this.router.flush();
+    // Messages leave before the disk is asked: a leader replicates while its own disk writes.
+    this.#host.transport.flush();
+    this.persister.flush();
+  }
+
+  #replicaCallbacks(): ReplicaCallbacks {
+    return {
+      change: (command, done) => this.administration.change(command, done),
+      isStopped: () => this.#stopped,
+      quarantineGuard: (group) => this.quarantine.quarantineGuard(group),
+      leaseUntil: (group) => this.#views.leaseUntil(group),
+      handOver: (replica, to, done) => handOverPlace(replica, to, this.#views, this.context.clock, done),
+      onLeaderChange: (group) => {
+        this.router.onLeaderChange(group);
+        if (group === SYSTEM_GROUP) {
+          this.#views.onSystemLeader();
+          this.#ranges.tend();
+          this.#handovers.tend();
+        }
+        this.#migrations.hurry();
+      },
+      onReady: () => this.router.retryParked(),
+      onSeal: () => this.#migrations.hurry(),
+      onOpenTransactions: (group) => this.#recovery.watch(group),
+      onMoved: (group, epoch) => this.#controller.reportMoved(group, epoch),
+      onRetired: (group) => this.#controller.reportLeft(group),
+      onForgotten: ({ group }, peer, index) => this.#comparisons.tellForgotten(peer, group, index),
+      onFailed: () => this.#views.wake(),
+      onDeleted: (group) => this.quarantine.onDeleted(group),
+    };
+  }
+
+  // Starting ------------------------------------------------------------------------------------------------
 
   /** Throws when whole records of the log do not fit together: the node must not go on from them. */
   start(): void {
-    const { formation, table } = this.host;
-    startChannels(this);
-    this.peers.open();
-    formation.decideJoin = (...question) => decideJoin(this, ...question);
-    formation.tellMembers = () => this.peers.tell();
+    this.#startChannels();
+    this.#peers.open();
+    this.#host.formation.tellMembers = () => this.#peers.tell();
     this.quarantine.start();
     this.replicas.startRecovered();
-    this.host.onCatalog((this.replicas.ordered(SYSTEM_GROUP)!.applier as CatalogApplier).catalog);
-    this.host.clusterClock.join(clockPeers(this));
-    this.replicas.openKnown(table().catalog);
-    this.controller.start();
+    this.#host.onCatalog((this.replicas.ordered(SYSTEM_GROUP)!.applier as CatalogApplier).catalog);
+    this.#joinClocks();
+    this.replicas.openKnown(this.context.table().catalog);
+    this.#controller.start();
   }
 
-  // What the parts share ------------------------------------------------------------------------------------
-
-  get isStopped(): boolean {
-    return this.#stopped;
+  #startChannels(): void {
+    const { self, epoch, transport, table, send, change, leadsSystemGroup } = this.context;
+    this.#host.channels.start({
+      self,
+      life: epoch,
+      others: () => table().catalog.nodes.flatMap(({ id }) => (id === self ? [] : id)),
+      send,
+      change,
+      decides: leadsSystemGroup,
+      isUp: (node) => transport.isUp(node),
+      versionOf: (node) => transport.versionOf(node),
+      clusterVersion: () => table().clusterVersion,
+      isDead: (node) => {
+        const state = this.members?.stateOf(node) ?? null;
+        return state === null ? null : state === "dead" || state === "left";
+      },
+    });
   }
 
-  send(to: NodeId, frame: Bytes): boolean {
-    this.loop.schedule();
-    return this.host.transport.send(to, frame);
-  }
-
-  /** A member's current peer protocol version; 0 if it is unreachable. */
-  versionOf(node: NodeId): number {
-    return node === this.identity.node ? Infinity : this.host.transport.versionOf(node);
-  }
-
-  isUp(node: NodeId): boolean {
-    return node === this.identity.node || this.host.transport.isUp(node);
-  }
-
-  /** The event-loop lag of this node and its peers. */
-  lateness(): number {
-    return this.host.loads.lateness(this.host.world.clock.now());
-  }
-
-  titleOf(id: GroupId): string {
-    const group = this.host.table().group(id);
-    return group === undefined ? `group ${id}` : `${group.keyspace}/${group.shard}`;
+  #joinClocks(): void {
+    const { self, table, versionOf, send } = this.context;
+    const members = (): NodeId[] => {
+      const { nodes } = table().catalog;
+      return (nodes.length > 0 ? nodes : this.identity.members).map(({ id }) => id);
+    };
+    this.#host.clusterClock.join({
+      self,
+      members,
+      voters: () => {
+        const { systemVoters } = table().catalog;
+        return systemVoters.length > 0 ? systemVoters : members();
+      },
+      versionOf,
+      send: (to, message) => void send(to, encodeJsonFrame("clock", message)),
+      logTime: () => this.#latestLogTime(),
+    });
   }
 
   // What happens --------------------------------------------------------------------------------------------
@@ -256,81 +298,74 @@ export class Running {
         this.members?.onMessage(from, frame.message);
         break;
       case "channel":
-        this.host.channels.onMessage(from, frame.guarantee, frame.message);
+        this.#host.channels.onMessage(from, frame.guarantee, frame.message);
         break;
       case "lease":
-        this.views.onMessage(from, frame.message as LeaseMessage);
+        this.#views.onMessage(from, frame.message as LeaseMessage);
         break;
       case "quarantine":
         this.quarantine.onMessage(from, frame.message as QuarantineMessage);
         break;
       case "comparison":
-        this.comparisons.onMessage(from, frame.message);
+        this.#comparisons.onMessage(from, frame.message);
         break;
       case "clock":
-        this.host.clusterClock.onMessage(from, frame.message as ClockMessage);
+        this.#host.clusterClock.onMessage(from, frame.message as ClockMessage);
         break;
       case "room":
-        this.peerRoom.onReport(from, frame.report);
+        this.space.onReport(from, frame.report);
         break;
       case "load":
-        this.host.loads.onReport(this.host.world.clock.now(), from, frame.lag);
+        this.#host.loads.onReport(this.#host.world.clock.now(), from, frame.lag);
         break;
     }
   }
 
   onPeerUp(peer: NodeId): void {
-    this.host.clusterClock.onPeerUp(peer);
+    this.#host.clusterClock.onPeerUp(peer);
     this.quarantine.onPeerUp(peer);
     for (const replica of this.replicas.all()) replica.onReachable(peer);
     this.router.retryParked();
-    this.loop.schedule();
+    this.#loop.schedule();
   }
 
   onPeerDown(peer: NodeId): void {
     this.quarantine.onPeerDown(peer, this.router.unansweredBy(peer));
     this.router.onPeerDown(peer);
     this.administration.onPeerDown(peer);
-    this.comparisons.onPeerDown(peer);
-    this.host.channels.onPeerDown(peer);
-    this.views.wake();
+    this.#comparisons.onPeerDown(peer);
+    this.#host.channels.onPeerDown(peer);
+    this.#views.wake();
     for (const replica of this.replicas.all()) replica.onUnreachable(peer);
-    this.loop.schedule();
+    this.#loop.schedule();
   }
 
-  /**
-   * A linearizable read of the system group: once it is served, this node's catalog holds everything from
-   * before it.
-   */
-  readCatalog(done: (isCurrent: boolean) => void): void {
-    const { world, options, requests } = this.host;
-    const deadline = world.clock.now() + options.requestTimeout;
-    const request = new Request(
-      { group: SYSTEM_GROUP, operation: NO_OPERATION, write: false, deadline },
-      null,
-      (_reply, failure) => done(failure === null),
-    );
-    requests.deadlines.watch(request, options.requestTimeout);
-    const system = this.replicas.ordered(SYSTEM_GROUP)!;
-    if (system.leader === null) request.fail("no-leader");
-    else system.read(request);
+  /** Called for every state of the catalog, from within the step that applied it. */
+  onCatalog(catalog: Catalog): void {
+    this.#peers.update();
+    this.quarantine.follow(catalog);
+    this.#controller.hurry();
   }
 
-  get takesWrites(): boolean {
-    return !this.space.isLow && this.refusesWrite(NO_OPERATION) === null;
+  /** Opens and deletes replicas, and retries what waited. Only once the catalog is known to be current. */
+  follow(catalog: Catalog): void {
+    this.replicas.follow(catalog);
+    // After the replicas: a new lease lets them answer, so they must know their view first.
+    this.#views.follow(catalog);
+    this.router.retryParked();
+    this.#host.requests.ranges.retry();
+    this.#host.prefixes.retry();
+    this.#ranges.tend();
+    // The upgrade that allows a log time to be set back may have come.
+    this.#tendLogTimes();
+    this.#handovers.tend();
+    this.#migrations.follow();
   }
 
-  refusesWrite(operation: Operation): { error: ErrorCode; detail: string } | null {
-    const { persister, space, state } = this;
-    if (persister.full || (space.isLow && !freesSpace(operation))) return { error: "disk-full", detail: "" };
-    // What does not fit on the disk stays in memory, and only deletions make it less.
-    if (state.overloaded && !space.isLow) {
-      return { error: "overloaded", detail: "Applied state waits to be stored (maxOverlayBytes)." };
-    }
-    if (persister.pendingBytes > this.host.options.limits.maxUnsyncedBytes) {
-      return { error: "overloaded", detail: "The log waits for the disk (maxUnsyncedBytes)." };
-    }
-    return null;
+  /** These groups keep the log's oldest segments from being freed. */
+  checkpoint(groups: readonly GroupId[]): void {
+    for (const group of groups) this.replicas.get(group)?.writeCheckpoint();
+    this.#loop.schedule();
   }
 
   /**
@@ -339,26 +374,77 @@ export class Running {
    */
   compact(group: GroupId, appliedIndex: LogIndex): void {
     const replica = this.replicas.get(group);
-    if (replica === undefined || replica.machine.logBytes < this.sizes.compactAtBytes) return;
-    const isForced = replica.machine.logBytes >= this.sizes.compactForcedAtBytes;
+    if (replica === undefined || replica.machine.logBytes < this.storage.sizes.compactAtBytes) return;
+    const isForced = replica.machine.logBytes >= this.storage.sizes.compactForcedAtBytes;
     replica.compact(isForced ? appliedIndex : Math.min(appliedIndex, replica.neededFrom));
-    this.loop.schedule();
+    this.#loop.schedule();
   }
 
-  /** Once a second: compares the clocks, and has the shards' log times follow them. */
-  tendTime(): void {
-    this.host.clusterClock.tend();
-    this.tendLogTimes();
+  verify(group: GroupId, done: (result: AdminResult) => void): void {
+    verifyGroup(this.context, this.#comparisons, this.router, group, done);
   }
 
-  tendLogTimes(): void {
+  // Once a second -------------------------------------------------------------------------------------------
+
+  /** Drops what has expired, compares the clocks, and has the shards' log times follow them. */
+  sweep(): void {
+    for (const replica of this.replicas.all()) replica.sweep();
+    this.router.sweep();
+    this.#host.clusterClock.tend();
+    this.#tendLogTimes();
+    this.space.sweep();
+    this.quarantine.sweep();
+  }
+
+  compareReplicas(): void {
+    const { compareEvery, compareLoad } = this.context.options.integrity;
+    this.#comparisons.tend(this.replicas.all(), compareEvery, compareLoad / 100);
+  }
+
+  /** The system group has no leader, perhaps because members have moved to other addresses. */
+  seekMembers(): void {
+    this.#peers.askWhoIsThere();
+  }
+
+  /** Reports this node's event-loop lag to its peers. */
+  tellLoad(inTrouble: boolean): void {
+    const { self, table, isUp, send } = this.context;
+    const lag = this.#host.loads.report(inTrouble);
+    if (lag === null) return;
+    for (const { id } of table().catalog.nodes) if (id !== self && isUp(id)) send(id, encodeLoadFrame(lag));
+  }
+
+  #tendLogTimes(): void {
     for (const replica of this.replicas.all())
       if (replica.kind === "ordered" && replica.applier instanceof ShardApplier)
         replica.applier.followClock();
   }
 
+  // Reporting -----------------------------------------------------------------------------------------------
+
+  /** Counted since the storage was opened. */
+  totals(): { turns: number; recoveredTransactions: number; leaderMoves: Leaderships["moves"] } {
+    return {
+      turns: this.#loop.turns,
+      recoveredTransactions: this.#recovery.recovered,
+      leaderMoves: this.#leaderships.moves,
+    };
+  }
+
+  lastingHandovers(): readonly HandoverStatus[] {
+    return this.#handovers.lasting();
+  }
+
+  describeClock(): { skewMilliseconds: number; logAheadMilliseconds: number } {
+    const { clusterClock } = this.#host;
+    return {
+      skewMilliseconds: Math.round(clusterClock.skew) || 0,
+      logAheadMilliseconds: Math.max(0, Math.round(this.#latestLogTime() - clusterClock.wall())),
+    };
+  }
+
   /** The latest log time of the shards here; 0: there is none. */
-  latestLogTime(): number {
+  #latestLogTime(): number {
     let latest = 0;
     for (const replica of this.replicas.all())
       if (replica.kind === "ordered" && replica.applier instanceof ShardApplier)
@@ -366,35 +452,36 @@ export class Running {
     return latest;
   }
 
-  /** Reports this node's event-loop lag to its peers. */
-  tellLoad(inTrouble: boolean): void {
-    const { loads, table } = this.host;
-    const lag = loads.report(inTrouble);
-    if (lag === null) return;
-    for (const { id } of table().catalog.nodes)
-      if (id !== this.identity.node && this.isUp(id)) this.send(id, encodeLoadFrame(lag));
-  }
+  // Ending --------------------------------------------------------------------------------------------------
 
-  /** After `stop`. */
-  closeStorage(done: () => void): void {
-    this.state.close(() => {
-      this.persister.close();
-      this.log.close(() => done());
-    });
+  /** Gives leaderships and places in views away, before an orderly `stop`. */
+  handOver(done: () => void): void {
+    const { transport, clock } = this.context;
+    this.#controller.stop();
+    this.#loop.schedule();
+    handOverEverything([...this.replicas.all()], this.#views, (node) => transport.isUp(node), clock, done);
   }
 
   stop(): void {
     this.#stopped = true;
     this.space.stop();
     this.quarantine.stop();
-    this.controller.stop();
-    this.comparisons.close();
+    this.#controller.stop();
+    this.#comparisons.close();
     this.replicas.closeAll();
     this.external.close();
     this.members?.close();
-    this.views.close();
+    this.#views.close();
     this.administration.close();
-    this.host.requests.deadlines.expireAll();
-    this.loop.schedule();
+    this.#host.requests.deadlines.expireAll();
+    this.#loop.schedule();
+  }
+
+  /** After `stop`. */
+  closeStorage(done: () => void): void {
+    this.storage.state.close(() => {
+      this.persister.close();
+      this.storage.log.close(() => done());
+    });
   }
 }

@@ -2,19 +2,15 @@
  * Finishes the transactions that coordinators left open at the shards that this node leads. Safe at any time,
  * even while the coordinator is alive.
  */
-import type { GroupId, NodeId } from "../../core/ids.ts";
+import type { GroupId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import { Failure } from "../../core/reply.ts";
 import type { OpenTransactions } from "../../data/engine/open-transactions.ts";
 import { type AttemptId, coordinatorOf, VERDICT } from "../../data/engine/transaction-steps.ts";
 import { COORDINATOR_TIMEOUT_MS } from "./coordinator.ts";
 import { finishAt, insist, type Shards } from "./shards.ts";
-
-export interface RecoveryHost {
-  /** Null: the shard is not led here. */
-  led(group: GroupId): OpenTransactions | null;
-  isUp(node: NodeId): boolean;
-}
+import type { NodeContext } from "../context.ts";
+import { ShardApplier } from "../shard-applier.ts";
 
 const TICK_MS = 50;
 /** A decision blocks nothing, and its coordinator may still ask for it. */
@@ -29,14 +25,14 @@ export class Recovery {
   /** Prepared parts that were finished here without their coordinators, since the start. */
   recovered = 0;
   readonly #shards: Shards;
-  readonly #host: RecoveryHost;
+  readonly #node: NodeContext;
   readonly #groups = new Set<GroupId>();
   readonly #sightings = new WeakMap<object, Sighting>();
   #isTicking = false;
 
-  constructor(shards: Shards, host: RecoveryHost) {
+  constructor(node: NodeContext, shards: Shards) {
     this.#shards = shards;
-    this.#host = host;
+    this.#node = node;
   }
 
   /** The shard has open transactions. */
@@ -47,17 +43,25 @@ export class Recovery {
     this.#shards.clock.setTimer(TICK_MS, () => this.#tick());
   }
 
+  /** Null: the shard is not led here. */
+  #led(group: GroupId): OpenTransactions | null {
+    const replica = this.#node.replicas.ordered(group);
+    return replica?.isReady === true && replica.applier instanceof ShardApplier
+      ? replica.applier.transactions
+      : null;
+  }
+
   #tick(): void {
     const groups = [...this.#groups];
     this.#groups.clear();
     this.#isTicking = false;
     if (this.#shards.isClosing()) return;
     for (const group of groups) {
-      const open = this.#host.led(group);
+      const open = this.#led(group);
       if (open === null || open.size === 0) continue;
       this.watch(group);
       for (const [id, prepared] of open.prepared) {
-        const patience = this.#host.isUp(coordinatorOf(id)) ? prepared.patience : 0;
+        const patience = this.#node.isUp(coordinatorOf(id)) ? prepared.patience : 0;
         this.#tend(prepared, patience, (done) => this.#resolve(group, id, prepared.decider, done));
       }
       for (const [id, committed] of open.committed)

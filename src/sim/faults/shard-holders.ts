@@ -14,7 +14,7 @@ interface ShardHolders {
 }
 
 export function shardHolders({ hosts }: SimulatedCluster): ShardHolders {
-  const catalog = hosts.find(({ node }) => node?.ready === true)?.node?.running?.host.table().catalog;
+  const catalog = hosts.find(({ node }) => node?.ready === true)?.node?.running?.context.table().catalog;
   const group = catalog?.keyspaces.at(-1)?.groups[0];
   if (catalog === undefined || group === undefined) return { holders: [], mayLoseDisk: false };
   const shard = shardSpecOf(catalog, group);

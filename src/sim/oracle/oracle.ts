@@ -59,13 +59,13 @@ export class Oracle {
   /** Starts the oracle. Returns null if no node knows the keyspace. */
   static start(cluster: SimulatedCluster, nemesis: Nemesis, options: OracleOptions): Oracle | null {
     const node = cluster.hosts.find((host) =>
-      host.node?.running?.host.table().keyspace(options.keyspace),
+      host.node?.running?.context.table().keyspace(options.keyspace),
     )?.node;
     return node ? new Oracle(cluster, nemesis, options, node) : null;
   }
 
   private constructor(cluster: SimulatedCluster, nemesis: Nemesis, options: OracleOptions, node: Node) {
-    const table = node.running!.host.table();
+    const table = node.running!.context.table();
     this.#cluster = cluster;
     this.#nemesis = nemesis;
     this.#node = node;

@@ -72,7 +72,7 @@ export class Probe {
 export function systemProbes(cluster: SimulatedCluster): readonly Probe[] {
   return [
     new Probe(cluster, SYSTEM_GROUP, "read", ({ running }, served) =>
-      running?.readCatalog((isCurrent) => isCurrent && served()),
+      running?.administration.readCatalog((isCurrent) => isCurrent && served()),
     ),
     new Probe(cluster, SYSTEM_GROUP, "write", (node, served) =>
       node.admin({ type: "keyspace-drop", name: "probe" }, (result) => {

@@ -122,7 +122,7 @@ export class ServiceChecker {
   #replicasOf(group: GroupId): ShardSpec | null {
     const first = this.#catalog;
     const latest = this.#cluster.hosts
-      .flatMap(({ node }) => node?.running?.host.table().catalog ?? [])
+      .flatMap(({ node }) => node?.running?.context.table().catalog ?? [])
       .reduce((a, b) => (b.version > a.version ? b : a), first);
     if (!this.#hasFirstMembers(latest)) return null;
     return { ...shardSpecOf(first, group), lastView: latest.groups.find(({ id }) => id === group)?.view };

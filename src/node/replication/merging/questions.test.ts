@@ -62,7 +62,7 @@ test("short reads share questions, and run once where all have the same", () => 
 test("while a holder runs release 0.1.0, each read asks alone", () => {
   const story = new Reading();
   story.do("n2", "set q:a 1", { quorum: 3 });
-  vi.spyOn(story.host("n1").node!.running!.host.transport, "versionOf").mockReturnValue(1);
+  vi.spyOn(story.host("n1").node!.running!.context.transport, "versionOf").mockReturnValue(1);
   expect(story.read(["get q:a", "get q:b"])).toEqual({ answers: ["1", null], questions: [2, 2] });
 });
 

@@ -1,0 +1,40 @@
+/** The parts of a node that outlive its open storage, and what they want to hear of. */
+import type { DiskError, World } from "../../core/world.ts";
+import type { Replica } from "../replication/replica.ts";
+import type { Catalog } from "../catalog/state.ts";
+import type { Channels } from "../channels/channels.ts";
+import type { ClusterClock } from "../cluster/cluster-clock.ts";
+import type { Findings } from "../cluster/comparison.ts";
+import type { Formation } from "../cluster/formation.ts";
+import type { Loads } from "../cluster/loads.ts";
+import type { MeshTransport } from "../mesh/mesh-transport.ts";
+import type { NodeOptions } from "../options.ts";
+import type { Inquiries } from "../peers/inquiries.ts";
+import type { Requests } from "../requests/requests.ts";
+import type { RoutingTable } from "../catalog/routing-table.ts";
+import type { Watches } from "../requests/watches.ts";
+import type { LostFiles } from "../replication/log/lost-files.ts";
+import type { PrefixRouting } from "../prefixes/routing.ts";
+
+export interface RunningHost extends Findings {
+  readonly world: World;
+  readonly options: NodeOptions;
+  readonly transport: MeshTransport;
+  readonly formation: Formation;
+  readonly requests: Requests;
+  readonly prefixes: PrefixRouting;
+  readonly watches: Watches;
+  readonly channels: Channels;
+  readonly lost: LostFiles;
+  readonly inquiries: Inquiries;
+  readonly loads: Loads;
+  /** The same as `world.clock`. */
+  readonly clusterClock: ClusterClock;
+  readonly counters: { leaderChanges: number; framesDropped: number; writesLost: number };
+  /** The routing table of the newest locally known catalog. */
+  table(): RoutingTable;
+  onCatalog(catalog: Catalog): void;
+  storageFailed(error: DiskError): void;
+  /** A replica was deleted here; its counters remain part of the totals. */
+  onDeleted(replica: Replica): void;
+}
