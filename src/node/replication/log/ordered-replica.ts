@@ -20,7 +20,6 @@ import type {
   OrderedProtocol,
   OrderedVocabulary,
 } from "../../../core/ordered.ts";
-import { indexOf } from "../../../core/seen.ts";
 import { changesCommand } from "../../../data/shard/changes.ts";
 import { epochOf } from "../../../protocols/relay/terms.ts";
 import type { ShardRecords } from "../../../io/storage/state/records.ts";
@@ -38,6 +37,7 @@ import { Drain } from "./drain.ts";
 import { LeaseGate } from "./lease-gate.ts";
 import type { PeerSnapshots } from "./peer-snapshots.ts";
 import { Proposals } from "./proposals.ts";
+import { asksGroup, hasLostMajority, placeOfRead, whyCutOff } from "./read-routing.ts";
 import { Reads } from "./reads.ts";
 import { ReplicaTimers } from "./replica-timers.ts";
 import { Runs } from "./runs.ts";
@@ -53,13 +53,13 @@ const asksForChanges = ({ operation }: Request): boolean =>
 export class OrderedReplica implements Hosted {
   readonly kind = "ordered";
   readonly group: GroupId;
+  readonly machine: OrderedMachine;
+  readonly applier: Applier;
+  readonly records: ShardRecords;
   /** Counts by node of origin the requests that this replica serves as leader. */
   readonly demand: Demand;
   readonly #host: ReplicaHost;
-  readonly #machine: OrderedMachine;
   readonly #protocol: OrderedProtocol;
-  readonly #applier: Applier;
-  readonly #records: ShardRecords;
   /** The end of the log that an earlier process left. */
   readonly #recoveredUpTo: LogIndex;
 
@@ -95,13 +95,13 @@ export class OrderedReplica implements Hosted {
     this.group = group;
     this.#host = host;
     const { machine } = protocol;
-    this.#machine = machine;
+    this.machine = machine;
     this.#protocol = protocol;
     this.#recoveredUpTo = machine.lastIndex;
     // Where all logs are complete, each replica decides the reads that come in there.
     this.demand = new Demand(!protocol.logsAreComplete);
-    this.#applier = applier;
-    this.#records = records;
+    this.applier = applier;
+    this.records = records;
     this.#outlet = new Outlet(group, host, protocol.codec, (upTo) => this.#onPersisted(upTo));
     this.#stepper = new Stepper(machine, {
       clock: host.clock,
@@ -187,16 +187,16 @@ export class OrderedReplica implements Hosted {
   // Interface to the node
 
   get isLeader(): boolean {
-    return this.#failure === null && this.#machine.role === "leader" && !this.#isRetiring;
+    return this.#failure === null && this.machine.role === "leader" && !this.#isRetiring;
   }
 
   /** Leads, and has committed an entry of its own term. */
   get isReady(): boolean {
-    return this.#failure === null && this.#machine.isReady;
+    return this.#failure === null && this.machine.isReady;
   }
 
   get leader(): NodeId | null {
-    const { leader } = this.#machine;
+    const { leader } = this.machine;
     const isKnown = this.#failure === null && !(this.#isRetiring && leader === this.#host.self);
     return isKnown ? leader : null;
   }
@@ -216,19 +216,7 @@ export class OrderedReplica implements Hosted {
    * quiesced group.
    */
   get cutOff(): string | null {
-    const { leader } = this;
-    if (leader === null) return "it knows no leader of the shard";
-    if (leader !== this.#host.self && !this.#host.isUp(leader)) return "it cannot reach the shard's leader";
-    if (this.hasViews)
-      return this.#host.followsCatalog() ? null : "it cannot reach the leader of the system group";
-    return this.#hasLostMajority ? "it cannot reach a majority of the shard's replicas" : null;
-  }
-
-  get #hasLostMajority(): boolean {
-    if (this.hasViews || !this.isLeader) return false;
-    const { voters } = this.configuration;
-    const reached = voters.filter((node) => node === this.#host.self || this.#host.isUp(node));
-    return 2 * reached.length <= voters.length;
+    return whyCutOff(this, this.#host);
   }
 
   /** False while the replica is only a learner, or its disk is full or stalled: it may then lag for long. */
@@ -236,7 +224,7 @@ export class OrderedReplica implements Hosted {
     if (this.isLeader) return true;
     const isVoter = this.configuration.voters.includes(this.#host.self);
     const { persister } = this.#host;
-    return isVoter && !this.#records.installing && !persister.full && !persister.isStalled;
+    return isVoter && !this.records.installing && !persister.full && !persister.isStalled;
   }
 
   get appliedIndex(): LogIndex {
@@ -255,29 +243,17 @@ export class OrderedReplica implements Hosted {
     return this.#failure !== null || this.#closed;
   }
 
-  get records(): ShardRecords {
-    return this.#records;
-  }
-
   get failure(): Error | null {
     return this.#failure;
   }
 
-  get machine(): OrderedMachine {
-    return this.#machine;
-  }
-
-  get applier(): Applier {
-    return this.#applier;
-  }
-
   get configuration(): Members {
-    return this.#machine.configuration;
+    return this.machine.configuration;
   }
 
   /** Whether the replica can serve linearizable reads. */
   get servesReads(): boolean {
-    return (this.#protocol.followersRead && this.#machine.frontEndFrom !== null) || this.isLeader;
+    return (this.#protocol.followersRead && this.machine.frontEndFrom !== null) || this.isLeader;
   }
 
   /** Whether the system group assigns membership and roles, rather than the group itself. */
@@ -290,9 +266,9 @@ export class OrderedReplica implements Hosted {
   }
 
   get neededFrom(): LogIndex {
-    const { lastIndex } = this.#machine;
+    const { lastIndex } = this.machine;
     let from = lastIndex;
-    for (const lag of this.#machine.peersLag().values()) from = Math.min(from, lastIndex - lag);
+    for (const lag of this.machine.peersLag().values()) from = Math.min(from, lastIndex - lag);
     return from;
   }
 
@@ -302,20 +278,7 @@ export class OrderedReplica implements Hosted {
 
   placeOf(request: Request, canLog: boolean): Place {
     if (request.write) return this.#writes.placeOf(request, canLog);
-    if (this.#failure !== null || (request.leaderOnly && !this.isLeader)) return "leader";
-    if (!this.#asksGroup(request))
-      return this.appliedIndex > 0 || this.#awaitsFirstEntry(request) ? "here" : "leader";
-    // A follower asks its leader for the read index and then serves the read from its own state.
-    if (!this.servesReads || (!this.isLeader && !canLog)) return "leader";
-    return this.leader === null ? "nowhere" : "here";
-  }
-
-  /**
-   * A voter of a new shard gets the first entry in a moment. If the read went to the leader, the connection's
-   * next read would overtake it.
-   */
-  #awaitsFirstEntry({ keepsOrder }: Request): boolean {
-    return keepsOrder && this.configuration.voters.includes(this.#host.self);
+    return placeOfRead(this, this.#host, request, canLog);
   }
 
   take(request: Request): void {
@@ -326,7 +289,7 @@ export class OrderedReplica implements Hosted {
     if (request.write) {
       this.demand.write(origin);
       this.#writes.propose(request);
-    } else if (this.#asksGroup(request)) {
+    } else if (asksGroup(this, this.#host, request)) {
       this.demand.read(origin, this.#turn);
       this.read(request);
     } else if (asksForChanges(request) && (this.cutOff !== null || !this.getsChanges))
@@ -335,24 +298,9 @@ export class OrderedReplica implements Hosted {
     else this.readLocal(request);
   }
 
-  /**
-   * Whether the read has to consult the group, as the local state may not suffice. Even a leader has to
-   * confirm its leadership; its state is then current.
-   */
-  #asksGroup({ consistency, maxStaleness, atLeast, keepsOrder }: Request): boolean {
-    // A position beyond the log may belong to another history and never arrive. A linearizable read satisfies
-    // every session.
-    const isBeyondLog = indexOf(atLeast) > this.#machine.lastIndex + (this.#applier.floor ?? 0);
-    // A follower usually just lags. Once it has caught up, the connection's next read would overtake a read
-    // that consults the group.
-    if (isBeyondLog && (!keepsOrder || this.isLeader)) return true;
-    if (consistency !== "stale" || maxStaleness === null) return consistency === "linearizable";
-    return this.#host.clock.now() - this.freshAt > maxStaleness;
-  }
-
   /** Whether the group is quiesced: it has been idle for a while, and runs no timers. */
   get isQuiesced(): boolean {
-    return this.#machine.isQuiesced;
+    return this.machine.isQuiesced;
   }
 
   start(): void {
@@ -361,7 +309,7 @@ export class OrderedReplica implements Hosted {
 
   /** Whether the expiry of the election timeout would start an election. */
   get isReadyToCampaign(): boolean {
-    return this.#failure === null && this.#machine.isReadyToCampaign;
+    return this.#failure === null && this.machine.isReadyToCampaign;
   }
 
   campaign(): void {
@@ -462,7 +410,7 @@ export class OrderedReplica implements Hosted {
     if (this.#writes.frontEnd !== null) this.#writes.frontEnd.isWanted = holders.includes(this.#host.self);
     if (ack !== undefined && this.#protocol.ack !== undefined) this.#protocol.ack = ack;
     if (view === undefined) return;
-    this.#missedPromotion = epochOf(this.#machine.log.lastTerm) < (view.promotedIn ?? 0);
+    this.#missedPromotion = epochOf(this.machine.log.lastTerm) < (view.promotedIn ?? 0);
     this.#writes.onView(view);
     this.#drain.onView(view);
     this.#gate.onView(view, this.#writes.frontEnd !== null);
@@ -488,7 +436,7 @@ export class OrderedReplica implements Hosted {
     this.step({ type: "unreachable", peer });
     // An active leader would step down. A quiesced one would let the followers on its side of a partition
     // believe that all is well.
-    if (this.isQuiesced && this.#hasLostMajority) this.wake();
+    if (this.isQuiesced && hasLostMajority(this, this.#host)) this.wake();
   }
 
   /** The end of a turn: what it collected goes to the machine, as one proposal and one read. */
@@ -502,13 +450,13 @@ export class OrderedReplica implements Hosted {
 
   /** The state is durable up to `index`: the log before it may go. */
   compact(upTo: LogIndex): void {
-    if (upTo > this.#machine.logStart) this.step({ type: "compact", upTo });
+    if (upTo > this.machine.logStart) this.step({ type: "compact", upTo });
   }
 
   /** Rewrites the group's whole durable state, so that older log segments can be freed. */
   writeCheckpoint(): void {
     if (this.#isStopped) return;
-    this.#outlet.checkpoint(this.#machine.checkpoint());
+    this.#outlet.checkpoint(this.machine.checkpoint());
   }
 
   /** Stops timers and queues without notifying the group. Pending requests fail with `error`. */
@@ -534,7 +482,7 @@ export class OrderedReplica implements Hosted {
 
   /** The step of the committed seal before which the state stands; null: of none. */
   get sealedBy(): number | null {
-    return this.#records.installing ? null : this.#queue.sealedBy;
+    return this.records.installing ? null : this.#queue.sealedBy;
   }
 
   /** Only at the leader. */
@@ -695,7 +643,7 @@ export class OrderedReplica implements Hosted {
 
   #stop(error: ErrorCode): void {
     this.#queue.stop();
-    this.#applier.close();
+    this.applier.close();
     this.#snapshots.stop();
     this.#timers.cancelAll();
     this.#stepper.stop();
@@ -731,10 +679,7 @@ export class OrderedReplica implements Hosted {
   }
 
   readonly #mayApply = (): boolean =>
-    !this.#queue.isSuspended &&
-    !this.#records.installing &&
-    !this.#reads.areLoading &&
-    this.#failure === null;
+    !this.#queue.isSuspended && !this.records.installing && !this.#reads.areLoading && this.#failure === null;
 
   /** Continues after a run has made progress in a turn of its own. */
   #goOn(): void {
