@@ -13,7 +13,7 @@ export const DAMAGE_BUGS: readonly PlantedBug[] = [
   {
     name: "wrong-replica-serves-on",
     breaks: "A replica that was found to be wrong goes on answering until its node can heal.",
-    file: "cluster.ts",
+    file: "comparison.ts",
     find: `replica.fail(problem);`,
     replace: `world.log.debug({ group: replica.group }, "wrong");`,
     scenarios: ["story: still-needed"],
