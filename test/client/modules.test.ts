@@ -10,7 +10,7 @@ function modulesOf(entry: string): string[] {
 }
 
 test.each([
-  ["src/client/index.ts", ["node:fs", "node:net", "node:tls", "node:zlib"]],
+  ["src/client/index.ts", ["node:fs", "node:net", "node:tls"]],
   ["src/client/browser.ts", []],
 ])("%s loads only client, api and core, and no package", (entry, builtIn) => {
   const modules = modulesOf(entry);

@@ -9,7 +9,7 @@ import { SpaceAdmission } from "./space-admission.ts";
 import { reserveOf } from "./volume.ts";
 import type { ErrorCode } from "../../core/errors.ts";
 import type { Disk } from "../../core/world.ts";
-import type { Operation } from "../../data/shard/batch.ts";
+import type { Operation } from "../../data/engine/batch.ts";
 import { freesSpace } from "../../data/shard/frees-space.ts";
 import type { NodeContext } from "../context.ts";
 import type { Persister } from "../replication/hosting/persister.ts";
