@@ -36,7 +36,7 @@ const WORKERS: Readonly<Record<Kind, number>> = {
 const TEST_LIMIT_MS = extent({ gate: 180_000, soak: 600_000 });
 
 /**
- * Most code of a test runs too briefly to repay V8's full optimising (src/sim/light-optimising.ts), and simulations make much
+ * Most code of a test runs too briefly to repay V8's full optimising (src/sim/campaign/light-optimising.ts), and simulations make much
  * garbage. Measured in Node 20, where these save a sixth of the processor time.
  */
 const V8_FLAGS = process.versions.node.startsWith("20.")

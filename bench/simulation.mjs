@@ -26,9 +26,9 @@ const WARM_UP_SECONDS = unlessSmoke(10, 0);
 const load = (path) => import(pathToFileURL(`${DIST}/sim/${path}`).href);
 const { simulate } = await load("simulate.js");
 const { SimulatedCluster } = await load("simulated-cluster.js");
-const { Clients } = await load("clients.js");
+const { Clients } = await load("actors/clients.js");
 const { registers } = await load("workloads/registers.js");
-const { optionsOfSeed } = await load("campaign.js");
+const { optionsOfSeed } = await load("campaign/campaign.js");
 
 function unchecked(seed, clients, pause) {
   const cluster = new SimulatedCluster({ seed, nodes: 3 });

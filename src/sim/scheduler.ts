@@ -1,7 +1,7 @@
 // The discrete-event scheduler that drives virtual time.
 import type { Millis } from "../core/machine.ts";
 import { invariant } from "../core/assert.ts";
-import { EventHash } from "./event-hash.ts";
+import { EventHash } from "./world/event-hash.ts";
 import type { HistoryValue } from "./history/event.ts";
 
 /** A scheduled event. Cancelling one that has already run is harmless. */

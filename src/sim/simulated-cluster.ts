@@ -12,11 +12,11 @@ import type { TcpOptions } from "../io/transport/options.ts";
 import { SimulatedNetwork } from "./world/simulated-network.ts";
 import type { ReplicaEvent } from "../node/options.ts";
 import { formatVerdict } from "./checkers/verdict.ts";
-import { ConsensusObserver } from "./consensus-observer.ts";
+import { ConsensusObserver } from "./oracle/consensus-observer.ts";
 import { Scheduler } from "./scheduler.ts";
 import { type HostOptions, SimulatedHost } from "./simulated-host.ts";
 import { SimulatedRandom } from "./simulated-random.ts";
-import { Timeline } from "./timeline.ts";
+import { Timeline } from "./history/timeline.ts";
 import type { QuarantineOptions } from "../node/quarantine/black-box.ts";
 import type { Killer } from "./world/simulated-box.ts";
 

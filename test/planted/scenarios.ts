@@ -8,15 +8,15 @@ import { FuzzCluster as PrimaryFuzz } from "../../src/protocols/primary/fuzz.tes
 import { FuzzCluster as RaftFuzz } from "../../src/protocols/raft/fuzz.testkit.ts";
 import { ProofFuzz } from "../../src/data/types/ledger/fuzz.testkit.ts";
 import { drawSchedule, type Strike } from "../../src/sim/faults/schedule.ts";
-import { DAMAGE_STORIES, type DamageStory, tryDamageStory } from "../../src/sim/damage-stories.testkit.ts";
+import { DAMAGE_STORIES, type DamageStory, tryDamageStory } from "../../src/sim/stories/damage.testkit.ts";
 import type { FaultName } from "../../src/sim/faults/table.ts";
-import { type MembershipTrial, TRIALS, tryMembership } from "../../src/sim/membership-trials.testkit.ts";
+import { type MembershipTrial, TRIALS, tryMembership } from "../../src/sim/stories/membership.testkit.ts";
 import {
   MERGING_STORIES,
   type MergingStory,
   tryMergingStory,
-} from "../../src/sim/merging-stories.testkit.ts";
-import type { MixName } from "../../src/sim/mixes.ts";
+} from "../../src/sim/stories/merging.testkit.ts";
+import type { MixName } from "../../src/sim/faults/mixes.ts";
 import { type SimulationOptions, simulate } from "../../src/sim/simulate.ts";
 import { SimulatedRandom } from "../../src/sim/simulated-random.ts";
 import { PaxosFuzz } from "../../src/protocols/paxos/fuzz.testkit.ts";

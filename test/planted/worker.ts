@@ -1,6 +1,6 @@
 /** The process that runs histories, one for each message. It is the entry of the test build. */
 import { Worker } from "node:worker_threads";
-import { optimiseLightly } from "../../src/sim/light-optimising.ts";
+import { optimiseLightly } from "../../src/sim/campaign/light-optimising.ts";
 import { cpuTimeMs } from "./cpu-time.ts";
 import type { History, Outcome, Request } from "./history.ts";
 import { runScenario } from "./scenarios.ts";

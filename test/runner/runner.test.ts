@@ -9,7 +9,7 @@ const FILES = testFiles();
 test.each([
   ["src/core/bytes.test.ts", "unit"],
   // Through a testkit.
-  ["src/sim/simulate-chain.test.ts", "simulation"],
+  ["src/sim/seeded/chain.test.ts", "simulation"],
   ["src/protocols/raft/fuzz.test.ts", "simulation"],
   ["test/embedded/create-node.test.ts", "processes"],
   ["test/cluster/failures.test.ts", "processes"],
@@ -44,7 +44,7 @@ describe("shares of the soak", () => {
     const growing = FILES.filter(growsInSoak);
     const taken = deal(growing).flatMap((_, i) => shareOf(growing, 1000 + i));
     expect(taken.sort()).toEqual(growing);
-    expect(growing).toContain("src/sim/simulate-chain.test.ts");
+    expect(growing).toContain("src/sim/seeded/chain.test.ts");
     expect(growing).not.toContain("src/core/slabs.test.ts");
   });
 });

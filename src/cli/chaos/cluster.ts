@@ -2,7 +2,7 @@
  * Manages the processes of the cluster that faults are injected into. Signals go only to processes started
  * here.
  */
-import type { CheckedChoice } from "../../sim/checked-choice.ts";
+import type { CheckedChoice } from "../../sim/checkers/checked-choice.ts";
 import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";

@@ -3,7 +3,7 @@
  * the history.
  */
 import type { Answer, Ordering, Replication } from "../../core/replications.ts";
-import { checkedChoice } from "../../sim/checked-choice.ts";
+import { checkedChoice } from "../../sim/checkers/checked-choice.ts";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -12,7 +12,7 @@ import { connectFirst } from "../resp/resp-client.ts";
 import { Failure } from "../../core/reply.ts";
 import type { HistoryEvent } from "../../sim/history/event.ts";
 import { formatHistory } from "../../sim/history/write.ts";
-import type { Judgement } from "../../sim/judge.ts";
+import type { Judgement } from "../../sim/checkers/judge.ts";
 import { WORKLOADS, type WorkloadName } from "../../sim/workloads/workloads.ts";
 import { unavailableShards } from "./availability.ts";
 import { words } from "./carry-out.ts";

@@ -3,7 +3,7 @@ import { checkLiveness } from "../../sim/checkers/liveness.ts";
 import { refused, type Verdict, undecided } from "../../sim/checkers/verdict.ts";
 import type { HistoryEvent, Operation } from "../../sim/history/event.ts";
 import { pairOperations } from "../../sim/history/pair.ts";
-import { judge, type Judgement } from "../../sim/judge.ts";
+import { judge, type Judgement } from "../../sim/checkers/judge.ts";
 import type { Workload } from "../../sim/workloads/workload.ts";
 
 export interface ChaosObservation {

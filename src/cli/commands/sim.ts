@@ -12,9 +12,9 @@ import {
   optionsOfMoment,
   optionsOfSeed,
   runSeed,
-} from "../../sim/campaign.ts";
-import { KNOBS } from "../../sim/knobs.ts";
-import { MIX_NAMES, MIXES, isMixName } from "../../sim/mixes.ts";
+} from "../../sim/campaign/campaign.ts";
+import { KNOBS } from "../../sim/faults/knobs.ts";
+import { MIX_NAMES, MIXES, isMixName } from "../../sim/faults/mixes.ts";
 import { CRASH_MOMENTS, type CrashMoment } from "../../sim/simulated-host.ts";
 import { WORKLOAD_NAMES, WORKLOADS, isWorkloadName } from "../../sim/workloads/workloads.ts";
 import type { CliContext } from "../context.ts";

@@ -2,11 +2,11 @@
  * Explains a failed simulation: the violation, the shortest reproduction, its last events, and the command to
  * rerun it.
  */
-import { type Report } from "../../sim/campaign.ts";
-import { describeReplay } from "../../sim/replay.ts";
-import { shrink } from "../../sim/shrink.ts";
+import { type Report } from "../../sim/campaign/campaign.ts";
+import { describeReplay } from "../../sim/campaign/replay.ts";
+import { shrink } from "../../sim/campaign/shrink.ts";
 import { type SimulationResult, trySimulation } from "../../sim/simulate.ts";
-import { drawTimeline, eventsOfHistory } from "../../sim/timeline.ts";
+import { drawTimeline, eventsOfHistory } from "../../sim/history/timeline.ts";
 
 export interface ExplainOptions {
   readonly shrink: boolean;

@@ -1,6 +1,6 @@
 /** Simulations side by side: one thread each, as one of them keeps a core busy. */
 import { Worker } from "node:worker_threads";
-import type { Report } from "../../sim/campaign.ts";
+import type { Report } from "../../sim/campaign/campaign.ts";
 import type { SimulationOptions } from "../../sim/simulate.ts";
 
 interface Work {
@@ -22,7 +22,7 @@ export const SimulationPool = {
           resolve();
           return;
         }
-        const worker = new Worker(new URL("../../sim/campaign-worker.js", import.meta.url));
+        const worker = new Worker(new URL("../../sim/campaign/campaign-worker.js", import.meta.url));
         const give = (options: SimulationOptions): void => {
           index++;
           worker.postMessage(options);

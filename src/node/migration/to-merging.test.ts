@@ -2,9 +2,9 @@
 import { describe, expect, test } from "vitest";
 import { extent } from "../../../test/extent.ts";
 import { isUnderWay } from "../../core/migration.ts";
-import { checkedChoice } from "../../sim/checked-choice.ts";
+import { checkedChoice } from "../../sim/checkers/checked-choice.ts";
 import { drawSchedule } from "../../sim/faults/schedule.ts";
-import { Nemesis } from "../../sim/nemesis.ts";
+import { Nemesis } from "../../sim/faults/nemesis.ts";
 import { SimulatedRandom } from "../../sim/simulated-random.ts";
 import type { Asked } from "../../sim/stories.testkit.ts";
 import { MigrationStory, refusal, words } from "./migration.testkit.ts";

@@ -8,7 +8,7 @@ import type { Kill } from "../../sim/world/simulated-box.ts";
 import type { AdminResult } from "../../api/admin.ts";
 import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
 import type { QuarantineInfo } from "../../api/quarantine.ts";
-import { compareReplicas } from "../../sim/compare-replicas.ts";
+import { compareReplicas } from "../../sim/oracle/compare-replicas.ts";
 import type { Stage } from "./black-box.ts";
 
 export class Outbreak {

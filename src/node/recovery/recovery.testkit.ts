@@ -2,7 +2,7 @@
 import { setImmediate } from "node:timers/promises";
 import { PEER_VERSION } from "../../core/world.ts";
 import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
-import { gateDisk } from "../../sim/gated-disk.ts";
+import { gateDisk } from "../../sim/world/gated-disk.ts";
 import { SimulatedClock } from "../../sim/simulated-clock.ts";
 import type { ClusterOptions } from "../../sim/simulated-cluster.ts";
 import type { SimulatedHost } from "../../sim/simulated-host.ts";

@@ -4,7 +4,7 @@ import { extent, seeds } from "../../../test/extent.ts";
 import { REPLICATIONS } from "../../core/replications.ts";
 import type { Reply } from "../../core/reply.ts";
 import type { AdminRequest } from "../../api/admin.ts";
-import { compareReplicas } from "../../sim/compare-replicas.ts";
+import { compareReplicas } from "../../sim/oracle/compare-replicas.ts";
 import { commandCall } from "../../sim/workloads/workload.ts";
 import { Disaster } from "./recovery.testkit.ts";
 

@@ -1,6 +1,6 @@
 /** Views while replicas that all reach the system group's leader cannot replicate to each other. */
 import { describe, expect, test } from "vitest";
-import { meshLayout } from "../../sim/meshes.ts";
+import { meshLayout } from "../../sim/world/meshes.ts";
 import type { SimulatedHost } from "../../sim/simulated-host.ts";
 import { KINDS, ViewStory } from "./views.testkit.ts";
 

@@ -9,7 +9,7 @@ import type { Millis } from "../../core/machine.ts";
 import type { Catalog } from "../../node/catalog/state.ts";
 import type { Running } from "../../node/running/running.ts";
 import { type DirectedLink, link } from "../../io/transport/network-faults.ts";
-import type { Nemesis } from "../nemesis.ts";
+import type { Nemesis } from "../faults/nemesis.ts";
 import type { SimulatedCluster } from "../simulated-cluster.ts";
 import type { SimulatedHost } from "../simulated-host.ts";
 

@@ -4,7 +4,7 @@
  */
 import { ClientDriver } from "../../client/driver.ts";
 import type { CommandName } from "../../api/command-ids.ts";
-import type { Stage } from "../actor.ts";
+import type { Stage } from "../actors/actor.ts";
 import type { PlannedOperation } from "../workloads/workload.ts";
 import { ClientClock } from "./client-clock.ts";
 import { drawClientNetwork, NO_CLIENT_FAULTS } from "./client-network.ts";

@@ -9,7 +9,7 @@ import type { Millis } from "../../core/machine.ts";
 import { LeaseKeeper } from "../../client/locks/lease-keeper.ts";
 import { MAX_HOLDERS } from "../../api/types/lock/limits.ts";
 import * as lockCalls from "../../api/types/lock/calls.ts";
-import type { Actor, Stage } from "../actor.ts";
+import type { Actor, Stage } from "../actors/actor.ts";
 import { MIN_TTL_MS } from "../checkers/leases.ts";
 import { commandCall, commandOf, type PlannedOperation } from "../workloads/workload.ts";
 import { ClientProcess } from "./client-process.ts";

@@ -14,7 +14,7 @@ import type { ClientOperation } from "../../api/transport.ts";
 import type { WatchedKey } from "../../api/operation.ts";
 import type { CommandName } from "../../api/command-ids.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
-import { readWatched } from "../carry-out.ts";
+import { readWatched } from "../actors/carry-out.ts";
 import type { SimulatedCluster } from "../simulated-cluster.ts";
 import type { SimulatedRandom } from "../simulated-random.ts";
 import { type PlannedOperation, watchOf } from "../workloads/workload.ts";

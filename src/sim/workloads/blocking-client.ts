@@ -2,7 +2,7 @@
 import { ERRORS } from "../../core/errors.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
-import type { Actor, Stage } from "../actor.ts";
+import type { Actor, Stage } from "../actors/actor.ts";
 import type { HistoryValue } from "../history/event.ts";
 
 export interface BlockingStep {

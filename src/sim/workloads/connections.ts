@@ -7,7 +7,7 @@ import type { Clock } from "../../core/world.ts";
 import type { CallOptions, KvorumNode } from "../../node/api.ts";
 import { isDefinite } from "../../node/requests/own-sessions.ts";
 import { SeenPositions } from "../../node/seen-positions.ts";
-import type { Actor, Stage } from "../actor.ts";
+import type { Actor, Stage } from "../actors/actor.ts";
 import { checkPipelineOrder, checkWritesAreRepeated, NOT_REPEATED } from "../checkers/connections.ts";
 import { checkLinearizability } from "../checkers/linearizability.ts";
 import { MODELS } from "../checkers/models.ts";

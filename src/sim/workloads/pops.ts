@@ -5,7 +5,7 @@
 import type { Reply } from "../../core/reply.ts";
 import * as listCalls from "../../api/types/list/calls.ts";
 import * as sortedSetCalls from "../../api/types/sorted-set/calls.ts";
-import type { Actor, Stage } from "../actor.ts";
+import type { Actor, Stage } from "../actors/actor.ts";
 import { checkPops } from "../checkers/pops.ts";
 import {
   byEitherClient,

@@ -4,7 +4,7 @@ import type { AdminRequest, AdminResult } from "../../api/admin.ts";
 import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
 import * as hashCalls from "../../api/types/hash/calls.ts";
 import { clusterVersion } from "../../node/catalog/state.ts";
-import type { Actor, Stage } from "../actor.ts";
+import type { Actor, Stage } from "../actors/actor.ts";
 import { checkLinearizability } from "../checkers/linearizability.ts";
 import { MODELS } from "../checkers/models.ts";
 import { checkNoLostWrites } from "../checkers/no-lost-writes.ts";

@@ -5,7 +5,7 @@ import type { CommandCall } from "../../data/engine/contract.ts";
 import { internalCall } from "../../data/shard/internal-call.ts";
 import { scanArgs, type ScanPage } from "../../api/scan-call.ts";
 import { restOf, type Span } from "../../core/placement/spans.ts";
-import type { Actor, Stage } from "../actor.ts";
+import type { Actor, Stage } from "../actors/actor.ts";
 import { checkScans } from "../checkers/scans.ts";
 import { readCounter } from "./counters.ts";
 import { commandCall, type MakeWorkload } from "./workload.ts";

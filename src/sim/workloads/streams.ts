@@ -5,7 +5,7 @@
 import { NestedMap, type Reply } from "../../core/reply.ts";
 import * as streamCalls from "../../api/types/stream/calls.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
-import type { Actor, Stage } from "../actor.ts";
+import type { Actor, Stage } from "../actors/actor.ts";
 import { checkStreams } from "../checkers/streams.ts";
 import { blockingClient, type BlockingStep } from "./blocking-client.ts";
 import {

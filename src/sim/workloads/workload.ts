@@ -11,7 +11,7 @@ import type { Reply } from "../../core/reply.ts";
 import type { Repetition } from "../../client/machine/outcome.ts";
 import { findCommand } from "../../data/shard/command-table.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
-import type { Actor, Stage } from "../actor.ts";
+import type { Actor, Stage } from "../actors/actor.ts";
 import type { ModelName } from "../checkers/models.ts";
 import type { Damage } from "../checkers/merging.ts";
 import type { Verdict } from "../checkers/verdict.ts";

@@ -4,7 +4,7 @@ import { Failure } from "../../../core/reply.ts";
 import { PEER_VERSION } from "../../../core/world.ts";
 import { MAX_RECEIPTS, SESSION_IDLE_MS } from "../../../data/shard/per-key/receipts.ts";
 import type { CallOptions } from "../../api.ts";
-import { compareReplicas } from "../../../sim/compare-replicas.ts";
+import { compareReplicas } from "../../../sim/oracle/compare-replicas.ts";
 import { plain, Story } from "../../../sim/stories.testkit.ts";
 import { commandCall } from "../../../sim/workloads/workload.ts";
 

@@ -1,0 +1,110 @@
+/** A campaign runs many simulations, one per seed. This file derives the options from a seed and runs it. */
+import type { Mesh } from "../../core/mesh.ts";
+import { NODES_OF_MESH } from "../world/meshes.ts";
+import type { Ack } from "../../core/machine.ts";
+import type { Answer, Ordering, QuorumSpec, Replication } from "../../core/replications.ts";
+import type { Strike } from "../faults/schedule.ts";
+import type { FaultName } from "../faults/table.ts";
+import type { CrashMoment } from "../simulated-host.ts";
+import { type MixName, MIX_NAMES, mixOf } from "../faults/mixes.ts";
+import { type SimulationOptions, type SimulationResult, trySimulation } from "../simulate.ts";
+import { SimulatedRandom } from "../simulated-random.ts";
+import { type WorkloadName, workloadsFor } from "../workloads/workloads.ts";
+
+export interface Chosen {
+  readonly workload?: WorkloadName;
+  readonly mix?: MixName;
+  readonly nodes?: number;
+  readonly clients?: number;
+  /** Milliseconds. */
+  readonly duration?: number;
+  readonly replication?: Replication;
+  readonly quorum?: Partial<QuorumSpec>;
+  readonly ack?: Ack;
+  readonly callAck?: Ack;
+  readonly answer?: Answer;
+  readonly order?: Ordering;
+  readonly mesh?: Mesh;
+  readonly placement?: "range";
+  readonly migrate?: readonly Replication[];
+  readonly shards?: number;
+  readonly keep?: readonly number[];
+  readonly faults?: readonly FaultName[];
+  readonly schedule?: readonly Strike[];
+}
+
+/** Derives the simulation options from a seed; options in `chosen` take precedence. */
+export function optionsOfSeed(seed: number, chosen: Chosen): SimulationOptions {
+  const random = new SimulatedRandom(seed).fork("campaign");
+  const drawn = {
+    workload: random.pick(workloadsFor(chosen.replication ?? "raft")),
+    mix: random.pick(MIX_NAMES),
+    nodes: random.pick([3, 3, 3, 4, 5]),
+    clients: random.integer(2, 8),
+    duration: random.pick([5000, 10_000, 20_000]),
+    replication: "raft" as const,
+    shards: random.pick([1, 2, 8]),
+  };
+  const { duration = drawn.duration } = mixOf(chosen.mix ?? drawn.mix);
+  return { seed, ...drawn, duration, ...(chosen.mesh && { nodes: NODES_OF_MESH[chosen.mesh] }), ...chosen };
+}
+
+/** A schedule in which one machine loses power at the n-th such crash point and restarts shortly after. */
+export function crashSchedule(moment: CrashMoment, n: number): readonly Strike[] {
+  return [{ at: 0, fault: `crash-at-${moment}`, target: 0, lasts: 300, amount: n }];
+}
+
+/** Options for a sweep over every crash point. Runs are short unless chosen otherwise. */
+export function optionsOfMoment(
+  seed: number,
+  moment: CrashMoment,
+  n: number,
+  chosen: Chosen,
+): SimulationOptions {
+  const short = {
+    workload: "registers",
+    mix: "calm",
+    nodes: 3,
+    clients: 3,
+    duration: 1200,
+    shards: 1,
+  } as const;
+  return optionsOfSeed(seed, { ...short, ...chosen, schedule: crashSchedule(moment, n) });
+}
+
+/** Whether the run reached the n-th crash point. If not, it would not reach a later one either. */
+export const momentCame = (report: Report): boolean => report.strikes > 1;
+
+/** The fraction of runs that are repeated to check that they produce the same history. */
+export const REPEATED = 1 / 20;
+
+export interface Report {
+  readonly options: SimulationOptions;
+  readonly problems: readonly string[];
+  readonly repeated: boolean;
+  readonly acknowledged: number;
+  readonly strikes: number;
+  readonly events: number;
+  readonly virtualMilliseconds: number;
+}
+
+/** Runs a seed. A fraction of the seeds runs twice, to check determinism. */
+export function runSeed(options: SimulationOptions): { report: Report; result: SimulationResult } {
+  const result = trySimulation(options);
+  const repeated = new SimulatedRandom(options.seed).fork("repeat").chance(REPEATED);
+  const again = repeated ? trySimulation(options) : result;
+  const problems = [...result.problems];
+  if (again.hash !== result.hash)
+    problems.push(`not deterministic: one seed gave the event hashes ${result.hash} and ${again.hash}`);
+  const times = repeated ? 2 : 1;
+  const report = {
+    options,
+    problems,
+    repeated,
+    acknowledged: result.acknowledged,
+    strikes: result.strikes.length,
+    events: result.schedulerEvents * times,
+    virtualMilliseconds: result.virtualMilliseconds * times,
+  };
+  return { report, result };
+}

@@ -1,0 +1,131 @@
+/** Named fault mixes: which faults strike, how often, and in what environment. */
+import { type FaultName, faultsOf } from "./table.ts";
+import type { ClusterOptions } from "../simulated-cluster.ts";
+
+interface Mix {
+  readonly meaning: string;
+  readonly faults: readonly FaultName[];
+  /** Milliseconds between two strikes, on average. */
+  readonly interval: number;
+  /** Whether knobs are turned (knobs.ts). */
+  readonly knobs: boolean;
+  /** Of a mix whose faults last: the milliseconds that a history needs to show their effects. */
+  readonly duration?: number;
+  /** Clients pause so many times longer than usual, so that a long history costs no more than a short one. */
+  readonly slowdown?: number;
+  /** The environment's settings for the whole run. */
+  readonly world?: Pick<ClusterOptions, "network" | "disk" | "limits">;
+}
+
+const CRASHES: readonly FaultName[] = [
+  "crash",
+  "stop",
+  "crash-at-effect",
+  "crash-at-callback",
+  "crash-at-boundary",
+  "power-off",
+  "blackout",
+  "pause",
+];
+
+export const MIXES = {
+  calm: { meaning: "no faults at all", faults: [], interval: 1000, knobs: false },
+  crashes: {
+    meaning: "processes and machines die at any moment and come back",
+    faults: CRASHES,
+    interval: 900,
+    knobs: false,
+  },
+  blackouts: {
+    meaning: "power failures on slow disks: what was acknowledged before it was synced is lost",
+    faults: ["blackout", "power-off", "crash-at-boundary"],
+    interval: 1500,
+    knobs: false,
+    world: { disk: { syncLatency: { min: 5, max: 60 } } },
+  },
+  partitions: {
+    meaning: "every kind of partition, slow and lossy times",
+    faults: faultsOf("network"),
+    interval: 1200,
+    knobs: false,
+  },
+  lossy: {
+    meaning: "a network that loses, repeats and reorders, with logs so short that snapshots are the rule",
+    faults: [...CRASHES, ...faultsOf("network"), "wipe"],
+    interval: 1500,
+    knobs: false,
+    world: {
+      network: {
+        dropProbability: 0.01,
+        duplicateProbability: 0.01,
+        reorderProbability: 0.03,
+        resetProbability: 0.0005,
+      },
+      limits: { compactAtBytes: 2000, compactForcedAtBytes: 6000, snapshotChunkBytes: 300 },
+    },
+  },
+  disks: {
+    meaning: "disks that fill up, fail, stall, lie and are lost",
+    faults: faultsOf("disk"),
+    interval: 1500,
+    knobs: false,
+  },
+  clocks: {
+    meaning: "clocks that jump, leap and drift, processes that stand still",
+    faults: [...faultsOf("clock"), "pause", "isolate"],
+    interval: 800,
+    knobs: false,
+  },
+  leaps: {
+    meaning: "clocks that are wrong by minutes to a year, also while machines start",
+    faults: ["clock-leap", "clock-leap", "blackout", "crash", "move-leaders"],
+    interval: 1500,
+    knobs: false,
+  },
+  membership: {
+    meaning:
+      "nodes join and leave, disks are lost, leaders move, keyspaces come and go, and machines crash meanwhile",
+    faults: [
+      ...faultsOf("cluster"),
+      ...faultsOf("cluster"),
+      "wipe",
+      "crash",
+      "power-off",
+      "isolate",
+      "pause",
+    ],
+    interval: 1000,
+    knobs: false,
+  },
+  everything: {
+    meaning: "every fault that is over within seconds, and knobs turned",
+    faults: faultsOf("process", "disk", "network", "clock", "cluster"),
+    interval: 1000,
+    knobs: true,
+  },
+  "lasting-partitions": {
+    meaning: "broken links, one-way links, bridges and isolation that last for tens of seconds",
+    faults: faultsOf("lasting-partition"),
+    interval: 2000,
+    knobs: false,
+    duration: 40_000,
+    slowdown: 4,
+  },
+  "lasting-outages": {
+    meaning:
+      "more than a shard survives: its replicas go down one after the other, a link breaks, a disk is lost",
+    faults: ["outage", "outage", "outage", "wipe-in-outage", "broken-link"],
+    interval: 5000,
+    knobs: false,
+    duration: 50_000,
+    slowdown: 4,
+  },
+} as const satisfies Record<string, Mix>;
+
+export type MixName = keyof typeof MIXES;
+
+export const MIX_NAMES = Object.keys(MIXES) as readonly MixName[];
+
+export const isMixName = (name: string): name is MixName => Object.hasOwn(MIXES, name);
+
+export const mixOf = (name: MixName): Mix => MIXES[name];

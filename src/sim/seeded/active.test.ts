@@ -1,0 +1,58 @@
+/** Seeded histories of keyspaces behind front ends, under the same faults as those of `mixes.test.ts`. */
+import { expect, test } from "vitest";
+import { extent, seeds } from "../../../test/extent.ts";
+import { ORDERINGS } from "../../core/replications.ts";
+import { type SimulationOptions, simulate } from "../simulate.ts";
+import { check, testedWorkloads } from "./seeded.testkit.ts";
+import { workloadsFor } from "../workloads/workloads.ts";
+
+const USUAL = {
+  replication: "active",
+  nodes: 3,
+  shards: 2,
+  clients: 5,
+  duration: 4000,
+  workload: "registers",
+  mix: "everything",
+} as const;
+
+const options = (seed: number, changes: Partial<SimulationOptions>): SimulationOptions => ({
+  ...USUAL,
+  seed,
+  order: ORDERINGS[seed % 2]!,
+  ...changes,
+});
+
+const RUNS = workloadsFor("active")
+  .filter((workload) => workload !== "idle")
+  .flatMap((workload, at) =>
+    seeds(extent({ gate: 1, soak: 2 }), 31 + at).map((seed) => ({ workload, seed })),
+  );
+
+test.each(RUNS.filter(({ workload }) => testedWorkloads("active").includes(workload)))(
+  "uniform answers survive every fault: $workload, seed $seed",
+  ({ workload, seed }) => check(options(seed, { workload, answer: "uniform" })),
+);
+
+test.each(extent({ gate: RUNS.slice(0, 1), soak: RUNS.filter((_, at) => at % 3 === 0) }))(
+  "first answers are linearizable under stalls, restarts, pauses and partitions: $workload, seed $seed",
+  ({ workload, seed }) =>
+    check(
+      options(seed, {
+        workload,
+        answer: "first",
+        mix: "calm",
+        faults: ["stall", "stop", "pause", "isolate", "one-way"],
+      }),
+    ),
+);
+
+test.each([
+  ["lossy", 41],
+  ["membership", 42],
+] as const)("mix %s", (mix, seed) => check(options(seed, { mix, nodes: 4 })));
+
+test("one seed replays one history, event for event", () => {
+  const given = options(7, { duration: 1000 });
+  expect(simulate(given).hash).toBe(simulate(given).hash);
+});

@@ -1,0 +1,46 @@
+/** Seeded histories of keyspaces with a primary, under the same faults as those of `mixes.test.ts`. */
+import { describe, expect, test } from "vitest";
+import { extent, seeds } from "../../../test/extent.ts";
+import { type SimulationOptions, simulate } from "../simulate.ts";
+import { check, testedWorkloads } from "./seeded.testkit.ts";
+
+const options = (seed: number, changes: Partial<SimulationOptions>): SimulationOptions => ({
+  seed,
+  nodes: 3,
+  workload: "registers",
+  mix: "everything",
+  clients: 5,
+  duration: 4000,
+  replication: "primary",
+  shards: 2,
+  ...changes,
+});
+
+describe.each(testedWorkloads("primary"))("the workload %s", (workload) => {
+  test.each(seeds(extent({ gate: 1, soak: 8 }), 31))("seed %i", (seed) =>
+    check(options(seed, { workload, ack: seed % 2 === 0 ? "all" : "majority" })),
+  );
+});
+
+const MIXES = ["membership", "crashes", "partitions", "lossy"] as const;
+
+test.each(MIXES.slice(0, extent({ gate: 1, soak: MIXES.length })))(
+  "all replicas have to have it, mix %s",
+  (mix) => check(options(41, { ack: "all", mix, nodes: 4 })),
+);
+
+const ASKING = ["registers", "transactions", "retries", "sessions", "expiry"] as const;
+
+test.each(ASKING.slice(0, extent({ gate: 1, soak: ASKING.length })))(
+  "what writes ask for themselves holds where their keyspace waits for the primary alone, workload %s",
+  (workload) => {
+    for (const seed of seeds(extent({ gate: 1, soak: 8 }), 51))
+      check(options(seed, { workload, ack: "primary", callAck: "all" }));
+  },
+);
+
+test("one seed replays one history, event for event", () => {
+  const given = options(7, { duration: extent({ gate: 1500, soak: 4000 }) });
+  const once = simulate(given);
+  expect(simulate(given).hash).toBe(once.hash);
+});

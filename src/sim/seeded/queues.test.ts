@@ -1,0 +1,27 @@
+/** The workload of queues meets what it is meant to meet. Its histories under all faults are with those of the other workloads. */
+import { expect, test } from "vitest";
+import type { Audit } from "../checkers/jobs.ts";
+import { simulate } from "../simulate.ts";
+
+test("jobs are done, pass through every state, and late workers are fenced", () => {
+  const { problems, operations } = simulate({
+    seed: 1,
+    nodes: 3,
+    workload: "queues",
+    mix: "calm",
+    clients: 6,
+    duration: 8000,
+    replication: "raft",
+    shards: 2,
+  });
+  expect(problems).toEqual([]);
+  const done = operations.filter(({ outcome }) => outcome === "ok");
+  expect(new Set(done.map(({ f }) => f))).toEqual(
+    new Set(["enqueue", "take", "renew", "fail", "release", "commit", "retry", "audit"]),
+  );
+  const audits = done.filter(({ f }) => f === "audit").map(({ output }) => output as Audit);
+  expect(new Set(audits.flatMap(([, , open]) => open.map(([, state]) => state))).size).toBe(5);
+  const [orders, effects] = audits.at(-1)!;
+  expect(effects.length).toBeGreaterThan(orders.length / 3);
+  expect(operations.filter(({ f, error }) => f === "commit" && error === "fenced").length).toBeGreaterThan(5);
+});

@@ -1,0 +1,42 @@
+/** The workloads of ordered keyspaces, while their keys move. `scans` runs with all the others. */
+import { expect, test } from "vitest";
+import { extent } from "../../../test/extent.ts";
+import { optionsOfSeed } from "../campaign/campaign.ts";
+import { describeReplay } from "../campaign/replay.ts";
+import { simulate } from "../simulate.ts";
+
+const HISTORIES = [
+  ["retries", "raft"],
+  ["bank", "chain"],
+  ["counters", "primary"],
+  ["transactions", "active"],
+  ...(
+    [
+      "registers",
+      "sets",
+      "lists",
+      "moves",
+      "expiry",
+      "sessions",
+      "stale-reads",
+      "leases",
+      "queues",
+      "ledgers",
+      "list-pops",
+    ] as const
+  ).map((workload) => [workload, "raft"] as const),
+] as const;
+
+const MOVING = { placement: "range", nodes: 3, shards: 3, clients: 5, duration: 4000 } as const;
+
+test("histories with moves under faults are right", () => {
+  const chosen = HISTORIES.slice(0, extent({ gate: 2, soak: HISTORIES.length }));
+  let moved = 0;
+  for (const [seed, [workload, replication]] of chosen.entries()) {
+    const options = optionsOfSeed(seed + 1, { ...MOVING, workload, replication, mix: "crashes" });
+    const { problems, moves = 0 } = simulate(options);
+    expect(problems.map((problem) => `${problem}\n${describeReplay(options)}`)).toEqual([]);
+    moved += moves;
+  }
+  expect(moved).toBeGreaterThan(3 * chosen.length);
+});

@@ -1,0 +1,31 @@
+/** What keyspaces that merge make of partitions, absences, lost disks, moves and clocks. */
+import { describe, expect, test } from "vitest";
+import { MERGING_STORIES, type MergingStory, tryMergingStory } from "./merging.testkit.ts";
+import { Story } from "../stories.testkit.ts";
+import { extent, seeds } from "../../../test/extent.ts";
+
+/** Said of the story with the counter, as it surprises: see docs/MERGING.md. */
+const MEANINGS: Partial<Record<MergingStory, string>> = {
+  "deleted-counter":
+    "DEL takes away what it has seen; an increment on the other side stays, and brings back all that its replica had added",
+};
+
+describe.each(Object.keys(MERGING_STORIES) as MergingStory[])("%s", (name) => {
+  test(`${MEANINGS[name] ?? MERGING_STORIES[name].meaning}`, () => {
+    for (const seed of seeds(extent({ gate: 1, soak: 20 }))) expect(tryMergingStory(name, seed)).toEqual([]);
+  });
+});
+
+test("the hint that makes a node stand in is answered, and need not be repeated", () => {
+  const story = new Story({ nodes: 5, defaultShards: 1 });
+  story.admin("n1", { type: "keyspace-create", spec: { name: "m", shards: 1, replication: "quorum" } });
+  story.pass(3000);
+  const [left, ...lost] = story.cluster.hosts.filter(({ node }) =>
+    node!.status().replicas.some(({ keyspace }) => keyspace === "m"),
+  );
+  for (const host of lost) host.crash("process");
+  story.pass(500);
+  const write = story.ask(left!.name, "set m:k 1");
+  story.pass(100);
+  expect(write.answer).toBe("OK");
+});
