@@ -50,6 +50,7 @@ function casesOf(label, killers) {
     options: DEFAULT_QUARANTINE,
     instance: "bench",
     committedVersion: Infinity,
+    clusterVersion: () => Infinity,
     catalog: () => EMPTY_CATALOG,
   });
   const cases = killers.map((name) => ({

@@ -12,7 +12,7 @@ export const HARMS = ["exception", "stall", "death"] as const;
 /**
  * Strength of evidence. `proof`: the request was observed causing the harm. `noted`: it was under watch, and
  * running. `bystander`: it was merely unanswered, like any request at a killed process; no number of these
- * convicts.
+ * quarantines a request.
  */
 export const EVIDENCE = ["bystander", "noted", "proof"] as const;
 

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { fakeProcess } from "../../src/cli/context.testkit.ts";
 import { extent } from "../extent.ts";
 import { sleep, TestCluster, type TestNode, until } from "./cluster.testkit.ts";
-import { Witness } from "../../src/node/quarantine/judging/witness.ts";
+import { ProxyDetector } from "../../src/node/quarantine/rules/proxy-detector.ts";
 import { UNBUNDLED_MAIN } from "../runner/bundle.ts";
 
 let cluster: TestCluster;
@@ -129,7 +129,7 @@ test("a read that throws is refused everywhere, shown, and released by hand", as
 });
 
 test("what one witness tells a node, another learns from any other", async () => {
-  const [first, second] = [new Witness("rooms"), new Witness("rooms")];
+  const [first, second] = [new ProxyDetector("rooms"), new ProxyDetector("rooms")];
   const passage = { fingerprint: "a".repeat(20), request: "POST /rooms/1", server: "s1" };
   for (const event of ["1", "2"]) {
     first.admit(passage, Date.now());

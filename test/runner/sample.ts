@@ -6,9 +6,9 @@ export const SAMPLE: readonly string[] = [
   // Simulations: every protocol under faults, and the stories that cost next to nothing.
   "src/cli/recovery/cluster-checks.test.ts",
   "src/client/streams/streams.test.ts",
-  "src/node/catalog/known-everywhere.test.ts",
+  "src/node/catalog/version-checks.test.ts",
   "src/node/cluster/announced-keyspaces.test.ts",
-  "src/node/cluster/asked-transfer.test.ts",
+  "src/node/cluster/manual-transfer.test.ts",
   "src/node/cluster/controller.test.ts",
   "src/node/cluster/loads.test.ts",
   "src/node/cluster/members.test.ts",

@@ -1,6 +1,6 @@
 /** The Quarantine page. */
 import type { ReactNode } from "react";
-import { deedsOf } from "../../../src/node/quarantine/judging/cases.ts";
+import { describeHarm } from "../../../src/node/quarantine/rules/cases.ts";
 import type { Incident } from "../../../src/api/quarantine.ts";
 import { call, hasRole, type Output, useApi, useSession } from "../api/index.ts";
 import {
@@ -60,7 +60,7 @@ const COLUMNS: readonly Column<Case>[] = [
   },
   { header: "Sent to", cell: ({ service }) => service ?? "Kvorum" },
   { header: "State", cell: stateOf },
-  { header: "What it did", cell: deedsOf },
+  { header: "What it did", cell: describeHarm },
   { header: "Ends", end: true, cell: ({ until }) => formatRelative(until) },
 ];
 

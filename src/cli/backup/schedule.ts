@@ -68,8 +68,8 @@ async function begin(following: Following): Promise<{ manifest: Manifest; follow
 export async function follow(following: Following, session: Session): Promise<void> {
   const { signal } = session;
   let current: Follower | undefined;
-  let setbacks = 0;
-  const delay = (): number => Math.min(RESTART_MS * (2 ** setbacks - 1), STEADY_MS);
+  let failures = 0;
+  const delay = (): number => Math.min(RESTART_MS * (2 ** failures - 1), STEADY_MS);
   try {
     while (await rest(delay(), signal)) {
       const start = performance.now();
@@ -87,7 +87,7 @@ export async function follow(following: Following, session: Session): Promise<vo
         reportFailure(session, error);
       }
       if (current === undefined || current === earlier) {
-        setbacks++;
+        failures++;
         continue;
       }
       const problem = await endWithin(current, start + following.period - performance.now(), signal);
@@ -95,7 +95,7 @@ export async function follow(following: Following, session: Session): Promise<vo
         session.warn(
           `changes are kept up to ${timeText(current.reached)}, and again from the next backup: ${failureOf(problem).message}`,
         );
-      setbacks = problem !== null && performance.now() - start < STEADY_MS ? setbacks + 1 : 0;
+      failures = problem !== null && performance.now() - start < STEADY_MS ? failures + 1 : 0;
     }
   } finally {
     await current?.stop();

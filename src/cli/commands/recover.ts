@@ -9,7 +9,7 @@ import { listOf } from "../../node/report/phrases.ts";
 import { type Examination, examine, newestCatalog } from "../../node/recovery/examine.ts";
 import { rebuild, type Rebuilt } from "../../node/recovery/rebuild.ts";
 import type { Survivor } from "../../node/recovery/survivor.ts";
-import { promised } from "../../node/recovery/workbench.ts";
+import { promised } from "../../node/recovery/offline-records.ts";
 import { lockDirectory } from "../../io/storage/directory.ts";
 import { type Fence, FENCE_FILE, readFence, writeFence } from "../../io/storage/fence.ts";
 import type { CliContext } from "../context.ts";
@@ -19,7 +19,7 @@ import { loadOptions } from "../options/load.ts";
 import {
   nodeDirectories,
   type OpenCopy,
-  placeAt,
+  offlineWorldAt,
   SCRATCH_OPTION,
   withCopies,
 } from "../recovery/directories.ts";
@@ -192,7 +192,7 @@ function refuseUsed(into: string): void {
   if (!existsSync(into)) return;
   if (!statSync(into).isDirectory())
     throw usage(`--into: ${into} is a file`, "Name a new or empty directory.");
-  if (readFence(placeAt(into).disk)?.why === "unfinished") return;
+  if (readFence(offlineWorldAt(into).disk)?.why === "unfinished") return;
   if (readdirSync(into).some((name) => !["lost+found", "lock", `${FENCE_FILE}.tmp`].includes(name)))
     throw usage(`--into: ${into} is not empty`, "Name a new or empty directory.");
 }
@@ -207,10 +207,13 @@ async function replace(
   const fenceSurvivors = async (fence: Fence): Promise<void> => {
     // A failing disk is often mounted read-only, which must not stand in the way.
     for (const directory of directories)
-      await promised((done) => writeFence(placeAt(directory).disk, fence, done)).catch((error: unknown) =>
-        stderr.write(
-          printable(`warning: never start ${directory} again; it could not be fenced: ${messageOf(error)}\n`),
-        ),
+      await promised((done) => writeFence(offlineWorldAt(directory).disk, fence, done)).catch(
+        (error: unknown) =>
+          stderr.write(
+            printable(
+              `warning: never start ${directory} again; it could not be fenced: ${messageOf(error)}\n`,
+            ),
+          ),
       );
   };
   const into = resolve(flags.into!);
@@ -221,7 +224,7 @@ async function replace(
     await refuseWhileRunning(examination.catalog, flags.assumeDown ?? []);
     return await rebuild(
       examination,
-      placeAt(into),
+      offlineWorldAt(into),
       flags.name ?? examination.survivors[0]!.identity.name,
       fenceSurvivors,
       onShard,

@@ -9,8 +9,8 @@ import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Owner } from "../../api/types/directory/replies.ts";
 import type { Case } from "../../api/quarantine.ts";
-import { refusalOf } from "../../node/quarantine/judging/cases.ts";
-import type { Passage } from "../../node/quarantine/judging/witness.ts";
+import { refusalOf } from "../../node/quarantine/rules/cases.ts";
+import type { ForwardedRequest } from "../../node/quarantine/rules/proxy-detector.ts";
 import type { Turn } from "./backends.ts";
 import type { Parts } from "./parts.ts";
 import { Refusal } from "./refusal.ts";
@@ -68,7 +68,7 @@ export class Delivery {
   #sendings = 0;
   #mayHaveRun = false;
   #disowned: { readonly token: number; readonly at: Millis } | null = null;
-  #passage: Passage | null = null;
+  #passage: ForwardedRequest | null = null;
   #turn: Turn | null = null;
   #probeAt: Millis = Infinity;
 

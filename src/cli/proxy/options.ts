@@ -2,7 +2,7 @@
 import type { Millis } from "../../core/machine.ts";
 import type { Address } from "../../core/world.ts";
 import { DEFAULT_TTL_MS } from "../../api/types/directory/limits.ts";
-import { DEFAULT_RELEASE_AFTER } from "../../node/quarantine/judging/cases.ts";
+import { DEFAULT_RELEASE_AFTER } from "../../node/quarantine/rules/cases.ts";
 import type { KeySource } from "./keys.ts";
 
 export interface Backend {

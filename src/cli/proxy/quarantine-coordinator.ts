@@ -1,13 +1,17 @@
 /**
- * Coordinates quarantine for the proxied service: reports requests and lost servers to the `Witness`, and
+ * Coordinates quarantine for the proxied service: reports requests and lost servers to the `ProxyDetector`, and
  * shares its findings with the cluster.
  */
 import type { Logger } from "../../core/world.ts";
 import type { Case, Finding } from "../../api/quarantine.ts";
-import { MAX_REQUEST_CHARACTERS } from "../../node/quarantine/judging/cases.ts";
+import { MAX_REQUEST_CHARACTERS } from "../../node/quarantine/rules/cases.ts";
 import type { Fingerprint } from "../../api/quarantine.ts";
-import { fingerprintOf } from "../../node/quarantine/judging/fingerprint.ts";
-import { type Admission, type Passage, Witness } from "../../node/quarantine/judging/witness.ts";
+import { fingerprintOf } from "../../node/quarantine/rules/fingerprint.ts";
+import {
+  type Admission,
+  type ForwardedRequest,
+  ProxyDetector,
+} from "../../node/quarantine/rules/proxy-detector.ts";
 import type { ProxyOptions } from "./options.ts";
 import type { Request } from "./request.ts";
 import type { Server } from "./servers.ts";
@@ -20,7 +24,7 @@ export interface Docket {
 }
 
 export class QuarantineCoordinator {
-  readonly witness: Witness;
+  readonly witness: ProxyDetector;
   readonly #service: string;
   readonly #options: ProxyOptions;
   readonly #docket: Docket;
@@ -29,13 +33,13 @@ export class QuarantineCoordinator {
    * Requests left unanswered by a server that is being probed. A copy sent elsewhere now would be neither
    * suspect nor trial.
    */
-  readonly #doubted = new Map<Fingerprint, Passage>();
+  readonly #doubted = new Map<Fingerprint, ForwardedRequest>();
   readonly #filed = new WeakSet<Finding>();
   #sharing: Promise<void> | null = null;
   #isInTouch = true;
 
   constructor(service: string, options: ProxyOptions, docket: Docket, log: Logger) {
-    this.witness = new Witness(service, options.releaseAfter);
+    this.witness = new ProxyDetector(service, options.releaseAfter);
     this.#service = service;
     this.#options = options;
     this.#docket = docket;
@@ -43,7 +47,7 @@ export class QuarantineCoordinator {
   }
 
   /** Returns null if the request is not judged: the start of a slow body does not identify it. */
-  passageOf(request: Request, server: Server): Passage | null {
+  passageOf(request: Request, server: Server): ForwardedRequest | null {
     const { quarantine, buffer } = this.#options;
     const { head, target, key, pieces, bytes, overflows } = request;
     if (!quarantine || !(request.isComplete || overflows)) return null;
@@ -57,14 +61,14 @@ export class QuarantineCoordinator {
     return { fingerprint: fingerprintOf(0, parts), request: `${head.method} ${path}`, server: server.name };
   }
 
-  admit(passage: Passage): Admission {
+  admit(passage: ForwardedRequest): Admission {
     const doubted = this.#doubted.size > 0 ? this.#doubted.get(passage.fingerprint) : undefined;
     if (doubted !== undefined && doubted.server !== passage.server) return { type: "wait" };
     return this.witness.admit(passage, Date.now());
   }
 
   /** Returns whether the server is alive. If it has died or stalls, its unanswered requests are accused. */
-  async examine(server: Server, upstream: Upstream, passage: Passage | null): Promise<boolean> {
+  async examine(server: Server, upstream: Upstream, passage: ForwardedRequest | null): Promise<boolean> {
     if (passage !== null) this.#doubted.set(passage.fingerprint, passage);
     const pulse = await upstream.probe();
     if (passage !== null && this.#doubted.get(passage.fingerprint) === passage)

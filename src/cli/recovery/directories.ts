@@ -6,7 +6,12 @@ import { constants, existsSync, readdirSync, realpathSync, rmSync, type Stats, s
 import { chmod, copyFile, mkdir, mkdtemp } from "node:fs/promises";
 import { basename, dirname, join, resolve, sep } from "node:path";
 import { DiskError } from "../../core/world.ts";
-import { closeOffline, openSurvivor, type Place, type Survivor } from "../../node/recovery/survivor.ts";
+import {
+  closeOffline,
+  openSurvivor,
+  type OfflineWorld,
+  type Survivor,
+} from "../../node/recovery/survivor.ts";
 import { keptIn } from "../../server/diagnostics/process-box.ts";
 import { furtherProcesses } from "../../server/processes/left-out.ts";
 import { processDirectory } from "../../server/processes/plan.ts";
@@ -33,7 +38,7 @@ const PARTS = ["identity.json", FENCE_FILE, "log", "state"];
 /** For the store's own reserve, and for the log that is applied to it. */
 const HEADROOM_BYTES = 256 * 1024 * 1024;
 
-export const placeAt = (path: string): Place => ({
+export const offlineWorldAt = (path: string): OfflineWorld => ({
   clock: new NodeClock(),
   random: createNodeRandom(),
   disk: new NodeDisk(resolve(path), { openStore: openLevelStore }),
@@ -125,11 +130,11 @@ export async function withCopies<T>(
     return await work(async (directory) => {
       const lock = await holdDirectory(directory);
       undo.push(() => lock.release());
-      const fence = readFence(placeAt(directory).disk);
+      const fence = readFence(offlineWorldAt(directory).disk);
       if (fence?.why === "unfinished") throw new FencedError(fence);
       const copy = await copyOf(directory, root);
       const box = { kept: (instance: string) => keptIn(directory, instance) };
-      const survivor = await openSurvivor(placeAt(copy), box).catch((error: unknown) => {
+      const survivor = await openSurvivor(offlineWorldAt(copy), box).catch((error: unknown) => {
         if (error instanceof DiskError) error.message = error.message.replaceAll(copy + sep, "");
         throw error;
       });

@@ -1,5 +1,5 @@
 /** Quarantine on a terminal, for `kvorum quarantine` and `kvorum status`. */
-import { deedsOf } from "../../node/quarantine/judging/cases.ts";
+import { describeHarm } from "../../node/quarantine/rules/cases.ts";
 import type { HeldWrite, QuarantineInfo } from "../../api/quarantine.ts";
 import { printable } from "./printable.ts";
 import type { Style } from "./style.ts";
@@ -15,7 +15,7 @@ export function quarantineText({ cases, held }: QuarantineInfo, style: Style): s
     each.fingerprint,
     (each.state === "quarantined" ? style.red : style.yellow)(each.state),
     oneLine(each.service === null ? each.request : `${each.service}: ${each.request}`),
-    oneLine(deedsOf(each)),
+    oneLine(describeHarm(each)),
     `${new Date(each.until).toISOString().slice(0, 19)}Z`,
   ]);
   const lines = held.map((write) => `${style.red(heldText(write))}\n`);

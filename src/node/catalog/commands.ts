@@ -17,7 +17,7 @@ import { ackOf, checkLimits, keptMinInSync, keyspaceSpec, summaryOf, withMinInSy
 import {
   followsNodes,
   placer,
-  regrown,
+  withRecoveredReplicas,
   rehashed,
   respread,
   substituteFor,
@@ -38,18 +38,18 @@ import {
 import { changeView, firstView, preservedAck, type ViewCommand, viewAnew } from "./views.ts";
 import { deleteUser, setUser } from "./users.ts";
 import type { UserDelete, UserSet } from "../../api/users.ts";
-import { changeDocket, EMPTY_DOCKET, type QuarantineCommand } from "../quarantine/docket.ts";
+import { changeQuarantineState, EMPTY_QUARANTINE, type QuarantineCommand } from "../quarantine/state.ts";
 import {
   beginHandover,
-  handoverInTheWay,
+  blockingHandover,
   type HandoverStep,
   ordersHandovers,
   stepHandover,
 } from "./handovers.ts";
 import type { TakeOverRequest, Promotion } from "../../api/admin.ts";
-import { awaitedVersion } from "./known-everywhere.ts";
+import { awaitedVersion } from "./version-checks.ts";
 import { changeLayout, isRangeCommand, type RangeCommand } from "./ranges.ts";
-import { changeMigration, type MigrationCommand, migrationInTheWay } from "./migration.ts";
+import { changeMigration, type MigrationCommand, blockingMigration } from "./migration.ts";
 import { type NumberReport, withNewHistories, withReport } from "./numbers.ts";
 import { promote, withQuorums } from "./in-sync.ts";
 import { isShadow, shadowOf } from "./shadow.ts";
@@ -137,8 +137,8 @@ const AT_ONCE = { create: createKeyspace, drop: dropKeyspace };
 export function applyCatalogCommand(catalog: Catalog, command: CatalogCommand): CatalogChange {
   if (isRangeCommand(command)) return changeRanges(catalog, command);
   const conflict =
-    migrationInTheWay(disturbedBy(catalog, command)) ??
-    (command.type === "migration-start" ? handoverInTheWay(catalog, command.name) : null);
+    blockingMigration(disturbedBy(catalog, command)) ??
+    (command.type === "migration-start" ? blockingHandover(catalog, command.name) : null);
   if (conflict !== null) return refuse(catalog, "config-change-pending", conflict);
   switch (command.type) {
     case "cluster-found":
@@ -274,7 +274,7 @@ function joinNode(catalog: Catalog, name: string, instance: string, addresses: N
       {
         nextNode: id + 1,
         nodes,
-        groups: rehashed({ ...catalog, nodes }, regrown(catalog, joined)),
+        groups: rehashed({ ...catalog, nodes }, withRecoveredReplicas(catalog, joined)),
         systemVoters: systemVoters(withoutProxies({ ...catalog, nodes }), catalog.systemVoters),
       },
       `${name} joins as node ${id}`,
@@ -403,11 +403,11 @@ export function createKeyspace(catalog: Catalog, wanted: KeyspaceDeclaration): C
       groups: [...catalog.groups, ...groups],
       keyspaces: [...catalog.keyspaces, keyspace],
     },
-    `keyspace ${name}: ${summaryOf(spec)}${replicas > zoneCount(nodes) ? SHARED_FATE : ""}`,
+    `keyspace ${name}: ${summaryOf(spec)}${replicas > zoneCount(nodes) ? FEWER_ZONES_NOTE : ""}`,
   );
 }
 
-const SHARED_FATE =
+const FEWER_ZONES_NOTE =
   "; there are fewer zones than replicas, so some replicas of a shard are lost together with a zone";
 
 /** Unbounded if no node declares a zone. */
@@ -529,13 +529,13 @@ function promoteReplica(catalog: Catalog, command: Promotion): CatalogChange {
   );
 }
 
-/** Every node that receives a report files it; only the first copy changes the catalog. */
+/** Every node that receives a report submits it; only the first copy changes the catalog. */
 function changeQuarantine(catalog: Catalog, command: QuarantineCommand): CatalogChange {
-  const change = changeDocket(catalog, command);
+  const change = changeQuarantineState(catalog, command);
   if ("code" in change) return refuse(catalog, change.code, change.message);
-  const { docket, detail } = change;
-  if (docket === (catalog.quarantine ?? EMPTY_DOCKET)) return { catalog, result: { ok: true, detail } };
-  return accept(catalog, { quarantine: { ...docket, version: docket.version + 1 } }, detail);
+  const { state, detail } = change;
+  if (state === (catalog.quarantine ?? EMPTY_QUARANTINE)) return { catalog, result: { ok: true, detail } };
+  return accept(catalog, { quarantine: { ...state, version: state.version + 1 } }, detail);
 }
 
 function changeUsers(catalog: Catalog, change: ReturnType<typeof setUser>): CatalogChange {

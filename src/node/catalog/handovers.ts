@@ -129,7 +129,7 @@ export function prefixStates(catalog: Catalog): ReadonlyMap<string, PrefixState>
 }
 
 /** Why the keyspace, or the one whose shadow it is, must not be dropped or migrated now; null: it may. */
-export function handoverInTheWay(catalog: Catalog, name: string): string | null {
+export function blockingHandover(catalog: Catalog, name: string): string | null {
   const found = openHandovers(catalog).find(
     (handover) => handover.phase !== "settling" && [handover.name, shadowOf(handover.name)].includes(name),
   );
@@ -175,7 +175,7 @@ export function beginHandover(
     fields: Partial<Handover> & Pick<Handover, "phase">,
   ): CatalogChange => {
     if (!result.ok) return { catalog, result };
-    const conflict = handoverInTheWay(catalog, name);
+    const conflict = blockingHandover(catalog, name);
     if (conflict !== null)
       return {
         catalog,

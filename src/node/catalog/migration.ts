@@ -77,7 +77,7 @@ export function changeMigration(
       ? start(catalog, subject, command.to)
       : command.type === "migration-cancel"
         ? cancel(subject, step)
-        : hear(subject, command, step);
+        : applyReport(subject, command, step);
   if ("code" in next) return next;
   const groups = new Map(next.groups.map((group) => [group.id, group]));
   const { migration } = next.keyspace;
@@ -97,7 +97,7 @@ export function changeMigration(
 }
 
 /** Why something has to wait for a migration of one of these keyspaces; null: none is under way. */
-export function migrationInTheWay(keyspaces: readonly CatalogKeyspace[]): string | null {
+export function blockingMigration(keyspaces: readonly CatalogKeyspace[]): string | null {
   const found = keyspaces.find(({ migration }) => isUnderWay(migration));
   if (found === undefined) return null;
   return `"${found.name}" is migrating to ${found.migration!.to.replication}: wait for that, or call it off (kvorum keyspace alter ${found.name} --cancel).`;
@@ -136,7 +136,7 @@ function start(catalog: Catalog, subject: Subject, target: MigrationTarget): Sub
   const present = isUnderWay(last) ? last!.to : keyspace;
   const keepsMinimum = (target.minInSync ?? present.minInSync) === present.minInSync;
   if (protocolText(to) === protocolText(present) && keepsMinimum) return subject;
-  const other = migrationInTheWay([keyspace]);
+  const other = blockingMigration([keyspace]);
   if (other !== null) return notNow(other);
   if (never !== null) return contradiction(never);
   const moving = groups.find((group) => group.settled.some((node) => !group.replicas.includes(node)));
@@ -193,7 +193,7 @@ const enter = (
     { ...news, reported: [] },
   );
 
-function hear(subject: Subject, report: Report, step: number): Subject | Refusal {
+function applyReport(subject: Subject, report: Report, step: number): Subject | Refusal {
   const { migration } = subject.keyspace;
   const { node, finding } = report;
   if (migration?.step !== report.step) return contradiction("That step of the migration is over.");

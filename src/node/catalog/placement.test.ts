@@ -1,7 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { nodeId } from "../../core/ids.ts";
-import { PLACEMENTS } from "../../api/keyspaces.ts";
-import type { Placement } from "../../api/keyspaces.ts";
+import { PLACEMENTS, type Placement } from "../../api/keyspaces.ts";
 import { applyCatalogCommand, type CatalogCommand } from "./commands.ts";
 import { type Catalog, EMPTY_CATALOG } from "./state.ts";
 

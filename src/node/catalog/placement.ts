@@ -125,7 +125,7 @@ export function respread(
  * A recovered cluster begins as one node. A node that joins it takes the replicas that are missing, and those
  * that had to share a zone for want of another.
  */
-export function regrown(catalog: Catalog, joined: CatalogNode): readonly CatalogGroup[] {
+export function withRecoveredReplicas(catalog: Catalog, joined: CatalogNode): readonly CatalogGroup[] {
   if (catalog.predecessors === undefined || joined.mesh === "proxy") return catalog.groups;
   const zoneOf = zonesOf(catalog.nodes);
   const keyspaces = new Map(catalog.keyspaces.map((keyspace) => [keyspace.name, keyspace]));

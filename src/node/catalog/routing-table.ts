@@ -10,8 +10,8 @@ import {
   type CatalogKeyspace,
   clusterVersion,
   DEFAULT_KEYSPACE,
-} from "../catalog/state.ts";
-import { isShadow } from "../catalog/shadow.ts";
+} from "./state.ts";
+import { isShadow } from "./shadow.ts";
 
 const COLON = 0x3a;
 const MAX_NAME = 63;

@@ -13,7 +13,7 @@ import type { Handovers, TakenOver } from "./handovers.ts";
 import type { DroppedNumbers, GroupNumbers } from "./numbers.ts";
 import type { CatalogUser } from "./users.ts";
 import type { GroupView } from "./views.ts";
-import type { Docket } from "../quarantine/docket.ts";
+import type { QuarantineState } from "../quarantine/state.ts";
 
 /**
  * A node's addresses. The RESP and HTTP endpoints are advertised to clients (empty: disabled); `peer` is for
@@ -121,7 +121,7 @@ export interface Catalog {
   /** Absent until a keyspace is dropped. */
   readonly dropped?: DroppedNumbers;
   /** Absent until a request is accused. */
-  readonly quarantine?: Docket;
+  readonly quarantine?: QuarantineState;
   /** Absent until a prefix is handed over. */
   readonly handovers?: Handovers;
   /** Only in a cluster that `kvorum recover` has made; the oldest first. */

@@ -14,14 +14,18 @@
 import type { NodeId } from "../../core/ids.ts";
 import type { Failure } from "../../core/reply.ts";
 import { callsOf, type Operation } from "../../data/engine/batch.ts";
-import { type Catalog, type CatalogNode, committedVersion } from "../catalog/state.ts";
+import { type Catalog, type CatalogNode, committedVersion } from "./state.ts";
 import { failureReply } from "../../data/engine/failures.ts";
 
 /** A node's current peer protocol version; 0 if it is unreachable. */
 type VersionOf = (node: NodeId) => number;
 
 /** The members that are not known to run `version`. */
-export const laggards = ({ nodes }: Catalog, version: number, versionOf: VersionOf): readonly CatalogNode[] =>
+export const outdatedNodes = (
+  { nodes }: Catalog,
+  version: number,
+  versionOf: VersionOf,
+): readonly CatalogNode[] =>
   nodes.filter((node) => committedVersion(node) < version && versionOf(node.id) < version);
 
 /** A feature, and the version that it requires. */
@@ -70,7 +74,7 @@ export function whyNotYet(
   { version, what, code }: RequiredVersion,
   versionOf: VersionOf,
 ): [code: RequiredVersion["code"] | "no-leader", message: string] {
-  const reasons = laggards(catalog, version, versionOf).map(({ id, name }) =>
+  const reasons = outdatedNodes(catalog, version, versionOf).map(({ id, name }) =>
     versionOf(id) === 0 ? `${name} is down and may run an older version` : `${name} runs an older version`,
   );
   if (reasons.length > 0) return [code, `${what} needs all nodes upgraded: ${reasons.join(", ")}.`];

@@ -39,7 +39,7 @@ interface Pattern {
 }
 
 /** The subscriptions that another node has reported. */
-class Told {
+class PeerSubscriptions {
   readonly channels = new Map<string, number>();
   readonly patterns = new Map<string, Pattern>();
   /** It has answered a question, so that only changes are missing. */
@@ -80,7 +80,7 @@ interface Question {
 
 export class Census {
   readonly #host: CensusHost;
-  readonly #told = new Map<NodeId, Told>();
+  readonly #told = new Map<NodeId, PeerSubscriptions>();
   readonly #listeners = new Map<NodeId, Listener>();
   readonly #questions = new Map<number, Question>();
   /** Nodes that did not answer in time; publishers do not wait for them again. */
@@ -252,7 +252,7 @@ export class Census {
 
   #onTell(from: NodeId, reader: ByteReader): void {
     const isReset = reader.u8() === 1;
-    const told = isReset ? new Told() : this.#told.get(from);
+    const told = isReset ? new PeerSubscriptions() : this.#told.get(from);
     // Ignore data from a connection that has broken.
     if (told === undefined) return;
     const answered = Array.from({ length: reader.varint() }, () => reader.varint());

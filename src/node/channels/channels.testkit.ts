@@ -1,7 +1,7 @@
 /** Publishes and listens at the nodes of a simulated cluster, and writes down what a checker of broadcast wants to know. */
 import { nodeId } from "../../core/ids.ts";
 import { Failure } from "../../core/reply.ts";
-import { type DeliveryLog, type LogEvent } from "../../protocols/broadcast/checkers.testkit.ts";
+import type { DeliveryLog, LogEvent } from "../../protocols/broadcast/checkers.testkit.ts";
 import type { Member } from "../../protocols/broadcast/index.ts";
 import type { Story } from "../../sim/stories.testkit.ts";
 import type { ChannelListener } from "../api.ts";
@@ -20,7 +20,7 @@ interface Message {
 type Note = { readonly type: "published" | "delivered"; readonly content: string };
 
 /** One membership of one node: from its start, or from when it came back. */
-interface Life {
+interface Membership {
   readonly member: Member;
   readonly isLate: boolean;
   readonly notes: Note[];
@@ -31,7 +31,7 @@ export class Recorder {
   readonly #story: Story;
   readonly #channel: Uint8Array;
   readonly #messages = new Map<string, Message>();
-  readonly #lives = new Map<string, Life[]>();
+  readonly #memberships = new Map<string, Membership[]>();
   readonly refusals: Failure[] = [];
   readonly interrupted: string[] = [];
   #contents = 0;
@@ -44,10 +44,10 @@ export class Recorder {
 
   /** A new process of the host listens. */
   listen(host: string, isLate = false): void {
-    const lives = this.#lives.get(host) ?? [];
-    this.#lives.set(host, lives);
+    const memberships = this.#memberships.get(host) ?? [];
+    this.#memberships.set(host, memberships);
     const begin = (late: boolean): number =>
-      lives.push({
+      memberships.push({
         member: { node: nodeId(Number(host.slice(1))), since: ++this.#births },
         isLate: late,
         notes: [],
@@ -55,7 +55,7 @@ export class Recorder {
     begin(isLate);
     const listener: ChannelListener = {
       onMessage: (_channel, message) =>
-        lives.at(-1)!.notes.push({ type: "delivered", content: decoder.decode(message) }),
+        memberships.at(-1)!.notes.push({ type: "delivered", content: decoder.decode(message) }),
       onInterrupted: () => {
         this.interrupted.push(host);
         begin(true);
@@ -70,10 +70,10 @@ export class Recorder {
 
   publish(host: string): void {
     const content = `m${++this.#contents}`;
-    const life = this.#lives.get(host)!.at(-1)!;
-    const message: Message = { from: life.member, isRefused: false };
+    const membership = this.#memberships.get(host)!.at(-1)!;
+    const message: Message = { from: membership.member, isRefused: false };
     this.#messages.set(content, message);
-    life.notes.push({ type: "published", content });
+    membership.notes.push({ type: "published", content });
     this.#story.host(host).node!.channels.publish(this.#channel, bytes(content), (outcome) => {
       if (!(outcome instanceof Failure)) return;
       message.isRefused = true;
@@ -83,7 +83,7 @@ export class Recorder {
 
   /** What the present membership of the host's process has heard. */
   heard(host: string): readonly string[] {
-    return this.#lives
+    return this.#memberships
       .get(host)!
       .at(-1)!
       .notes.flatMap(({ type, content }) => (type === "delivered" ? content : []));
@@ -93,8 +93,8 @@ export class Recorder {
   logs(hosts: readonly string[], which: "all" | "present"): readonly DeliveryLog[] {
     const numbers = this.#numbers();
     return hosts.flatMap((host) => {
-      const lives = this.#lives.get(host)!;
-      return (which === "all" ? lives : lives.slice(-1)).map(({ member, isLate, notes }) => ({
+      const memberships = this.#memberships.get(host)!;
+      return (which === "all" ? memberships : memberships.slice(-1)).map(({ member, isLate, notes }) => ({
         member,
         isLate,
         events: notes.flatMap((note) => this.#event(note, numbers)),

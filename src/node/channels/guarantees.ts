@@ -14,11 +14,11 @@ export const GUARANTEES = ["plain", "fifo", "causal", "total", "rumor"] as const
 export type Guarantee = (typeof GUARANTEES)[number];
 
 const COLON = 58;
-const LONGEST = Math.max(...GUARANTEES.map(({ length }) => length));
+const MAX_NAME_LENGTH = Math.max(...GUARANTEES.map(({ length }) => length));
 
 /** Of the channel with this name. */
 export function guaranteeOf(channel: Uint8Array): Guarantee {
-  const colon = channel.subarray(0, LONGEST + 1).indexOf(COLON);
+  const colon = channel.subarray(0, MAX_NAME_LENGTH + 1).indexOf(COLON);
   if (colon < 0) return "plain";
   const prefix = String.fromCharCode(...channel.subarray(0, colon));
   return GUARANTEES.find((name) => name === prefix) ?? "plain";

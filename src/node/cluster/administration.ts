@@ -14,8 +14,8 @@ import { encodeAdminFrame } from "../peers/frames.ts";
 import { askEach, Questions, type Silence } from "../peers/questions.ts";
 import type { OrderedReplica } from "../replication/log/ordered-replica.ts";
 import { Request, NO_OPERATION } from "../replication/request.ts";
-import { awaitedVersion, awaitsMinInSync, unknownTo } from "../catalog/known-everywhere.ts";
-import { lackOfRoom } from "../catalog/room.ts";
+import { awaitedVersion, awaitsMinInSync, unknownTo } from "../catalog/version-checks.ts";
+import { whyOverShardLimit } from "../catalog/shard-limit.ts";
 import { clusterVersion, DEFAULT_KEYSPACE, committedVersion } from "../catalog/state.ts";
 import { SeenRequests } from "../peers/seen-requests.ts";
 import { whyNotYet } from "../catalog/upgrade.ts";
@@ -32,7 +32,7 @@ import { requestHandover } from "../prefixes/awaiting.ts";
 import { findHidden } from "../prefixes/hidden.ts";
 import { keysText } from "../prefixes/phases.ts";
 import { AnnouncedKeyspaces } from "./announced-keyspaces.ts";
-import { transferAsAsked } from "./asked-transfer.ts";
+import { transferAsAsked } from "./manual-transfer.ts";
 import type { NodeContext } from "../context.ts";
 import type { RangeKeeper } from "../ranges/keeper.ts";
 import type { Deadlines } from "../requests/deadlines.ts";
@@ -405,14 +405,18 @@ export class Administration {
       }
       const problem =
         unknownTo(catalog, command.spec, this.#node.versionOf) ??
-        lackOfRoom(catalog, command, this.#node.options.limits.maxShards);
+        whyOverShardLimit(catalog, command, this.#node.options.limits.maxShards);
       if (problem !== null) {
         done(failed("contradiction", problem));
         return;
       }
     }
     if (command.type === "migration-start") {
-      const problem = lackOfRoom(this.#node.table().catalog, command, this.#node.options.limits.maxShards);
+      const problem = whyOverShardLimit(
+        this.#node.table().catalog,
+        command,
+        this.#node.options.limits.maxShards,
+      );
       if (problem !== null) {
         done(failed("contradiction", `The migration needs a copy of each shard. ${problem}`));
         return;

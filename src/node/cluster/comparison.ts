@@ -109,7 +109,7 @@ function checkOf(replica: Replica): RecordCheck | SlotCheck | null {
   return replica.kind === "merging" ? new RecordCheck(replica.state.summary.tree) : new SlotCheck();
 }
 
-const NOT_LEVEL = "its records are intact, but comparing them takes all replicas";
+const NOT_ALL_PRESENT = "its records are intact, but comparing them takes all replicas";
 
 export interface Findings {
   /** One replica here is wrong, and has stopped. */
@@ -266,7 +266,7 @@ export class Comparisons {
           const ready = voters.filter((node) => this.#problemOf(taken.get(node)) === null);
           this.#digestAll(ready, snapshots, share, (digested) => {
             const answers = new Map(voters.map((node) => [node, digested.get(node) ?? taken.get(node)]));
-            const result = this.#judge(group, voters, answers);
+            const result = this.#compareDigests(group, voters, answers);
             // Before the verdicts: the node that has asked may be the one that stops to heal.
             done(result);
             for (const [at, { state }] of result.replicas.entries()) this.#end(voters[at]!, snapshots, state);
@@ -276,7 +276,7 @@ export class Comparisons {
     });
   }
 
-  #judge(
+  #compareDigests(
     group: GroupId,
     voters: readonly NodeId[],
     answers: ReadonlyMap<NodeId, Answer | undefined>,
@@ -315,7 +315,7 @@ export class Comparisons {
         this.#converge(replica, sound, (verdict) => {
           const replicas = holders.map((node) => {
             const answer = checked.get(node) ?? taken.get(node);
-            const detail = this.#problemOf(answer) ?? (verdict === "unknown" ? NOT_LEVEL : null);
+            const detail = this.#problemOf(answer) ?? (verdict === "unknown" ? NOT_ALL_PRESENT : null);
             const isWrong = answer?.again === false;
             const state: Verdict = isWrong ? "wrong" : detail !== null ? "unknown" : verdict;
             return { node: this.#nameOf(node), state, records: answer?.records ?? null, detail };

@@ -29,7 +29,7 @@ const INTERVAL_MS = 250;
 const IDLE_INTERVAL_MS = 2000;
 const GIVE_AWAY_RETRY_MS = 5000;
 /** Quiesced groups are checked round-robin, this many at a time: of a thousand, each once a minute. */
-const SLEEPERS_EACH_TIME = 32;
+const QUIESCED_PER_PASS = 32;
 
 interface Desired {
   readonly voters: readonly NodeId[];
@@ -49,7 +49,7 @@ export class Controller {
   #stopped = false;
   /** The inputs of the last full pass. While they are unchanged, quiesced groups need little attention. */
   #seen: { readonly catalog: Catalog; readonly diskFull: boolean } | null = null;
-  #nextSleeper = 0;
+  #nextQuiesced = 0;
   /** All groups were quiesced at the last pass. */
   #isIdle = false;
   #timer: TimerHandle | null = null;
@@ -132,15 +132,15 @@ export class Controller {
       this.#isIdle = false;
       return replicas;
     }
-    const from = this.#nextSleeper;
-    let sleepers = 0;
+    const from = this.#nextQuiesced;
+    let quiesced = 0;
     const due = replicas.filter((replica) => {
       if (!replica.isQuiesced) return true;
-      const at = sleepers++;
-      return at >= from && at < from + SLEEPERS_EACH_TIME;
+      const at = quiesced++;
+      return at >= from && at < from + QUIESCED_PER_PASS;
     });
-    this.#isIdle = sleepers === replicas.length;
-    this.#nextSleeper = from + SLEEPERS_EACH_TIME < sleepers ? from + SLEEPERS_EACH_TIME : 0;
+    this.#isIdle = quiesced === replicas.length;
+    this.#nextQuiesced = from + QUIESCED_PER_PASS < quiesced ? from + QUIESCED_PER_PASS : 0;
     return due;
   }
 
@@ -149,9 +149,9 @@ export class Controller {
     const present = replica.configuration;
     if (present.outgoing.length > 0 || this.#changing.has(replica.group)) return false;
     const missing = desired.voters.filter((node) => !present.voters.includes(node));
-    const strangers = missing.filter((node) => !present.learners.includes(node));
-    if (strangers.length > 0) {
-      this.#change(replica, { voters: present.voters, learners: [...present.learners, ...strangers] });
+    const unknown = missing.filter((node) => !present.learners.includes(node));
+    if (unknown.length > 0) {
+      this.#change(replica, { voters: present.voters, learners: [...present.learners, ...unknown] });
       return false;
     }
     // In a quiet group a learner stays caught up long after its node has gone.

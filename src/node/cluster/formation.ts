@@ -172,7 +172,7 @@ export class Formation {
   /** The member that another node expects at this address, and that node's address. */
   #sought: { readonly member: PeerIdentity; readonly by: Address } | null = null;
   /** Clusters that expect a different node at this address. */
-  readonly #strangers = new Set<string>();
+  readonly #foreignClusters = new Set<string>();
   #tellHoldings: TellHoldings | null = null;
   #closed = false;
 
@@ -270,7 +270,7 @@ export class Formation {
   /** Another node expects a member of its cluster here: perhaps this node, before it lost its directory. */
   onSought(member: PeerIdentity, by: Address): void {
     if (isEstablished(this.#identity)) this.#host.fencing.onSought(member.cluster, by);
-    else if (!this.#strangers.has(member.cluster)) this.#sought = { member, by };
+    else if (!this.#foreignClusters.has(member.cluster)) this.#sought = { member, by };
   }
 
   onCall(bytes: Uint8Array, answer: (response: Uint8Array) => void): void {
@@ -398,7 +398,9 @@ export class Formation {
         again,
       );
     } else if (silent.length > 0) {
-      const missing = silent.map(({ name, peer }) => `${name} (${text(peer)}${this.#strange(peer)})`);
+      const missing = silent.map(
+        ({ name, peer }) => `${name} (${text(peer)}${this.#certificateProblem(peer)})`,
+      );
       this.#host.waitingFor(`${missing.join(", ")} to answer, to found the cluster together`);
       again();
     } else if (differing !== undefined) {
@@ -419,7 +421,7 @@ export class Formation {
       } else if (answer.members.some(({ id, name }) => id === member.node && name === this.#options.name)) {
         this.#tryJoin([by], again);
       } else {
-        this.#strangers.add(member.cluster);
+        this.#foreignClusters.add(member.cluster);
         this.#sought = null;
         again();
       }
@@ -450,7 +452,7 @@ export class Formation {
     const { name, instance } = this.#identity;
     const waitForFounder = (): void => {
       this.#host.waitingFor(
-        `${founder.name} (${text(founder.peer)}${this.#strange(founder.peer)}) to found the cluster`,
+        `${founder.name} (${text(founder.peer)}${this.#certificateProblem(founder.peer)}) to found the cluster`,
       );
       again();
     };
@@ -551,7 +553,7 @@ export class Formation {
   }
 
   /** Nodes that are not there yet are waited for; certificates do not come right by waiting. */
-  #strange(address: Address): string {
+  #certificateProblem(address: Address): string {
     const failure = this.#failures.get(text(address)) ?? "";
     return /certificate|TLS/.test(failure) ? `: ${failure}` : "";
   }

@@ -18,7 +18,7 @@ import type { Millis } from "../../core/machine.ts";
 import type { Address, Clock, Disk, DiskError, Logger, Random } from "../../core/world.ts";
 import type { HealingTime, Identity } from "./formation.ts";
 import { emptyIdentity } from "./identity.ts";
-import { type HoldingsHeard, obstacle } from "./holdings.ts";
+import { type HoldingsHeard, whyDataIsNeeded } from "./holdings.ts";
 
 export interface HealingHost {
   readonly clock: Clock;
@@ -40,17 +40,17 @@ const FOLDER = "damaged";
 const CONTENTS = ["log", "state"] as const;
 const REMEMBERED_MS: Millis = 7 * 24 * 3600 * 1000;
 /** This many repairs within that time indicate a persistent fault. */
-const MANY = 3;
+const PERSISTENT_FAULT_REPAIRS = 3;
 /** The pause before the next repair, as a multiple of the last one's duration. */
-const REST = 3;
+const PAUSE_FACTOR = 3;
 
 const recent = ({ healings = [] }: Identity, now: Millis): readonly HealingTime[] =>
   healings.filter(({ begun }) => now - begun < REMEMBERED_MS);
 
 /** Describes repeated damage to a directory; null if there is none. */
-export function describeRelapses(identity: Identity, now: Millis): string | null {
+export function describeRepeatedDamage(identity: Identity, now: Millis): string | null {
   const times = recent(identity, now).length;
-  return times < MANY
+  return times < PERSISTENT_FAULT_REPAIRS
     ? null
     : `damaged ${times} times within a week: replace its disk, or else the machine's memory`;
 }
@@ -59,7 +59,9 @@ export function describeRelapses(identity: Identity, now: Millis): string | null
 function restsUntil(identity: Identity, now: Millis): Millis {
   const healings = recent(identity, now);
   const { begun, ended } = healings.at(-1) ?? { begun: now, ended: now };
-  return healings.length + 1 < MANY || ended === null ? now : ended + REST * (ended - begun);
+  return healings.length + 1 < PERSISTENT_FAULT_REPAIRS || ended === null
+    ? now
+    : ended + PAUSE_FACTOR * (ended - begun);
 }
 
 export class Healing {
@@ -103,7 +105,7 @@ export class Healing {
         refused(expelled);
         return;
       }
-      const missing = obstacle(answers);
+      const missing = whyDataIsNeeded(answers);
       if (missing === null) {
         this.#giveUp(identity, damage, done);
         return;
@@ -130,8 +132,8 @@ export class Healing {
       damaged: { problem: damage.message, folder, moved: false },
       healings: [...recent(identity, now), { begun: now, ended: null }],
     };
-    const relapses = describeRelapses(empty, now);
-    if (relapses !== null) logger.error({}, relapses);
+    const repeated = describeRepeatedDamage(empty, now);
+    if (repeated !== null) logger.error({}, repeated);
     this.#host.release(() => {
       disk.readAll("identity.json", (readError, bytes) => {
         if (this.#closed) return;

@@ -1,7 +1,7 @@
 /**
  * Decides whether a cluster can do without one node's data: each of its shards needs enough intact replicas
  * elsewhere. Each member reports what it holds (`holdingsFor`); the damaged node draws the conclusion
- * (`obstacle`).
+ * (`whyDataIsNeeded`).
  */
 import { promisesOf } from "../../core/replications.ts";
 import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
@@ -86,7 +86,7 @@ export function holdingsFor(
 }
 
 /** Which keyspaces need the damaged node's data still, in words; null: none does. */
-export function obstacle(answers: readonly Holdings[]): string | null {
+export function whyDataIsNeeded(answers: readonly Holdings[]): string | null {
   if (answers.length === 0) return "no other member can say what it has";
   const whole = new Map<GroupId, Set<NodeId>>();
   for (const { node, holdings } of answers) {

@@ -144,9 +144,9 @@ export class Leaderships {
     } else {
       this.#node.logger.info({ group, to }, "handing a leadership over to the preferred node");
     }
-    const hadASay = held.decision!.costs.size > 0;
+    const followsRequests = held.decision!.costs.size > 0;
     this.#transfer(replica, to, reason, () => {
-      if (hadASay) held.seat.gaveAway(this.#node.clock.now());
+      if (followsRequests) held.seat.gaveAway(this.#node.clock.now());
     });
   }
 

@@ -7,7 +7,7 @@ import type { NodeState } from "./node-state.ts";
 import type { Running } from "../running/running.ts";
 import { announcement } from "../cluster/announcement.ts";
 import type { Identity } from "../cluster/formation.ts";
-import { laggards } from "../catalog/upgrade.ts";
+import { outdatedNodes } from "../catalog/upgrade.ts";
 
 interface AnnouncerHost {
   isDamaged(): boolean;
@@ -44,7 +44,7 @@ export class Announcer {
   commitToVersion(running: Running): void {
     const peerVersion = committedVersion(running.context.options.addresses);
     if (committedVersion(this.#state.identity) >= peerVersion || !this.#mayNote) return;
-    if (laggards(this.#state.table.catalog, peerVersion, running.context.versionOf).length > 0) return;
+    if (outdatedNodes(this.#state.table.catalog, peerVersion, running.context.versionOf).length > 0) return;
     this.#isNoting = true;
     this.#host.note({ peerVersion }, () => {
       this.#isNoting = false;

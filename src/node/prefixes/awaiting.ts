@@ -4,7 +4,7 @@
  */
 import type { Clock } from "../../core/world.ts";
 import type { CatalogResult } from "../catalog/commands.ts";
-import { handoverInTheWay, handoverOf, type HandoverRequest } from "../catalog/handovers.ts";
+import { blockingHandover, handoverOf, type HandoverRequest } from "../catalog/handovers.ts";
 import type { RoutingTable } from "../catalog/routing-table.ts";
 
 export interface AwaitingHost {
@@ -45,7 +45,7 @@ export function requestHandover(
       const other = result.handover;
       const isOver = (): boolean => {
         const { catalog } = host.table();
-        return catalog.version >= other && handoverInTheWay(catalog, name) === null;
+        return catalog.version >= other && blockingHandover(catalog, name) === null;
       };
       until(host, isOver, (came) => (came ? requestHandover(host, request, done) : done(result)));
     } else done(result);

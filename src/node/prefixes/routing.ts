@@ -267,7 +267,7 @@ export class PrefixRouting {
       if (before !== now && before !== DEFAULT_KEYSPACE) return DROPPED;
       if (isTiedToShard && then.groupOf(key) !== table.groupOf(key)) return NOT_HERE;
       if (before === now) continue;
-      if (!this.#keepsRights.has(now)) this.#keepsRights.set(now, keepRights(table.catalog.users, now));
+      if (!this.#keepsRights.has(now)) this.#keepsRights.set(now, grantsCarryOver(table.catalog.users, now));
       if (!this.#keepsRights.get(now)!) return OTHER_RIGHTS;
     }
     return null;
@@ -330,7 +330,7 @@ export class PrefixRouting {
  * Endpoints check roles by keyspace, so a request may follow its key only if that check holds for the new one
  * too.
  */
-function keepRights(users: readonly CatalogUser[], keyspace: string): boolean {
+function grantsCarryOver(users: readonly CatalogUser[], keyspace: string): boolean {
   return users.every(({ grants }) => {
     const rankIn = (name: string): number =>
       Math.max(

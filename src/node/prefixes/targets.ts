@@ -26,7 +26,7 @@ import {
   titleOf,
 } from "./asking.ts";
 import { eachBatch, type Page } from "./source.ts";
-import { yielding } from "./yielding.ts";
+import { asLosingWrite } from "./losing-writes.ts";
 import { typeNamed } from "../../api/types/table.ts";
 
 /** The outcome for the keys of a page. Keys that expired meanwhile are in none of the fields. */
@@ -204,7 +204,7 @@ export class Target {
           ? question(source, ".prefix-peek", [call.spec.name, ...call.args])
           : {
               group: this.#groupOf(binaryString(call.args[0]!)),
-              call: isNew ? call : yielding(keyspace, call),
+              call: isNew ? call : asLosingWrite(keyspace, call),
             },
       );
       // With `atLeast`, a replica that merges answers which events it has.

@@ -3,7 +3,7 @@
  * event-loop turn.
  */
 import type { Millis } from "../../core/machine.ts";
-import { DEFAULT_RELEASE_AFTER } from "./judging/cases.ts";
+import { DEFAULT_RELEASE_AFTER } from "./rules/cases.ts";
 import type { Operation } from "../../data/engine/batch.ts";
 
 /** Callbacks that interrupt the running operation. */
@@ -40,7 +40,7 @@ export interface BlackBox {
 }
 
 export interface QuarantineOptions {
-  /** If false, this node accuses no request, but still enforces the cluster's verdicts. */
+  /** If false, this node accuses no request, but still refuses what the cluster has quarantined. */
   readonly enabled: boolean;
   readonly stallAfter: Millis;
   /** 0: never. */

@@ -1,20 +1,20 @@
 /** Describes the quarantine state for operators. */
 import type { Millis } from "../../core/machine.ts";
-import { openCases } from "./judging/cases.ts";
-import { awaitedBy, type Docket, isMoot, type CatalogView } from "./docket.ts";
+import { openCases } from "./rules/cases.ts";
+import { awaitedBy, type QuarantineState, isObsolete, type CatalogView } from "./state.ts";
 import type { QuarantineInfo } from "../../api/quarantine.ts";
 
 export const NO_QUARANTINE: QuarantineInfo = { cases: [], held: [] };
 
 export function describeQuarantine(
   catalog: CatalogView,
-  { cases, holds }: Docket,
+  { cases, holds }: QuarantineState,
   now: Millis,
 ): QuarantineInfo {
   const held = holds.flatMap((hold) => {
     const { fingerprint, group, index, ruling } = hold;
     const found = ruling === null ? catalog.groups.find(({ id }) => id === group) : undefined;
-    if (found === undefined || isMoot(catalog, hold)) return [];
+    if (found === undefined || isObsolete(catalog, hold)) return [];
     return {
       fingerprint,
       group,

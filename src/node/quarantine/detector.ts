@@ -7,31 +7,13 @@ import { CodecError } from "../../core/bytes.ts";
 import type { GroupId } from "../../core/ids.ts";
 import type { LogIndex, Millis } from "../../core/machine.ts";
 import type { Accusation, Incident, Fingerprint } from "../../api/quarantine.ts";
-import { Recent } from "./judging/recent.ts";
-import { type Clock, DiskError, type Logger } from "../../core/world.ts";
+import { Recent } from "./rules/recent.ts";
+import { DiskError } from "../../core/world.ts";
 import type { Operation } from "../../data/engine/batch.ts";
-import type { QuarantineReport } from "./docket.ts";
-import type { BlackBox, Interrupts, QuarantineOptions, Stage } from "./black-box.ts";
-import type { DocketStore } from "./docket-store.ts";
-import type { QuarantineMessage } from "./messages.ts";
+import type { QuarantineReport } from "./state.ts";
+import type { BlackBox, Interrupts, Stage } from "./black-box.ts";
 import { describeOperation, identify, isRefusable, partsOf } from "./operations.ts";
-import type { Suspicions } from "./suspicions.ts";
-
-export interface DetectorHost {
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly box: BlackBox;
-  readonly options: QuarantineOptions;
-  readonly name: string;
-  readonly instance: string;
-  /** Identifies this incarnation of the node. */
-  readonly life: number;
-  readonly docketStore: DocketStore;
-  readonly suspicions: Suspicions;
-  /** Both calls get their data out of the process before they return. */
-  tell(message: QuarantineMessage): void;
-  testify(testimonies: readonly QuarantineReport[]): void;
-}
+import type { QuarantineParts } from "./context.ts";
 
 /** The log entry that is being applied. */
 export interface Site {
@@ -58,7 +40,7 @@ interface Note {
 }
 
 /** Tracking state of the running operation. */
-interface Care {
+interface Tracking {
   /** Its last incident is this process' own. */
   accusation: Accusation;
   isAnnounced: boolean;
@@ -76,7 +58,7 @@ const SAMPLE = 251;
 const SAMPLED_BYTES = 4096;
 
 export class Detector implements Interrupts {
-  readonly #host: DetectorHost;
+  readonly #parts: QuarantineParts;
   readonly #box: BlackBox;
   readonly #slowButHarmless = new Recent<Fingerprint>(1024);
   /** Operations whose check was noted once and did no harm. */
@@ -84,41 +66,41 @@ export class Detector implements Interrupts {
   #stage: Stage = "run";
   #operation: Operation | null = null;
   #applying: Applying | null = null;
-  #care: Care | null = null;
+  #tracking: Tracking | null = null;
   #untilSample = SAMPLE;
   #deaths = 0;
   /** Operations that were noted outside the process. */
   notes = 0;
   /** Where the previous process died. */
-  fellAt: Site | null = null;
+  crashSite: Site | null = null;
 
-  constructor(host: DetectorHost) {
-    this.#host = host;
-    this.#box = host.box;
+  constructor(parts: QuarantineParts) {
+    this.#parts = parts;
+    this.#box = parts.box;
   }
 
   /** Must be called before any replica runs. */
   start(): void {
-    const { instance, logger, suspicions, docketStore } = this.#host;
+    const { instance, logger, suspicions, store } = this.#parts;
     const note = JSON.parse(this.#box.takeNote() ?? "null") as Note | null;
     if (note?.instance === instance) {
       const { deaths, accusation, site = null } = note;
       this.#deaths = deaths + 1;
-      this.fellAt = site;
+      this.crashSite = site;
       suspicions.alert(this.#deaths);
       if (accusation !== undefined) {
         logger.warn(
           { fingerprint: accusation.fingerprint, request: accusation.request },
           "the previous process ended while it ran a request",
         );
-        docketStore.add([{ type: "quarantine-accuse", accusation }]);
+        store.add([{ type: "quarantine-accuse", accusation }]);
       }
     }
     this.#note();
   }
 
   sweep(): void {
-    if (this.#deaths === 0 || this.#host.suspicions.isAlert) return;
+    if (this.#deaths === 0 || this.#parts.suspicions.isAlert) return;
     this.#deaths = 0;
     this.#note();
   }
@@ -127,8 +109,8 @@ export class Detector implements Interrupts {
     this.#stage = stage;
     this.#operation = operation;
     this.#applying = applying;
-    const { suspicions, docketStore } = this.#host;
-    if (suspicions.isAlert || !suspicions.hinted.isEmpty || !docketStore.suspected.isEmpty)
+    const { suspicions, store } = this.#parts;
+    if (suspicions.isAlert || !suspicions.hinted.isEmpty || !store.suspected.isEmpty)
       this.#consider(operation);
     this.#box.enter(operation, this, stage);
   }
@@ -140,86 +122,86 @@ export class Detector implements Interrupts {
     this.#box.leave();
     this.#operation = null;
     this.#applying = null;
-    if (this.#care !== null) this.#endCare(this.#care, isDone);
+    if (this.#tracking !== null) this.#endTracking(this.#tracking, isDone);
     else if (isDone && --this.#untilSample === 0) this.#sample(operation);
   }
 
   /** Called instead of `leave` when the operation throws. Returns null if it is not to blame. */
   threw(error: unknown): Accusation | null {
     this.#box.leave();
-    const care = isMachinesFault(error) ? null : this.#beginCare();
-    if (care === null) {
+    const tracking = isMachinesFault(error) ? null : this.#beginTracking();
+    if (tracking === null) {
       this.leave(false);
       return null;
     }
-    this.#convict(care, "exception", true, error);
+    this.#reportHarm(tracking, "exception", true, error);
     // The note of a write stays, for the process that replays it.
-    if (this.#applying !== null) this.#care = null;
+    if (this.#applying !== null) this.#tracking = null;
     this.leave(false);
-    return care.accusation;
+    return tracking.accusation;
   }
 
   onExit(): void {
-    const care = this.#beginCare();
-    if (care !== null) this.#convict(care, "death", true);
+    const tracking = this.#beginTracking();
+    if (tracking !== null) this.#reportHarm(tracking, "death", true);
   }
 
   onBusy(milliseconds: Millis): void {
-    const care = milliseconds < SLOW_MS ? null : this.#beginCare();
-    if (care === null) return;
-    const { stallAfter, endAfter } = this.#host.options;
-    const { fingerprint } = care.accusation;
+    const tracking = milliseconds < SLOW_MS ? null : this.#beginTracking();
+    if (tracking === null) return;
+    const { stallAfter, endAfter } = this.#parts.options;
+    const { fingerprint } = tracking.accusation;
     if (endAfter > 0 && milliseconds >= Math.max(stallAfter, endAfter)) {
-      this.#convict(care, "stall", true);
+      this.#reportHarm(tracking, "stall", true);
       this.#box.end(
         `the request ${fingerprint} has held the event loop for ${Math.round(milliseconds)} ms (quarantine.endAfter)`,
       );
     } else if (milliseconds >= stallAfter) {
-      if (!care.isProven) this.#convict(care, "stall", false);
+      if (!tracking.isProven) this.#reportHarm(tracking, "stall", false);
     } else if (!this.#slowButHarmless.has(fingerprint)) {
       // Announce every time, or peers would take the silence for a death and try the request themselves.
-      this.#announce(care);
-      if (!care.isSlow) this.#note(care);
-      care.isSlow = true;
+      this.#announce(tracking);
+      if (!tracking.isSlow) this.#note(tracking);
+      tracking.isSlow = true;
     }
   }
 
   #consider(operation: Operation): void {
-    const { suspicions, docketStore } = this.#host;
+    const { suspicions, store } = this.#parts;
     const isCheck = this.#stage === "check";
-    const isSuspect = (this.#hintAt(operation) ?? docketStore.suspected.find(operation)) !== undefined;
+    const isSuspect = (this.#hintAt(operation) ?? store.suspected.find(operation)) !== undefined;
     if (
       !isSuspect &&
       (!suspicions.takesNote(operation, this.#stage) || suspicions.harmless.has(identify(operation)))
     )
       return;
     if (isCheck && this.#checked.has(identify(operation))) return;
-    const care = this.#beginCare();
-    if (care === null) return;
-    if (isSuspect) this.#announce(care);
+    const tracking = this.#beginTracking();
+    if (tracking === null) return;
+    if (isSuspect) this.#announce(tracking);
     // Write the note last, so that an external kill counts against the operation only if it hits the
     // operation itself.
-    this.#note(care);
+    this.#note(tracking);
   }
 
   #hintAt(operation: Operation): Incident | undefined {
-    const hint = this.#host.suspicions.hinted.find(operation);
+    const hint = this.#parts.suspicions.hinted.find(operation);
     // A forwarded request had already passed its check.
     return this.#stage === "check" && hint?.evidence === "bystander" ? undefined : hint;
   }
 
   /** Returns null if no operation is running that could be accused. */
-  #beginCare(): Care | null {
+  #beginTracking(): Tracking | null {
     const operation = this.#operation;
-    const { options, clock, name, life } = this.#host;
-    if (this.#care !== null) return this.#care;
+    const { options, clock, name, epoch } = this.#parts;
+    if (this.#tracking !== null) return this.#tracking;
     if (operation === null || !options.enabled || !isRefusable(operation)) return null;
     const fingerprint = identify(operation);
     const at = Math.floor(clock.wall());
     const earlier = this.#hintAt(operation);
     const own: Incident = {
       victim: name,
-      event: `${life}.${++this.notes}`,
+      event: `${epoch}.${++this.notes}`,
       at,
       harm: "death",
       evidence: "noted",
@@ -231,29 +213,28 @@ export class Detector implements Interrupts {
       incidents: earlier === undefined ? [own] : [earlier, own],
       until: at + options.releaseAfter,
     };
-    this.#care = { accusation, isAnnounced: false, isSlow: false, isProven: false };
-    return this.#care;
+    this.#tracking = { accusation, isAnnounced: false, isSlow: false, isProven: false };
+    return this.#tracking;
   }
 
-  #announce(care: Care): void {
-    const { fingerprint, incidents } = care.accusation;
-    const isDecisive =
-      incidents.length > 1 || this.#host.docketStore.suspected.get(fingerprint) !== undefined;
-    care.isAnnounced = true;
-    this.#host.tell({
+  #announce(tracking: Tracking): void {
+    const { fingerprint, incidents } = tracking.accusation;
+    const isDecisive = incidents.length > 1 || this.#parts.store.suspected.get(fingerprint) !== undefined;
+    tracking.isAnnounced = true;
+    this.#parts.broadcast({
       type: "trial",
       trial: { fingerprint, stage: this.#stage, incident: incidents.at(-1)!, isDecisive },
     });
   }
 
-  #endCare({ accusation, isAnnounced, isSlow, isProven }: Care, isDone: boolean): void {
+  #endTracking({ accusation, isAnnounced, isSlow, isProven }: Tracking, isDone: boolean): void {
     this.#note();
-    this.#care = null;
-    const { suspicions, docketStore } = this.#host;
+    this.#tracking = null;
+    const { suspicions, store } = this.#parts;
     const { fingerprint } = accusation;
     const hasSurvived = isDone && !isProven;
     if (isAnnounced)
-      this.#host.tell(hasSurvived ? { type: "survived", fingerprint } : { type: "trial", trial: null });
+      this.#parts.broadcast(hasSurvived ? { type: "survived", fingerprint } : { type: "trial", trial: null });
     if (this.#stage === "check") this.#checked.add(fingerprint);
     if (!hasSurvived) return;
     if (isSlow) this.#slowButHarmless.add(fingerprint);
@@ -261,40 +242,40 @@ export class Detector implements Interrupts {
     suspicions.forget(fingerprint);
     const incidents = accusation.incidents.slice(0, -1).filter(({ evidence }) => evidence === "noted");
     if (incidents.length > 0)
-      this.#host.testify([{ type: "quarantine-refute", accusation: { ...accusation, incidents } }]);
-    else if (docketStore.suspected.get(fingerprint) !== undefined)
-      this.#host.testify([{ type: "quarantine-acquit", fingerprint }]);
+      this.#parts.report([{ type: "quarantine-refute", accusation: { ...accusation, incidents } }]);
+    else if (store.suspected.get(fingerprint) !== undefined)
+      this.#parts.report([{ type: "quarantine-acquit", fingerprint }]);
   }
 
   /** `isFinal`: the operation will not be completed. */
-  #convict(care: Care, harm: Incident["harm"], isFinal: boolean, error?: unknown): void {
-    const { fingerprint, request, incidents } = care.accusation;
-    const { clock, logger, options } = this.#host;
-    care.isProven = true;
-    care.accusation = {
-      ...care.accusation,
+  #reportHarm(tracking: Tracking, harm: Incident["harm"], isFinal: boolean, error?: unknown): void {
+    const { fingerprint, request, incidents } = tracking.accusation;
+    const { clock, logger, options } = this.#parts;
+    tracking.isProven = true;
+    tracking.accusation = {
+      ...tracking.accusation,
       incidents: [...incidents.slice(0, -1), { ...incidents.at(-1)!, harm, evidence: "proof" }],
       until: Math.floor(clock.wall()) + options.releaseAfter,
     };
-    this.#note(care);
+    this.#note(tracking);
     const pledges = isFinal ? (this.#applying?.lastPledges(fingerprint) ?? []) : [];
-    this.#host.testify([{ type: "quarantine-accuse", accusation: care.accusation }, ...pledges]);
+    this.#parts.report([{ type: "quarantine-accuse", accusation: tracking.accusation }, ...pledges]);
     logger.error(
       { fingerprint, request, harm, ...(error !== undefined && { error }) },
       "a request is quarantined",
     );
   }
 
-  #note(care?: Care): void {
-    const running = care && { accusation: care.accusation, site: this.#applying?.site() };
-    const note: Note = { instance: this.#host.instance, deaths: this.#deaths, ...running };
+  #note(tracking?: Tracking): void {
+    const running = tracking && { accusation: tracking.accusation, site: this.#applying?.site() };
+    const note: Note = { instance: this.#parts.instance, deaths: this.#deaths, ...running };
     this.#box.note(JSON.stringify(note));
   }
 
   #sample(operation: Operation): void {
     this.#untilSample = SAMPLE;
     const bytes = partsOf(operation).reduce((sum, { length }) => sum + length, 0);
-    if (bytes <= SAMPLED_BYTES) this.#host.suspicions.harmless.add(identify(operation));
+    if (bytes <= SAMPLED_BYTES) this.#parts.suspicions.harmless.add(identify(operation));
   }
 }
 

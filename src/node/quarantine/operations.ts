@@ -3,9 +3,9 @@
  * and two-phase commit step.
  */
 import { binaryString } from "../../core/bytes.ts";
-import { MAX_REQUEST_CHARACTERS } from "./judging/cases.ts";
+import { MAX_REQUEST_CHARACTERS } from "./rules/cases.ts";
 import type { Fingerprint } from "../../api/quarantine.ts";
-import { fingerprintOf, outlineIn, outlineOf } from "./judging/fingerprint.ts";
+import { fingerprintOf, outlineIn, outlineOf } from "./rules/fingerprint.ts";
 import { callsOf, type Operation } from "../../data/engine/batch.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import { admitsArguments } from "../../data/engine/arguments.ts";

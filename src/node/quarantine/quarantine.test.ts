@@ -193,7 +193,7 @@ describe("a killer write in a log", () => {
     expect(outbreak.differences()).toEqual([]);
   });
 
-  test("that aborts ends no process once it is convicted", () => {
+  test("that aborts ends no process once it is quarantined", () => {
     const outbreak = new Outbreak("abort");
     outbreak.do("incr k:killer");
     outbreak.supervise(10);

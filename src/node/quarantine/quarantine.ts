@@ -1,113 +1,87 @@
 /**
  * Stops a poison request, one that harms the process running it, from spreading (docs/QUARANTINE.md).
- * Connects the parts: the detector accuses, the store holds the verdicts, the router refuses, and a guard at
+ * Connects the parts: the detector accuses, the store holds the cases, the router refuses, and a guard at
  * each replica handles writes that are already in a log.
  */
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Incident, QuarantineInfo } from "../../api/quarantine.ts";
-import { refusalOf } from "./judging/cases.ts";
-import type { Logger, Transport } from "../../core/world.ts";
 import type { Failure } from "../../core/reply.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import type { Operation } from "../../data/engine/batch.ts";
-import type { Replica } from "../replication/replica.ts";
 import type { Request } from "../replication/request.ts";
-import type { QuarantineReport, CatalogView } from "./docket.ts";
+import type { QuarantineReport, CatalogView } from "./state.ts";
 import { encodeJsonFrame } from "../peers/frames.ts";
-import type { QuarantineOptions } from "./black-box.ts";
-import { DocketStore, type DocketStoreHost } from "./docket-store.ts";
+import { QuarantineStore } from "./store.ts";
 import { describeQuarantine } from "./describe.ts";
 import { Detector } from "./detector.ts";
 import { QUARANTINE_VERSION, type QuarantineMessage } from "./messages.ts";
 import { identify, isRefusable } from "./operations.ts";
-import { type GuardHost, ShardGuard } from "./shard-guard.ts";
+import { ShardGuard } from "./shard-guard.ts";
 import { Suspicions } from "./suspicions.ts";
 import { watchedCheck } from "./watched-runs.ts";
 import { failureReply } from "../../data/engine/failures.ts";
-
-export interface QuarantineHost extends Omit<DocketStoreHost, "onChange"> {
-  readonly logger: Logger;
-  readonly transport: Transport;
-  readonly options: QuarantineOptions;
-  readonly self: NodeId;
-  readonly name: string;
-  readonly life: number;
-  /** The version that the data directory had committed to at startup. */
-  readonly committedVersion: number;
-  clusterVersion(): number;
-  replica(group: GroupId): Replica | undefined;
-  schedule(replica: Replica): void;
-}
+import type { QuarantineContext, QuarantineParts } from "./context.ts";
 
 /** If a lost peer left more requests than this unanswered, being one of them is no evidence. */
 const MAX_UNANSWERED = 8;
 
-const AWAITING_VERDICT = failureReply(
+const AWAITING_CRASH_REPORT = failureReply(
   "overloaded",
   "Two nodes were lost while they checked the same request.",
 );
 
 export class Quarantine {
-  readonly counters = { refused: 0 };
-  readonly #host: QuarantineHost;
-  readonly #docketStore: DocketStore;
+  readonly #parts: QuarantineParts;
+  readonly #store: QuarantineStore;
   readonly #suspicions: Suspicions;
   readonly #detector: Detector;
-  readonly #guardHost: GuardHost;
   readonly #guards = new Map<GroupId, ShardGuard>();
   #isReviewDue = false;
   #isStopped = false;
 
-  constructor(host: QuarantineHost) {
-    this.#host = host;
+  constructor(context: QuarantineContext) {
     const onChange = (): void => this.#reviewSoon();
-    this.#docketStore = new DocketStore({ ...host, onChange });
-    this.#suspicions = new Suspicions(host.clock, onChange);
-    const parts = {
-      ...host,
-      docketStore: this.#docketStore,
+    this.#store = new QuarantineStore(context, onChange);
+    this.#suspicions = new Suspicions(context.clock, onChange);
+    this.#parts = {
+      ...context,
+      store: this.#store,
       suspicions: this.#suspicions,
-      testify: (testimonies: readonly QuarantineReport[]) => this.#testify(testimonies),
+      broadcast: (message) => this.#send(message),
+      report: (reports) => this.#sendReports(this.#store.add(reports)),
     };
-    this.#detector = new Detector({ ...parts, tell: (message) => this.#tell(message) });
-    this.#guardHost = {
-      ...parts,
-      detector: this.#detector,
-      counters: this.counters,
-      mayHold: () => Math.max(host.committedVersion, host.clusterVersion()) >= QUARANTINE_VERSION,
-    };
+    this.#detector = new Detector(this.#parts);
   }
 
-  /** Before any replica runs. Throws `DiskError` if what was kept is damaged. */
+  /** Before any replica runs. Throws `DiskError` if what was saved is damaged. */
   start(): void {
-    this.#docketStore.start();
+    this.#store.start();
     this.#detector.start();
   }
 
   quarantineGuard(group: GroupId): ShardGuard {
-    const quarantineGuard = this.#guards.get(group) ?? new ShardGuard(this.#guardHost, group);
-    this.#guards.set(group, quarantineGuard);
-    return quarantineGuard;
+    const guard = this.#guards.get(group) ?? new ShardGuard(this.#parts, this.#detector, group);
+    this.#guards.set(group, guard);
+    return guard;
   }
 
   onDeleted(group: GroupId): void {
     this.#guards.delete(group);
-    if (this.#detector.fellAt?.group === group) this.#detector.fellAt = null;
+    if (this.#detector.crashSite?.group === group) this.#detector.crashSite = null;
   }
 
   check({ spec, args }: CommandCall): Failure | null {
     const operation = { kind: "command", spec, args } as const;
     // Unlike a run, a check cannot be delayed.
-    if (this.#suspicions.isAwaitingVerdict(operation)) return AWAITING_VERDICT;
-    return watchedCheck(this.#guardHost, operation);
+    if (this.#suspicions.awaitsCrashReport(operation)) return AWAITING_CRASH_REPORT;
+    return watchedCheck(this.#detector, this.#store, operation);
   }
 
   /** Returns true if the request was refused, and thereby answered. */
   refuses(request: Request): boolean {
-    const verdict = this.#docketStore.quarantined.find(request.operation);
-    if (verdict === undefined) return false;
-    this.counters.refused++;
-    request.giveUp("quarantined", refusalOf(verdict));
+    const known = this.#store.quarantined.find(request.operation);
+    if (known === undefined) return false;
+    request.giveUp("quarantined", this.#store.refuse(known));
     return true;
   }
 
@@ -117,29 +91,27 @@ export class Quarantine {
    */
   delays({ operation, write, group }: Request): boolean {
     if (this.#suspicions.onTrial.find(operation) !== undefined) return true;
-    return (
-      write && this.#docketStore.expected.holds.length > 0 && this.#guards.get(group)?.isStopped === true
-    );
+    return write && this.#store.expected.holds.length > 0 && this.#guards.get(group)?.isStopped === true;
   }
 
   follow(catalog: CatalogView): void {
-    this.#docketStore.follow(catalog);
+    this.#store.follow(catalog);
   }
 
   onMessage(from: NodeId, message: QuarantineMessage): void {
     switch (message.type) {
       case "testimony":
-        this.#docketStore.add(message.testimonies);
+        this.#store.add(message.testimonies);
         break;
       case "unanswered":
         // Only the sender has lost this node.
-        if (message.incident.victim !== this.#host.name)
+        if (message.incident.victim !== this.#parts.name)
           this.#suspicions.hint(message.fingerprints, message.incident);
         break;
       case "trial":
         this.#suspicions.onTrialAt(from, message.trial);
         // Each direction has its own connection, so the news of a peer's death can overtake its last message.
-        if (!this.#host.transport.isUp(from)) this.#suspicions.onPeerDown(from);
+        if (!this.#parts.transport.isUp(from)) this.#suspicions.onPeerDown(from);
         break;
       case "survived":
         this.#suspicions.forget(message.fingerprint);
@@ -149,13 +121,12 @@ export class Quarantine {
 
   onPeerUp(peer: NodeId): void {
     this.#suspicions.onPeerUp(peer);
-    const testimonies = this.#docketStore.tellable;
-    if (testimonies.length > 0) this.#tell({ type: "testimony", testimonies }, [peer]);
+    this.#sendReports(this.#store.sendable, [peer]);
   }
 
   /** Before the router sends `unanswered` elsewhere. */
   onPeerDown(peer: NodeId, unanswered: Iterable<Operation>): void {
-    const { options, clock, name } = this.#host;
+    const { options, clock, name } = this.#parts;
     if (!options.enabled) return;
     const distinct = new Set<string>();
     for (const operation of unanswered)
@@ -163,10 +134,10 @@ export class Quarantine {
     const fingerprints = [...distinct].filter((each) => !this.#suspicions.harmless.has(each));
     if (fingerprints.length > 0 && distinct.size <= MAX_UNANSWERED) {
       const at = Math.floor(clock.wall());
-      const victim = this.#host.catalog().nodes.find(({ id }) => id === peer)?.name ?? `node ${peer}`;
+      const victim = this.#parts.catalog().nodes.find(({ id }) => id === peer)?.name ?? `node ${peer}`;
       const incident: Incident = { victim, event: `${name}.${at}`, at, harm: "death", evidence: "bystander" };
       this.#suspicions.hint(fingerprints, incident);
-      this.#tell({ type: "unanswered", fingerprints, incident });
+      this.#send({ type: "unanswered", fingerprints, incident });
     }
     this.#suspicions.onPeerDown(peer);
   }
@@ -175,29 +146,28 @@ export class Quarantine {
     this.#suspicions.sweep();
     this.#detector.sweep();
     // A replica may have got past a hold, by completing the entry or by a snapshot.
-    if (this.#docketStore.docket.holds.some(({ ruling }) => ruling === null)) this.#review();
-    this.#docketStore.sweep();
+    if (this.#store.committed.holds.some(({ ruling }) => ruling === null)) this.#review();
+    this.#store.sweep();
   }
 
   describe(): QuarantineInfo {
-    return describeQuarantine(this.#host.catalog(), this.#docketStore.expected, this.#host.clock.wall());
+    return describeQuarantine(this.#parts.catalog(), this.#store.expected, this.#parts.clock.wall());
   }
 
-  get notes(): number {
-    return this.#detector.notes;
+  get counters(): { readonly refused: number; readonly notes: number } {
+    return { refused: this.#store.refusals, notes: this.#detector.notes };
   }
 
   stop(): void {
     this.#isStopped = true;
   }
 
-  #testify(own: readonly QuarantineReport[]): void {
-    const testimonies = this.#docketStore.add(own);
-    if (testimonies.length > 0) this.#tell({ type: "testimony", testimonies });
+  #sendReports(reports: readonly QuarantineReport[], peers?: NodeId[]): void {
+    if (reports.length > 0) this.#send({ type: "testimony", testimonies: reports }, peers);
   }
 
-  #tell(message: QuarantineMessage, peers = this.#host.catalog().nodes.map(({ id }) => id)): void {
-    const { transport, self } = this.#host;
+  #send(message: QuarantineMessage, peers = this.#parts.catalog().nodes.map(({ id }) => id)): void {
+    const { transport, self } = this.#parts;
     const frame = encodeJsonFrame("quarantine", message);
     for (const peer of peers)
       if (peer !== self && transport.versionOf(peer) >= QUARANTINE_VERSION) transport.send(peer, frame);
@@ -208,31 +178,28 @@ export class Quarantine {
   #reviewSoon(): void {
     if (this.#isReviewDue) return;
     this.#isReviewDue = true;
-    this.#host.clock.defer(() => {
+    this.#parts.clock.defer(() => {
       this.#isReviewDue = false;
       if (!this.#isStopped) this.#review();
     });
   }
 
   #review(): void {
-    for (const fingerprint of this.#docketStore.quarantined.fingerprints())
-      this.#suspicions.forget(fingerprint);
-    for (const [group, quarantineGuard] of this.#guards) {
-      const replica = quarantineGuard.isStopped ? this.#host.replica(group) : undefined;
-      quarantineGuard.reconsider();
-      if (replica !== undefined) this.#host.schedule(replica);
+    for (const fingerprint of this.#store.quarantined.fingerprints()) this.#suspicions.forget(fingerprint);
+    for (const [group, guard] of this.#guards) {
+      const replica = guard.isStopped ? this.#parts.replica(group) : undefined;
+      guard.reconsider();
+      if (replica !== undefined) this.#parts.schedule(replica);
     }
     this.#reportApplied();
-    this.#docketStore.file();
+    this.#store.submit();
   }
 
   #reportApplied(): void {
-    for (const { ruling, group, index, stamp, owner, fingerprint } of this.#docketStore.docket.holds) {
-      if (ruling !== null || (owner !== null && owner !== this.#host.self)) continue;
-      if ((this.#host.replica(group)?.appliedIndex ?? 0) < index) continue;
-      this.#docketStore.add([
-        { type: "quarantine-applied", write: { group, index, stamp, owner, fingerprint } },
-      ]);
+    for (const { ruling, group, index, stamp, owner, fingerprint } of this.#store.committed.holds) {
+      if (ruling !== null || (owner !== null && owner !== this.#parts.self)) continue;
+      if ((this.#parts.replica(group)?.appliedIndex ?? 0) < index) continue;
+      this.#store.add([{ type: "quarantine-applied", write: { group, index, stamp, owner, fingerprint } }]);
     }
   }
 }

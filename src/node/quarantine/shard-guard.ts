@@ -1,12 +1,11 @@
 /**
  * The quarantine guard of one replica: stops it before a quarantined write in its log, by the rules of
- * `quarantine/docket.ts`.
+ * `state.ts`.
  */
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { LogIndex, Millis } from "../../core/machine.ts";
 import type { Fingerprint } from "../../api/quarantine.ts";
 import type { Failure } from "../../core/reply.ts";
-import type { Clock } from "../../core/world.ts";
 import type { Batch, Operation } from "../../data/engine/batch.ts";
 import { decodeBatch } from "../../data/shard/batch-codec.ts";
 import type {
@@ -16,24 +15,15 @@ import type {
   Stepped,
 } from "../replication/hosting/quarantine-guard.ts";
 import type { Replica } from "../replication/replica.ts";
-import { type Hold, holdOf, type LoggedWrite, type QuarantineReport } from "./docket.ts";
-import type { DocketStore } from "./docket-store.ts";
-import type { Applying, Site } from "./detector.ts";
-import type { Suspicions } from "./suspicions.ts";
-import { type RunsHost, skipping, WatchedBatch, WatchedRead } from "./watched-runs.ts";
-
-export interface GuardHost extends RunsHost {
-  readonly clock: Clock;
-  readonly self: NodeId;
-  readonly docketStore: DocketStore;
-  readonly suspicions: Suspicions;
-  /** False while some nodes run a version that does not support holds. */
-  mayHold(): boolean;
-  testify(testimonies: readonly QuarantineReport[]): void;
-}
+import { type Hold, holdOf, type LoggedWrite, type QuarantineReport } from "./state.ts";
+import type { Applying, Site, Detector } from "./detector.ts";
+import { skipping, WatchedBatch, WatchedRead } from "./watched-runs.ts";
+import type { QuarantineParts } from "./context.ts";
+import { QUARANTINE_VERSION } from "./messages.ts";
 
 export class ShardGuard implements QuarantineGuard {
-  readonly #host: GuardHost;
+  readonly #parts: QuarantineParts;
+  readonly #detector: Detector;
   readonly #group: GroupId;
   #owner: NodeId | null = null;
   /** Entries up to this index, or proposed up to this time, may have been applied by an earlier process. */
@@ -45,8 +35,9 @@ export class ShardGuard implements QuarantineGuard {
   readonly #holds = new Map<LogIndex, readonly Hold[]>();
   #allHolds: readonly Hold[] | null = null;
 
-  constructor(host: GuardHost, group: GroupId) {
-    this.#host = host;
+  constructor(parts: QuarantineParts, detector: Detector, group: GroupId) {
+    this.#parts = parts;
+    this.#detector = detector;
     this.#group = group;
   }
 
@@ -56,9 +47,9 @@ export class ShardGuard implements QuarantineGuard {
 
   /** Called before the replica starts. */
   onOpened({ kind, machine }: Replica): void {
-    this.#owner = kind === "merging" ? this.#host.self : null;
+    this.#owner = kind === "merging" ? this.#parts.self : null;
     this.#recoveredIndex = machine.lastIndex;
-    this.#openedAt = this.#host.clock.wall();
+    this.#openedAt = this.#parts.clock.wall();
   }
 
   reconsider(): void {
@@ -67,35 +58,35 @@ export class ShardGuard implements QuarantineGuard {
 
   admits(index: LogIndex, command: Uint8Array): boolean {
     if (index === this.#stoppedAt) return false;
-    const { docketStore, suspicions } = this.#host;
+    const { store, suspicions } = this.#parts;
     const isPlain =
-      docketStore.quarantined.isEmpty && suspicions.onTrial.isEmpty && this.#holdsAt(index) === undefined;
+      store.quarantined.isEmpty && suspicions.onTrial.isEmpty && this.#holdsAt(index) === undefined;
     this.#stoppedAt = isPlain || this.#examine(index, decodeBatch(command)) ? null : index;
     return this.#stoppedAt === null;
   }
 
   #examine(index: LogIndex, batch: Batch): boolean {
-    const { docketStore, suspicions } = this.#host;
+    const { store, suspicions } = this.#parts;
     const holds = this.#holdsOf(index, batch);
     const open = new Set(holds.flatMap(({ ruling, fingerprint }) => (ruling === null ? fingerprint : [])));
-    const fell = this.#fellAt();
-    const fellHere = fell?.index === index;
-    const fellByRuling = fellHere && fell.runs === this.#runsOf(index, batch);
+    const crash = this.#crashSite();
+    const crashedHere = crash?.index === index;
+    const crashedAfterRuling = crashedHere && crash.runs === this.#runsOf(index, batch);
     // A replay may contain harmless copies from before the request became harmful.
-    if (this.#host.mayHold() && (fellHere || this.#isUntouched(index, batch))) {
+    if (this.#mayHold() && (crashedHere || this.#isUntouched(index, batch))) {
       for (const operation of batch.operations) {
-        const fingerprint = docketStore.quarantined.find(operation)?.fingerprint;
+        const fingerprint = store.quarantined.find(operation)?.fingerprint;
         if (fingerprint === undefined) continue;
         const ruling = holds.find((hold) => hold.fingerprint === fingerprint)?.ruling;
-        if (ruling === undefined || (ruling === "run" && fellByRuling)) open.add(fingerprint);
+        if (ruling === undefined || (ruling === "run" && crashedAfterRuling)) open.add(fingerprint);
       }
     }
     if (open.size > 0) {
-      this.#host.testify([...open].map((fingerprint) => this.#pledge(index, batch, fingerprint)));
+      this.#parts.report([...open].map((fingerprint) => this.#pledge(index, batch, fingerprint)));
       return false;
     }
     // A restart must find the ruling that was followed.
-    if (holds.length > 0 && !docketStore.isKept) return false;
+    if (holds.length > 0 && !store.isSaved) return false;
     return batch.operations.every((operation) => suspicions.onTrial.find(operation) === undefined);
   }
 
@@ -107,10 +98,9 @@ export class ShardGuard implements QuarantineGuard {
         untouched: this.#isUntouched(index, batch),
         runs: this.#runsOf(index, batch),
       }),
-      lastPledges: (fingerprint) => (this.#host.mayHold() ? [this.#pledge(index, batch, fingerprint)] : []),
+      lastPledges: (fingerprint) => (this.#mayHold() ? [this.#pledge(index, batch, fingerprint)] : []),
     };
-    const start = (rest: Batch): Stepped<Step> =>
-      new WatchedBatch(this.#host.detector, applying, rest, state);
+    const start = (rest: Batch): Stepped<Step> => new WatchedBatch(this.#detector, applying, rest, state);
     if (this.#holdsAt(index) === undefined) return start(batch);
     const skipped = this.#holdsOf(index, batch).flatMap(({ ruling, fingerprint }) =>
       ruling === "skip" ? fingerprint : [],
@@ -123,7 +113,12 @@ export class ShardGuard implements QuarantineGuard {
     run: Stepped<Step>,
     refused: (reply: Failure) => Step,
   ): Stepped<Step> {
-    return new WatchedRead(this.#host, operation, run, refused);
+    return new WatchedRead(this.#detector, this.#parts.store, operation, run, refused);
+  }
+
+  /** False while some nodes run a version that does not support holds. */
+  #mayHold(): boolean {
+    return Math.max(this.#parts.committedVersion, this.#parts.clusterVersion()) >= QUARANTINE_VERSION;
   }
 
   #pledge(index: LogIndex, batch: Batch, fingerprint: Fingerprint): QuarantineReport {
@@ -134,8 +129,8 @@ export class ShardGuard implements QuarantineGuard {
       owner: this.#owner,
       fingerprint,
     };
-    const hold = holdOf(this.#host.docketStore.expected, write);
-    const pledge = { node: this.#host.self, untouched: this.#isUntouched(index, batch) };
+    const hold = holdOf(this.#parts.store.expected, write);
+    const pledge = { node: this.#parts.self, untouched: this.#isUntouched(index, batch) };
     return { type: "quarantine-pledge", write, round: hold === undefined ? 0 : runsOf(hold), pledge };
   }
 
@@ -145,16 +140,16 @@ export class ShardGuard implements QuarantineGuard {
 
   /** The time counts too, as a replica may apply an entry before its own disk has it. */
   #isUntouched(index: LogIndex, { time }: Batch): boolean {
-    const fell = this.#fellAt();
+    const crash = this.#crashSite();
     return (
-      (fell?.untouched === true && index >= fell.index) ||
+      (crash?.untouched === true && index >= crash.index) ||
       (index > this.#recoveredIndex && time > this.#openedAt)
     );
   }
 
-  #fellAt(): Site | null {
-    const { fellAt } = this.#host.detector;
-    return fellAt?.group === this.#group ? fellAt : null;
+  #crashSite(): Site | null {
+    const { crashSite } = this.#detector;
+    return crashSite?.group === this.#group ? crashSite : null;
   }
 
   #holdsOf(index: LogIndex, batch: Batch): readonly Hold[] {
@@ -162,7 +157,7 @@ export class ShardGuard implements QuarantineGuard {
   }
 
   #holdsAt(index: LogIndex): readonly Hold[] | undefined {
-    const { holds } = this.#host.docketStore.expected;
+    const { holds } = this.#parts.store.expected;
     if (holds !== this.#allHolds) {
       this.#allHolds = holds;
       this.#holds.clear();

@@ -5,7 +5,7 @@
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Incident, Fingerprint } from "../../api/quarantine.ts";
-import { Recent } from "./judging/recent.ts";
+import { Recent } from "./rules/recent.ts";
 import type { Clock } from "../../core/world.ts";
 import type { Operation } from "../../data/engine/batch.ts";
 import { kindOf, WatchList } from "./operations.ts";
@@ -21,11 +21,11 @@ export interface Trial {
   readonly isDecisive: boolean;
 }
 
-interface Lapsing {
+interface Expiring {
   until: Millis;
 }
 
-interface KnownTrial extends Trial, Lapsing {
+interface KnownTrial extends Trial, Expiring {
   /** Its peer was lost. */
   isLost: boolean;
 }
@@ -46,15 +46,15 @@ const LOST_TRIAL_MS = 30_000;
  */
 const TRIAL_MS = 4000;
 /** A restarted peer reports the cause of its death within this time. */
-const TESTIFY_MS = 2000;
+const REPORT_MS = 2000;
 const MAX_HINTS = 256;
 
 export class Suspicions {
   readonly #clock: Clock;
   readonly #onChange: () => void;
-  readonly #hints = new Map<Fingerprint, Lapsing & { readonly incident: Incident }>();
+  readonly #hints = new Map<Fingerprint, Expiring & { readonly incident: Incident }>();
   readonly #trials = new Map<NodeId, KnownTrial>();
-  #alert: (Lapsing & { readonly notes: number; readonly used: Map<number, number> }) | null = null;
+  #alert: (Expiring & { readonly notes: number; readonly used: Map<number, number> }) | null = null;
   /** Requests that this process has survived. */
   readonly harmless = new Recent<Fingerprint>(4096);
   /** Requests that were unanswered or running at a peer that was lost. */
@@ -86,7 +86,7 @@ export class Suspicions {
   }
 
   /** Whether the operation's check appears to have killed two nodes. */
-  isAwaitingVerdict(operation: Operation): boolean {
+  awaitsCrashReport(operation: Operation): boolean {
     const trial = this.onTrial.find(operation);
     return trial?.stage === "check" && trial.isLost;
   }
@@ -102,7 +102,7 @@ export class Suspicions {
     this.#changed();
   }
 
-  /** Drops a suspicion: some node survived the request, or it has a verdict. */
+  /** Drops a suspicion: some node survived the request, or it is quarantined. */
   forget(fingerprint: Fingerprint): void {
     let wasKnown = this.#hints.delete(fingerprint);
     for (const [peer, trial] of this.#trials)
@@ -134,7 +134,7 @@ export class Suspicions {
 
   onPeerUp(peer: NodeId): void {
     const trial = this.#trials.get(peer);
-    if (trial !== undefined) trial.until = this.#clock.now() + TESTIFY_MS;
+    if (trial !== undefined) trial.until = this.#clock.now() + REPORT_MS;
   }
 
   sweep(): void {

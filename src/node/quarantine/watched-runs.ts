@@ -1,66 +1,69 @@
 /** Wraps checks, reads and batches so that the detector knows which operation is running. */
 import { InvariantError } from "../../core/assert.ts";
 import type { Accusation, Fingerprint } from "../../api/quarantine.ts";
-import { refusalOf } from "./judging/cases.ts";
 import type { LoadedRange } from "../../core/records.ts";
 import type { Failure } from "../../core/reply.ts";
 import type { Batch, BatchObserver, Operation } from "../../data/engine/batch.ts";
 import { failureReply } from "../../data/engine/failures.ts";
 import type { AnyStep, BatchState, Stepped } from "../replication/hosting/quarantine-guard.ts";
-import type { DocketStore } from "./docket-store.ts";
+import type { QuarantineStore } from "./store.ts";
 import type { Applying, Detector } from "./detector.ts";
 import { identify } from "./operations.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import { refuseMalformed } from "../../data/engine/malformed.ts";
 
-export interface RunsHost {
-  readonly detector: Detector;
-  readonly docketStore: DocketStore;
-  readonly counters: { refused: number };
-}
-
-function refuse({ counters }: RunsHost, verdict: Accusation): Failure {
-  counters.refused++;
-  return failureReply("quarantined", refusalOf(verdict));
-}
+const refuse = (store: QuarantineStore, accusation: Accusation): Failure =>
+  failureReply("quarantined", store.refuse(accusation));
 
 /**
  * `refuseMalformed` under watch. It runs wherever a client connects, so a request that crashes it could reach
  * every node.
  */
-export function watchedCheck(host: RunsHost, operation: Operation & CommandCall): Failure | null {
-  const verdict = host.docketStore.quarantined.find(operation);
-  if (verdict !== undefined) return refuse(host, verdict);
+export function watchedCheck(
+  detector: Detector,
+  store: QuarantineStore,
+  operation: Operation & CommandCall,
+): Failure | null {
+  const known = store.quarantined.find(operation);
+  if (known !== undefined) return refuse(store, known);
   try {
-    host.detector.enter(operation, null, "check");
+    detector.enter(operation, null, "check");
     const refusal = refuseMalformed(operation);
-    host.detector.leave(false);
+    detector.leave(false);
     return refusal;
   } catch (error) {
-    const accusation = host.detector.threw(error);
+    const accusation = detector.threw(error);
     if (accusation === null) throw error;
-    return refuse(host, accusation);
+    return refuse(store, accusation);
   }
 }
 
 export class WatchedRead<Step extends AnyStep> implements Stepped<Step> {
-  readonly #host: RunsHost;
+  readonly #detector: Detector;
+  readonly #store: QuarantineStore;
   readonly #operation: Operation;
   readonly #run: Stepped<Step>;
   readonly #refused: (reply: Failure) => Step;
 
-  constructor(host: RunsHost, operation: Operation, run: Stepped<Step>, refused: (reply: Failure) => Step) {
-    this.#host = host;
+  constructor(
+    detector: Detector,
+    store: QuarantineStore,
+    operation: Operation,
+    run: Stepped<Step>,
+    refused: (reply: Failure) => Step,
+  ) {
+    this.#detector = detector;
+    this.#store = store;
     this.#operation = operation;
     this.#run = run;
     this.#refused = refused;
   }
 
   next(loaded?: readonly LoadedRange[]): Step {
-    const { detector, docketStore } = this.#host;
-    // The read may have passed the router before the verdict.
-    const verdict = docketStore.quarantined.find(this.#operation);
-    if (verdict !== undefined) return this.#refuse(verdict);
+    const detector = this.#detector;
+    // The read may have passed the router before it was quarantined.
+    const known = this.#store.quarantined.find(this.#operation);
+    if (known !== undefined) return this.#refuse(known);
     try {
       detector.enter(this.#operation, null);
       const step = this.#run.next(loaded);
@@ -74,8 +77,8 @@ export class WatchedRead<Step extends AnyStep> implements Stepped<Step> {
     }
   }
 
-  #refuse(verdict: Accusation): Step {
-    return this.#refused(refuse(this.#host, verdict));
+  #refuse(accusation: Accusation): Step {
+    return this.#refused(refuse(this.#store, accusation));
   }
 }
 

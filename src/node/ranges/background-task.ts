@@ -72,7 +72,7 @@ export function ask(
 }
 
 /** Asks until the shard answers. */
-export function* insist<T extends Reply>(
+export function* askUntilAnswered<T extends Reply>(
   ...question: Parameters<typeof ask>
 ): BackgroundTask<[T, Seen | null]> {
   for (let failures = 1; ; failures++) {

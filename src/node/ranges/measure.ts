@@ -6,7 +6,7 @@ import { binaryString } from "../../core/bytes.ts";
 import type { GroupId } from "../../core/ids.ts";
 import type { Sizes } from "../../data/shard/ranges/scans.ts";
 import { type Span, unitOf } from "../../core/placement/spans.ts";
-import { type BackgroundTask, insist, rest } from "./background-task.ts";
+import { type BackgroundTask, askUntilAnswered, rest } from "./background-task.ts";
 
 const PAGE_KEYS = 1000;
 /**
@@ -36,7 +36,7 @@ interface SizedPage {
 }
 
 export function* lastKeys(group: GroupId, { from, to }: Span): BackgroundTask<SizedPage> {
-  const [[more, expiring, names, bytes, records]] = yield* insist<Sizes>(
+  const [[more, expiring, names, bytes, records]] = yield* askUntilAnswered<Sizes>(
     group,
     ".range-sizes",
     from,
@@ -49,7 +49,7 @@ export function* lastKeys(group: GroupId, { from, to }: Span): BackgroundTask<Si
   const means = new Map<number, number>();
   let mean = 0;
   for (const i of collections.slice(0, SAMPLED_COLLECTIONS)) {
-    [mean] = yield* insist<number>(group, ".range-sample", names[i]!);
+    [mean] = yield* askUntilAnswered<number>(group, ".range-sample", names[i]!);
     means.set(i, mean);
   }
   const keys = names.map((name, i) => ({

@@ -13,7 +13,7 @@ import type { ExportedElements, ExportedKeys } from "../../data/shard/ranges/tra
 import type { Move } from "../../core/placement/layout.ts";
 import { isEmpty, type Span, unitOf } from "../../core/placement/spans.ts";
 import type { RangedKeyspace } from "../catalog/ranges.ts";
-import { ask, change, type BackgroundTask, insist, rest } from "./background-task.ts";
+import { ask, change, type BackgroundTask, askUntilAnswered, rest } from "./background-task.ts";
 import { lastKeys } from "./measure.ts";
 
 const SLICE = { bytes: 1024 * 1024, records: 4000, collections: 128 } as const;
@@ -21,7 +21,7 @@ const SLICE = { bytes: 1024 * 1024, records: 4000, collections: 128 } as const;
 const COLLECTIONS_AT_A_TIME = 32;
 const RETRY_MS = 100;
 
-interface Passage {
+interface SliceTransfer {
   readonly step: number;
   readonly source: GroupId;
   readonly target: GroupId;
@@ -33,17 +33,18 @@ interface Passage {
 export function* takeStep({ name, groups, limits, layout }: RangedKeyspace): BackgroundTask {
   const { step, move, flushes } = layout;
   const present = { name, group: groups[0]!, step };
-  if (flushes[0] === step) for (const group of groups) yield* insist(group, ".range-flush", step);
+  if (flushes[0] === step) for (const group of groups) yield* askUntilAnswered(group, ".range-flush", step);
   else if (move!.switched) {
-    for (let left = 1; left > 0;) [left] = yield* insist<number>(groups[move!.source]!, ".range-purge", step);
+    for (let left = 1; left > 0;)
+      [left] = yield* askUntilAnswered<number>(groups[move!.source]!, ".range-purge", step);
   } else {
     const bytes = Math.min(SLICE.bytes, Math.ceil(limits.maxRangeBytes! / 8));
-    const passage = { step, source: groups[move!.source]!, target: groups[move!.target]!, bytes };
-    const slice = yield* freeze(passage, move!);
+    const transfer = { step, source: groups[move!.source]!, target: groups[move!.target]!, bytes };
+    const slice = yield* freeze(transfer, move!);
     if (slice === null) return yield* rest(RETRY_MS);
     if (!isEmpty(slice)) {
-      yield* copy(passage, slice);
-      const index = yield* handOver(passage);
+      yield* copy(transfer, slice);
+      const index = yield* handOver(transfer);
       if (index === null) return yield* rest(RETRY_MS);
       return yield* change({ type: "range-switched", ...present, reached: slice.from, index });
     }
@@ -51,14 +52,14 @@ export function* takeStep({ name, groups, limits, layout }: RangedKeyspace): Bac
   return yield* change({ type: "range-stepped", ...present });
 }
 
-function* freeze(passage: Passage, { from, reached }: Move): BackgroundTask<Span | null> {
-  const [expected] = yield* ask(passage.target, ".range-expect");
+function* freeze(transfer: SliceTransfer, { from, reached }: Move): BackgroundTask<Span | null> {
+  const [expected] = yield* ask(transfer.target, ".range-expect");
   if (expected instanceof Failure && expected.code !== "disk-full") return null;
-  const wanted = expected instanceof Failure ? NO_KEYS : yield* lastSlice(passage, { from, to: reached });
-  const [frozen] = yield* insist<Args | null>(
-    passage.source,
+  const wanted = expected instanceof Failure ? NO_KEYS : yield* lastSlice(transfer, { from, to: reached });
+  const [frozen] = yield* askUntilAnswered<Args | null>(
+    transfer.source,
     ".range-freeze",
-    passage.step,
+    transfer.step,
     wanted.from,
     wanted.to,
   );
@@ -66,7 +67,7 @@ function* freeze(passage: Passage, { from, reached }: Move): BackgroundTask<Span
 }
 
 /** Ends before the key that would make it too large, so that nobody else waits for a large collection. */
-function* lastSlice({ source, bytes }: Passage, span: Span): BackgroundTask<Span> {
+function* lastSlice({ source, bytes }: SliceTransfer, span: Span): BackgroundTask<Span> {
   const { keys, more } = yield* lastKeys(source, span);
   const room: Record<keyof typeof SLICE, number> = {
     bytes,
@@ -86,11 +87,11 @@ function* lastSlice({ source, bytes }: Passage, span: Span): BackgroundTask<Span
 /**
  * Afterwards the target has all of it: an export is refused only after another mover has copied everything.
  */
-function* copy({ step, source, target, bytes }: Passage, slice: Span): BackgroundTask {
+function* copy({ step, source, target, bytes }: SliceTransfer, slice: Span): BackgroundTask {
   const store = (...parcels: Args): BackgroundTask<unknown> =>
-    insist(target, ".range-import", step, slice.from, slice.to, ...parcels);
+    askUntilAnswered(target, ".range-import", step, slice.from, slice.to, ...parcels);
   for (let from: Uint8Array | null = EMPTY; from !== null;) {
-    const page: ExportedKeys | null = (yield* insist<ExportedKeys | null>(
+    const page: ExportedKeys | null = (yield* askUntilAnswered<ExportedKeys | null>(
       source,
       ".range-keys",
       step,
@@ -103,7 +104,7 @@ function* copy({ step, source, target, bytes }: Passage, slice: Span): Backgroun
     const open: Args[] = page[2].map((key) => [key, EMPTY]);
     while (open.length > 0) {
       const asked = open.splice(0, COLLECTIONS_AT_A_TIME);
-      const [elements] = yield* insist<ExportedElements | null>(
+      const [elements] = yield* askUntilAnswered<ExportedElements | null>(
         source,
         ".range-elements",
         step,
@@ -118,9 +119,9 @@ function* copy({ step, source, target, bytes }: Passage, slice: Span): Backgroun
 }
 
 /** Answers a log index from which on the target serves the slice. */
-function* handOver({ step, source, target }: Passage): BackgroundTask<number | null> {
-  const [released] = yield* insist<readonly number[] | null>(source, ".range-release", step);
+function* handOver({ step, source, target }: SliceTransfer): BackgroundTask<number | null> {
+  const [released] = yield* askUntilAnswered<readonly number[] | null>(source, ".range-release", step);
   if (released === null) return null;
-  const [, seen] = yield* insist(target, ".range-adopt", step, source, ...released);
+  const [, seen] = yield* askUntilAnswered(target, ".range-adopt", step, source, ...released);
   return indexOf(seen!);
 }

@@ -151,21 +151,21 @@ export class RangeRouting {
   persist(attempt: Attempt, options: CallOptions, done: ReplyCallback): void {
     const { clock } = this.#host;
     const deadline = this.#deadlineOf(options);
-    let doubt: Reply = null;
+    let unknownOutcome: Reply = null;
     const answered: ReplyCallback = (reply, seen) => {
       const code = codeOf(reply);
       // The router makes `unknown` of a refusal that follows a lost answer. The envelope's home knows more.
       const isInDoubt = code === "unknown" && options.envelope !== undefined;
-      if (isInDoubt) doubt = reply;
+      if (isInDoubt) unknownOutcome = reply;
       if (code === "wrong-shard" || isInDoubt) this.park(again);
       else if (code !== null && (mayPass(code) || code === "session-expired" || code === "quarantined"))
-        done(doubt ?? reply, null);
+        done(unknownOutcome ?? reply, null);
       else done(reply, seen);
     };
     const again = (): void => {
       const timeout = deadline - clock.now();
       if (timeout > RETRY_MS) attempt({ ...options, timeout }, answered);
-      else done(doubt ?? MOVING, null);
+      else done(unknownOutcome ?? MOVING, null);
     };
     attempt(options, answered);
   }

@@ -6,7 +6,7 @@
 import type { GroupId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 
-export interface LinedWrite {
+export interface QueuedWrite {
   readonly deadline: Millis;
   /** Calls back once. Unless it was `refused`, its caller has been answered. */
   send(answered: (outcome: "taken" | "refused" | "failed") => void): void;
@@ -16,10 +16,10 @@ export interface LinedWrite {
 interface Line {
   readonly unit: string;
   /** All unanswered writes in order, and the subset that is not in flight. */
-  readonly writes: Set<LinedWrite>;
-  unsent: LinedWrite[];
-  flying: number;
-  proven: GroupId | null;
+  readonly writes: Set<QueuedWrite>;
+  unsent: QueuedWrite[];
+  inFlight: number;
+  acceptedBy: GroupId | null;
   isRefused: boolean;
   isSending: boolean;
 }
@@ -34,15 +34,15 @@ export class WriteLines {
     this.#groupOf = groupOf;
   }
 
-  add(unit: string, write: LinedWrite): void {
+  add(unit: string, write: QueuedWrite): void {
     let line = this.#lines.get(unit);
     if (line === undefined) {
       line = {
         unit,
         writes: new Set(),
         unsent: [],
-        flying: 0,
-        proven: null,
+        inFlight: 0,
+        acceptedBy: null,
         isRefused: false,
         isSending: false,
       };
@@ -57,9 +57,9 @@ export class WriteLines {
   /** Tries again what was refused, and gives up what has waited until `limit` is past its deadline. */
   review(limit: Millis): void {
     for (const line of Array.from(this.#lines.values())) {
-      if (line.isRefused && line.flying === 0) {
+      if (line.isRefused && line.inFlight === 0) {
         line.isRefused = false;
-        line.proven = null;
+        line.acceptedBy = null;
         line.unsent = [...line.writes];
       }
       const late = line.unsent.filter(({ deadline }) => deadline <= limit);
@@ -78,9 +78,9 @@ export class WriteLines {
     let sent = 0;
     while (sent < line.unsent.length && !line.isRefused) {
       const group = this.#groupOf(line.unit);
-      if (line.proven !== group) {
-        if (line.flying > 0) break;
-        line.proven = null;
+      if (line.acceptedBy !== group) {
+        if (line.inFlight > 0) break;
+        line.acceptedBy = null;
       }
       this.#send(line, line.unsent[sent++]!, group);
     }
@@ -89,16 +89,16 @@ export class WriteLines {
     if (line.writes.size === 0 && this.#lines.get(line.unit) === line) this.#lines.delete(line.unit);
   }
 
-  #send(line: Line, write: LinedWrite, group: GroupId): void {
-    line.flying++;
+  #send(line: Line, write: QueuedWrite, group: GroupId): void {
+    line.inFlight++;
     this.waiting--;
     write.send((outcome) => {
-      line.flying--;
+      line.inFlight--;
       if (outcome === "refused") {
         line.isRefused = true;
         this.waiting++;
       } else line.writes.delete(write);
-      if (outcome === "taken") line.proven = group;
+      if (outcome === "taken") line.acceptedBy = group;
       this.#advance(line);
     });
   }

@@ -16,10 +16,10 @@ import { salvageMerging } from "./merging.ts";
 import { bestCopy } from "./ordered-logs.ts";
 import { OrderedShard } from "./ordered.ts";
 import { salvagePerKey } from "./per-key.ts";
-import { Sieve, withReportsOf } from "./quarantined.ts";
+import { QuarantineFilter, withReportsOf } from "./quarantined.ts";
 import { settleRanges } from "./ranges.ts";
-import type { Remains, Salvaged } from "./salvaged.ts";
-import { blankBench, type Survivor, takeCopies } from "./survivor.ts";
+import type { ShardRemains, Salvaged } from "./salvaged.ts";
+import { emptyRecords, type Survivor, takeCopies } from "./survivor.ts";
 import { settleTransactions, type TransactionReport } from "./transactions.ts";
 
 export interface ShardReport extends Pick<Salvaged, "sources" | "keys" | "lastWrite" | "tail"> {
@@ -68,7 +68,7 @@ export async function examine(
       (before, { name }) => applyCatalogCommand(before, { type: "migration-cancel", name }).catalog,
       withHandoversCalledOff(newest),
     );
-  const found = new Map<Remains, Salvaged>();
+  const found = new Map<ShardRemains, Salvaged>();
   const ordered = new Map<GroupId, OrderedShard>();
   const all = [...remainsOf(survivors, catalog)];
   for (const remains of all) {
@@ -102,7 +102,7 @@ export async function examine(
   };
 }
 
-function* remainsOf(survivors: readonly Survivor[], catalog: Catalog): Iterable<Remains> {
+function* remainsOf(survivors: readonly Survivor[], catalog: Catalog): Iterable<ShardRemains> {
   const groups = new Map(catalog.groups.map((group) => [group.id, group]));
   for (const keyspace of catalog.keyspaces) {
     const { external, ordered } = promisesOf(keyspace.replication);
@@ -111,15 +111,15 @@ function* remainsOf(survivors: readonly Survivor[], catalog: Catalog): Iterable<
       yield {
         keyspace,
         group: groups.get(id)!,
-        sieve: new Sieve(catalog, id, ordered),
+        filter: new QuarantineFilter(catalog, id, ordered),
         copies: takeCopies(survivors, id),
-        blank: blankBench(survivors[0]!, id),
+        blank: emptyRecords(survivors[0]!, id),
       };
     }
   }
 }
 
-async function salvage(remains: Remains): Promise<Salvaged> {
+async function salvage(remains: ShardRemains): Promise<Salvaged> {
   const { name, replication } = remains.keyspace;
   const { ordered, merges } = promisesOf(replication);
   try {
@@ -133,7 +133,7 @@ async function salvage(remains: Remains): Promise<Salvaged> {
 }
 
 const reportOf = (
-  { keyspace, group, copies, sieve }: Remains,
+  { keyspace, group, copies, filter }: ShardRemains,
   { sources, keys, lastWrite, tail }: Salvaged,
 ): ShardReport => ({
   keyspace: keyspace.name,
@@ -145,5 +145,5 @@ const reportOf = (
   keys,
   lastWrite,
   tail,
-  skipped: sieve.skipped,
+  skipped: filter.skipped,
 });

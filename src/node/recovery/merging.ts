@@ -7,18 +7,18 @@ import { MergingShard } from "../../data/merging/index.ts";
 import { Meta } from "../../data/merging/meta.ts";
 import { gossipCodec } from "../../protocols/gossip/index.ts";
 import { born, recover } from "../../protocols/merging/index.ts";
-import { namesOf, type Remains, type Salvaged } from "./salvaged.ts";
+import { namesOf, type ShardRemains, type Salvaged } from "./salvaged.ts";
 import type { Copy } from "./survivor.ts";
-import type { Workbench } from "./workbench.ts";
+import type { OfflineRecords } from "./offline-records.ts";
 
 const PAGE_BYTES = 1024 * 1024;
 
 interface Opened {
-  readonly bench: Workbench;
+  readonly bench: OfflineRecords;
   readonly shard: MergingShard;
 }
 
-export async function salvageMerging(remains: Remains): Promise<Salvaged> {
+export async function salvageMerging(remains: ShardRemains): Promise<Salvaged> {
   const replayed: Opened[] = [];
   for (const copy of remains.copies) replayed.push(await replay(remains, copy));
   const [largest, ...others] = replayed.sort((a, b) => b.shard.keys - a.shard.keys);
@@ -44,7 +44,7 @@ export async function salvageMerging(remains: Remains): Promise<Salvaged> {
   };
 }
 
-async function open({ keyspace }: Remains, bench: Workbench, replica: ReplicaId): Promise<Opened> {
+async function open({ keyspace }: ShardRemains, bench: OfflineRecords, replica: ReplicaId): Promise<Opened> {
   const shard = new MergingShard(bench.records, {
     ...bench.stored,
     replica,
@@ -57,7 +57,7 @@ async function open({ keyspace }: Remains, bench: Workbench, replica: ReplicaId)
 const change = ({ bench, shard }: Opened, work: () => unknown): Promise<unknown> =>
   bench.change(work, () => shard.encodeMeta());
 
-async function replay(remains: Remains, { log, bench }: Copy): Promise<Opened> {
+async function replay(remains: ShardRemains, { log, bench }: Copy): Promise<Opened> {
   const { replica, entries, applied } = recover(
     log.map((bytes) => gossipCodec.decodeRecord(bytes)),
     bench.records.appliedIndex,
@@ -69,7 +69,7 @@ async function replay(remains: Remains, { log, bench }: Copy): Promise<Opened> {
     await change(opened, () => {
       if (kind === "adopt") return shard.adopt(bytes);
       if (kind === "merge") return bench.finish(shard.merge(bytes));
-      return bench.finish(remains.sieve.start(shard, index, decodeBatch(bytes)));
+      return bench.finish(remains.filter.start(shard, index, decodeBatch(bytes)));
     });
   }
   return opened;

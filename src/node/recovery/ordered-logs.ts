@@ -16,7 +16,7 @@ import { recover as recoverRelay } from "../../protocols/relay/recovery.ts";
 import { nextTerm } from "../../protocols/relay/terms.ts";
 import { PROTOCOLS } from "../replication/protocols.ts";
 import { formatOf } from "../replication/record-formats.ts";
-import type { Rebirth } from "./salvaged.ts";
+import type { NewReplica } from "./salvaged.ts";
 import type { Copy } from "./survivor.ts";
 
 interface Reading {
@@ -31,7 +31,7 @@ interface Reading {
 interface LogFormat {
   /** Returns null if the replica has no state. */
   read(log: readonly Uint8Array[], applied: LogIndex): Reading | null;
-  first(rebirth: Rebirth): readonly Bytes[];
+  first(replica: NewReplica): readonly Bytes[];
 }
 
 const RAFT: LogFormat = {
@@ -80,8 +80,8 @@ const FORMATS = new Map([
   [PROTOCOLS.active.format, underViews(activeCodec)],
 ]);
 
-export const firstLog = (replication: Replication, rebirth: Rebirth): readonly Uint8Array[] =>
-  FORMATS.get(PROTOCOLS[replication].format)!.first(rebirth).map(joined);
+export const firstLog = (replication: Replication, replica: NewReplica): readonly Uint8Array[] =>
+  FORMATS.get(PROTOCOLS[replication].format)!.first(replica).map(joined);
 
 export interface OrderedCopy extends Copy {
   readonly start: LogIndex;

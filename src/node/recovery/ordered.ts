@@ -14,13 +14,13 @@ import { claimOf } from "../../data/engine/holds.ts";
 import type { Step } from "../../data/engine/transaction-steps.ts";
 import type { Stepped } from "../replication/hosting/quarantine-guard.ts";
 import { bestCopy, firstLog, type OrderedCopy } from "./ordered-logs.ts";
-import { namesOf, type Rebirth, type Remains, type Salvaged } from "./salvaged.ts";
-import type { Workbench } from "./workbench.ts";
+import { namesOf, type NewReplica, type ShardRemains, type Salvaged } from "./salvaged.ts";
+import type { OfflineRecords } from "./offline-records.ts";
 import { DATA_TYPES } from "../../data/types/table.ts";
 
 export class OrderedShard implements Salvaged {
-  readonly remains: Remains;
-  readonly bench: Workbench;
+  readonly remains: ShardRemains;
+  readonly bench: OfflineRecords;
   readonly sources: readonly string[];
   /** The steps of transactions in its log, which has all that were taken after the time `horizon`. */
   readonly steps: { readonly step: Step; readonly time: number; readonly writes: readonly string[] }[] = [];
@@ -28,7 +28,7 @@ export class OrderedShard implements Salvaged {
   tail = 0;
   #machine: ShardMachine;
 
-  static async salvage(remains: Remains): Promise<OrderedShard> {
+  static async salvage(remains: ShardRemains): Promise<OrderedShard> {
     const best = bestCopy(remains.copies);
     // A newcomer that has received nothing yet is no copy of an empty shard.
     const isCopy =
@@ -38,7 +38,7 @@ export class OrderedShard implements Salvaged {
     return shard;
   }
 
-  private constructor(remains: Remains, copy: OrderedCopy | null) {
+  private constructor(remains: ShardRemains, copy: OrderedCopy | null) {
     this.remains = remains;
     this.bench = copy?.bench ?? remains.blank;
     this.sources = namesOf(copy === null ? [] : [copy]);
@@ -75,14 +75,14 @@ export class OrderedShard implements Salvaged {
     return (await this.#apply(() => this.#machine.start(batch)))[0]!;
   }
 
-  async renew(rebirth: Rebirth): Promise<readonly Uint8Array[]> {
-    await this.#skipTokens(rebirth.floor);
+  async renew(replica: NewReplica): Promise<readonly Uint8Array[]> {
+    await this.#skipTokens(replica.floor);
     this.edit((state) => {
-      state.version = rebirth.floor;
+      state.version = replica.floor;
       // A client that watches an absent key may have missed its creation and deletion.
       state.noteRemovalOfAll();
-    }, rebirth.floor);
-    return firstLog(this.remains.keyspace.replication, rebirth);
+    }, replica.floor);
+    return firstLog(this.remains.keyspace.replication, replica);
   }
 
   /** Most types take their fencing tokens from the shard's version; some count their own. */
@@ -115,7 +115,7 @@ export class OrderedShard implements Salvaged {
           this.steps.push({ step: operation.step, time: batch.time, writes: claimOf(operation).writes });
       if (index <= applied) continue;
       this.tail++;
-      await this.#apply(() => this.remains.sieve.start(this.#machine, index, batch));
+      await this.#apply(() => this.remains.filter.start(this.#machine, index, batch));
     }
   }
 

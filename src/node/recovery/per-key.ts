@@ -8,7 +8,7 @@ import { paxosCodec } from "../../protocols/paxos/codec.ts";
 import { unapplied } from "../../protocols/paxos/journal.ts";
 import type { Change, Slot, Standing, Value } from "../../protocols/paxos/messages.ts";
 import { SlotStore } from "../replication/per-key/slot-store.ts";
-import { namesOf, type Remains, type Salvaged } from "./salvaged.ts";
+import { namesOf, type ShardRemains, type Salvaged } from "./salvaged.ts";
 import type { Copy } from "./survivor.ts";
 
 interface Acceptor extends Copy {
@@ -22,7 +22,7 @@ interface Chosen {
   readonly value: Value;
 }
 
-export async function salvagePerKey({ copies, blank: bench }: Remains): Promise<Salvaged> {
+export async function salvagePerKey({ copies, blank: bench }: ShardRemains): Promise<Salvaged> {
   const acceptors = current(copies.map(replay));
   const most = (of: (standing: Standing) => number): number =>
     Math.max(0, ...acceptors.map(({ standing }) => of(standing)));

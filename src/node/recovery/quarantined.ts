@@ -4,7 +4,7 @@
 import type { GroupId } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/machine.ts";
 import type { Batch } from "../../data/engine/batch.ts";
-import { EMPTY_DOCKET, type Hold, withReport } from "../quarantine/docket.ts";
+import { EMPTY_QUARANTINE, type Hold, withReport } from "../quarantine/state.ts";
 import type { Catalog } from "../catalog/state.ts";
 import { describeOperation, identify, WatchList } from "../quarantine/operations.ts";
 import { stampOf } from "../quarantine/shard-guard.ts";
@@ -18,27 +18,27 @@ import type { Survivor } from "./survivor.ts";
  * before it was reported.
  */
 export function withReportsOf(survivors: readonly Survivor[], catalog: Catalog): Catalog {
-  const kept = survivors.flatMap(({ quarantine }) => quarantine ?? []);
-  if (kept.length === 0) return catalog;
-  const newest = kept.reduce(
+  const saved = survivors.flatMap(({ quarantine }) => quarantine ?? []);
+  if (saved.length === 0) return catalog;
+  const newest = saved.reduce(
     (best, { docket }) => (docket.version > best.version ? docket : best),
-    catalog.quarantine ?? EMPTY_DOCKET,
+    catalog.quarantine ?? EMPTY_QUARANTINE,
   );
-  const quarantine = kept
+  const quarantine = saved
     .flatMap(({ unfiled }) => unfiled)
-    .reduce((docket, testimony) => withReport(catalog, docket, testimony), newest);
+    .reduce((state, report) => withReport(catalog, state, report), newest);
   return { ...catalog, quarantine };
 }
 
 /** Filters quarantined writes out of one group's logs. */
-export class Sieve {
+export class QuarantineFilter {
   /** Commands and keys of the writes that were left out. */
   readonly skipped: string[] = [];
   readonly #holds: readonly Hold[];
   readonly #cases: WatchList<Case>;
 
   /** A replica that merges skips only what it has pledged to: others may have the effect of anything else. */
-  constructor({ quarantine = EMPTY_DOCKET }: Catalog, group: GroupId, isOrdered: boolean) {
+  constructor({ quarantine = EMPTY_QUARANTINE }: Catalog, group: GroupId, isOrdered: boolean) {
     this.#holds = quarantine.holds.filter((hold) => hold.group === group);
     const cases = quarantine.cases.filter(
       ({ state, service }) => isOrdered && state === "quarantined" && service === null,

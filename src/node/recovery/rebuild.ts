@@ -20,8 +20,8 @@ import type { ExportedChunk } from "../../io/storage/state/snapshot-export.ts";
 import type { ImportResult } from "../../io/storage/state/snapshot-import.ts";
 import type { Examination } from "./examine.ts";
 import { firstLog } from "./ordered-logs.ts";
-import { blankBench, closeOffline, openOffline, type Place } from "./survivor.ts";
-import { promised, type Workbench } from "./workbench.ts";
+import { emptyRecords, closeOffline, openOffline, type OfflineWorld } from "./survivor.ts";
+import { promised, type OfflineRecords } from "./offline-records.ts";
 
 /**
  * How far each counter jumps: more than the lost nodes can have issued unseen. Versions jump no further
@@ -40,7 +40,7 @@ export interface Rebuilt {
 /** `place`: empty, or left unfinished by an earlier attempt. */
 export async function rebuild(
   examination: Examination,
-  place: Place,
+  place: OfflineWorld,
   name: string,
   fenceSurvivors: (fence: Fence) => Promise<void>,
   onShard?: (done: number, total: number) => void,
@@ -50,22 +50,22 @@ export async function rebuild(
   const cluster = [...random.bytes(16)].map((byte) => byte.toString(16).padStart(2, "0")).join("");
   const self = firstNode(examination.catalog, name, identity.instance);
   const floor = floorOf(examination);
-  const rebirth = { node: self.id, floor };
+  const replica = { node: self.id, floor };
 
   await promised((done) => writeFence(disk, { why: "unfinished" }, done));
   for (const folder of ["log", "state"]) await promised((done) => disk.removeFolder(folder, done));
   const storage = await openOffline(place, identity.instance, false);
   try {
-    const system = blankBench(examination.survivors[0]!, SYSTEM_GROUP);
+    const system = emptyRecords(examination.survivors[0]!, SYSTEM_GROUP);
     await system.change(
       () => storeCatalog(system.records, successorOf(examination, self, clock.wall())),
       () => EMPTY,
     );
     system.stamp(floor, EMPTY);
-    await install(storage, SYSTEM_GROUP, system, firstLog("raft", rebirth));
+    await install(storage, SYSTEM_GROUP, system, firstLog("raft", replica));
     for (const [done, [group, shard]] of [...examination.salvaged].entries()) {
       onShard?.(done, examination.salvaged.size);
-      await install(storage, group, shard.bench, await shard.renew(rebirth));
+      await install(storage, group, shard.bench, await shard.renew(replica));
     }
   } finally {
     await closeOffline(storage);
@@ -110,7 +110,7 @@ function firstNode({ nodes, nextNode }: Catalog, name: string, instance: string)
   };
 }
 
-/** Keyspaces keep the number of replicas that they ask for: nodes that join make up for it (`regrown`). */
+/** Keyspaces keep the number of replicas that they ask for: nodes that join make up for it (`withRecoveredReplicas`). */
 function successorOf({ catalog, survivors, salvaged }: Examination, self: CatalogNode, at: number): Catalog {
   const only = [self.id];
   const alone = ({
@@ -151,7 +151,7 @@ function successorOf({ catalog, survivors, salvaged }: Examination, self: Catalo
 async function install(
   { state, log }: OpenStorage,
   group: GroupId,
-  bench: Workbench,
+  bench: OfflineRecords,
   records: readonly Uint8Array[],
 ): Promise<void> {
   const snapshot = await bench.snapshot();

@@ -1,19 +1,19 @@
 /** The result of recovering one shard, independent of its protocol. */
 import type { NodeId } from "../../core/ids.ts";
 import type { CatalogGroup, CatalogKeyspace } from "../catalog/state.ts";
-import type { Sieve } from "./quarantined.ts";
+import type { QuarantineFilter } from "./quarantined.ts";
 import type { Copy } from "./survivor.ts";
-import type { Workbench } from "./workbench.ts";
+import type { OfflineRecords } from "./offline-records.ts";
 
-export interface Remains {
+export interface ShardRemains {
   readonly keyspace: CatalogKeyspace;
   readonly group: CatalogGroup;
   readonly copies: readonly Copy[];
-  readonly sieve: Sieve;
-  readonly blank: Workbench;
+  readonly filter: QuarantineFilter;
+  readonly blank: OfflineRecords;
 }
 
-export interface Rebirth {
+export interface NewReplica {
   /** The one node of the new cluster. */
   readonly node: NodeId;
   /** Versions and log indexes go on from here. */
@@ -21,7 +21,7 @@ export interface Rebirth {
 }
 
 export interface Salvaged {
-  readonly bench: Workbench;
+  readonly bench: OfflineRecords;
   /** The nodes whose data it has. Empty: the shard is lost. */
   readonly sources: readonly string[];
   readonly keys: number;
@@ -32,7 +32,7 @@ export interface Salvaged {
   /** The highest of the shard's versions and log indexes. */
   readonly highest: number;
   /** Makes `bench` the state of the new replica, and returns the records of its log. */
-  renew(rebirth: Rebirth): Promise<readonly Uint8Array[]>;
+  renew(replica: NewReplica): Promise<readonly Uint8Array[]>;
 }
 
 export const namesOf = (copies: readonly Copy[]): string[] =>

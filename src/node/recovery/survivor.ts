@@ -7,19 +7,19 @@ import { DiskError, type World } from "../../core/world.ts";
 import type { EstablishedIdentity } from "../cluster/formation.ts";
 import { DEFAULT_NODE_LIMITS } from "../options.ts";
 import type { BlackBox } from "../quarantine/black-box.ts";
-import { type Kept, readKept } from "../quarantine/docket-store.ts";
+import { type SavedQuarantine, readSaved } from "../quarantine/store.ts";
 import { type OpenStorage, openStorage } from "../storage/open-storage.ts";
 import { type Fence, readFence } from "../../io/storage/fence.ts";
 import { readIdentity, type StoredIdentity } from "../../io/storage/identity.ts";
 import { recoverLog, type RecoveredLog } from "../../io/storage/log/recovery.ts";
-import { promised, Workbench } from "./workbench.ts";
+import { promised, OfflineRecords } from "./offline-records.ts";
 
-export type Place = Pick<World, "clock" | "disk" | "random">;
+export type OfflineWorld = Pick<World, "clock" | "disk" | "random">;
 
 export interface Survivor {
   readonly identity: Pick<EstablishedIdentity, "name" | "cluster" | "node" | "peerVersion">;
   readonly fence: Fence | null;
-  readonly quarantine: Kept | null;
+  readonly quarantine: SavedQuarantine | null;
   readonly wasTorn: boolean;
   readonly storage: OpenStorage;
 }
@@ -30,20 +30,23 @@ export interface Copy {
   /** The protocol generation, which grows with each migration to another protocol. */
   readonly era: number;
   readonly log: readonly Uint8Array[];
-  readonly bench: Workbench;
+  readonly bench: OfflineRecords;
 }
 
 /**
  * Returns null if the directory never belonged to a cluster. Runs the same checks as a starting node, and
  * rejects with `DiskError`.
  */
-export async function openSurvivor(place: Place, box: Pick<BlackBox, "kept">): Promise<Survivor | null> {
+export async function openSurvivor(
+  place: OfflineWorld,
+  box: Pick<BlackBox, "kept">,
+): Promise<Survivor | null> {
   const { disk } = place;
   const stored = await promised<StoredIdentity | null>((done) => readIdentity(disk, done));
   if (stored === null) throw new DiskError("corrupt", "identity.json", "the file is missing");
   const { instance, cluster, node } = stored;
   if (cluster === null || node === null) return null;
-  const quarantine = readKept(box, instance);
+  const quarantine = readSaved(box, instance);
   const { tail, wasTorn = false } = await promised<RecoveredLog>((done) =>
     recoverLog(disk, "log", instance, () => undefined, done),
   );
@@ -53,7 +56,11 @@ export async function openSurvivor(place: Place, box: Pick<BlackBox, "kept">): P
 }
 
 /** Later failures reach whoever waits for the store. */
-export const openOffline = (world: Place, instance: string, hasServed: boolean): Promise<OpenStorage> =>
+export const openOffline = (
+  world: OfflineWorld,
+  instance: string,
+  hasServed: boolean,
+): Promise<OpenStorage> =>
   new Promise((resolve, onFailed) => {
     const ignore = (): void => undefined;
     const unheard = { waitFor: ignore, onPressure: ignore, onFlushed: ignore };
@@ -72,9 +79,9 @@ export const takeCopies = (survivors: readonly Survivor[], group: GroupId): Copy
     const log = survivor.storage.recovered.take(group);
     return log === undefined
       ? []
-      : { survivor, era, log, bench: new Workbench(survivor.storage.state, group) };
+      : { survivor, era, log, bench: new OfflineRecords(survivor.storage.state, group) };
   });
 
 /** Empty records to build a group in, under a number that no catalog reaches. */
-export const blankBench = ({ storage }: Survivor, group: GroupId): Workbench =>
-  new Workbench(storage.state, groupId(2 ** 31 + group));
+export const emptyRecords = ({ storage }: Survivor, group: GroupId): OfflineRecords =>
+  new OfflineRecords(storage.state, groupId(2 ** 31 + group));

@@ -8,7 +8,7 @@ import type { MembershipInfo, NodeInfo, NodeStatus, Obstacle } from "../../api/s
 import type { NodeMetrics, MeasuredLegs } from "../api.ts";
 import type { Channels } from "../channels/channels.ts";
 import type { Identity } from "../cluster/formation.ts";
-import { describeRelapses } from "../cluster/healing.ts";
+import { describeRepeatedDamage } from "../cluster/healing.ts";
 import { noMembership } from "../cluster/members.ts";
 import type { NodeOptions } from "../options.ts";
 import type { Requests } from "../requests/requests.ts";
@@ -124,7 +124,7 @@ export class Report {
       replicas: running === null ? [] : [...running.replicas.all()],
       storage: {
         healthy: trouble === null && doubt === null,
-        problem: trouble?.reason ?? doubt ?? describeRelapses(identity, world.clock.wall()),
+        problem: trouble?.reason ?? doubt ?? describeRepeatedDamage(identity, world.clock.wall()),
         ...(identity.damaged === undefined ? {} : { healing: identity.damaged.problem }),
         logBytes: running?.storage.log.stats().bytes ?? 0,
         overlayBytes: running?.storage.state.overlayBytes() ?? 0,
@@ -203,7 +203,7 @@ export class Report {
         transactions_repeated_total: running?.coordinator.counters.repeated ?? 0,
         transactions_recovered_total: totals?.recoveredTransactions ?? 0,
         quarantine_refusals_total: running?.quarantine.counters.refused ?? 0,
-        quarantine_notes_total: running?.quarantine.notes ?? 0,
+        quarantine_notes_total: running?.quarantine.counters.notes ?? 0,
         writes_lost_total: this.counters.writesLost,
         leader_changes_total: this.counters.leaderChanges,
         leader_moves_requests_total: totals?.leaderMoves.requests ?? 0,

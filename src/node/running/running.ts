@@ -124,11 +124,9 @@ export class Running {
       options: options.quarantine,
       name: options.name,
       instance: identity.instance,
-      life: node.epoch,
       committedVersion: committedVersion(identity),
       clusterVersion: () => table().clusterVersion,
       catalog: () => table().catalog,
-      file: (report, done) => node.change(report, ({ ok }) => done(ok)),
       replica: (group) => replicas.get(group),
       schedule: (replica) => loop.scheduleReplica(replica),
     });

@@ -5,13 +5,13 @@
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { ClassicLevel } from "classic-level";
-import type { Supervision } from "../../server/backup/attempts.ts";
-import { type Change, decodeChanges, groupOfChanges, META } from "../../server/backup/changes.ts";
-import { decodeChunk } from "../../server/backup/chunks.ts";
-import { BackupError } from "../../server/backup/errors.ts";
+import type { Supervision } from "./attempts.ts";
+import { type Change, decodeChanges, groupOfChanges, META } from "./changes.ts";
+import { decodeChunk } from "./chunks.ts";
+import { BackupError } from "./errors.ts";
 import { type Manifest, type SavedKeyspace, sha256, timeText } from "./repository/manifest.ts";
 import type { Repository } from "./repository/repository.ts";
-import { countInto } from "../../server/backup/take.ts";
+import { countInto } from "./take.ts";
 import type { LoadedRange, LoadedRecord } from "../../core/records.ts";
 import { elementSpace } from "../../data/engine/header.ts";
 import { EMPTY } from "../../data/engine/keys.ts";

@@ -1,7 +1,7 @@
 /** Quarantine over HTTP: what `GET /v1/quarantine` answers, and what `POST /v1/admin` takes. */
 import { z } from "zod";
 import { EVIDENCE, HARMS } from "../../api/quarantine.ts";
-import { MAX_INCIDENTS, MAX_REQUEST_CHARACTERS } from "../../node/quarantine/judging/cases.ts";
+import { MAX_INCIDENTS, MAX_REQUEST_CHARACTERS } from "../../node/quarantine/rules/cases.ts";
 import { FINGERPRINT } from "../../api/quarantine.ts";
 
 const fingerprint = z.string().toLowerCase().regex(FINGERPRINT, "must be 20 hexadecimal digits");

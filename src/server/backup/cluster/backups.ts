@@ -3,9 +3,9 @@
  * nodes.
  */
 import { randomBytes } from "node:crypto";
-import { inParallel } from "../../backup/attempts.ts";
-import type { BackupEndpoint, Changes, Cut, CutRequest } from "../../backup/endpoint.ts";
-import { BackupError, Interruption } from "../../backup/errors.ts";
+import { inParallel } from "../attempts.ts";
+import type { BackupEndpoint, Changes, Cut, CutRequest } from "../endpoint.ts";
+import { BackupError, Interruption } from "../errors.ts";
 import { specSchema, stampOf, usersSchema } from "../repository/manifest.ts";
 import type { NodeId } from "../../../core/ids.ts";
 import { promisesOf } from "../../../core/replications.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { persist } from "../../backup/attempts.ts";
-import { Chunker, decodeChunk } from "../../backup/chunks.ts";
-import { Interruption } from "../../backup/errors.ts";
+import { persist } from "../attempts.ts";
+import { Chunker, decodeChunk } from "../chunks.ts";
+import { Interruption } from "../errors.ts";
 import { binaryString } from "../../../core/bytes.ts";
 import { groupId, nodeId } from "../../../core/ids.ts";
 import type { Reply } from "../../../core/reply.ts";

@@ -3,8 +3,8 @@
  * of merging shards.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { inParallel } from "../../backup/attempts.ts";
-import { Interruption } from "../../backup/errors.ts";
+import { inParallel } from "../attempts.ts";
+import { Interruption } from "../errors.ts";
 import type { NodeId } from "../../../core/ids.ts";
 import type { RecordReader } from "../../../core/records.ts";
 import { Failure } from "../../../core/reply.ts";
@@ -44,7 +44,7 @@ export interface Moment {
 }
 
 /** A leader is missing, a replica is behind, or writes went on. Journals are unharmed. */
-export class NoMoment extends Interruption {
+export class NoConsistentCut extends Interruption {
   pauseMilliseconds = 0;
 }
 
@@ -60,7 +60,7 @@ async function caughtUp(commandNumber: number, take: () => Promise<Snapshot>): P
     const snapshot = await take();
     const state = stateOf(snapshot.meta);
     if (state.version >= commandNumber) return { ...snapshot, state };
-    if (performance.now() > end) throw new NoMoment("a replica is behind");
+    if (performance.now() > end) throw new NoConsistentCut("a replica is behind");
   }
 }
 
@@ -122,7 +122,7 @@ export class Cutter {
   ): Promise<Moment> {
     const positions = () =>
       inParallel(shards, Infinity, (shard) => this.#positionOf(shard)).catch((error: unknown) => {
-        throw error instanceof Interruption ? new NoMoment(error.message) : error;
+        throw error instanceof Interruption ? new NoConsistentCut(error.message) : error;
       });
     const takeAll = (wanted: readonly Position[], earlier: readonly Snapshot[]) =>
       inParallel([...shards.keys()], Infinity, (i) => take(i, wanted[i]![0], earlier[i]));
@@ -140,21 +140,21 @@ export class Cutter {
       for (;;) {
         const time = this.#holder.node.wall();
         const after = await positions();
-        let restless = after.findIndex(
+        let moving = after.findIndex(
           ([number, prepared], i) => number !== before[i]![0] || prepared + before[i]![1] > 0,
         );
-        if (restless < 0) {
+        if (moving < 0) {
           snapshots = await takeAll(after, snapshots);
-          restless = snapshots.findIndex(({ state }, i) => state.version !== after[i]![0]);
+          moving = snapshots.findIndex(({ state }, i) => state.version !== after[i]![0]);
         }
-        if (restless < 0) return { snapshots, time, pauseMilliseconds: paused() };
+        if (moving < 0) return { snapshots, time, pauseMilliseconds: paused() };
         if (paused() === limit)
-          throw new NoMoment(`${titleOf(shards[restless]!)} did not come to rest within ${limit} ms`);
+          throw new NoConsistentCut(`${titleOf(shards[moving]!)} did not come to rest within ${limit} ms`);
         before = after;
         await sleep(POLL_MS);
       }
     } catch (error) {
-      if (error instanceof NoMoment) error.pauseMilliseconds = paused();
+      if (error instanceof NoConsistentCut) error.pauseMilliseconds = paused();
       throw error;
     } finally {
       this.#holder.tellAll({ type: "resume", cut: this.#cut });

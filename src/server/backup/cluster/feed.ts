@@ -2,8 +2,8 @@
  * Produces the moments after a cut from the journals of the replicas that supplied its snapshots
  * (src/server/backup/SPEC.md).
  */
-import { inParallel } from "../../backup/attempts.ts";
-import { type Cutter, NoMoment, type OrderedSnapshot, type Snapshot } from "./cut.ts";
+import { inParallel } from "../attempts.ts";
+import { type Cutter, NoConsistentCut, type OrderedSnapshot, type Snapshot } from "./cut.ts";
 import type { Chunks } from "./snapshot-chunks.ts";
 
 /** After this many attempts a new cut is more likely to succeed, since it may choose other replicas. */
@@ -53,7 +53,7 @@ export class Feed {
       ];
       return { time, pauseMilliseconds, changes };
     } catch (error) {
-      if (!(error instanceof NoMoment) || ++this.#attempt > MAX_ATTEMPTS) throw error;
+      if (!(error instanceof NoConsistentCut) || ++this.#attempt > MAX_ATTEMPTS) throw error;
       return { time: null, pauseMilliseconds: error.pauseMilliseconds, changes: [] };
     }
   }

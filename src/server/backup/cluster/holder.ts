@@ -1,6 +1,6 @@
 /** Each node's part in a cut: pauses writes, and holds snapshots and journals for the coordinator. */
-import { encodeChanges, META } from "../../backup/changes.ts";
-import { Interruption } from "../../backup/errors.ts";
+import { encodeChanges, META } from "../changes.ts";
+import { Interruption } from "../errors.ts";
 import { invariant } from "../../../core/assert.ts";
 import type { GroupId, NodeId } from "../../../core/ids.ts";
 import { EMPTY } from "../../../data/engine/keys.ts";

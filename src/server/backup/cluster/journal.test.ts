@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { decodeChanges } from "../../backup/changes.ts";
+import { decodeChanges } from "../changes.ts";
 import type { RecordTap } from "../../../core/records.ts";
 import { keySpaceOf, newCollectionHeader, newElementSpace } from "../../../data/engine/header.ts";
 import { SET } from "../../../data/types/set/sets.ts";

@@ -3,8 +3,8 @@
  * follows the shard.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Change } from "../../backup/changes.ts";
-import { Interruption } from "../../backup/errors.ts";
+import type { Change } from "../changes.ts";
+import { Interruption } from "../errors.ts";
 import { isElementSpace, isKeySpace } from "../../../data/engine/header.ts";
 import { ITEMS } from "../../../data/merging/items.ts";
 import type { ReplicaRecords } from "../../../node/backup/access.ts";

@@ -1,5 +1,5 @@
 /** The chunks of shards in which no single replica need have all acknowledged writes. */
-import { Chunker, decodeChunk } from "../../backup/chunks.ts";
+import { Chunker, decodeChunk } from "../chunks.ts";
 import { binaryString } from "../../../core/bytes.ts";
 import type { Piece } from "../../../data/engine/backup-pieces.ts";
 import { EMPTY } from "../../../data/engine/keys.ts";

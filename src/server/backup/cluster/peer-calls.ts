@@ -4,7 +4,7 @@
  */
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Interruption } from "../../backup/errors.ts";
+import { Interruption } from "../errors.ts";
 import type { NodeId } from "../../../core/ids.ts";
 import type { KvorumNode } from "../../../node/api.ts";
 

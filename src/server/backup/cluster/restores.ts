@@ -1,15 +1,9 @@
 /** Routes the keys of a backup to the shards that own them in this cluster. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { inParallel } from "../../backup/attempts.ts";
-import { decodeChunk } from "../../backup/chunks.ts";
-import {
-  type Destination,
-  emptyTally,
-  type RestoreEndpoint,
-  type Tally,
-  type Target,
-} from "../../backup/endpoint.ts";
-import { BackupError, Interruption } from "../../backup/errors.ts";
+import { inParallel } from "../attempts.ts";
+import { decodeChunk } from "../chunks.ts";
+import { type Destination, emptyTally, type RestoreEndpoint, type Tally, type Target } from "../endpoint.ts";
+import { BackupError, Interruption } from "../errors.ts";
 import { type Spec, specSchema, type Users } from "../repository/manifest.ts";
 import { binaryBytes, binaryString, ByteWriter } from "../../../core/bytes.ts";
 import type { ErrorCode } from "../../../core/errors.ts";

@@ -1,5 +1,5 @@
 /** Wraps a node's callbacks as promises, and classifies its failures as transient or permanent. */
-import { BackupError, Interruption } from "../../backup/errors.ts";
+import { BackupError, Interruption } from "../errors.ts";
 import { binaryBytes } from "../../../core/bytes.ts";
 import { ERRORS, type ErrorCode, mayPass, hintFor } from "../../../core/errors.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";

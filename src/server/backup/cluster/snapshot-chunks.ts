@@ -1,6 +1,6 @@
 /** The chunks of one replica's snapshot. */
-import { type Change, encodeChanges } from "../../backup/changes.ts";
-import { Chunker } from "../../backup/chunks.ts";
+import { type Change, encodeChanges } from "../changes.ts";
+import { Chunker } from "../chunks.ts";
 import type { LoadedRange, LoadedRecord } from "../../../core/records.ts";
 import { stagedSpace, STAGES } from "../../../data/shard/backup/commands.ts";
 import { elementCount, elementSpace, isCollection } from "../../../data/engine/header.ts";

@@ -1,10 +1,9 @@
 import { describe, expect, test } from "vitest";
 import { binaryBytes } from "../../../core/bytes.ts";
-import type { Accusation, Case, Incident } from "../../../api/quarantine.ts";
+import { type Accusation, type Case, type Incident, FINGERPRINT } from "../../../api/quarantine.ts";
 import { accuse, acquit, MAX_CASES, openCases, release, withFinding } from "./cases.ts";
-import { FINGERPRINT } from "../../../api/quarantine.ts";
 import { fingerprintOf } from "./fingerprint.ts";
-import { type Passage, Witness } from "./witness.ts";
+import { type ForwardedRequest, ProxyDetector } from "./proxy-detector.ts";
 
 const print = (...parts: string[]): string => fingerprintOf(0, parts.map(binaryBytes));
 const NONE: readonly Case[] = [];
@@ -43,7 +42,7 @@ describe("cases", () => {
     [[against("a", "bystander"), against("a", "noted")], "suspected"],
     [["a", "b", "c", "d"].map((victim) => against(victim, "bystander")), "suspected"],
     [[against("a", "noted"), against("b", "noted", "x", 1001)], "suspected"],
-  ])("are judged by their evidence: %#", (accusations, state) => {
+  ])("get their state from their evidence: %#", (accusations, state) => {
     const cases = accusations.reduce(accuse, NONE);
     expect(cases).toMatchObject([{ state }]);
     expect(accuse(cases, accusations.at(-1)!)).toBe(cases);
@@ -52,12 +51,12 @@ describe("cases", () => {
   test("survival clears a suspect only, and a late report does not undo a release", () => {
     const cleared = acquit(accuse(NONE, against("a", "noted")), print("x"));
     expect(accuse(cleared, against("b", "noted"))).toMatchObject([{ state: "suspected" }]);
-    const convicted = accuse(NONE, against("a", "proof"));
-    expect(acquit(convicted, print("x"))).toBe(convicted);
-    expect(openCases(accuse(release(convicted, print("x")), against("a", "proof")), 0)).toEqual([]);
+    const quarantined = accuse(NONE, against("a", "proof"));
+    expect(acquit(quarantined, print("x"))).toBe(quarantined);
+    expect(openCases(accuse(release(quarantined, print("x")), against("a", "proof")), 0)).toEqual([]);
   });
 
-  test("suspects do not crowd out a verdict", () => {
+  test("suspects do not crowd out a quarantined request", () => {
     const suspects = Array.from({ length: 2 * MAX_CASES }, (_, i) => against("a", "bystander", `r${i}`));
     const cases = [against("a", "proof"), ...suspects].reduce(accuse, NONE);
     expect(cases).toHaveLength(MAX_CASES);
@@ -65,44 +64,51 @@ describe("cases", () => {
   });
 });
 
-describe("a witness", () => {
-  const to = (server: string, request: string): Passage => ({ fingerprint: print(request), request, server });
-  const lose = (witness: Witness, victim: string): void =>
-    witness.lost({ victim, event: "1", at: 0, harm: "death" });
+describe("the detector of a proxy", () => {
+  const to = (server: string, request: string): ForwardedRequest => ({
+    fingerprint: print(request),
+    request,
+    server,
+  });
+  const lose = (detector: ProxyDetector, victim: string): void =>
+    detector.lost({ victim, event: "1", at: 0, harm: "death" });
 
-  test("convicts the killer among bystanders with its second victim, for other proxies too", () => {
-    const witness = new Witness("rooms", 1000);
-    for (const request of ["bystander", "killer"]) witness.admit(to("a", request), 0);
-    lose(witness, "a");
+  test("quarantines the killer among bystanders with its second victim, for other proxies too", () => {
+    const detector = new ProxyDetector("rooms", 1000);
+    for (const request of ["bystander", "killer"]) detector.admit(to("a", request), 0);
+    lose(detector, "a");
     const [bystander, killer] = [to("b", "bystander"), to("b", "killer")];
-    expect([bystander, killer].map((each) => witness.admit(each, 0).type)).toEqual(["trial", "wait"]);
-    witness.answered(bystander);
-    expect([killer, to("c", "killer")].map((each) => witness.admit(each, 0).type)).toEqual(["trial", "wait"]);
-    witness.probed(killer);
-    lose(witness, "b");
-    const shared = witness.unfiled.reduce(withFinding, NONE);
-    const other = new Witness("rooms");
+    expect([bystander, killer].map((each) => detector.admit(each, 0).type)).toEqual(["trial", "wait"]);
+    detector.answered(bystander);
+    expect([killer, to("c", "killer")].map((each) => detector.admit(each, 0).type)).toEqual([
+      "trial",
+      "wait",
+    ]);
+    detector.probed(killer);
+    lose(detector, "b");
+    const shared = detector.unfiled.reduce(withFinding, NONE);
+    const other = new ProxyDetector("rooms");
     other.follow(shared);
-    for (const proxy of [witness, other]) {
+    for (const proxy of [detector, other]) {
       expect(proxy.admit(to("c", "killer"), 0).type).toBe("refuse");
       expect(proxy.admit(to("c", "bystander"), 0).type).toBe("pass");
     }
     expect(other.admit(to("c", "killer"), 1000).type).toBe("pass");
-    witness.follow(release(shared, print("killer")), witness.unfiled);
-    expect(witness.admit(to("c", "killer"), 0).type).toBe("pass");
+    detector.follow(release(shared, print("killer")), detector.unfiled);
+    expect(detector.admit(to("c", "killer"), 0).type).toBe("pass");
   });
 
-  test("convicts neither a hot request nor one that meets dead servers", () => {
-    const witness = new Witness("rooms");
+  test("quarantines neither a hot request nor one that meets dead servers", () => {
+    const detector = new ProxyDetector("rooms");
     const first = to("a", "hot");
-    witness.admit(first, 0);
-    witness.answered(first);
+    detector.admit(first, 0);
+    detector.answered(first);
     for (const server of ["a", "b", "c"]) {
-      expect(witness.admit(to(server, "hot"), 0).type).toBe("pass");
-      witness.admit(to(server, "unlucky"), 0);
-      lose(witness, server);
+      expect(detector.admit(to(server, "hot"), 0).type).toBe("pass");
+      detector.admit(to(server, "unlucky"), 0);
+      lose(detector, server);
     }
-    expect(witness.unfiled.reduce(withFinding, NONE)).toMatchObject([
+    expect(detector.unfiled.reduce(withFinding, NONE)).toMatchObject([
       { request: "unlucky", state: "suspected" },
     ]);
   });

@@ -6,7 +6,7 @@ import type { NodeId } from "../../core/ids.ts";
 import { IN_SYNC_VERSION, waitsForAll } from "../../core/in-sync.ts";
 import { CONFLICTS, isReplication, promisesOf } from "../../core/replications.ts";
 import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
-import { laggards } from "./upgrade.ts";
+import { outdatedNodes } from "./upgrade.ts";
 import type { CatalogCommand } from "./commands.ts";
 import { type Catalog, clusterVersion } from "./state.ts";
 
@@ -20,7 +20,7 @@ export function unknownTo(
   versionOf: (node: NodeId) => number,
 ): string | null {
   const since = isReplication(replication) ? (promisesOf(replication).since ?? 0) : 0;
-  const doubtful = laggards(catalog, since, versionOf);
+  const doubtful = outdatedNodes(catalog, since, versionOf);
   if (doubtful.length === 0) return null;
   const names = doubtful.map(({ name }) => name).join(", ");
   return `All nodes have to know the replication "${replication}", and ${names} cannot be asked or runs an older version: start or upgrade it, or remove it.`;

@@ -10,7 +10,11 @@ import { plural } from "../../core/plural.ts";
  * Why the keyspace or shadow that the command creates would be too much for a node; null: it is not.
  * Keyspaces that exist go on, however many shards they have.
  */
-export function lackOfRoom(catalog: Catalog, command: CatalogCommand, maxShards: number): string | null {
+export function whyOverShardLimit(
+  catalog: Catalog,
+  command: CatalogCommand,
+  maxShards: number,
+): string | null {
   // The command itself only begins the hand-over of the prefix.
   const { catalog: after } =
     command.type === "keyspace-create"

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { nodeId } from "../../core/ids.ts";
 import { type CatalogCommand, applyCatalogCommand } from "./commands.ts";
-import { lackOfRoom } from "./room.ts";
+import { whyOverShardLimit } from "./shard-limit.ts";
 import { type Catalog, EMPTY_CATALOG } from "./state.ts";
 
 const nodes = [1, 2, 3, 4].map((id) => ({
@@ -24,10 +24,10 @@ test("a keyspace has room as long as no node would hold more shards than the lim
   ]);
   // Twelve shards on two of four nodes each: six more for each node.
   const wanted = { type: "keyspace-create", spec: { name: "many", shards: 12, replicas: 2 } } as const;
-  expect(lackOfRoom(catalog, wanted, 14)).toBeNull();
-  expect(lackOfRoom(catalog, wanted, 13)).toMatch(
+  expect(whyOverShardLimit(catalog, wanted, 14)).toBeNull();
+  expect(whyOverShardLimit(catalog, wanted, 13)).toMatch(
     /^With the 12 shards of "many", on 2 nodes each, the node n\d would hold 14 shards; its limit is 13\. Ask for fewer/,
   );
   // What is wrong with it otherwise is for the catalog to say.
-  expect(lackOfRoom(catalog, { ...wanted, spec: { name: "default" } }, 1)).toBeNull();
+  expect(whyOverShardLimit(catalog, { ...wanted, spec: { name: "default" } }, 1)).toBeNull();
 });

@@ -3,16 +3,15 @@
  * a server was lost.
  *
  * Those become suspects, unless the same request was answered recently. A suspect is forwarded as a *trial*:
- * one copy at a time, and one trial per server. An answer acquits it; the loss of that server convicts it.
+ * one copy at a time, and one trial per server. An answer clears it; the loss of that server quarantines it.
  */
 import type { Millis } from "../../../core/machine.ts";
-import type { Case, Finding, Incident } from "../../../api/quarantine.ts";
+import type { Case, Finding, Incident, Fingerprint } from "../../../api/quarantine.ts";
 import { DEFAULT_RELEASE_AFTER, MAX_REQUEST_CHARACTERS, withFinding } from "./cases.ts";
-import type { Fingerprint } from "../../../api/quarantine.ts";
 import { Recent } from "./recent.ts";
 
 /** One request on its way to one server. Its fingerprint must cover the name of the service. */
-export interface Passage {
+export interface ForwardedRequest {
   readonly fingerprint: Fingerprint;
   readonly request: string;
   readonly server: string;
@@ -25,7 +24,7 @@ export type Admission =
    * already dead proves nothing.
    */
   | { readonly type: "trial" }
-  /** Ask again when another passage has ended. */
+  /** Ask again when another request has ended. */
   | { readonly type: "wait" }
   | { readonly type: "refuse"; readonly verdict: Case };
 
@@ -42,12 +41,12 @@ const VOUCHED_MS = 60_000;
 
 const PASS: Admission = { type: "pass" };
 
-export class Witness {
+export class ProxyDetector {
   readonly #service: string;
   readonly #releaseAfter: Millis;
-  readonly #passages = new Set<Passage>();
+  readonly #inFlight = new Set<ForwardedRequest>();
   /** The value is true once the trial's server has answered the probe. */
-  readonly #trials = new Map<Passage, boolean>();
+  readonly #trials = new Map<ForwardedRequest, boolean>();
   readonly #answered = new Recent<Fingerprint>(REMEMBERED_ANSWERS);
   #agedAt: Millis = 0;
   #cases = new Map<Fingerprint, Case>();
@@ -67,82 +66,82 @@ export class Witness {
   follow(cases: readonly Case[], filed: readonly Finding[] = []): void {
     this.#unfiled = this.#unfiled.filter((finding) => !filed.includes(finding));
     const own: readonly Case[] = cases.filter(({ service }) => service === this.#service);
-    this.#know(this.#unfiled.reduce(withFinding, own));
+    this.#setCases(this.#unfiled.reduce(withFinding, own));
   }
 
   /**
-   * Decides whether to forward a request. After `pass` and `trial` the passage is open until `answered`,
+   * Decides whether to forward a request. After `pass` and `trial` the request is open until `answered`,
    * `abandoned` or `lost`. `now` is wall-clock time.
    */
-  admit(passage: Passage, now: Millis): Admission {
+  admit(forwarded: ForwardedRequest, now: Millis): Admission {
     if (now - this.#agedAt > VOUCHED_MS) {
       this.#answered.age();
       if (now - this.#agedAt > 2 * VOUCHED_MS) this.#answered.age();
       this.#agedAt = now;
     }
-    const known = this.#cases.get(passage.fingerprint);
+    const known = this.#cases.get(forwarded.fingerprint);
     const isOpen = known !== undefined && known.state !== "released" && known.until > now;
     if (isOpen && known.state === "quarantined") return { type: "refuse", verdict: known };
-    if (!isOpen || this.#answered.has(passage.fingerprint)) {
-      this.#passages.add(passage);
+    if (!isOpen || this.#answered.has(forwarded.fingerprint)) {
+      this.#inFlight.add(forwarded);
       return PASS;
     }
     for (const { server, fingerprint } of this.#trials.keys())
-      if (server === passage.server || fingerprint === passage.fingerprint) return { type: "wait" };
-    this.#passages.add(passage);
-    this.#trials.set(passage, false);
+      if (server === forwarded.server || fingerprint === forwarded.fingerprint) return { type: "wait" };
+    this.#inFlight.add(forwarded);
+    this.#trials.set(forwarded, false);
     return { type: "trial" };
   }
 
-  probed(passage: Passage): void {
-    if (this.#trials.has(passage)) this.#trials.set(passage, true);
+  probed(forwarded: ForwardedRequest): void {
+    if (this.#trials.has(forwarded)) this.#trials.set(forwarded, true);
   }
 
   /** The server answered, with any status, so it is alive. */
-  answered(passage: Passage): void {
-    const { fingerprint } = passage;
+  answered(forwarded: ForwardedRequest): void {
+    const { fingerprint } = forwarded;
     // An answer that ends a stall vouches for nothing.
-    if (!this.#passages.has(passage)) return;
-    this.abandoned(passage);
+    if (!this.#inFlight.has(forwarded)) return;
+    this.abandoned(forwarded);
     this.#answered.add(fingerprint);
     if (this.#cases.get(fingerprint)?.state === "suspected")
-      this.#find({ type: "quarantine-acquit", fingerprint });
+      this.#record({ type: "quarantine-acquit", fingerprint });
   }
 
   /** The request was never sent, or failed at a server that is alive. */
-  abandoned(passage: Passage): void {
-    this.#passages.delete(passage);
-    this.#trials.delete(passage);
+  abandoned(forwarded: ForwardedRequest): void {
+    this.#inFlight.delete(forwarded);
+    this.#trials.delete(forwarded);
   }
 
-  /** The server `victim` has died, or answers not even probes. Ends all its passages. */
+  /** The server `victim` has died, or answers not even probes. Ends all its requests. */
   lost(loss: Omit<Incident, "evidence">): void {
     const accused = new Set<Fingerprint>();
-    for (const passage of this.#passages) {
-      const { fingerprint, server } = passage;
+    for (const forwarded of this.#inFlight) {
+      const { fingerprint, server } = forwarded;
       if (server !== loss.victim) continue;
-      const wasTried = this.#trials.get(passage) === true;
-      this.abandoned(passage);
+      const wasTried = this.#trials.get(forwarded) === true;
+      this.abandoned(forwarded);
       if (this.#answered.has(fingerprint)) continue;
       if (!wasTried && (accused.has(fingerprint) || accused.size >= MAX_SUSPECTS)) continue;
       accused.add(fingerprint);
       const accusation = {
         fingerprint,
         service: this.#service,
-        request: passage.request.slice(0, MAX_REQUEST_CHARACTERS),
+        request: forwarded.request.slice(0, MAX_REQUEST_CHARACTERS),
         incidents: [{ ...loss, evidence: wasTried ? "noted" : "bystander" }],
         until: loss.at + (wasTried ? this.#releaseAfter : Math.min(this.#releaseAfter, SUSPECTED_MS)),
       } as const;
-      this.#find({ type: "quarantine-accuse", accusation });
+      this.#record({ type: "quarantine-accuse", accusation });
     }
   }
 
-  #find(finding: Finding): void {
+  #record(finding: Finding): void {
     this.#unfiled = [...this.#unfiled, finding].slice(-MAX_UNFILED);
-    this.#know(withFinding([...this.#cases.values()], finding));
+    this.#setCases(withFinding([...this.#cases.values()], finding));
   }
 
-  #know(cases: readonly Case[]): void {
+  #setCases(cases: readonly Case[]): void {
     this.#cases = new Map(cases.map((each) => [each.fingerprint, each]));
   }
 }

@@ -1,5 +1,5 @@
 /**
- * Judges requests by what happened to the processes that ran them (docs/QUARANTINE.md).
+ * A case records what happened to the processes that ran one request (docs/QUARANTINE.md).
  *
  *   unknown --incident--> suspected --proof, or a second incident--> quarantined
  *                             | a process survives it                    | by hand
@@ -25,7 +25,8 @@ export const DEFAULT_RELEASE_AFTER: Millis = 3_600_000;
 const isSame = (a: Incident, b: Incident): boolean => a.victim === b.victim && a.event === b.event;
 const weightOf = ({ evidence }: Incident): number => EVIDENCE.indexOf(evidence);
 
-const convicts = (incidents: readonly Incident[]): boolean =>
+/** Whether the evidence suffices to quarantine the request. */
+const isSufficient = (incidents: readonly Incident[]): boolean =>
   incidents.some(({ evidence }) => evidence === "proof" || (evidence === "noted" && incidents.length > 1));
 
 /** The cases still open at the wall-clock time `now`. */
@@ -43,18 +44,18 @@ export function accuse(cases: readonly Case[], accusation: Accusation): readonly
     .filter((incident, at, all) => all.findIndex((other) => isSame(other, incident)) === at)
     .slice(0, MAX_INCIDENTS);
   if (incidents.every((incident) => before.includes(incident))) return cases;
-  const state = convicts(incidents) ? "quarantined" : "suspected";
-  const judged: Case = {
+  const state = isSufficient(incidents) ? "quarantined" : "suspected";
+  const updated: Case = {
     ...accusation,
     incidents,
     dismissed,
     state,
     until: Math.max(until, accusation.until),
   };
-  const next = [...current.filter((other) => other !== known), judged];
+  const next = [...current.filter((other) => other !== known), updated];
   if (next.length <= MAX_CASES) return next;
   const dropped = next.find((other) => other.state !== "quarantined") ?? next[0];
-  return dropped === judged ? cases : next.filter((other) => other !== dropped);
+  return dropped === updated ? cases : next.filter((other) => other !== dropped);
 }
 
 /** A process has survived the request. That clears a suspect, and never lifts a quarantine. */
@@ -79,16 +80,16 @@ export function withFinding(cases: readonly Case[], finding: Finding): readonly 
   return acquit(accuse(acquit(cases, accusation.fingerprint), accusation), accusation.fingerprint);
 }
 
-const DEEDS = { exception: "threw an exception at", stall: "stalled", death: "ended" } as const;
+const HARM_VERBS = { exception: "threw an exception at", stall: "stalled", death: "ended" } as const;
 
 /** Such as "stalled n1, ended n2". */
-export const deedsOf = ({ incidents }: Accusation): string =>
+export const describeHarm = ({ incidents }: Accusation): string =>
   [
     ...new Set(
-      incidents.toSorted((a, b) => a.at - b.at).map(({ harm, victim }) => `${DEEDS[harm]} ${victim}`),
+      incidents.toSorted((a, b) => a.at - b.at).map(({ harm, victim }) => `${HARM_VERBS[harm]} ${victim}`),
     ),
   ].join(", ");
 
 /** For the caller whose request is refused. */
-export const refusalOf = (verdict: Accusation): string =>
-  `It ${deedsOf(verdict)}, and is refused until ${new Date(verdict.until).toISOString()} (fingerprint ${verdict.fingerprint}).`;
+export const refusalOf = (accusation: Accusation): string =>
+  `It ${describeHarm(accusation)}, and is refused until ${new Date(accusation.until).toISOString()} (fingerprint ${accusation.fingerprint}).`;

@@ -1,6 +1,9 @@
 /**
  * The catalog's part in quarantine: the cases, and the fate of a quarantined write that is already in a log.
  *
+ * A *hold* stops the replicas of a shard before such a write. Each replica *pledges* not to apply it, until the
+ * catalog records a *ruling*: `skip` or `run`.
+ *
  * - Q1. A replica that has pledged for a hold does not apply its entry before the ruling, even after a
  *   restart.
  * - Q2. `skip` is ruled only when every replica has pledged, and is final. So either no state shows the
@@ -10,9 +13,9 @@
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/machine.ts";
 import type { Case, Finding, Fingerprint, QuarantineOrder } from "../../api/quarantine.ts";
-import { release, withFinding } from "../quarantine/judging/cases.ts";
+import { release, withFinding } from "./rules/cases.ts";
 
-/** What quarantine reads of the catalog, which stores the docket. */
+/** What quarantine reads of the catalog, which stores the state. */
 export interface CatalogView {
   readonly nodes: readonly { readonly id: NodeId; readonly name: string }[];
   readonly nextNode: number;
@@ -24,7 +27,7 @@ export interface CatalogView {
     readonly settled: readonly NodeId[];
   }[];
   readonly nextGroup: number;
-  readonly quarantine?: Docket;
+  readonly quarantine?: QuarantineState;
 }
 
 /** A write at its place in a log. */
@@ -53,7 +56,7 @@ export interface Hold extends LoggedWrite {
   readonly ruling: "skip" | "run" | null;
 }
 
-export interface Docket {
+export interface QuarantineState {
   /** Counts its changes. */
   readonly version: number;
   readonly cases: readonly Case[];
@@ -61,12 +64,12 @@ export interface Docket {
   readonly holds: readonly Hold[];
 }
 
-export const EMPTY_DOCKET: Docket = { version: 0, cases: [], holds: [] };
+export const EMPTY_QUARANTINE: QuarantineState = { version: 0, cases: [], holds: [] };
 
 /** Beyond this many holds, writes are skipped only on an operator's request. */
 const MAX_HOLDS = 1000;
 
-/** A node's report of what it observed. Any node may file it, any number of times. */
+/** A node's report of what it observed. Any node may submit it, any number of times. */
 export type QuarantineReport =
   | Finding
   | {
@@ -80,7 +83,7 @@ export type QuarantineReport =
 
 export type QuarantineCommand = QuarantineReport | QuarantineOrder;
 
-export const holdOf = ({ holds }: Docket, write: LoggedWrite): Hold | undefined =>
+export const holdOf = ({ holds }: QuarantineState, write: LoggedWrite): Hold | undefined =>
   holds.find(
     ({ group, index, stamp, owner, fingerprint }) =>
       index === write.index &&
@@ -96,7 +99,7 @@ function replicasOf({ groups }: CatalogView, { group, owner }: LoggedWrite): rea
 }
 
 /** Its keyspace was dropped, or the node that had the log is gone. An outdated catalog errs towards no. */
-export const isMoot = (
+export const isObsolete = (
   { groups, nextGroup, nodes, nextNode }: CatalogView,
   { group, owner }: LoggedWrite,
 ): boolean =>
@@ -109,23 +112,27 @@ export const awaitedBy = (catalog: CatalogView, hold: Hold): readonly string[] =
     .filter((id) => !hold.pledges.some(({ node }) => node === id))
     .map((id) => catalog.nodes.find((node) => node.id === id)?.name ?? `node ${id}`);
 
-/** Returns the same docket if the report contains nothing new. */
-export function withReport(catalog: CatalogView, docket: Docket, report: QuarantineReport): Docket {
+/** Returns the same state if the report contains nothing new. */
+export function withReport(
+  catalog: CatalogView,
+  state: QuarantineState,
+  report: QuarantineReport,
+): QuarantineState {
   if (!("write" in report)) {
-    const cases = withFinding(docket.cases, report);
-    return cases === docket.cases ? docket : { ...docket, cases };
+    const cases = withFinding(state.cases, report);
+    return cases === state.cases ? state : { ...state, cases };
   }
-  if (isMoot(catalog, report.write)) return docket;
-  const known = holdOf(docket, report.write);
+  if (isObsolete(catalog, report.write)) return state;
+  const known = holdOf(state, report.write);
   let hold = known;
   if (report.type === "quarantine-pledge")
-    hold = pledged(catalog, known, report, docket.holds.length < MAX_HOLDS);
+    hold = pledged(catalog, known, report, state.holds.length < MAX_HOLDS);
   // In later rounds, running it has been tried.
   else if (known?.ruling === null && known.round === 0) hold = { ...known, ruling: "run" };
-  if (hold === known || hold === undefined) return docket;
+  if (hold === known || hold === undefined) return state;
   return {
-    ...docket,
-    holds: [...docket.holds.filter((other) => other !== known && !isMoot(catalog, other)), hold],
+    ...state,
+    holds: [...state.holds.filter((other) => other !== known && !isObsolete(catalog, other)), hold],
   };
 }
 
@@ -148,33 +155,33 @@ function pledged(
 }
 
 type Outcome =
-  | { readonly docket: Docket; readonly detail: string }
+  | { readonly state: QuarantineState; readonly detail: string }
   | { readonly code: "bad-request" | "contradiction"; readonly message: string };
 
-export function changeDocket(catalog: CatalogView, command: QuarantineCommand): Outcome {
-  const docket = catalog.quarantine ?? EMPTY_DOCKET;
+export function changeQuarantineState(catalog: CatalogView, command: QuarantineCommand): Outcome {
+  const state = catalog.quarantine ?? EMPTY_QUARANTINE;
   if (command.type !== "quarantine-release" && command.type !== "quarantine-skip")
-    return { docket: withReport(catalog, docket, command), detail: "noted" };
+    return { state: withReport(catalog, state, command), detail: "noted" };
   const { fingerprint } = command;
-  const open = docket.holds.filter(
-    (hold) => hold.fingerprint === fingerprint && hold.ruling === null && !isMoot(catalog, hold),
+  const open = state.holds.filter(
+    (hold) => hold.fingerprint === fingerprint && hold.ruling === null && !isObsolete(catalog, hold),
   );
   const ruled = (ruling: Hold["ruling"]): readonly Hold[] =>
-    docket.holds.map((hold) => (open.includes(hold) ? { ...hold, ruling } : hold));
+    state.holds.map((hold) => (open.includes(hold) ? { ...hold, ruling } : hold));
   if (command.type === "quarantine-release") {
-    const cases = release(docket.cases, fingerprint);
-    if (cases === docket.cases && open.length === 0)
+    const cases = release(state.cases, fingerprint);
+    if (cases === state.cases && open.length === 0)
       return {
         code: "bad-request",
         message: `Nothing is quarantined as ${fingerprint} (kvorum quarantine list).`,
       };
-    return { docket: { ...docket, cases, holds: ruled("run") }, detail: `${fingerprint} is released` };
+    return { state: { ...state, cases, holds: ruled("run") }, detail: `${fingerprint} is released` };
   }
   if (open.length === 0)
     return { code: "bad-request", message: `No shard waits at ${fingerprint} (kvorum quarantine list).` };
   const [message] = open.flatMap((hold) => whyNotSkip(catalog, hold) ?? []);
   if (message !== undefined) return { code: "contradiction", message };
-  return { docket: { ...docket, holds: ruled("skip") }, detail: `${fingerprint} is skipped by all replicas` };
+  return { state: { ...state, holds: ruled("skip") }, detail: `${fingerprint} is skipped by all replicas` };
 }
 
 function whyNotSkip(catalog: CatalogView, hold: Hold): string | null {

@@ -26,13 +26,13 @@ test("one that meets another hand-over takes place after it", () => {
 
 test("a node that stands still for longer than an election takes still gets the leadership", () => {
   const { story, group, leader, others } = busyShard();
-  const heir = others[0]!;
-  heir.clock!.pause();
-  story.cluster.scheduler.after(1100, () => heir.clock!.resume());
-  expect(story.admin(leader.name, { type: "transfer-leader", group, to: heir.name })).toMatchObject({
+  const transferee = others[0]!;
+  transferee.clock!.pause();
+  story.cluster.scheduler.after(1100, () => transferee.clock!.resume());
+  expect(story.admin(leader.name, { type: "transfer-leader", group, to: transferee.name })).toMatchObject({
     ok: true,
   });
-  expect(story.leaderOf("a")).toBe(heir);
+  expect(story.leaderOf("a")).toBe(transferee);
 });
 
 test("one that does not come back is given up within 2.5 s, and the shard takes writes again", () => {

@@ -43,7 +43,7 @@ function itemsOf(name: string, words: Args): LoadedRecord[] | null {
 }
 
 /** What to send in the place of a command of `copyKeys`. */
-export function yielding({ conflicts }: CatalogKeyspace, call: CommandCall): CommandCall {
+export function asLosingWrite({ conflicts }: CatalogKeyspace, call: CommandCall): CommandCall {
   const key = call.args[0]!;
   if (REMOVALS.has(call.spec.name)) return internalCall("exists", key);
   // Under `max` and `min` an ordinary write loses against a better one, and is checked to be a number.

@@ -19,7 +19,7 @@ type Interruption =
 const PAGE = 1000;
 const MAX_UNFLUSHED_BYTES = 32 * 1024 * 1024;
 
-export class Workbench {
+export class OfflineRecords {
   readonly records: ShardRecords;
   readonly #state: StateStore;
 
