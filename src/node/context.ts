@@ -9,6 +9,7 @@ import type { RoutingTable } from "./catalog/routing-table.ts";
 import type { MeshTransport } from "./mesh/mesh-transport.ts";
 import type { NodeOptions } from "./options.ts";
 import type { ReplicaSet } from "./replica-set.ts";
+import { type Inquiries } from "./peers/inquiries.ts";
 
 /** A plain object whose functions need no `this`, so parts may destructure and spread it. */
 export interface NodeContext {
@@ -22,6 +23,7 @@ export interface NodeContext {
   /** The connections to the other nodes. Unlike `isUp` and `versionOf` below, it does not count this node. */
   readonly transport: MeshTransport;
   readonly replicas: ReplicaSet;
+  readonly inquiries: Inquiries;
   /** The routing table of the newest locally known catalog. */
   table(): RoutingTable;
   isUp(node: NodeId): boolean;

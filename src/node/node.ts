@@ -18,7 +18,7 @@ import { EMPTY_CATALOG } from "./catalog/state.ts";
 import type { CatalogUser } from "./catalog/users.ts";
 import { Channels } from "./channels/channels.ts";
 import { ClusterClock } from "./cluster/cluster-clock.ts";
-import type { Identity } from "./cluster/formation.ts";
+import type { Identity } from "./cluster/identity.ts";
 import { Loads } from "./cluster/loads.ts";
 import { Lifecycle } from "./lifecycle/lifecycle.ts";
 import { MeshTransport } from "./mesh/mesh-transport.ts";

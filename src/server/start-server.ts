@@ -3,7 +3,7 @@ import type { Socket } from "node:net";
 import { isAbsolute, resolve } from "node:path";
 import { PEER_VERSION, type Address, type Logger, type World } from "../core/world.ts";
 import type { KvorumNode } from "../node/api.ts";
-import type { Identity } from "../node/cluster/formation.ts";
+import type { Identity } from "../node/cluster/identity.ts";
 import { loadIdentity } from "../node/cluster/identity.ts";
 import { Node } from "../node/node.ts";
 import { MAX_OPERATION_BYTES } from "../core/sizes.ts";

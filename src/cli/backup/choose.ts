@@ -34,7 +34,7 @@ async function newestWith(
   return partial;
 }
 
-/** The last one that has the keyspaces and is no later than `at`. Later manifests may be damaged. */
+/** The last backup up to `at` that has the keyspaces. Damage to later manifests does not matter. */
 export async function choosePoint(
   repository: Repository,
   keyspaces: readonly string[],

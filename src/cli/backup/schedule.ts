@@ -2,7 +2,7 @@
  * Takes periodic backups until a signal arrives. If the first one fails, so does the command: it is probably
  * misconfigured, and must not look healthy.
  */
-import { rest } from "../../server/backup/attempts.ts";
+import { sleepUnlessAborted } from "../../server/backup/attempts.ts";
 import type { BackupEndpoint, Cut } from "../../server/backup/endpoint.ts";
 import { Follower } from "../../server/backup/follower.ts";
 import { type Manifest, timeText } from "../../server/backup/repository/manifest.ts";
@@ -29,7 +29,7 @@ export async function repeat(period: number, session: Session, once: () => Promi
       reportFailure(session, error);
     }
     isFirst = false;
-  } while (await rest(period - ((performance.now() - start) % period), signal));
+  } while (await sleepUnlessAborted(period - ((performance.now() - start) % period), signal));
 }
 
 interface Following {
@@ -71,7 +71,7 @@ export async function follow(following: Following, session: Session): Promise<vo
   let failures = 0;
   const delay = (): number => Math.min(RESTART_MS * (2 ** failures - 1), STEADY_MS);
   try {
-    while (await rest(delay(), signal)) {
+    while (await sleepUnlessAborted(delay(), signal)) {
       const start = performance.now();
       const earlier = current;
       try {
@@ -102,7 +102,7 @@ export async function follow(following: Following, session: Session): Promise<vo
   }
 }
 
-/** Null: it is still running. */
+/** Waits for the follower to fail, and returns why. Null: it is still running after that time. */
 async function endWithin(
   follower: Follower,
   milliseconds: number,
@@ -114,7 +114,7 @@ async function endWithin(
   try {
     return await Promise.race([
       follower.ended,
-      rest(signal.aborted ? 0 : milliseconds, over.signal).then(() => null),
+      sleepUnlessAborted(signal.aborted ? 0 : milliseconds, over.signal).then(() => null),
     ]);
   } finally {
     signal.removeEventListener("abort", end);

@@ -1,7 +1,7 @@
 /** `kvorum restore`: a backup, or a part of it, into a running cluster. */
 import { resolve } from "node:path";
 import type { Command } from "commander";
-import { persist } from "../../server/backup/attempts.ts";
+import { withRetries } from "../../server/backup/attempts.ts";
 import { floorAbove, floorOf } from "../../server/backup/fencing.ts";
 import { type Manifest, timeText } from "../../server/backup/repository/manifest.ts";
 import type { Repository } from "../../server/backup/repository/repository.ts";
@@ -95,7 +95,7 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
     withSource(source, context, session, async (repository) => {
       const { keyspace, prefix, as, at } = flags;
       const floors = flags.tokensAbove?.trim().split(/\s+/).map(floorOfToken) ?? [];
-      const target = await persist(session, () => cluster.id());
+      const target = await withRetries(session, () => cluster.id());
       const bookmark = new Bookmark(context.env, [target, resolve(source), keyspace, prefix, as, at]);
       const unfinished = await bookmark.read(repository);
       const choose = async (): Promise<Point> => unfinished ?? choosePoint(repository, keyspace ?? [], at);

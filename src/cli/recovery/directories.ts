@@ -44,7 +44,7 @@ export const offlineWorldAt = (path: string): OfflineWorld => ({
   disk: new NodeDisk(resolve(path), { openStore: openLevelStore }),
 });
 
-/** One for each node: a path may also be that of `kvorum dev`, or of a machine with several processes. */
+/** The data directories under these paths. One of `kvorum dev` or of `--processes` holds several. */
 export const nodeDirectories = (paths: readonly string[]): string[] => [
   ...new Set(paths.flatMap((path) => nodesIn(typedPath(path))).map((path) => realpathSync(path))),
 ];

@@ -1,7 +1,4 @@
-/**
- * The acceptors of shards that agree on each key by itself follow the placement (protocols/paxos/SPEC.md, M1
- * to M4).
- */
+/** Moves the acceptors of per-key shards towards their placement (protocols/paxos/SPEC.md, M1 to M4). */
 import type { GroupId } from "../../core/ids.ts";
 import { type Acceptors, aimedAt, moved } from "../../core/per-key.ts";
 import type { CatalogGroup } from "./state.ts";

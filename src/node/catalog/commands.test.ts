@@ -1,21 +1,8 @@
 import { describe, expect, test } from "vitest";
 import { groupId, nodeId } from "../../core/ids.ts";
 import { type CatalogCommand, type CatalogResult, applyCatalogCommand, holdsAnything } from "./commands.ts";
-import { type Catalog, type CatalogNode, EMPTY_CATALOG, decodeCatalog, encodeCatalog } from "./state.ts";
-
-const addresses = (port: number) => ({
-  peer: { host: "127.0.0.1", port },
-  resp: `127.0.0.1:${port + 1}`,
-  http: `127.0.0.1:${port + 2}`,
-});
-
-const founder = (id: number): CatalogNode => ({
-  ...addresses(7000 + 10 * id),
-  id: nodeId(id),
-  name: `n${id}`,
-  instance: `directory-${id}`,
-  leaving: false,
-});
+import { type Catalog, EMPTY_CATALOG, decodeCatalog, encodeCatalog } from "./state.ts";
+import { addresses, founder } from "./catalog.testkit.ts";
 
 /** Applies commands one after the other, and keeps the last result. */
 class Story {
@@ -54,7 +41,7 @@ describe("keyspaces", () => {
   });
 
   test("three replicas in one zone are possible, and it is said that they share its fate", () => {
-    const founders = (zones: string) => [...zones].map((zone, at) => ({ ...founder(at + 1), zone }));
+    const founders = (zones: string) => [...zones].map((zone, at) => founder(at + 1, zone));
     const create = (zones: string) => {
       const story = new Story().do({ type: "cluster-found", nodes: founders(zones) });
       return story.do({ type: "keyspace-create", spec: { name: "a", replicas: 3 } });
@@ -191,8 +178,7 @@ describe("nodes", () => {
   });
 
   test("given a cluster of three machines, when each gets a second node, then the system group survives any machine at every step", () => {
-    const on = (machine: string, port: number) => ({ ...addresses(port), zone: machine });
-    const founders = ["a", "b", "c"].map((zone, at) => ({ ...founder(at + 1), zone }));
+    const founders = ["a", "b", "c"].map((zone, at) => founder(at + 1, zone));
     const story = new Story().do({ type: "cluster-found", nodes: founders });
     const voters = () =>
       story.catalog.systemVoters
@@ -200,12 +186,12 @@ describe("nodes", () => {
         .sort()
         .join("");
     expect(voters()).toBe("abc");
-    story.do({ type: "node-join", name: "a2", instance: "a2", addresses: on("a", 8000) });
+    story.do({ type: "node-join", name: "a2", instance: "a2", addresses: addresses(8000, "a") });
     expect(voters(), "a second on one machine would make it hold half").toBe("abc");
-    story.do({ type: "node-join", name: "b2", instance: "b2", addresses: on("b", 8010) });
+    story.do({ type: "node-join", name: "b2", instance: "b2", addresses: addresses(8010, "b") });
     expect(voters()).toBe("aabbc");
     story.do({ type: "node-remove", name: "n3" });
-    story.do({ type: "node-join", name: "c2", instance: "c2", addresses: on("c", 8020) });
+    story.do({ type: "node-join", name: "c2", instance: "c2", addresses: addresses(8020, "c") });
     expect(voters()).toContain("c");
   });
 
@@ -214,12 +200,7 @@ describe("nodes", () => {
     const story = new Story().do({ type: "cluster-found", nodes: founders });
     expect(story.catalog.systemVoters).toEqual([1, 2, 3]);
     for (const zone of ["b", "c"])
-      story.do({
-        type: "node-join",
-        name: zone,
-        instance: zone,
-        addresses: { ...addresses(8000), zone },
-      });
+      story.do({ type: "node-join", name: zone, instance: zone, addresses: addresses(8000, zone) });
     expect(story.catalog.systemVoters).toEqual([1, 4, 5]);
   });
 

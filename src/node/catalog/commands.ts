@@ -4,13 +4,11 @@
  */
 import { unreachable } from "../../core/assert.ts";
 import type { ErrorCode } from "../../core/errors.ts";
-import type { Ack } from "../../core/machine.ts";
 import { type GroupId, type NodeId, groupId, nodeId } from "../../core/ids.ts";
 import { firstAcceptors } from "../../core/per-key.ts";
 import { IN_SYNC_VERSION } from "../../core/in-sync.ts";
-import { isExternal, type MinInSync, promisesOf } from "../../core/replications.ts";
-import type { Load } from "../../core/placement/spread.ts";
-import type { KeyspaceDeclaration, KeyspaceLimits } from "../../api/keyspaces.ts";
+import { isExternal, promisesOf } from "../../core/replications.ts";
+import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
 import { type AcceptorsMoved, withMoveEnded, withMovesBegun } from "./acceptors.ts";
 import { type ChannelCommand, changeChannels, withMembersOnly } from "./channels.ts";
 import { ackOf, checkLimits, keptMinInSync, keyspaceSpec, summaryOf, withMinInSync } from "./keyspace.ts";
@@ -22,6 +20,7 @@ import {
   respread,
   substituteFor,
   systemVoters,
+  currentLoads,
 } from "./placement.ts";
 import {
   type Catalog,
@@ -34,6 +33,7 @@ import {
   type NodeAddresses,
   storingNodes,
   withoutProxies,
+  keyspaceNamed,
 } from "./state.ts";
 import { changeView, firstView, preservedAck, type ViewCommand, viewAnew } from "./views.ts";
 import { deleteUser, setUser } from "./users.ts";
@@ -46,7 +46,7 @@ import {
   ordersHandovers,
   stepHandover,
 } from "./handovers.ts";
-import type { TakeOverRequest, Promotion } from "../../api/admin.ts";
+import type { Promotion, AdminRequest } from "../../api/admin.ts";
 import { awaitedVersion } from "./version-checks.ts";
 import { changeLayout, isRangeCommand, type RangeCommand } from "./ranges.ts";
 import { changeMigration, type MigrationCommand, blockingMigration } from "./migration.ts";
@@ -54,6 +54,15 @@ import { type NumberReport, withNewHistories, withReport } from "./numbers.ts";
 import { promote, withQuorums } from "./in-sync.ts";
 import { isShadow, shadowOf } from "./shadow.ts";
 import { plural } from "../../core/plural.ts";
+import {
+  type Outcome,
+  badRequest,
+  contradiction,
+  changePending,
+  noKeyspace,
+  noNode,
+  refuse,
+} from "./refusal.ts";
 
 export type CatalogCommand =
   /** The first entry: the founding members. Proposed by the first leader. */
@@ -68,17 +77,7 @@ export type CatalogCommand =
   | { readonly type: "node-remove"; readonly name: string }
   /** Proposed by the system group's leader once a leaving node holds nothing any more. */
   | { readonly type: "node-forget"; readonly node: NodeId }
-  | { readonly type: "keyspace-create"; readonly spec: KeyspaceDeclaration }
-  | {
-      readonly type: "keyspace-alter";
-      readonly name: string;
-      readonly limits: Partial<KeyspaceLimits>;
-      readonly ack?: Ack;
-      readonly minInSync?: MinInSync;
-    }
-  | { readonly type: "keyspace-drop"; readonly name: string }
-  | { readonly type: "keyspace-spread"; readonly name: string }
-  | TakeOverRequest
+  | Extract<AdminRequest, { readonly type: `keyspace-${string}` }>
   | HandoverStep
   | UserSet
   | UserDelete
@@ -113,11 +112,6 @@ export interface CatalogChange {
   readonly result: CatalogResult;
 }
 
-const refuse = (catalog: Catalog, code: ErrorCode, message: string): CatalogChange => ({
-  catalog,
-  result: { ok: false, code, message },
-});
-
 function accept(
   catalog: Catalog,
   changes: Partial<Catalog>,
@@ -132,14 +126,17 @@ function accept(
   };
 }
 
-const AT_ONCE = { create: createKeyspace, drop: dropKeyspace };
+const conclude = (catalog: Catalog, outcome: Outcome): CatalogChange =>
+  "code" in outcome ? refuse(catalog, outcome) : accept(catalog, outcome.changes, outcome.detail);
+
+const IMMEDIATE_CHANGES = { create: createKeyspace, drop: dropKeyspace };
 
 export function applyCatalogCommand(catalog: Catalog, command: CatalogCommand): CatalogChange {
   if (isRangeCommand(command)) return changeRanges(catalog, command);
   const conflict =
     blockingMigration(disturbedBy(catalog, command)) ??
     (command.type === "migration-start" ? blockingHandover(catalog, command.name) : null);
-  if (conflict !== null) return refuse(catalog, "config-change-pending", conflict);
+  if (conflict !== null) return refuse(catalog, changePending(conflict));
   switch (command.type) {
     case "cluster-found":
       return foundCluster(catalog, command.nodes);
@@ -153,28 +150,28 @@ export function applyCatalogCommand(catalog: Catalog, command: CatalogCommand): 
       return forgetNode(catalog, command.node);
     case "keyspace-create":
       return ordersHandovers(catalog)
-        ? beginHandover(catalog, command, AT_ONCE)
+        ? beginHandover(catalog, command, IMMEDIATE_CHANGES)
         : createKeyspace(catalog, command.spec);
     case "keyspace-take-over":
-      return beginHandover(catalog, command, AT_ONCE);
+      return beginHandover(catalog, command, IMMEDIATE_CHANGES);
     case "handover-step":
-      return stepHandover(catalog, command, AT_ONCE);
+      return stepHandover(catalog, command, IMMEDIATE_CHANGES);
     case "keyspace-alter":
       return alterKeyspace(catalog, command);
     case "keyspace-drop":
       return ordersHandovers(catalog)
-        ? beginHandover(catalog, command, AT_ONCE)
+        ? beginHandover(catalog, command, IMMEDIATE_CHANGES)
         : dropKeyspace(catalog, command.name);
     case "keyspace-spread":
       return spreadKeyspace(catalog, command.name);
     case "migration-start":
     case "migration-cancel":
     case "migration-report":
-      return migrate(catalog, command);
+      return conclude(catalog, changeMigration(catalog, command));
     case "user-set":
-      return changeUsers(catalog, setUser(catalog, command));
+      return conclude(catalog, setUser(catalog, command));
     case "user-delete":
-      return changeUsers(catalog, deleteUser(catalog, command.name));
+      return conclude(catalog, deleteUser(catalog, command.name));
     case "quarantine-accuse":
     case "quarantine-acquit":
     case "quarantine-refute":
@@ -196,7 +193,7 @@ export function applyCatalogCommand(catalog: Catalog, command: CatalogCommand): 
     case "view-join":
       return accept(catalog, { groups: changeViews(catalog, command) }, "the views of groups");
     case "shard-promote":
-      return promoteReplica(catalog, command);
+      return conclude(catalog, promote(catalog, command));
     case "acceptors-moved":
       return accept(catalog, { groups: withMoveEnded(catalog.groups, command) }, "the acceptors of a group");
     case "group-counted":
@@ -227,13 +224,6 @@ function disturbedBy({ keyspaces }: Catalog, command: CatalogCommand): readonly 
   return disturbs ? keyspaces.filter(({ name }) => [name, shadowOf(name)].includes(command.name)) : [];
 }
 
-function migrate(catalog: Catalog, command: MigrationCommand): CatalogChange {
-  const change = changeMigration(catalog, command);
-  return "code" in change
-    ? refuse(catalog, change.code, change.message)
-    : accept(catalog, change.changes, change.detail);
-}
-
 function foundCluster(catalog: Catalog, nodes: readonly CatalogNode[]): CatalogChange {
   if (catalog.version > 0) return accept(catalog, {}, "the cluster is founded already");
   return accept(
@@ -260,8 +250,7 @@ function joinNode(catalog: Catalog, name: string, instance: string, addresses: N
   if (committedVersion(addresses) < clusterVersion(catalog)) {
     return refuse(
       catalog,
-      "contradiction",
-      `${name} runs an older version of Kvorum than the cluster: upgrade it.`,
+      contradiction(`${name} runs an older version of Kvorum than the cluster: upgrade it.`),
     );
   }
   const id = nodeId(catalog.nextNode);
@@ -301,7 +290,7 @@ function joinNode(catalog: Catalog, name: string, instance: string, addresses: N
 
 function updateNode(catalog: Catalog, id: NodeId, addresses: NodeAddresses): CatalogChange {
   if (!catalog.nodes.some((node) => node.id === id)) {
-    return refuse(catalog, "bad-request", `Node ${id} is not a member of this cluster.`);
+    return refuse(catalog, badRequest(`Node ${id} is not a member of this cluster.`));
   }
   const nodes = catalog.nodes.map((node) => {
     if (node.id !== id) return node;
@@ -314,14 +303,14 @@ function updateNode(catalog: Catalog, id: NodeId, addresses: NodeAddresses): Cat
 function removeNode(catalog: Catalog, name: string): CatalogChange {
   const leaving = catalog.nodes.find((node) => node.name === name);
   if (leaving === undefined) {
-    return refuse(catalog, "bad-request", `There is no node named "${name}" (kvorum node list).`);
+    return refuse(catalog, noNode(name));
   }
   if (leaving.leaving) return accept(catalog, {}, `${name} is leaving already`);
   const staying = storingNodes(catalog).filter((node) => node.id !== leaving.id);
   if (staying.length === 0) {
-    return refuse(catalog, "contradiction", `"${name}" is the last node: removing it would delete the data.`);
+    return refuse(catalog, contradiction(`"${name}" is the last node: removing it would delete the data.`));
   }
-  const loads = currentLoads(catalog).filter((load) => staying.some((node) => node.id === load.node));
+  const loads = currentLoads(catalog, staying);
   const nodes = catalog.nodes.map((node) => (node.id === leaving.id ? { ...node, leaving: true } : node));
   const groups = rehashed({ ...catalog, nodes }, catalog.groups).map((group) => {
     if (!group.replicas.includes(leaving.id)) return group;
@@ -349,7 +338,7 @@ function forgetNode(catalog: Catalog, id: NodeId): CatalogChange {
   const node = catalog.nodes.find((candidate) => candidate.id === id);
   if (node === undefined) return accept(catalog, {}, `node ${id} is forgotten already`);
   if (!node.leaving || holdsAnything(catalog, id)) {
-    return refuse(catalog, "contradiction", `Node ${id} still holds replicas.`);
+    return refuse(catalog, contradiction(`Node ${id} still holds replicas.`));
   }
   return accept(
     catalog,
@@ -365,19 +354,18 @@ export function holdsAnything(catalog: Catalog, id: NodeId): boolean {
 
 export function createKeyspace(catalog: Catalog, wanted: KeyspaceDeclaration): CatalogChange {
   if (catalog.keyspaces.some((keyspace) => keyspace.name === wanted.name)) {
-    return refuse(catalog, "exists", `The keyspace "${wanted.name}" exists already.`);
+    return refuse(catalog, { code: "exists", message: `The keyspace "${wanted.name}" exists already.` });
   }
   const nodes = storingNodes(catalog);
   const spec = keyspaceSpec(wanted, nodes.length, clusterVersion(catalog));
-  if ("code" in spec) return refuse(catalog, spec.code, spec.message);
-  // A leader of an older version logs this unchecked and then refuses it: so must every replica of the
-  // catalog.
+  if ("code" in spec) return refuse(catalog, spec);
+  // An older leader logs the command unchecked and refuses it when applying, so every replica must too.
   const awaited = awaitedVersion(catalog, spec);
   if (awaited !== null)
-    return refuse(catalog, "upgrade-pending", `${awaited.what} needs all nodes upgraded.`);
+    return refuse(catalog, { code: "upgrade-pending", message: `${awaited.what} needs all nodes upgraded.` });
   const { name, replicas, shards, placement } = spec;
 
-  const loads = currentLoads(catalog).filter((load) => nodes.some((node) => node.id === load.node));
+  const loads = currentLoads(catalog, nodes);
   const place = placer(placement, nodes, loads, replicas);
   const groups: CatalogGroup[] = [];
   for (let shard = 0; shard < shards; shard++) {
@@ -418,25 +406,21 @@ function zoneCount(nodes: readonly CatalogNode[]): number {
 
 function alterKeyspace(
   catalog: Catalog,
-  {
-    name,
-    limits: changes,
-    ack: wanted,
-    minInSync,
-  }: Extract<CatalogCommand, { readonly type: "keyspace-alter" }>,
+  command: Extract<CatalogCommand, { readonly type: "keyspace-alter" }>,
 ): CatalogChange {
-  const keyspace = catalog.keyspaces.find((candidate) => candidate.name === name);
-  if (keyspace === undefined) return refuse(catalog, "unknown-keyspace", `There is no keyspace "${name}".`);
+  const { name, limits: changes, ack: wanted, minInSync } = command;
+  const keyspace = keyspaceNamed(catalog, name);
+  if (keyspace === undefined) return refuse(catalog, noKeyspace(name));
   const limits = { ...keyspace.limits, ...changes };
   const problem = checkLimits(limits, keyspace);
-  if (problem !== null) return refuse(catalog, "bad-request", problem);
+  if (problem !== null) return refuse(catalog, badRequest(problem));
   const ack = wanted === undefined ? keyspace.ack : ackOf(wanted, keyspace.replication);
-  if (typeof ack === "object") return refuse(catalog, ack.code, ack.message);
+  if (typeof ack === "object") return refuse(catalog, ack);
   const changed = { ...keyspace, limits, ...(ack === undefined ? {} : { ack }) };
   const choosesAnew =
     clusterVersion(catalog) >= IN_SYNC_VERSION && (minInSync !== undefined || ack !== keyspace.ack);
   const altered = choosesAnew ? withMinInSync(changed, minInSync ?? keptMinInSync(keyspace)) : changed;
-  if ("code" in altered) return refuse(catalog, altered.code, altered.message);
+  if ("code" in altered) return refuse(catalog, altered);
   const keyspaces = catalog.keyspaces.map((other) => (other.name === name ? altered : other));
   const groups = catalog.groups.map((group) =>
     group.view === undefined || group.keyspace !== name || ack === keyspace.ack
@@ -450,13 +434,14 @@ function dropKeyspace(catalog: Catalog, name: string): CatalogChange {
   if (name === DEFAULT_KEYSPACE) {
     return refuse(
       catalog,
-      "contradiction",
-      `"${DEFAULT_KEYSPACE}" cannot be dropped: keys without a keyspace live there. FLUSHALL empties it.`,
+      contradiction(
+        `"${DEFAULT_KEYSPACE}" cannot be dropped: keys without a keyspace live there. FLUSHALL empties it.`,
+      ),
     );
   }
-  const dropped = catalog.keyspaces.find((keyspace) => keyspace.name === name);
+  const dropped = keyspaceNamed(catalog, name);
   if (dropped === undefined) {
-    return refuse(catalog, "unknown-keyspace", `There is no keyspace "${name}".`);
+    return refuse(catalog, noKeyspace(name));
   }
   return accept(
     catalog,
@@ -471,19 +456,19 @@ function dropKeyspace(catalog: Catalog, name: string): CatalogChange {
 }
 
 function spreadKeyspace(catalog: Catalog, name: string): CatalogChange {
-  const keyspace = catalog.keyspaces.find((candidate) => candidate.name === name);
-  if (keyspace === undefined) return refuse(catalog, "unknown-keyspace", `There is no keyspace "${name}".`);
+  const keyspace = keyspaceNamed(catalog, name);
+  if (keyspace === undefined) return refuse(catalog, noKeyspace(name));
   if (isExternal(keyspace.replication))
     return refuse(
       catalog,
-      "contradiction",
-      `"${name}" is stored in ${keyspace.replication}: it has no replicas to move.`,
+      contradiction(`"${name}" is stored in ${keyspace.replication}: it has no replicas to move.`),
     );
   if (followsNodes(keyspace.placement)) {
     return refuse(
       catalog,
-      "contradiction",
-      `The shards of "${name}" are placed by ${keyspace.placement}: they follow the nodes by themselves.`,
+      contradiction(
+        `The shards of "${name}" are placed by ${keyspace.placement}: they follow the nodes by themselves.`,
+      ),
     );
   }
   const groups = respread(catalog, name);
@@ -497,9 +482,9 @@ function spreadKeyspace(catalog: Catalog, name: string): CatalogChange {
 }
 
 function changeRanges(catalog: Catalog, command: RangeCommand): CatalogChange {
-  const keyspace = catalog.keyspaces.find(({ name }) => name === command.name);
+  const keyspace = keyspaceNamed(catalog, command.name);
   const change = changeLayout(keyspace, command);
-  if ("code" in change) return refuse(catalog, change.code, change.message);
+  if ("code" in change) return refuse(catalog, change);
   const keyspaces = catalog.keyspaces.map((other) =>
     other === keyspace ? { ...other, layout: change.layout } : other,
   );
@@ -519,28 +504,13 @@ function changeViews({ groups, keyspaces }: Catalog, command: ViewCommand): read
   });
 }
 
-function promoteReplica(catalog: Catalog, command: Promotion): CatalogChange {
-  const change = promote(catalog, command);
-  if ("code" in change) return refuse(catalog, change.code, change.message);
-  return accept(
-    catalog,
-    change,
-    `${command.name}/${command.shard} goes on from the replica at ${command.node}`,
-  );
-}
-
 /** Every node that receives a report submits it; only the first copy changes the catalog. */
 function changeQuarantine(catalog: Catalog, command: QuarantineCommand): CatalogChange {
   const change = changeQuarantineState(catalog, command);
-  if ("code" in change) return refuse(catalog, change.code, change.message);
+  if ("code" in change) return refuse(catalog, change);
   const { state, detail } = change;
   if (state === (catalog.quarantine ?? EMPTY_QUARANTINE)) return { catalog, result: { ok: true, detail } };
   return accept(catalog, { quarantine: { ...state, version: state.version + 1 } }, detail);
-}
-
-function changeUsers(catalog: Catalog, change: ReturnType<typeof setUser>): CatalogChange {
-  if ("code" in change) return refuse(catalog, change.code, change.message);
-  return accept(catalog, { users: change.users }, change.detail);
 }
 
 function settleGroup(
@@ -549,16 +519,8 @@ function settleGroup(
   settle: (before: readonly NodeId[]) => readonly NodeId[],
 ): CatalogChange {
   const group = catalog.groups.find((candidate) => candidate.id === id);
-  if (group === undefined) return refuse(catalog, "bad-request", `There is no group ${id}.`);
+  if (group === undefined) return refuse(catalog, badRequest(`There is no group ${id}.`));
   const settled = settle(group.settled);
   const groups = catalog.groups.map((other) => (other.id === id ? { ...other, settled } : other));
   return accept(catalog, { groups }, `group ${id} has its replicas on ${settled.join(", ")}`);
-}
-
-export function currentLoads(catalog: Catalog): Load[] {
-  return catalog.nodes.map((node) => ({
-    node: node.id,
-    replicas: catalog.groups.filter((group) => group.replicas.includes(node.id)).length,
-    leaders: catalog.groups.filter((group) => group.replicas[0] === node.id).length,
-  }));
 }

@@ -11,8 +11,15 @@ import type { KeyspaceDeclaration, KeyspaceSpec } from "../../api/keyspaces.ts";
 import type { CatalogChange, CatalogResult } from "./commands.ts";
 import { withFloor } from "./numbers.ts";
 import { isShadow, shadowOf } from "./shadow.ts";
-import { type Catalog, type CatalogKeyspace, clusterVersion, DEFAULT_KEYSPACE } from "./state.ts";
-import type { TakeOverRequest } from "../../api/admin.ts";
+import {
+  type Catalog,
+  type CatalogKeyspace,
+  clusterVersion,
+  DEFAULT_KEYSPACE,
+  keyspaceNamed,
+} from "./state.ts";
+import type { AdminRequest } from "../../api/admin.ts";
+import { contradiction, noKeyspace, refuse } from "./refusal.ts";
 
 export type HandoverPhase =
   | "closing"
@@ -40,7 +47,7 @@ export interface Handover {
   readonly discard?: boolean;
 }
 
-/** A refusal, or what there is to add to the answer. */
+/** `note` is appended to the answer of the request that began the hand-over. */
 export type HandoverOutcome =
   | { readonly ok: true; readonly note: string }
   | { readonly ok: false; readonly code: ErrorCode; readonly message: string };
@@ -60,10 +67,10 @@ export interface TakenOver {
   readonly rememberedUntil: Millis;
 }
 
-export type HandoverRequest =
-  | { readonly type: "keyspace-create"; readonly spec: KeyspaceDeclaration }
-  | { readonly type: "keyspace-drop"; readonly name: string }
-  | TakeOverRequest;
+export type HandoverRequest = Extract<
+  AdminRequest,
+  { readonly type: "keyspace-create" | "keyspace-drop" | "keyspace-take-over" }
+>;
 
 export type Transition =
   /** There are no keys. The keyspace's command numbers begin above `floor`. */
@@ -83,7 +90,7 @@ export type HandoverStep = {
   readonly step: number;
 } & Transition;
 
-/** The changes that take effect at once. */
+/** Create and drop a keyspace in one step. Passed in by commands.ts, which imports this file. */
 export interface KeyspaceChanges {
   create(catalog: Catalog, declared: KeyspaceDeclaration): CatalogChange;
   drop(catalog: Catalog, name: string): CatalogChange;
@@ -96,14 +103,11 @@ export const openHandovers = ({ handovers }: Catalog): readonly Handover[] => ha
 export const handoverOf = (catalog: Catalog, name: string): Handover | undefined =>
   openHandovers(catalog).find((handover) => handover.name === name);
 
-const keyspaceOf = ({ keyspaces }: Catalog, name: string): CatalogKeyspace | undefined =>
-  keyspaces.find((keyspace) => keyspace.name === name);
-
 /**
  * False if some node is too old or `default` has no log: keyspaces are then created and dropped in one step.
  */
 export function ordersHandovers(catalog: Catalog): boolean {
-  const home = keyspaceOf(catalog, DEFAULT_KEYSPACE);
+  const home = keyspaceNamed(catalog, DEFAULT_KEYSPACE);
   return (
     clusterVersion(catalog) >= PREFIXES_VERSION && home !== undefined && promisesOf(home.replication).ordered
   );
@@ -135,11 +139,6 @@ export function blockingHandover(catalog: Catalog, name: string): string | null 
   );
   return found === undefined ? null : `The prefix "${found.name}:" is being handed over: wait for that.`;
 }
-
-const refused = (catalog: Catalog, code: ErrorCode, message: string): CatalogChange => ({
-  catalog,
-  result: { ok: false, code, message },
-});
 
 /**
  * The version after `before`, with the keyspaces of `changed`, and this hand-over replacing any of that name.
@@ -192,15 +191,14 @@ export function beginHandover(
     return begun(result, {
       phase: "closing",
       declared: request.spec,
-      spec: specOf(keyspaceOf(tried, name)!),
+      spec: specOf(keyspaceNamed(tried, name)!),
     });
   }
   if (request.type === "keyspace-drop")
     return begun(changes.drop(catalog, name).result, { phase: "dropping" });
   if (name === DEFAULT_KEYSPACE || !ordersHandovers(catalog))
-    return refused(catalog, "contradiction", `"${name}" cannot take over keys of "${DEFAULT_KEYSPACE}".`);
-  if (keyspaceOf(catalog, name) === undefined)
-    return refused(catalog, "unknown-keyspace", `There is no keyspace "${name}".`);
+    return refuse(catalog, contradiction(`"${name}" cannot take over keys of "${DEFAULT_KEYSPACE}".`));
+  if (keyspaceNamed(catalog, name) === undefined) return refuse(catalog, noKeyspace(name));
   return begun(
     { ok: true, detail: `keyspace ${name}` },
     { phase: "taking", discard: request.discard === true },
@@ -216,7 +214,7 @@ export function stepHandover(
 ): CatalogChange {
   const handover = handoverOf(catalog, command.name);
   if (handover?.step !== command.step)
-    return refused(catalog, "contradiction", "That step of the hand-over is over.");
+    return refuse(catalog, contradiction("That step of the hand-over is over."));
   const after = stepped(catalog, handover, command, changes);
   return { catalog: after, result: { ok: true, detail: String(after.version) } };
 }
@@ -231,7 +229,7 @@ function stepped(catalog: Catalog, handover: Handover, step: Transition, changes
       if (declared === undefined) return next(catalog, catalog, name, again);
       const { catalog: created, result } = changes.create(withoutShadow(catalog, handover), declared);
       if (!result.ok) return settled(withoutShadow(catalog, handover), result);
-      const spec = specOf(keyspaceOf(created, name)!);
+      const spec = specOf(keyspaceNamed(created, name)!);
       return next(catalog, asShadow(created, name), name, { ...again, spec, phase: "copying" });
     }
     case "release":
@@ -273,7 +271,7 @@ function withoutShadow(catalog: Catalog, { name, declared }: Handover): Catalog 
 
 /** No key leads to a shadow, and nothing moves its shards or ranges. */
 function asShadow(catalog: Catalog, name: string): Catalog {
-  const { layout: _layout, ...keyspace } = keyspaceOf(catalog, name)!;
+  const { layout: _layout, ...keyspace } = keyspaceNamed(catalog, name)!;
   const shadow = { ...keyspace, name: shadowOf(name), placement: "spread" } as const;
   return {
     ...catalog,
@@ -285,7 +283,7 @@ function asShadow(catalog: Catalog, name: string): Catalog {
 }
 
 function promoted(catalog: Catalog, { name, spec }: Handover, takenOver: readonly TakenOver[]): Catalog {
-  const shadow = keyspaceOf(catalog, shadowOf(name))!;
+  const shadow = keyspaceNamed(catalog, shadowOf(name))!;
   return {
     ...catalog,
     keyspaces: [

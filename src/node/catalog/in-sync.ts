@@ -2,11 +2,11 @@
  * Keeps the views in the catalog in step with how many replicas their keyspaces ask for (V7 of
  * src/core/views.ts).
  */
-import type { ErrorCode } from "../../core/errors.ts";
 import { IN_SYNC_VERSION, minInSyncOf, quorumOf } from "../../core/in-sync.ts";
-import { type Catalog, type CatalogGroup, type CatalogKeyspace, clusterVersion } from "./state.ts";
+import { type Catalog, type CatalogKeyspace, clusterVersion } from "./state.ts";
 import { enoughOf, type GroupView, preservedAck, viewAnew } from "./views.ts";
 import type { Promotion } from "../../api/admin.ts";
+import { type Outcome, badRequest, contradiction, noKeyspace } from "./refusal.ts";
 
 /** Returns `after` with a new view for each group whose minimum or quorum has changed, by any command. */
 export function withQuorums(before: Catalog, after: Catalog): Catalog {
@@ -35,30 +35,26 @@ function withQuorum(view: GroupView, wanted: number, keyspace: CatalogKeyspace, 
   return next.established ? { ...next, enough: enoughOf(next, preservedAck(keyspace)) } : next;
 }
 
-export function promote(
-  { groups, keyspaces, nodes }: Catalog,
-  { name, shard, node }: Promotion,
-): { readonly groups: readonly CatalogGroup[] } | { readonly code: ErrorCode; readonly message: string } {
-  if (!keyspaces.some((keyspace) => keyspace.name === name))
-    return { code: "unknown-keyspace", message: `There is no keyspace "${name}".` };
+/** Lets a halted shard go on from one replica that may lack acknowledged writes (V9). */
+export function promote({ groups, keyspaces, nodes }: Catalog, { name, shard, node }: Promotion): Outcome {
+  if (!keyspaces.some((keyspace) => keyspace.name === name)) return noKeyspace(name);
   const group = groups.find((each) => each.keyspace === name && each.shard === shard);
-  if (group === undefined) return { code: "bad-request", message: `"${name}" has no shard ${shard}.` };
+  if (group === undefined) return badRequest(`"${name}" has no shard ${shard}.`);
   if (group.view === undefined)
-    return {
-      code: "contradiction",
-      message: "Only shards of primary, chain and active keyspaces are promoted.",
-    };
+    return contradiction("Only shards of primary, chain and active keyspaces are promoted.");
   const { halted, basis, enough } = group.view;
   if (halted === undefined || halted.filter((each) => basis.includes(each)).length >= enough)
-    return {
-      code: "contradiction",
-      message: `${name}/${shard} has replicas with all its acknowledged writes: it needs no promotion.`,
-    };
+    return contradiction(
+      `${name}/${shard} has replicas with all its acknowledged writes: it needs no promotion.`,
+    );
   const id = nodes.find((each) => each.name === node)?.id;
   if (id === undefined || !halted.includes(id))
-    return { code: "bad-request", message: `"${node}" has no working replica of ${name}/${shard}.` };
+    return badRequest(`"${node}" has no working replica of ${name}/${shard}.`);
   // The members stay: the system group's leader replaces them once they have no lease.
   const anew = viewAnew(group.view);
   const view = { ...anew, basis: [id], enough: 1, promotedIn: anew.epoch + 1 };
-  return { groups: groups.map((each) => (each === group ? { ...group, view } : each)) };
+  return {
+    changes: { groups: groups.map((each) => (each === group ? { ...group, view } : each)) },
+    detail: `${name}/${shard} goes on from the replica at ${node}`,
+  };
 }

@@ -1,9 +1,10 @@
 import { describe, expect, test } from "vitest";
-import { groupId, nodeId } from "../../core/ids.ts";
+import { groupId } from "../../core/ids.ts";
 import type { KeyspaceDeclaration, KeyspaceSpec } from "../../api/keyspaces.ts";
-import { applyCatalogCommand, createKeyspace } from "./commands.ts";
+import { createKeyspace } from "./commands.ts";
 import { keyspaceSpec, summaryOf } from "./keyspace.ts";
-import { EMPTY_CATALOG, decodeCatalog } from "./state.ts";
+import { decodeCatalog } from "./state.ts";
+import { founder, founded } from "./catalog.testkit.ts";
 
 const declare = (declared: Omit<KeyspaceDeclaration, "name">, nodes = 5) =>
   keyspaceSpec({ name: "likes", ...declared }, nodes);
@@ -75,16 +76,7 @@ describe("what contradicts itself is refused, and the refusal says what to do", 
 });
 
 describe("a merging keyspace", () => {
-  const nodes = [1, 2, 3].map((id) => ({
-    id: nodeId(id),
-    name: `n${id}`,
-    instance: `directory-${id}`,
-    leaving: false,
-    peer: { host: "127.0.0.1", port: 7000 + id },
-    resp: "",
-    http: "",
-  }));
-  const { catalog } = applyCatalogCommand(EMPTY_CATALOG, { type: "cluster-found", nodes });
+  const catalog = founded([1, 2, 3].map((id) => founder(id)));
 
   test("has its choices in the catalog, and in the answer to who created it", () => {
     const spec = { name: "likes", replication: "quorum", quorum: { w: 3, sloppy: false } } as const;

@@ -17,7 +17,6 @@ import {
   isMerging,
   promisesOf,
 } from "../../core/replications.ts";
-import type { ErrorCode } from "../../core/errors.ts";
 import { SLOTS } from "../../core/placement/hash-slot.ts";
 import {
   type KeyspaceDeclaration,
@@ -30,11 +29,7 @@ import { DEFAULT_KEYSPACE, DEFAULT_LIMITS, DEFAULT_REPLICAS, DEFAULT_SHARDS } fr
 import { DEFAULT_RANGE_LIMITS, firstLayout } from "./ranges.ts";
 import { keyspaceNameOf } from "../../core/keyspace-name.ts";
 import { plural } from "../../core/plural.ts";
-
-interface Refusal {
-  readonly code: ErrorCode;
-  readonly message: string;
-}
+import { type Refusal, badRequest, contradiction } from "./refusal.ts";
 
 export const KEYSPACE_NAME = /^[a-z][a-z0-9._-]{0,62}$/;
 const MAX_SHARDS = 1024;
@@ -54,7 +49,7 @@ export function keyspaceSpec(
     const advice = KEYSPACE_NAME.test(mapped)
       ? ` Use "${mapped}", which typed clients can declare as ${name}.`
       : "";
-    return bad(
+    return badRequest(
       `"${name}" is not a keyspace name: use lower-case letters, digits, dots, dashes and underscores, start with a letter, at most 63.${advice}`,
     );
   }
@@ -75,22 +70,23 @@ export function keyspaceSpec(
     ...(placement === "range" && DEFAULT_RANGE_LIMITS),
     ...wanted.limits,
   };
-  if (!external && !isCount(replicas)) return bad("replicas must be a whole number from 1.");
+  if (!external && !isCount(replicas)) return badRequest("replicas must be a whole number from 1.");
   if (replicas > nodes) {
     return contradiction(
       `${replicas} replicas need ${replicas} nodes, and the cluster has ${nodes}: add nodes or ask for fewer.`,
     );
   }
   if (!isCount(shards) || shards > Math.min(MAX_SHARDS, SLOTS)) {
-    return bad(`shards must be a whole number from 1 to ${MAX_SHARDS}.`);
+    return badRequest(`shards must be a whole number from 1 to ${MAX_SHARDS}.`);
   }
   const limitProblem = checkLimits(limits, { placement, replication });
-  if (limitProblem !== null) return bad(limitProblem);
+  if (limitProblem !== null) return badRequest(limitProblem);
   const quorum = quorumSpec(wanted.quorum ?? null, replication, replicas);
   if (quorum !== null && "code" in quorum) return quorum;
   const conflicts = conflictsOf(wanted.conflicts ?? null, replication);
   if (conflicts !== null && typeof conflicts !== "string") return conflicts;
-  if (!PLACEMENTS.includes(placement)) return bad(`placement must be one of ${PLACEMENTS.join(", ")}.`);
+  if (!PLACEMENTS.includes(placement))
+    return badRequest(`placement must be one of ${PLACEMENTS.join(", ")}.`);
   if (placement === "range" && !promisesOf(replication).ordered)
     return contradiction(
       `placement range moves keys between shards, which needs one order for all writes, and ${replication} has none: choose replication raft.`,
@@ -130,7 +126,7 @@ export function withMinInSync<Spec extends KeyspaceSpec>(
       `minInSync cannot be chosen with ${replication}: leave it out, or choose replication primary, chain or active.`,
     );
   if (wanted !== "majority" && !isCount(wanted))
-    return bad('minInSync must be a whole number from 1, or "majority".');
+    return badRequest('minInSync must be a whole number from 1, or "majority".');
   if (wanted !== "majority" && wanted > replicas)
     return contradiction(
       `minInSync = ${wanted} asks for more replicas than there are: choose up to ${replicas}.`,
@@ -138,7 +134,7 @@ export function withMinInSync<Spec extends KeyspaceSpec>(
   return { ...spec, minInSync: wanted };
 }
 
-/** A number outlasts changes of `ack` and of the protocol; otherwise the default of the new choice holds. */
+/** A numeric `minInSync` survives a change of `ack` or protocol. Otherwise the new default applies. */
 export const keptMinInSync = ({ minInSync }: ReplicationChoice): number | undefined =>
   typeof minInSync === "number" ? minInSync : undefined;
 
@@ -221,14 +217,14 @@ function quorumSpec(
     ["r", r],
     ["w", w],
   ] as const) {
-    if (!isCount(value)) return bad(`${name} must be a whole number from 1.`);
+    if (!isCount(value)) return badRequest(`${name} must be a whole number from 1.`);
     if (value > n) {
       return contradiction(
         `${name} = ${value} asks for more replicas than there are: choose ${name} up to ${n}, or ${value} replicas.`,
       );
     }
   }
-  if (typeof sloppy !== "boolean") return bad("sloppy must be true or false.");
+  if (typeof sloppy !== "boolean") return badRequest("sloppy must be true or false.");
   return { r, w, sloppy };
 }
 
@@ -241,7 +237,7 @@ function conflictsOf(wanted: Conflicts | null, replication: Replication): Confli
   }
   if (wanted === null) return "latest";
   if (CONFLICTS.includes(wanted)) return wanted;
-  return bad(`conflicts must be one of ${CONFLICTS.join(", ")}.`);
+  return badRequest(`conflicts must be one of ${CONFLICTS.join(", ")}.`);
 }
 
 /** Undefined where there is nothing to choose. */
@@ -253,7 +249,7 @@ export function ackOf(wanted: Ack | undefined, replication: Replication): Ack | 
     );
   }
   if (wanted === undefined) return "majority";
-  return ACKS.includes(wanted) ? wanted : bad(`ack must be one of ${ACKS.join(", ")}.`);
+  return ACKS.includes(wanted) ? wanted : badRequest(`ack must be one of ${ACKS.join(", ")}.`);
 }
 
 function frontEndsOf(
@@ -268,12 +264,10 @@ function frontEndsOf(
     );
   }
   const { answer = "first", order = "sequencer" } = wanted;
-  if (!ANSWERS.includes(answer)) return bad(`answer must be one of ${ANSWERS.join(", ")}.`);
-  return ORDERINGS.includes(order) ? { answer, order } : bad(`order must be one of ${ORDERINGS.join(", ")}.`);
+  if (!ANSWERS.includes(answer)) return badRequest(`answer must be one of ${ANSWERS.join(", ")}.`);
+  return ORDERINGS.includes(order)
+    ? { answer, order }
+    : badRequest(`order must be one of ${ORDERINGS.join(", ")}.`);
 }
 
 const isCount = (value: number): boolean => Number.isInteger(value) && value >= 1;
-
-const bad = (message: string): Refusal => ({ code: "bad-request", message });
-
-const contradiction = (message: string): Refusal => ({ code: "contradiction", message });

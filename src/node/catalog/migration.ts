@@ -2,7 +2,6 @@
  * The catalog's part of a migration: it collects what nodes report, and decides what becomes of a seal
  * (../migration/SPEC.md).
  */
-import type { ErrorCode } from "../../core/errors.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { LogIndex, Millis } from "../../core/machine.ts";
 import { isUnderWay, type Migration } from "../../core/migration.ts";
@@ -14,10 +13,12 @@ import {
   type CatalogKeyspace,
   clusterVersion,
   DEFAULT_KEYSPACE,
+  keyspaceNamed,
 } from "./state.ts";
 import { firstView, preservedAck } from "./views.ts";
 import { withShadow } from "./shadow.ts";
 import type { MigrationTarget, MigrationRequest } from "../../api/admin.ts";
+import { type Refusal, type Outcome, contradiction, changePending, noKeyspace } from "./refusal.ts";
 
 export const MIGRATION_VERSION = 4;
 /** Bounded, because each attempt pauses the keyspace. */
@@ -49,27 +50,16 @@ interface Report {
 
 export type MigrationCommand = MigrationRequest | Report;
 
-interface Refusal {
-  readonly code: ErrorCode;
-  readonly message: string;
-}
-
 /** A keyspace and its groups. */
 interface Subject {
   readonly keyspace: CatalogKeyspace;
   readonly groups: readonly CatalogGroup[];
 }
 
-const contradiction = (message: string): Refusal => ({ code: "contradiction", message });
-const notNow = (message: string): Refusal => ({ code: "config-change-pending", message });
-
-export function changeMigration(
-  catalog: Catalog,
-  command: MigrationCommand,
-): Refusal | { readonly changes: Partial<Catalog>; readonly detail: string } {
+export function changeMigration(catalog: Catalog, command: MigrationCommand): Outcome {
   const { name } = command;
-  const keyspace = catalog.keyspaces.find((each) => each.name === name);
-  if (keyspace === undefined) return { code: "unknown-keyspace", message: `There is no keyspace "${name}".` };
+  const keyspace = keyspaceNamed(catalog, name);
+  if (keyspace === undefined) return noKeyspace(name);
   const subject = { keyspace, groups: catalog.groups.filter((group) => group.keyspace === name) };
   const step = catalog.version + 1;
   const next =
@@ -137,11 +127,11 @@ function start(catalog: Catalog, subject: Subject, target: MigrationTarget): Sub
   const keepsMinimum = (target.minInSync ?? present.minInSync) === present.minInSync;
   if (protocolText(to) === protocolText(present) && keepsMinimum) return subject;
   const other = blockingMigration([keyspace]);
-  if (other !== null) return notNow(other);
+  if (other !== null) return changePending(other);
   if (never !== null) return contradiction(never);
   const moving = groups.find((group) => group.settled.some((node) => !group.replicas.includes(node)));
   if (moving !== undefined)
-    return notNow(`Replicas of ${name}/${moving.shard} are moving to other nodes (kvorum status).`);
+    return changePending(`Replicas of ${name}/${moving.shard} are moving to other nodes (kvorum status).`);
   // After nodes were removed, or a recovery, shards have fewer replicas than the keyspace asks for.
   const holders = Math.min(...groups.map((group) => group.replicas.length));
   if (to.quorum !== null && Math.max(to.quorum.r, to.quorum.w) > holders)

@@ -2,14 +2,8 @@ import { describe, expect, test } from "vitest";
 import { nodeId } from "../../core/ids.ts";
 import { PLACEMENTS, type Placement } from "../../api/keyspaces.ts";
 import { applyCatalogCommand, type CatalogCommand } from "./commands.ts";
-import { type Catalog, EMPTY_CATALOG } from "./state.ts";
-
-const addresses = (id: number, zone?: string) => ({
-  peer: { host: "127.0.0.1", port: 7000 + id },
-  resp: "",
-  http: "",
-  ...(zone === undefined ? {} : { zone }),
-});
+import type { Catalog } from "./state.ts";
+import { addresses, founder, founded } from "./catalog.testkit.ts";
 
 const apply = (catalog: Catalog, command: CatalogCommand): Catalog => {
   const { result, catalog: next } = applyCatalogCommand(catalog, command);
@@ -20,15 +14,10 @@ const apply = (catalog: Catalog, command: CatalogCommand): Catalog => {
 /** Nodes 1 to n, in the zones given, and a keyspace of 128 shards. */
 function cluster(n: number, placement: Placement, zones: readonly string[] = []): Catalog {
   const nodes = Array.from({ length: n }, (_, i) => ({
-    ...addresses(i + 1, zones[i]),
-    id: nodeId(i + 1),
-    name: `n${i + 1}`,
-    instance: `directory-${i + 1}`,
-    leaving: false,
+    ...founder(i + 1, zones[i]),
     ...(placement === "range" && { peerVersion: 4 }),
   }));
-  const founded = apply(EMPTY_CATALOG, { type: "cluster-found", nodes });
-  return apply(founded, { type: "keyspace-create", spec: { name: "a", shards: 128, placement } });
+  return apply(founded(nodes), { type: "keyspace-create", spec: { name: "a", shards: 128, placement } });
 }
 
 const join = (catalog: Catalog, id: number, zone?: string): Catalog =>

@@ -14,12 +14,22 @@ import {
   type CatalogNode,
   MAX_SYSTEM_VOTERS,
   storingNodes,
+  sameNodes,
 } from "./state.ts";
 
 /** Points of each node on the ring: their shares differ by about a tenth (docs/experiments/rings.md). */
 const POINTS = 128;
 
 type Located = Pick<CatalogNode, "id" | "zone">;
+
+/** How many replicas each of these nodes holds, and for how many shards it is the preferred leader. */
+export function currentLoads(catalog: Catalog, nodes = catalog.nodes): Load[] {
+  return nodes.map(({ id }) => ({
+    node: id,
+    replicas: catalog.groups.filter((group) => group.replicas.includes(id)).length,
+    leaders: catalog.groups.filter((group) => group.replicas[0] === id).length,
+  }));
+}
 
 /** Places the shards of a new keyspace, one after another. */
 export function placer(
@@ -74,8 +84,8 @@ export function systemVoters(nodes: readonly Located[], present: readonly NodeId
 }
 
 /**
- * The groups after a change of the nodes: those of hashed keyspaces are where the hashes say, as far as nodes
- * are not leaving. About 1/n of the replicas move to the nth node, none between two others.
+ * Places the shards of hashed keyspaces anew after the nodes have changed, on those that are not
+ * leaving. About 1/n of the replicas move to the nth node, none between two others.
  */
 export function rehashed(
   { keyspaces, nodes }: Pick<Catalog, "keyspaces" | "nodes">,
@@ -90,7 +100,7 @@ export function rehashed(
   }
   return groups.map((group) => {
     const replicas = wanted.get(group.id);
-    if (replicas === undefined || isSame(replicas, group.replicas)) return group;
+    if (replicas === undefined || sameNodes(replicas, group.replicas)) return group;
     return movedTo(group, replicas);
   });
 }
@@ -147,10 +157,6 @@ export function withRecoveredReplicas(catalog: Catalog, joined: CatalogNode): re
 function movedTo(group: CatalogGroup, replicas: readonly NodeId[]): CatalogGroup {
   const gone = group.replicas.filter((node) => !replicas.includes(node) && !group.departed.includes(node));
   return { ...group, replicas, departed: [...group.departed, ...gone] };
-}
-
-function isSame(wanted: readonly NodeId[], present: readonly NodeId[]): boolean {
-  return wanted.length === present.length && wanted.every((node) => present.includes(node));
 }
 
 /** Every node, the most preferred first, for each group. */

@@ -3,13 +3,13 @@
  * (src/data/shard/ranges/SPEC.md).
  */
 import { unreachable } from "../../core/assert.ts";
-import type { ErrorCode } from "../../core/errors.ts";
 import { textOfKey } from "../../data/engine/failures.ts";
 import { type KeyRange, type Layout, type RangeFigures, spanOfRange } from "../../core/placement/layout.ts";
 import { rangeOf } from "../../core/placement/ranges.ts";
 import { spanOfKeyspace, unitOf } from "../../core/placement/spans.ts";
 import type { CatalogKeyspace } from "./state.ts";
 import type { RangeRequest } from "../../api/admin.ts";
+import { type Refusal, badRequest, contradiction, noKeyspace } from "./refusal.ts";
 
 export const MAX_RANGES = 1024;
 export const MAX_BOUNDARY_BYTES = 256;
@@ -43,11 +43,7 @@ export type RangeCommand =
 export const isRangeCommand = (command: { readonly type: string }): command is RangeCommand =>
   command.type.startsWith("range-");
 
-type Change =
-  | { readonly layout: Layout; readonly detail: string }
-  | { readonly code: ErrorCode; readonly message: string };
-
-const bad = (message: string): Change => ({ code: "bad-request", message });
+type Change = { readonly layout: Layout; readonly detail: string } | Refusal;
 
 export const firstLayout = (name: string, shards: number): Layout => ({
   ranges: [{ from: spanOfKeyspace(name).from, shard: 0 }],
@@ -58,13 +54,8 @@ export const firstLayout = (name: string, shards: number): Layout => ({
   totals: { splits: 0, merges: 0, moves: 0 },
 });
 
-export const refuseUnranged = (
-  keyspace: CatalogKeyspace | undefined,
-  name: string,
-): { readonly code: ErrorCode; readonly message: string } =>
-  keyspace === undefined
-    ? { code: "unknown-keyspace", message: `There is no keyspace "${name}".` }
-    : { code: "contradiction", message: notRanged(name) };
+export const refuseUnranged = (keyspace: CatalogKeyspace | undefined, name: string): Refusal =>
+  keyspace === undefined ? noKeyspace(name) : contradiction(notRanged(name));
 
 export function changeLayout(keyspace: CatalogKeyspace | undefined, command: RangeCommand): Change {
   if (!isRanged(keyspace)) return refuseUnranged(keyspace, command.name);
@@ -101,7 +92,7 @@ export function changeLayout(keyspace: CatalogKeyspace | undefined, command: Ran
 function reshape(keyspace: RangedKeyspace, request: RangeRequest): Change {
   const { name, shards, layout } = keyspace;
   if ("shard" in request && !(request.shard >= 0 && request.shard < shards))
-    return bad(`"${name}" has the shards 0 to ${shards - 1}.`);
+    return badRequest(`"${name}" has the shards 0 to ${shards - 1}.`);
   if (layout.move !== null)
     return { code: "overloaded", message: `A range of "${name}" is moving, and only one does at a time.` };
   const key = `${name}:${request.key}`;
@@ -116,11 +107,13 @@ function reshape(keyspace: RangedKeyspace, request: RangeRequest): Change {
     return send(name, { ...layout, ranges }, index, target, null);
   }
   if (unitOf(key) !== key)
-    return bad(`Keys with one {tag} stay together: split at ${textOfKey(unitOf(request.key))}.`);
+    return badRequest(`Keys with one {tag} stay together: split at ${textOfKey(unitOf(request.key))}.`);
   if (request.key.length > MAX_BOUNDARY_BYTES)
-    return bad(`A range begins at a key of at most ${MAX_BOUNDARY_BYTES} bytes: give the start of this one.`);
+    return badRequest(
+      `A range begins at a key of at most ${MAX_BOUNDARY_BYTES} bytes: give the start of this one.`,
+    );
   if (layout.ranges.length >= MAX_RANGES)
-    return bad(`"${name}" has ${MAX_RANGES} ranges, which is the most: merge some.`);
+    return badRequest(`"${name}" has ${MAX_RANGES} ranges, which is the most: merge some.`);
   const ranges = layout.ranges.toSpliced(index, 1, unmeasured(range), {
     from: key,
     shard: range.shard,
@@ -140,8 +133,8 @@ function emptiest({ ranges, arrivals }: Layout): number {
 function merge({ name, layout }: RangedKeyspace, index: number, { automatic }: RangeRequest): Change {
   const [lower, upper] = [layout.ranges[index - 1], layout.ranges[index]!];
   if (lower === undefined)
-    return bad("This key is in the first range, which has none before it to merge with.");
-  if (automatic === true && upper.pinned === true) return bad("The range is pinned.");
+    return badRequest("This key is in the first range, which has none before it to merge with.");
+  if (automatic === true && upper.pinned === true) return badRequest("The range is pinned.");
   if (lower.shard === upper.shard)
     return { layout: withoutBoundary(layout, upper.from), detail: "the ranges are merged" };
   const lowerGoes = lower.pinned !== true && (lower.figures?.bytes ?? Infinity) < (upper.figures?.bytes ?? 0);

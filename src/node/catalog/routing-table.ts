@@ -79,7 +79,7 @@ export class RoutingTable {
     return this.#merging.size > 0 && this.#merging.has(id);
   }
 
-  /** Like `merges`, for a keyspace that its keys name, so that no other keyspace can take them over. */
+  /** Like `merges`, but false for `default`, whose keys another keyspace may take over. */
   mergesByName(id: GroupId): boolean {
     return this.merges(id) && this.#groups.get(id)?.keyspace !== DEFAULT_KEYSPACE;
   }
@@ -116,7 +116,7 @@ export class RoutingTable {
     return keyspace !== undefined && !promisesOf(keyspace.replication).leader;
   }
 
-  /** The group's replicas agree on each key by itself. */
+  /** The group uses per-key consensus. */
   isPerKey(id: GroupId): boolean {
     return this.#groups.get(id)?.acceptors !== undefined;
   }
@@ -135,7 +135,7 @@ export class RoutingTable {
     return this.#default;
   }
 
-  /** Only once there are keyspaces. */
+  /** Requires that the default keyspace exists. */
   groupOf(key: Uint8Array): GroupId {
     return this.groupOfKey(this.keyspaceOfKey(key)!, key);
   }

@@ -1,27 +1,11 @@
 import { expect, test } from "vitest";
-import { nodeId } from "../../core/ids.ts";
-import { type CatalogCommand, applyCatalogCommand } from "./commands.ts";
+import { createKeyspace } from "./commands.ts";
 import { whyOverShardLimit } from "./shard-limit.ts";
-import { type Catalog, EMPTY_CATALOG } from "./state.ts";
-
-const nodes = [1, 2, 3, 4].map((id) => ({
-  id: nodeId(id),
-  name: `n${id}`,
-  instance: `directory-${id}`,
-  leaving: false,
-  peer: { host: "127.0.0.1", port: 7000 + id },
-  resp: "",
-  http: "",
-}));
-
-const after = (commands: readonly CatalogCommand[]): Catalog =>
-  commands.reduce((catalog, command) => applyCatalogCommand(catalog, command).catalog, EMPTY_CATALOG);
+import { founder, founded } from "./catalog.testkit.ts";
 
 test("a keyspace has room as long as no node would hold more shards than the limit", () => {
-  const catalog = after([
-    { type: "cluster-found", nodes },
-    { type: "keyspace-create", spec: { name: "default", shards: 8, replicas: 4 } },
-  ]);
+  const empty = founded([1, 2, 3, 4].map((id) => founder(id)));
+  const { catalog } = createKeyspace(empty, { name: "default", shards: 8, replicas: 4 });
   // Twelve shards on two of four nodes each: six more for each node.
   const wanted = { type: "keyspace-create", spec: { name: "many", shards: 12, replicas: 2 } } as const;
   expect(whyOverShardLimit(catalog, wanted, 14)).toBeNull();

@@ -2,9 +2,10 @@
  * Enforces the limit of shards per node. Checked before a keyspace is proposed, not when the command is
  * applied, because applying must give the same result on all nodes whatever their options and versions.
  */
-import { applyCatalogCommand, type CatalogCommand, createKeyspace, currentLoads } from "./commands.ts";
+import { applyCatalogCommand, type CatalogCommand, createKeyspace } from "./commands.ts";
 import type { Catalog } from "./state.ts";
 import { plural } from "../../core/plural.ts";
+import { currentLoads } from "./placement.ts";
 
 /**
  * Why the keyspace or shadow that the command creates would be too much for a node; null: it is not.

@@ -68,7 +68,7 @@ export interface CatalogGroup {
   readonly settled: readonly NodeId[];
   /** Only for protocols without elections: the roles of the replicas, as decided by the system group. */
   readonly view?: GroupView;
-  /** Only where each key is agreed on by itself: they follow `replicas`, and `settled` follows them. */
+  /** Only under per-key consensus. The acceptors move towards `replicas`, and `settled` lists them. */
   readonly acceptors?: Acceptors;
   /**
    * The protocol generation, set by a migration: it began in this catalog version, from the state at `base`,
@@ -84,7 +84,7 @@ export interface CatalogGroup {
   readonly copied?: string;
   /** The ordered group whose shadow it was. */
   readonly replaces?: GroupId;
-  /** Absent until the shard has counted far, or has begun a new history. */
+  /** Absent until the shard's command number is first reported, or it begins a new history. */
   readonly numbers?: GroupNumbers;
   /** Only where its keyspace was created over keys of `default`. */
   readonly takenOver?: TakenOver;
@@ -127,6 +127,18 @@ export interface Catalog {
   /** Only in a cluster that `kvorum recover` has made; the oldest first. */
   readonly predecessors?: readonly Predecessor[];
 }
+
+/** A linearizable read. True: the local catalog now has every change from before the call. */
+export type ReadCatalog = (done: (isCurrent: boolean) => void) => void;
+
+export const keyspaceNamed = (
+  { keyspaces }: Pick<Catalog, "keyspaces">,
+  name: string,
+): CatalogKeyspace | undefined => keyspaces.find((keyspace) => keyspace.name === name);
+
+/** Equal as sets. */
+export const sameNodes = (a: readonly NodeId[], b: readonly NodeId[]): boolean =>
+  a.length === b.length && a.every((node) => b.includes(node));
 
 /** Versions before 4 did not record this. */
 export const committedVersion = ({ peerVersion = 1 }: Pick<NodeAddresses, "peerVersion">): number =>

@@ -6,7 +6,7 @@
  *   is committed at once.
  * 2. It writes that into its identity, after which older versions refuse the directory, and only then tells
  *   the catalog.
- * 3. The catalog lets nobody join who is older than all members are (`clusterVersion`).
+ * 3. The catalog refuses to admit a node that is older than all members (`clusterVersion`).
  *
  * So the cluster's version never falls, holds for members that are down, and an outdated catalog only errs
  * towards refusing.
@@ -16,6 +16,7 @@ import type { Failure } from "../../core/reply.ts";
 import { callsOf, type Operation } from "../../data/engine/batch.ts";
 import { type Catalog, type CatalogNode, committedVersion } from "./state.ts";
 import { failureReply } from "../../data/engine/failures.ts";
+import type { ErrorCode } from "../../core/errors.ts";
 
 /** A node's current peer protocol version; 0 if it is unreachable. */
 type VersionOf = (node: NodeId) => number;
@@ -29,11 +30,12 @@ export const outdatedNodes = (
   nodes.filter((node) => committedVersion(node) < version && versionOf(node.id) < version);
 
 /** A feature, and the version that it requires. */
-interface RequiredVersion {
+export interface RequiredVersion {
   readonly version: number;
   /** The subject of a sentence. */
   readonly what: string;
-  readonly code: "upgrade-pending" | "cross-shard";
+  /** The error until then; `upgrade-pending` by default. */
+  readonly code?: "cross-shard";
 }
 
 const ACROSS_SHARDS: RequiredVersion = {
@@ -41,11 +43,7 @@ const ACROSS_SHARDS: RequiredVersion = {
   what: "An atomic operation over several shards",
   code: "cross-shard",
 };
-const WITH_MODE: RequiredVersion = {
-  version: 4,
-  what: "An all-or-nothing transaction",
-  code: "upgrade-pending",
-};
+const WITH_MODE: RequiredVersion = { version: 4, what: "An all-or-nothing transaction" };
 
 /** The feature of this operation, run on that many shards, that requires more than `version`. */
 export function requiredVersionOf(
@@ -56,7 +54,7 @@ export function requiredVersionOf(
   const spec = callsOf(operation).find((call) => call.spec.peerVersion > version)?.spec;
   if (spec !== undefined) {
     const what = spec.name.startsWith(".") ? "This request" : spec.name.toUpperCase();
-    return { version: spec.peerVersion, what, code: "upgrade-pending" };
+    return { version: spec.peerVersion, what };
   }
   const hasMode = operation.kind === "transaction" && operation.mode !== undefined;
   const requirement = hasMode ? WITH_MODE : shards > 1 ? ACROSS_SHARDS : null;
@@ -73,11 +71,12 @@ export function whyNotYet(
   catalog: Catalog,
   { version, what, code }: RequiredVersion,
   versionOf: VersionOf,
-): [code: RequiredVersion["code"] | "no-leader", message: string] {
+): [code: ErrorCode, message: string] {
   const reasons = outdatedNodes(catalog, version, versionOf).map(({ id, name }) =>
     versionOf(id) === 0 ? `${name} is down and may run an older version` : `${name} runs an older version`,
   );
-  if (reasons.length > 0) return [code, `${what} needs all nodes upgraded: ${reasons.join(", ")}.`];
+  if (reasons.length > 0)
+    return [code ?? "upgrade-pending", `${what} needs all nodes upgraded: ${reasons.join(", ")}.`];
   // This lasts only moments, so return an error that clients retry.
   const names = catalog.nodes.filter((node) => committedVersion(node) < version).map(({ name }) => name);
   return ["no-leader", `${what} has to wait for ${names.join(", ")} to complete the upgrade.`];

@@ -26,7 +26,7 @@ export function unknownTo(
   return `All nodes have to know the replication "${replication}", and ${names} cannot be asked or runs an older version: start or upgrade it, or remove it.`;
 }
 
-/** The command chooses a `minInSync` that older nodes would leave out, to another effect. */
+/** Whether the command sets a `minInSync` that older nodes would ignore, with a different result. */
 export function awaitsMinInSync(catalog: Catalog, command: CatalogCommand): boolean {
   if (clusterVersion(catalog) >= IN_SYNC_VERSION) return false;
   if (command.type === "keyspace-alter") return command.minInSync !== undefined;

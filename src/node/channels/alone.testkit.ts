@@ -4,6 +4,20 @@ import { SILENT } from "../../core/silent-logger.ts";
 import { changeChannels, NO_CHANNEL_MEMBERS } from "../catalog/channels.ts";
 import { NodeClock } from "../../io/world/node-clock.ts";
 import { Channels } from "./channels.ts";
+import type { ChannelsProcess } from "./context.ts";
+
+/** Node 1, without peers. */
+export const ONLY_PROCESS: Omit<ChannelsProcess, "change"> = {
+  self: nodeId(1),
+  incarnation: 7,
+  others: () => [],
+  versionOf: () => 0,
+  clusterVersion: () => 5,
+  send: () => false,
+  decides: () => true,
+  isUp: () => true,
+  isDead: () => null,
+};
 
 /** `delay`: milliseconds until the system group has ordered a change; 0: at once. */
 export function channelsAlone(delay = 0, limit = 10_000): Channels {
@@ -12,12 +26,7 @@ export function channelsAlone(delay = 0, limit = 10_000): Channels {
   const channels = new Channels({ clock, random, logger: SILENT, joinTimeout: 5000, limit });
   let membership = NO_CHANNEL_MEMBERS;
   channels.start({
-    self: nodeId(1),
-    life: 7,
-    others: () => [],
-    versionOf: () => 0,
-    clusterVersion: () => 5,
-    send: () => false,
+    ...ONLY_PROCESS,
     change(command, done) {
       const decide = (): void => {
         membership = changeChannels(membership, command);
@@ -27,9 +36,6 @@ export function channelsAlone(delay = 0, limit = 10_000): Channels {
       if (delay === 0) decide();
       else clock.setTimer(delay, decide);
     },
-    decides: () => true,
-    isUp: () => true,
-    isDead: () => null,
   });
   return channels;
 }

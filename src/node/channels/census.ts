@@ -85,7 +85,7 @@ export class Census {
   readonly #questions = new Map<number, Question>();
   /** Nodes that did not answer in time; publishers do not wait for them again. */
   readonly #late = new Set<NodeId>();
-  /** For the answers to one question, asked by the first of them. */
+  /** Callers of `askOnce` that share one question. */
   readonly #waiting: (() => void)[] = [];
   #lastQuestion = 0;
   #telling = false;
@@ -94,7 +94,7 @@ export class Census {
     this.#host = host;
   }
 
-  /** Calls back once `at` knows everything from before this call, of the nodes that answer in time. */
+  /** Calls back once the counts include every change from before this call, at nodes that answer in time. */
   ask(done: () => void): void {
     const number = ++this.#lastQuestion;
     const missing = new Set<NodeId>();

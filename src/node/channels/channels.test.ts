@@ -16,7 +16,7 @@ import { nodeId } from "../../core/ids.ts";
 import type { ChannelListener, NodeListeners } from "../api.ts";
 import type { ChannelCommand } from "../catalog/channels.ts";
 import { Census } from "./census.ts";
-import { channelsAlone } from "./alone.testkit.ts";
+import { channelsAlone, ONLY_PROCESS } from "./alone.testkit.ts";
 import { Channels } from "./channels.ts";
 import { bytes, Recorder } from "./channels.testkit.ts";
 import { type Guarantee, GUARANTEES, guaranteeOf, isBestEffort } from "./guarantees.ts";
@@ -190,19 +190,12 @@ test("a node that has missed a view gives its membership up, and takes part agai
   const ordered: ChannelCommand[] = [];
   const interrupted: string[] = [];
   channels.start({
-    self: nodeId(1),
-    life: 7,
-    others: () => [],
-    versionOf: () => 0,
-    clusterVersion: () => 5,
-    send: () => false,
+    ...ONLY_PROCESS,
     change(command, done) {
       ordered.push(command);
       done();
     },
     decides: () => false,
-    isUp: () => true,
-    isDead: () => false,
   });
   channels.subscribe(bytes("total:a"), {
     onMessage() {},

@@ -11,7 +11,7 @@
 import { binaryString, ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
 import type { NodeId } from "../../core/ids.ts";
 import { Failure } from "../../core/reply.ts";
-import type { Clock, Logger, Random, TimerHandle } from "../../core/world.ts";
+import type { TimerHandle } from "../../core/world.ts";
 import type { Position, View } from "../../protocols/broadcast/index.ts";
 import type {
   ChannelListener,
@@ -27,41 +27,10 @@ import { encodeChannelFrame } from "../peers/frames.ts";
 import { Census } from "./census.ts";
 import { ChannelGroup } from "./group.ts";
 import { GUARANTEES, type Guarantee, guaranteeOf, isBestEffort, optionsOf } from "./guarantees.ts";
-import { ChannelRumors } from "./rumors.ts";
+import { ChannelRumors, RUMORS, RUMORS_VERSION } from "./rumors.ts";
 import { Subscriptions } from "./subscriptions.ts";
 import { refuseLongChannel } from "../../data/commands/shard-channels.ts";
-
-/** The dependencies that are available once the node has its identity. */
-export interface ChannelsProcess {
-  readonly self: NodeId;
-  /** The incarnation of this process: random, below 2^32. */
-  readonly life: number;
-  /** Other members of the cluster. */
-  others(): readonly NodeId[];
-  /** To be sent this turn; may be lost. False: it surely is. */
-  send(to: NodeId, frame: Uint8Array): boolean;
-  /** Proposes the command to the system group, if it is reachable. */
-  change(command: ChannelCommand, done: () => void): void;
-  /** Whether this node leads the system group, and so removes dead members. */
-  decides(): boolean;
-  isUp(node: NodeId): boolean;
-  /** 0: it cannot be reached. */
-  versionOf(node: NodeId): number;
-  /** The version that all nodes have committed to. */
-  clusterVersion(): number;
-  /** The verdict of peer-to-peer membership; null if it has none. */
-  isDead(node: NodeId): boolean | null;
-}
-
-export interface ChannelsHost {
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
-  /** The maximum time, in milliseconds, that a caller waits for this node to join. */
-  readonly joinTimeout: number;
-  /** Subscriptions at this node; more are refused. */
-  readonly limit: number;
-}
+import type { ChannelsContext, ChannelsProcess } from "./context.ts";
 
 interface Joining {
   readonly guarantee: Guarantee;
@@ -77,17 +46,12 @@ const CENSUS = 255;
 /** An older node never answers, and whoever asked would wait for it. */
 const CENSUS_VERSION = 4;
 
-/** The guarantee code of frames that carry rumors. */
-export const RUMORS = 254;
-/** Older nodes disconnect on rumors, so below this version `rumor:` channels work as ordinary ones. */
-const RUMORS_VERSION = 5;
-
 const SWEEP_MS = 1000;
 /** Without membership from peer to peer: a member without a connection for so long is taken out. */
 const ABSENT_MS = 10_000;
 
 export class Channels implements ChannelsApi {
-  readonly #host: ChannelsHost;
+  readonly #context: ChannelsContext;
   readonly #subscriptions = new Subscriptions();
   readonly #census: Census;
   readonly #groups = new Map<Guarantee, ChannelGroup>();
@@ -98,16 +62,16 @@ export class Channels implements ChannelsApi {
   #rumors: ChannelRumors | null = null;
   #membership: ChannelMembership = NO_CHANNEL_MEMBERS;
   /** A membership in which this process missed a view, and which it therefore abandons. */
-  #renounced: number | null = null;
+  #abandoned: number | null = null;
   #wanted = false;
   #changing = false;
   #sweeper: TimerHandle | null = null;
   #closed = false;
 
-  constructor(host: ChannelsHost) {
-    this.#host = host;
+  constructor(context: ChannelsContext) {
+    this.#context = context;
     this.#census = new Census({
-      clock: host.clock,
+      clock: context.clock,
       subscriptions: this.#subscriptions,
       peers: () =>
         this.#process?.others().filter((node) => this.#process!.versionOf(node) >= CENSUS_VERSION) ?? [],
@@ -120,41 +84,25 @@ export class Channels implements ChannelsApi {
     for (const group of this.#groups.values()) group.close();
     this.#groups.clear();
     this.#membership = NO_CHANNEL_MEMBERS;
-    this.#renounced = null;
+    this.#abandoned = null;
     this.#process = process;
-    const { clock, random, joinTimeout } = this.#host;
+    const context = { ...this.#context, ...process };
     this.#rumors?.close();
-    const rumors = new ChannelRumors({
-      clock,
-      random,
-      self: process.self,
-      incarnation: process.life,
-      peers: () => process.others().filter((node) => process.versionOf(node) >= RUMORS_VERSION),
-      sendRumors: (to, message) => process.send(to, encodeChannelFrame(RUMORS, message)),
-      sendDirectly: (to, message) =>
-        process.send(to, encodeChannelFrame(GUARANTEES.indexOf("rumor"), message)),
-      hear: (origin, message) => this.#groups.get("rumor")?.onMessage(origin, message),
-    });
+    const rumors = new ChannelRumors(context, (origin, message) =>
+      this.#groups.get("rumor")?.onMessage(origin, message),
+    );
     this.#rumors = rumors;
-    for (const [code, guarantee] of GUARANTEES.entries()) {
-      const group = new ChannelGroup(
-        {
-          clock,
-          random,
-          self: process.self,
-          joinTimeout,
-          send: (to, message) => process.send(to, encodeChannelFrame(code, message)),
-          ...(guarantee === "rumor" && { spread: (message: Uint8Array) => rumors.spread(message) }),
-          deliver: (payload, position) => this.#deliver(payload, position),
-          lost: (count) => (this.#counters.lost += count),
-          joined: () => this.#joined(guarantee),
-          interrupted: () => this.#interrupted(guarantee),
-        },
-        guarantee,
-      );
+    for (const guarantee of GUARANTEES) {
+      const group = new ChannelGroup(context, guarantee, {
+        ...(guarantee === "rumor" && { spread: (message: Uint8Array) => rumors.spread(message) }),
+        deliver: (payload, position) => this.#deliver(payload, position),
+        lost: (count) => (this.#counters.lost += count),
+        joined: () => this.#joined(guarantee),
+        interrupted: () => this.#interrupted(guarantee),
+      });
       this.#groups.set(guarantee, group);
     }
-    if (this.#wanted) this.#take();
+    if (this.#wanted) this.#participate();
   }
 
   /**
@@ -166,11 +114,11 @@ export class Channels implements ChannelsApi {
     if (this.#closed || this.#process === null || membership.epoch <= before.epoch) return;
     const own = this.#own();
     if (own !== null && own.since !== null && membership.epoch > before.epoch + 1)
-      this.#renounced = own.since;
+      this.#abandoned = own.since;
     this.#membership = membership;
     for (const [guarantee, group] of this.#groups) group.enter(this.#viewOf(guarantee));
     const now = this.#own();
-    if (now === null || now.since === null) this.#take();
+    if (now === null || now.since === null) this.#participate();
   }
 
   /** Throws `CodecError` on what is malformed. */
@@ -219,7 +167,7 @@ export class Channels implements ChannelsApi {
       done(tooLong, null);
       return;
     }
-    if (!this.#wanted) this.#take();
+    if (!this.#wanted) this.#participate();
     group.publish(encodePayload(channel, message), (outcome) => {
       if (outcome instanceof Failure) {
         this.#counters.refused++;
@@ -236,7 +184,7 @@ export class Channels implements ChannelsApi {
   }
 
   follows(channel: Uint8Array, positions: readonly Position[]): boolean {
-    if (!this.#wanted) this.#take();
+    if (!this.#wanted) this.#participate();
     return this.#groups.get(guaranteeOf(channel))?.follows(positions) ?? false;
   }
 
@@ -245,7 +193,7 @@ export class Channels implements ChannelsApi {
       done(failureReply("closing"));
       return;
     }
-    const { limit } = this.#host;
+    const { limit } = this.#context;
     if (this.#subscriptions.count + count > limit) {
       done(failureReply("overloaded", `This node has ${limit} subscriptions at most (maxSubscriptions).`));
       return;
@@ -255,14 +203,14 @@ export class Channels implements ChannelsApi {
       done(null);
       return;
     }
-    const { clock, joinTimeout } = this.#host;
+    const { clock, joinTimeout } = this.#context;
     const deadline = clock.setTimer(joinTimeout, () => {
       this.#joining.delete(joining);
       done(failureReply("unreachable", NOT_JOINED));
     });
     const joining: Joining = { guarantee, done, deadline };
     this.#joining.add(joining);
-    if (!this.#wanted) this.#take();
+    if (!this.#wanted) this.#participate();
   }
 
   subscribe(channel: Uint8Array, listener: ChannelListener): void {
@@ -356,22 +304,22 @@ export class Channels implements ChannelsApi {
     for (const group of this.#groups.values()) group.close();
   }
 
-  /** The entry of this very process. */
+  /** This process's entry, not that of an earlier incarnation of the node. */
   #own(): ChannelMembership["members"][number] | null {
-    const { self, life } = this.#process ?? {};
+    const { self, incarnation } = this.#process ?? {};
     const own = this.#membership.members.find(({ node }) => node === self);
-    return own === undefined || own.life !== life ? null : own;
+    return own === undefined || own.life !== incarnation ? null : own;
   }
 
-  /** Of this node, only a membership of this very process counts. */
+  /** Leaves out earlier incarnations of this node, and a membership that it has abandoned. */
   #viewOf(guarantee: Guarantee): View {
     const { epoch, members } = this.#membership;
-    const { self, life } = this.#process!;
+    const { self, incarnation } = this.#process!;
     const isReliable = !isBestEffort(guarantee);
     return {
       epoch,
-      members: members.flatMap(({ node, life: other, joined, since }) => {
-        if (node === self && (other !== life || (isReliable && since === this.#renounced))) return [];
+      members: members.flatMap(({ node, life, joined, since }) => {
+        if (node === self && (life !== incarnation || (isReliable && since === this.#abandoned))) return [];
         if (!isReliable) return { node, since: joined };
         return since === null ? [] : { node, since };
       }),
@@ -379,15 +327,15 @@ export class Channels implements ChannelsApi {
   }
 
   /** Joins publish/subscribe, and stays a member from now on. */
-  #take(): void {
+  #participate(): void {
     this.#wanted = true;
     if (this.#process === null || this.#closed) return;
     this.#propose();
-    this.#sweeper ??= this.#host.clock.setTimer(SWEEP_MS, () => this.#sweep());
+    this.#sweeper ??= this.#context.clock.setTimer(SWEEP_MS, () => this.#sweep());
   }
 
   #sweep(): void {
-    this.#sweeper = this.#host.clock.setTimer(SWEEP_MS, () => this.#sweep());
+    this.#sweeper = this.#context.clock.setTimer(SWEEP_MS, () => this.#sweep());
     this.#propose();
   }
 
@@ -400,10 +348,10 @@ export class Channels implements ChannelsApi {
   }
 
   #nextChange(): ChannelCommand | null {
-    const { self, life, decides } = this.#process!;
+    const { self, incarnation, decides } = this.#process!;
     const own = this.#own();
-    if (own === null || own.since === null) return { type: "channel-join", node: self, life };
-    if (own.since === this.#renounced) return { type: "channel-leave", node: self, since: own.since };
+    if (own === null || own.since === null) return { type: "channel-join", node: self, life: incarnation };
+    if (own.since === this.#abandoned) return { type: "channel-leave", node: self, since: own.since };
     if (!decides()) return null;
     for (const { node, since } of this.#membership.members)
       if (node !== self && since !== null && this.#isGone(node))
@@ -417,7 +365,7 @@ export class Channels implements ChannelsApi {
       this.#absentSince.delete(node);
       return false;
     }
-    const now = this.#host.clock.now();
+    const now = this.#context.clock.now();
     const since = this.#absentSince.get(node) ?? now;
     this.#absentSince.set(node, since);
     return isDead(node) ?? now - since >= ABSENT_MS;
@@ -441,12 +389,12 @@ export class Channels implements ChannelsApi {
 
   #interrupted(guarantee: Guarantee): void {
     this.#counters.interruptions++;
-    this.#host.logger.warn(
+    this.#context.logger.warn(
       { guarantee },
       "this node was cut off: subscribers to reliable channels may have missed messages",
     );
     const told = new Set<ChannelListener>();
-    for (const { listener, channel } of this.#subscriptions.everybody()) {
+    for (const { listener, channel } of this.#subscriptions.all()) {
       // A pattern may match channels of every guarantee.
       if (told.has(listener) || (channel !== null && guaranteeOf(channel) !== guarantee)) continue;
       told.add(listener);

@@ -9,7 +9,7 @@ import { invariant, unreachable } from "../../core/assert.ts";
 import { type NodeId, requestId } from "../../core/ids.ts";
 import type { PlainData } from "../../core/machine.ts";
 import { Failure } from "../../core/reply.ts";
-import type { Clock, Random, TimerHandle } from "../../core/world.ts";
+import type { TimerHandle } from "../../core/world.ts";
 import {
   Broadcast,
   type BroadcastEffect,
@@ -21,16 +21,12 @@ import {
   type View,
 } from "../../protocols/broadcast/index.ts";
 import { failureReply } from "../../data/engine/failures.ts";
-import { type Guarantee, optionsOf } from "./guarantees.ts";
+import { type Guarantee, optionsOf, GUARANTEES } from "./guarantees.ts";
+import type { ChannelsContext, ChannelsProcess } from "./context.ts";
+import { encodeChannelFrame } from "../peers/frames.ts";
 
-export interface GroupHost {
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly self: NodeId;
-  /** The maximum time, in milliseconds, that a publication waits for this process to become a member. */
-  readonly joinTimeout: number;
-  send(to: NodeId, message: Uint8Array): void;
-  /** Takes the place of `send` for publications: it is called once for each, and brings it to all members. */
+export interface GroupCallbacks {
+  /** Brings a publication to all members, instead of one send per member. */
   readonly spread?: (message: Uint8Array) => void;
   deliver(payload: Uint8Array, position: Position): void;
   /** Reports the number of messages that will never be delivered here. */
@@ -53,7 +49,10 @@ const MAX_EARLY = 512;
 const MAX_EARLY_BYTES = 8 << 20;
 
 export class ChannelGroup {
-  readonly #host: GroupHost;
+  readonly #context: ChannelsContext & ChannelsProcess;
+  readonly #callbacks: GroupCallbacks;
+  /** Identifies the guarantee in frames. */
+  readonly #code: number;
   readonly #machine: Broadcast;
   readonly #inputs: BroadcastInput[] = [];
   readonly #waiting: Publication[] = [];
@@ -71,9 +70,11 @@ export class ChannelGroup {
   /** A message goes to all others in a row: it is encoded once. */
   #encoded: { readonly message: BroadcastMessage; readonly bytes: Uint8Array } | null = null;
 
-  constructor(host: GroupHost, guarantee: Guarantee) {
-    this.#host = host;
-    this.#machine = new Broadcast({ ...optionsOf(guarantee), id: host.self });
+  constructor(context: ChannelsContext & ChannelsProcess, guarantee: Guarantee, callbacks: GroupCallbacks) {
+    this.#context = context;
+    this.#callbacks = callbacks;
+    this.#code = GUARANTEES.indexOf(guarantee);
+    this.#machine = new Broadcast({ ...optionsOf(guarantee), id: context.self });
     this.#take({ type: "start" });
   }
 
@@ -82,9 +83,9 @@ export class ChannelGroup {
     if (view.epoch <= this.#epoch) return;
     this.#epoch = view.epoch;
     const before = this.#since;
-    this.#since = view.members.find(({ node }) => node === this.#host.self)?.since ?? null;
+    this.#since = view.members.find(({ node }) => node === this.#context.self)?.since ?? null;
     this.#take({ type: "members", view });
-    if (before !== null && before !== this.#since) this.#host.interrupted();
+    if (before !== null && before !== this.#since) this.#callbacks.interrupted();
     const early = this.#early;
     this.#early = [];
     this.#earlyBytes = 0;
@@ -110,7 +111,7 @@ export class ChannelGroup {
       done(failureReply("overloaded", "Too many messages wait for this node to join the channels' group."));
       return;
     }
-    const { clock, joinTimeout } = this.#host;
+    const { clock, joinTimeout } = this.#context;
     const publication: Publication = {
       payload,
       done,
@@ -167,7 +168,7 @@ export class ChannelGroup {
     this.#work();
   }
 
-  /** One input at a time, also when a delivery makes somebody publish. */
+  /** One input at a time, also when a subscriber publishes from within a delivery. */
   #work(): void {
     if (this.#busy || this.#closed) return;
     this.#busy = true;
@@ -179,10 +180,10 @@ export class ChannelGroup {
     this.#busy = false;
     if (this.joined === this.#wasJoined) return;
     this.#wasJoined = this.joined;
-    if (this.joined) this.#host.joined();
+    if (this.joined) this.#callbacks.joined();
   }
 
-  /** False: there is none, or the machine takes none yet. */
+  /** False: no publication waits, or the machine takes none yet. */
   #publishNext(): boolean {
     const next = this.#waiting[0];
     if (next === undefined || this.#since === null) return false;
@@ -201,30 +202,30 @@ export class ChannelGroup {
   }
 
   #step(input: BroadcastInput): void {
-    for (const effect of this.#machine.step(this.#host.clock.now(), input)) this.#run(effect);
+    for (const effect of this.#machine.step(this.#context.clock.now(), input)) this.#run(effect);
     this.#encoded = null;
   }
 
   #run(effect: BroadcastEffect): void {
     if (this.#closed) return;
-    const { clock, random } = this.#host;
+    const { clock, random } = this.#context;
     switch (effect.type) {
       case "send":
         this.#send(effect.to, effect.message);
         return;
       case "deliver": {
         const { from, number, payload } = effect;
-        this.#host.deliver(payload, { node: from.node, since: from.since, number });
+        this.#callbacks.deliver(payload, { node: from.node, since: from.since, number });
         return;
       }
       case "published":
-        this.#outcome = { node: this.#host.self, since: this.#since!, number: effect.number };
+        this.#outcome = { node: this.#context.self, since: this.#since!, number: effect.number };
         return;
       case "refused":
         this.#outcome = failureReply(effect.error, REFUSALS[effect.error]);
         return;
       case "lost":
-        this.#host.lost(effect.last - effect.first + 1);
+        this.#callbacks.lost(effect.last - effect.first + 1);
         return;
       case "set-timer": {
         const { timer, min, max } = effect;
@@ -242,9 +243,10 @@ export class ChannelGroup {
   #send(to: NodeId, message: BroadcastMessage): void {
     if (this.#encoded === null || !isSame(this.#encoded.message, message)) {
       this.#encoded = { message, bytes: encodeBroadcastMessage(message) };
-      this.#host.spread?.(this.#encoded.bytes);
+      this.#callbacks.spread?.(this.#encoded.bytes);
     }
-    if (this.#host.spread === undefined) this.#host.send(to, this.#encoded.bytes);
+    if (this.#callbacks.spread === undefined)
+      this.#context.send(to, encodeChannelFrame(this.#code, this.#encoded.bytes));
   }
 }
 

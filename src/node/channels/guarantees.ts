@@ -16,7 +16,6 @@ export type Guarantee = (typeof GUARANTEES)[number];
 const COLON = 58;
 const MAX_NAME_LENGTH = Math.max(...GUARANTEES.map(({ length }) => length));
 
-/** Of the channel with this name. */
 export function guaranteeOf(channel: Uint8Array): Guarantee {
   const colon = channel.subarray(0, MAX_NAME_LENGTH + 1).indexOf(COLON);
   if (colon < 0) return "plain";

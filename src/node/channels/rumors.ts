@@ -9,7 +9,7 @@
 import { unreachable } from "../../core/assert.ts";
 import { ByteReader, ByteWriter } from "../../core/bytes.ts";
 import { type NodeId, nodeId } from "../../core/ids.ts";
-import type { Clock, Random, TimerHandle } from "../../core/world.ts";
+import type { TimerHandle } from "../../core/world.ts";
 import {
   DEFAULT_RUMOR_OPTIONS,
   readRumorMessage,
@@ -20,21 +20,14 @@ import {
   type RumorOptions,
   writeRumorMessage,
 } from "../../protocols/gossip/index.ts";
+import type { ChannelsContext, ChannelsProcess } from "./context.ts";
+import { encodeChannelFrame } from "../peers/frames.ts";
+import { GUARANTEES } from "./guarantees.ts";
 
-export interface RumorsHost {
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly self: NodeId;
-  /** Distinguishes this process from earlier ones of the node. */
-  readonly incarnation: number;
-  /** The other nodes that can be reached now. */
-  peers(): readonly NodeId[];
-  sendRumors(to: NodeId, message: Uint8Array): void;
-  /** Sends a message of the broadcast machine as ordinary channels do. */
-  sendDirectly(to: NodeId, message: Uint8Array): void;
-  /** A message of the broadcast machine of `origin` has arrived. */
-  hear(origin: NodeId, message: Uint8Array): void;
-}
+/** The guarantee code of frames that carry rumors. */
+export const RUMORS = 254;
+/** Older nodes disconnect on rumors, so below this version `rumor:` channels work as ordinary ones. */
+export const RUMORS_VERSION = 5;
 
 const OPTIONS: Omit<RumorOptions, "id"> = {
   ...DEFAULT_RUMOR_OPTIONS,
@@ -56,7 +49,8 @@ const MAX_RUMOR_BYTES = 16 << 10;
 const MAX_OWN_RUMORS = 256;
 
 export class ChannelRumors {
-  readonly #host: RumorsHost;
+  readonly #context: ChannelsContext & ChannelsProcess;
+  readonly #hear: (origin: NodeId, message: Uint8Array) => void;
   readonly #machine: RumorMonger;
   /** This node's messages that are being spread, oldest first. */
   readonly #own = new Set<RumorId>();
@@ -66,9 +60,14 @@ export class ChannelRumors {
   #timer: TimerHandle | null = null;
   #closed = false;
 
-  constructor(host: RumorsHost) {
-    this.#host = host;
-    this.#machine = new RumorMonger({ ...OPTIONS, id: host.self });
+  /** `hear` receives the messages of the broadcast machines of other nodes. */
+  constructor(
+    context: ChannelsContext & ChannelsProcess,
+    hear: (origin: NodeId, message: Uint8Array) => void,
+  ) {
+    this.#context = context;
+    this.#hear = hear;
+    this.#machine = new RumorMonger({ ...OPTIONS, id: context.self });
   }
 
   /** Brings a message of this node's broadcast machine to the others. */
@@ -77,7 +76,7 @@ export class ChannelRumors {
       this.#sendDirectly(message);
       return;
     }
-    const { self, incarnation } = this.#host;
+    const { self, incarnation } = this.#context;
     const id = `${self}.${incarnation}.${++this.#count}`;
     const payload = new ByteWriter(message.length + 8);
     payload.varint(self);
@@ -107,18 +106,25 @@ export class ChannelRumors {
   #sendDirectly(message: Uint8Array): void {
     const messages = [...this.#unsent.values(), message];
     this.#unsent.clear();
-    for (const peer of this.#host.peers()) for (const each of messages) this.#host.sendDirectly(peer, each);
+    for (const peer of this.#peers())
+      for (const each of messages)
+        this.#context.send(peer, encodeChannelFrame(GUARANTEES.indexOf("rumor"), each));
+  }
+
+  /** The other nodes that can be reached now, and that understand rumors. */
+  #peers(): readonly NodeId[] {
+    return this.#context.others().filter((node) => this.#context.versionOf(node) >= RUMORS_VERSION);
   }
 
   #beginRound(): void {
     // Never `all`: a node that this one cannot reach may be reached by those who hear the rumor.
-    this.#step({ type: "peers", peers: this.#host.peers(), all: false });
+    this.#step({ type: "peers", peers: this.#peers(), all: false });
     this.#step({ type: "timer", timer: "round" });
   }
 
   #step(input: RumorInput): void {
     if (this.#closed) return;
-    const { clock, random } = this.#host;
+    const { clock, random } = this.#context;
     for (const effect of this.#machine.step(clock.now(), input, () => random.next())) this.#run(effect);
   }
 
@@ -127,12 +133,12 @@ export class ChannelRumors {
       case "send": {
         const writer = new ByteWriter(256);
         writeRumorMessage(writer, effect.message);
-        this.#host.sendRumors(effect.to, writer.finish());
+        this.#context.send(effect.to, encodeChannelFrame(RUMORS, writer.finish()));
         return;
       }
       case "deliver": {
         const reader = new ByteReader(effect.rumor.payload);
-        this.#host.hear(nodeId(reader.varint()), reader.raw(reader.remaining));
+        this.#hear(nodeId(reader.varint()), reader.raw(reader.remaining));
         return;
       }
       case "removed":
@@ -140,7 +146,7 @@ export class ChannelRumors {
         this.#unsent.delete(effect.id);
         return;
       case "set-timer": {
-        const { clock, random } = this.#host;
+        const { clock, random } = this.#context;
         const { min, max } = effect;
         this.#timer = clock.setTimer(min + (max - min) * random.next(), () => this.#beginRound());
         return;

@@ -127,7 +127,7 @@ export class Subscriptions {
   }
 
   /** Every listener, with each name it subscribes to; null for a pattern. */
-  everybody(): readonly { readonly listener: ChannelListener; readonly channel: Uint8Array | null }[] {
+  all(): readonly { readonly listener: ChannelListener; readonly channel: Uint8Array | null }[] {
     const named = [...this.#channels].flatMap(([name, listeners]) =>
       [...allOf(listeners)].map((listener) => ({ listener, channel: binaryBytes(name) })),
     );

@@ -18,11 +18,11 @@ import { awaitedVersion, awaitsMinInSync, unknownTo } from "../catalog/version-c
 import { whyOverShardLimit } from "../catalog/shard-limit.ts";
 import { clusterVersion, DEFAULT_KEYSPACE, committedVersion } from "../catalog/state.ts";
 import { SeenRequests } from "../peers/seen-requests.ts";
-import { whyNotYet } from "../catalog/upgrade.ts";
+import { whyNotYet, type RequiredVersion } from "../catalog/upgrade.ts";
 import { QUARANTINE_VERSION } from "../quarantine/messages.ts";
 import { isRangeCommand, isRanged, refuseUnranged } from "../catalog/ranges.ts";
 import type { TrafficReport } from "../ranges/traffic.ts";
-import type { Inquiry, Inquiries } from "../peers/inquiries.ts";
+import type { Inquiry } from "../peers/inquiries.ts";
 import { MIGRATION_VERSION } from "../catalog/migration.ts";
 import { Failure } from "../../core/reply.ts";
 import { PREFIXES_VERSION } from "../../data/engine/prefixes.ts";
@@ -37,6 +37,7 @@ import type { NodeContext } from "../context.ts";
 import type { RangeKeeper } from "../ranges/keeper.ts";
 import type { Deadlines } from "../requests/deadlines.ts";
 import type { Leaderships } from "./leaderships.ts";
+import { noNode, noGroup } from "../catalog/refusal.ts";
 
 /** The requests that are sent between nodes. */
 type Remote =
@@ -80,18 +81,18 @@ const INQUIRY_MS = 1500;
 const INQUIRY_VERSION = 4;
 
 const NEW_COMMANDS = [
-  { prefix: "quarantine-", version: QUARANTINE_VERSION, what: "Quarantine", code: "upgrade-pending" },
-  { prefix: "keyspace-take-over", version: PREFIXES_VERSION, what: "A take-over", code: "upgrade-pending" },
-  { prefix: "migration-", version: MIGRATION_VERSION, what: "A migration", code: "upgrade-pending" },
-  { prefix: "shard-promote", version: IN_SYNC_VERSION, what: "A promotion", code: "upgrade-pending" },
+  { prefix: "quarantine-", version: QUARANTINE_VERSION, what: "Quarantine" },
+  { prefix: "keyspace-take-over", version: PREFIXES_VERSION, what: "A take-over" },
+  { prefix: "migration-", version: MIGRATION_VERSION, what: "A migration" },
+  { prefix: "shard-promote", version: IN_SYNC_VERSION, what: "A promotion" },
 ] as const;
 
-const MIN_IN_SYNC = { version: IN_SYNC_VERSION, what: "minInSync", code: "upgrade-pending" } as const;
+const MIN_IN_SYNC = { version: IN_SYNC_VERSION, what: "minInSync" };
 
 export interface AdministrationParts {
   readonly deadlines: Pick<Deadlines, "watch">;
   readonly leaderships: Pick<Leaderships, "describe">;
-  readonly inquiries: Pick<Inquiries, "answer">;
+
   readonly ranges: Pick<RangeKeeper, "onTraffic">;
 }
 
@@ -135,7 +136,7 @@ export class Administration {
       this.#handOver(request, request.name, done);
       return;
     }
-    // Not only when it is applied: where no keyspace has ranges, some nodes may be too old to know these.
+    // Checked before proposing too: while no keyspace has ranges, some nodes may not know these commands.
     const needsRanges =
       isRangeCommand(request) ||
       (request.type === "keyspace-alter" &&
@@ -151,33 +152,17 @@ export class Administration {
       );
       return;
     }
-    const { catalog } = this.#node.table();
-    const to = catalog.nodes.find((node) => node.name === request.to);
-    if (to === undefined) {
-      done({
-        ok: false,
-        code: "bad-request",
-        message: `There is no node named "${request.to}" (kvorum node list).`,
-      });
-    } else if (
-      request.group !== SYSTEM_GROUP &&
-      !catalog.groups.some((group) => group.id === request.group)
-    ) {
-      done({
-        ok: false,
-        code: "bad-request",
-        message: `There is no group ${request.group} (kvorum status --shards lists them).`,
-      });
-    } else {
-      this.#route(request.group, { type: "transfer", group: request.group, to: to.id }, done);
-    }
+    const table = this.#node.table();
+    const { group } = request;
+    const to = table.catalog.nodes.find((node) => node.name === request.to);
+    if (to === undefined) done({ ok: false, ...noNode(request.to) });
+    else if (group !== SYSTEM_GROUP && table.group(group) === undefined)
+      done({ ok: false, ...noGroup(group) });
+    else this.#route(group, { type: "transfer", group, to: to.id }, done);
   }
 
   #handOver(request: HandoverRequest, name: string, done: (result: AdminResult) => void): void {
-    const { clock, table } = this.#node;
-    const readCatalog = this.readCatalog.bind(this);
-    const host = { clock, table, readCatalog, change: this.change.bind(this), isClosed: () => this.#closed };
-    requestHandover(host, request, (result) => {
+    requestHandover({ ...this.#node, readCatalog: (read) => this.readCatalog(read) }, request, (result) => {
       if (!result.ok) done(failed(result.code, result.message));
       else if (request.type === "keyspace-take-over") done(result);
       else this.#untilKnown(name, request.type === "keyspace-create", () => done(result));
@@ -186,27 +171,24 @@ export class Administration {
 
   /** While some nodes are too old to hand keys over, a keyspace is not created over keys that are there. */
   #refuseToHide(name: string, done: (refusal: CatalogResult | null) => void): void {
-    const { options, askShard, versionOf } = this.#node;
+    const { options, askShard } = this.#node;
     const table = this.#node.table();
     const home = table.keyspace(DEFAULT_KEYSPACE);
     const isUpgrading =
       table.clusterVersion < PREFIXES_VERSION && committedVersion(options.addresses) >= PREFIXES_VERSION;
     if (!isUpgrading || home === undefined || table.keyspace(name) !== undefined || !KEYSPACE_NAME.test(name))
       return done(null);
-    return findHidden(
-      (group, call, next) => askShard(group, call, {}, next),
-      home.groups,
-      [name],
-      (found) => {
-        if (found instanceof Failure)
-          return done(failed("no-leader", `"${name}" was not created: ${found.message}`));
-        if (found.length === 0) return done(null);
-        const keys = keysText(found[0]!.keys);
-        const what = `Taking over the ${keys} that ${DEFAULT_KEYSPACE} has with the prefix "${name}:"`;
-        const requirement = { version: PREFIXES_VERSION, what, code: "upgrade-pending" } as const;
-        return done(failed(...whyNotYet(table.catalog, requirement, versionOf)));
-      },
-    );
+    return findHidden(askShard, home.groups, [name], (found) => {
+      if (found instanceof Failure)
+        return done(failed("no-leader", `"${name}" was not created: ${found.message}`));
+      if (found.length === 0) return done(null);
+      const what = `Taking over the ${keysText(found[0]!.keys)} that ${DEFAULT_KEYSPACE} has with the prefix "${name}:"`;
+      return done(this.#notUpgraded({ version: PREFIXES_VERSION, what }));
+    });
+  }
+
+  #notUpgraded(requirement: RequiredVersion): CatalogResult {
+    return failed(...whyNotYet(this.#node.table().catalog, requirement, this.#node.versionOf));
   }
 
   /**
@@ -247,7 +229,7 @@ export class Administration {
     this.#collect("leaderships", groups, (all) => done([...all].sort((a, b) => a.group - b.group)));
   }
 
-  /** The same, of the times for which writes were on one disk alone. */
+  /** Like `leaderships`, for how long writes were only on the disk of their leader. */
   timesAlone(groups: readonly GroupId[], done: (times: readonly TimeAlone[]) => void): void {
     this.#collect("times-alone", groups, done);
   }
@@ -279,7 +261,7 @@ export class Administration {
     return groups.flatMap((group) => tell[type](group) ?? []);
   }
 
-  /** Null: no answer. */
+  /** Sends an inquiry to a peer. `done(null)`: it did not answer. */
   inquire(to: NodeId, inquiry: Inquiry, done: (answer: unknown) => void): void {
     if (this.#closed || this.#node.versionOf(to) < INQUIRY_VERSION) done(null);
     else
@@ -309,12 +291,12 @@ export class Administration {
   /** One command of the catalog, through the system group's leader. */
   change(command: CatalogCommand, done: (result: CatalogResult) => void): void {
     const { catalog } = this.#node.table();
-    // Here, as a leader of an older version would log it unchecked.
+    // Checked by the asking node, because an older leader would log the command unchecked.
     const requirement = awaitsMinInSync(catalog, command)
       ? MIN_IN_SYNC
       : NEW_COMMANDS.find(({ prefix }) => command.type.startsWith(prefix));
     if (requirement !== undefined && clusterVersion(catalog) < requirement.version) {
-      done(failed(...whyNotYet(catalog, requirement, this.#node.versionOf)));
+      done(this.#notUpgraded(requirement));
       return;
     }
     this.#route(SYSTEM_GROUP, { type: "change", command }, done);
@@ -337,7 +319,7 @@ export class Administration {
     const deadline = this.#node.clock.now() + TIMEOUT_MS;
     const attempt = (): void => {
       if (this.#closed) {
-        done(failed("closing", "The node is shutting down."));
+        done(UNANSWERED.closing);
         return;
       }
       const replica = this.#node.replicas.ordered(group);
@@ -368,11 +350,8 @@ export class Administration {
   /** A node without a replica of the group tries its holders in turn. */
   #anyHolder(group: GroupId, replica: OrderedReplica | undefined): NodeId | null {
     if (replica !== undefined) return null;
-    const holders =
-      this.#node
-        .table()
-        .group(group)
-        ?.replicas.filter((node) => this.#node.transport.isUp(node)) ?? [];
+    const { table, transport } = this.#node;
+    const holders = (table().group(group)?.replicas ?? []).filter((node) => transport.isUp(node));
     return holders[this.#turn++ % Math.max(1, holders.length)] ?? null;
   }
 
@@ -395,32 +374,10 @@ export class Administration {
       return;
     }
     const { command } = remote;
-    if (command.type === "keyspace-create" && command.spec.name !== DEFAULT_KEYSPACE) {
-      const { catalog } = this.#node.table();
-      const awaited = awaitedVersion(catalog, command.spec);
-      if (awaited !== null) {
-        const requirement = { ...awaited, code: "upgrade-pending" } as const;
-        done(failed(...whyNotYet(catalog, requirement, this.#node.versionOf)));
-        return;
-      }
-      const problem =
-        unknownTo(catalog, command.spec, this.#node.versionOf) ??
-        whyOverShardLimit(catalog, command, this.#node.options.limits.maxShards);
-      if (problem !== null) {
-        done(failed("contradiction", problem));
-        return;
-      }
-    }
-    if (command.type === "migration-start") {
-      const problem = whyOverShardLimit(
-        this.#node.table().catalog,
-        command,
-        this.#node.options.limits.maxShards,
-      );
-      if (problem !== null) {
-        done(failed("contradiction", `The migration needs a copy of each shard. ${problem}`));
-        return;
-      }
+    const refusal = this.#whyNotPropose(command);
+    if (refusal !== null) {
+      done(refusal);
+      return;
     }
     const deadline = this.#node.clock.now() + TIMEOUT_MS;
     const request = new Request(
@@ -438,6 +395,24 @@ export class Administration {
     replica.proposeRaw(encodeCatalogCommand(command), request);
   }
 
+  /** Checks that depend on this node's options or connections, and so cannot be made when applying. */
+  #whyNotPropose(command: CatalogCommand): CatalogResult | null {
+    const { table, versionOf, options } = this.#node;
+    const { catalog } = table();
+    const overLimit = (): string | null => whyOverShardLimit(catalog, command, options.limits.maxShards);
+    if (command.type === "migration-start") {
+      const problem = overLimit();
+      return problem === null
+        ? null
+        : failed("contradiction", `The migration needs a copy of each shard. ${problem}`);
+    }
+    if (command.type !== "keyspace-create" || command.spec.name === DEFAULT_KEYSPACE) return null;
+    const awaited = awaitedVersion(catalog, command.spec);
+    if (awaited !== null) return this.#notUpgraded(awaited);
+    const problem = unknownTo(catalog, command.spec, versionOf) ?? overLimit();
+    return problem === null ? null : failed("contradiction", problem);
+  }
+
   onRequest(from: NodeId, epoch: number, id: number, body: unknown): void {
     if (!this.#seen.isNew(from, epoch, id)) return;
     const answer = (result: CatalogResult): void => {
@@ -445,7 +420,7 @@ export class Administration {
     };
     const remote = body as Remote;
     if (remote.type === "inquiry") {
-      answer({ ok: true, detail: JSON.stringify(this.#parts.inquiries.answer(remote.inquiry)) });
+      answer({ ok: true, detail: JSON.stringify(this.#node.inquiries.answer(remote.inquiry)) });
       return;
     }
     if (remote.type === "await-keyspace") {

@@ -8,11 +8,9 @@ import type { Operation } from "../../data/engine/batch.ts";
 import { failureReply } from "../../data/engine/failures.ts";
 import { namedKeys } from "../../data/engine/holds.ts";
 import type { NodeContext } from "../context.ts";
+import type { ReadCatalog } from "../catalog/state.ts";
 
 const RETRY_MS = 250;
-
-/** True: the catalog here holds everything from before the call. */
-type ReadCatalog = (done: (isCurrent: boolean) => void) => void;
 
 export class AnnouncedKeyspaces {
   readonly #node: NodeContext;
@@ -24,7 +22,7 @@ export class AnnouncedKeyspaces {
     this.#readCatalog = readCatalog;
   }
 
-  /** Call the result once the catalog has had its time. */
+  /** Refuses the keyspace's keys from now on. Call the result after waiting for the catalog to show it. */
   add(name: string): () => void {
     const entry = { name };
     this.#announced.add(entry);

@@ -185,8 +185,8 @@ export class Comparisons {
   }
 
   /**
-   * Compares the replicas of a shard, through the node that leads it, or through one that holds it:
-   * `through`. `share`: of the time of each node's event loop.
+   * Compares the replicas of a shard. `through`: a node that leads or holds it. `share`: the fraction of each
+   * node's event-loop time that digests may take.
    */
   verify(group: GroupId, through: NodeId, share: number, done: (result: Verification) => void): void {
     const end = (result: Verification): void => {
@@ -532,7 +532,7 @@ export class Comparisons {
     this.#onWrong(replica, new DiskError("corrupt", "log", detail));
   }
 
-  /** The leader has compared. */
+  /** Releases the snapshot, and acts on the leader's verdict. */
   #conclude(snapshot: string, verdict: Verdict): void {
     const held = this.#held.get(snapshot);
     this.#held.delete(snapshot);

@@ -16,6 +16,7 @@ import {
   type CatalogNode,
   DEFAULT_KEYSPACE,
   SHARDS_OF_DEFAULT_KEYSPACE,
+  sameNodes,
 } from "../catalog/state.ts";
 import { bestTransferee, isCaughtUp } from "../replication/log/transferee.ts";
 import type { Leaderships } from "./leaderships.ts";
@@ -295,6 +296,3 @@ export class Controller {
     this.#node.change(command, () => this.#proposing.delete(key));
   }
 }
-
-const sameNodes = (a: readonly NodeId[], b: readonly NodeId[]): boolean =>
-  a.length === b.length && a.every((node) => b.includes(node));

@@ -16,58 +16,14 @@
  * shard by shard. So does a node whose directory is damaged (`healing.ts`); it never founds a cluster.
  */
 import { type NodeId, nodeId } from "../../core/ids.ts";
-import type { Millis } from "../../core/machine.ts";
-import type { Address, Clock, PeerIdentity, DiskError, Logger, Random, Transport } from "../../core/world.ts";
+import type { Address, PeerIdentity } from "../../core/world.ts";
 import { askEach } from "../peers/questions.ts";
 import type { CatalogNode, NodeAddresses } from "../catalog/state.ts";
 import type { FenceCall, Fencing } from "./fencing.ts";
 import type { Holdings, HoldingsHeard } from "./holdings.ts";
 import type { InitialMember } from "../options.ts";
-
-export interface HealingTime {
-  readonly begun: Millis;
-  /** Null while the data is not fully restored. */
-  readonly ended: Millis | null;
-}
-
-/** The identity of a data directory. Stored as one file. */
-export interface Identity {
-  readonly name: string;
-  /** Chosen at random on the first start; unique to this directory. */
-  readonly instance: string;
-  readonly cluster: string | null;
-  readonly node: NodeId | null;
-  /** The members when the identity was given: how to reach others until the catalog is there. */
-  readonly members: readonly CatalogNode[];
-  /** The cluster was founded with these members: the system group starts with them. */
-  readonly founding: boolean;
-  /**
-   * The node has served from this directory, so the log or the state store is not empty. Absent in
-   * directories of Kvorum 0.1.0.
-   */
-  readonly served?: true;
-  /** The cluster has users: a login is required even before the catalog is read. */
-  readonly hasUsers?: true;
-  /** The version to which the directory is committed (`node/catalog/upgrade.ts`). */
-  readonly peerVersion?: number;
-  /**
-   * The previous contents were damaged, and are kept until all data is restored from peers; `moved`: to
-   * `folder`.
-   */
-  readonly damaged?: { readonly problem: string; readonly folder: string; readonly moved: boolean };
-  /** The wall-clock times of past repairs from peers, the latest last. */
-  readonly healings?: readonly HealingTime[];
-  /** Why the identity could not be read, leaving only the owner's name. Never stored. */
-  readonly unreadable?: DiskError;
-}
-
-export interface EstablishedIdentity extends Identity {
-  readonly cluster: string;
-  readonly node: NodeId;
-}
-
-export const isEstablished = (identity: Identity): identity is EstablishedIdentity =>
-  identity.cluster !== null && identity.node !== null;
+import { type Identity, type EstablishedIdentity, isEstablished, randomId } from "./identity.ts";
+import type { StartupContext } from "./startup-context.ts";
 
 export interface FormationOptions {
   readonly name: string;
@@ -147,24 +103,16 @@ const ASK_TIMEOUT_MS = 2000;
  */
 const FOUNDER_TIMEOUT_MS = 5000;
 
-export interface FormationHost {
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
-  readonly transport: Transport;
-  readonly fencing: Pick<Fencing, "onCall" | "onSought">;
-  /** Writes the identity; durable when done. */
-  save(identity: Identity, done: () => void): void;
-  waitingFor(reason: string): void;
-}
-
 export class Formation {
-  readonly #host: FormationHost;
+  /** Set by the node once it can answer these calls; until then, callers hear that it is not ready. */
+  decideJoin: JoinDecision | null = null;
+  tellMembers: (() => KnownMembers) | null = null;
+  tellHoldings: TellHoldings | null = null;
+  readonly #context: StartupContext;
+  readonly #fencing: Fencing;
   readonly #options: FormationOptions;
   readonly #done: (identity: EstablishedIdentity) => void;
   #identity: Identity;
-  #decideJoin: JoinDecision | null = null;
-  #tellMembers: (() => KnownMembers) | null = null;
   /** Why an address did not answer last, by its text. */
   readonly #failures = new Map<string, string>();
   #founderIdleSince: number | null = null;
@@ -173,49 +121,34 @@ export class Formation {
   #sought: { readonly member: PeerIdentity; readonly by: Address } | null = null;
   /** Clusters that expect a different node at this address. */
   readonly #foreignClusters = new Set<string>();
-  #tellHoldings: TellHoldings | null = null;
   #closed = false;
 
   constructor(
-    host: FormationHost,
+    context: StartupContext,
+    fencing: Fencing,
     options: FormationOptions,
-    identity: Identity,
     done: (identity: EstablishedIdentity) => void,
   ) {
-    this.#host = host;
-    this.#startedAt = host.clock.now();
+    this.#context = context;
+    this.#fencing = fencing;
+    this.#startedAt = context.clock.now();
     this.#options = options;
-    this.#identity = identity;
+    this.#identity = context.identity();
     this.#done = done;
   }
 
   /** Also called again with a new identity; the node then answers no questions until it is ready again. */
   start(identity: Identity): void {
     this.#identity = identity;
-    this.#decideJoin = null;
-    this.#tellMembers = null;
-    this.#tellHoldings = null;
-    if (isEstablished(identity)) this.#host.clock.defer(() => this.#done(identity));
+    this.decideJoin = null;
+    this.tellMembers = null;
+    this.tellHoldings = null;
+    if (isEstablished(identity)) this.#context.clock.defer(() => this.#done(identity));
     else this.#attempt();
   }
 
   close(): void {
     this.#closed = true;
-  }
-
-  /** From now on the node can decide about joins (it knows the catalog). */
-  set decideJoin(decide: JoinDecision) {
-    this.#decideJoin = decide;
-  }
-
-  /** From now on the node can tell who the members are. */
-  set tellMembers(tell: () => KnownMembers) {
-    this.#tellMembers = tell;
-  }
-
-  /** From now on the node can report its replicas. */
-  set tellHoldings(tell: TellHoldings) {
-    this.#tellHoldings = tell;
   }
 
   /**
@@ -269,7 +202,7 @@ export class Formation {
 
   /** Another node expects a member of its cluster here: perhaps this node, before it lost its directory. */
   onSought(member: PeerIdentity, by: Address): void {
-    if (isEstablished(this.#identity)) this.#host.fencing.onSought(member.cluster, by);
+    if (isEstablished(this.#identity)) this.#fencing.onSought(member.cluster, by);
     else if (!this.#foreignClusters.has(member.cluster)) this.#sought = { member, by };
   }
 
@@ -282,6 +215,7 @@ export class Formation {
       return;
     }
     const identity = this.#identity;
+    const notReady: Refused = { ok: false, reason: `${identity.name} is not ready itself` };
     switch (call.type) {
       case "probe":
         respond({
@@ -296,25 +230,24 @@ export class Formation {
         });
         return;
       case "members":
-        respond(this.#tellMembers?.() ?? { ok: false, reason: `${identity.name} is not ready itself` });
+        respond(this.tellMembers?.() ?? notReady);
         return;
       case "holdings": {
         const node = call.node === null ? null : nodeId(call.node);
-        if (this.#tellHoldings === null)
-          respond({ ok: false, reason: `${identity.name} is not ready itself` });
-        else this.#tellHoldings(call.name, node, respond);
+        if (this.tellHoldings === null) respond(notReady);
+        else this.tellHoldings(call.name, node, respond);
         return;
       }
       case "fence":
         answer(encode({}));
-        this.#host.fencing.onCall(call);
+        this.#fencing.onCall(call);
         return;
       case "assign":
         respond(this.#assign(call.name, call.instance));
         return;
       case "join":
-        if (this.#decideJoin === null) respond({ ok: false, reason: `${identity.name} is not ready itself` });
-        else this.#decideJoin(call, respond);
+        if (this.decideJoin === null) respond(notReady);
+        else this.decideJoin(call, respond);
         return;
     }
   }
@@ -342,7 +275,7 @@ export class Formation {
     if (this.#closed) return;
     const { initial, join, name } = this.#options;
     const again = (): void => {
-      this.#host.clock.setTimer(ASK_INTERVAL_MS, () => this.#attempt());
+      this.#context.clock.setTimer(ASK_INTERVAL_MS, () => this.#attempt());
     };
     const first = namesOf(initial)[0];
     const founder = initial.find((member) => member.name === first);
@@ -362,8 +295,8 @@ export class Formation {
       this.#tryReturn(this.#sought, again);
       return;
     }
-    if (others.length === 0 && this.#host.clock.now() - this.#startedAt < LISTEN_MS) {
-      this.#host.waitingFor("members of a cluster that may be looking for this node");
+    if (others.length === 0 && this.#context.clock.now() - this.#startedAt < LISTEN_MS) {
+      this.#context.waitingFor("members of a cluster that may be looking for this node");
       again();
       return;
     }
@@ -371,7 +304,7 @@ export class Formation {
       this.#call<ProbeAnswer>(member.peer, { type: "probe" }, (answer) => {
         const isAnother = answer !== null && answer.name !== member.name;
         if (isAnother) {
-          this.#host.logger.warn(
+          this.#context.logger.warn(
             { expected: member.name, found: answer.name, address: text(member.peer) },
             "another node answers at a member's address: check the initial list",
           );
@@ -389,9 +322,9 @@ export class Formation {
     const formed = others.filter((member) => answers.get(member)?.formed === true);
     const silent = others.filter((member) => !answers.has(member));
     const names = namesOf(this.#options.initial).join(", ");
-    const differing = [...answers.values()].find(({ initial = [] }) => {
-      return initial.length > 0 && initial.join(", ") !== names;
-    });
+    const differing = [...answers.values()].find(
+      ({ initial = [] }) => initial.length > 0 && initial.join(", ") !== names,
+    );
     if (formed.length > 0) {
       this.#tryEnter(
         formed.map((member) => member.peer),
@@ -401,10 +334,10 @@ export class Formation {
       const missing = silent.map(
         ({ name, peer }) => `${name} (${text(peer)}${this.#certificateProblem(peer)})`,
       );
-      this.#host.waitingFor(`${missing.join(", ")} to answer, to found the cluster together`);
+      this.#context.waitingFor(`${missing.join(", ")} to answer, to found the cluster together`);
       again();
     } else if (differing !== undefined) {
-      this.#host.waitingFor(
+      this.#context.waitingFor(
         `the same list of founders everywhere: ${differing.name} has ${differing.initial!.join(", ")}, and this node has ${names}`,
       );
       again();
@@ -416,7 +349,9 @@ export class Formation {
   #tryReturn({ member, by }: { member: PeerIdentity; by: Address }, again: () => void): void {
     this.#call<KnownMembers | Refused>(by, { type: "members" }, (answer) => {
       if (answer === null || !("members" in answer)) {
-        this.#host.waitingFor(`${text(by)}, which looks here for a member of its cluster, to say for whom`);
+        this.#context.waitingFor(
+          `${text(by)}, which looks here for a member of its cluster, to say for whom`,
+        );
         again();
       } else if (answer.members.some(({ id, name }) => id === member.node && name === this.#options.name)) {
         this.#tryJoin([by], again);
@@ -443,7 +378,7 @@ export class Formation {
         leaving: false,
       };
     });
-    const cluster = hex(this.#host.random.bytes(16));
+    const cluster = randomId(this.#context.random);
     const node = members.find((member) => member.name === name)!.id;
     this.#establish({ ...this.#identity, cluster, node, members, founding: true });
   }
@@ -451,7 +386,7 @@ export class Formation {
   #tryAssign(founder: InitialMember, again: () => void): void {
     const { name, instance } = this.#identity;
     const waitForFounder = (): void => {
-      this.#host.waitingFor(
+      this.#context.waitingFor(
         `${founder.name} (${text(founder.peer)}${this.#certificateProblem(founder.peer)}) to found the cluster`,
       );
       again();
@@ -461,7 +396,7 @@ export class Formation {
         this.#adopt(answer);
         return;
       }
-      const now = this.#host.clock.now();
+      const now = this.#context.clock.now();
       this.#founderIdleSince ??= now;
       if (answer?.reason === MUST_JOIN || now - this.#founderIdleSince > FOUNDER_TIMEOUT_MS) {
         const members = this.#options.initial.filter((member) => member.name !== name);
@@ -475,8 +410,8 @@ export class Formation {
   }
 
   /**
-   * Perhaps the cluster was founded with this directory, and the founder could not say so any more. Otherwise
-   * it has to join.
+   * Asks the members for the id that the founder recorded for this directory: the founder may have stopped
+   * before handing it out. If there is none, joins.
    */
   #tryEnter(members: readonly Address[], again: () => void, noneBelongs = again): void {
     const { name, instance } = this.#identity;
@@ -510,7 +445,7 @@ export class Formation {
         this.#adopt(answer);
         return;
       }
-      this.#host.waitingFor(
+      this.#context.waitingFor(
         `${text(target)} to let this node join: ${answer?.reason ?? this.#failures.get(text(target)) ?? "no answer"}`,
       );
       this.#tryJoin(rest, again);
@@ -529,13 +464,13 @@ export class Formation {
 
   #establish(given: EstablishedIdentity): void {
     if (this.#closed) return;
-    // The others have been told so, with the addresses.
+    // A new directory commits to its version at once; the others got it with the addresses.
     const { peerVersion } = this.#options.addresses;
     const identity = peerVersion === undefined ? given : { ...given, peerVersion };
-    this.#host.save(identity, () => {
+    this.#context.save(identity, () => {
       if (this.#closed) return;
       this.#identity = identity;
-      this.#host.logger.info(
+      this.#context.logger.info(
         { cluster: identity.cluster, node: identity.node },
         "the data directory belongs to a cluster",
       );
@@ -544,7 +479,7 @@ export class Formation {
   }
 
   #call<T>(to: Address, call: Call, done: (answer: T | null) => void): void {
-    this.#host.transport.call(to, encode(call), ASK_TIMEOUT_MS, (error, response) => {
+    this.#context.transport.call(to, encode(call), ASK_TIMEOUT_MS, (error, response) => {
       if (this.#closed) return;
       if (error === null) this.#failures.delete(text(to));
       else this.#failures.set(text(to), error.message.replace(`${text(to)}: `, ""));
@@ -552,7 +487,7 @@ export class Formation {
     });
   }
 
-  /** Nodes that are not there yet are waited for; certificates do not come right by waiting. */
+  /** Only TLS failures are shown: unlike a node that has not started yet, they need the operator. */
   #certificateProblem(address: Address): string {
     const failure = this.#failures.get(text(address)) ?? "";
     return /certificate|TLS/.test(failure) ? `: ${failure}` : "";
@@ -561,6 +496,7 @@ export class Formation {
 
 const namesOf = (members: readonly InitialMember[]): readonly string[] =>
   members.map(({ name }) => name).toSorted();
+
 /** All addresses that may know this node's cluster, except its own. */
 export function othersOf(
   { name, members }: Identity,
@@ -575,8 +511,6 @@ const distinct = (addresses: readonly Address[]): readonly Address[] => [
 ];
 
 const text = (address: Address): string => `${address.host}:${address.port}`;
-const hex = (bytes: Uint8Array): string =>
-  [...bytes].map((byte) => byte.toString(16).padStart(2, "0")).join("");
 const encode = (body: unknown): Uint8Array => new TextEncoder().encode(JSON.stringify(body));
 
 function parse(bytes: Uint8Array): unknown {

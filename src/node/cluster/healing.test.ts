@@ -5,7 +5,7 @@ import { Story } from "../../sim/stories.testkit.ts";
 import type { SimulatedHost } from "../../sim/simulated-host.ts";
 import type { DiskError } from "../../core/world.ts";
 import { type DirectoryIdentity, writeIdentity } from "../../io/storage/identity.ts";
-import type { Identity } from "./formation.ts";
+import type { Identity } from "./identity.ts";
 
 /** Flips a bit of the first batch in the log, which others follow: it had been acknowledged. */
 function damageLog(host: SimulatedHost): void {

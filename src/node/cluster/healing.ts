@@ -15,25 +15,11 @@
  * afterwards the old contents are never opened again.
  */
 import type { Millis } from "../../core/machine.ts";
-import type { Address, Clock, Disk, DiskError, Logger, Random } from "../../core/world.ts";
-import type { HealingTime, Identity } from "./formation.ts";
-import { emptyIdentity } from "./identity.ts";
-import { type HoldingsHeard, whyDataIsNeeded } from "./holdings.ts";
-
-export interface HealingHost {
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
-  readonly disk: Pick<Disk, "readAll" | "replace" | "move" | "removeFolder">;
-  askHoldings(addresses: readonly Address[], heard: (heard: HoldingsHeard) => void): void;
-  waitingFor(reason: string): void;
-  /** Ends everything that uses the directory. */
-  release(done: () => void): void;
-  /** Durable when done. */
-  save(identity: Identity, done: () => void): void;
-  /** The directory cannot be read or written: nothing more can be done here. */
-  failed(error: DiskError): void;
-}
+import type { Address, DiskError } from "../../core/world.ts";
+import { type HealingTime, type Identity, emptyIdentity } from "./identity.ts";
+import { whyDataIsNeeded } from "./holdings.ts";
+import type { StartupContext } from "./startup-context.ts";
+import type { Formation } from "./formation.ts";
 
 const ASK_INTERVAL_MS = 1000;
 const FOLDER = "damaged";
@@ -65,12 +51,14 @@ function restsUntil(identity: Identity, now: Millis): Millis {
 }
 
 export class Healing {
-  readonly #host: HealingHost;
+  readonly #context: StartupContext;
+  readonly #formation: Formation;
   #closed = false;
   #finishing = false;
 
-  constructor(host: HealingHost) {
-    this.#host = host;
+  constructor(context: StartupContext, formation: Formation) {
+    this.#context = context;
+    this.#formation = formation;
   }
 
   close(): void {
@@ -88,18 +76,21 @@ export class Healing {
     done: (empty: Identity) => void,
     refused: (why: string) => void,
   ): void {
-    const now = this.#host.clock.wall();
-    const rest = restsUntil(identity, now);
-    if (rest > now) {
-      this.#host.waitingFor(
-        `the others to be spared until ${new Date(rest).toISOString()}, as this node is damaged again and again: replace its disk, or else the machine's memory`,
-      );
-      this.#host.clock.setTimer(ASK_INTERVAL_MS, () => {
+    const retryLater = (reason: string): void => {
+      this.#context.waitingFor(reason);
+      this.#context.clock.setTimer(ASK_INTERVAL_MS, () => {
         if (!this.#closed) this.begin(identity, damage, others, done, refused);
       });
+    };
+    const now = this.#context.clock.wall();
+    const rest = restsUntil(identity, now);
+    if (rest > now) {
+      retryLater(
+        `the others to be spared until ${new Date(rest).toISOString()}, as this node is damaged again and again: replace its disk, or else the machine's memory`,
+      );
       return;
     }
-    this.#host.askHoldings(others, ({ answers, silent, expelled }) => {
+    this.#formation.askHoldings(others, ({ answers, silent, expelled }) => {
       if (this.#closed) return;
       if (expelled !== null) {
         refused(expelled);
@@ -111,15 +102,12 @@ export class Healing {
         return;
       }
       const why = silent.length === 0 ? "" : ` (${silent.join("; ")})`;
-      this.#host.waitingFor(`the other nodes to hold everything that is damaged here: ${missing}${why}`);
-      this.#host.clock.setTimer(ASK_INTERVAL_MS, () => {
-        if (!this.#closed) this.begin(identity, damage, others, done, refused);
-      });
+      retryLater(`the other nodes to hold everything that is damaged here: ${missing}${why}`);
     });
   }
 
   #giveUp(identity: Identity, damage: DiskError, done: (empty: Identity) => void): void {
-    const { clock, disk, random, logger } = this.#host;
+    const { clock, disk, random, logger } = this.#context;
     const now = clock.wall();
     const folder = `${FOLDER}/${new Date(now).toISOString().replaceAll(":", "-")}`;
     logger.warn(
@@ -134,10 +122,10 @@ export class Healing {
     };
     const repeated = describeRepeatedDamage(empty, now);
     if (repeated !== null) logger.error({}, repeated);
-    this.#host.release(() => {
+    this.#context.release(() => {
       disk.readAll("identity.json", (readError, bytes) => {
         if (this.#closed) return;
-        const replace = (): void => this.#host.save(empty, () => this.setAside(empty, done));
+        const replace = (): void => this.#context.save(empty, () => this.setAside(empty, done));
         if (readError !== null || bytes === undefined) {
           replace();
           return;
@@ -145,7 +133,7 @@ export class Healing {
         disk.replace(`${folder}/identity.json`, bytes, (error) => {
           if (this.#closed) return;
           if (error === null) replace();
-          else this.#host.failed(error);
+          else this.#context.failed(error);
         });
       });
     });
@@ -165,15 +153,15 @@ export class Healing {
       const [first, ...rest] = contents;
       if (first === undefined) {
         const moved: Identity = { ...identity, damaged: { ...damaged, moved: true } };
-        this.#host.save(moved, () => {
+        this.#context.save(moved, () => {
           if (!this.#closed) done(moved);
         });
         return;
       }
-      this.#host.disk.move(first, `${damaged.folder}/${first}`, (error) => {
+      this.#context.disk.move(first, `${damaged.folder}/${first}`, (error) => {
         if (this.#closed) return;
         if (error === null) next(rest);
-        else this.#host.failed(error);
+        else this.#context.failed(error);
       });
     };
     next(CONTENTS);
@@ -183,20 +171,20 @@ export class Healing {
   finish(identity: Identity, done: () => void): void {
     if (this.#finishing) return;
     this.#finishing = true;
-    this.#host.disk.removeFolder(FOLDER, (error) => {
+    this.#context.disk.removeFolder(FOLDER, (error) => {
       if (this.#closed) return;
       if (error !== null) {
         // The old contents only waste space. The next start tries again.
-        this.#host.logger.warn({ problem: error.message }, "could not remove the damaged files");
+        this.#context.logger.warn({ problem: error.message }, "could not remove the damaged files");
         return;
       }
       const { damaged: _, healings = [], ...rest } = identity;
-      const ended = this.#host.clock.wall();
+      const ended = this.#context.clock.wall();
       const whole: Identity = {
         ...rest,
         healings: healings.map((each) => ({ ...each, ended: each.ended ?? ended })),
       };
-      this.#host.save(whole, () => {
+      this.#context.save(whole, () => {
         this.#finishing = false;
         if (!this.#closed) done();
       });

@@ -1,11 +1,54 @@
-/**
- * The identity file of a data directory, with what this layer adds to it: the members known when it was
- * written.
- */
+/** The identity of a data directory: which node of which cluster it belongs to. */
 import { DiskError, type Disk, type Done, type Random } from "../../core/world.ts";
 import { checkIdentity, readIdentity, writeIdentity } from "../../io/storage/identity.ts";
 import type { CatalogNode } from "../catalog/state.ts";
-import { type Identity, isEstablished } from "./formation.ts";
+import type { NodeId } from "../../core/ids.ts";
+import type { Millis } from "../../core/machine.ts";
+
+export interface HealingTime {
+  readonly begun: Millis;
+  /** Null while the data is not fully restored. */
+  readonly ended: Millis | null;
+}
+
+/** Stored as one file. */
+export interface Identity {
+  readonly name: string;
+  /** Chosen at random on the first start; unique to this directory. */
+  readonly instance: string;
+  readonly cluster: string | null;
+  readonly node: NodeId | null;
+  /** The members when the identity was given: how to reach others until the catalog is there. */
+  readonly members: readonly CatalogNode[];
+  /** The cluster was founded with these members: the system group starts with them. */
+  readonly founding: boolean;
+  /**
+   * The node has served from this directory, so the log or the state store is not empty. Absent in
+   * directories of Kvorum 0.1.0.
+   */
+  readonly served?: true;
+  /** The cluster has users: a login is required even before the catalog is read. */
+  readonly hasUsers?: true;
+  /** The version to which the directory is committed (`node/catalog/upgrade.ts`). */
+  readonly peerVersion?: number;
+  /**
+   * The previous contents were damaged, and are kept until all data is restored from peers; `moved`: to
+   * `folder`.
+   */
+  readonly damaged?: { readonly problem: string; readonly folder: string; readonly moved: boolean };
+  /** The wall-clock times of past repairs from peers, the latest last. */
+  readonly healings?: readonly HealingTime[];
+  /** Why the identity could not be read, leaving only the owner's name. Never stored. */
+  readonly unreadable?: DiskError;
+}
+
+export interface EstablishedIdentity extends Identity {
+  readonly cluster: string;
+  readonly node: NodeId;
+}
+
+export const isEstablished = (identity: Identity): identity is EstablishedIdentity =>
+  identity.cluster !== null && identity.node !== null;
 
 const PATH = "identity.json";
 
@@ -93,16 +136,16 @@ export function saveIdentity(disk: Disk, identity: Identity, done: Done): void {
   writeIdentity(disk, { ...identity }, done);
 }
 
+/** 128 bits in hexadecimal: the id of a cluster, or of a data directory. */
+export const randomId = (random: Random): string =>
+  [...random.bytes(16)].map((byte) => byte.toString(16).padStart(2, "0")).join("");
+
 /** The identity of a directory that has never been used. */
 export function emptyIdentity(name: string, random: Random): Identity {
-  const instance = [...random.bytes(16)].map((byte) => byte.toString(16).padStart(2, "0")).join("");
-  return { name, instance, cluster: null, node: null, members: [], founding: false };
+  return { name, instance: randomId(random), cluster: null, node: null, members: [], founding: false };
 }
 
 function createIdentity(disk: Disk, name: string, random: Random, done: Done<Identity>): void {
   const identity = emptyIdentity(name, random);
-  saveIdentity(disk, identity, (error) => {
-    if (error === null) done(null, identity);
-    else done(error);
-  });
+  saveIdentity(disk, identity, (error) => (error === null ? done(null, identity) : done(error)));
 }

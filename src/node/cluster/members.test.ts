@@ -6,7 +6,7 @@ import { SILENT } from "../../core/silent-logger.ts";
 import { encodeSwimMessage } from "../../protocols/swim/index.ts";
 import { Story } from "../../sim/stories.testkit.ts";
 import { NodeClock } from "../../io/world/node-clock.ts";
-import { Members } from "./members.ts";
+import { Members, type MembersHost } from "./members.ts";
 import { DEFAULT_MEMBERSHIP } from "../options.ts";
 
 /** What a node holds of each member, as `name state`. */
@@ -15,6 +15,24 @@ const held = (story: Story, host: string): string[] =>
     .host(host)
     .node!.members()
     .members.map(({ name, state }) => `${name} ${state}`);
+
+const addressOf = (id: number) => ({ host: `n${id}`, port: 7412 });
+
+/** The failure detector of n1, among that many nodes. */
+function firstOf(nodes: number, host: Pick<MembersHost, "clock" | "options" | "send">): Members {
+  const random = { next: () => 0.5, bytes: (length: number) => new Uint8Array(length) };
+  const members = new Members({
+    ...host,
+    random,
+    logger: SILENT,
+    self: nodeId(1),
+    name: "n1",
+    address: addressOf(1),
+  });
+  const ids = Array.from({ length: nodes }, (_, i) => nodeId(i + 1));
+  members.follow(ids.map((id) => ({ id, name: `n${id}`, peer: addressOf(id) })));
+  return members;
+}
 
 test("any node tells of all members, since when they are what they are, and what that cost", () => {
   const story = new Story();
@@ -86,22 +104,9 @@ test("switched off, nothing is sent and nothing said", () => {
 test("what a peer says in another's name, or malformed, is refused", () => {
   const story = new Story({ nodes: 1 });
   const { clock } = story.host("n1");
-  const address = { host: "n1", port: 7412 };
   const sent: number[] = [];
-  const members = new Members({
-    clock: clock!,
-    random: { next: () => 0.5, bytes: (length) => new Uint8Array(length) },
-    logger: SILENT,
-    self: nodeId(1),
-    name: "n1",
-    address,
-    options: DEFAULT_MEMBERSHIP,
-    send: (to) => sent.push(to),
-  });
-  members.follow(
-    [1, 2, 3].map((id) => ({ id: nodeId(id), name: `n${id}`, peer: { host: `n${id}`, port: 7412 } })),
-  );
-  const from = { id: nodeId(2), address, incarnation: 0, status: "alive", by: null } as const;
+  const members = firstOf(3, { clock: clock!, options: DEFAULT_MEMBERSHIP, send: (to) => sent.push(to) });
+  const from = { id: nodeId(2), address: addressOf(1), incarnation: 0, status: "alive", by: null } as const;
   const ping = encodeSwimMessage({ type: "ping", sequence: 1, target: nodeId(1), from, updates: [] });
   members.onMessage(nodeId(2), ping);
   expect(sent).toEqual([2]);
@@ -117,19 +122,8 @@ test("what a peer says in another's name, or malformed, is refused", () => {
 test("nodes probe at the same times, so that each wakes up once for all that it hears", () => {
   vi.useFakeTimers({ now: 100_300 });
   const times: number[] = [];
-  const members = new Members({
-    clock: new NodeClock(),
-    random: { next: () => 0.5, bytes: (length) => new Uint8Array(length) },
-    logger: SILENT,
-    self: nodeId(1),
-    name: "n1",
-    address: { host: "n1", port: 7412 },
-    options: { ...DEFAULT_MEMBERSHIP, helpers: 0 },
-    send: () => times.push(Date.now()),
-  });
-  members.follow(
-    [1, 2].map((id) => ({ id: nodeId(id), name: `n${id}`, peer: { host: `n${id}`, port: 7412 } })),
-  );
+  const options = { ...DEFAULT_MEMBERSHIP, helpers: 0 };
+  const members = firstOf(2, { clock: new NodeClock(), options, send: () => times.push(Date.now()) });
   vi.advanceTimersByTime(1700);
   members.close();
   vi.useRealTimers();

@@ -6,54 +6,57 @@
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { Address, Peer } from "../../core/world.ts";
-import type { MeshTransport } from "../mesh/mesh-transport.ts";
 import { isSameAddress } from "../../io/transport/address-candidates.ts";
-import type { Catalog, CatalogNode } from "../catalog/state.ts";
-import type { EstablishedIdentity, Formation, FormationOptions, KnownMembers } from "./formation.ts";
-
-export interface PeerBookHost {
-  readonly identity: EstablishedIdentity;
-  readonly options: Pick<FormationOptions, "addresses" | "initial" | "join">;
-  readonly transport: Pick<MeshTransport, "follow" | "identify" | "setPeers" | "whereIs">;
-  readonly formation: Pick<Formation, "askMembers">;
-  catalog(): Catalog;
-  /** The members may have changed. */
-  onMembers(members: readonly CatalogNode[]): void;
-}
+import type { CatalogNode } from "../catalog/state.ts";
+import type { EstablishedIdentity } from "./identity.ts";
+import type { Formation, KnownMembers } from "./formation.ts";
+import type { NodeContext } from "../context.ts";
 
 /** The maximum number of reported addresses kept per node. */
 const MAX_REPORTED_ADDRESSES = 4;
 
 export class PeerBook {
-  readonly #host: PeerBookHost;
+  readonly #node: NodeContext;
+  readonly #identity: EstablishedIdentity;
+  readonly #formation: Formation;
+  readonly #onMembers: (members: readonly CatalogNode[]) => void;
   #peersKey = "";
   /** The member list learned from other nodes, if it is newer than the local catalog. */
   #heard: KnownMembers | null = null;
   /** Member addresses reported by other nodes, the latest first. */
   readonly #seen = new Map<NodeId, readonly Address[]>();
 
-  constructor(host: PeerBookHost) {
-    this.#host = host;
+  /** `onMembers` is called whenever the members may have changed. */
+  constructor(
+    node: NodeContext,
+    identity: EstablishedIdentity,
+    formation: Formation,
+    onMembers: (members: readonly CatalogNode[]) => void,
+  ) {
+    this.#node = node;
+    this.#identity = identity;
+    this.#formation = formation;
+    this.#onMembers = onMembers;
   }
 
   /** From now on peers may connect, and this node connects to them. */
   open(): void {
-    const { identity, options, transport } = this.#host;
-    const { cluster, node, instance } = identity;
+    const { options, transport } = this.#node;
+    const { cluster, node, instance } = this.#identity;
     transport.identify({ cluster, node, instance, address: options.addresses.peer }, new Map());
     this.update();
   }
 
   /** Tells the transport whom it should be connected to. */
   update(): void {
-    const { identity, transport } = this.#host;
+    const { self, transport } = this.#node;
     const heard = this.#heard;
-    const newer = heard !== null && heard.version > this.#host.catalog().version;
+    const newer = heard !== null && heard.version > this.#node.table().catalog.version;
     const members = newer ? heard.members : this.#known();
-    this.#host.onMembers(members);
-    transport.follow(this.#host.catalog());
+    this.#onMembers(members);
+    transport.follow(this.#node.table().catalog);
     const peers = new Map<NodeId, Peer>();
-    for (const member of members) if (member.id !== identity.node) peers.set(member.id, this.#peer(member));
+    for (const member of members) if (member.id !== self) peers.set(member.id, this.#peer(member));
     const key = JSON.stringify([...peers]);
     if (key === this.#peersKey) return;
     this.#peersKey = key;
@@ -65,20 +68,20 @@ export class PeerBook {
    * unknown here.
    */
   askWhoIsThere(): void {
-    const { identity, formation, options } = this.#host;
-    const others = this.#known().filter(({ id }) => id !== identity.node);
+    const { self, options } = this.#node;
+    const others = this.#known().filter(({ id }) => id !== self);
     const places = [
       ...others.flatMap((member) => [member.peer, ...this.#peer(member).elsewhere!]),
-      ...options.initial.filter(({ name }) => name !== identity.name).map(({ peer }) => peer),
+      ...options.initial.filter(({ name }) => name !== this.#identity.name).map(({ peer }) => peer),
       ...options.join,
     ];
     const addresses = places.filter(
       (place, at) => places.findIndex((other) => isSameAddress(place, other)) === at,
     );
-    formation.askMembers(addresses, (heard) => {
-      if (heard.cluster !== identity.cluster) return;
+    this.#formation.askMembers(addresses, (heard) => {
+      if (heard.cluster !== this.#identity.cluster) return;
       for (const { id, peer } of heard.members) this.#see(id, peer);
-      const newest = Math.max(this.#host.catalog().version, this.#heard?.version ?? 0);
+      const newest = Math.max(this.#node.table().catalog.version, this.#heard?.version ?? 0);
       if (heard.version > newest) this.#heard = heard;
       this.update();
     });
@@ -86,21 +89,21 @@ export class PeerBook {
 
   /** The member list to report to others, with the actual addresses of connected members. */
   tell(): KnownMembers {
-    const { identity, options, transport } = this.#host;
+    const { self, options, transport } = this.#node;
     const members = this.#known().map((member) => {
-      const peer = member.id === identity.node ? options.addresses.peer : transport.whereIs(member.id);
+      const peer = member.id === self ? options.addresses.peer : transport.whereIs(member.id);
       return peer === null ? member : { ...member, peer };
     });
-    return { cluster: identity.cluster, version: this.#host.catalog().version, members };
+    return { cluster: this.#identity.cluster, version: this.#node.table().catalog.version, members };
   }
 
   #known(): readonly CatalogNode[] {
-    const catalog = this.#host.catalog();
-    return catalog.version > 0 ? catalog.nodes : this.#host.identity.members;
+    const catalog = this.#node.table().catalog;
+    return catalog.version > 0 ? catalog.nodes : this.#identity.members;
   }
 
   #peer({ id, name, instance, peer: { host, port } }: CatalogNode): Peer {
-    const started = this.#host.options.initial.filter((member) => member.name === name);
+    const started = this.#node.options.initial.filter((member) => member.name === name);
     const elsewhere = [...started.map(({ peer }) => peer), ...(this.#seen.get(id) ?? [])];
     return { host, port, instance, elsewhere };
   }

@@ -4,6 +4,7 @@ import type { AdminResult } from "../../api/admin.ts";
 import type { NodeContext } from "../context.ts";
 import type { Router } from "../requests/router.ts";
 import type { Comparisons } from "./comparison.ts";
+import { noGroup } from "../catalog/refusal.ts";
 
 export function verifyGroup(
   context: NodeContext,
@@ -16,11 +17,7 @@ export function verifyGroup(
   const table = context.table();
   const shard = table.group(group);
   if (shard === undefined) {
-    done({
-      ok: false,
-      code: "bad-request",
-      message: `There is no group ${group} (kvorum status --shards lists them).`,
-    });
+    done({ ok: false, ...noGroup(group) });
     return;
   }
   const through =

@@ -6,7 +6,7 @@ import { committedVersion } from "../catalog/state.ts";
 import type { NodeState } from "./node-state.ts";
 import type { Running } from "../running/running.ts";
 import { announcement } from "../cluster/announcement.ts";
-import type { Identity } from "../cluster/formation.ts";
+import type { Identity } from "../cluster/identity.ts";
 import { outdatedNodes } from "../catalog/upgrade.ts";
 
 interface AnnouncerHost {

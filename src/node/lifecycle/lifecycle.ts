@@ -13,7 +13,8 @@ import type { Catalog } from "../catalog/state.ts";
 import { decideJoin, tellHoldings } from "./admission.ts";
 import { Announcer } from "./announcer.ts";
 import { Fencing } from "../cluster/fencing.ts";
-import { type EstablishedIdentity, Formation, type Identity } from "../cluster/formation.ts";
+import type { EstablishedIdentity, Identity } from "../cluster/identity.ts";
+import { Formation } from "../cluster/formation.ts";
 import { Healing } from "../cluster/healing.ts";
 import { saveIdentity } from "../cluster/identity.ts";
 import type { NodeState } from "./node-state.ts";
@@ -26,6 +27,7 @@ import { Trouble } from "./trouble.ts";
 import { KnownUsers } from "../catalog/known-users.ts";
 import { plural } from "../../core/plural.ts";
 import type { RunningHost } from "../running/host.ts";
+import { type StartupContext } from "../cluster/startup-context.ts";
 
 const SWEEP_REPLICAS_MS = 1000;
 const REOPEN_WHILE_LOW_MS = 15_000;
@@ -76,38 +78,25 @@ export class Lifecycle {
       isDamaged: () => this.trouble.isDamaged,
       note: (news, done) => this.#note(news, done),
     });
-    this.#fencing = new Fencing({
-      world,
-      transport,
-      cluster: () => state.identity.cluster,
-      catalog: () => state.table.catalog,
-      onFatal,
-    });
-    this.formation = new Formation(
-      {
-        clock: world.clock,
-        random: world.random,
-        logger: world.log,
-        transport,
-        fencing: this.#fencing,
-        save: (next, done) => this.#saveIdentity(next, done),
-        waitingFor: (reason) => this.#waitFor(reason),
-      },
-      options,
-      state.identity,
-      (established) => this.#openStorage(established),
-    );
-    this.#healing = new Healing({
-      clock: world.clock,
+    const startup: StartupContext = {
+      clock,
       random: world.random,
-      logger: world.log,
+      logger,
       disk: world.disk,
-      askHoldings: (addresses, heard) => this.formation.askHoldings(addresses, heard),
+      transport,
+      identity: () => state.identity,
+      catalog: () => state.table.catalog,
+      save: (next, done) => this.#saveIdentity(next, done),
       waitingFor: (reason) => this.#waitFor(reason),
       release: (done) => this.#stopServing(done),
-      save: (next, done) => this.#saveIdentity(next, done),
       failed: (error) => this.trouble.failed(error),
-    });
+      onFatal,
+    };
+    this.#fencing = new Fencing(startup);
+    this.formation = new Formation(startup, this.#fencing, options, (identity) =>
+      this.#openStorage(identity),
+    );
+    this.#healing = new Healing(startup, this.formation);
     this.trouble = new Trouble({
       clock,
       logger,

@@ -1,5 +1,5 @@
 /** The state that changes as a node starts, heals and stops. `Lifecycle` writes it; all others only read. */
-import type { Identity } from "../cluster/formation.ts";
+import type { Identity } from "../cluster/identity.ts";
 import type { RoutingTable } from "../catalog/routing-table.ts";
 import type { Running } from "../running/running.ts";
 

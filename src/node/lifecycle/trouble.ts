@@ -5,7 +5,8 @@
 import type { Millis } from "../../core/machine.ts";
 import { type Clock, type Logger, DiskError } from "../../core/world.ts";
 import type { Replica } from "../replication/replica.ts";
-import { type Identity, othersOf } from "../cluster/formation.ts";
+import type { Identity } from "../cluster/identity.ts";
+import { othersOf } from "../cluster/formation.ts";
 import type { Healing } from "../cluster/healing.ts";
 import type { NodeOptions } from "../options.ts";
 

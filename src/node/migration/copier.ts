@@ -26,12 +26,12 @@ export class Copier {
   readonly #context: MigrationContext;
   readonly #target: MergingReplica;
   readonly #changed = new Set<string>();
-  /** The history has been read up to there. */
+  /** The history has been read up to this revision. */
   #revision = -1;
   /** What is left of the pass. The target's keys are looked at too, as the source may have lost them. */
   #scans: { readonly side: Side; from: Uint8Array }[] = [];
   #passes = 0;
-  /** Writes whose outcome is unknown, as those of an earlier process, end there in the target's log. */
+  /** Up to this index, the target's log may hold writes of unknown outcome, such as an earlier process's. */
   #unknownUpTo: number;
   #isBusy = false;
   #isStopped = false;
@@ -52,7 +52,7 @@ export class Copier {
     return !this.isScanning && this.#changed.size <= PAGE;
   }
 
-  /** As of the last `tend`. */
+  /** As of the last `tend`: nothing is left to copy. */
   get isExact(): boolean {
     return !this.#isBusy && this.#scans.length + this.#changed.size === 0;
   }

@@ -2,12 +2,12 @@
  * Makes keys of a merging shard equal to those of an ordered one, by ordinary commands. A key that changes
  * meanwhile has to be copied again.
  */
-import { binaryBytes, binaryString } from "../../core/bytes.ts";
+import { binaryString } from "../../core/bytes.ts";
 import { doubleText } from "../../core/double-text.ts";
 import { Double, Failure, type Reply } from "../../core/reply.ts";
 import type { Args, CommandCall } from "../../data/engine/contract.ts";
 import { textOfKey } from "../../data/engine/failures.ts";
-import { internalCall } from "../../data/shard/internal-call.ts";
+import { type CallWord, internalCallOf } from "../../data/shard/internal-call.ts";
 import { EMPTY } from "../../data/engine/keys.ts";
 import { typeNamed } from "../../api/types/table.ts";
 
@@ -21,29 +21,28 @@ export interface Question {
 /** Yields a batch of commands, and is resumed with their replies. */
 export type Job<T = void> = Generator<readonly Question[], T, readonly Reply[]>;
 
-type Words = readonly (Uint8Array | string | number)[];
+type Words = readonly CallWord[];
 type Page = readonly [next: Uint8Array | null, items: Args];
 type Entry = readonly [type: Uint8Array, version: number, ttl: number, value: Uint8Array | null] | null;
 
 export const PAGE = 512;
-/** Fewer, as a pass is in no hurry, and clients wait while a replica applies them. */
+/** The page size of a scan: smaller, since clients wait while a replica applies a page. */
 const SCANNED_KEYS = 96;
 /** What is written at one time should fit into a rumor. */
 const BATCH_BYTES = 96 * 1024;
 const BYTES_OF_WORD = 24;
 /** A collection's pages begin with so many elements and grow by this factor, as their size is unknown. */
 const GROWTH = 16;
-/** A guess. */
+/** The assumed size of a collection, for batching. */
 const BYTES_OF_COLLECTION = 2048;
-/** What PEXPIRETIME answers. */
+/** The reply of PEXPIRETIME for a missing key. */
 const NO_SUCH_KEY = -2;
 
 /** The message completes a sentence whose subject is the key. */
 class Unmergeable extends Error {}
 
 function* ask<T extends Reply>(side: Side, name: string, ...words: Words): Job<T> {
-  const args = words.map((word) => (word instanceof Uint8Array ? word : binaryBytes(String(word))));
-  const [reply] = yield [{ side, call: internalCall(name, ...args) }];
+  const [reply] = yield [{ side, call: internalCallOf(name, words) }];
   if (side === "target" && reply instanceof Failure)
     throw new Unmergeable(`is refused (${reply.message})`, { cause: reply.code });
   return reply as T;
@@ -51,7 +50,7 @@ function* ask<T extends Reply>(side: Side, name: string, ...words: Words): Job<T
 
 const bytesOf = (words: Args): number => words.reduce((sum, { length }) => sum + length + BYTES_OF_WORD, 0);
 
-/** In lockstep, so that their writes share log entries. Those that do not fit wait for the next round. */
+/** Runs jobs in lockstep, so that their writes share log entries. Jobs over the size limit wait a round. */
 function* together<T>(jobs: readonly Job<T>[]): Job<T[]> {
   let steps = jobs.map((job) => job.next());
   while (steps.some(({ done }) => done !== true)) {
@@ -75,7 +74,7 @@ export function* scanKeys(side: Side, from: Uint8Array): Job<Page> {
   return yield* ask<Page>(side, ".scan", from, SCANNED_KEYS, "", "");
 }
 
-/** Answers a sentence for each key that cannot be copied. */
+/** Returns a sentence for each key that cannot be copied. */
 export function* copyKeys(keys: Args): Job<readonly string[]> {
   const sizes = yield* together(keys.map((key) => ask("source", "strlen", key)));
   const problems: string[] = [];

@@ -33,7 +33,7 @@ export class Shadows {
     return [...this.#copiers.values()].reduce((sum, { copied }) => sum + copied, 0);
   }
 
-  /** Goes on copying, and answers what there is to report. `seal`: its step; null while catching up. */
+  /** Goes on copying, and returns what there is to report. `seal`: its step; null while catching up. */
   copy(own: readonly CatalogGroup[], seal: number | null): Finding | null {
     if (own.some((group) => this.#shadowOf(group).founders.join() !== group.replicas.join()))
       return { is: "impossible", reason: "its replicas have moved to other nodes" };
@@ -86,7 +86,7 @@ export class Shadows {
     return false;
   }
 
-  /** Stops those whose shadow has been promoted or dropped. */
+  /** Stops the copiers whose shadow has been promoted or dropped. */
   prune(): void {
     for (const [id, copier] of this.#copiers) {
       if (this.#context.table().isShadow(id)) continue;

@@ -1,22 +1,16 @@
 /** Sends a hand-over's commands to shards: many at once, with retries where those are safe. */
-import { type Backoff, delayAfter } from "../../core/backoff.ts";
-import { binaryBytes } from "../../core/bytes.ts";
+import { delayAfter } from "../../core/backoff.ts";
 import { ERRORS, type ErrorCode, mayPass } from "../../core/errors.ts";
-import type { GroupId, NodeId } from "../../core/ids.ts";
+import type { GroupId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { Seen } from "../../core/seen.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
-import { internalCall } from "../../data/shard/internal-call.ts";
+import { type CallWord, internalCallOf } from "../../data/shard/internal-call.ts";
 import type { CallOptions } from "../api.ts";
-import { awaited, type BackgroundTask, rest } from "../ranges/background-task.ts";
+import { awaited, type BackgroundTask, sleep, BACKOFF } from "../ranges/background-task.ts";
 import { onEach } from "../calls/on-each.ts";
 import type { NodeContext } from "../context.ts";
-
-export interface HandoverHost extends NodeContext {
-  /** Whether that node's replica of a group that merges has all events of this causal context. */
-  covers(node: NodeId, group: GroupId, context: Uint8Array, done: (covers: boolean) => void): void;
-}
 
 export interface Question {
   readonly group: GroupId;
@@ -53,31 +47,26 @@ export class Stalled extends Error {
 
 /** Longer than a failover takes. */
 export const STALL_LIMIT_MS = 10_000;
-const BACKOFF: Backoff = { base: 5, cap: 250 };
 
-type Word = Uint8Array | string | number;
-
-export const question = (group: GroupId, name: string, words: readonly Word[]): Question => ({
+export const question = (group: GroupId, name: string, words: readonly CallWord[]): Question => ({
   group,
-  call: {
-    spec: internalCall(name).spec,
-    args: words.map((word) => (word instanceof Uint8Array ? word : binaryBytes(String(word)))),
-  },
+  call: internalCallOf(name, words),
 });
 
-export function titleOf(host: Pick<HandoverHost, "table">, id: GroupId): string {
-  const group = host.table().group(id);
+/** A shard's display name, without the suffix of a shadow. */
+export function titleOf(node: NodeContext, id: GroupId): string {
+  const group = node.table().group(id);
   return group === undefined ? `group ${id}` : `${group.keyspace.split(":")[0]}/${group.shard}`;
 }
 
-/** Answers in the order of the questions. Throws `Stalled`. */
+/** Returns the answers in the order of the questions. Throws `Stalled`. */
 export function* askAll<T = Reply>(
-  host: HandoverHost,
+  node: NodeContext,
   questions: readonly Question[],
   { limit = STALL_LIMIT_MS, unfenced = false, refusable = false, options = {} }: Asking = {},
 ): BackgroundTask<Answer<T>[]> {
   const answers: Answer[] = [];
-  const deadline = host.clock.now() + limit;
+  const deadline = node.clock.now() + limit;
   const isOpen = (at: number): boolean => {
     const { reply } = answers[at]!;
     if (!(reply instanceof Failure)) return false;
@@ -90,7 +79,7 @@ export function* askAll<T = Reply>(
     if (refusable && !restarts) return false;
     throw new Stalled(
       restarts ? "no-leader" : "contradiction",
-      `${titleOf(host, group)}: ${reply.message}`,
+      `${titleOf(node, group)}: ${reply.message}`,
       restarts,
     );
   };
@@ -99,22 +88,22 @@ export function* askAll<T = Reply>(
     // Half of the time, so that a question to a lost leader can be repeated.
     const timeout = limit / 2;
     const askOne = (at: number, done: (reply: Reply) => void): void =>
-      host.askShard(questions[at]!.group, questions[at]!.call, { ...options, timeout }, (reply, seen) => {
+      node.askShard(questions[at]!.group, questions[at]!.call, { ...options, timeout }, (reply, seen) => {
         answers[at] = { reply, seen };
         done(null);
       });
     yield* awaited((_, done) => onEach(open, askOne, done));
     open = open.filter(isOpen);
     if (open.length === 0) return answers as Answer<T>[];
-    if (host.clock.now() >= deadline) {
+    if (node.clock.now() >= deadline) {
       const { code, message } = answers[open[0]!]!.reply as Failure;
-      const title = titleOf(host, questions[open[0]!]!.group);
+      const title = titleOf(node, questions[open[0]!]!.group);
       throw new Stalled(code === "disk-full" ? code : "no-leader", `${title} is not available: ${message}`);
     }
-    yield* rest(delayAfter(failures, BACKOFF));
+    yield* sleep(delayAfter(failures, BACKOFF));
   }
 }
 
-export function* askOne<T = Reply>(host: HandoverHost, asked: Question, how?: Asking): BackgroundTask<T> {
-  return (yield* askAll<T>(host, [asked], how))[0]!.reply;
+export function* askOne<T = Reply>(node: NodeContext, asked: Question, how?: Asking): BackgroundTask<T> {
+  return (yield* askAll<T>(node, [asked], how))[0]!.reply;
 }

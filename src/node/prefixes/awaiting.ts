@@ -2,27 +2,18 @@
  * Asks the catalog to create or drop a keyspace, or to take keys over, and waits for the end of the
  * hand-over.
  */
-import type { Clock } from "../../core/world.ts";
 import type { CatalogResult } from "../catalog/commands.ts";
 import { blockingHandover, handoverOf, type HandoverRequest } from "../catalog/handovers.ts";
-import type { RoutingTable } from "../catalog/routing-table.ts";
+import type { ReadCatalog } from "../catalog/state.ts";
+import type { NodeContext } from "../context.ts";
 
-export interface AwaitingHost {
-  readonly clock: Clock;
-  table(): RoutingTable;
-  /** True: the catalog here holds everything from before the call. */
-  readCatalog(done: (isCurrent: boolean) => void): void;
-  change(request: HandoverRequest, done: (result: CatalogResult) => void): void;
-  isClosed(): boolean;
-}
+type Context = NodeContext & { readonly readCatalog: ReadCatalog };
 
 const FIRST_POLL_MS = 1;
 const LAST_POLL_MS = 50;
 /** After waiting this long, a node checks that it still receives catalog updates. */
 const CHECK_MS = 5000;
-/**
- * The outcome is known while the shards of `default` are told: one that is down delays the answer no longer.
- */
+/** How long an answer waits for the shards of `default` to learn the outcome: one of them may be down. */
 const SETTLE_MS = 1000;
 
 const LOST_TRACK: CatalogResult = {
@@ -33,27 +24,27 @@ const LOST_TRACK: CatalogResult = {
 
 /** A request that meets another hand-over of the same prefix waits for it to end, and is decided then. */
 export function requestHandover(
-  host: AwaitingHost,
+  node: Context,
   request: HandoverRequest,
   done: (result: CatalogResult) => void,
 ): void {
   const name = request.type === "keyspace-create" ? request.spec.name : request.name;
-  host.change(request, (result) => {
+  node.change(request, (result) => {
     if (result.ok && result.handover !== undefined)
-      awaitOutcome(host, request, name, result.handover, result.detail, done);
+      awaitOutcome(node, request, name, result.handover, result.detail, done);
     else if (!result.ok && result.code === "config-change-pending" && result.handover !== undefined) {
       const other = result.handover;
       const isOver = (): boolean => {
-        const { catalog } = host.table();
+        const { catalog } = node.table();
         return catalog.version >= other && blockingHandover(catalog, name) === null;
       };
-      until(host, isOver, (came) => (came ? requestHandover(host, request, done) : done(result)));
+      until(node, isOver, (came) => (came ? requestHandover(node, request, done) : done(result)));
     } else done(result);
   });
 }
 
 function awaitOutcome(
-  host: AwaitingHost,
+  node: Context,
   { type }: HandoverRequest,
   name: string,
   id: number,
@@ -63,7 +54,7 @@ function awaitOutcome(
   let settlingSince = Infinity;
   let outcome: CatalogResult | undefined;
   const isOver = (): boolean => {
-    const table = host.table();
+    const table = node.table();
     const { catalog } = table;
     const open = handoverOf(catalog, name);
     if (catalog.version < id || (open?.id === id && open.phase !== "settling")) return false;
@@ -75,25 +66,25 @@ function awaitOutcome(
     else
       outcome ??=
         told !== undefined || hasSucceeded ? { ok: true, detail: detail + (told?.note ?? "") } : LOST_TRACK;
-    settlingSince = Math.min(settlingSince, host.clock.now());
-    return open?.id !== id || host.clock.now() >= settlingSince + SETTLE_MS;
+    settlingSince = Math.min(settlingSince, node.clock.now());
+    return open?.id !== id || node.clock.now() >= settlingSince + SETTLE_MS;
   };
-  until(host, isOver, () => done(outcome ?? LOST_TRACK));
+  until(node, isOver, () => done(outcome ?? LOST_TRACK));
 }
 
-/** False: the node is stopping, or cut off from the catalog. */
-function until(host: AwaitingHost, condition: () => boolean, done: (came: boolean) => void): void {
-  let checkAt = host.clock.now() + CHECK_MS;
-  const began = host.clock.now();
+/** Polls the condition. `done(false)`: the node is stopping, or cut off from the catalog. */
+function until(node: Context, condition: () => boolean, done: (came: boolean) => void): void {
+  let checkAt = node.clock.now() + CHECK_MS;
+  const began = node.clock.now();
   const look = (): void => {
-    const now = host.clock.now();
+    const now = node.clock.now();
     if (condition()) done(true);
-    else if (host.isClosed()) done(false);
+    else if (node.isStopped()) done(false);
     else if (now < checkAt)
-      host.clock.setTimer(Math.min(Math.max(FIRST_POLL_MS, (now - began) / 8), LAST_POLL_MS), look);
+      node.clock.setTimer(Math.min(Math.max(FIRST_POLL_MS, (now - began) / 8), LAST_POLL_MS), look);
     else {
       checkAt = now + CHECK_MS;
-      host.readCatalog((isCurrent) => {
+      node.readCatalog((isCurrent) => {
         if (isCurrent) misses = 0;
         if (isCurrent || ++misses < 2) look();
         else done(condition());

@@ -1,14 +1,15 @@
 /** Counts the keys that `default` has with a prefix, by a command that nodes of every version know. */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { GroupId } from "../../core/ids.ts";
-import { Failure, type Reply } from "../../core/reply.ts";
-import type { Args, CommandCall } from "../../data/engine/contract.ts";
+import { Failure } from "../../core/reply.ts";
+import type { Args } from "../../data/engine/contract.ts";
 import { internalCall } from "../../data/shard/internal-call.ts";
 import { EMPTY } from "../../data/engine/keys.ts";
 import { spanOfKeyspace } from "../../core/placement/spans.ts";
 import type { CallOptions, KvorumNode } from "../api.ts";
 import { handoverOf } from "../catalog/handovers.ts";
 import { DEFAULT_KEYSPACE } from "../catalog/state.ts";
+import type { NodeContext } from "../context.ts";
 
 export interface HiddenKeys {
   readonly keyspace: string;
@@ -17,16 +18,14 @@ export interface HiddenKeys {
   readonly examples: readonly string[];
 }
 
-type Ask = (group: GroupId, call: CommandCall, done: (reply: Reply) => void) => void;
-
 const MAX_EXAMPLES = 3;
-/** Mostly there are none, so the first page is short. */
+/** Usually no keys are hidden, so the first page is short. */
 const FIRST_PAGE_KEYS = 4;
 const PAGE_KEYS = 2000;
 
-/** One question at a time. Keyspaces without such keys are left out. */
+/** Scans one shard at a time. Keyspaces without such keys are left out. */
 export function findHidden(
-  ask: Ask,
+  ask: NodeContext["askShard"],
   shardsOfDefault: readonly GroupId[],
   keyspaces: readonly string[],
   done: (found: readonly HiddenKeys[] | Failure) => void,
@@ -39,7 +38,7 @@ export function findHidden(
     const span = spanOfKeyspace(hidden.keyspace);
     const count = binaryBytes(String(from === null ? FIRST_PAGE_KEYS : PAGE_KEYS));
     const call = internalCall(".scan", from ?? binaryBytes(span.from), count, pattern, EMPTY);
-    return ask(shardsOfDefault[at % shardsOfDefault.length]!, call, (reply) => {
+    return ask(shardsOfDefault[at % shardsOfDefault.length]!, call, {}, (reply) => {
       if (reply instanceof Failure) return done(reply);
       const [next, page] = reply as readonly [Uint8Array | null, Args];
       const keys = page.map((key) => binaryString(key)).filter((key) => key < span.to);
@@ -64,7 +63,8 @@ export function hiddenKeysAt(
   const isPurging = (name: string): boolean =>
     catalog !== undefined && handoverOf(catalog, name)?.phase === "purging";
   findHidden(
-    (group, call, answered) => node.executeOn(group, call, { ...options, unmetered: true }, answered),
+    (group, call, _options, answered) =>
+      node.executeOn(group, call, { ...options, unmetered: true }, answered),
     shards.map(({ group }) => group),
     keyspaces.map(({ name }) => name).filter((name) => name !== DEFAULT_KEYSPACE && !isPurging(name)),
     done,

@@ -17,17 +17,18 @@ import {
 } from "../catalog/handovers.ts";
 import { shadowOf } from "../catalog/shadow.ts";
 import { type CatalogKeyspace, DEFAULT_KEYSPACE, DEFAULT_LIMITS } from "../catalog/state.ts";
-import { awaited, type BackgroundTask, rest } from "../ranges/background-task.ts";
-import { askAll, askOne, type HandoverHost, question, STALL_LIMIT_MS, Stalled } from "./asking.ts";
+import { awaited, type BackgroundTask, sleep } from "../ranges/background-task.ts";
+import { askAll, askOne, question, STALL_LIMIT_MS, Stalled } from "./asking.ts";
 import { eachPage, type Page } from "./source.ts";
 import { Target, whyUnfit } from "./targets.ts";
 import { plural } from "../../core/plural.ts";
+import type { NodeContext } from "../context.ts";
 
-/** Each one copies from the start, while the prefix takes no writes. */
+/** Each attempt copies from the start, while the prefix takes no writes. */
 const MAX_ATTEMPTS = 5;
 const RETRY_MS = 100;
 const HELD_POLL_MS = 10;
-/** For shards without which a drop goes on. */
+/** A short limit, for questions that a drop can do without. */
 const OPTIONAL = { limit: 2000 } as const;
 const MAX_EXAMPLES = 3;
 
@@ -43,7 +44,7 @@ interface Found {
   readonly rememberedUntil: number;
 }
 
-/** A count of keys, with a sentence about the first. */
+/** Counts keys, and keeps a sentence about each of the first few. */
 class Tally {
   count = 0;
   readonly #examples: string[] = [];
@@ -61,28 +62,28 @@ class Tally {
 export const keysText = (count: number): string => plural(count, "key");
 
 /** Runs one or more phases, or ends early; the caller then rereads the catalog. */
-export function* advance(host: HandoverHost, name: string, onKeys: (keys: number) => void): BackgroundTask {
+export function* advance(node: NodeContext, name: string, onKeys: (keys: number) => void): BackgroundTask {
   // Only now, a turn after the keeper has looked: a former keeper's step may have been applied since.
-  const handover = handoverOf(host.table().catalog, name);
+  const handover = handoverOf(node.table().catalog, name);
   if (handover === undefined) return;
   try {
-    yield* new Run(host, handover, onKeys).run();
+    yield* new Run(node, handover, onKeys).run();
   } catch (error) {
     if (!(error instanceof Superseded)) throw error;
-    yield* rest(RETRY_MS);
+    yield* sleep(RETRY_MS);
   }
 }
 
 class Run {
-  readonly #host: HandoverHost;
+  readonly #node: NodeContext;
   readonly #name: string;
   readonly #onKeys: (keys: number) => void;
   /** As of this keeper's last step. */
   #handover: Handover;
 
-  constructor(host: HandoverHost, handover: Handover, onKeys: (keys: number) => void) {
+  constructor(node: NodeContext, handover: Handover, onKeys: (keys: number) => void) {
     this.#onKeys = onKeys;
-    this.#host = host;
+    this.#node = node;
     this.#name = handover.name;
     this.#handover = handover;
   }
@@ -98,7 +99,7 @@ class Run {
     } catch (error) {
       if (!(error instanceof Stalled)) throw error;
       const mustEnd = phase === "settling" || phase === "purging";
-      if (mustEnd || error.restarts) return yield* rest(RETRY_MS);
+      if (mustEnd || error.restarts) return yield* sleep(RETRY_MS);
       const what =
         phase === "taking"
           ? `Not all hidden keys of "${this.#name}" were taken over`
@@ -111,7 +112,7 @@ class Run {
   }
 
   get #sources(): readonly GroupId[] {
-    return this.#host.table().keyspace(DEFAULT_KEYSPACE)!.groups;
+    return this.#node.table().keyspace(DEFAULT_KEYSPACE)!.groups;
   }
 
   *#step(transition: Transition): BackgroundTask<number> {
@@ -121,7 +122,7 @@ class Run {
       step: this.#handover.step,
       ...transition,
     } as const;
-    const result = yield* awaited<CatalogResult>((_, done) => this.#host.change(command, done));
+    const result = yield* awaited<CatalogResult>((_, done) => this.#node.change(command, done));
     if (!result.ok) throw new Superseded();
     return Number(result.detail);
   }
@@ -129,7 +130,7 @@ class Run {
   /** Takes a step after which this run goes on, with a catalog that shows it. */
   *#enter(transition: Transition): BackgroundTask {
     const step = yield* this.#step(transition);
-    const handover = handoverOf(this.#host.table().catalog, this.#name);
+    const handover = handoverOf(this.#node.table().catalog, this.#name);
     if (handover?.step !== step || handover.phase === "settling") throw new Superseded();
     this.#handover = handover;
   }
@@ -142,17 +143,17 @@ class Run {
 
   /** Sends the catalog's prefix states to all shards of `default`. */
   *#assign(): BackgroundTask<readonly Standing[]> {
-    const { catalog } = this.#host.table();
+    const { catalog } = this.#node.table();
     if (handoverOf(catalog, this.#name)?.step !== this.#handover.step) throw new Superseded();
     const words = [catalog.version, this.#name, ...[...prefixStates(catalog)].flat()];
     const questions = this.#sources.map((group) => question(group, ".prefix-assign", words));
-    return (yield* askAll<Standing>(this.#host, questions)).map(({ reply }) => reply);
+    return (yield* askAll<Standing>(this.#node, questions)).map(({ reply }) => reply);
   }
 
   /** Repeats the assignment until the keys with this prefix no longer change. */
   *#stopWrites(): BackgroundTask<Found> {
-    const deadline = this.#host.clock.now() + STALL_LIMIT_MS;
-    for (; this.#host.clock.now() < deadline; yield* rest(HELD_POLL_MS)) {
+    const deadline = this.#node.clock.now() + STALL_LIMIT_MS;
+    for (; this.#node.clock.now() < deadline; yield* sleep(HELD_POLL_MS)) {
       const standings = yield* this.#assign();
       const highest = (at: number): number => Math.max(...standings.map((standing) => standing[at]!));
       if (highest(0) === 1) continue;
@@ -182,18 +183,18 @@ class Run {
     yield* this.#beginAttempt();
     const keyspace = this.#shadow;
     const { version: floor } = yield* this.#stopWrites();
-    const target = new Target(this.#host, { keyspace, step: this.#handover.step, isNew: true, floor });
+    const target = new Target(this.#node, { keyspace, step: this.#handover.step, isNew: true, floor });
     let keys = 0;
     const unfit = new Tally();
     const onKeys = this.#onKeys;
-    yield* eachPage(this.#host, this.#sources, this.#name, function* (page) {
+    yield* eachPage(this.#node, this.#sources, this.#name, function* (page) {
       const stored = yield* target.store(page);
       keys += stored.taken.length;
       unfit.add(stored.unfit);
       onKeys(keys + unfit.count);
     });
     this.#refuse(unfit, keys + unfit.count);
-    yield* target.secure();
+    yield* target.awaitReplication();
     yield* this.#tidy(target);
 
     yield* this.#enter({ to: "release" });
@@ -206,7 +207,7 @@ class Run {
 
   /** The keyspace as it will be. */
   get #shadow(): CatalogKeyspace {
-    return { ...this.#handover.spec!, groups: this.#host.table().keyspace(shadowOf(this.#name))!.groups };
+    return { ...this.#handover.spec!, groups: this.#node.table().keyspace(shadowOf(this.#name))!.groups };
   }
 
   /** Refuses before anything is copied, as far as the headers tell. */
@@ -215,7 +216,7 @@ class Run {
     if (promisesOf(spec.replication).ordered && spec.limits.maxKeyBytes >= DEFAULT_LIMITS.maxKeyBytes) return;
     let keys = 0;
     const unfit = new Tally();
-    yield* eachPage(this.#host, this.#sources, this.#name, (page) => {
+    yield* eachPage(this.#node, this.#sources, this.#name, (page) => {
       keys += page.keys.length;
       unfit.add(page.keys.flatMap((key) => whyUnfit(spec, key) ?? []));
     });
@@ -239,7 +240,7 @@ class Run {
     );
   }
 
-  /** Answers for each shard the index of the entry that ends its imports. */
+  /** Returns for each shard the index of the entry that ends its imports. */
   *#adopt(
     { groups }: CatalogKeyspace,
     { version, time }: Pick<Found, "version" | "time">,
@@ -247,20 +248,20 @@ class Run {
     const questions = groups.map((group) =>
       question(group, ".prefix-adopt", [this.#handover.step, version, time]),
     );
-    return (yield* askAll(this.#host, questions)).map(({ seen }) => indexOf(seen ?? 0));
+    return (yield* askAll(this.#node, questions)).map(({ seen }) => indexOf(seen ?? 0));
   }
 
   *#tidy({ staged }: Target): BackgroundTask {
     for (const group of staged)
       for (let left = 1; left > 0;)
-        left = yield* askOne<number>(this.#host, question(group, ".restore-tidy", []));
+        left = yield* askOne<number>(this.#node, question(group, ".restore-tidy", []));
   }
 
   *#purge(): BackgroundTask {
     yield* this.#assign();
     for (const group of this.#sources)
       for (let left = 1; left > 0;)
-        left = yield* askOne<number>(this.#host, question(group, ".prefix-purge", [this.#name]));
+        left = yield* askOne<number>(this.#node, question(group, ".prefix-purge", [this.#name]));
     const { keys = 0 } = this.#handover;
     const note = keys === 0 ? "" : `; it has taken over ${keysText(keys)} from ${DEFAULT_KEYSPACE}`;
     yield* this.#step({ to: "settle", outcome: { ok: true, note } });
@@ -272,12 +273,12 @@ class Run {
   }
 
   *#drop(): BackgroundTask {
-    const host = this.#host;
-    const { groups, replication } = host.table().keyspace(this.#name)!;
+    const node = this.#node;
+    const { groups, replication } = node.table().keyspace(this.#name)!;
     let note = "";
     let hidden = 0;
     try {
-      yield* eachPage(host, this.#sources, this.#name, ({ keys }) => void (hidden += keys.length), OPTIONAL);
+      yield* eachPage(node, this.#sources, this.#name, ({ keys }) => void (hidden += keys.length), OPTIONAL);
     } catch (error) {
       // The count only informs, and the prefix stays closed until `default` is back.
       if (!(error instanceof Stalled)) throw error;
@@ -287,7 +288,7 @@ class Run {
     const sealed = promisesOf(replication).ordered ? groups : [];
     try {
       yield* askAll(
-        host,
+        node,
         sealed.map((group) => question(group, ".prefix-assign", words)),
         OPTIONAL,
       );
@@ -301,23 +302,23 @@ class Run {
   }
 
   *#takeOver(): BackgroundTask {
-    const host = this.#host;
+    const node = this.#node;
     yield* this.#beginAttempt();
     const { step, attempts } = this.#handover;
-    const keyspace = host.table().keyspace(this.#name)!;
+    const keyspace = node.table().keyspace(this.#name)!;
     const { ordered } = promisesOf(keyspace.replication);
     // Where collections are copied by several commands, an earlier attempt may have left half of one.
     const discards = this.#handover.discard === true && (ordered || attempts === 1);
     const { version } = yield* this.#stopWrites();
-    const target = new Target(host, { keyspace, step, isNew: false, floor: version });
+    const target = new Target(node, { keyspace, step, isNew: false, floor: version });
     const [inBoth, unfit] = [new Tally(), new Tally()];
     let taken = 0;
     const onKeys = this.#onKeys;
-    yield* eachPage(host, this.#sources, this.#name, function* (page: Page) {
+    yield* eachPage(node, this.#sources, this.#name, function* (page: Page) {
       const stored = yield* target.store(page);
-      yield* target.secure();
+      yield* target.awaitReplication();
       const done = discards ? [...stored.taken, ...stored.inBoth] : stored.taken;
-      if (done.length > 0) yield* askOne(host, question(page.source, ".prefix-remove", done));
+      if (done.length > 0) yield* askOne(node, question(page.source, ".prefix-remove", done));
       taken += stored.taken.length;
       inBoth.add(stored.inBoth.map(textOfKey));
       unfit.add(stored.unfit);

@@ -26,7 +26,7 @@ import { onEach } from "../calls/on-each.ts";
 import type { RoutingTable } from "../catalog/routing-table.ts";
 import { keysOf } from "../transactions/rounds.ts";
 
-/** Its calls make one attempt, by the present table. */
+/** `execute` and `transaction` make a single attempt, routed by the current table. */
 export interface PrefixRoutingHost extends Pick<KvorumNode, "execute" | "transaction"> {
   readonly clock: Clock;
   readonly requestTimeout: Millis;
@@ -61,7 +61,7 @@ interface Line {
 }
 
 /** The writes under way that were routed while the same keyspaces existed. */
-interface Flight {
+interface WritesInFlight {
   open: number;
 }
 
@@ -96,9 +96,9 @@ export class PrefixRouting {
   #table: RoutingTable;
   /** Prefixes without a keyspace, which `default` refuses or is about to. */
   #closed: ReadonlySet<string> = new Set();
-  #flight: Flight = { open: 0 };
+  #flight: WritesInFlight = { open: 0 };
   /** Keyspaces that have appeared while writes were on their way to `default`. */
-  readonly #new = new Map<string, { readonly earlier: Flight; readonly until: Millis }>();
+  readonly #new = new Map<string, { readonly earlier: WritesInFlight; readonly until: Millis }>();
   /** By keyspace: no user may do less there than in `default`. */
   readonly #keepsRights = new Map<string, boolean>();
 

@@ -7,7 +7,8 @@ import { isCollection } from "../../data/engine/header.ts";
 import { EMPTY } from "../../data/engine/keys.ts";
 import { PAGE_BYTES, type RecordPage } from "../../data/shard/prefixes/commands.ts";
 import type { BackgroundTask } from "../ranges/background-task.ts";
-import { askOne, type Asking, type HandoverHost, question } from "./asking.ts";
+import { askOne, type Asking, question } from "./asking.ts";
+import type { NodeContext } from "../context.ts";
 
 const PAGE_KEYS = 1000;
 /** Each is loaded with at least one record, which may be large. */
@@ -26,9 +27,9 @@ const recordsOf = ([, flat]: RecordPage): LoadedRecord[] =>
     value: flat[2 * i + 1]!,
   }));
 
-/** Shard after shard, in byte order. */
+/** Visits the keys with the prefix, shard after shard, in byte order. */
 export function* eachPage(
-  host: HandoverHost,
+  node: NodeContext,
   sources: readonly GroupId[],
   name: string,
   visit: (page: Page) => BackgroundTask | void,
@@ -37,7 +38,7 @@ export function* eachPage(
   for (const source of sources) {
     for (let from: Uint8Array | null = EMPTY; from !== null;) {
       const page: RecordPage = yield* askOne(
-        host,
+        node,
         question(source, ".prefix-headers", [name, from, PAGE_KEYS]),
         how,
       );
@@ -53,7 +54,7 @@ export function* eachPage(
  * of a key, so that it can be sent twice. A collection that expires meanwhile gets no last piece.
  */
 export function* eachBatch(
-  host: HandoverHost,
+  node: NodeContext,
   { source, keys }: Page,
   store: (pieces: readonly Piece[]) => BackgroundTask,
 ): BackgroundTask {
@@ -67,7 +68,7 @@ export function* eachBatch(
   while (open.length > 0) {
     const asked = open.slice(0, COLLECTIONS_AT_A_TIME).flatMap(({ key, from }) => [key, from]);
     const pages = yield* askOne<readonly (RecordPage | null)[]>(
-      host,
+      node,
       question(source, ".prefix-elements", asked),
     );
     const unfinished = open.splice(0, pages.length).flatMap(({ key, header, follows }, i) => {

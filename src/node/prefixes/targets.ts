@@ -14,20 +14,14 @@ import { type CausalContext, causalContexts, fromBytes, toBytes } from "../../da
 import { shardOfKey } from "../../core/placement/layout.ts";
 import type { CatalogKeyspace } from "../catalog/state.ts";
 import { copyKeys } from "../migration/copy-keys.ts";
-import { awaited, type BackgroundTask, rest } from "../ranges/background-task.ts";
+import { awaited, type BackgroundTask, sleep } from "../ranges/background-task.ts";
 import { askEach } from "../peers/questions.ts";
-import {
-  askAll,
-  type HandoverHost,
-  type Question,
-  question,
-  STALL_LIMIT_MS,
-  Stalled,
-  titleOf,
-} from "./asking.ts";
+import { askAll, type Question, question, STALL_LIMIT_MS, Stalled, titleOf } from "./asking.ts";
 import { eachBatch, type Page } from "./source.ts";
 import { asLosingWrite } from "./losing-writes.ts";
 import { typeNamed } from "../../api/types/table.ts";
+import { askCoverage } from "./coverage.ts";
+import type { NodeContext } from "../context.ts";
 
 /** The outcome for the keys of a page. Keys that expired meanwhile are in none of the fields. */
 export interface Stored {
@@ -68,13 +62,13 @@ export function whyUnfit(
 export class Target {
   /** The groups that were sent a collection in several pieces, which may have stayed incomplete. */
   readonly staged = new Set<GroupId>();
-  readonly #host: HandoverHost;
+  readonly #node: NodeContext;
   readonly #to: Destination;
   /** Where replicas merge: the events that were written, by group. */
   readonly #written = new Map<GroupId, CausalContext>();
 
-  constructor(host: HandoverHost, destination: Destination) {
-    this.#host = host;
+  constructor(node: NodeContext, destination: Destination) {
+    this.#node = node;
     this.#to = destination;
   }
 
@@ -88,7 +82,7 @@ export class Target {
       return why === null;
     });
     if (promisesOf(keyspace.replication).ordered) {
-      yield* eachBatch(this.#host, { source, keys: fit }, (pieces) => this.#import(pieces, stored));
+      yield* eachBatch(this.#node, { source, keys: fit }, (pieces) => this.#import(pieces, stored));
       return stored;
     }
     for (let at = 0; at < fit.length; at += KEYS_AT_A_TIME) {
@@ -103,20 +97,20 @@ export class Target {
   /**
    * A replica that merges acknowledges alone: waits until a majority, and all that are up, have the copies.
    */
-  *secure(): BackgroundTask {
-    const host = this.#host;
+  *awaitReplication(): BackgroundTask {
+    const node = this.#node;
     for (const [group, context] of this.#written) {
       const events = toBytes(causalContexts, context);
-      for (const deadline = host.clock.now() + STALL_LIMIT_MS; ; yield* rest(SPREAD_POLL_MS)) {
-        const holders = host.table().group(group)?.replicas ?? [];
-        const up = holders.filter((node) => host.isUp(node));
+      for (const deadline = node.clock.now() + STALL_LIMIT_MS; ; yield* sleep(SPREAD_POLL_MS)) {
+        const holders = node.table().group(group)?.replicas ?? [];
+        const up = holders.filter(node.isUp);
         const answers = yield* awaited<ReadonlyMap<number, boolean>>((_, done) =>
-          askEach(up, (node, answer) => host.covers(node, group, events, answer), done),
+          askEach(up, (peer, answer) => askCoverage(node, peer, group, events, answer), done),
         );
         const complete = [...answers.values()].filter(Boolean).length;
-        const isLate = host.clock.now() >= deadline;
+        const isLate = node.clock.now() >= deadline;
         if (complete >= majorityOf(holders.length) && (complete === up.length || isLate)) break;
-        if (isLate) throw new Stalled("no-leader", `no majority of ${titleOf(host, group)} got the keys`);
+        if (isLate) throw new Stalled("no-leader", `no majority of ${titleOf(node, group)} got the keys`);
       }
     }
     this.#written.clear();
@@ -142,7 +136,7 @@ export class Target {
         ...own.flatMap((piece) => [piece.key, bytesOfPiece(piece)]),
       ]),
     );
-    const answers = yield* askAll<readonly number[] | null>(this.#host, questions);
+    const answers = yield* askAll<readonly number[] | null>(this.#node, questions);
     for (const [i, own] of [...parts.values()].entries()) {
       const fates = answers[i]!.reply;
       if (fates === null || fates.includes(FATE.broken))
@@ -172,7 +166,7 @@ export class Target {
       const expiry = expireAt(value) === 0 ? [] : ["pxat", expireAt(value)];
       return question(group, "set", [id, stringValue(value), "nx", ...expiry]);
     };
-    const answers = yield* askAll(this.#host, keys.map(questionOf), { unfenced: true, refusable: true });
+    const answers = yield* askAll(this.#node, keys.map(questionOf), { unfenced: true, refusable: true });
     for (const [i, { reply }] of answers.entries()) {
       const { id } = keys[i]!;
       if (reply instanceof Failure) stored.unfit.push(`${textOfKey(id)} is refused (${reply.message})`);
@@ -183,11 +177,11 @@ export class Target {
 
   /** By ordinary commands, as a migration does. */
   *#merge(source: GroupId, headers: readonly LoadedRecord[], stored: Stored): BackgroundTask {
-    const host = this.#host;
+    const node = this.#node;
     let keys = headers.map(({ id }) => id);
     if (!this.#to.isNew) {
       const found = yield* askAll(
-        host,
+        node,
         keys.map((key) => question(this.#groupOf(key), "exists", [key])),
       );
       stored.inBoth.push(...keys.filter((_, i) => found[i]!.reply !== 0));
@@ -208,7 +202,7 @@ export class Target {
             },
       );
       // With `atLeast`, a replica that merges answers which events it has.
-      const answers = yield* askAll(host, questions, {
+      const answers = yield* askAll(node, questions, {
         unfenced: true,
         refusable: true,
         options: { atLeast: EMPTY },
@@ -222,7 +216,7 @@ export class Target {
         // `copyKeys` would take it for a key that has changed, and leave half of it out. STRLEN only guesses
         // sizes.
         if (asked.side === "source" && reply instanceof Failure && asked.call.spec.name !== "strlen")
-          throw new Stalled("contradiction", `${titleOf(host, group)}: ${reply.message}`);
+          throw new Stalled("contradiction", `${titleOf(node, group)}: ${reply.message}`);
       }
       step = job.next(answers.map(({ reply }) => reply));
     }

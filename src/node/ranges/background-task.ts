@@ -3,12 +3,11 @@
  * promises.
  */
 import { type Backoff, delayAfter } from "../../core/backoff.ts";
-import { binaryBytes } from "../../core/bytes.ts";
 import type { GroupId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { Seen } from "../../core/seen.ts";
-import { internalCall } from "../../data/shard/internal-call.ts";
+import { type CallWord, internalCallOf } from "../../data/shard/internal-call.ts";
 import type { CatalogResult } from "../catalog/commands.ts";
 import type { RangeCommand } from "../catalog/ranges.ts";
 import type { NodeContext } from "../context.ts";
@@ -16,9 +15,7 @@ import type { NodeContext } from "../context.ts";
 /** A background task, which yields the operations that it waits for. */
 export type BackgroundTask<T = void> = Generator<(node: NodeContext, resume: () => void) => void, T, void>;
 
-type Word = Uint8Array | string | number;
-
-const BACKOFF: Backoff = { base: 5, cap: 250 };
+export const BACKOFF: Backoff = { base: 5, cap: 250 };
 /** The failure with which the backoff reaches its cap. */
 const WARN_AT_FAILURE = 7;
 
@@ -50,24 +47,23 @@ export function* awaited<T>(
   return outcome!;
 }
 
-export function* rest(time: Millis): BackgroundTask {
+export function* sleep(time: Millis): BackgroundTask {
   yield ({ clock }, resume) => void clock.setTimer(time, resume);
 }
 
 /** After a failure this only pauses: the next task is derived from the layout at that time. */
 export function* change(command: RangeCommand): BackgroundTask {
   const { ok } = yield* awaited<CatalogResult>((node, done) => node.change(command, done));
-  if (!ok) yield* rest(BACKOFF.cap);
+  if (!ok) yield* sleep(BACKOFF.cap);
 }
 
 export function ask(
   group: GroupId,
   name: string,
-  ...words: readonly Word[]
+  ...words: readonly CallWord[]
 ): BackgroundTask<[Reply, Seen | null]> {
-  const args = words.map((word) => (word instanceof Uint8Array ? word : binaryBytes(String(word))));
   return awaited((node, done) =>
-    node.askShard(group, internalCall(name, ...args), {}, (...answer) => done(answer)),
+    node.askShard(group, internalCallOf(name, words), {}, (...answer) => done(answer)),
   );
 }
 
@@ -83,6 +79,6 @@ export function* askUntilAnswered<T extends Reply>(
         logger.warn({ group: question[0], problem: reply.message }, "work on ranges waits for a shard");
         resume();
       };
-    yield* rest(delayAfter(failures, BACKOFF));
+    yield* sleep(delayAfter(failures, BACKOFF));
   }
 }

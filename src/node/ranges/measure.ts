@@ -6,7 +6,7 @@ import { binaryString } from "../../core/bytes.ts";
 import type { GroupId } from "../../core/ids.ts";
 import type { Sizes } from "../../data/shard/ranges/scans.ts";
 import { type Span, unitOf } from "../../core/placement/spans.ts";
-import { type BackgroundTask, askUntilAnswered, rest } from "./background-task.ts";
+import { type BackgroundTask, askUntilAnswered, sleep } from "./background-task.ts";
 
 const PAGE_KEYS = 1000;
 /**
@@ -14,7 +14,7 @@ const PAGE_KEYS = 1000;
  * these.
  */
 const SAMPLED_COLLECTIONS = 4;
-/** Between two pages, during each of which the shard applies nothing. */
+/** The pause between two pages, since the shard applies nothing while it reads one. */
 const PAGE_REST_MS = 10;
 /** Writes would wait for about a second while a unit beyond these is copied. */
 const BULKY = { bytes: 32 * 1024 * 1024, records: 100_000 } as const;
@@ -75,7 +75,7 @@ export function* measure(group: GroupId, span: Span): BackgroundTask<Measurement
   const total = { keys: 0, bytes: 0, isBulky: false, expires: false };
   const marks: { readonly at: string; readonly above: number }[] = [];
   let unit = { name: "", bytes: 0, records: 0 };
-  for (let { to } = span; ; yield* rest(PAGE_REST_MS)) {
+  for (let { to } = span; ; yield* sleep(PAGE_REST_MS)) {
     const page = yield* lastKeys(group, { from: span.from, to });
     for (const { key, bytes, records } of page.keys) {
       const name = unitOf(key);

@@ -13,7 +13,7 @@ import type { ExportedElements, ExportedKeys } from "../../data/shard/ranges/tra
 import type { Move } from "../../core/placement/layout.ts";
 import { isEmpty, type Span, unitOf } from "../../core/placement/spans.ts";
 import type { RangedKeyspace } from "../catalog/ranges.ts";
-import { ask, change, type BackgroundTask, askUntilAnswered, rest } from "./background-task.ts";
+import { ask, change, type BackgroundTask, askUntilAnswered, sleep } from "./background-task.ts";
 import { lastKeys } from "./measure.ts";
 
 const SLICE = { bytes: 1024 * 1024, records: 4000, collections: 128 } as const;
@@ -25,7 +25,7 @@ interface SliceTransfer {
   readonly step: number;
   readonly source: GroupId;
   readonly target: GroupId;
-  /** Of a slice, and of a parcel. */
+  /** The size limit of a slice, and of one export. */
   readonly bytes: number;
 }
 
@@ -41,11 +41,11 @@ export function* takeStep({ name, groups, limits, layout }: RangedKeyspace): Bac
     const bytes = Math.min(SLICE.bytes, Math.ceil(limits.maxRangeBytes! / 8));
     const transfer = { step, source: groups[move!.source]!, target: groups[move!.target]!, bytes };
     const slice = yield* freeze(transfer, move!);
-    if (slice === null) return yield* rest(RETRY_MS);
+    if (slice === null) return yield* sleep(RETRY_MS);
     if (!isEmpty(slice)) {
       yield* copy(transfer, slice);
       const index = yield* handOver(transfer);
-      if (index === null) return yield* rest(RETRY_MS);
+      if (index === null) return yield* sleep(RETRY_MS);
       return yield* change({ type: "range-switched", ...present, reached: slice.from, index });
     }
   }
@@ -118,7 +118,7 @@ function* copy({ step, source, target, bytes }: SliceTransfer, slice: Span): Bac
   }
 }
 
-/** Answers a log index from which on the target serves the slice. */
+/** Returns the log index from which the target serves the slice. */
 function* handOver({ step, source, target }: SliceTransfer): BackgroundTask<number | null> {
   const [released] = yield* askUntilAnswered<readonly number[] | null>(source, ".range-release", step);
   if (released === null) return null;

@@ -22,7 +22,7 @@ import { keysOf } from "../transactions/rounds.ts";
 import { TrafficSampler } from "./traffic.ts";
 import { WriteLines } from "./write-lines.ts";
 
-/** Its calls make one attempt, by the present table. */
+/** `execute`, `executeOn` and `transaction` make a single attempt, routed by the current table. */
 export interface RoutingHost extends Pick<KvorumNode, "execute" | "executeOn" | "transaction"> {
   readonly clock: Clock;
   readonly requestTimeout: Millis;
@@ -96,7 +96,7 @@ export class RangeRouting {
         answered(reply, group === (given.decider ?? group) ? seen : null),
       );
     };
-    if (isRead) this.persist(this.#unlessDropped(keys, attempt), given, done);
+    if (isRead) this.retryWhileMoving(this.#unlessDropped(keys, attempt), given, done);
     else this.#write(keys, this.#unlessDropped(keys, attempt), given, done);
   }
 
@@ -124,7 +124,7 @@ export class RangeRouting {
       );
     };
     if (given.envelope === undefined) this.#write(keys, this.#unlessDropped(keys, attempt), given, done);
-    else this.persist(this.#unlessDropped(keys, attempt), given, done);
+    else this.retryWhileMoving(this.#unlessDropped(keys, attempt), given, done);
   }
 
   /** The keys of a keyspace that is dropped while they wait would be taken for those of the default one. */
@@ -138,7 +138,7 @@ export class RangeRouting {
     };
   }
 
-  /** For a read at this shard. */
+  /** The options for a read at this shard, so that it sees all keys that have moved there. */
   reading(group: GroupId, options: CallOptions): CallOptions {
     const { consistency = "linearizable" } = options;
     const keyspace = consistency === "linearizable" ? undefined : this.#host.table().keyspaceOfGroup(group);
@@ -148,7 +148,7 @@ export class RangeRouting {
   }
 
   /** Repeats the attempt while it meets keys that move. */
-  persist(attempt: Attempt, options: CallOptions, done: ReplyCallback): void {
+  retryWhileMoving(attempt: Attempt, options: CallOptions, done: ReplyCallback): void {
     const { clock } = this.#host;
     const deadline = this.#deadlineOf(options);
     let unknownOutcome: Reply = null;
@@ -174,7 +174,7 @@ export class RangeRouting {
   #write(keys: readonly Uint8Array[], attempt: Attempt, options: CallOptions, done: ReplyCallback): void {
     const unit = commonUnit(keys);
     if (unit === null) {
-      this.persist(attempt, options, done);
+      this.retryWhileMoving(attempt, options, done);
       return;
     }
     const deadline = this.#deadlineOf(options);
@@ -233,8 +233,8 @@ export class RangeRouting {
 }
 
 /**
- * The same for every copy of a request, wherever its keys are by then: the groups of a keyspace have adjacent
- * numbers, so it is always the same keyspace that decides.
+ * The shard that remembers an idempotency key: chosen by hash, so it is the same for every retry, wherever
+ * the keys have moved. A keyspace's groups have adjacent numbers, so the same keyspace always decides.
  */
 function homeOf(table: RoutingTable, decider: GroupId, keys: readonly Uint8Array[]): GroupId {
   const keyspace = table.keyspaceOfGroup(decider);

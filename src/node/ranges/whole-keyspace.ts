@@ -33,7 +33,7 @@ const MAX_RANGES_PER_PAGE = 16;
 /** The names of types, by the commands that list their keys. */
 const LISTED_TYPES = new Map(INDEXED_TYPES.map(({ name, index }) => [index.list, name]));
 
-const OF_AN_EMPTY_SHARD: ReadonlyMap<string, Reply> = new Map<string, Reply>([
+const EMPTY_SHARD_REPLIES: ReadonlyMap<string, Reply> = new Map<string, Reply>([
   ...[".scan", ...LISTED_TYPES.keys()].map((name): [string, Reply] => [name, [null, []]]),
   [".dbsize", 0],
   [".randomkey", null],
@@ -52,7 +52,7 @@ export class WholeKeyspace {
   /** False: the call is for that shard itself. */
   concerns(group: GroupId, { spec: { name } }: CommandCall): boolean {
     if (name === ".range-scan" || name === ".range-revisions") return true;
-    return OF_AN_EMPTY_SHARD.has(name) && isRanged(this.#host.table().keyspaceOfGroup(group));
+    return EMPTY_SHARD_REPLIES.has(name) && isRanged(this.#host.table().keyspaceOfGroup(group));
   }
 
   execute(group: GroupId, call: CommandCall, options: CallOptions, done: Done): void {
@@ -63,7 +63,7 @@ export class WholeKeyspace {
     } else if (name === ".range-scan")
       this.#scan(keyspace, { ...scanOf(call.args), limit: stepSize(call.args[2]!) as number }, options, done);
     else if (name === ".range-revisions") this.#revisions(keyspace, call, options, done);
-    else if (group !== keyspace.groups[0]) done(OF_AN_EMPTY_SHARD.get(name)!);
+    else if (group !== keyspace.groups[0]) done(EMPTY_SHARD_REPLIES.get(name)!);
     else if (name === ".flush") this.#flush(keyspace, options, done);
     else if (name === ".scan" || LISTED_TYPES.has(name)) this.#list(keyspace, call, options, done);
     else this.#askAll(keyspace, call, options, done);
@@ -94,7 +94,7 @@ export class WholeKeyspace {
    * during the first.
    */
   #revisions({ groups }: RangedKeyspace, call: CommandCall, given: CallOptions, done: Done): void {
-    this.#routing.persist(
+    this.#routing.retryWhileMoving(
       (options, answered) => {
         const round = (next: (all: readonly Standing[]) => void): void =>
           onEach(
@@ -167,7 +167,7 @@ export class WholeKeyspace {
         return read(options, answered);
       });
     };
-    this.#routing.persist(
+    this.#routing.retryWhileMoving(
       (options, answered) => read(options, (reply) => answered(reply, null)),
       given,
       (page) => done(page as ScanPage | Failure),

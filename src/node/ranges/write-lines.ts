@@ -19,6 +19,7 @@ interface Line {
   readonly writes: Set<QueuedWrite>;
   unsent: QueuedWrite[];
   inFlight: number;
+  /** The shard that took the latest write; further ones go there without waiting. */
   acceptedBy: GroupId | null;
   isRefused: boolean;
   isSending: boolean;

@@ -47,10 +47,10 @@ export interface Examination {
 export async function newestCatalog(survivors: readonly Survivor[]): Promise<Catalog> {
   const best = bestCopy(takeCopies(survivors, SYSTEM_GROUP));
   if (best === undefined) return EMPTY_CATALOG;
-  const { bench, commands } = best;
-  const applier = new CatalogApplier(bench.records, () => undefined);
-  for (const { index, command } of commands.filter((entry) => entry.index > bench.records.appliedIndex))
-    await bench.change(
+  const { offline, commands } = best;
+  const applier = new CatalogApplier(offline.records, () => undefined);
+  for (const { index, command } of commands.filter((entry) => entry.index > offline.records.appliedIndex))
+    await offline.change(
       () => applier.apply(index, command),
       () => applier.meta(),
     );

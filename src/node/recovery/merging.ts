@@ -14,7 +14,7 @@ import type { OfflineRecords } from "./offline-records.ts";
 const PAGE_BYTES = 1024 * 1024;
 
 interface Opened {
-  readonly bench: OfflineRecords;
+  readonly offline: OfflineRecords;
   readonly shard: MergingShard;
 }
 
@@ -24,64 +24,69 @@ export async function salvageMerging(remains: ShardRemains): Promise<Salvaged> {
   const [largest, ...others] = replayed.sort((a, b) => b.shard.keys - a.shard.keys);
   const base = largest ?? (await open(remains, remains.blank, replicaId(1)));
   for (const other of others) await join(base, other);
-  const { bench, shard } = base;
+  const { offline, shard } = base;
   const meta = Meta.decode(shard.encodeMeta(), shard.replica);
   return {
-    bench,
+    offline,
     sources: namesOf(remains.copies),
     keys: shard.keys,
     lastWrite: null,
     tail: 0,
-    highest: bench.records.appliedIndex,
+    highest: offline.records.appliedIndex,
     async renew({ node, floor }) {
       // Under its old id the replica might reuse an event number. The node is new, so any incarnation will
       // do.
       const replica = replicaOf(node, 0);
       meta.clock = { ...meta.clock, node: replica };
-      bench.stamp(floor, meta.encode());
+      offline.stamp(floor, meta.encode());
       return born(replica, true).map((record) => gossipCodec.encodeRecord(record));
     },
   };
 }
 
-async function open({ keyspace }: ShardRemains, bench: OfflineRecords, replica: ReplicaId): Promise<Opened> {
-  const shard = new MergingShard(bench.records, {
-    ...bench.stored,
+async function open(
+  { keyspace }: ShardRemains,
+  offline: OfflineRecords,
+  replica: ReplicaId,
+): Promise<Opened> {
+  const shard = new MergingShard(offline.records, {
+    ...offline.stored,
     replica,
     conflicts: keyspace.conflicts ?? "latest",
   });
-  shard.open((await bench.load(shard.opening))[0]!);
-  return { bench, shard };
+  shard.open((await offline.load(shard.opening))[0]!);
+  return { offline, shard };
 }
 
-const change = ({ bench, shard }: Opened, work: () => unknown): Promise<unknown> =>
-  bench.change(work, () => shard.encodeMeta());
+const change = ({ offline, shard }: Opened, work: () => unknown): Promise<unknown> =>
+  offline.change(work, () => shard.encodeMeta());
 
-async function replay(remains: ShardRemains, { log, bench }: Copy): Promise<Opened> {
+async function replay(remains: ShardRemains, { log, offline }: Copy): Promise<Opened> {
   const { replica, entries, applied } = recover(
     log.map((bytes) => gossipCodec.decodeRecord(bytes)),
-    bench.records.appliedIndex,
+    offline.records.appliedIndex,
   );
-  const opened = await open(remains, bench, replica);
+  const opened = await open(remains, offline, replica);
   const { shard } = opened;
   for (const { index, kind, bytes } of entries) {
     if (index <= applied) continue;
     await change(opened, () => {
       if (kind === "adopt") return shard.adopt(bytes);
-      if (kind === "merge") return bench.finish(shard.merge(bytes));
-      return bench.finish(remains.filter.start(shard, index, decodeBatch(bytes)));
+      if (kind === "merge") return offline.finish(shard.merge(bytes));
+      return offline.finish(remains.filter.start(shard, index, decodeBatch(bytes)));
     });
   }
   return opened;
 }
 
 /** As a new replica is filled: all items page by page, then the knowledge of what was removed. */
-async function join(base: Opened, { bench, shard }: Opened): Promise<void> {
+async function join(base: Opened, { offline, shard }: Opened): Promise<void> {
   for (let from: string | null = ""; from !== null;) {
-    const page: StateAnswer = (await bench.finish(shard.query({ type: "page", from, maxBytes: PAGE_BYTES })))
-      .answer;
+    const page: StateAnswer = (
+      await offline.finish(shard.query({ type: "page", from, maxBytes: PAGE_BYTES }))
+    ).answer;
     invariant(page.type === "page", "a query is answered in kind");
-    await change(base, () => base.bench.finish(base.shard.merge(page.delta)));
+    await change(base, () => base.offline.finish(base.shard.merge(page.delta)));
     from = page.next;
   }
   await change(base, () => base.shard.adopt(shard.summary.context()));

@@ -7,7 +7,7 @@ const copy = (replication: "chain" | "raft", era: number, index: number): Copy =
   ({
     era,
     log: firstLog(replication, { node: nodeId(1), floor: index }),
-    bench: { records: { appliedIndex: index } },
+    offline: { records: { appliedIndex: index } },
   }) as Copy;
 
 test("a copy from after a migration beats a longer one from before, unless it is still empty", () => {

@@ -93,7 +93,7 @@ export interface OrderedCopy extends Copy {
 /** The copy that would win an election: the latest protocol generation and term, then the longest log. */
 export function bestCopy(copies: readonly Copy[]): OrderedCopy | undefined {
   const read = copies.flatMap((copy) => {
-    const applied = copy.bench.records.appliedIndex;
+    const applied = copy.offline.records.appliedIndex;
     // Around a migration, the catalog may name another protocol.
     const reading = FORMATS.get(formatOf(copy.log))!.read(copy.log, applied);
     if (reading === null) return [];

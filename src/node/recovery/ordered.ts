@@ -20,7 +20,7 @@ import { DATA_TYPES } from "../../data/types/table.ts";
 
 export class OrderedShard implements Salvaged {
   readonly remains: ShardRemains;
-  readonly bench: OfflineRecords;
+  readonly offline: OfflineRecords;
   readonly sources: readonly string[];
   /** The steps of transactions in its log, which has all that were taken after the time `horizon`. */
   readonly steps: { readonly step: Step; readonly time: number; readonly writes: readonly string[] }[] = [];
@@ -40,7 +40,7 @@ export class OrderedShard implements Salvaged {
 
   private constructor(remains: ShardRemains, copy: OrderedCopy | null) {
     this.remains = remains;
-    this.bench = copy?.bench ?? remains.blank;
+    this.offline = copy?.offline ?? remains.blank;
     this.sources = namesOf(copy === null ? [] : [copy]);
     this.#machine = this.#open();
   }
@@ -54,18 +54,18 @@ export class OrderedShard implements Salvaged {
   }
 
   get highest(): number {
-    return Math.max(this.state().version, this.bench.records.appliedIndex);
+    return Math.max(this.state().version, this.offline.records.appliedIndex);
   }
 
-  /** A copy. */
+  /** Returns a copy of the shard's state. */
   state(): ShardState {
-    return decodeShardState(this.#machine.encodeMeta(), this.bench.records);
+    return decodeShardState(this.#machine.encodeMeta(), this.offline.records);
   }
 
-  edit(change: (state: ShardState) => void, index = this.bench.records.appliedIndex + 1): void {
+  edit(change: (state: ShardState) => void, index = this.offline.records.appliedIndex + 1): void {
     const state = this.state();
     change(state);
-    this.bench.stamp(index, encodeShardState(state));
+    this.offline.stamp(index, encodeShardState(state));
     this.#machine = this.#open();
   }
 
@@ -87,24 +87,24 @@ export class OrderedShard implements Salvaged {
 
   /** Most types take their fencing tokens from the shard's version; some count their own. */
   async #skipTokens(version: number): Promise<void> {
-    const { bench } = this;
+    const { offline } = this;
     const state = this.state();
     const context = new OperationContext(state, () => undefined);
     context.beginUnder({ time: state.logTime, seed: 0, maxValueBytes: Infinity }, version);
     for (const type of INDEXED_TYPES) {
       const { skipTokens } = DATA_TYPES[type.name];
       if (skipTokens === undefined) continue;
-      for await (const page of bench.pages({ space: indexSpaceOf(type, state.epoch), from: "" })) {
+      for await (const page of offline.pages({ space: indexSpaceOf(type, state.epoch), from: "" })) {
         const skip = (): void => {
-          for (const { id } of page) skipTokens(bench.records, context, id);
+          for (const { id } of page) skipTokens(offline.records, context, id);
         };
-        await bench.change(skip, () => this.#machine.encodeMeta());
+        await offline.change(skip, () => this.#machine.encodeMeta());
       }
     }
   }
 
   async #replay({ start, commands }: OrderedCopy): Promise<void> {
-    const applied = this.bench.records.appliedIndex;
+    const applied = this.offline.records.appliedIndex;
     if (start > 0) this.horizon = this.#machine.logTime;
     for (const { index, command } of commands) {
       const batch = decodeBatch(command);
@@ -120,16 +120,19 @@ export class OrderedShard implements Salvaged {
   }
 
   async #apply(start: () => Stepped<RunStep>): Promise<readonly Reply[]> {
-    const { bench } = this;
+    const { offline } = this;
     return (
-      await bench.change(
-        () => bench.finish(start()),
+      await offline.change(
+        () => offline.finish(start()),
         () => this.#machine.encodeMeta(),
       )
     ).replies;
   }
 
   #open(): ShardMachine {
-    return new ShardMachine(this.bench.records, { ...this.bench.stored, history: { bytes: 0, changes: 0 } });
+    return new ShardMachine(this.offline.records, {
+      ...this.offline.stored,
+      history: { bytes: 0, changes: 0 },
+    });
   }
 }

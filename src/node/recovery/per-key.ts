@@ -22,7 +22,7 @@ interface Chosen {
   readonly value: Value;
 }
 
-export async function salvagePerKey({ copies, blank: bench }: ShardRemains): Promise<Salvaged> {
+export async function salvagePerKey({ copies, blank: offline }: ShardRemains): Promise<Salvaged> {
   const acceptors = current(copies.map(replay));
   const most = (of: (standing: Standing) => number): number =>
     Math.max(0, ...acceptors.map(({ standing }) => of(standing)));
@@ -35,7 +35,7 @@ export async function salvagePerKey({ copies, blank: bench }: ShardRemains): Pro
     }
   }
   return {
-    bench,
+    offline,
     sources: namesOf(acceptors),
     keys,
     lastWrite: null,
@@ -51,7 +51,7 @@ export async function salvagePerKey({ copies, blank: bench }: ShardRemains): Pro
         },
         round: most(({ round }) => round),
       };
-      const store = new SlotStore(bench.records);
+      const store = new SlotStore(offline.records);
       for await (const page of chosen(acceptors)) {
         // Each key counts its own versions.
         const changes = page.map(
@@ -61,8 +61,8 @@ export async function salvagePerKey({ copies, blank: bench }: ShardRemains): Pro
             slot: { ...slot, value: { ...value, content: { ...value.content, version } } },
           }),
         );
-        store.apply({ type: "changes", index: bench.records.appliedIndex + 1, standing, changes });
-        await bench.keepUp();
+        store.apply({ type: "changes", index: offline.records.appliedIndex + 1, standing, changes });
+        await offline.keepUp();
       }
       const base = { type: "base", index: version, standing, changes: [] } as const;
       store.apply(base);
@@ -72,7 +72,7 @@ export async function salvagePerKey({ copies, blank: bench }: ShardRemains): Pro
 }
 
 function replay(copy: Copy): Acceptor {
-  const { records } = copy.bench;
+  const { records } = copy.offline;
   const log = copy.log.map((bytes) => paxosCodec.decodeRecord(bytes));
   const store = new SlotStore(records);
   for (const entry of unapplied(log, records.appliedIndex)) store.apply(entry);
@@ -93,8 +93,10 @@ function current(all: readonly Acceptor[]): readonly Acceptor[] {
 
 /** Every key once: with the first acceptor that has its highest ballot. */
 async function* chosen(acceptors: readonly Acceptor[]): AsyncGenerator<readonly Chosen[]> {
-  for (const [own, { bench, store }] of acceptors.entries()) {
-    for await (const page of bench.pages(store.rangeOf({ type: "load-slots", id: 0, from: "", limit: 0 }))) {
+  for (const [own, { offline, store }] of acceptors.entries()) {
+    for await (const page of offline.pages(
+      store.rangeOf({ type: "load-slots", id: 0, from: "", limit: 0 }),
+    )) {
       yield page.flatMap(({ id: key }) => {
         const slots = acceptors.map((acceptor) => acceptor.store.get(key));
         const slot = slots[own]!;

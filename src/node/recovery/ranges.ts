@@ -99,11 +99,11 @@ function holderOf(claims: readonly Ownership[], key: string): number | undefined
 /** Collections of which not all records have arrived. */
 async function halfCopied(shard: OrderedShard, slice: Span): Promise<Span[]> {
   const found: Span[] = [];
-  for await (const headers of shard.bench.pages({ space: shard.state().keySpace, ...slice })) {
+  for await (const headers of shard.offline.pages({ space: shard.state().keySpace, ...slice })) {
     for (const { id, value } of headers) {
       if (!isCollection(value)) continue;
       let count = 0;
-      for await (const page of shard.bench.pages({ space: elementSpace(value), from: "" }))
+      for await (const page of shard.offline.pages({ space: elementSpace(value), from: "" }))
         count += page.length;
       if (count < elementCount(value)) found.push({ from: id, to: `${id}\0` });
     }

@@ -13,7 +13,7 @@ import { storeCatalog } from "../catalog/applier.ts";
 import { NO_CHANNEL_MEMBERS } from "../catalog/channels.ts";
 import type { Catalog, CatalogGroup, CatalogNode } from "../catalog/state.ts";
 import { firstView } from "../catalog/views.ts";
-import { emptyIdentity, saveIdentity } from "../cluster/identity.ts";
+import { emptyIdentity, saveIdentity, randomId } from "../cluster/identity.ts";
 import type { OpenStorage } from "../storage/open-storage.ts";
 import { type Fence, FENCE_FILE, writeFence } from "../../io/storage/fence.ts";
 import type { ExportedChunk } from "../../io/storage/state/snapshot-export.ts";
@@ -47,7 +47,7 @@ export async function rebuild(
 ): Promise<Rebuilt> {
   const { disk, random, clock } = place;
   const identity = emptyIdentity(name, random);
-  const cluster = [...random.bytes(16)].map((byte) => byte.toString(16).padStart(2, "0")).join("");
+  const cluster = randomId(random);
   const self = firstNode(examination.catalog, name, identity.instance);
   const floor = floorOf(examination);
   const replica = { node: self.id, floor };
@@ -65,7 +65,7 @@ export async function rebuild(
     await install(storage, SYSTEM_GROUP, system, firstLog("raft", replica));
     for (const [done, [group, shard]] of [...examination.salvaged].entries()) {
       onShard?.(done, examination.salvaged.size);
-      await install(storage, group, shard.bench, await shard.renew(replica));
+      await install(storage, group, shard.offline, await shard.renew(replica));
     }
   } finally {
     await closeOffline(storage);
@@ -151,10 +151,10 @@ function successorOf({ catalog, survivors, salvaged }: Examination, self: Catalo
 async function install(
   { state, log }: OpenStorage,
   group: GroupId,
-  bench: OfflineRecords,
+  offline: OfflineRecords,
   records: readonly Uint8Array[],
 ): Promise<void> {
-  const snapshot = await bench.snapshot();
+  const snapshot = await offline.snapshot();
   try {
     for (let next: Uint8Array | null = EMPTY; next !== null;) {
       const cursor: Uint8Array = next;

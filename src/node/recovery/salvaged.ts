@@ -21,7 +21,7 @@ export interface NewReplica {
 }
 
 export interface Salvaged {
-  readonly bench: OfflineRecords;
+  readonly offline: OfflineRecords;
   /** The nodes whose data it has. Empty: the shard is lost. */
   readonly sources: readonly string[];
   readonly keys: number;
@@ -31,7 +31,7 @@ export interface Salvaged {
   readonly tail: number;
   /** The highest of the shard's versions and log indexes. */
   readonly highest: number;
-  /** Makes `bench` the state of the new replica, and returns the records of its log. */
+  /** Makes `offline` the state of the new replica, and returns the records of its log. */
   renew(replica: NewReplica): Promise<readonly Uint8Array[]>;
 }
 

@@ -4,7 +4,7 @@
  */
 import { type GroupId, groupId } from "../../core/ids.ts";
 import { DiskError, type World } from "../../core/world.ts";
-import type { EstablishedIdentity } from "../cluster/formation.ts";
+import type { EstablishedIdentity } from "../cluster/identity.ts";
 import { DEFAULT_NODE_LIMITS } from "../options.ts";
 import type { BlackBox } from "../quarantine/black-box.ts";
 import { type SavedQuarantine, readSaved } from "../quarantine/store.ts";
@@ -30,7 +30,7 @@ export interface Copy {
   /** The protocol generation, which grows with each migration to another protocol. */
   readonly era: number;
   readonly log: readonly Uint8Array[];
-  readonly bench: OfflineRecords;
+  readonly offline: OfflineRecords;
 }
 
 /**
@@ -79,7 +79,7 @@ export const takeCopies = (survivors: readonly Survivor[], group: GroupId): Copy
     const log = survivor.storage.recovered.take(group);
     return log === undefined
       ? []
-      : { survivor, era, log, bench: new OfflineRecords(survivor.storage.state, group) };
+      : { survivor, era, log, offline: new OfflineRecords(survivor.storage.state, group) };
   });
 
 /** Empty records to build a group in, under a number that no catalog reaches. */

@@ -7,7 +7,7 @@ import type { KeyspaceInfo, ShardInfo } from "../../api/keyspaces.ts";
 import type { MembershipInfo, NodeInfo, NodeStatus, Obstacle } from "../../api/status.ts";
 import type { NodeMetrics, MeasuredLegs } from "../api.ts";
 import type { Channels } from "../channels/channels.ts";
-import type { Identity } from "../cluster/formation.ts";
+import type { Identity } from "../cluster/identity.ts";
 import { describeRepeatedDamage } from "../cluster/healing.ts";
 import { noMembership } from "../cluster/members.ts";
 import type { NodeOptions } from "../options.ts";

@@ -7,7 +7,7 @@ import type { InSyncInfo, KeyspaceInfo, ShardInfo } from "../../api/keyspaces.ts
 import type { MemberState, NodeInfo, NodeStatus, Obstacle, ReplicaStatus } from "../../api/status.ts";
 import type { CatalogGroup, CatalogKeyspace, CatalogNode } from "../catalog/state.ts";
 import { type GroupView, isShort } from "../catalog/views.ts";
-import type { Identity } from "../cluster/formation.ts";
+import type { Identity } from "../cluster/identity.ts";
 import type { Replica } from "../replication/replica.ts";
 import { isShadow } from "../catalog/shadow.ts";
 import type { RoutingTable } from "../catalog/routing-table.ts";

@@ -23,7 +23,7 @@ import { ReplicaSet, type ReplicaSetHost } from "../replica-set.ts";
 import { protocolFrameStart } from "../peers/frames.ts";
 import { ShardApplier } from "../shard-applier.ts";
 import type { NodeLimits } from "../options.ts";
-import type { EstablishedIdentity } from "../cluster/formation.ts";
+import type { EstablishedIdentity } from "../cluster/identity.ts";
 import type { NodeContext } from "../context.ts";
 import type { TurnLoop } from "../loop.ts";
 import type { Persister } from "../replication/hosting/persister.ts";

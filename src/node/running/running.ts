@@ -15,7 +15,7 @@ import { Administration } from "../cluster/administration.ts";
 import type { ClockMessage } from "../cluster/cluster-clock.ts";
 import { Comparisons } from "../cluster/comparison.ts";
 import { Controller } from "../cluster/controller.ts";
-import type { EstablishedIdentity } from "../cluster/formation.ts";
+import type { EstablishedIdentity } from "../cluster/identity.ts";
 import { handOverEverything } from "../cluster/hand-over.ts";
 import { Leaderships } from "../cluster/leaderships.ts";
 import { Members } from "../cluster/members.ts";
@@ -102,6 +102,7 @@ export class Running {
       epoch: Math.floor(random.next() * 2 ** 32),
       transport,
       replicas,
+      inquiries,
       table,
       isUp: (id) => id === self || transport.isUp(id),
       versionOf: (id) => (id === self ? Infinity : transport.versionOf(id)),
@@ -156,7 +157,7 @@ export class Running {
     this.#ranges = new RangeKeeper(node, () => {
       for (const report of requests.ranges.traffic.take()) this.administration.reportTraffic(report);
     });
-    this.#handovers = new HandoverKeeper(node, inquiries);
+    this.#handovers = new HandoverKeeper(node);
     this.#migrations = new Migrations({ ...node, space, state });
     this.#comparisons = new Comparisons(node, state, host);
 
@@ -165,7 +166,6 @@ export class Running {
     this.administration = new Administration(node, {
       deadlines: requests.deadlines,
       leaderships: this.#leaderships,
-      inquiries,
       ranges: this.#ranges,
     });
     const founders = identity.founding ? identity.members : null;
@@ -174,14 +174,7 @@ export class Running {
     this.members = membership.enabled
       ? new Members({ ...node, name, address: addresses.peer, options: membership })
       : null;
-    this.#peers = new PeerBook({
-      identity,
-      options,
-      transport,
-      formation,
-      catalog: () => table().catalog,
-      onMembers: (known) => this.members?.follow(known),
-    });
+    this.#peers = new PeerBook(node, identity, formation, (known) => this.members?.follow(known));
   }
 
   #endTurn(): void {
@@ -237,7 +230,7 @@ export class Running {
     const { self, epoch, transport, table, send, change, leadsSystemGroup } = this.context;
     this.#host.channels.start({
       self,
-      life: epoch,
+      incarnation: epoch,
       others: () => table().catalog.nodes.flatMap(({ id }) => (id === self ? [] : id)),
       send,
       change,

@@ -14,7 +14,7 @@ export interface Supervision {
 
 const BACKOFF: Backoff = { base: 250, cap: 5000 };
 
-export async function persist<T>(
+export async function withRetries<T>(
   supervision: Supervision,
   work: (attempt: number) => Promise<T>,
 ): Promise<T> {
@@ -36,7 +36,7 @@ export async function persist<T>(
 }
 
 /** Sleeps. Resolves to false if the signal aborted the sleep. */
-export const rest = (milliseconds: number, signal: AbortSignal): Promise<boolean> =>
+export const sleepUnlessAborted = (milliseconds: number, signal: AbortSignal): Promise<boolean> =>
   sleep(Math.max(milliseconds, 0), true, { signal }).catch(() => false);
 
 /**

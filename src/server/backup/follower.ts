@@ -2,7 +2,7 @@
  * Copies the changes after one cut into its change log, moment by moment. It stops on anything that might
  * leave a gap; continuing then takes a new cut.
  */
-import { inParallel, rest } from "./attempts.ts";
+import { inParallel, sleepUnlessAborted } from "./attempts.ts";
 import type { ChangeLogWriter } from "./repository/change-log.ts";
 import type { BackupEndpoint, Cut } from "./endpoint.ts";
 import { releaseCut } from "./take.ts";
@@ -41,7 +41,7 @@ export class Follower {
   }
 
   async #run(resolution: number): Promise<void> {
-    for (let wait = resolution; await rest(wait, this.#stop.signal);) {
+    for (let wait = resolution; await sleepUnlessAborted(wait, this.#stop.signal);) {
       const start = performance.now();
       const { time, parts, pauseMilliseconds } = await this.#endpoint.changes(this.#feed);
       const next = Math.max(start + resolution, performance.now() + REST_PER_PAUSE * pauseMilliseconds);

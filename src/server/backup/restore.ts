@@ -6,7 +6,7 @@ import { isDeepStrictEqual } from "node:util";
 import { isMerging, promisesOf } from "../../core/replications.ts";
 import { summaryOf } from "../../node/catalog/keyspace.ts";
 import { DEFAULT_KEYSPACE } from "../../node/catalog/state.ts";
-import { inParallel, persist, type Supervision } from "./attempts.ts";
+import { inParallel, withRetries, type Supervision } from "./attempts.ts";
 import { decodeChunk, encodeChunk } from "./chunks.ts";
 import { type Destination, emptyTally, type RestoreEndpoint, type Tally } from "./endpoint.ts";
 import { BackupError, Interruption } from "./errors.ts";
@@ -75,7 +75,7 @@ export class Restore {
     const { manifest, transfers, merges, code } = this.#plan;
     for (const transfer of transfers) {
       const { saved, into, prefix } = transfer;
-      const { spec, hasKeys } = await this.#persist(() =>
+      const { spec, hasKeys } = await this.#withRetries(() =>
         this.#endpoint.inspect(into.name, renamed(transfer, prefix)),
       );
       const aside = `--keyspace ${saved.spec.name} --as NAME restores into a new keyspace.`;
@@ -112,7 +112,7 @@ export class Restore {
       );
     const keyspaces: Restored["keyspaces"] = [];
     for (const { into } of transfers) {
-      const spec = await this.#persist(() => this.#endpoint.create(into));
+      const spec = await this.#withRetries(() => this.#endpoint.create(into));
       if (summaryOf(spec) !== summaryOf(into))
         notes.push(`${into.name} is ${summaryOf(spec)} here; it was ${summaryOf(into)}`);
       if (!isDeepStrictEqual(spec.limits, into.limits))
@@ -130,12 +130,14 @@ export class Restore {
         );
     }
     for (const hash of code ? manifest.code : [])
-      notes.push(...(await this.#persist(async () => this.#endpoint.code(await this.#repository.get(hash)))));
+      notes.push(
+        ...(await this.#withRetries(async () => this.#endpoint.code(await this.#repository.get(hash)))),
+      );
     // Restore users last: the first user makes an open cluster require a login, also from this restore.
     return {
       keyspaces,
       notes,
-      users: users ? await this.#persist(() => this.#endpoint.users(manifest.users)) : [],
+      users: users ? await this.#withRetries(() => this.#endpoint.users(manifest.users)) : [],
     };
   }
 
@@ -148,11 +150,11 @@ export class Restore {
       token: `${manifest.id}/${manifest.time}/${saved.spec.name}`,
     };
     const total = emptyTally();
-    await this.#persist(() => this.#endpoint.settle(destination));
+    await this.#withRetries(() => this.#endpoint.settle(destination));
     await inParallel(saved.shards, SHARDS_AT_ONCE, (hashes) =>
       this.#shard(transfer, destination, hashes, total),
     );
-    await this.#persist(() => this.#endpoint.settle(destination));
+    await this.#withRetries(() => this.#endpoint.settle(destination));
     return total;
   }
 
@@ -167,7 +169,7 @@ export class Restore {
       const pieces = decodeChunk(await this.#repository.get(hash)).filter(({ key }) => isWanted(key));
       if (pieces.length === 0) return { pieces, isBroken: false };
       const chunk = encodeChunk(pieces.map((piece) => ({ ...piece, key: renamed(transfer, piece.key) })));
-      const tally = await this.#persist(() => this.#endpoint.keys(destination, chunk));
+      const tally = await this.#withRetries(() => this.#endpoint.keys(destination, chunk));
       for (const fate of Object.keys(total) as (keyof Tally)[]) total[fate] += tally[fate];
       return { pieces, isBroken: tally.broken > 0 };
     };
@@ -178,7 +180,7 @@ export class Restore {
       // The earlier pieces were left behind, for example because the key's range has moved.
       if (isBroken) {
         const earlier = hashes.slice(start, at + 1);
-        await this.#persist(async () => {
+        await this.#withRetries(async () => {
           for (const again of earlier)
             if ((await send(again, (key) => key === pieces[0]!.key)).isBroken)
               throw new Interruption(
@@ -204,7 +206,7 @@ export class Restore {
     });
   }
 
-  #persist<T>(work: () => Promise<T>): Promise<T> {
-    return persist(this.#supervision, work);
+  #withRetries<T>(work: () => Promise<T>): Promise<T> {
+    return withRetries(this.#supervision, work);
   }
 }

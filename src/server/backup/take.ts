@@ -1,6 +1,6 @@
 /** Copies a cut into a sink. An interruption costs a new cut; the chunks that were stored are reused. */
 import { headerVersion } from "../../data/engine/header.ts";
-import { inParallel, persist, type Supervision } from "./attempts.ts";
+import { inParallel, withRetries, type Supervision } from "./attempts.ts";
 import { decodeChunk } from "./chunks.ts";
 import type { BackupEndpoint, Cut } from "./endpoint.ts";
 import { Interruption } from "./errors.ts";
@@ -93,7 +93,7 @@ export async function takeBackup(
     return { ...cut, keyspaces: saved, code: await copyPart(cut, cut.code) };
   }
 
-  const manifest = await persist(supervision, async (attempt) => {
+  const manifest = await withRetries(supervision, async (attempt) => {
     const cut = await endpoint.cut({ keyspaces, attempt, ...(follow && { follow: true }) });
     try {
       await follow?.(cut);

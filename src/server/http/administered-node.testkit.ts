@@ -16,7 +16,7 @@ export class AdministeredNode extends FakeNode {
     }
     const change =
       request.type === "user-set" ? setUser(catalog, request) : deleteUser(catalog, request.name);
-    if ("users" in change) this.userList = change.users;
-    done("users" in change ? { ok: true, detail: change.detail } : { ok: false, ...change });
+    if ("changes" in change) this.userList = change.changes.users!;
+    done("changes" in change ? { ok: true, detail: change.detail } : { ok: false, ...change });
   }
 }

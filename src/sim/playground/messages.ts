@@ -9,7 +9,7 @@ import { decodeDelta, type Item } from "../../data/merging/delta.ts";
 import { isPresent } from "../../data/merging/stamped.ts";
 import { atOnce } from "../../data/engine/work.ts";
 import { decodeSwimMessage } from "../../protocols/swim/codec.ts";
-import { RUMORS } from "../../node/channels/channels.ts";
+import { RUMORS } from "../../node/channels/rumors.ts";
 import { GUARANTEES } from "../../node/channels/guarantees.ts";
 import { decodePeerFrame } from "../../node/peers/frames.ts";
 import { activeCodec, decodeNote } from "../../protocols/active/codec.ts";

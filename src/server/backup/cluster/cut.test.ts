@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { persist } from "../attempts.ts";
+import { withRetries } from "../attempts.ts";
 import { Chunker, decodeChunk } from "../chunks.ts";
 import { Interruption } from "../errors.ts";
 import { binaryString } from "../../../core/bytes.ts";
@@ -44,7 +44,7 @@ test("wherever a transaction overtakes the cut, and although nobody pauses, it i
           encodeShardState(Object.assign(new ShardState(), { version: versionOf(group) })),
       };
       const cutter = new Cutter(holder as unknown as Holder, "cut", nodeId(1));
-      const { snapshots } = await persist(patient, (attempt) => cutter.ordered(shards, attempt));
+      const { snapshots } = await withRetries(patient, (attempt) => cutter.ordered(shards, attempt));
       expect(snapshots[0]!.state.version).toBe(snapshots[1]!.state.version);
     }
   }

@@ -39,7 +39,7 @@ export type Call = { readonly cut: string; readonly group: GroupId; readonly ser
   | { readonly type: "read"; readonly content: Wanted; readonly index: number }
 );
 
-/** Answers the chunk with this index; an empty one after the last. */
+/** Returns the chunk with this index; an empty one after the last. */
 export type Reader = (index: number) => Promise<Uint8Array>;
 
 /**

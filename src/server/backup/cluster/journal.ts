@@ -50,7 +50,7 @@ export class Journal {
     });
   }
 
-  /** Sets aside what has changed so far, between two entries of the log. Answers the meta there. */
+  /** Sets aside what has changed so far, between two entries of the log. Returns the meta there. */
   async mark(): Promise<Uint8Array> {
     for (this.#check(); !this.#records.isAtRest; this.#check()) await sleep(1);
     this.#timer.refresh();

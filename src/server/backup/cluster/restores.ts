@@ -19,18 +19,15 @@ import type { KvorumNode } from "../../../node/api.ts";
 import type { KeyspaceInfo, ShardInfo } from "../../../api/keyspaces.ts";
 import { ordersHandovers } from "../../../node/catalog/handovers.ts";
 import { DEFAULT_KEYSPACE, storingNodes } from "../../../node/catalog/state.ts";
-import { EVERY_KEYSPACE } from "../../../api/users.ts";
 import { shardOfKey } from "../../../core/placement/layout.ts";
 import { accessOf, ask, currentKeyspaces, errorOf, replyOf, scan, succeeded } from "./shards.ts";
+import { isAdministrator } from "../../../node/catalog/users.ts";
 
 const CALLS_AT_ONCE = 128;
 const MOVE_POLL_MS = 25;
 const MOVE_TIMEOUT_MS = 5000;
 
 const FATES = Object.keys(FATE) as (keyof typeof FATE)[];
-
-const isAdministrator = ({ grants }: Users[number]): boolean =>
-  grants.some(({ keyspace, role }) => keyspace === EVERY_KEYSPACE && role === "admin");
 
 export class Restores implements RestoreEndpoint {
   readonly #node: KvorumNode;
@@ -96,7 +93,7 @@ export class Restores implements RestoreEndpoint {
     const tally = emptyTally();
     const writer = new ByteWriter(1024, { slabs: true });
     const deadline = performance.now() + MOVE_TIMEOUT_MS;
-    /** Answers the pieces that have to wait for a move. */
+    /** Returns the pieces that have to wait for a move. */
     const send = async ([shard, pieces]: readonly [ShardInfo, readonly Piece[]]): Promise<
       readonly Piece[]
     > => {

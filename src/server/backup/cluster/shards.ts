@@ -4,10 +4,10 @@ import { binaryBytes } from "../../../core/bytes.ts";
 import { ERRORS, type ErrorCode, mayPass, hintFor } from "../../../core/errors.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import type { Done } from "../../../core/world.ts";
-import { commandNamed } from "../../../data/shard/command-table.ts";
 import type { KeyspaceInfo, ShardInfo } from "../../../api/keyspaces.ts";
 import type { KvorumNode } from "../../../node/api.ts";
 import type { BackupAccess } from "../../../node/backup/access.ts";
+import { type CallWord, internalCallOf } from "../../../data/shard/internal-call.ts";
 
 export const titleOf = ({ keyspace, shard }: ShardInfo): string => `${keyspace}/${shard}`;
 
@@ -34,10 +34,9 @@ export function replyOf(
   node: KvorumNode,
   shard: ShardInfo,
   name: string,
-  given: readonly (string | Uint8Array)[],
+  words: readonly CallWord[],
 ): Promise<Reply> {
-  const args = given.map((arg) => (typeof arg === "string" ? binaryBytes(arg) : arg));
-  return new Promise((done) => accessOf(node).ask(shard.group, { spec: commandNamed(name), args }, done));
+  return new Promise((done) => accessOf(node).ask(shard.group, internalCallOf(name, words), done));
 }
 
 export function succeeded<T extends Reply>(shard: ShardInfo, reply: Reply): T {
@@ -49,7 +48,7 @@ export const ask = async <T extends Reply>(
   node: KvorumNode,
   shard: ShardInfo,
   name: string,
-  ...args: (string | Uint8Array)[]
+  ...args: CallWord[]
 ): Promise<T> => succeeded<T>(shard, await replyOf(node, shard, name, args));
 
 /** Pages of keys, in order. */

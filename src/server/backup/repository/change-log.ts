@@ -97,7 +97,7 @@ export class ChangeLog {
     return moment;
   }
 
-  /** Throws unless all of them match their checksums. */
+  /** The chunks of changes up to a moment. Throws if one does not match its checksum. */
   async *chunksUpTo(moment: number): AsyncGenerator<Uint8Array> {
     let reached = this.#start;
     if (moment === reached) return;

@@ -75,7 +75,7 @@ export class Repository implements Sink {
     await this.#confirmLock?.();
   }
 
-  /** In the order in which they were taken, whatever the clocks showed. */
+  /** The backups in the order in which they were taken, whatever the clocks showed. */
   async ids(): Promise<string[]> {
     return (await this.#ranks()).map(({ id }) => id);
   }
@@ -150,7 +150,7 @@ export class Repository implements Sink {
     return rm(this.#logPath(id), { force: true });
   }
 
-  /** Throws unless it matches its checksum. */
+  /** Reads a chunk. Throws unless it matches its checksum. */
   async get(hash: string): Promise<Uint8Array> {
     const path = this.#chunkPath(hash);
     const packed = await required(path, (file) => readFile(file));
@@ -161,7 +161,7 @@ export class Repository implements Sink {
     return chunk;
   }
 
-  /** Skips those in `sound`, and adds the others to it. */
+  /** Checks chunks against their hashes. Skips those in `sound`, and adds the others to it. */
   async verify(
     hashes: readonly string[],
     signal: AbortSignal,
