@@ -1,4 +1,5 @@
 /** DUMP and RESTORE, in Redis' format. */
+import { ALL_TYPES } from "../../api/types/table.ts";
 import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../core/records.ts";
 import { Failure, OK } from "../../core/reply.ts";
@@ -6,21 +7,21 @@ import { MAX_VALUE_BYTES } from "../../core/sizes.ts";
 import { failureOrNull, keyArg, offsetArg, optionsIn } from "../engine/arguments.ts";
 import type { Args, CommandSpec } from "../engine/contract.ts";
 import { firstKey, readCommand, writeCommand } from "../engine/define.ts";
-import { MAX_ELEMENTS, NOTHING_TO_LOAD, wholeCollection } from "../engine/elements.ts";
+import { loadWhole, MAX_ELEMENTS } from "../engine/elements.ts";
 import { SYNTAX_ERROR } from "../engine/failures.ts";
-import { headerType, typeName, withExpiry, elementCount } from "../engine/header.ts";
+import { headerType, typeName, withExpiry } from "../engine/header.ts";
 import { findKey, storeKey } from "../engine/keys.ts";
 import { clampToSafe } from "../engine/numbers.ts";
+import type { ShardContext } from "../engine/shard-state.ts";
+import type { Work } from "../engine/work.ts";
+import type { DataType } from "../types/descriptor.ts";
+import { DATA_TYPES, dataTypeOf } from "../types/table.ts";
+import { clearKey, type Value } from "../types/value.ts";
+import { UnsupportedValue } from "./rdb/input.ts";
 import { seal, unseal } from "./rdb/payload.ts";
 import { readValue } from "./rdb/reader.ts";
 import type { Bounds } from "./rdb/strings.ts";
-import { UnsupportedValue } from "./rdb/input.ts";
-import { type Value, clearKey } from "../types/value.ts";
 import { writeValue } from "./rdb/writer.ts";
-import type { ShardContext } from "../engine/shard-state.ts";
-import type { Work } from "../engine/work.ts";
-import { dataTypeOf, DATA_TYPES } from "../types/table.ts";
-import type { DataType } from "../types/descriptor.ts";
 
 const BOUNDS: Bounds = { elements: MAX_ELEMENTS, bytes: MAX_VALUE_BYTES };
 
@@ -31,6 +32,11 @@ const BAD_FREQUENCY = new Failure("ERR Invalid FREQ value, must be >= 0 and <= 2
 const BAD_FRAME = new Failure("ERR DUMP payload version or checksum are wrong");
 const BAD_FORMAT = new Failure("ERR Bad data format");
 const TOO_LARGE = new Failure(`ERR Kvorum cannot dump more than ${BOUNDS.bytes} bytes`);
+
+/** DUMP looks its key up once for each of these. That counts towards its cost, which is part of the log format. */
+const LOADED_TYPES = ALL_TYPES.filter(({ name }) => DATA_TYPES[name].whole?.loadsElements).map(
+  ({ code }) => code,
+);
 
 function* dump(records: RecordReader, args: Args, context: ShardContext): Work {
   const key = keyArg(args, 0);
@@ -109,13 +115,8 @@ export const dumpCommands: readonly CommandSpec[] = [
     arity: 2,
     keys: firstKey,
     peerVersion: 4,
-    ranges(records, args, context) {
-      const header = findKey(records, context, keyArg(args, 0));
-      if (header === undefined || elementCount(header) > MAX_ELEMENTS) return NOTHING_TO_LOAD;
-      return dataTypeOf(headerType(header)).whole?.loadsElements
-        ? [wholeCollection(header)]
-        : NOTHING_TO_LOAD;
-    },
+    ranges: (records, args, context) =>
+      LOADED_TYPES.flatMap((type) => loadWhole(records, context, keyArg(args, 0), type)),
     run: dump,
   }),
   writeCommand({

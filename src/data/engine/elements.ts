@@ -3,14 +3,7 @@ import { binaryBytes } from "../../core/bytes.ts";
 import type { LoadedRange, LoadedRecord, RangeRequest, RecordReader } from "../../core/records.ts";
 import { Failure } from "../../core/reply.ts";
 import { COLLECTION_TOO_LARGE, WRONG_TYPE } from "./failures.ts";
-import {
-  elementCount,
-  elementSpace,
-  headerType,
-  type CollectionType,
-  type Header,
-  typeFacts,
-} from "./header.ts";
+import { elementCount, elementSpace, type Header, headerType, typeFacts } from "./header.ts";
 import { findKey } from "./keys.ts";
 import type { ShardContext } from "./shard-state.ts";
 
@@ -24,7 +17,7 @@ export function findCollection(
   records: RecordReader,
   context: ShardContext,
   key: string,
-  type: CollectionType,
+  type: number,
 ): Header | undefined | Failure {
   const header = findKey(records, context, key);
   return header === undefined || headerType(header) === type ? header : WRONG_TYPE;
@@ -48,7 +41,7 @@ export function loadWhole(
   records: RecordReader,
   context: ShardContext,
   key: string,
-  type: CollectionType,
+  type: number,
 ): readonly RangeRequest[] {
   const header = findCollection(records, context, key, type);
   if (header === undefined || header instanceof Failure || elementCount(header) > MAX_ELEMENTS)
@@ -68,7 +61,7 @@ export function wholeEntries(
   records: RecordReader,
   context: ShardContext,
   key: string,
-  type: CollectionType,
+  type: number,
 ): Entries | Failure {
   const header = findCollection(records, context, key, type);
   if (header instanceof Failure) return header;

@@ -1,4 +1,5 @@
 /** All that a key holds as one value, for the types that Redis has too. DUMP, RESTORE and SORT use it. */
+import { tooLarge } from "../../api/too-large.ts";
 import { binaryString } from "../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../core/records.ts";
 import { Failure } from "../../core/reply.ts";
@@ -54,7 +55,7 @@ export interface WholeValue<V extends Value> {
   replace(records: RecordWriter, context: ShardContext, key: Uint8Array, value: V): Work<Failure | null>;
 }
 
-export const TOO_LARGE_TO_READ = new Failure("ERR the collection is too large to be read at once");
+export const TOO_LARGE_TO_READ = tooLarge("collection", " to be read at once");
 
 /** All strings of the value, without scores, ids and groups. */
 export function stringsOf(value: Value): readonly Uint8Array[] {

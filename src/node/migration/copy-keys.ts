@@ -137,7 +137,7 @@ function* replace(name: "del" | "set", key: Uint8Array, ...words: Words): Job<un
  */
 function* reconcile(side: Side, key: Uint8Array, type: string): Job {
   const { scan, find, add, remove } = typeNamed(type)!.merging!;
-  const width = type === "set" ? 1 : 2;
+  const width = typeNamed(type)!.valueless ? 1 : 2;
   let count = GROWTH;
   for (let from: Uint8Array | null = EMPTY; from !== null;) {
     const page: Page | Failure = yield* ask<Page | Failure>(side, scan, key, from, count, "");
