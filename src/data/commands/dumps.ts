@@ -6,7 +6,7 @@ import { Failure, OK } from "../../core/reply.ts";
 import { MAX_VALUE_BYTES } from "../../core/sizes.ts";
 import { failureOrNull, keyArg, offsetArg, optionsIn } from "../engine/arguments.ts";
 import type { Args, CommandSpec } from "../engine/contract.ts";
-import { firstKey, readCommand, writeCommand } from "../engine/define.ts";
+import { readCommand, writeCommand } from "../engine/define.ts";
 import { loadWhole, MAX_ELEMENTS } from "../engine/elements.ts";
 import { SYNTAX_ERROR } from "../engine/failures.ts";
 import { headerType, typeName, withExpiry } from "../engine/header.ts";
@@ -113,7 +113,6 @@ export const dumpCommands: readonly CommandSpec[] = [
     syntax: "key",
     doc: ["generic", "2.6.0", "Serialises a value for RESTORE, here or in Redis"],
     arity: 2,
-    keys: firstKey,
     peerVersion: 4,
     ranges: (records, args, context) =>
       LOADED_TYPES.flatMap((type) => loadWhole(records, context, keyArg(args, 0), type)),
@@ -126,7 +125,6 @@ export const dumpCommands: readonly CommandSpec[] = [
     syntax: "key ttl payload [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]",
     doc: ["generic", "2.6.0", "Stores what DUMP answered, here or in Redis"],
     arity: -4,
-    keys: firstKey,
     keyFlags: ["OW update"],
     peerVersion: 4,
     event: "g restore",

@@ -4,10 +4,10 @@ import type { RecordWriter } from "../../core/records.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import { keyArg, optionName } from "../engine/arguments.ts";
 import type { Args, CommandSpec } from "../engine/contract.ts";
-import { firstKey, readCommand, writeCommand, type CommandFacts } from "../engine/define.ts";
+import { type CommandFacts, readCommand, writeCommand } from "../engine/define.ts";
 import { expireMoment, EXPIRY_UNITS, type ExpiryUnit } from "../engine/expiry-time.ts";
 import { quotedAtEnd } from "../engine/failures.ts";
-import { expireAt, withExpiry, headerType } from "../engine/header.ts";
+import { expireAt, headerType, withExpiry } from "../engine/header.ts";
 import { expiryInEffect, findKey, findKeyToWrite, removeKey, storeKey } from "../engine/keys.ts";
 import type { ShardContext } from "../engine/shard-state.ts";
 import { dataTypeOf } from "../types/table.ts";
@@ -48,7 +48,6 @@ function expireCommand(unit: ExpiryUnit, facts: CommandFacts): CommandSpec {
     ...facts,
     cost: { work: "constant", written: "value", reply: "small" },
     arity: -3,
-    keys: firstKey,
     keyFlags: ["RW update"],
     event: "g expire",
     frees: true,
@@ -102,7 +101,6 @@ function ttlCommand({ seconds, absolute }: ExpiryUnit, facts: CommandFacts): Com
     cost: { work: "constant", written: "nothing", reply: "small" },
     syntax: "key",
     arity: 2,
-    keys: firstKey,
     run(records, args, context) {
       const key = keyArg(args, 0);
       const header = findKey(records, context, key);
@@ -147,7 +145,6 @@ export const expiringCommands: readonly CommandSpec[] = [
     syntax: "key",
     doc: ["generic", "2.2.0", "Keeps a key from expiring"],
     arity: 2,
-    keys: firstKey,
     keyFlags: ["RW update"],
     event: "g persist",
     run: persist,

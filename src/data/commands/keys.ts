@@ -1,18 +1,18 @@
 /** Keys of any type: existence, removal, renaming. */
 import { binaryString } from "../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../core/records.ts";
-import { Failure, OK, Status, type Reply } from "../../core/reply.ts";
+import { Failure, OK, type Reply, Status } from "../../core/reply.ts";
 import { keyArg } from "../engine/arguments.ts";
-import type { Args, CommandSpec } from "../engine/contract.ts";
-import { allKeys, firstKey, firstTwoKeys, readCommand, writeCommand } from "../engine/define.ts";
 import { CANNOT_MERGE } from "../engine/cannot-merge.ts";
-import { renames } from "../engine/key-events.ts";
+import type { Args, CommandSpec } from "../engine/contract.ts";
+import { allKeys, firstTwoKeys, readCommand, writeCommand } from "../engine/define.ts";
 import { NO_SUCH_KEY } from "../engine/failures.ts";
-import { expireAt, typeName, withExpiry, headerType } from "../engine/header.ts";
+import { expireAt, headerType, typeName, withExpiry } from "../engine/header.ts";
+import { renames } from "../engine/key-events.ts";
 import { findKey, findKeyToReplace, findKeyToWrite, forgetKey, removeKey, storeKey } from "../engine/keys.ts";
+import { transfer } from "../engine/plans.ts";
 import type { ShardContext } from "../engine/shard-state.ts";
 import { inPieces, type Work } from "../engine/work.ts";
-import { transfer } from "../engine/plans.ts";
 import { dataTypeOf } from "../types/table.ts";
 
 function* del(records: RecordWriter, args: Args, context: ShardContext): Work {
@@ -129,7 +129,6 @@ export const keyspaceCommands: readonly CommandSpec[] = [
     syntax: "key",
     doc: ["generic", "1.0.0", "Names the kind of value that a key holds"],
     arity: 2,
-    keys: firstKey,
     keyFlags: ["RO"],
     run: type,
   }),

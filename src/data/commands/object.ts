@@ -7,22 +7,22 @@ import type { RangeRequest, RecordReader } from "../../core/records.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import { keyArg, optionName } from "../engine/arguments.ts";
 import type { Args, CommandSpec, SubcommandFacts } from "../engine/contract.ts";
-import { firstKey, readCommand, secondKey } from "../engine/define.ts";
+import { readCommand, secondKey } from "../engine/define.ts";
 import { NOTHING_TO_LOAD, wholeCollection } from "../engine/elements.ts";
 import {
   elementCount,
   elementSpace,
+  type Header,
   headerType,
   headerVersion,
   isCollection,
   typeName,
-  type Header,
 } from "../engine/header.ts";
 import { findKey } from "../engine/keys.ts";
 import type { ShardContext } from "../engine/shard-state.ts";
 import { HELP, helpReply, refuseSubcommand } from "../engine/subcommands.ts";
-import { dataTypeOf } from "../types/table.ts";
 import { SMALL_COLLECTION } from "../types/descriptor.ts";
+import { dataTypeOf } from "../types/table.ts";
 
 const NO_FREQUENCY = new Failure(
   "ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note that when switching between " +
@@ -76,7 +76,6 @@ const weight = readCommand({
   name: ".weight",
   cost: { work: "page", written: "nothing", reply: "small" },
   arity: 2,
-  keys: firstKey,
   peerVersion: 4,
   ranges(records, args, context) {
     const header = findKey(records, context, keyArg(args, 0));

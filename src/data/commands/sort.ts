@@ -4,23 +4,23 @@ import type { RangeRequest, RecordReader, RecordWriter } from "../../core/record
 import { Failure } from "../../core/reply.ts";
 import { failureOrNull, keyArg, offsetArg, optionName } from "../engine/arguments.ts";
 import type { Args, CommandSpec } from "../engine/contract.ts";
-import { firstKey, readCommand, writeCommand } from "../engine/define.ts";
+import { readCommand, writeCommand } from "../engine/define.ts";
 import { loadWhole } from "../engine/elements.ts";
 import { SYNTAX_ERROR, untilNul, WRONG_TYPE } from "../engine/failures.ts";
 import { headerType } from "../engine/header.ts";
-import { LIST } from "../types/list/list.ts";
-import { SET } from "../types/set/sets.ts";
-import { SORTED_SET } from "../types/sorted-set/sorted-set.ts";
 import { EMPTY, findKey } from "../engine/keys.ts";
-import type { ShardContext } from "../engine/shard-state.ts";
-import { parseDouble } from "../types/sorted-set/scores.ts";
 import { answering, type Plan, type Words } from "../engine/plans.ts";
+import type { ShardContext } from "../engine/shard-state.ts";
 import { compareBytes } from "../engine/tree/page.ts";
 import { mapped, sorted, type Work } from "../engine/work.ts";
-import { type Cell, lookUp, parsePattern, type Pattern } from "./sort-patterns.ts";
+import { LIST } from "../types/list/list.ts";
+import { storeList } from "../types/list/type.ts";
+import { SET } from "../types/set/sets.ts";
+import { parseDouble } from "../types/sorted-set/scores.ts";
+import { SORTED_SET } from "../types/sorted-set/sorted-set.ts";
 import { dataTypeOf } from "../types/table.ts";
 import { clearKey, stringsOf } from "../types/value.ts";
-import { storeList } from "../types/list/type.ts";
+import { type Cell, lookUp, parsePattern, type Pattern } from "./sort-patterns.ts";
 
 const NOT_NUMBERS = new Failure("ERR One or more scores can't be converted into double");
 
@@ -204,7 +204,6 @@ export const sortCommands: readonly CommandSpec[] = [
     syntax: SYNTAX,
     doc: ["generic", "7.0.0", "Sorts the elements of a list, set or sorted set"],
     arity: -2,
-    keys: firstKey,
     undeclaredKeys,
     peerVersion: 4,
     validate: (args) => failureOrNull(parse(args, false)),

@@ -1,21 +1,20 @@
-/** Reads the arguments of a command from left to right. */
+/** Reads the arguments of Kvorum's own commands from left to right, and refuses those that are malformed. */
 import { binaryString } from "../../core/bytes.ts";
-import { optionName } from "./arguments.ts";
+import { Failure } from "../../core/reply.ts";
+import { failureOrNull, optionName } from "./arguments.ts";
+import type { Blocking } from "./blocking.ts";
 import type { Args } from "./contract.ts";
+import type { CommandFacts } from "./define.ts";
 import { parseInteger } from "./numbers.ts";
-import {
-  JOB_STATES,
-  type JobState,
-  MAX_DURATION_MS,
-  MAX_JOBS_PER_COMMAND,
-  MAX_NAME_BYTES,
-} from "../../api/types/queue/limits.ts";
-import { refuse } from "./refusal.ts";
+import { orFailure, refuse } from "./refusal.ts";
+
+/** Ten years. */
+const MAX_BLOCK_MS = 3650 * 86_400_000;
 
 /** Quotes a client's argument for an error message. */
 export const shown = (word: string): string => `'${word.slice(0, 64).replace(/[^ -~]/g, "?")}'`;
 
-export class Words {
+export class ArgumentReader {
   readonly #args: Args;
   /** Index of the next argument; starts after the key. */
   #at = 1;
@@ -66,7 +65,7 @@ export class Words {
     return refuse(`${what} must be a whole number from ${least} to ${most}`);
   }
 
-  text(what: string, mostBytes = MAX_NAME_BYTES): string {
+  text(what: string, mostBytes: number): string {
     const bytes = this.bytes(what);
     if (bytes.length === 0 || bytes.length > mostBytes) refuse(`${what} must have 1 to ${mostBytes} bytes`);
     return binaryString(bytes);
@@ -74,12 +73,7 @@ export class Words {
 
   /** As in Redis' blocking commands, 0 is for ever. */
   wait(): number {
-    return this.integer("BLOCK", 0, MAX_DURATION_MS) || Infinity;
-  }
-
-  state(): JobState {
-    const name = this.option();
-    return JOB_STATES.find((state) => state === name) ?? refuse(`a state is one of ${JOB_STATES.join(", ")}`);
+    return this.integer("BLOCK", 0, MAX_BLOCK_MS) || Infinity;
   }
 
   /** Two whole numbers with a dash between them, as receipts and cursors are. */
@@ -95,25 +89,43 @@ export class Words {
   #last(): string {
     return shown(binaryString(this.#args[this.#at - 1]!.subarray(0, 64)));
   }
-
-  /** Applies `read` repeatedly, up to the end or to the option `until`. */
-  rest<T>(read: (words: Words) => T, until?: string): T[] {
-    const all: T[] = [];
-    while (this.more) {
-      if (until !== undefined && this.isAt(until)) break;
-      if (all.length === MAX_JOBS_PER_COMMAND)
-        refuse(`this command takes at most ${MAX_JOBS_PER_COMMAND} jobs`);
-      all.push(read(this));
-    }
-    return all;
-  }
 }
 
-export const readIds = (words: Words): string[] => words.rest(() => words.text("an id"));
+export const noWords = (): null => null;
 
-export function parsed<Request>(parse: (words: Words) => Request, args: Args): Request {
-  const words = new Words(args);
+export function parsed<Request>(parse: (words: ArgumentReader) => Request, args: Args): Request {
+  const words = new ArgumentReader(args);
   const request = parse(words);
   words.end();
   return request;
+}
+
+export interface ParsedDefinition<Request> extends CommandFacts {
+  readonly arity: number;
+  readonly summary: string;
+  readonly parse: (words: ArgumentReader) => Request;
+  /** How the request blocks, if it does. */
+  readonly waits?: (request: Request, key: Uint8Array) => Blocking | null;
+}
+
+/** The descriptor fields that follow from `parse`, for a command in this group of the manual. */
+export function parsedCommand<Request>(
+  group: string,
+  cannotMerge: string,
+  { summary, parse, waits, ...facts }: ParsedDefinition<Request>,
+) {
+  const requestOf = (args: Args): Request | Failure => orFailure(() => parsed(parse, args));
+  return {
+    ...facts,
+    doc: [group, null, summary] as const,
+    peerVersion: 4,
+    cannotMerge,
+    validate: (args: Args) => failureOrNull(requestOf(args)),
+    blocking:
+      waits &&
+      ((args: Args) => {
+        const request = requestOf(args);
+        return request instanceof Failure ? null : waits(request, args[0]!);
+      }),
+  };
 }

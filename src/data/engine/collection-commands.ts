@@ -7,7 +7,7 @@ import { Failure, type Reply } from "../../core/reply.ts";
 import { countArg, failureOrNull } from "./arguments.ts";
 import type { Args, CommandTraits, ReadCommand, WriteCommand } from "./contract.ts";
 import type { Cost } from "./cost.ts";
-import { type CommandFacts, firstKey, readCommand, writeCommand } from "./define.ts";
+import { type CommandFacts, readCommand, writeCommand } from "./define.ts";
 import type { ShardContext } from "./shard-state.ts";
 import { isWork, type Work } from "./work.ts";
 
@@ -34,7 +34,6 @@ export function commandsOn<Collection extends Savable>(
   const common = <Parsed>(definition: Definition<Collection, Parsed>) => ({
     ...traits,
     ...definition,
-    keys: firstKey,
     validate: (args: Args) => failureOrNull(definition.parse(args)),
   });
 

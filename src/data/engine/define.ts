@@ -6,10 +6,10 @@ import type { RangeRequest, RecordReader, RecordWriter } from "../../core/record
 import type { Failure, Reply } from "../../core/reply.ts";
 import type { Args, CommandTraits, ReadCommand, WriteCommand } from "./contract.ts";
 import type { Cost } from "./cost.ts";
+import { keyByKey } from "./plans.ts";
 import { isDestructive, sparingProtectedKeys } from "./protected-keys.ts";
 import type { ShardContext } from "./shard-state.ts";
 import type { Work } from "./work.ts";
-import { keyByKey } from "./plans.ts";
 
 /** The metadata that distinguishes commands which share an implementation. */
 export interface CommandFacts extends Partial<CommandTraits> {
@@ -21,7 +21,8 @@ interface Definition extends CommandFacts {
   /** Counts the name; negative means "at least". */
   readonly arity: number;
   readonly cost: Cost;
-  readonly keys: (args: Args) => readonly number[];
+  /** Default: the first argument. */
+  readonly keys?: (args: Args) => readonly number[];
   readonly validate?: (args: Args) => Failure | null;
   readonly ranges?: (records: RecordReader, args: Args, context: ShardContext) => readonly RangeRequest[];
 }
@@ -47,7 +48,7 @@ export function readCommand(definition: ReadDefinition): ReadCommand {
 }
 
 export function writeCommand(definition: WriteDefinition): WriteCommand {
-  const { run, keys, keyFlags = [], destroys = keyFlags.map(isDestructive) } = definition;
+  const { run, keys = firstKey, keyFlags = [], destroys = keyFlags.map(isDestructive) } = definition;
   return complete("write", { ...definition, run: sparingProtectedKeys(run, keys, destroys) }) as WriteCommand;
 }
 
@@ -59,7 +60,7 @@ function complete(access: "read" | "write", given: ReadDefinition | WriteDefinit
     name: given.name,
     arity: given.arity,
     cost: given.cost,
-    keys: given.keys,
+    keys: given.keys ?? firstKey,
     validate: given.validate,
     ranges: given.ranges,
     run: given.run,

@@ -1,5 +1,6 @@
 /** Lets a command fail at any depth by throwing, as long as its changes are only a draft. */
 import { Failure } from "../../core/reply.ts";
+import type { Work } from "./work.ts";
 
 class Refusal extends Error {
   readonly failure: Failure;
@@ -19,6 +20,14 @@ export function refuse(why: string | Failure): never {
 export function failureOf(error: unknown): Failure {
   if (error instanceof Refusal) return error.failure;
   throw error;
+}
+
+export function* unlessRefused<T>(work: Work<T>): Work<T | Failure> {
+  try {
+    return yield* work;
+  } catch (error) {
+    return failureOf(error);
+  }
 }
 
 export function orFailure<T>(run: () => T): T | Failure {

@@ -8,10 +8,10 @@ import type { LoadedRange } from "../../core/records.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import { countArg, failureOrNull, keyArg } from "./arguments.ts";
 import type { CommandSpec } from "./contract.ts";
-import { firstKey, noKeys, readCommand, type CommandFacts } from "./define.ts";
+import { type CommandFacts, noKeys, readCommand } from "./define.ts";
 import { findCollection, NOTHING_TO_LOAD } from "./elements.ts";
-import { elementSpace, type IndexedType, indexSpaceOf, type CollectionType, typeFacts } from "./header.ts";
 import { compileGlob, refuseGlobs } from "./glob.ts";
+import { type CollectionType, elementSpace, type IndexedType, indexSpaceOf, typeFacts } from "./header.ts";
 import { findKey } from "./keys.ts";
 import type { ShardContext } from "./shard-state.ts";
 import { isPieceFull, type Work } from "./work.ts";
@@ -68,7 +68,6 @@ export function elementScan(type: CollectionType, facts: CommandFacts): CommandS
     ...facts,
     cost: { work: "page", written: "nothing", reply: "values" },
     arity: 5,
-    keys: firstKey,
     forClients: true,
     validate: (args) => failureOrNull(stepSize(args[2]!)),
     ranges(records, args, context) {

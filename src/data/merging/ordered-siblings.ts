@@ -6,7 +6,7 @@
 import { CodecError } from "../../core/bytes.ts";
 import { Failure } from "../../core/reply.ts";
 import type { CommandSpec } from "../engine/contract.ts";
-import { firstKey, readCommand, writeCommand } from "../engine/define.ts";
+import { readCommand, writeCommand } from "../engine/define.ts";
 import { type CausalContext, causalContexts, fromBytes } from "../merging/lattices/index.ts";
 
 const NO_SIBLINGS = new Failure(
@@ -32,7 +32,6 @@ export const siblingCommands: readonly CommandSpec[] = [
     name: ".siblings",
     cost: { work: "constant", written: "nothing", reply: "value" },
     arity: -2,
-    keys: firstKey,
     forClients: true,
     run: () => NO_SIBLINGS,
   }),
@@ -42,7 +41,6 @@ export const siblingCommands: readonly CommandSpec[] = [
     name: ".resolve",
     cost: { work: "constant", written: "arguments", reply: "small" },
     arity: -4,
-    keys: firstKey,
     forClients: true,
     run: () => NO_SIBLINGS,
   }),

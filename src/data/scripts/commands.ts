@@ -4,26 +4,26 @@
 import { binaryString } from "../../core/bytes.ts";
 import type { RecordWriter } from "../../core/records.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
-import { LuaLimit } from "../lua/index.ts";
+import { OperationContext } from "../commands/operation-context.ts";
 import { failureOrNull } from "../engine/arguments.ts";
 import { because } from "../engine/cannot-merge.ts";
 import type { Args, CommandCall, CommandSpec, ScriptNaming } from "../engine/contract.ts";
-import { firstKey, readCommand, writeCommand } from "../engine/define.ts";
+import { readCommand, writeCommand } from "../engine/define.ts";
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from "../engine/failures.ts";
 import { parseInteger } from "../engine/numbers.ts";
+import { decodeScope, type Scope } from "../engine/scope.ts";
 import type { ShardContext } from "../engine/shard-state.ts";
 import { isWork, PAUSE, type Task } from "../engine/work.ts";
+import { LuaLimit } from "../lua/index.ts";
 import { Dispatcher, type FindCommand } from "./dispatcher.ts";
-import { Workspace } from "./workspace.ts";
 import { Execution, type Invocation, NO_FUNCTION } from "./execution.ts";
 import { librarySource, libraryWith } from "./libraries.ts";
 import { limitFailure, ScriptLimit, SCRIPTS_VERSION } from "./limits.ts";
 import { managingCommands } from "./managing.ts";
 import { libraries, refuseLongSource, scripts } from "./programs.ts";
-import { decodeScope, type Scope } from "../engine/scope.ts";
 import { sha1 } from "./sha1.ts";
 import { hasSource, sourceOf, storeSource } from "./sources.ts";
-import { OperationContext } from "../commands/operation-context.ts";
+import { Workspace } from "./workspace.ts";
 
 /** The reply of `.script` once it has found the code. */
 export type Outcome = readonly [
@@ -95,7 +95,6 @@ export const scriptCommands = (find: FindCommand): readonly CommandSpec[] => [
     name: ".script",
     cost: { work: "script", written: "collection", reply: "values" },
     arity: -7,
-    keys: firstKey,
     peerVersion: SCRIPTS_VERSION,
     run: () => NOT_PLACED,
     *task(records, args, context) {

@@ -1,14 +1,14 @@
 /** Internal commands with which nodes and endpoints query a shard. */
 import { binaryBytes } from "../../core/bytes.ts";
 import { Failure } from "../../core/reply.ts";
-import { changesCommand } from "./changes.ts";
-import type { CommandSpec } from "../engine/contract.ts";
-import { firstKey, noKeys, readCommand, writeCommand } from "../engine/define.ts";
-import { because, CANNOT_MERGE } from "../engine/cannot-merge.ts";
 import { countArg, failureOrNull, keyArg } from "../engine/arguments.ts";
+import { because, CANNOT_MERGE } from "../engine/cannot-merge.ts";
+import type { CommandSpec } from "../engine/contract.ts";
+import { noKeys, readCommand, writeCommand } from "../engine/define.ts";
 import { splitExpiryId, stringValue, typeName } from "../engine/header.ts";
 import { expiryInEffect, findKey, isString, keyVersion } from "../engine/keys.ts";
 import { closeSession, openSession, rangesOfOpening } from "../engine/remembered.ts";
+import { changesCommand } from "./changes.ts";
 
 /** More keys are expired at once only briefly: `.expire` frees them as fast as it can. */
 const MAX_DUE_COUNTED = 1000;
@@ -21,7 +21,6 @@ export const shardCommands: readonly CommandSpec[] = [
     name: ".version",
     cost: { work: "constant", written: "nothing", reply: "small" },
     arity: 2,
-    keys: firstKey,
     cannotMerge: because("WATCH needs one order for all changes"),
     forClients: true,
     run: (records, args, context) => keyVersion(records, context, keyArg(args, 0)),
@@ -35,7 +34,6 @@ export const shardCommands: readonly CommandSpec[] = [
     name: ".entry",
     cost: { work: "constant", written: "nothing", reply: "value" },
     arity: 2,
-    keys: firstKey,
     forClients: true,
     run(records, args, context) {
       const key = keyArg(args, 0);

@@ -3,8 +3,9 @@ import { binaryBytes, binaryString, CodecError } from "../../../core/bytes.ts";
 import type { RecordWriter } from "../../../core/records.ts";
 import { Failure } from "../../../core/reply.ts";
 import { keyArg } from "../../engine/arguments.ts";
+import { FATE, linkTo, type Piece, piecesOf } from "../../engine/backup-pieces.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
-import { everyOtherKey, firstKey, noKeys, readCommand, writeCommand } from "../../engine/define.ts";
+import { everyOtherKey, noKeys, readCommand, writeCommand } from "../../engine/define.ts";
 import {
   bodyOffset,
   copyOf,
@@ -18,11 +19,10 @@ import {
   withExpiry,
 } from "../../engine/header.ts";
 import { findKey, findKeyToReplace, storeKey } from "../../engine/keys.ts";
-import { numberArg } from "../ranges/define.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { endsPiece, inPieces, PIECE, type Work } from "../../engine/work.ts";
-import { FATE, linkTo, type Piece, piecesOf } from "../../engine/backup-pieces.ts";
 import { dataTypeOf } from "../../types/table.ts";
+import { numberArg } from "../ranges/define.ts";
 
 const BACKUP_VERSION = 4;
 
@@ -185,7 +185,6 @@ export const backupCommands: readonly CommandSpec[] = [
     name: ".header",
     cost: { work: "constant", written: "nothing", reply: "value" },
     arity: 2,
-    keys: firstKey,
     peerVersion: BACKUP_VERSION,
     run: (records, args, context) => findKey(records, context, keyArg(args, 0)) ?? null,
   }),

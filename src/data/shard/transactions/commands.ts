@@ -5,9 +5,10 @@ import { readList } from "../../../core/fields.ts";
 import type { LoadedRange, RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Failure, OK } from "../../../core/reply.ts";
 import { MAX_VALUE_BYTES } from "../../../core/sizes.ts";
+import { hasLine } from "../../commands/pops/line.ts";
 import { admitsArguments, failureOrNull, keyArg } from "../../engine/arguments.ts";
 import type { Args, CommandSpec, ReadCommand } from "../../engine/contract.ts";
-import { firstKey, readCommand, writeCommand } from "../../engine/define.ts";
+import { readCommand, writeCommand } from "../../engine/define.ts";
 import { isCutShort, MAX_ELEMENTS, NOTHING_TO_LOAD, wholeCollection } from "../../engine/elements.ts";
 import { VALUE_TOO_LARGE } from "../../engine/failures.ts";
 import {
@@ -21,12 +22,11 @@ import {
   stringValue,
   withNewCollectionId,
 } from "../../engine/header.ts";
-import { HASH } from "../../types/hash/hashes.ts";
 import { findKey, findKeyToReplace, keyVersion, storeKey, storeString } from "../../engine/keys.ts";
-import { hasLine } from "../../commands/pops/line.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { PAGE_BYTES } from "../../engine/tree/page.ts";
 import { inPieces, isWork, type Work } from "../../engine/work.ts";
+import { HASH } from "../../types/hash/hashes.ts";
 import { dataTypeOf } from "../../types/table.ts";
 
 const NO_READ = new Failure("ERR only a read of one key can be asked for with its version");
@@ -51,7 +51,6 @@ export function versionedCommand(find: (name: string) => CommandSpec | undefined
     name: ".versioned",
     cost: { work: "linear", written: "nothing", reply: "values" },
     arity: -3,
-    keys: firstKey,
     forClients: true,
     peerVersion: 4,
     validate: (args) => failureOrNull(inner(args)),
@@ -87,7 +86,6 @@ export function partCommand(find: (name: string) => CommandSpec | undefined): Co
     name: ".part",
     cost: { work: "linear", written: "collection", reply: "values" },
     arity: -4,
-    keys: firstKey,
     peerVersion: 4,
     ranges(records, args, context) {
       const part = inner(args);
@@ -170,7 +168,6 @@ export const transferCommands: readonly CommandSpec[] = [
     name: ".export",
     cost: { work: "linear", written: "nothing", reply: "values" },
     arity: 2,
-    keys: firstKey,
     peerVersion: 4,
     ranges(records, args, context) {
       const header = findKey(records, context, keyArg(args, 0));
@@ -184,7 +181,6 @@ export const transferCommands: readonly CommandSpec[] = [
     name: ".import",
     cost: { work: "linear", written: "collection", reply: "small" },
     arity: 3,
-    keys: firstKey,
     peerVersion: 4,
     keyFlags: ["OW update"],
     run: importKey,

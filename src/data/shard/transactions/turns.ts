@@ -2,11 +2,11 @@
  * Turn-taking at a contended key (SPEC.md): transactions that hit a conflict there run one after another. A
  * turn holds no key and rejects nothing, so safety never depends on it.
  */
-import { OK } from "../../../core/reply.ts";
-import type { CommandSpec } from "../../engine/contract.ts";
-import { firstKey, writeCommand } from "../../engine/define.ts";
-import { Line } from "../../commands/pops/line.ts";
 import type { TurnReply } from "../../../api/types/list/turns.ts";
+import { OK } from "../../../core/reply.ts";
+import { Line } from "../../commands/pops/line.ts";
+import type { CommandSpec } from "../../engine/contract.ts";
+import { writeCommand } from "../../engine/define.ts";
 
 /** A turn that ends without a change of its key wakes nobody, so waiters also ask again after some time. */
 const RETRY_MS_PER_PLACE = 10;
@@ -15,7 +15,6 @@ const MAX_RETRY_MS = 250;
 /** Both take `key waiter`. */
 const STEP = {
   arity: 3,
-  keys: firstKey,
   peerVersion: 5,
   forClients: true,
   frees: true,

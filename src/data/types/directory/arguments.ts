@@ -1,7 +1,5 @@
 /** The arguments of directory commands, behind their key. */
-import { binaryBytes, binaryString } from "../../../core/bytes.ts";
-import { invalidUtf8 } from "../../../core/text.ts";
-import { shown, type Words } from "../../engine/argument-reader.ts";
+import type { HotKey, Registration, Release, Renewal } from "../../../api/types/directory/calls.ts";
 import {
   BATCH,
   DEFAULT_HANDOVER_MS,
@@ -13,25 +11,28 @@ import {
   MAX_NAME_BYTES,
   MIN_DURATION_MS,
 } from "../../../api/types/directory/limits.ts";
-import type { HotKey, Registration, Release, Renewal } from "../../../api/types/directory/calls.ts";
+import { binaryBytes, binaryString } from "../../../core/bytes.ts";
+import { invalidUtf8 } from "../../../core/text.ts";
+import { type ArgumentReader, shown } from "../../engine/argument-reader.ts";
 import { refuse } from "../../engine/refusal.ts";
 
 /** UTF-8 only: other bytes would make two keys one in a client that decodes them. */
-export function text(words: Words, what: string, mostBytes = MAX_NAME_BYTES): string {
+export function text(words: ArgumentReader, what: string, mostBytes = MAX_NAME_BYTES): string {
   const given = words.text(what, mostBytes);
   return /[^ -~]/.test(given) && invalidUtf8(binaryBytes(given)) !== null
     ? refuse(`${what} must be UTF-8`)
     : given;
 }
 
-export const keyWord = (words: Words): string => text(words, "a key of a directory", MAX_KEY_BYTES);
-export const nameWord = (words: Words): string => text(words, "the name of a server");
-export const serial = (words: Words, what: string): number => words.integer(what, 0, Number.MAX_SAFE_INTEGER);
+export const keyWord = (words: ArgumentReader): string => text(words, "a key of a directory", MAX_KEY_BYTES);
+export const nameWord = (words: ArgumentReader): string => text(words, "the name of a server");
+export const serial = (words: ArgumentReader, what: string): number =>
+  words.integer(what, 0, Number.MAX_SAFE_INTEGER);
 
-const millis = (words: Words, what: string, least = MIN_DURATION_MS): number =>
+const millis = (words: ArgumentReader, what: string, least = MIN_DURATION_MS): number =>
   words.integer(`${what}, in milliseconds,`, least, MAX_DURATION_MS);
 
-function decimal(words: Words, what: string, least: number, most: number): number {
+function decimal(words: ArgumentReader, what: string, least: number, most: number): number {
   const given = words.text(what, 64);
   const value = /^[\d.e+-]+$/i.test(given) ? Number(given) : NaN;
   return value >= least && value <= most
@@ -39,13 +40,13 @@ function decimal(words: Words, what: string, least: number, most: number): numbe
     : refuse(`${what} must be a number from ${least} to ${most}`);
 }
 
-const loadWord = (words: Words): number => decimal(words, "a load", 0, 1e15);
+const loadWord = (words: ArgumentReader): number => decimal(words, "a load", 0, 1e15);
 
 export const flag = (): true => true;
 
 /** Reads those of the options that come next, in any order. */
 export function options<Readers extends Record<string, () => unknown>>(
-  words: Words,
+  words: ArgumentReader,
   readers: Readers,
 ): { [Name in keyof Readers]?: ReturnType<Readers[Name]> } {
   const given: Record<string, unknown> = {};
@@ -56,13 +57,15 @@ export function options<Readers extends Record<string, () => unknown>>(
   }
 }
 
-export function batch<T>(words: Words, read: (words: Words) => T): T[] {
+export function batch<T>(words: ArgumentReader, read: (words: ArgumentReader) => T): T[] {
   const all: T[] = [];
   while (words.more) if (all.push(read(words)) > BATCH) refuse(`this command takes at most ${BATCH} keys`);
   return all;
 }
 
-export function parseJoin(words: Words): Registration & { readonly lost: number; readonly load: number } {
+export function parseJoin(
+  words: ArgumentReader,
+): Registration & { readonly lost: number; readonly load: number } {
   const url = text(words, "the URL of a server");
   const given = options(words, {
     name: () => nameWord(words),
@@ -90,7 +93,7 @@ export function parseJoin(words: Words): Registration & { readonly lost: number;
   };
 }
 
-export const parseRenewal = (words: Words): Renewal => ({
+export const parseRenewal = (words: ArgumentReader): Renewal => ({
   lease: serial(words, "a lease"),
   ...options(words, {
     seen: () => serial(words, "a cursor"),
@@ -104,12 +107,12 @@ export const parseRenewal = (words: Words): Renewal => ({
   }),
 });
 
-export const parseRelease = (words: Words): Release => ({
+export const parseRelease = (words: ArgumentReader): Release => ({
   token: serial(words, "a token"),
   ...options(words, { state: () => words.bytes("STATE"), forget: flag, failed: flag }),
 });
 
-export const parseSettings = (words: Words): Partial<DirectorySettings> =>
+export const parseSettings = (words: ArgumentReader): Partial<DirectorySettings> =>
   options(words, {
     rebalanceEvery() {
       const period = millis(words, "rebalanceEvery", 0);
@@ -123,7 +126,7 @@ export const parseSettings = (words: Words): Partial<DirectorySettings> =>
     shunFor: () => millis(words, "shunFor"),
   });
 
-export function parsePageCursor(words: Words): readonly [number, number] {
+export function parsePageCursor(words: ArgumentReader): readonly [number, number] {
   const given = binaryString(words.bytes("AFTER").subarray(0, 64));
   const parts = /^(\d{1,16})-(\d{1,16})$/.exec(given) ?? refuse(`${shown(given)} is not a cursor`);
   return [Number(parts[1]), Number(parts[2])];

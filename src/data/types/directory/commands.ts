@@ -1,12 +1,18 @@
 /** The commands of directories: docs/DIRECTORY.md. */
+import { BATCH, MAX_KEYS, MAX_OWNERS, type ServerStatus } from "../../../api/types/directory/limits.ts";
+import { fromReply, toReply } from "../../../api/types/directory/replies.ts";
 import type { RecordReader } from "../../../core/records.ts";
-import { Failure } from "../../../core/reply.ts";
-import { failureOrNull, keyArg } from "../../engine/arguments.ts";
-import type { Blocking } from "../../engine/blocking.ts";
+import {
+  type ArgumentReader,
+  noWords,
+  parsed,
+  parsedCommand,
+  type ParsedDefinition,
+} from "../../engine/argument-reader.ts";
+import { keyArg } from "../../engine/arguments.ts";
 import { because } from "../../engine/cannot-merge.ts";
-import type { Args, CommandSpec } from "../../engine/contract.ts";
-import { type CommandFacts, firstKey, readCommand, writeCommand } from "../../engine/define.ts";
-import { parsed, type Words } from "../../engine/argument-reader.ts";
+import type { CommandSpec } from "../../engine/contract.ts";
+import { readCommand, writeCommand } from "../../engine/define.ts";
 import { orFailure } from "../../engine/refusal.ts";
 import {
   batch,
@@ -23,13 +29,11 @@ import {
   text,
 } from "./arguments.ts";
 import { Directory } from "./directory.ts";
-import { BATCH, MAX_KEYS, MAX_OWNERS, type ServerStatus } from "../../../api/types/directory/limits.ts";
+import { assign, move, release, share } from "./ownership.ts";
 import { rebalance } from "./rebalance.ts";
-import { fromReply, toReply } from "../../../api/types/directory/replies.ts";
 import { report, withdraw } from "./reports.ts";
 import { confirm, endLeases, holderOf, join, renew, serverNamed, setStatus } from "./servers.ts";
 import { advance, expire } from "./settle.ts";
-import { assign, move, release, share } from "./ownership.ts";
 import {
   changesAfter,
   info,
@@ -41,28 +45,16 @@ import {
   serverInfo,
 } from "./views.ts";
 
-interface Definition<Request> extends CommandFacts {
-  readonly arity: number;
-  readonly summary: string;
-  readonly parse: (words: Words) => Request;
+const CANNOT_MERGE = because("the sides of a partition would each give a key an owner");
+
+interface Definition<Request> extends ParsedDefinition<Request> {
   /** Answers a value of `api/types/directory/replies.ts`. */
   readonly run: (directory: Directory, request: Request) => unknown;
 }
 
-function common<Request>({ summary, parse, ...facts }: Definition<Request>) {
-  return {
-    ...facts,
-    doc: ["directory", null, summary] as const,
-    keys: firstKey,
-    peerVersion: 4,
-    cannotMerge: because("the sides of a partition would each give a key an owner"),
-    validate: (args: Args) => failureOrNull(orFailure(() => parsed(parse, args))),
-  };
-}
-
 const write = <Request>(definition: Definition<Request>): CommandSpec =>
   writeCommand({
-    ...common(definition),
+    ...parsedCommand("directory", CANNOT_MERGE, definition),
     cost: { work: "page", written: "arguments", reply: "values" },
     // Any of them may hand out tokens.
     lasting: true,
@@ -84,7 +76,7 @@ const write = <Request>(definition: Definition<Request>): CommandSpec =>
  */
 const read = <Request>(definition: Definition<Request> & { readonly overview?: true }): CommandSpec =>
   readCommand({
-    ...common(definition),
+    ...parsedCommand("directory", CANNOT_MERGE, definition),
     cost: { work: "page", written: "nothing", reply: "values" },
     run: (records: RecordReader, args, context) =>
       orFailure(() => {
@@ -99,7 +91,7 @@ interface Following {
   readonly block?: number;
 }
 
-const parseFollowing = (words: Words): Following => ({
+const parseFollowing = (words: ArgumentReader): Following => ({
   after: serial(words, "a cursor"),
   ...options(words, { block: () => words.wait() }),
 });
@@ -108,16 +100,14 @@ const parseFollowing = (words: Words): Following => ({
 const following = <Request extends Following>(definition: Definition<Request>): CommandSpec =>
   read({
     ...definition,
-    blocking(args): Blocking | null {
-      const request = orFailure(() => parsed(definition.parse, args));
-      if (request instanceof Failure || request.block === undefined) return null;
-      const { block, ...awaited } = request;
+    waits({ block, ...awaited }) {
+      if (block === undefined) return null;
       return {
         timeout: block,
         line: JSON.stringify(awaited),
         repeatable: true,
         notYet: (reply) =>
-          (fromReply(reply) as { cursor: number }).cursor === request.after ? { retryAfter: null } : null,
+          (fromReply(reply) as { cursor: number }).cursor === awaited.after ? { retryAfter: null } : null,
       };
     },
   });
@@ -325,7 +315,7 @@ const ofOperators: readonly CommandSpec[] = [
     summary: "Get the servers, counts and settings of a directory",
     arity: 2,
     overview: true,
-    parse: () => null,
+    parse: noWords,
     run: info,
   }),
   read({

@@ -3,21 +3,21 @@ import { binaryBytes } from "../../../core/bytes.ts";
 import type { RecordWriter } from "../../../core/records.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import { failureOrNull, integerArg, keyArg } from "../../engine/arguments.ts";
-import type { Args, CommandSpec } from "../../engine/contract.ts";
-import { firstKey, writeCommand } from "../../engine/define.ts";
 import { CANNOT_MERGE } from "../../engine/cannot-merge.ts";
+import type { Args, CommandSpec } from "../../engine/contract.ts";
+import { writeCommand } from "../../engine/define.ts";
 import { NOT_A_FLOAT, VALUE_TOO_LARGE, WOULD_BE_NAN, WOULD_OVERFLOW } from "../../engine/failures.ts";
 import { elementSpace } from "../../engine/header.ts";
-import { findHashToWrite, storeField } from "./hashes.ts";
 import {
   addLongDoubles,
+  type FiniteLongDouble,
   formatLongDouble,
   parseLongDouble,
   ZERO,
-  type FiniteLongDouble,
 } from "../../engine/long-double.ts";
 import { addIntegers, parseInteger } from "../../engine/numbers.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
+import { findHashToWrite, storeField } from "./hashes.ts";
 
 const NOT_AN_INTEGER_FIELD = new Failure("ERR hash value is not an integer");
 const NOT_A_FLOAT_FIELD = new Failure("ERR hash value is not a float");
@@ -72,7 +72,6 @@ export const hashCounterCommands: readonly CommandSpec[] = [
     syntax: "key field amount",
     doc: ["hash", "2.0.0", "Adds a whole number to a field"],
     arity: 4,
-    keys: firstKey,
     event: "h hincrby",
     validate: (args) => failureOrNull(integerArg(args[2]!)),
     run: hincrby,
@@ -84,7 +83,6 @@ export const hashCounterCommands: readonly CommandSpec[] = [
     syntax: "key field amount",
     doc: ["hash", "2.6.0", "Adds a decimal number to a field"],
     arity: 4,
-    keys: firstKey,
     event: "h hincrbyfloat",
     cannotMerge: CANNOT_MERGE.floats("HINCRBY"),
     validate: (args) => failureOrNull(parseIncrement(args[2]!)),

@@ -1,20 +1,20 @@
 /** Hashes: every field is a record of its own. */
+import { TYPES } from "../../../api/types/table.ts";
 import { binaryString } from "../../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Failure, MapReply, OK, type Reply } from "../../../core/reply.ts";
 import { keyArg } from "../../engine/arguments.ts";
-import type { Args, CommandSpec } from "../../engine/contract.ts";
-import { inOrder, withFields } from "./field-order.ts";
-import { firstKey, readCommand, writeCommand, type CommandFacts } from "../../engine/define.ts";
 import { CANNOT_MERGE } from "../../engine/cannot-merge.ts";
-import { removes } from "../../engine/key-events.ts";
+import type { Args, CommandSpec } from "../../engine/contract.ts";
+import { type CommandFacts, readCommand, writeCommand } from "../../engine/define.ts";
 import { findCollection, loadWhole, nameOf, wholeEntries } from "../../engine/elements.ts";
 import { VALUE_TOO_LARGE, WRONG_TYPE, wrongArity } from "../../engine/failures.ts";
-import { copyOf, elementCount, elementSpace, headerType, type Header } from "../../engine/header.ts";
+import { copyOf, elementCount, elementSpace, type Header, headerType } from "../../engine/header.ts";
+import { removes } from "../../engine/key-events.ts";
 import { elementSpaceToWrite, findKeyToWrite, storeCollection } from "../../engine/keys.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { inPieces, mapped, valuesOf, type Work } from "../../engine/work.ts";
-import { TYPES } from "../../../api/types/table.ts";
+import { inOrder, withFields } from "./field-order.ts";
 
 export const HASH = TYPES.hash.code;
 
@@ -160,7 +160,6 @@ function wholeHash(reply: (entries: Entries) => Work, facts: CommandFacts): Comm
     cost: { work: "linear", written: "nothing", reply: "values" },
     syntax: "key",
     arity: 2,
-    keys: firstKey,
     ranges: (records, args, context) => loadWhole(records, context, keyArg(args, 0), HASH),
     run(records, args, context) {
       const entries = wholeEntries(records, context, keyArg(args, 0), HASH);
@@ -187,7 +186,6 @@ export const hashCommands: readonly CommandSpec[] = [
     syntax: "key field value [field value ...]",
     doc: ["hash", "2.0.0", "Writes fields and counts the new ones"],
     arity: -4,
-    keys: firstKey,
     keyFlags: ["RW update"],
     event: "h hset",
     validate: validateFields("hset"),
@@ -200,7 +198,6 @@ export const hashCommands: readonly CommandSpec[] = [
     syntax: "key field value [field value ...]",
     doc: ["hash", "2.0.0", "Like HSET, but answers OK"],
     arity: -4,
-    keys: firstKey,
     keyFlags: ["RW update"],
     event: "h hset",
     validate: validateFields("hmset"),
@@ -213,7 +210,6 @@ export const hashCommands: readonly CommandSpec[] = [
     syntax: "key field value",
     doc: ["hash", "2.0.0", "Writes a field unless it is taken"],
     arity: 4,
-    keys: firstKey,
     keyFlags: ["RW insert"],
     event: "h hset",
     cannotMerge: CANNOT_MERGE.first,
@@ -226,7 +222,6 @@ export const hashCommands: readonly CommandSpec[] = [
     syntax: "key field [field ...]",
     doc: ["hash", "2.0.0", "Removes fields and counts those that were there"],
     arity: -3,
-    keys: firstKey,
     keyFlags: ["RW delete"],
     event: removes("h hdel"),
     frees: true,
@@ -239,7 +234,6 @@ export const hashCommands: readonly CommandSpec[] = [
     syntax: "key field",
     doc: ["hash", "2.0.0", "Reads one field"],
     arity: 3,
-    keys: firstKey,
     run: hget,
   }),
   readCommand({
@@ -249,7 +243,6 @@ export const hashCommands: readonly CommandSpec[] = [
     syntax: "key field [field ...]",
     doc: ["hash", "2.0.0", "Reads several fields"],
     arity: -3,
-    keys: firstKey,
     run: hmget,
   }),
   readCommand({
@@ -259,7 +252,6 @@ export const hashCommands: readonly CommandSpec[] = [
     syntax: "key field",
     doc: ["hash", "2.0.0", "Tells whether a field is there"],
     arity: 3,
-    keys: firstKey,
     keyFlags: ["RO"],
     run: hexists,
   }),
@@ -270,7 +262,6 @@ export const hashCommands: readonly CommandSpec[] = [
     syntax: "key field",
     doc: ["hash", "3.2.0", "Counts the bytes in a field"],
     arity: 3,
-    keys: firstKey,
     keyFlags: ["RO"],
     run: hstrlen,
   }),
@@ -281,7 +272,6 @@ export const hashCommands: readonly CommandSpec[] = [
     syntax: "key",
     doc: ["hash", "2.0.0", "Counts the fields"],
     arity: 2,
-    keys: firstKey,
     keyFlags: ["RO"],
     run: hlen,
   }),

@@ -4,10 +4,9 @@ import type { RangeRequest, RecordReader } from "../../../core/records.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import { failureOrNull, optionName, signedCountArg } from "../../engine/arguments.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
-import { firstKey, readCommand } from "../../engine/define.ts";
+import { readCommand } from "../../engine/define.ts";
 import { MAX_ELEMENTS, NOTHING_TO_LOAD } from "../../engine/elements.ts";
 import { COUNT_TOO_LARGE, OUT_OF_RANGE, SYNTAX_ERROR } from "../../engine/failures.ts";
-import { findHash } from "./hashes.ts";
 import { elementCount, elementSpace } from "../../engine/header.ts";
 import { LONG_MAX, parseInteger } from "../../engine/numbers.ts";
 import {
@@ -20,6 +19,7 @@ import {
 } from "../../engine/sampling.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import type { Work } from "../../engine/work.ts";
+import { findHash } from "./hashes.ts";
 
 interface Options {
   /** Null: one field, not in an array. Negative: fields may repeat. */
@@ -83,7 +83,6 @@ export const randomFieldCommands: readonly CommandSpec[] = [
     syntax: "key [count [WITHVALUES]]",
     doc: ["hash", "6.2.0", "Draws fields at random"],
     arity: -2,
-    keys: firstKey,
     pairs: true,
     validate: (args) => failureOrNull(parseDraw(args)),
     ranges,

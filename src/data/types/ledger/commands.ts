@@ -1,19 +1,4 @@
 /** LEDGER.APPEND and its family. */
-import { binaryBytes, sameBytes } from "../../../core/bytes.ts";
-import type { RecordReader, RecordWriter } from "../../../core/records.ts";
-import { Failure, MapReply, type Reply } from "../../../core/reply.ts";
-import { failureOrNull, keyArg } from "../../engine/arguments.ts";
-import { because } from "../../engine/cannot-merge.ts";
-import type { Args, CommandSpec } from "../../engine/contract.ts";
-import { type CommandFacts, firstKey, readCommand, writeCommand } from "../../engine/define.ts";
-import { findCollection } from "../../engine/elements.ts";
-import { failureReply, textOfKey, storedFailure } from "../../engine/failures.ts";
-import { LEDGER, Damage, Ledger, type StoredEntry } from "./ledger.ts";
-import { findKeyToWrite, removeKey } from "../../engine/keys.ts";
-import { parsed, type Words } from "../../engine/argument-reader.ts";
-import { failureOf, orFailure, refuse } from "../../engine/refusal.ts";
-import type { ShardContext } from "../../engine/shard-state.ts";
-import { isWork, type Work } from "../../engine/work.ts";
 import { hexBytes, isHex, unhex } from "../../../api/types/ledger/hashes.ts";
 import {
   MAX_APPEND_BYTES,
@@ -23,21 +8,34 @@ import {
   PAGE_BYTES,
 } from "../../../api/types/ledger/limits.ts";
 import { consistencyProof, inclusionProof } from "../../../api/types/ledger/merkle.ts";
+import { binaryBytes, sameBytes } from "../../../core/bytes.ts";
+import type { RecordReader, RecordWriter } from "../../../core/records.ts";
+import { Failure, MapReply, type Reply } from "../../../core/reply.ts";
+import {
+  type ArgumentReader,
+  parsed,
+  parsedCommand,
+  type ParsedDefinition,
+} from "../../engine/argument-reader.ts";
+import { keyArg } from "../../engine/arguments.ts";
+import { because } from "../../engine/cannot-merge.ts";
+import type { CommandSpec } from "../../engine/contract.ts";
+import { readCommand, writeCommand } from "../../engine/define.ts";
+import { findCollection } from "../../engine/elements.ts";
+import { failureReply, storedFailure, textOfKey } from "../../engine/failures.ts";
+import { findKeyToWrite, removeKey } from "../../engine/keys.ts";
+import { failureOf, orFailure, refuse } from "../../engine/refusal.ts";
+import type { ShardContext } from "../../engine/shard-state.ts";
+import { isWork, type Work } from "../../engine/work.ts";
+import { Damage, LEDGER, Ledger, type StoredEntry } from "./ledger.ts";
 
-interface Definition<Request> extends CommandFacts {
-  readonly arity: number;
-  readonly summary: string;
-  readonly parse: (words: Words) => Request;
+const CANNOT_MERGE = because("both sides of a partition would append at the same index");
+/** A longer root is refused for its length, before its digits are looked at. */
+const MAX_ROOT_BYTES = 256;
+
+interface Definition<Request, Run> extends ParsedDefinition<Request> {
+  readonly run: Run;
 }
-
-const common = <Request>({ summary, parse, ...facts }: Definition<Request>) => ({
-  ...facts,
-  doc: ["ledger", null, summary] as const,
-  keys: firstKey,
-  peerVersion: 4,
-  cannotMerge: because("both sides of a partition would append at the same index"),
-  validate: (args: Args) => failureOrNull(orFailure(() => parsed(parse, args))),
-});
 
 function open(records: RecordReader, context: ShardContext, key: string): Ledger {
   const header = findCollection(records, context, key, LEDGER);
@@ -45,17 +43,16 @@ function open(records: RecordReader, context: ShardContext, key: string): Ledger
 }
 
 function ledgerRead<Request>(
-  definition: Definition<Request>,
-  run: (ledger: Ledger, request: Request) => Reply | Work,
+  definition: Definition<Request, (ledger: Ledger, request: Request) => Reply | Work>,
 ): CommandSpec {
   return readCommand({
-    ...common(definition),
+    ...parsedCommand("ledger", CANNOT_MERGE, definition),
     cost: { work: "page", written: "nothing", reply: "values" },
     *run(records, args, context): Work {
       const key = keyArg(args, 0);
       try {
         const request = parsed(definition.parse, args);
-        const result = run(open(records, context, key), request);
+        const result = definition.run(open(records, context, key), request);
         return isWork(result) ? yield* result : result;
       } catch (error) {
         if (!(error instanceof Damage)) return failureOf(error);
@@ -70,15 +67,17 @@ function ledgerRead<Request>(
 
 /** `lasting`: to the holder of a receipt, an entry lost in a failover looks as if it had been removed. */
 function ledgerWrite<Request>(
-  definition: Definition<Request>,
-  run: (records: RecordWriter, context: ShardContext, key: string, request: Request) => Reply,
+  definition: Definition<
+    Request,
+    (records: RecordWriter, context: ShardContext, key: string, request: Request) => Reply
+  >,
 ): CommandSpec {
   return writeCommand({
-    ...common(definition),
+    ...parsedCommand("ledger", CANNOT_MERGE, definition),
     cost: { work: "page", written: "arguments", reply: "small" },
     lasting: true,
     run: (records, args, context) =>
-      orFailure(() => run(records, context, keyArg(args, 0), parsed(definition.parse, args))),
+      orFailure(() => definition.run(records, context, keyArg(args, 0), parsed(definition.parse, args))),
   });
 }
 
@@ -87,7 +86,7 @@ const ANY = [0, LARGEST] as const;
 
 /** Options that each take a number within their bounds, in any order. */
 function numbers<Name extends string>(
-  words: Words,
+  words: ArgumentReader,
   bounds: Record<Name, readonly [number, number]>,
 ): Partial<Record<Name, number>> {
   const given: Partial<Record<Name, number>> = {};
@@ -99,7 +98,7 @@ function numbers<Name extends string>(
   return given;
 }
 
-const readIndex = (words: Words): number => words.integer("an index", -LARGEST, LARGEST);
+const readIndex = (words: ArgumentReader): number => words.integer("an index", -LARGEST, LARGEST);
 
 /** -1 is the last entry. */
 const fromEnd = (index: number, size: number): number => (index < 0 ? size + index : index);
@@ -137,34 +136,32 @@ function atMost(most: number, amount: number, what: string, unit: string): void 
     refuse(storedFailure("too-large", `${what} has at most ${most} ${unit}, not ${amount}.`));
 }
 
-const append = ledgerWrite(
-  {
-    id: 544,
-    name: "ledger.append",
-    syntax: "key data [IFSIZE size] [MORE data [data ...]]",
-    summary: "Appends entries, and answers the index and the hash of the last",
-    arity: -3,
-    keyFlags: ["RW insert"],
-    event: "g ledger.append",
-    guard: true,
-    parse(words) {
-      const values = [words.bytes("an entry")];
-      const ifSize = words.accept("ifsize") ? words.integer("IFSIZE", ...ANY) : null;
-      if (words.accept("more")) {
-        do values.push(words.bytes("MORE"));
-        while (words.more);
-      }
-      let bytes = 0;
-      for (const { length } of values) {
-        atMost(MAX_ENTRY_BYTES, length, "An entry of a ledger", "bytes");
-        bytes += length;
-      }
-      atMost(MAX_ENTRIES, values.length, "One append", "entries");
-      atMost(MAX_APPEND_BYTES, bytes, "One append", "bytes");
-      return { values, ifSize };
-    },
+const append = ledgerWrite({
+  id: 544,
+  name: "ledger.append",
+  syntax: "key data [IFSIZE size] [MORE data [data ...]]",
+  summary: "Appends entries, and answers the index and the hash of the last",
+  arity: -3,
+  keyFlags: ["RW insert"],
+  event: "g ledger.append",
+  guard: true,
+  parse(words) {
+    const values = [words.bytes("an entry")];
+    const ifSize = words.accept("ifsize") ? words.integer("IFSIZE", ...ANY) : null;
+    if (words.accept("more")) {
+      do values.push(words.bytes("MORE"));
+      while (words.more);
+    }
+    let bytes = 0;
+    for (const { length } of values) {
+      atMost(MAX_ENTRY_BYTES, length, "An entry of a ledger", "bytes");
+      bytes += length;
+    }
+    atMost(MAX_ENTRIES, values.length, "One append", "entries");
+    atMost(MAX_APPEND_BYTES, bytes, "One append", "bytes");
+    return { values, ifSize };
   },
-  (records, context, key, { values, ifSize }) => {
+  run(records, context, key, { values, ifSize }) {
     const ledger = open(records, context, key);
     for (const { length } of values)
       atMost(context.maxValueBytes, length, "A value of this keyspace", "bytes");
@@ -174,63 +171,55 @@ const append = ledgerWrite(
     if (ledger.header === undefined) findKeyToWrite(records, context, key);
     return [ledger.size + values.length - 1, hexBytes(ledger.append(records, key, values))];
   },
-);
+});
 
-const get = ledgerRead(
-  {
-    id: 545,
-    name: "ledger.get",
-    syntax: "key index",
-    summary: "Reads an entry: index, time, previous hash, hash and data",
-    arity: 3,
-    parse: readIndex,
-  },
-  (ledger, given) => {
+const get = ledgerRead({
+  id: 545,
+  name: "ledger.get",
+  syntax: "key index",
+  summary: "Reads an entry: index, time, previous hash, hash and data",
+  arity: 3,
+  parse: readIndex,
+  run(ledger, given) {
     const index = fromEnd(given, ledger.size);
     return index >= 0 && index < ledger.size ? entryReply(ledger.entry(index)) : null;
   },
-);
+});
 
-const range = ledgerRead(
-  {
-    id: 546,
-    name: "ledger.range",
-    syntax: "key start stop",
-    summary: "Reads the entries between two indexes, up to 1,000 or 1 MiB at a time",
-    arity: 4,
-    parse: (words) => [readIndex(words), readIndex(words)] as const,
-  },
-  (ledger, [start, stop]) => {
+const range = ledgerRead({
+  id: 546,
+  name: "ledger.range",
+  syntax: "key start stop",
+  summary: "Reads the entries between two indexes, up to 1,000 or 1 MiB at a time",
+  arity: 4,
+  parse: (words) => [readIndex(words), readIndex(words)] as const,
+  run(ledger, [start, stop]) {
     const from = Math.max(0, fromEnd(start, ledger.size));
     return page(ledger, from, Math.min(fromEnd(stop, ledger.size) + 1, ledger.size, from + MAX_ENTRIES));
   },
-);
+});
 
-const head = ledgerRead(
-  {
-    id: 547,
-    name: "ledger.head",
-    syntax: "key [SIZE size]",
-    summary: "Tells the number of entries and the root of their Merkle tree",
-    arity: -2,
-    parse: (words) => numbers(words, { size: ANY }),
-  },
-  (ledger, { size }) => headReply(ledger, within(ledger, size)),
-);
+const head = ledgerRead({
+  id: 547,
+  name: "ledger.head",
+  syntax: "key [SIZE size]",
+  summary: "Tells the number of entries and the root of their Merkle tree",
+  arity: -2,
+  parse: (words) => numbers(words, { size: ANY }),
+  run: (ledger, { size }) => headReply(ledger, within(ledger, size)),
+});
 
-const prove = ledgerRead(
-  {
-    id: 548,
-    name: "ledger.prove",
-    syntax: "key (index|FROM size) [COUNT count] [SIZE size]",
-    summary: "Proves that entries are in the ledger, or that it extends an earlier head",
-    arity: -3,
-    parse: (words) =>
-      words.accept("from")
-        ? { old: words.integer("FROM", ...ANY), ...numbers(words, { size: ANY }) }
-        : { old: null, index: readIndex(words), ...numbers(words, { size: ANY, count: [1, MAX_ENTRIES] }) },
-  },
-  (ledger, request) => {
+const prove = ledgerRead({
+  id: 548,
+  name: "ledger.prove",
+  syntax: "key (index|FROM size) [COUNT count] [SIZE size]",
+  summary: "Proves that entries are in the ledger, or that it extends an earlier head",
+  arity: -3,
+  parse: (words) =>
+    words.accept("from")
+      ? { old: words.integer("FROM", ...ANY), ...numbers(words, { size: ANY }) }
+      : { old: null, index: readIndex(words), ...numbers(words, { size: ANY, count: [1, MAX_ENTRIES] }) },
+  run(ledger, request) {
     const size = within(ledger, request.size);
     if (request.old !== null) {
       const proof =
@@ -243,18 +232,16 @@ const prove = ledgerRead(
     const proof = inclusionProof(ledger.stored, from, from + entries.length, size);
     return [...headReply(ledger, size), proof.map(hexBytes), entries];
   },
-);
+});
 
-const verify = ledgerRead(
-  {
-    id: 549,
-    name: "ledger.verify",
-    syntax: "key [FROM index] [COUNT count]",
-    summary: "Recomputes the hashes of up to 10,000 entries, and names the first that does not fit",
-    arity: -2,
-    parse: (words) => numbers(words, { from: ANY, count: [1, MAX_CHECKED_ENTRIES] }),
-  },
-  function* (ledger, { from = 0, count = MAX_CHECKED_ENTRIES }): Work {
+const verify = ledgerRead({
+  id: 549,
+  name: "ledger.verify",
+  syntax: "key [FROM index] [COUNT count]",
+  summary: "Recomputes the hashes of up to 10,000 entries, and names the first that does not fit",
+  arity: -2,
+  parse: (words) => numbers(words, { from: ANY, count: [1, MAX_CHECKED_ENTRIES] }),
+  *run(ledger, { from = 0, count = MAX_CHECKED_ENTRIES }): Work {
     const report = (state: string, index: number, problem: Reply): Reply => {
       const fields = { state: binaryBytes(state), index, size: ledger.size, problem };
       return new MapReply(Object.entries(fields).map(([name, value]) => [binaryBytes(name), value]));
@@ -267,22 +254,20 @@ const verify = ledgerRead(
       return report("damaged", error.index, binaryBytes(error.message));
     }
   },
-);
+});
 
-const drop = ledgerWrite(
-  {
-    id: 550,
-    name: "ledger.drop",
-    syntax: "key root",
-    summary: "Removes a whole ledger, if this is its present root",
-    arity: 3,
-    frees: true,
-    parse(words) {
-      const root = words.text("a root");
-      return isHex(root) ? unhex(root) : refuse("a root has 64 hexadecimal digits: LEDGER.HEAD tells it");
-    },
+const drop = ledgerWrite({
+  id: 550,
+  name: "ledger.drop",
+  syntax: "key root",
+  summary: "Removes a whole ledger, if this is its present root",
+  arity: 3,
+  frees: true,
+  parse(words) {
+    const root = words.text("a root", MAX_ROOT_BYTES);
+    return isHex(root) ? unhex(root) : refuse("a root has 64 hexadecimal digits: LEDGER.HEAD tells it");
   },
-  (records, context, key, root) => {
+  run(records, context, key, root) {
     const ledger = open(records, context, key);
     if (ledger.header === undefined) return 0;
     if (!sameBytes(root, ledger.root(ledger.size)))
@@ -290,6 +275,6 @@ const drop = ledgerWrite(
     removeKey(records, context, key, ledger.header);
     return 1;
   },
-);
+});
 
 export const ledgerCommands: readonly CommandSpec[] = [append, get, range, head, prove, verify, drop];

@@ -1,21 +1,5 @@
 /** The commands of locks: docs/LOCKS.md. */
-import { binaryBytes, binaryString } from "../../../core/bytes.ts";
-import type { RecordReader, RecordWriter } from "../../../core/records.ts";
-import { Failure, OK, type Reply } from "../../../core/reply.ts";
-import { failureOrNull, keyArg } from "../../engine/arguments.ts";
-import type { Blocking } from "../../engine/blocking.ts";
-import { because } from "../../engine/cannot-merge.ts";
-import type { Args, CommandSpec, ReadCommand } from "../../engine/contract.ts";
-import { type CommandFacts, firstKey, readCommand, writeCommand } from "../../engine/define.ts";
-import { Directory, DIRECTORY } from "../directory/directory.ts";
-import { checkToken } from "../directory/views.ts";
-import { headerType } from "../../engine/header.ts";
-import { EMPTY, findKey } from "../../engine/keys.ts";
-import type { ShardContext } from "../../engine/shard-state.ts";
-import { type Claiming, parseClaim, parseInfo, parseOwner, parseRenewal, parseToken } from "./arguments.ts";
 import { MAX_WAITERS, placeLease } from "../../../api/types/lock/limits.ts";
-import { Lock } from "./lock.ts";
-import type { Claim } from "./records.ts";
 import {
   claimAgain,
   heldBy,
@@ -26,6 +10,22 @@ import {
   standingOf,
   standingReply,
 } from "../../../api/types/lock/replies.ts";
+import { binaryBytes, binaryString } from "../../../core/bytes.ts";
+import type { RecordReader, RecordWriter } from "../../../core/records.ts";
+import { Failure, OK, type Reply } from "../../../core/reply.ts";
+import { failureOrNull, keyArg } from "../../engine/arguments.ts";
+import type { Blocking } from "../../engine/blocking.ts";
+import { because } from "../../engine/cannot-merge.ts";
+import type { Args, CommandSpec, ReadCommand } from "../../engine/contract.ts";
+import { type CommandFacts, readCommand, writeCommand } from "../../engine/define.ts";
+import { headerType } from "../../engine/header.ts";
+import { EMPTY, findKey } from "../../engine/keys.ts";
+import type { ShardContext } from "../../engine/shard-state.ts";
+import { Directory, DIRECTORY } from "../directory/directory.ts";
+import { checkToken } from "../directory/views.ts";
+import { type Claiming, parseClaim, parseInfo, parseOwner, parseRenewal, parseToken } from "./arguments.ts";
+import { Lock } from "./lock.ts";
+import type { Claim } from "./records.ts";
 
 /** An owner's name in an error, which terminals and logs show: escaped as redis-cli does it. */
 const shown = (owner: string): string =>
@@ -136,7 +136,6 @@ function described<Parsed, Records extends RecordReader>(
 ) {
   return {
     ...facts,
-    keys: firstKey,
     peerVersion: 4,
     cannotMerge: because("the sides of a partition would each grant the lock"),
     validate: (args: Args) => failureOrNull(parse(args)),

@@ -1,13 +1,4 @@
 /** QUEUE.ADD: jobs, with their children, all or none. */
-import { binaryBytes } from "../../../core/bytes.ts";
-import { type Reply, Status } from "../../../core/reply.ts";
-import { copyOf } from "../../engine/header.ts";
-import { refuse } from "../../engine/refusal.ts";
-import { endsPiece, type Work } from "../../engine/work.ts";
-import { checkSize, queueWrite } from "./define.ts";
-import { current } from "./due.ts";
-import { isGeneratedId, type Job, type Settings } from "./job.ts";
-import { adopt, create, lift, place, remove } from "./lifecycle.ts";
 import {
   DEFAULT_ATTEMPTS,
   DEFAULT_BACKOFF_MS,
@@ -15,13 +6,23 @@ import {
   DEFAULT_MAX_BACKOFF_MS,
   isFinished,
   LATEST_TIME,
-  MAX_DURATION_MS,
   MAX_ADDED_JOBS,
   MAX_COUNT,
+  MAX_DURATION_MS,
   TOP_PRIORITY,
 } from "../../../api/types/queue/limits.ts";
+import { binaryBytes } from "../../../core/bytes.ts";
+import { type Reply, Status } from "../../../core/reply.ts";
+import { type ArgumentReader, shown } from "../../engine/argument-reader.ts";
+import { copyOf } from "../../engine/header.ts";
+import { refuse } from "../../engine/refusal.ts";
+import { endsPiece, type Work } from "../../engine/work.ts";
+import { readName } from "./arguments.ts";
+import { checkSize, queueWrite } from "./define.ts";
+import { current } from "./due.ts";
+import { isGeneratedId, type Job, type Settings } from "./job.ts";
+import { adopt, create, lift, place, remove } from "./lifecycle.ts";
 import { dataId, type Queue } from "./queue.ts";
-import { shown, type Words } from "../../engine/argument-reader.ts";
 
 export const SETTINGS_SYNTAX =
   "[PRIORITY priority] [GROUP group] [ATTEMPTS attempts] [BACKOFF milliseconds] [MAXBACKOFF milliseconds] [KEEP milliseconds]";
@@ -38,9 +39,9 @@ export class GivenSettings implements Settings {
     return this.#maxBackoff ?? Math.max(this.backoff, DEFAULT_MAX_BACKOFF_MS);
   }
 
-  read(option: string, words: Words): void {
+  read(option: string, words: ArgumentReader): void {
     if (option === "priority") this.priority = words.integer("PRIORITY", -TOP_PRIORITY, TOP_PRIORITY);
-    else if (option === "group") this.group = words.text("GROUP");
+    else if (option === "group") this.group = readName(words, "GROUP");
     else if (option === "attempts") this.attempts = words.integer("ATTEMPTS", 1, MAX_COUNT);
     else if (option === "backoff") this.backoff = words.integer("BACKOFF", 0, MAX_DURATION_MS);
     else if (option === "maxbackoff") this.#maxBackoff = words.integer("MAXBACKOFF", 0, MAX_DURATION_MS);
@@ -66,7 +67,7 @@ class Addition {
   /** Once it has been added. */
   job: Job | undefined;
 
-  constructor(words: Words, under: Addition | undefined) {
+  constructor(words: ArgumentReader, under: Addition | undefined) {
     this.data = words.bytes("JOB");
     this.under = under;
     while (words.more && !words.isAt("job")) this.#read(words.option(), words);
@@ -79,12 +80,12 @@ class Addition {
     if (this.optional && !isChild) refuse("only a child can be OPTIONAL");
   }
 
-  #read(option: string, words: Words): void {
-    if (option === "id") this.id = words.text("ID");
+  #read(option: string, words: ArgumentReader): void {
+    if (option === "id") this.id = readName(words, "ID");
     else if (option === "replace") this.replace = true;
     else if (option === "delay") this.delay = words.integer("DELAY", 0, MAX_DURATION_MS);
     else if (option === "at") this.at = words.integer("AT", 0, LATEST_TIME);
-    else if (option === "parent") this.parent = words.text("PARENT");
+    else if (option === "parent") this.parent = readName(words, "PARENT");
     else if (option === "children") this.children = words.integer("CHILDREN", 0, MAX_ADDED_JOBS - 1);
     else if (option === "optional") this.optional = true;
     else this.settings.read(option, words);
@@ -97,7 +98,7 @@ class Addition {
   }
 }
 
-function parse(words: Words): Addition[] {
+function parse(words: ArgumentReader): Addition[] {
   const additions: Addition[] = [];
   const parents: Addition[] = [];
   do {

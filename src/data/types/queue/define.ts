@@ -3,21 +3,20 @@
  * command fails.
  */
 import { tooLarge } from "../../../api/too-large.ts";
+import { MAX_JOBS_PER_COMMAND } from "../../../api/types/queue/limits.ts";
 import type { RecordReader } from "../../../core/records.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
-import { failureOrNull, keyArg } from "../../engine/arguments.ts";
-import type { Blocking } from "../../engine/blocking.ts";
+import { parsed, parsedCommand, type ParsedDefinition } from "../../engine/argument-reader.ts";
+import { keyArg } from "../../engine/arguments.ts";
 import { because } from "../../engine/cannot-merge.ts";
-import type { Args, CommandSpec } from "../../engine/contract.ts";
-import { type CommandFacts, firstKey, readCommand, writeCommand } from "../../engine/define.ts";
+import type { CommandSpec } from "../../engine/contract.ts";
+import { readCommand, writeCommand } from "../../engine/define.ts";
 import { findCollection } from "../../engine/elements.ts";
-import { QUEUE, Queue } from "./queue.ts";
 import { failureOf, orFailure, refuse } from "../../engine/refusal.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { isWork, type Work } from "../../engine/work.ts";
 import { settle, settleUnfinished } from "./due.ts";
-import { MAX_JOBS_PER_COMMAND } from "../../../api/types/queue/limits.ts";
-import { parsed, type Words } from "../../engine/argument-reader.ts";
+import { QUEUE, Queue } from "./queue.ts";
 
 /**
  * Due jobs of each kind that every write settles. Commands on many jobs settle that many more, so settling
@@ -25,29 +24,10 @@ import { parsed, type Words } from "../../engine/argument-reader.ts";
  */
 const ALWAYS_SETTLED = 16;
 
-interface Definition<Request, Result> extends CommandFacts {
-  readonly arity: number;
-  readonly summary: string;
-  readonly parse: (words: Words) => Request;
-  readonly waits?: (request: Request, key: Uint8Array) => Blocking | null;
-  readonly run: (queue: Queue, request: Request) => Result;
-}
+const CANNOT_MERGE = because("both sides of a partition would hand out the same job");
 
-function common<Request>({ summary, parse, waits, ...facts }: Definition<Request, unknown>) {
-  return {
-    ...facts,
-    ...(waits && {
-      blocking(args: Args) {
-        const request = orFailure(() => parsed(parse, args));
-        return request instanceof Failure ? null : waits(request, args[0]!);
-      },
-    }),
-    doc: ["queue", null, summary] as const,
-    keys: firstKey,
-    peerVersion: 4,
-    cannotMerge: because("both sides of a partition would hand out the same job"),
-    validate: (args: Args) => failureOrNull(orFailure(() => parsed(parse, args))),
-  };
+interface Definition<Request, Result> extends ParsedDefinition<Request> {
+  readonly run: (queue: Queue, request: Request) => Result;
 }
 
 export function open(records: RecordReader, context: ShardContext, key: string, now: number): Queue {
@@ -61,7 +41,7 @@ export function queueWrite<Request>(
 ): CommandSpec {
   const { name, parse, run, quiet = false } = definition;
   return writeCommand({
-    ...common(definition),
+    ...parsedCommand("queue", CANNOT_MERGE, definition),
     cost: { work: "page", written: "arguments", reply: "values" },
     event: `g ${name}`,
     *run(records, args, context): Work {
@@ -92,23 +72,17 @@ export function queueRead<Request>(
 ): CommandSpec {
   const { parse, run, overview = false } = definition;
   return readCommand({
-    ...common(definition),
+    ...parsedCommand("queue", CANNOT_MERGE, definition),
     cost: { work: "page", written: "nothing", reply: "values" },
     run: (records, args, context) =>
       orFailure(() => {
-        const queue = open(
-          records,
-          context,
-          keyArg(args, 0),
-          overview ? Math.floor(context.clock) : context.time,
-        );
+        const now = overview ? Math.floor(context.clock) : context.time;
+        const queue = open(records, context, keyArg(args, 0), now);
         if (overview) settleUnfinished(queue, MAX_JOBS_PER_COMMAND);
         return run(queue, parsed(parse, args));
       }),
   });
 }
-
-export const noWords = (): null => null;
 
 /** Data and results are values like any other. */
 export function checkSize({ context }: Queue, what: string, value: Uint8Array | null): void {

@@ -1,10 +1,4 @@
 /** The commands that read a queue. `api/types/queue/replies.ts` decodes what they answer. */
-import { binaryBytes, ByteReader } from "../../../core/bytes.ts";
-import { MapReply, type Reply, Status } from "../../../core/reply.ts";
-import type { CommandSpec } from "../../engine/contract.ts";
-import { noWords, queueRead } from "./define.ts";
-import { current } from "./due.ts";
-import { type Job, PRIORITY_STEP } from "./job.ts";
 import {
   CHILD_STATES,
   isFinished,
@@ -14,10 +8,17 @@ import {
   MAX_JOBS_PER_COMMAND,
   TOTALS,
 } from "../../../api/types/queue/limits.ts";
-import { childId, dataId, type Queue, resultId } from "./queue.ts";
 import { jobOf } from "../../../api/types/queue/replies.ts";
+import { binaryBytes, ByteReader } from "../../../core/bytes.ts";
+import { MapReply, type Reply, Status } from "../../../core/reply.ts";
+import { type ArgumentReader, noWords } from "../../engine/argument-reader.ts";
+import type { CommandSpec } from "../../engine/contract.ts";
+import { readJobIds, readName, readState } from "./arguments.ts";
+import { queueRead } from "./define.ts";
+import { current } from "./due.ts";
+import { type Job, PRIORITY_STEP } from "./job.ts";
+import { childId, dataId, type Queue, resultId } from "./queue.ts";
 import { BEFORE_ALL, type Entry } from "./tree.ts";
-import { readIds, type Words } from "../../engine/argument-reader.ts";
 
 /** A page ends with the job that takes it beyond this. */
 const PAGE_BYTES = 1024 * 1024;
@@ -106,8 +107,8 @@ interface Listing {
   count: number;
 }
 
-function parseListing(words: Words): Listing {
-  const listing: Listing = { state: words.state(), cursor: BEFORE_ALL, count: DEFAULT_PAGE_JOBS };
+function parseListing(words: ArgumentReader): Listing {
+  const listing: Listing = { state: readState(words), cursor: BEFORE_ALL, count: DEFAULT_PAGE_JOBS };
   while (words.more) {
     const option = words.option();
     if (option === "count") {
@@ -187,7 +188,7 @@ export const inspectingCommands: readonly CommandSpec[] = [
     syntax: "key id [BLOCK milliseconds]",
     summary: "Reads a job with its progress and result; can wait until it is finished",
     arity: -3,
-    parse: (words) => ({ id: words.text("an id"), wait: words.accept("block") ? words.wait() : null }),
+    parse: (words) => ({ id: readName(words, "an id"), wait: words.accept("block") ? words.wait() : null }),
     waits({ id, wait }) {
       if (wait === null) return null;
       return {
@@ -208,7 +209,7 @@ export const inspectingCommands: readonly CommandSpec[] = [
     syntax: "key id [id ...]",
     summary: "Tells the state of each job",
     arity: -3,
-    parse: readIds,
+    parse: readJobIds,
     run: (queue, ids) =>
       ids.map((id) => {
         const job = current(queue, id);
@@ -222,7 +223,7 @@ export const inspectingCommands: readonly CommandSpec[] = [
     summary: "Pages through the children of a job, with their results",
     arity: -3,
     parse: (words) => ({
-      id: words.text("an id"),
+      id: readName(words, "an id"),
       from: words.accept("cursor") ? words.integer("CURSOR", 0, MAX_ADDED_JOBS) : 0,
     }),
     run: children,

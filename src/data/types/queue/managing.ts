@@ -1,18 +1,19 @@
 /** Administrative commands for queues. */
-import { OK, type Reply } from "../../../core/reply.ts";
-import type { CommandSpec } from "../../engine/contract.ts";
-import { noWords, queueWrite } from "./define.ts";
-import { current, settle } from "./due.ts";
-import { remove, revive } from "./lifecycle.ts";
 import {
   type JobState,
+  MAX_COUNT,
   MAX_DURATION_MS,
   MAX_JOBS_PER_COMMAND,
-  MAX_COUNT,
 } from "../../../api/types/queue/limits.ts";
-import type { Queue } from "./queue.ts";
-import { readIds, type Words } from "../../engine/argument-reader.ts";
+import { OK, type Reply } from "../../../core/reply.ts";
+import { type ArgumentReader, noWords } from "../../engine/argument-reader.ts";
+import type { CommandSpec } from "../../engine/contract.ts";
 import type { Work } from "../../engine/work.ts";
+import { readJobIds, readJobs, readState } from "./arguments.ts";
+import { queueWrite } from "./define.ts";
+import { current, settle } from "./due.ts";
+import { remove, revive } from "./lifecycle.ts";
+import type { Queue } from "./queue.ts";
 
 function retry(queue: Queue, ids: readonly string[]): Reply {
   settle(queue, MAX_JOBS_PER_COMMAND);
@@ -68,7 +69,7 @@ const pausing =
 
 type Limits = Partial<Pick<Queue, "concurrency" | "rate" | "per">>;
 
-function parseLimits(words: Words): Limits {
+function parseLimits(words: ArgumentReader): Limits {
   const limits: Limits = {};
   while (words.more) {
     const option = words.option();
@@ -91,7 +92,7 @@ export const managingCommands: readonly CommandSpec[] = [
     syntax: "key [id [id ...]]",
     summary: "Starts dead letters over: these, or the oldest thousand",
     arity: -2,
-    parse: readIds,
+    parse: readJobIds,
     run: retry,
   }),
   queueWrite({
@@ -101,7 +102,7 @@ export const managingCommands: readonly CommandSpec[] = [
     summary: "Removes jobs, whatever their state",
     arity: -3,
     frees: true,
-    parse: readIds,
+    parse: readJobIds,
     run: removeNamed,
   }),
   queueWrite({
@@ -111,7 +112,7 @@ export const managingCommands: readonly CommandSpec[] = [
     summary: "Removes up to a thousand jobs in these states; by default waiting, delayed and blocked ones",
     arity: -2,
     frees: true,
-    parse: (words) => words.rest(() => words.state()),
+    parse: (words) => readJobs(words, readState),
     run: drain,
   }),
   queueWrite({

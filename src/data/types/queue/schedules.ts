@@ -1,23 +1,24 @@
 /** Schedules add a job whenever they are due. Takes fire them, so no process has to act as the scheduler. */
+import { MAX_DURATION_MS, MAX_NAME_BYTES, MAX_SCHEDULES } from "../../../api/types/queue/limits.ts";
+import { offsetsOf } from "../../../api/types/queue/zones.ts";
 import { binaryBytes, binaryString, ByteReader } from "../../../core/bytes.ts";
 import type { Reply } from "../../../core/reply.ts";
+import { type ArgumentReader, noWords, shown } from "../../engine/argument-reader.ts";
 import { optionName } from "../../engine/arguments.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
+import { numberedId } from "../../engine/draft.ts";
 import { copyOf } from "../../engine/header.ts";
 import { refuse } from "../../engine/refusal.ts";
 import type { Rewind } from "../../engine/rewinds.ts";
 import { GivenSettings, SETTINGS_SYNTAX } from "./adding.ts";
+import { readName } from "./arguments.ts";
 import { nextTime, parseCron, parseOffsets } from "./cron.ts";
-import { checkSize, noWords, queueRead, queueWrite } from "./define.ts";
-import { numberedId } from "../../engine/draft.ts";
+import { checkSize, queueRead, queueWrite } from "./define.ts";
 import { mapOf } from "./inspecting.ts";
 import { readSettings, type Settings, writer, writeSettings } from "./job.ts";
 import { create, place } from "./lifecycle.ts";
-import { MAX_DURATION_MS, MAX_NAME_BYTES, MAX_SCHEDULES } from "../../../api/types/queue/limits.ts";
 import type { Queue } from "./queue.ts";
 import { BEFORE_ALL } from "./tree.ts";
-import { shown, type Words } from "../../engine/argument-reader.ts";
-import { offsetsOf } from "../../../api/types/queue/zones.ts";
 
 /** Schedules fired by one take. */
 const MAX_FIRED = 32;
@@ -113,8 +114,8 @@ interface Request {
   readonly data: Uint8Array;
 }
 
-function parse(words: Words): Request {
-  const name = words.text("the name of a schedule");
+function parse(words: ArgumentReader): Request {
+  const name = readName(words, "the name of a schedule");
   const data = words.bytes("a schedule");
   const settings = new GivenSettings();
   const schedule: Schedule = {
@@ -129,9 +130,9 @@ function parse(words: Words): Request {
   };
   while (words.more) {
     const option = words.option();
-    if (option === "cron") schedule.cron = words.text("CRON");
+    if (option === "cron") schedule.cron = readName(words, "CRON");
     else if (option === "every") schedule.every = words.integer("EVERY", 1, MAX_DURATION_MS);
-    else if (option === "tz") schedule.zone = words.text("TZ");
+    else if (option === "tz") schedule.zone = readName(words, "TZ");
     else if (option === "offsets") schedule.offsets = words.text("OFFSETS", MAX_OFFSETS_BYTES);
     else settings.read(option, words);
   }
@@ -201,7 +202,7 @@ export const scheduleCommands: readonly CommandSpec[] = [
     summary: "Removes a schedule",
     arity: 3,
     frees: true,
-    parse: (words) => words.text("the name of a schedule"),
+    parse: (words) => readName(words, "the name of a schedule"),
     run: (queue, name) => (unschedule(queue, name) === undefined ? 0 : 1),
   }),
   queueRead({

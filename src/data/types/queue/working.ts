@@ -2,27 +2,28 @@
  * Commands for workers. A take returns a receipt with each job, which identifies the lease in the other
  * commands.
  */
+import {
+  DEFAULT_LEASE_MS,
+  MAX_DURATION_MS,
+  MAX_JOBS_PER_COMMAND,
+  MAX_LEASE_MS,
+  MAX_NOTE_BYTES,
+} from "../../../api/types/queue/limits.ts";
+import { takenOf } from "../../../api/types/queue/replies.ts";
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import { Failure, OK, type Reply, Status } from "../../../core/reply.ts";
+import type { ArgumentReader } from "../../engine/argument-reader.ts";
 import type { Blocking } from "../../engine/blocking.ts";
 import type { CommandSpec } from "../../engine/contract.ts";
 import { refuse } from "../../engine/refusal.ts";
 import { MAX_REMEMBERED_REPLY_BYTES } from "../../engine/remembered.ts";
+import { readJobs } from "./arguments.ts";
 import { checkSize, queueWrite } from "./define.ts";
 import { dueIn, nextStart, settle } from "./due.ts";
 import type { Job } from "./job.ts";
 import { complete, extend, fail, release, start } from "./lifecycle.ts";
-import {
-  DEFAULT_LEASE_MS,
-  MAX_LEASE_MS,
-  MAX_DURATION_MS,
-  MAX_JOBS_PER_COMMAND,
-  MAX_NOTE_BYTES,
-} from "../../../api/types/queue/limits.ts";
 import { dataId, type Queue } from "./queue.ts";
-import { takenOf } from "../../../api/types/queue/replies.ts";
 import { fireSchedules } from "./schedules.ts";
-import type { Words } from "../../engine/argument-reader.ts";
 
 /** Jobs that a take settles in addition to the number it asks for. */
 const SETTLED_BY_TAKE = 128;
@@ -35,7 +36,7 @@ interface Take {
   wait: number | null;
 }
 
-function parseTake(words: Words): Take {
+function parseTake(words: ArgumentReader): Take {
   const request: Take = { count: 1, lease: DEFAULT_LEASE_MS, wait: null };
   while (words.more) {
     const option = words.option();
@@ -98,7 +99,7 @@ function waitForJobs({ wait }: Take, key: Uint8Array): Blocking | null {
 
 type Receipt = readonly [token: number, number: number];
 
-const readReceipt = (words: Words): Receipt => words.pair("a receipt");
+const readReceipt = (words: ArgumentReader): Receipt => words.pair("a receipt");
 
 function findLeased(queue: Queue, [token, number]: Receipt): Job | undefined {
   const job = queue.find(number);
@@ -122,7 +123,7 @@ interface Ack {
   readonly result: Uint8Array | null;
 }
 
-const readAck = (words: Words): Ack => ({
+const readAck = (words: ArgumentReader): Ack => ({
   receipt: readReceipt(words),
   result: words.accept("result") ? words.bytes("RESULT") : null,
 });
@@ -138,7 +139,7 @@ interface Fail {
   delay: number | undefined;
 }
 
-function parseFail(words: Words): Fail {
+function parseFail(words: ArgumentReader): Fail {
   const request: Fail = { receipt: readReceipt(words), error: "", delay: undefined };
   while (words.more) {
     const option = words.option();
@@ -194,7 +195,7 @@ export const workingCommands: readonly CommandSpec[] = [
     summary: "Completes each of several jobs whose lease holds",
     arity: -3,
     frees: true,
-    parse: (words) => words.rest(readAck),
+    parse: (words) => readJobs(words, readAck),
     run: (queue, acks) =>
       acks.map(({ receipt, result }) => {
         const job = findLeased(queue, receipt);
@@ -226,7 +227,7 @@ export const workingCommands: readonly CommandSpec[] = [
     frees: true,
     guard: true,
     parse: (words) => ({
-      receipts: words.rest(readReceipt, "delay"),
+      receipts: readJobs(words, readReceipt, "delay"),
       delay: words.accept("delay") ? words.integer("DELAY", 0, MAX_DURATION_MS) : 0,
     }),
     run(queue, { receipts, delay }) {
@@ -247,7 +248,7 @@ export const workingCommands: readonly CommandSpec[] = [
     quiet: true,
     parse: (words) => ({
       lease: words.integer("the lease", 1, MAX_LEASE_MS),
-      receipts: words.rest(readReceipt),
+      receipts: readJobs(words, readReceipt),
     }),
     run: (queue, { lease, receipts }) =>
       receipts.map((receipt) => {

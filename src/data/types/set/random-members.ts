@@ -3,14 +3,13 @@ import { binaryBytes } from "../../../core/bytes.ts";
 import type { RangeRequest, RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Failure, SetReply } from "../../../core/reply.ts";
 import { countArg, failureOrNull, keyArg, signedCountArg } from "../../engine/arguments.ts";
-import type { Args, CommandSpec } from "../../engine/contract.ts";
-import { firstKey, readCommand, writeCommand } from "../../engine/define.ts";
 import { CANNOT_MERGE } from "../../engine/cannot-merge.ts";
-import { removes } from "../../engine/key-events.ts";
+import type { Args, CommandSpec } from "../../engine/contract.ts";
+import { readCommand, writeCommand } from "../../engine/define.ts";
 import { findCollection, MAX_ELEMENTS, NOTHING_TO_LOAD } from "../../engine/elements.ts";
 import { COUNT_TOO_LARGE, SYNTAX_ERROR } from "../../engine/failures.ts";
 import { elementCount, elementSpace } from "../../engine/header.ts";
-import { SET, findSetToWrite, removeMembers } from "./sets.ts";
+import { removes } from "../../engine/key-events.ts";
 import { removeKey } from "../../engine/keys.ts";
 import {
   chooseDistinct,
@@ -22,6 +21,7 @@ import {
 } from "../../engine/sampling.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { mapped, type Work } from "../../engine/work.ts";
+import { findSetToWrite, removeMembers, SET } from "./sets.ts";
 
 /** Null: one member, not in an array. Negative: members may repeat. */
 type Count = number | null;
@@ -106,7 +106,6 @@ export const randomMemberCommands: readonly CommandSpec[] = [
     syntax: "key [count]",
     doc: ["set", "1.0.0", "Draws members at random and takes them out"],
     arity: -2,
-    keys: firstKey,
     keyFlags: ["RW access delete"],
     event: removes("s spop"),
     cannotMerge: CANNOT_MERGE.takes,
@@ -122,7 +121,6 @@ export const randomMemberCommands: readonly CommandSpec[] = [
     syntax: "key [count]",
     doc: ["set", "1.0.0", "Draws members at random and leaves them in"],
     arity: -2,
-    keys: firstKey,
     validate: (args) => failureOrNull(sampleCount(args)),
     ranges: (records, args, context) => loadSample(records, args, context, sampleCount(args)),
     run: srandmember,

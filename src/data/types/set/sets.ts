@@ -1,20 +1,20 @@
 /** Sets: every member is a record of its own. */
+import { TYPES } from "../../../api/types/table.ts";
 import { binaryString } from "../../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
-import { Failure, SetReply, type Reply } from "../../../core/reply.ts";
+import { Failure, type Reply, SetReply } from "../../../core/reply.ts";
 import { keyArg } from "../../engine/arguments.ts";
-import type { Args, CommandSpec } from "../../engine/contract.ts";
-import { firstKey, firstTwoKeys, readCommand, writeCommand } from "../../engine/define.ts";
 import { CANNOT_MERGE } from "../../engine/cannot-merge.ts";
-import { removes } from "../../engine/key-events.ts";
+import type { Args, CommandSpec } from "../../engine/contract.ts";
+import { firstTwoKeys, readCommand, writeCommand } from "../../engine/define.ts";
 import { findCollection, loadWhole, nameOf, wholeEntries } from "../../engine/elements.ts";
 import { VALUE_TOO_LARGE, WRONG_TYPE } from "../../engine/failures.ts";
-import { elementCount, elementSpace, headerType, type Header } from "../../engine/header.ts";
+import { elementCount, elementSpace, type Header, headerType } from "../../engine/header.ts";
+import { removes } from "../../engine/key-events.ts";
 import { elementSpaceToWrite, EMPTY, findKeyToWrite, storeCollection } from "../../engine/keys.ts";
+import { moveMember } from "../../engine/plans.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { inPieces, mapped, type Work } from "../../engine/work.ts";
-import { moveMember } from "../../engine/plans.ts";
-import { TYPES } from "../../../api/types/table.ts";
 
 export const SET = TYPES.set.code;
 
@@ -134,7 +134,6 @@ export const setCommands: readonly CommandSpec[] = [
     syntax: "key member [member ...]",
     doc: ["set", "1.0.0", "Puts members in and counts the new ones"],
     arity: -3,
-    keys: firstKey,
     keyFlags: ["RW insert"],
     event: "s sadd",
     run: sadd,
@@ -146,7 +145,6 @@ export const setCommands: readonly CommandSpec[] = [
     syntax: "key member [member ...]",
     doc: ["set", "1.0.0", "Takes members out and counts those that were there"],
     arity: -3,
-    keys: firstKey,
     keyFlags: ["RW delete"],
     event: removes("s srem"),
     frees: true,
@@ -173,7 +171,6 @@ export const setCommands: readonly CommandSpec[] = [
     syntax: "key member",
     doc: ["set", "1.0.0", "Tells whether a member is there"],
     arity: 3,
-    keys: firstKey,
     keyFlags: ["RO"],
     run: sismember,
   }),
@@ -184,7 +181,6 @@ export const setCommands: readonly CommandSpec[] = [
     syntax: "key member [member ...]",
     doc: ["set", "6.2.0", "Tells for each member whether it is there"],
     arity: -3,
-    keys: firstKey,
     run: smismember,
   }),
   readCommand({
@@ -194,7 +190,6 @@ export const setCommands: readonly CommandSpec[] = [
     syntax: "key",
     doc: ["set", "1.0.0", "Counts the members"],
     arity: 2,
-    keys: firstKey,
     keyFlags: ["RO"],
     run: scard,
   }),
@@ -205,7 +200,6 @@ export const setCommands: readonly CommandSpec[] = [
     syntax: "key",
     doc: ["set", "1.0.0", "Reads a whole set"],
     arity: 2,
-    keys: firstKey,
     ranges: (records, args, context) => loadWhole(records, context, keyArg(args, 0), SET),
     run: smembers,
   }),

@@ -7,17 +7,17 @@ import type { RecordReader } from "../../../core/records.ts";
 import { Failure } from "../../../core/reply.ts";
 import { countArg, offsetArg, optionName } from "../../engine/arguments.ts";
 import { CANNOT_MERGE } from "../../engine/cannot-merge.ts";
+import { countedKeys } from "../../engine/collection-commands.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
-import { type CommandFacts, firstKey, readCommand, writeCommand } from "../../engine/define.ts";
+import { type CommandFacts, readCommand, writeCommand } from "../../engine/define.ts";
 import { NOTHING_TO_LOAD } from "../../engine/elements.ts";
 import { SYNTAX_ERROR } from "../../engine/failures.ts";
-import type { ShardContext } from "../../engine/shard-state.ts";
 import { type Acts, answering, type Plan } from "../../engine/plans.ts";
+import type { ShardContext } from "../../engine/shard-state.ts";
 import { compareBytes } from "../../engine/tree/page.ts";
 import { atOnce, expectWork, sorted, type Work } from "../../engine/work.ts";
 import type { Scored } from "./arguments.ts";
 import { AGGREGATES, difference, intersection, type Operation, union, type Weighing } from "./combining.ts";
-import { countedKeys } from "../../engine/collection-commands.ts";
 import { openOperands, type Operand, sentOperand } from "./operands.ts";
 import { entriesReply, storing } from "./replies.ts";
 import { parseDouble } from "./scores.ts";
@@ -216,7 +216,6 @@ export const algebraCommands: readonly CommandSpec[] = [
     name: ".zoperand",
     cost: { work: "linear", written: "nothing", reply: "values" },
     arity: 2,
-    keys: firstKey,
     peerVersion: 4,
     ranges: (records, args, context) => openOperands(records, context, args, union.walked).ranges,
     *run(records, args, context) {

@@ -5,13 +5,13 @@ import type { RecordReader } from "../../../core/records.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import { failureOrNull, keyArg } from "../../engine/arguments.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
-import { firstKey, readCommand } from "../../engine/define.ts";
+import { readCommand } from "../../engine/define.ts";
 import { MAX_ELEMENTS, NOTHING_TO_LOAD } from "../../engine/elements.ts";
 import { COUNT_TOO_LARGE } from "../../engine/failures.ts";
-import { parseDraw } from "../hash/random-fields.ts";
 import { matcher, parseStep, stepSize } from "../../engine/scan-steps.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { endsPiece, inPieces, type Work } from "../../engine/work.ts";
+import { parseDraw } from "../hash/random-fields.ts";
 import type { Scored } from "./arguments.ts";
 import { sortedSetRead } from "./define.ts";
 import { entriesReply } from "./replies.ts";
@@ -81,7 +81,6 @@ export const browsingCommands: readonly CommandSpec[] = [
     name: ".zscan",
     cost: { work: "page", written: "nothing", reply: "values" },
     arity: 5,
-    keys: firstKey,
     forClients: true,
     peerVersion: 4,
     validate: (args) => failureOrNull(stepSize(args[2]!)),

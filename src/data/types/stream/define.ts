@@ -5,7 +5,7 @@ import { failureOrNull, optionName } from "../../engine/arguments.ts";
 import { because } from "../../engine/cannot-merge.ts";
 import type { Args, CommandSpec, SubcommandFacts } from "../../engine/contract.ts";
 import type { Cost } from "../../engine/cost.ts";
-import { type CommandFacts, firstKey, readCommand, secondKey, writeCommand } from "../../engine/define.ts";
+import { type CommandFacts, readCommand, secondKey, writeCommand } from "../../engine/define.ts";
 import { failureOf, orFailure, refuse } from "../../engine/refusal.ts";
 import { HELP, helpReply, refuseSubcommand } from "../../engine/subcommands.ts";
 import { isWork, type Work } from "../../engine/work.ts";
@@ -23,7 +23,6 @@ export interface Definition extends CommandFacts {
 }
 
 const described = (definition: Definition) => ({
-  keys: firstKey,
   peerVersion: 4,
   cannotMerge: because("the entries of a stream need one order"),
   validate: (args: Args) => failureOrNull(orFailure(() => definition.check?.(args))),

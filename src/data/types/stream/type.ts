@@ -1,8 +1,6 @@
 /** Streams and their consumer groups (RECORDS.md). */
 import { binaryString } from "../../../core/bytes.ts";
-import type { Failure } from "../../../core/reply.ts";
-import { failureOf } from "../../engine/refusal.ts";
-import type { Work } from "../../engine/work.ts";
+import { unlessRefused } from "../../engine/refusal.ts";
 import type { DataType } from "../descriptor.ts";
 import { addingCommands } from "./adding.ts";
 import { entryCommands } from "./entries.ts";
@@ -27,11 +25,3 @@ export const streamType: DataType<"stream"> = {
       unlessRefused(replaceByStream(records, context, binaryString(key), value)),
   },
 };
-
-function* unlessRefused<T>(work: Work<T>): Work<T | Failure> {
-  try {
-    return yield* work;
-  } catch (error) {
-    return failureOf(error);
-  }
-}

@@ -2,18 +2,18 @@
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import { integerArg, keyArg, optionName } from "../../engine/arguments.ts";
-import { BAD_OFFSET, parseOffset } from "./bits.ts";
 import { CANNOT_MERGE } from "../../engine/cannot-merge.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
-import { firstKey, readCommand, writeCommand } from "../../engine/define.ts";
+import { readCommand, writeCommand } from "../../engine/define.ts";
 import { SYNTAX_ERROR, WRONG_TYPE } from "../../engine/failures.ts";
 import { stringValue } from "../../engine/header.ts";
 import { EMPTY, findKeyToWrite, isString, storeKey } from "../../engine/keys.ts";
 import { fitting, parseInteger } from "../../engine/numbers.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
+import { mapped, type Work } from "../../engine/work.ts";
+import { BAD_OFFSET, parseOffset } from "./bits.ts";
 import { findString } from "./string-operands.ts";
 import { stretchedString } from "./string-parts.ts";
-import { mapped, type Work } from "../../engine/work.ts";
 
 const BAD_TYPE = new Failure(
   "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.",
@@ -148,7 +148,6 @@ export const bitFieldCommands: readonly CommandSpec[] = [
       "key [GET type offset] [OVERFLOW (WRAP|SAT|FAIL)] [SET type offset value] [INCRBY type offset increment]",
     doc: ["bitmap", "3.2.0", "Reads, writes and increments integers in a string, any number of them"],
     arity: -2,
-    keys: firstKey,
     peerVersion: 4,
     event: "$ setbit",
     cannotMerge: CANNOT_MERGE.part,
@@ -165,7 +164,6 @@ export const bitFieldCommands: readonly CommandSpec[] = [
     syntax: "key [GET type offset]",
     doc: ["bitmap", "6.0.0", "Reads integers in a string, any number of them"],
     arity: -2,
-    keys: firstKey,
     peerVersion: 4,
     run(records, args, context) {
       const steps = parseSteps(args, context.maxValueBytes);

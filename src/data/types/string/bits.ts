@@ -2,15 +2,15 @@
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import { failureOrNull, integerArg, keyArg, offsetArg, optionName } from "../../engine/arguments.ts";
-import type { Args, CommandSpec } from "../../engine/contract.ts";
-import { firstKey, readCommand, writeCommand } from "../../engine/define.ts";
 import { CANNOT_MERGE } from "../../engine/cannot-merge.ts";
+import type { Args, CommandSpec } from "../../engine/contract.ts";
+import { readCommand, writeCommand } from "../../engine/define.ts";
 import { SYNTAX_ERROR, WRONG_TYPE } from "../../engine/failures.ts";
 import { bodyOffset, stringValue } from "../../engine/header.ts";
 import { EMPTY, findKey, findKeyToWrite, isString, storeKey } from "../../engine/keys.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
-import { fromBack, resolveSpan, stretchedString } from "./string-parts.ts";
 import { charge, isPieceFull, PIECE, PIECE_BYTES, type Work } from "../../engine/work.ts";
+import { fromBack, resolveSpan, stretchedString } from "./string-parts.ts";
 
 export const BAD_OFFSET = new Failure("ERR bit offset is not an integer or out of range");
 const BAD_BIT = new Failure("ERR bit is not an integer or out of range");
@@ -175,7 +175,6 @@ export const bitCommands: readonly CommandSpec[] = [
     syntax: "key offset bit",
     doc: ["bitmap", "2.2.0", "Writes one bit and answers what it was"],
     arity: 4,
-    keys: firstKey,
     event: "$ setbit",
     cannotMerge: CANNOT_MERGE.part,
     validate: validateOffset,
@@ -188,7 +187,6 @@ export const bitCommands: readonly CommandSpec[] = [
     syntax: "key offset",
     doc: ["bitmap", "2.2.0", "Reads one bit"],
     arity: 3,
-    keys: firstKey,
     validate: validateOffset,
     run: getbit,
   }),
@@ -199,7 +197,6 @@ export const bitCommands: readonly CommandSpec[] = [
     syntax: "key [start end [BYTE|BIT]]",
     doc: ["bitmap", "2.6.0", "Tells how many bits are 1"],
     arity: -2,
-    keys: firstKey,
     run: bitcount,
   }),
   readCommand({
@@ -209,7 +206,6 @@ export const bitCommands: readonly CommandSpec[] = [
     syntax: "key bit [start [end [BYTE|BIT]]]",
     doc: ["bitmap", "2.8.7", "Tells where the first 0 or 1 is"],
     arity: -3,
-    keys: firstKey,
     validate: (args) => failureOrNull(parseBitposBit(args[1]!)),
     run: bitpos,
   }),

@@ -3,9 +3,9 @@ import { binaryBytes } from "../../../core/bytes.ts";
 import type { RecordWriter } from "../../../core/records.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import { failureOrNull, integerArg, keyArg } from "../../engine/arguments.ts";
-import type { Args, CommandSpec } from "../../engine/contract.ts";
-import { firstKey, writeCommand } from "../../engine/define.ts";
 import { CANNOT_MERGE } from "../../engine/cannot-merge.ts";
+import type { Args, CommandSpec } from "../../engine/contract.ts";
+import { writeCommand } from "../../engine/define.ts";
 import {
   NOT_A_FLOAT,
   NOT_AN_INTEGER,
@@ -16,7 +16,7 @@ import {
 import { bodyOffset, stringValue } from "../../engine/header.ts";
 import { findKeyToWrite, isString, storeText } from "../../engine/keys.ts";
 import { addLongDoubles, formatLongDouble, parseLongDouble, ZERO } from "../../engine/long-double.ts";
-import { addIntegers, LONG_MIN, parseInteger, type Int } from "../../engine/numbers.ts";
+import { addIntegers, type Int, LONG_MIN, parseInteger } from "../../engine/numbers.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 
 const DECREMENT_OVERFLOW = new Failure("ERR decrement would overflow");
@@ -75,7 +75,6 @@ export const counterCommands: readonly CommandSpec[] = [
     syntax: "key",
     doc: ["string", "1.0.0", "Adds 1 to a counter"],
     arity: 2,
-    keys: firstKey,
     event: "$ incrby",
     run: (r, args, c) => addToKey(r, args, c, 1),
   }),
@@ -86,7 +85,6 @@ export const counterCommands: readonly CommandSpec[] = [
     syntax: "key",
     doc: ["string", "1.0.0", "Takes 1 from a counter"],
     arity: 2,
-    keys: firstKey,
     event: "$ incrby",
     run: (r, args, c) => addToKey(r, args, c, -1),
   }),
@@ -97,7 +95,6 @@ export const counterCommands: readonly CommandSpec[] = [
     syntax: "key amount",
     doc: ["string", "1.0.0", "Adds a whole number to a counter"],
     arity: 3,
-    keys: firstKey,
     event: "$ incrby",
     validate: (args) => failureOrNull(integerArg(args[1]!)),
     run: incrby,
@@ -109,7 +106,6 @@ export const counterCommands: readonly CommandSpec[] = [
     syntax: "key amount",
     doc: ["string", "1.0.0", "Takes a whole number from a counter"],
     arity: 3,
-    keys: firstKey,
     event: "$ incrby",
     validate: (args) => failureOrNull(parseDecrement(args[1]!)),
     run: decrby,
@@ -121,7 +117,6 @@ export const counterCommands: readonly CommandSpec[] = [
     syntax: "key amount",
     doc: ["string", "2.6.0", "Adds a decimal number to a counter"],
     arity: 3,
-    keys: firstKey,
     event: "$ incrbyfloat",
     cannotMerge: CANNOT_MERGE.floats("INCRBY"),
     run: incrbyfloat,

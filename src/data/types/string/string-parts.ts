@@ -2,11 +2,11 @@
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import { failureOrNull, integerArg, keyArg, offsetArg } from "../../engine/arguments.ts";
-import type { Args, CommandSpec } from "../../engine/contract.ts";
-import { firstKey, readCommand, writeCommand } from "../../engine/define.ts";
 import { CANNOT_MERGE } from "../../engine/cannot-merge.ts";
+import type { Args, CommandSpec } from "../../engine/contract.ts";
+import { readCommand, writeCommand } from "../../engine/define.ts";
 import { VALUE_TOO_LARGE, WRONG_TYPE } from "../../engine/failures.ts";
-import { bodyOffset, expireAt, newHeader, STRING, stringValue, type Header } from "../../engine/header.ts";
+import { bodyOffset, expireAt, type Header, newHeader, STRING, stringValue } from "../../engine/header.ts";
 import { EMPTY, findKey, findKeyToWrite, isString, storeKey } from "../../engine/keys.ts";
 import { clampToSafe, type Int } from "../../engine/numbers.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
@@ -110,7 +110,6 @@ export const stringPartCommands: readonly CommandSpec[] = [
     syntax: "key value",
     doc: ["string", "2.0.0", "Extends a string at its end"],
     arity: 3,
-    keys: firstKey,
     keyFlags: ["RW insert"],
     event: "$ append",
     cannotMerge: CANNOT_MERGE.part,
@@ -123,7 +122,6 @@ export const stringPartCommands: readonly CommandSpec[] = [
     syntax: "key offset value",
     doc: ["string", "2.2.0", "Writes bytes at an offset, padding with zeros up to it"],
     arity: 4,
-    keys: firstKey,
     keyFlags: ["RW update"],
     event: "$ setrange",
     cannotMerge: CANNOT_MERGE.part,
@@ -137,7 +135,6 @@ export const stringPartCommands: readonly CommandSpec[] = [
     syntax: "key start end",
     doc: ["string", "2.4.0", "Reads the bytes between two offsets, both included"],
     arity: 4,
-    keys: firstKey,
     validate: validateSpan,
     run: getrange,
   }),
@@ -148,7 +145,6 @@ export const stringPartCommands: readonly CommandSpec[] = [
     syntax: "key start end",
     doc: ["string", "1.0.0", "An older name of GETRANGE"],
     arity: 4,
-    keys: firstKey,
     validate: validateSpan,
     run: getrange,
   }),

@@ -3,18 +3,10 @@ import { binaryString } from "../../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Failure, OK, type Reply } from "../../../core/reply.ts";
 import { failureOrNull, keyArg, optionName } from "../../engine/arguments.ts";
-import type { Args, CommandSpec } from "../../engine/contract.ts";
-import {
-  allKeys,
-  everyOtherKey,
-  firstKey,
-  readCommand,
-  writeCommand,
-  type CommandFacts,
-} from "../../engine/define.ts";
 import { because, CANNOT_MERGE } from "../../engine/cannot-merge.ts";
-import { setsString } from "../../engine/key-events.ts";
-import { EXPIRY_UNITS, positiveExpireMoment, type ExpiryUnit } from "../../engine/expiry-time.ts";
+import type { Args, CommandSpec } from "../../engine/contract.ts";
+import { allKeys, type CommandFacts, everyOtherKey, readCommand, writeCommand } from "../../engine/define.ts";
+import { EXPIRY_UNITS, type ExpiryUnit, positiveExpireMoment } from "../../engine/expiry-time.ts";
 import { VALUE_TOO_LARGE, WRONG_TYPE, wrongArity } from "../../engine/failures.ts";
 import {
   bodyOffset,
@@ -24,6 +16,7 @@ import {
   stringValue,
   withExpiry,
 } from "../../engine/header.ts";
+import { setsString } from "../../engine/key-events.ts";
 import {
   findKey,
   findKeyToReplace,
@@ -33,11 +26,11 @@ import {
   storeKey,
   storeString,
 } from "../../engine/keys.ts";
+import { setAll, setAllIfAbsent } from "../../engine/plans.ts";
 import { CHECKS_ITSELF } from "../../engine/protected-keys.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { inPieces, valuesOf, type Work } from "../../engine/work.ts";
 import { parseStringOptions } from "./string-options.ts";
-import { setAll, setAllIfAbsent } from "../../engine/plans.ts";
 
 /** What GET answers for this header. */
 function valueReply(header: Header | undefined): Uint8Array | null | Failure {
@@ -153,7 +146,6 @@ function setExpiring(unit: ExpiryUnit, facts: CommandFacts): CommandSpec {
     ...facts,
     cost: { work: "constant", written: "arguments", reply: "small" },
     arity: 4,
-    keys: firstKey,
     keyFlags: ["OW update"],
     event: setsString,
     validate: (args) => validateDuration(args[1]!, unit, name),
@@ -260,7 +252,6 @@ export const stringCommands: readonly CommandSpec[] = [
     syntax: "key",
     doc: ["string", "1.0.0", "Reads a string"],
     arity: 2,
-    keys: firstKey,
     run: get,
   }),
   readCommand({
@@ -270,7 +261,6 @@ export const stringCommands: readonly CommandSpec[] = [
     syntax: "key",
     doc: ["string", "2.2.0", "Counts the bytes of a string"],
     arity: 2,
-    keys: firstKey,
     keyFlags: ["RO"],
     run: strlen,
   }),
@@ -292,7 +282,6 @@ export const stringCommands: readonly CommandSpec[] = [
     syntax: "key value [NX|XX] [GET] [EX seconds|PX ms|EXAT unix-seconds|PXAT unix-ms|KEEPTTL]",
     doc: ["string", "1.0.0", "Writes a string, replacing whatever the key held"],
     arity: -3,
-    keys: firstKey,
     keyFlags: ["OW update"],
     event: setsString,
     cannotMerge: whySetCannotMerge,
@@ -307,7 +296,6 @@ export const stringCommands: readonly CommandSpec[] = [
     syntax: "key value",
     doc: ["string", "1.0.0", "Writes a string unless the key is taken"],
     arity: 3,
-    keys: firstKey,
     keyFlags: ["OW insert"],
     event: "$ set",
     cannotMerge: CANNOT_MERGE.first,
@@ -332,7 +320,6 @@ export const stringCommands: readonly CommandSpec[] = [
     syntax: "key value",
     doc: ["string", "1.0.0", "Swaps a string for another and answers the old one"],
     arity: 3,
-    keys: firstKey,
     event: "$ set",
     cannotMerge: CANNOT_MERGE.previous,
     run: getset,
@@ -344,7 +331,6 @@ export const stringCommands: readonly CommandSpec[] = [
     syntax: "key",
     doc: ["string", "6.2.0", "Reads a string and removes it"],
     arity: 2,
-    keys: firstKey,
     keyFlags: ["RW access delete"],
     cannotMerge: CANNOT_MERGE.previous,
     frees: true,
@@ -357,7 +343,6 @@ export const stringCommands: readonly CommandSpec[] = [
     syntax: "key [EX seconds|PX ms|EXAT unix-seconds|PXAT unix-ms|PERSIST]",
     doc: ["string", "6.2.0", "Reads a string and changes how long it lives"],
     arity: -2,
-    keys: firstKey,
     event: ({ gone, expires }) => [gone ? "g del" : expires ? "g expire" : "g persist"],
     cannotMerge: because("it is a read and a write", "use GET and EXPIRE"),
     validate: (args) => failureOrNull(parseStringOptions(args, 1, "getex")),

@@ -5,17 +5,17 @@ import { fixedText } from "../../../../core/double-text.ts";
 import type { RecordReader } from "../../../../core/records.ts";
 import { Coordinate, Double, Failure, NULL_ARRAY, type Reply } from "../../../../core/reply.ts";
 import { optionName } from "../../../engine/arguments.ts";
+import { afterKey } from "../../../engine/collection-commands.ts";
 import type { Args, CommandSpec } from "../../../engine/contract.ts";
-import { type CommandFacts, firstKey, readCommand, writeCommand } from "../../../engine/define.ts";
+import { type CommandFacts, readCommand, writeCommand } from "../../../engine/define.ts";
 import { SYNTAX_ERROR } from "../../../engine/failures.ts";
 import type { ShardContext } from "../../../engine/shard-state.ts";
+import { mapped, type Work } from "../../../engine/work.ts";
 import { type Addition, parseAddFlags } from "../arguments.ts";
-import { afterKey } from "../../../engine/collection-commands.ts";
 import { sortedSetRead, sortedSetWrite } from "../define.ts";
 import { add } from "../members.ts";
 import { storingAnswer } from "../replies.ts";
 import { openSortedSet, replaceBySortedSet } from "../sorted-set.ts";
-import { mapped, type Work } from "../../../engine/work.ts";
 import { parsePoint, parseSearch, parseUnit, type Search, type SearchForm } from "./arguments.ts";
 import { geohashText, pointOf, scoreOf } from "./geohash.ts";
 import { type Found, search } from "./search.ts";
@@ -93,7 +93,6 @@ const reading = (form: Form): CommandSpec =>
   readCommand({
     ...form,
     cost: { work: "linear", written: "nothing", reply: "values" },
-    keys: firstKey,
     peerVersion: 4,
     run: (records, args, context) => runSearch(form, records, args, context),
   });
@@ -237,7 +236,6 @@ export const geoCommands: readonly CommandSpec[] = [
     name: ".geosearch",
     cost: { work: "linear", written: "nothing", reply: "values" },
     arity: -3,
-    keys: firstKey,
     peerVersion: 4,
     run(records, args, context) {
       const form = SEARCHES.find(({ name }) => name === binaryString(args.at(-1)!));

@@ -5,14 +5,14 @@ import { Failure, OK } from "../../../../core/reply.ts";
 import { keyArg } from "../../../engine/arguments.ts";
 import { CANNOT_MERGE } from "../../../engine/cannot-merge.ts";
 import type { Args, CommandSpec } from "../../../engine/contract.ts";
-import { allKeys, firstKey, readCommand, writeCommand } from "../../../engine/define.ts";
+import { allKeys, readCommand, writeCommand } from "../../../engine/define.ts";
 import { VALUE_TOO_LARGE } from "../../../engine/failures.ts";
 import { bodyOffset, expireAt, newHeader, STRING } from "../../../engine/header.ts";
 import { findKeyToWrite, storeKey } from "../../../engine/keys.ts";
-import type { ShardContext } from "../../../engine/shard-state.ts";
-import { findString, findStrings, type Operand, withStrings } from "../string-operands.ts";
 import { answering } from "../../../engine/plans.ts";
+import type { ShardContext } from "../../../engine/shard-state.ts";
 import { atOnce, charge, isPieceFull, mapped, type Work } from "../../../engine/work.ts";
+import { findString, findStrings, type Operand, withStrings } from "../string-operands.ts";
 import { estimate, observe, REGISTERS } from "./estimate.ts";
 import {
   cachedCount,
@@ -94,7 +94,6 @@ export const hyperLogLogCommands: readonly CommandSpec[] = [
     syntax: "key [element [element ...]]",
     doc: ["hyperloglog", "2.8.9", "Counts elements in a sketch of at most 12 KiB"],
     arity: -2,
-    keys: firstKey,
     keyFlags: ["RW insert"],
     peerVersion: 4,
     event: "$ pfadd",
