@@ -2,7 +2,7 @@
 import { binaryString } from "../../core/bytes.ts";
 import type { RecordWriter } from "../../core/records.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
-import { keyArg, optionName } from "../engine/arguments.ts";
+import { failureOrNull, keyArg, optionName } from "../engine/arguments.ts";
 import type { Args, CommandSpec } from "../engine/contract.ts";
 import { type CommandFacts, readCommand, writeCommand } from "../engine/define.ts";
 import { expireMoment, EXPIRY_UNITS, type ExpiryUnit } from "../engine/expiry-time.ts";
@@ -51,36 +51,24 @@ function expireCommand(unit: ExpiryUnit, facts: CommandFacts): CommandSpec {
     keyFlags: ["RW update"],
     event: "g expire",
     frees: true,
-    validate(args) {
+    validate: (args) =>
+      failureOrNull(parseConditions(args)) ?? failureOrNull(expireMoment(args[1]!, unit, 0, name)),
+    run(records, args, context) {
       const conditions = parseConditions(args);
       if (conditions instanceof Failure) return conditions;
-      const moment = expireMoment(args[1]!, unit, 0, name);
-      return moment instanceof Failure ? moment : null;
+      const moment = expireMoment(args[1]!, unit, context.time, name);
+      if (moment instanceof Failure) return moment;
+      const key = keyArg(args, 0);
+      const header = findKeyToWrite(records, context, key);
+      const refusal = header && dataTypeOf(headerType(header)).whyNoExpiry;
+      if (refusal) return refusal;
+      if (header === undefined) return 0;
+      if (!permits(conditions, moment, expiryInEffect(records, context, key, header))) return 0;
+      if (moment <= context.time) removeKey(records, context, key, header);
+      else storeKey(records, context, key, header, withExpiry(header, context.version, moment), unit);
+      return 1;
     },
-    run: (records, args, context) => expire(records, args, context, name, unit),
   });
-}
-
-function expire(
-  records: RecordWriter,
-  args: Args,
-  context: ShardContext,
-  name: string,
-  unit: ExpiryUnit,
-): Reply {
-  const conditions = parseConditions(args);
-  if (conditions instanceof Failure) return conditions;
-  const moment = expireMoment(args[1]!, unit, context.time, name);
-  if (moment instanceof Failure) return moment;
-  const key = keyArg(args, 0);
-  const header = findKeyToWrite(records, context, key);
-  const refusal = header && dataTypeOf(headerType(header)).whyNoExpiry;
-  if (refusal) return refusal;
-  if (header === undefined) return 0;
-  if (!permits(conditions, moment, expiryInEffect(records, context, key, header))) return 0;
-  if (moment <= context.time) removeKey(records, context, key, header);
-  else storeKey(records, context, key, header, withExpiry(header, context.version, moment), unit);
-  return 1;
 }
 
 function persist(records: RecordWriter, args: Args, context: ShardContext): Reply {
@@ -91,11 +79,17 @@ function persist(records: RecordWriter, args: Args, context: ShardContext): Repl
   return 1;
 }
 
-const NO_KEY = -2;
-const NO_EXPIRY = -1;
+/** The reply of TTL and its family for a missing key. */
+export const NO_KEY = -2;
 
-/** TTL and its family: -2 without the key, -1 without an expiry. Seconds are rounded to the nearest. */
-function ttlCommand({ seconds, absolute }: ExpiryUnit, facts: CommandFacts): CommandSpec {
+/** Their reply for a key that expires at `moment`; -1 if that is 0. Seconds are rounded to the nearest. */
+export function ttlReply({ seconds, absolute }: ExpiryUnit, moment: number, now: number): number {
+  if (moment === 0) return -1;
+  const milliseconds = absolute ? moment : Math.max(moment - now, 0);
+  return seconds ? Math.floor((milliseconds + 500) / 1000) : milliseconds;
+}
+
+function ttlCommand(unit: ExpiryUnit, facts: CommandFacts): CommandSpec {
   return readCommand({
     ...facts,
     cost: { work: "constant", written: "nothing", reply: "small" },
@@ -105,10 +99,7 @@ function ttlCommand({ seconds, absolute }: ExpiryUnit, facts: CommandFacts): Com
       const key = keyArg(args, 0);
       const header = findKey(records, context, key);
       if (header === undefined) return NO_KEY;
-      const moment = expiryInEffect(records, context, key, header);
-      if (moment === 0) return NO_EXPIRY;
-      const milliseconds = absolute ? moment : Math.max(moment - context.clock, 0);
-      return seconds ? Math.floor((milliseconds + 500) / 1000) : milliseconds;
+      return ttlReply(unit, expiryInEffect(records, context, key, header), context.clock);
     },
   });
 }

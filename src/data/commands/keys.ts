@@ -5,7 +5,7 @@ import { Failure, OK, type Reply, Status } from "../../core/reply.ts";
 import { keyArg } from "../engine/arguments.ts";
 import { CANNOT_MERGE } from "../engine/cannot-merge.ts";
 import type { Args, CommandSpec } from "../engine/contract.ts";
-import { allKeys, firstTwoKeys, readCommand, writeCommand } from "../engine/define.ts";
+import { allKeys, type CommandFacts, firstTwoKeys, readCommand, writeCommand } from "../engine/define.ts";
 import { NO_SUCH_KEY } from "../engine/failures.ts";
 import { expireAt, headerType, typeName, withExpiry } from "../engine/header.ts";
 import { renames } from "../engine/key-events.ts";
@@ -71,56 +71,47 @@ function move(records: RecordWriter, args: Args, context: ShardContext, replace:
   return true;
 }
 
-export const keyspaceCommands: readonly CommandSpec[] = [
+const delCommand = (facts: CommandFacts): CommandSpec =>
   writeCommand({
+    ...facts,
+    cost: { work: "arguments", written: "arguments", reply: "small" },
+    syntax: "key [key ...]",
+    arity: -2,
+    keys: allKeys,
+    keyFlags: ["RM delete"],
+    frees: true,
+    acrossShards: "sum",
+    run: del,
+  });
+
+const existsCommand = (facts: CommandFacts): CommandSpec =>
+  readCommand({
+    ...facts,
+    cost: { work: "arguments", written: "nothing", reply: "small" },
+    syntax: "key [key ...]",
+    arity: -2,
+    keys: allKeys,
+    keyFlags: ["RO"],
+    acrossShards: "sum",
+    run: exists,
+  });
+
+export const keyspaceCommands: readonly CommandSpec[] = [
+  delCommand({
     id: 80,
     name: "del",
-    cost: { work: "arguments", written: "arguments", reply: "small" },
-    syntax: "key [key ...]",
     doc: ["generic", "1.0.0", "Removes keys and counts those that were there"],
-    arity: -2,
-    keys: allKeys,
-    keyFlags: ["RM delete"],
-    frees: true,
-    acrossShards: "sum",
-    run: del,
   }),
-  writeCommand({
-    id: 81,
-    name: "unlink",
-    cost: { work: "arguments", written: "arguments", reply: "small" },
-    syntax: "key [key ...]",
-    doc: ["generic", "4.0.0", "The same as DEL"],
-    arity: -2,
-    keys: allKeys,
-    keyFlags: ["RM delete"],
-    frees: true,
-    acrossShards: "sum",
-    run: del,
-  }),
-  readCommand({
+  delCommand({ id: 81, name: "unlink", doc: ["generic", "4.0.0", "The same as DEL"] }),
+  existsCommand({
     id: 82,
     name: "exists",
-    cost: { work: "arguments", written: "nothing", reply: "small" },
-    syntax: "key [key ...]",
     doc: ["generic", "1.0.0", "Counts how many of the keys are there"],
-    arity: -2,
-    keys: allKeys,
-    keyFlags: ["RO"],
-    acrossShards: "sum",
-    run: exists,
   }),
-  readCommand({
+  existsCommand({
     id: 83,
     name: "touch",
-    cost: { work: "arguments", written: "nothing", reply: "small" },
-    syntax: "key [key ...]",
     doc: ["generic", "3.2.1", "The same as EXISTS: reads leave no trace"],
-    arity: -2,
-    keys: allKeys,
-    keyFlags: ["RO"],
-    acrossShards: "sum",
-    run: exists,
   }),
   readCommand({
     id: 84,

@@ -8,7 +8,7 @@ import { readCommand, writeCommand } from "../engine/define.ts";
 import { loadWhole } from "../engine/elements.ts";
 import { SYNTAX_ERROR, untilNul, WRONG_TYPE } from "../engine/failures.ts";
 import { headerType } from "../engine/header.ts";
-import { EMPTY, findKey } from "../engine/keys.ts";
+import { clearKey, EMPTY, findKey } from "../engine/keys.ts";
 import { answering, type Plan, type Words } from "../engine/plans.ts";
 import type { ShardContext } from "../engine/shard-state.ts";
 import { compareBytes } from "../engine/tree/page.ts";
@@ -19,7 +19,7 @@ import { SET } from "../types/set/sets.ts";
 import { parseDouble } from "../types/sorted-set/scores.ts";
 import { SORTED_SET } from "../types/sorted-set/sorted-set.ts";
 import { dataTypeOf } from "../types/table.ts";
-import { clearKey, stringsOf } from "../types/value.ts";
+import { stringsOf } from "../types/value.ts";
 import { type Cell, lookUp, parsePattern, type Pattern } from "./sort-patterns.ts";
 
 const NOT_NUMBERS = new Failure("ERR One or more scores can't be converted into double");

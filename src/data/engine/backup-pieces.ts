@@ -5,13 +5,14 @@
  *
  * Byte strings are length-prefixed.
  */
-import { binaryBytes, ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
-import { readList } from "../../core/fields.ts";
+import { binaryBytes, ByteReader, ByteWriter } from "../../core/bytes.ts";
+import { readList, writeList } from "../../core/fields.ts";
 import { hash64 } from "../../core/hash64.ts";
 import type { LoadedRecord } from "../../core/records.ts";
 import { Failure } from "../../core/reply.ts";
 import { keyArg } from "./arguments.ts";
 import type { Args } from "./contract.ts";
+import { unlessMalformed } from "./failures.ts";
 
 export interface Piece {
   readonly key: string;
@@ -31,13 +32,20 @@ export function linkTo({ elements }: Pick<Piece, "elements">): string {
   return `${high}.${low}`;
 }
 
+/** Keys that move between shards encode their records in the same way. */
+export function writeRecord(writer: ByteWriter, { id, value }: LoadedRecord): void {
+  writer.binary(id);
+  writer.bytes(value);
+}
+
+export const readRecord = (reader: ByteReader): LoadedRecord => ({
+  id: reader.binary(),
+  value: reader.bytes(),
+});
+
 export function writePiece(writer: ByteWriter, { follows, elements, header }: Piece): void {
   writer.binary(follows);
-  writer.varint(elements.length);
-  for (const { id, value } of elements) {
-    writer.binary(id);
-    writer.bytes(value);
-  }
+  writeList(writer, elements, writeRecord);
   writer.u8(header === null ? 0 : 1);
   if (header !== null) writer.bytes(header);
 }
@@ -45,21 +53,18 @@ export function writePiece(writer: ByteWriter, { follows, elements, header }: Pi
 export const readPiece = (reader: ByteReader, key: string): Piece => ({
   key,
   follows: reader.binary(),
-  elements: readList(reader, () => ({ id: reader.binary(), value: reader.bytes() })),
+  elements: readList(reader, readRecord),
   header: reader.u8() === 0 ? null : reader.bytes(),
 });
 
 /** The pieces of `.restore`, each as `check` returns it, which may throw `CodecError`. */
 export function piecesOf<T>(args: Args, check: (piece: Piece) => T): T[] | Failure {
-  const pieces: T[] = [];
-  try {
+  return unlessMalformed("a key of a backup", () => {
+    const pieces: T[] = [];
     for (let at = 2; at + 1 < args.length; at += 2)
       pieces.push(check(readPiece(new ByteReader(args[at + 1]!), keyArg(args, at))));
-  } catch (error) {
-    if (error instanceof CodecError) return new Failure(`ERR not a key of a backup: ${error.message}`);
-    throw error;
-  }
-  return pieces;
+    return pieces;
+  });
 }
 
 /**

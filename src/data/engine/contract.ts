@@ -8,8 +8,8 @@ import type { Failure, Reply } from "../../core/reply.ts";
 import type { Blocking } from "./blocking.ts";
 import type { Cost } from "./cost.ts";
 import type { EventRule, KeyEventName } from "./key-events.ts";
-import type { Task, Work } from "./work.ts";
 import type { Plan } from "./plans.ts";
+import type { Task, Work } from "./work.ts";
 
 /** Arguments of a command without its name. Views: a command that stores one copies it. */
 export type Args = readonly Uint8Array[];
@@ -160,6 +160,9 @@ export interface WriteCommand extends CommandBase {
 }
 
 export type CommandSpec = ReadCommand | WriteCommand;
+
+/** Looks a command up by name; for commands that run others, and so cannot import the table that lists them. */
+export type FindCommand = (name: string) => CommandSpec | undefined;
 
 export interface CommandCall {
   readonly spec: CommandSpec;

@@ -1,11 +1,21 @@
-/** Loads whole collections, up to a size limit. Beyond the limit a client must page with SSCAN or HSCAN. */
+/** Finds collections, and loads them whole up to a size limit. Beyond it a client must page with SSCAN or HSCAN. */
 import { binaryBytes } from "../../core/bytes.ts";
-import type { LoadedRange, LoadedRecord, RangeRequest, RecordReader } from "../../core/records.ts";
-import { Failure } from "../../core/reply.ts";
+import type {
+  LoadedRange,
+  LoadedRecord,
+  RangeRequest,
+  RecordReader,
+  RecordWriter,
+} from "../../core/records.ts";
+import { Failure, type Reply } from "../../core/reply.ts";
+import { keyArg } from "./arguments.ts";
+import type { Args } from "./contract.ts";
+import { Draft } from "./draft.ts";
 import { COLLECTION_TOO_LARGE, WRONG_TYPE } from "./failures.ts";
 import { elementCount, elementSpace, type Header, headerType, typeFacts } from "./header.ts";
-import { findKey } from "./keys.ts";
+import { elementSpaceToWrite, findKey, findKeyToWrite } from "./keys.ts";
 import type { ShardContext } from "./shard-state.ts";
+import type { Work } from "./work.ts";
 
 /** No command reads more elements than this at once. */
 export const MAX_ELEMENTS = 1_000_000;
@@ -22,6 +32,33 @@ export function findCollection(
   const header = findKey(records, context, key);
   return header === undefined || headerType(header) === type ? header : WRONG_TYPE;
 }
+
+/** Like `findCollection`, for writes: an expired key is physically removed first. */
+export function findCollectionToWrite(
+  records: RecordWriter,
+  context: ShardContext,
+  key: string,
+  type: number,
+): Header | undefined | Failure {
+  const header = findKeyToWrite(records, context, key);
+  return header === undefined || headerType(header) === type ? header : WRONG_TYPE;
+}
+
+/** The number of element records; 0 for a missing key. */
+export const sizeOf = (header: Header | undefined): number =>
+  header === undefined ? 0 : elementCount(header);
+
+/** A draft of the collection's elements; for a missing key, of those that the command may create. */
+export const draftOf = (records: RecordReader, context: ShardContext, header: Header | undefined): Draft =>
+  new Draft(records, elementSpaceToWrite(context, header), sizeOf(header));
+
+/** Builds the `run` of a read of the collection under the first key, which refuses keys of other types. */
+export const readsCollection =
+  (type: number, read: (header: Header | undefined, records: RecordReader, args: Args) => Reply | Work) =>
+  (records: RecordReader, args: Args, context: ShardContext): Reply | Work => {
+    const header = findCollection(records, context, keyArg(args, 0), type);
+    return header instanceof Failure ? header : read(header, records, args);
+  };
 
 export function wholeCollection(header: Header): RangeRequest {
   return {

@@ -1,7 +1,8 @@
 /** Error replies, with Redis 7.0's texts or from Kvorum's error table. Constant replies are shared. */
 import { tooLarge } from "../../api/too-large.ts";
+import { CodecError } from "../../core/bytes.ts";
+import { type ErrorCode, ERRORS, hintFor } from "../../core/errors.ts";
 import { Failure } from "../../core/reply.ts";
-import { ERRORS, type ErrorCode, hintFor } from "../../core/errors.ts";
 
 export const WRONG_TYPE = new Failure("WRONGTYPE Operation against a key holding the wrong kind of value");
 export const SYNTAX_ERROR = new Failure("ERR syntax error");
@@ -26,6 +27,16 @@ export function invalidExpireTime(command: string): Failure {
 
 export function outsideRange(min: string, max: string): Failure {
   return new Failure(`ERR value is out of range, value must between ${min} and ${max}`);
+}
+
+/** Returns what `decode` does, or for a `CodecError` the failure "ERR not `what`". */
+export function unlessMalformed<T>(what: string, decode: () => T): T | Failure {
+  try {
+    return decode();
+  } catch (error) {
+    if (error instanceof CodecError) return new Failure(`ERR not ${what}: ${error.message}`);
+    throw error;
+  }
 }
 
 /** A client's own word inside an error text, as Redis prints it: up to the first NUL, without line breaks. */

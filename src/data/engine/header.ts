@@ -3,10 +3,10 @@
  * Headers are read in place: the functions take the record itself, so a GET parses two bytes and copies
  * nothing.
  */
+import { ALL_TYPES, type NamedType, type TypeName, TYPES } from "../../api/types/table.ts";
 import { readU64, writeU64 } from "../../core/big-endian.ts";
 import { binaryBytes } from "../../core/bytes.ts";
 import { allocate } from "./slab.ts";
-import { ALL_TYPES, type NamedType, type TypeName, TYPES } from "../../api/types/table.ts";
 
 /** A string is its header alone. All other types are collections, which have their own element space. */
 export const STRING = TYPES.string.code;
@@ -30,11 +30,6 @@ export type Header = Uint8Array;
 
 export function headerType(header: Header): number {
   return header[0]! & TYPE_MASK;
-}
-
-/** Whether a header's first byte denotes a string without an expiry, which has no other records. */
-export function isPlainString(firstByte: number): boolean {
-  return firstByte === STRING;
 }
 
 /** Undefined if a newer version wrote the header. */

@@ -16,10 +16,10 @@
  * decoded only for readers. As objects that survive a few thousand writes, they would cost more in garbage
  * collection than all the rest of a write.
  */
-import { binaryString } from "../../core/bytes.ts";
-import { bodyOffset, copyOf, type Header, isCollection, stringValue } from "./header.ts";
 import { readU32, writeU32 } from "../../core/big-endian.ts";
+import { binaryString } from "../../core/bytes.ts";
 import type { Crossing } from "../../core/crossings.ts";
+import { bodyOffset, copyOf, type Header, isCollection, stringValue } from "./header.ts";
 
 /** The cause of a key's change, for watchers that request it. */
 export interface ChangeCause {
@@ -77,8 +77,6 @@ const KIND = { set: 0, setWithHeader: 1, delete: 2, expire: 3, flush: 4 } as con
 /** Enough for the length, revision and count of an event, and for kind and lengths of a change. */
 const EVENT_HEADER_BYTES = 20;
 const CHANGE_HEADER_BYTES = 14;
-/** A history that remembers only that keys came and went is bounded as well. */
-const FLUSH_BYTES = CHANGE_HEADER_BYTES;
 
 /**
  * A block of encoded events.
@@ -285,7 +283,7 @@ export class History {
     }
     if (only !== null) this.#keepOnly();
     if (this.#pending.size === 0 && !this.#flushed) return;
-    let bytes = EVENT_HEADER_BYTES + (this.#flushed ? FLUSH_BYTES : 0);
+    let bytes = EVENT_HEADER_BYTES + (this.#flushed ? CHANGE_HEADER_BYTES : 0);
     let valueBytes = 0;
     for (const [key, state] of this.#pending) {
       bytes += CHANGE_HEADER_BYTES + key.length;

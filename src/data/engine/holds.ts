@@ -1,9 +1,9 @@
 /** Tracks which transactions hold which keys, and finds conflicts with other claims. */
 import { binaryString } from "../../core/bytes.ts";
-import { textOfKey } from "./failures.ts";
-import type { Operation } from "./batch.ts";
-import type { Claim } from "./transaction-steps.ts";
+import { callsOf, type Operation } from "./batch.ts";
 import type { CommandCall } from "./contract.ts";
+import { textOfKey } from "./failures.ts";
+import type { Claim } from "./transaction-steps.ts";
 
 export const NO_CLAIM: Claim = { reads: [], writes: [] };
 
@@ -12,8 +12,7 @@ const EVERYTHING: Claim = { reads: [], writes: [] };
 
 /** The keys that have to be free for the operation. */
 export function claimOf(operation: Operation): Claim {
-  const isWhole = operation.kind === "transaction" ? operation.calls.some(takesShard) : takesShard(operation);
-  return isWhole ? EVERYTHING : namedKeys(operation);
+  return callsOf(operation).some(takesShard) ? EVERYTHING : namedKeys(operation);
 }
 
 const takesShard = ({ spec }: CommandCall): boolean =>
@@ -35,7 +34,7 @@ export function namedKeys(operation: Operation): Claim {
     }
     for (const { key } of watched) reads.push(binaryString(key));
   }
-  for (const { spec, args } of operation.kind === "transaction" ? operation.calls : [operation]) {
+  for (const { spec, args } of callsOf(operation)) {
     for (const at of spec.keys(args)) (spec.access === "read" ? reads : writes).push(binaryString(args[at]!));
   }
   return reads.length + writes.length === 0 ? NO_CLAIM : { reads, writes };

@@ -6,22 +6,21 @@ import type { RecordReader, RecordWriter } from "../../core/records.ts";
 import type { ExpiryUnit } from "./expiry-time.ts";
 import {
   bodyOffset,
+  type CollectionType,
   elementSpace,
   expireAt,
   expiryId,
+  type Header,
   headerType,
   headerVersion,
   indexedTypeOf,
   indexSpaceOf,
   isCollection,
-  isPlainString,
   newCollectionHeader,
   newElementSpace,
   newHeader,
   STRING,
   withCount,
-  type CollectionType,
-  type Header,
 } from "./header.ts";
 import { reachedSince } from "./rewinds.ts";
 import type { ShardContext } from "./shard-state.ts";
@@ -57,7 +56,7 @@ export function findKeyToReplace(
   key: string,
 ): Header | undefined {
   const first = records.firstByte(context.shard.keySpace, key);
-  if (isPlainString(first)) return SOME_STRING;
+  if (first === STRING) return SOME_STRING;
   return first < 0 ? undefined : findKeyToWrite(records, context, key);
 }
 
@@ -83,12 +82,17 @@ export function removeKey(records: RecordWriter, context: ShardContext, key: str
   forgetKey(records, context, key, header);
 }
 
+/** Removes the key, if it exists. */
+export function clearKey(records: RecordWriter, context: ShardContext, key: string): void {
+  const old = findKeyToReplace(records, context, key);
+  if (old !== undefined) removeKey(records, context, key, old);
+}
+
 /** Like `removeKey`, for a key that has expired according to `expiryInEffect`, whatever its header says. */
 export function expireKey(records: RecordWriter, context: ShardContext, key: string, header: Header): void {
-  if (isCollection(header)) records.drop(elementSpace(header));
   context.shard.noteRemoval(key);
   context.shard.history.noteRemoval(key, "expire");
-  forgetKeyQuietly(records, context, key, header);
+  removeKeyQuietly(records, context, key, header);
 }
 
 /**
@@ -118,13 +122,18 @@ export function forgetKey(records: RecordWriter, context: ShardContext, key: str
   forgetKeyQuietly(records, context, key, header);
 }
 
-/** Like `forgetKey`, without notifying watchers; for a key that has moved to another shard. */
-export function forgetKeyQuietly(
+/** Like `removeKey`, without notifying watchers; for a key that lives on in another shard. */
+export function removeKeyQuietly(
   records: RecordWriter,
-  { shard }: ShardContext,
+  context: ShardContext,
   key: string,
   header: Header,
 ): void {
+  if (isCollection(header)) records.drop(elementSpace(header));
+  forgetKeyQuietly(records, context, key, header);
+}
+
+function forgetKeyQuietly(records: RecordWriter, { shard }: ShardContext, key: string, header: Header): void {
   const expiry = expireAt(header);
   if (expiry !== 0) records.delete(shard.expirySpace, expiryId(expiry, key));
   if (isCollection(header)) shard.collections--;

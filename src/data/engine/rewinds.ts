@@ -2,9 +2,10 @@
  * Records when a shard's log time was rewound, and how that affects deadlines computed from the wrong time
  * (data/RECORDS.md, "Setting the log time back"). These limits are part of the log format.
  */
-import type { ByteReader, ByteWriter } from "../../core/bytes.ts";
-import type { Millis } from "../../core/machine.ts";
 import { readU64, writeU64 } from "../../core/big-endian.ts";
+import type { ByteReader, ByteWriter } from "../../core/bytes.ts";
+import { readList } from "../../core/fields.ts";
+import type { Millis } from "../../core/machine.ts";
 
 /** A log time at most this far ahead of the leader's clock is not rewound; the clock catches up. */
 export const MAX_LEAD_MS = 5000;
@@ -90,8 +91,5 @@ export function encodeRewinds(writer: ByteWriter, rewinds: readonly Rewind[]): v
 
 export function decodeRewinds(reader: ByteReader): readonly Rewind[] {
   const cursors = (): string[] => Array.from({ length: DEADLINE_INDEXES }, () => reader.binary());
-  const rewinds: Rewind[] = [];
-  for (let left = reader.varint(); left > 0; left--)
-    rewinds.push(new Rewind(reader.varint(), reader.varint(), cursors()));
-  return rewinds;
+  return readList(reader, () => new Rewind(reader.varint(), reader.varint(), cursors()));
 }

@@ -7,7 +7,7 @@
  * part    = the member or the field; nothing for a string
  * ```
  */
-import { ByteWriter, CodecError, binaryBytes, binaryString } from "../../core/bytes.ts";
+import { binaryString, ByteWriter, CodecError } from "../../core/bytes.ts";
 
 /** A key's own value: a register and a counter. */
 export const STRING = 1;
@@ -101,5 +101,3 @@ function kindAt(address: string, at: number): Kind {
 }
 
 const isKind = (value: number): value is Kind => (value >= STRING && value <= SCORE) || value === STAMPED;
-
-export const addressBytes = binaryBytes;

@@ -7,6 +7,9 @@
  * increment survives, with everything that its replica added before (lattices/resettable-counter.ts).
  */
 import { binaryBytes } from "../../core/bytes.ts";
+import { replicaId } from "../../core/ids.ts";
+import { EMPTY } from "../engine/keys.ts";
+import { parseInteger } from "../engine/numbers.ts";
 import {
   type Amount,
   chain,
@@ -27,8 +30,6 @@ import {
   type Subtotal,
   sumOf,
 } from "./lattices/index.ts";
-import { parseInteger } from "../engine/numbers.ts";
-import { replicaId } from "../../core/ids.ts";
 
 export interface Write {
   readonly stamp: Stamp;
@@ -41,8 +42,6 @@ export interface Cell {
   readonly writes: DotFun<Write>;
   readonly counts: DotFun<Subtotal>;
 }
-
-const NOTHING = new Uint8Array(0);
 
 /** Values up to this size are always copied, so that they do not retain a larger buffer. */
 export const SMALL_BYTES = 64;
@@ -65,7 +64,7 @@ const writeCodec: Codec<Write> = {
 const writes = dotFun(
   chain<Write>(
     "write",
-    { stamp: { wall: 0, logical: 0, node: replicaId(0) }, value: NOTHING, expiry: 0 },
+    { stamp: { wall: 0, logical: 0, node: replicaId(0) }, value: EMPTY, expiry: 0 },
     (left, right) => compareStamps(left.stamp, right.stamp),
     writeCodec,
   ),

@@ -9,18 +9,16 @@
  * tombstones to collect; a replica that returns after a year brings dots that the others already know, so
  * they are not resurrected.
  */
-import type { OwnDelta, StateAnswer, StateQuery, Summary } from "../../core/merging.ts";
 import type { Hash64 } from "../../core/hash64.ts";
-import type { LoadedRange, RangeRequest } from "../../core/records.ts";
+import type { OwnDelta, StateAnswer } from "../../core/merging.ts";
+import type { LoadedRange } from "../../core/records.ts";
 import type { Reply } from "../../core/reply.ts";
-import type { Batch } from "../engine/batch.ts";
-import type { CommandCall } from "../engine/contract.ts";
-import type { PauseStep } from "../engine/work.ts";
+import type { PauseStep, LoadStep } from "../engine/work.ts";
 import type { Trace } from "./reading.ts";
 
-export interface LoadStep {
-  readonly type: "load";
-  readonly requests: readonly RangeRequest[];
+/** Work that the host drives to its end. `loaded` answers a `load` step. */
+export interface Run<Done> {
+  next(loaded?: readonly LoadedRange[]): LoadStep | PauseStep | Done;
 }
 
 /** The result of a batch of commands. */
@@ -32,10 +30,6 @@ export interface BatchDone {
   readonly delta: OwnDelta | null;
 }
 
-export interface BatchRun {
-  next(loaded?: readonly LoadedRange[]): LoadStep | PauseStep | BatchDone;
-}
-
 /**
  * `taken` is false if the delta was rejected because more than `maxCloud` events before it would be missing.
  */
@@ -44,9 +38,7 @@ export interface MergeDone {
   readonly taken: boolean;
 }
 
-export interface MergeRun {
-  next(loaded?: readonly LoadedRange[]): LoadStep | PauseStep | MergeDone;
-}
+export type MergeRun = Run<MergeDone>;
 
 export interface ReadDone {
   readonly type: "done";
@@ -64,47 +56,9 @@ export interface Description {
   readonly bytes: number;
 }
 
-export interface DescriptionRun {
-  next(loaded?: readonly LoadedRange[]): LoadStep | PauseStep | Description;
-}
+export type ReadRun = Run<ReadDone>;
 
-export interface ReadRun {
-  next(loaded?: readonly LoadedRange[]): LoadStep | PauseStep | ReadDone;
-}
-
-export interface QueryRun {
-  next(
-    loaded?: readonly LoadedRange[],
-  ): LoadStep | PauseStep | { readonly type: "done"; readonly answer: StateAnswer };
-}
-
-/**
- * Mirrors `ShardMachine`: nothing else is called during a batch or a merge; reads and queries run between
- * them.
- */
-export interface MergingShardState {
-  readonly summary: Summary;
-  /** Keys of the shard, including those that are due but not yet freed. */
-  readonly keys: number;
-  /** Whether a batch or a merge is running. */
-  readonly busy: boolean;
-  /** Small; the host stores it with the applied index, in one atomic write with the records. */
-  encodeMeta(): Uint8Array;
-  /** The range to load first and pass to `open`: the leaves of the Merkle tree. */
-  readonly opening: RangeRequest;
-  open(loaded: LoadedRange): void;
-  /** Begins a batch of commands of this replica. */
-  start(batch: Batch): BatchRun;
-  /**
-   * Begins joining a delta. Malformed input throws `CodecError` in the first steps, before anything has
-   * changed.
-   */
-  merge(delta: Uint8Array): MergeRun;
-  /** Adopts the causal context of a replica that has nothing this one lacks. */
-  adopt(context: Uint8Array): void;
-  /** `now`: the wall clock; what expires is decided by it. `trace`: the trace is wanted. */
-  read(call: CommandCall, now: number, trace: boolean): ReadRun;
-  /** Describes a trace that has ranges. Must run before the state changes. */
-  describe(trace: Trace): DescriptionRun;
-  query(query: StateQuery): QueryRun;
+export interface QueryDone {
+  readonly type: "done";
+  readonly answer: StateAnswer;
 }

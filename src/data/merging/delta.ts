@@ -11,24 +11,24 @@
  * Within the scopes, a dot that the sender knows but does not hold was removed. Outside them its context says
  * nothing, so the receiver adds only the dots of the received items to its own context.
  */
-import { ByteReader, ByteWriter, CodecError, binaryString } from "../../core/bytes.ts";
+import { binaryString, ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
 import type { ReplicaId } from "../../core/ids.ts";
 import { concat } from "../../core/pieces.ts";
+import { PIECE } from "../engine/work.ts";
+import { type Kind, MEMBER, type Span, splitAddress } from "./address.ts";
+import { type Cell, cells } from "./cells.ts";
 import {
   type CausalContext,
   causalContexts,
   counts,
   type Dot,
-  dotSets,
   type DotFun,
+  dotSets,
   type DotStore,
   fromBytes,
   knows,
   texts,
 } from "./lattices/index.ts";
-import { PIECE } from "../engine/work.ts";
-import { type Kind, MEMBER, type Span, splitAddress } from "./address.ts";
-import { type Cell, cells } from "./cells.ts";
 
 export type Store = Cell | DotFun<null>;
 

@@ -4,10 +4,10 @@
  */
 import { isMonotonic } from "../../core/replications.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
+import { NO_KEY, parseConditions, permits, ttlReply } from "../commands/expiring.ts";
 import { keyArg } from "../engine/arguments.ts";
 import type { Args } from "../engine/contract.ts";
 import { expireMoment, EXPIRY_UNITS, type ExpiryUnit } from "../engine/expiry-time.ts";
-import { parseConditions, permits } from "../commands/expiring.ts";
 import { STRING } from "./address.ts";
 import { expiring, expiryOf } from "./cells.ts";
 import type { MergingCommand, Writing } from "./look.ts";
@@ -45,20 +45,14 @@ function persist(work: Writing, args: Args): Reply {
   return 1;
 }
 
-const NO_KEY = -2;
-const NO_EXPIRY = -1;
-
-function ttlCommand({ seconds, absolute }: ExpiryUnit): MergingCommand {
+function ttlCommand(unit: ExpiryUnit): MergingCommand {
   return {
     access: "read",
     run(look, args) {
       const key = keyArg(args, 0);
       const cell = look.cell(key, STRING);
-      if (cell === undefined) return look.hasElements(key) ? NO_EXPIRY : NO_KEY;
-      const moment = expiryOf(cell);
-      if (moment === 0) return NO_EXPIRY;
-      const milliseconds = absolute ? moment : Math.max(moment - look.now, 0);
-      return seconds ? Math.floor((milliseconds + 500) / 1000) : milliseconds;
+      if (cell === undefined && !look.hasElements(key)) return NO_KEY;
+      return ttlReply(unit, cell === undefined ? 0 : expiryOf(cell), look.now);
     },
   };
 }

@@ -5,12 +5,12 @@ import { Failure, MapReply, OK, type Reply } from "../../core/reply.ts";
 import { integerArg, keyArg } from "../engine/arguments.ts";
 import type { Args } from "../engine/contract.ts";
 import { VALUE_TOO_LARGE, WOULD_OVERFLOW, wrongArity } from "../engine/failures.ts";
-import { fromBytes } from "./lattices/index.ts";
 import { addIntegers } from "../engine/numbers.ts";
 import { inPieces, mapped, valuesOf, type Work } from "../engine/work.ts";
 import { FIELD, type SCORE, splitAddress } from "./address.ts";
 import { adding, cells, numberOf } from "./cells.ts";
-import type { Entries, Look, MergingCommand, Writing } from "./look.ts";
+import { fromBytes } from "./lattices/index.ts";
+import { type Entries, type Look, type MergingCommand, sizeCommand, type Writing } from "./look.ts";
 import { assign, NO_INCREMENTS, shownValue, valueProblem } from "./registers.ts";
 
 const NOT_AN_INTEGER_FIELD = new Failure("ERR hash value is not an integer");
@@ -118,13 +118,7 @@ export const hashCommands: Readonly<Record<string, MergingCommand>> = {
   hmget: reading((look, key, args) => valuesOf(args.slice(1), (arg) => field(look, key, binaryString(arg)))),
   hexists: reading((look, key, args) => (field(look, key, keyArg(args, 1)) === null ? 0 : 1)),
   hstrlen: reading((look, key, args) => field(look, key, keyArg(args, 1))?.length ?? 0),
-  hlen: {
-    access: "read",
-    run(look, args) {
-      look.traceKey(keyArg(args, 0));
-      return look.size(keyArg(args, 0), FIELD);
-    },
-  },
+  hlen: sizeCommand(FIELD),
   hgetall: readingAll(function* (entries, look) {
     return new MapReply(yield* mapped(entries, (entry) => [fieldOf(entry), valueOf(look, entry)] as const));
   }),

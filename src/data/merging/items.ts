@@ -13,13 +13,14 @@ import { MerkleTree, NO_ENTRY } from "../../core/merkle-tree.ts";
 import type { LoadedRange, RangeRequest, RecordWriter } from "../../core/records.ts";
 import { Slabs } from "../../core/slabs.ts";
 import { u32, u64 } from "../engine/header.ts";
-import type { Dot } from "./lattices/index.ts";
+import { EMPTY } from "../engine/keys.ts";
 import { charge, inPieces, PIECE, stepsOfBytes, stepsOfName } from "../engine/work.ts";
 import { type Kind, MEMBER, type Span, STAMPED, STRING } from "./address.ts";
-import { GenerationalCache } from "./generational-cache.ts";
 import { type Cell, expiryOf, SMALL_BYTES } from "./cells.ts";
 import { decodeStore, type Store, storesOf } from "./delta.ts";
+import { GenerationalCache } from "./generational-cache.ts";
 import { type Counts, encodeCounts, Header, totalOf } from "./headers.ts";
+import type { Dot } from "./lattices/index.ts";
 import type { Meta } from "./meta.ts";
 import { isPresent } from "./stamped.ts";
 
@@ -43,7 +44,6 @@ export const canExpire = (kind: Kind): boolean => kind === STRING || kind === ST
 /** All replicas must use the same tree shape, because they compare their trees. */
 const SHAPE = { fanout: 16, depth: 4, seed: 0x6b76_6d74 };
 const HASHES_PER_LEAF = 2 ** 32 / SHAPE.fanout ** SHAPE.depth;
-const NOTHING = new Uint8Array(0);
 const NO_DOTS: readonly Dot[] = [];
 
 /** Approximate size of a shard's cache of decoded cells; the cache of headers has the same size. */
@@ -247,7 +247,7 @@ export class Items {
     }
     if (held.stored && hasEntry(held, hash) && sameBytes(bytes, this.bytes(address)!)) return;
     this.#records.put(ITEMS, address, bytes);
-    if (!held.stored) this.#records.put(INDEX, u32(place) + address, NOTHING);
+    if (!held.stored) this.#records.put(INDEX, u32(place) + address, EMPTY);
     held.stored = true;
     this.#noteInTree(held, hash);
     if (canExpire(kind)) this.#indexExpiry(held, expiryOf(store as Cell));
@@ -297,7 +297,7 @@ export class Items {
 
   #indexPresence({ address, stored, expiry }: Held, present: boolean): void {
     if (present === (stored && expiry === 0)) return;
-    if (present) this.#records.put(PRESENT, address, NOTHING);
+    if (present) this.#records.put(PRESENT, address, EMPTY);
     else this.#records.delete(PRESENT, address);
   }
 
@@ -308,7 +308,7 @@ export class Items {
     const [space, name] = held.kind === STAMPED ? [TOMBSTONES, held.address] : [EXPIRIES, held.key];
     if (from !== 0) this.#records.delete(space, u64(from) + name);
     if (to === 0) return;
-    this.#records.put(space, u64(to) + name, NOTHING);
+    this.#records.put(space, u64(to) + name, EMPTY);
     this.#noteExpiry(to);
   }
 }

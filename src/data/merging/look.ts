@@ -4,20 +4,10 @@ import { aliasOf, type ReplicaId } from "../../core/ids.ts";
 import type { OwnDelta } from "../../core/merging.ts";
 import type { LoadedRange, RangeRequest, RecordReader } from "../../core/records.ts";
 import type { Conflicts } from "../../core/replications.ts";
-import { Failure } from "../../core/reply.ts";
+import { Failure, type Reply } from "../../core/reply.ts";
+import { keyArg } from "../engine/arguments.ts";
 import type { Args } from "../engine/contract.ts";
 import { WRONG_TYPE } from "../engine/failures.ts";
-import {
-  causalContexts,
-  contextOf,
-  type Dot,
-  type DotFun,
-  dotSets,
-  type Mutation,
-  nextDot,
-  type Stamp,
-  type Written,
-} from "./lattices/index.ts";
 import { SeededRandom } from "../engine/random.ts";
 import type { Work } from "../engine/work.ts";
 import {
@@ -37,11 +27,21 @@ import {
 import { type Cell, cells, isDue, type Write } from "./cells.ts";
 import { decodeStore, type Store, storesOf } from "./delta.ts";
 import { deltaOf, type Edit, edited } from "./edits.ts";
-import { type Counts, countOf, totalOf } from "./headers.ts";
+import { countOf, type Counts, totalOf } from "./headers.ts";
 import { type Held, ITEMS, type Items, PRESENT, spaceOf } from "./items.ts";
+import {
+  causalContexts,
+  contextOf,
+  type Dot,
+  type DotFun,
+  dotSets,
+  type Mutation,
+  nextDot,
+  type Stamp,
+  type Written,
+} from "./lattices/index.ts";
 import type { Meta } from "./meta.ts";
 import type { Trace } from "./reading.ts";
-import type { Reply } from "../../core/reply.ts";
 import { isPresent, stampedRemoval } from "./stamped.ts";
 
 /** No command looks at more elements than this at once. */
@@ -73,6 +73,15 @@ export interface WriteCommand {
 }
 
 export type MergingCommand = ReadCommand | WriteCommand;
+
+/** HLEN, SCARD and ZCARD. */
+export const sizeCommand = (kind: ElementKind): ReadCommand => ({
+  access: "read",
+  run(look, args) {
+    look.traceKey(keyArg(args, 0));
+    return look.size(keyArg(args, 0), kind);
+  },
+});
 
 export class Look {
   /** Wall clock in milliseconds: of the batch, or of the reader. */

@@ -1,15 +1,13 @@
 /** Replicas of one merging shard in memory: commands in words, deltas by hand. */
-import type { ShortDelta, StateAnswer, StateQuery } from "../../core/merging.ts";
 import { replicaId } from "../../core/ids.ts";
+import type { ShortDelta, StateAnswer, StateQuery } from "../../core/merging.ts";
 import type { Conflicts } from "../../core/replications.ts";
 import type { Reply } from "../../core/reply.ts";
-import type { LoadedRange } from "../../core/records.ts";
 import { PEER_VERSION } from "../../core/world.ts";
-import { BatchBuilder, decodeBatch } from "../shard/batch-codec.ts";
-import type { CommandCall } from "../engine/contract.ts";
 import { call, MapRecords, type Plain, plain, type Word } from "../data.testkit.ts";
-import type { PauseStep } from "../engine/work.ts";
-import type { Description, LoadStep } from "./contract.ts";
+import type { CommandCall } from "../engine/contract.ts";
+import { BatchBuilder, decodeBatch } from "../shard/batch-codec.ts";
+import type { Description, Run } from "./contract.ts";
 import { MergingShard } from "./shard.ts";
 
 /** What a replica's own log holds, for replaying. */
@@ -140,9 +138,7 @@ export class Replica {
     return Object.fromEntries(Object.entries(all).filter(([id]) => id.startsWith("m/")));
   }
 
-  #finish<Done extends { readonly type: "done" }>(run: {
-    next(loaded?: readonly LoadedRange[]): LoadStep | PauseStep | Done;
-  }): Done {
+  #finish<Done extends { readonly type: "done" }>(run: Run<Done>): Done {
     this.pauses = 0;
     for (let step = run.next(); ;) {
       if (step.type === "done") return step;

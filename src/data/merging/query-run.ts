@@ -1,16 +1,16 @@
 /** Builds state queries for other replicas, and answers theirs from the current state. */
 import { ByteWriter } from "../../core/bytes.ts";
 import { hash64, type Hash64 } from "../../core/hash64.ts";
-import type { StateAnswer, StateQuery } from "../../core/merging.ts";
-import type { LoadedRange } from "../../core/records.ts";
+import type { StateQuery } from "../../core/merging.ts";
+import { EMPTY } from "../engine/keys.ts";
 import { atOnce, inPieces, mapped, PIECE } from "../engine/work.ts";
 import { splitAddress } from "./address.ts";
-import type { Description, LoadStep, QueryRun } from "./contract.ts";
+import type { Description, QueryDone } from "./contract.ts";
 import { byAddress, encodeDelta, type Item, type Scope } from "./delta.ts";
 import { type Items, spanOfLeaves } from "./items.ts";
 import type { Meta } from "./meta.ts";
 import { decodeReading, encodeReading, type Reading, type Trace } from "./reading.ts";
-import { SteppedRun, type Steps } from "./steps.ts";
+import type { Steps } from "./steps.ts";
 import { Walk } from "./walk.ts";
 
 /** The addresses of all that is within the scopes now, and the points; ascending. */
@@ -28,7 +28,7 @@ function* contentOf(
 ): Generator<void, Uint8Array, unknown> {
   // Read all records first: a disk error must leave nothing in the shared writer, which others also use
   // during a pause.
-  const records = yield* mapped(addresses, (address) => recordAt(address) ?? NOTHING);
+  const records = yield* mapped(addresses, (address) => recordAt(address) ?? EMPTY);
   const writer = addresses.length > PIECE ? new ByteWriter() : common;
   yield* inPieces(addresses, (address, at) => {
     writer.binary(address);
@@ -38,7 +38,6 @@ function* contentOf(
 }
 
 const common = new ByteWriter(1024, { slabs: true });
-const NOTHING = new Uint8Array(0);
 
 export function* describing(trace: Trace, items: Items): Steps<Description> {
   const seen = new Map<string, Uint8Array>();
@@ -49,30 +48,14 @@ export function* describing(trace: Trace, items: Items): Steps<Description> {
   return { type: "done", what: encodeReading(reading), digest: hash64(content), bytes: content.length };
 }
 
-export function answering(query: StateQuery, items: Items, meta: Meta): QueryRun {
+export function answering(query: StateQuery, items: Items, meta: Meta): Steps<QueryDone> {
   switch (query.type) {
-    case "leaves": {
-      const runs = runsOf(query.leaves, items);
-      return new ScopeAnswer(
-        runs.map((run): Scope => ({ space: "index", ...spanOfLeaves(run[0]!, run.at(-1)!) })),
-        query.maxBytes,
-        items,
-        meta,
-        (delta, walked) => ({ type: "leaves", leaves: runs.slice(0, walked).flat(), delta }),
-        true,
-      );
-    }
+    case "leaves":
+      return leavesSteps(runsOf(query.leaves, items), query.maxBytes, items, meta);
     case "page":
-      return new ScopeAnswer(
-        [{ space: "index", from: query.from, to: null }],
-        query.maxBytes,
-        items,
-        meta,
-        (delta, _walked, next) => ({ type: "page", delta, next }),
-        false,
-      );
+      return pageSteps(query.from, query.maxBytes, items, meta);
     case "reading":
-      return new SteppedRun(readingSteps(decodeReading(query.reading), query.digest, items, meta));
+      return readingSteps(decodeReading(query.reading), query.digest, items, meta);
   }
 }
 
@@ -106,7 +89,7 @@ function* readingSteps(
   expected: Hash64 | null,
   items: Items,
   meta: Meta,
-): Steps<{ readonly type: "done"; readonly answer: StateAnswer }> {
+): Steps<QueryDone> {
   const addresses = yield* addressesOf(reading);
   if (expected !== null) {
     const { high, low } = hash64(yield* contentOf(addresses, (address) => items.bytes(address)));
@@ -118,77 +101,46 @@ function* readingSteps(
   return { type: "done", answer: { type: "reading", delta } };
 }
 
-/** Walks scopes until about `maxBytes` are found: whole scopes only, or as far as it comes. */
-class ScopeAnswer implements QueryRun {
-  readonly #walk: Walk;
-  readonly #scopes: readonly Scope[];
-  readonly #maxBytes: number;
-  readonly #items: Items;
-  readonly #meta: Meta;
-  readonly #answer: (delta: Uint8Array, walked: number, next: string | null) => StateAnswer;
-  readonly #whole: boolean;
-  #weighed = 0;
-  #bytes = 0;
+const bytesAt = (items: Items, address: string): number => address.length + items.bytes(address)!.length;
 
-  constructor(
-    scopes: readonly Scope[],
-    maxBytes: number,
-    items: Items,
-    meta: Meta,
-    answer: (delta: Uint8Array, walked: number, next: string | null) => StateAnswer,
-    whole: boolean,
-  ) {
-    this.#scopes = scopes;
-    this.#maxBytes = maxBytes;
-    this.#items = items;
-    this.#meta = meta;
-    this.#answer = answer;
-    this.#whole = whole;
-    this.#walk = new Walk(scopes, () => {
-      this.#weigh();
-      return this.#bytes < maxBytes || (whole && this.#walk.walked === 0);
-    });
-  }
+/** Walks the scopes until about `maxBytes` are found, but at least through the first `least` of them. */
+function* walkUpTo(scopes: readonly Scope[], maxBytes: number, least: number, items: Items): Steps<Walk> {
+  let weighed = 0;
+  let bytes = 0;
+  const walk: Walk = new Walk(scopes, () => {
+    for (; weighed < walk.found.length; weighed++) bytes += bytesAt(items, walk.found[weighed]!.address);
+    return bytes < maxBytes || walk.walked < least;
+  });
+  while (!walk.done) walk.take((yield walk.requests()) ?? []);
+  return walk;
+}
 
-  next(loaded?: readonly LoadedRange[]): LoadStep | { readonly type: "done"; readonly answer: StateAnswer } {
-    if (loaded !== undefined) this.#walk.take(loaded);
-    if (!this.#walk.done) return { type: "load", requests: this.#walk.requests() };
-    return { type: "done", answer: this.#whole ? this.#wholeScopes() : this.#page() };
-  }
+function scopedDelta(scopes: readonly Scope[], found: Walk["found"], items: Items, meta: Meta): Uint8Array {
+  const sent = found.map(({ address }) => itemAt(items, address)).sort(byAddress);
+  return atOnce(encodeDelta({ context: meta.context, scopes, items: sent }));
+}
 
-  #weigh(): void {
-    for (; this.#weighed < this.#walk.found.length; this.#weighed++)
-      this.#bytes += this.#bytesOf(this.#weighed);
-  }
+/** Answers with whole runs of leaves only. */
+function* leavesSteps(
+  runs: readonly (readonly number[])[],
+  maxBytes: number,
+  items: Items,
+  meta: Meta,
+): Steps<QueryDone> {
+  const scopes = runs.map((run): Scope => ({ space: "index", ...spanOfLeaves(run[0]!, run.at(-1)!) }));
+  const { walked, found } = yield* walkUpTo(scopes, maxBytes, 1, items);
+  const complete = found.filter(({ scope }) => scope < walked);
+  const delta = scopedDelta(scopes.slice(0, walked), complete, items, meta);
+  return { type: "done", answer: { type: "leaves", leaves: runs.slice(0, walked).flat(), delta } };
+}
 
-  #bytesOf(at: number): number {
-    const { address } = this.#walk.found[at]!;
-    return address.length + this.#items.bytes(address)!.length;
-  }
-
-  #wholeScopes(): StateAnswer {
-    const { walked, found } = this.#walk;
-    const items = found
-      .filter(({ scope }) => scope < walked)
-      .map(({ address }) => itemAt(this.#items, address))
-      .sort(byAddress);
-    const delta = atOnce(
-      encodeDelta({ context: this.#meta.context, scopes: this.#scopes.slice(0, walked), items }),
-    );
-    return this.#answer(delta, walked, null);
-  }
-
-  #page(): StateAnswer {
-    const { walked, found } = this.#walk;
-    let bytes = 0;
-    let end = 0;
-    for (; end < found.length && (end === 0 || bytes < this.#maxBytes); end++) bytes += this.#bytesOf(end);
-    const rest = found[end]?.at ?? (walked > 0 || found.length === 0 ? null : `${found.at(-1)!.at}\0`);
-    const items = found
-      .slice(0, end)
-      .map(({ address }) => itemAt(this.#items, address))
-      .sort(byAddress);
-    const scopes = [{ ...this.#scopes[0]!, to: rest }];
-    return this.#answer(atOnce(encodeDelta({ context: this.#meta.context, scopes, items })), walked, rest);
-  }
+/** Answers with the items from `from` on, and with where the next page begins. */
+function* pageSteps(from: string, maxBytes: number, items: Items, meta: Meta): Steps<QueryDone> {
+  const { walked, found } = yield* walkUpTo([{ space: "index", from, to: null }], maxBytes, 0, items);
+  let end = 0;
+  for (let bytes = 0; end < found.length && (end === 0 || bytes < maxBytes); end++)
+    bytes += bytesAt(items, found[end]!.address);
+  const next = found[end]?.at ?? (walked > 0 || found.length === 0 ? null : `${found.at(-1)!.at}\0`);
+  const delta = scopedDelta([{ space: "index", from, to: next }], found.slice(0, end), items, meta);
+  return { type: "done", answer: { type: "page", delta, next } };
 }

@@ -2,12 +2,12 @@
 import type { LoadedRange, RecordWriter } from "../../core/records.ts";
 import type { Reply } from "../../core/reply.ts";
 import type { Args } from "../engine/contract.ts";
-import { isWork, PAUSE, type PauseStep, type Work } from "../engine/work.ts";
-import type { LoadStep, ReadDone, ReadRun } from "./contract.ts";
+import type { Cost } from "../engine/cost.ts";
+import { Meter, type Metered } from "../engine/meter.ts";
+import { isWork, type LoadStep, PAUSE, type PauseStep, type Work } from "../engine/work.ts";
+import type { ReadDone, ReadRun } from "./contract.ts";
 import type { Look, ReadCommand } from "./look.ts";
 import type { Trace } from "./reading.ts";
-import { Meter, type Metered } from "../engine/meter.ts";
-import type { Cost } from "../engine/cost.ts";
 
 export class CommandRead implements ReadRun {
   readonly #command: Metered<Look>;

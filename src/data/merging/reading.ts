@@ -7,9 +7,10 @@
  * ```
  */
 import { ByteReader, ByteWriter } from "../../core/bytes.ts";
-import { counts, texts } from "./lattices/index.ts";
+import { EMPTY } from "../engine/keys.ts";
 import { type Span, splitAddress } from "./address.ts";
 import { decodeScopes, encodeScopes, type Scope } from "./delta.ts";
+import { counts, texts } from "./lattices/index.ts";
 
 export interface Reading {
   readonly points: readonly string[];
@@ -25,7 +26,7 @@ export class Trace implements Reading {
   /** Total size of the points and their records. */
   bytes = 0;
 
-  point(address: string, record: Uint8Array = NOTHING): void {
+  point(address: string, record: Uint8Array = EMPTY): void {
     this.points.push(address);
     this.records.push(record);
     this.bytes += address.length + record.length;
@@ -41,8 +42,6 @@ export class Trace implements Reading {
     for (const scope of scopes) this.scopes.push(scope);
   }
 }
-
-const NOTHING = new Uint8Array(0);
 
 export function isSameReading(a: Reading, b: Reading): boolean {
   return (

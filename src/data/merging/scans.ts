@@ -6,8 +6,9 @@ import type { LoadedRange, RangeRequest } from "../../core/records.ts";
 import { Failure, OK, type Reply } from "../../core/reply.ts";
 import { keyArg } from "../engine/arguments.ts";
 import type { Args } from "../engine/contract.ts";
+import { parseDraw } from "../engine/draws.ts";
+import { nameOf } from "../engine/elements.ts";
 import { COUNT_TOO_LARGE } from "../engine/failures.ts";
-import { sampleCount } from "../types/set/random-members.ts";
 import {
   chooseDistinct,
   chooseOne,
@@ -16,7 +17,8 @@ import {
   sampleOf,
   sampleRanges,
 } from "../engine/sampling.ts";
-import { matcher, matching, parseStep, stepSize } from "../engine/scan-steps.ts";
+import { matcher, matching, parseStep, stepReply, stepSize } from "../engine/scan-steps.ts";
+import type { Work } from "../engine/work.ts";
 import {
   addressOf,
   type ElementKind,
@@ -30,8 +32,7 @@ import {
 import { fieldOf, valueOf } from "./hashes.ts";
 import { ITEMS, KEYS, spaceOf } from "./items.ts";
 import { typeOf } from "./keys.ts";
-import { type Entries, type Look, type MergingCommand, MAX_ELEMENTS } from "./look.ts";
-import type { Work } from "../engine/work.ts";
+import { type Entries, type Look, MAX_ELEMENTS, type MergingCommand } from "./look.ts";
 
 const NOTHING_FOUND: Reply = [null, []];
 
@@ -45,8 +46,7 @@ function* scan(look: Look, args: Args): Work {
     range.entries,
     ({ id }) => matches(id) && look.has(id, ...KINDS) && (type === "" || typeOf(look, id).text === type),
   );
-  const next = range.more ? binaryBytes(`${range.entries.at(-1)!.id}\0`) : null;
-  return [next, found.map(({ id }) => binaryBytes(id))];
+  return stepReply(range, found.map(nameOf));
 }
 
 /** The part of a range that lies within the span. */
@@ -95,10 +95,10 @@ export function elementScan(
 }
 
 function rangesOfSample(look: Look, args: Args): readonly RangeRequest[] {
-  const count = sampleCount(args);
+  const draw = parseDraw(args);
   const size = look.size(keyArg(args, 0), MEMBER);
-  if (count instanceof Failure || size instanceof Failure || size === 0 || count === 0) return [];
-  const wanted = Math.min(size, Math.max(count ?? 1, 1));
+  if (draw instanceof Failure || size instanceof Failure || size === 0 || draw.count === 0) return [];
+  const wanted = Math.min(size, Math.max(draw.count ?? 1, 1));
   if (wanted > MAX_ELEMENTS) return [];
   const prefix = spanOfKind(keyArg(args, 0), look.memberKind).from;
   const ranges = sampleRanges(spaceOf(look.memberKind), size, wanted, () => look.random());
@@ -106,8 +106,9 @@ function rangesOfSample(look: Look, args: Args): readonly RangeRequest[] {
 }
 
 function* srandmember(look: Look, args: Args): Work {
-  const count = sampleCount(args);
-  if (count instanceof Failure) return count;
+  const draw = parseDraw(args);
+  if (draw instanceof Failure) return draw;
+  const { count } = draw;
   const key = keyArg(args, 0);
   const size = look.size(key, MEMBER);
   if (size instanceof Failure) return size;

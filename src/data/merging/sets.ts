@@ -7,11 +7,10 @@ import { Failure, SetReply } from "../../core/reply.ts";
 import { keyArg } from "../engine/arguments.ts";
 import type { Args } from "../engine/contract.ts";
 import { VALUE_TOO_LARGE } from "../engine/failures.ts";
-import type { Mutation } from "./lattices/index.ts";
-import type { DotFun } from "./lattices/index.ts";
 import { inPieces, mapped, type Work } from "../engine/work.ts";
 import { MEMBER, splitAddress, STAMPED } from "./address.ts";
-import type { Entries, Look, MergingCommand, Writing } from "./look.ts";
+import type { Mutation, DotFun } from "./lattices/index.ts";
+import { type Entries, type Look, type MergingCommand, sizeCommand, type Writing } from "./look.ts";
 import { stampedAddition } from "./stamped.ts";
 
 const adding: Mutation<DotFun<null>> = (store, dot) => ({
@@ -73,13 +72,7 @@ export const setCommands: Readonly<Record<string, MergingCommand>> = {
     },
   },
   smismember: { access: "read", run: has },
-  scard: {
-    access: "read",
-    run(look, args) {
-      look.traceKey(keyArg(args, 0));
-      return look.size(keyArg(args, 0), MEMBER);
-    },
-  },
+  scard: sizeCommand(MEMBER),
   smembers: {
     access: "read",
     ranges: (look, args) => look.whole(keyArg(args, 0), look.memberKind),

@@ -9,21 +9,13 @@ import type { LoadedRange, RangeRequest, RecordWriter } from "../../core/records
 import type { Conflicts } from "../../core/replications.ts";
 import type { Batch, BatchObserver } from "../engine/batch.ts";
 import type { CommandCall } from "../engine/contract.ts";
-import { causalContexts, fromBytes } from "./lattices/index.ts";
 import { batchSteps } from "./batch-run.ts";
 import { mergingCommand } from "./commands.ts";
-import type {
-  BatchRun,
-  DescriptionRun,
-  MergeDone,
-  MergeRun,
-  MergingShardState,
-  QueryRun,
-  ReadRun,
-} from "./contract.ts";
+import type { MergeDone, MergeRun, ReadRun, Run, QueryDone, BatchDone, Description } from "./contract.ts";
 import { decodeDelta } from "./delta.ts";
 import { joinedDeltas } from "./edits.ts";
 import { Items } from "./items.ts";
+import { causalContexts, fromBytes } from "./lattices/index.ts";
 import { Look, Writing } from "./look.ts";
 import { DeltaMerge } from "./merge-run.ts";
 import { Meta } from "./meta.ts";
@@ -51,7 +43,8 @@ export interface MergingShardOptions {
 
 const MAX_CLOUD = 10_000;
 
-export class MergingShard implements MergingShardState {
+/** As with `ShardMachine`, nothing else is called during a batch or a merge; reads and queries run between them. */
+export class MergingShard {
   readonly summary: Summary;
   readonly #records: RecordWriter;
   readonly #meta: Meta;
@@ -91,19 +84,23 @@ export class MergingShard implements MergingShardState {
     return this.#meta.clock.node;
   }
 
+  /** Keys of the shard, including those that are due but not yet freed. */
   get keys(): number {
     return this.#meta.keys;
   }
 
+  /** Whether a batch or a merge is running. */
   get busy(): boolean {
     return this.#busy;
   }
 
+  /** The host stores it with the applied index, in one atomic write with the records. */
   encodeMeta(): Uint8Array {
     this.#beIdle();
     return this.#meta.encode();
   }
 
+  /** The range to load first and pass to `open`: the leaves of the Merkle tree. */
   get opening(): RangeRequest {
     return this.#items.opening;
   }
@@ -112,23 +109,27 @@ export class MergingShard implements MergingShardState {
     this.#items.open(loaded);
   }
 
-  start(batch: Batch, observer?: BatchObserver): BatchRun {
+  /** Begins a batch of this replica's commands. */
+  start(batch: Batch, observer?: BatchObserver): Run<BatchDone> {
     this.#beIdle();
     this.#busy = true;
     return new SteppedRun(this.#untilIdle(batchSteps(batch, this.#work, observer)));
   }
 
+  /** Begins joining a delta. Malformed input throws `CodecError` before anything has changed. */
   merge(delta: Uint8Array): MergeRun {
     this.#beIdle();
     this.#busy = true;
     return new SteppedRun(this.#untilIdle(this.#merging(delta)));
   }
 
+  /** Adopts the causal context of a replica that has nothing this one lacks. */
   adopt(context: Uint8Array): void {
     this.#beIdle();
     this.#meta.context = causalContexts.join(this.#meta.context, fromBytes(causalContexts, context));
   }
 
+  /** `now` is the wall clock, which decides what has expired. `trace` asks for the read set. */
   read(call: CommandCall, now: number, trace: boolean): ReadRun {
     this.#beIdle();
     const command = mergingCommand(call.spec.name);
@@ -146,14 +147,15 @@ export class MergingShard implements MergingShardState {
     );
   }
 
-  describe(trace: Trace): DescriptionRun {
+  /** Describes a trace that has ranges. Must run before the state changes. */
+  describe(trace: Trace): Run<Description> {
     this.#beIdle();
     return new SteppedRun(describing(trace, this.#items));
   }
 
-  query(query: StateQuery): QueryRun {
+  query(query: StateQuery): Run<QueryDone> {
     this.#beIdle();
-    return answering(query, this.#items, this.#meta);
+    return new SteppedRun(answering(query, this.#items, this.#meta));
   }
 
   *#untilIdle<Done>(steps: Steps<Done>): Steps<Done> {

@@ -10,7 +10,7 @@ import { Failure } from "../../core/reply.ts";
 import { keyArg } from "../engine/arguments.ts";
 import type { Args } from "../engine/contract.ts";
 import { VALUE_TOO_LARGE } from "../engine/failures.ts";
-import { fromBytes } from "./lattices/index.ts";
+import { filtered, inPieces, mapped, type Work } from "../engine/work.ts";
 import {
   parseAddition,
   parseQuery,
@@ -20,11 +20,11 @@ import {
 } from "../types/sorted-set/arguments.ts";
 import { entriesReply, scoreReply } from "../types/sorted-set/replies.ts";
 import { spanOfQuery, spanOfRange } from "../types/sorted-set/spans.ts";
-import { filtered, inPieces, mapped, type Work } from "../engine/work.ts";
 import { SCORE } from "./address.ts";
 import { adding, cells } from "./cells.ts";
 import { fieldOf, removeCells } from "./hashes.ts";
-import type { Look, MergingCommand, Writing } from "./look.ts";
+import { fromBytes } from "./lattices/index.ts";
+import { type Look, type MergingCommand, sizeCommand, type Writing } from "./look.ts";
 import { rankingOf, scoreOf } from "./ranking.ts";
 import { assigning, NO_INCREMENTS, NUMBERS_ONLY } from "./registers.ts";
 import { elementScan } from "./scans.ts";
@@ -121,13 +121,7 @@ export const sortedSetCommands: Readonly<Record<string, MergingCommand>> = {
   zadd: { access: "write", run: (work, args) => add(work, args, false) },
   zincrby: { access: "write", run: (work, args) => add(work, args, true) },
   zrem: { access: "write", run: (work, args) => removeCells(work, args, SCORE) },
-  zcard: {
-    access: "read",
-    run(look, args) {
-      look.traceKey(keyArg(args, 0));
-      return look.size(keyArg(args, 0), SCORE);
-    },
-  },
+  zcard: sizeCommand(SCORE),
   zscore: scoring(false),
   zmscore: scoring(true),
   zrank: ranking(false),

@@ -5,15 +5,14 @@
  * expires. The additions it has met by then are removed with it, and the causal context keeps them from
  * returning.
  */
-import type { Mutation, Stamp } from "./lattices/index.ts";
+import { EMPTY } from "../engine/keys.ts";
 import { type Cell, shown, writing } from "./cells.ts";
+import type { Mutation, Stamp } from "./lattices/index.ts";
 
 export const TOMBSTONE_MS = 24 * 60 * 60 * 1000;
 
-const NOTHING = new Uint8Array(0);
-
 export const isPresent = (cell: Cell): boolean => shown(cell)?.expiry === 0;
 
-export const stampedAddition = (stamp: Stamp): Mutation<Cell> => writing(NOTHING, 0, stamp);
+export const stampedAddition = (stamp: Stamp): Mutation<Cell> => writing(EMPTY, 0, stamp);
 export const stampedRemoval = (stamp: Stamp, now: number): Mutation<Cell> =>
-  writing(NOTHING, now + TOMBSTONE_MS, stamp);
+  writing(EMPTY, now + TOMBSTONE_MS, stamp);

@@ -3,13 +3,13 @@
  */
 import { invariant } from "../../core/assert.ts";
 import type { LoadedRange, RangeRequest } from "../../core/records.ts";
-import { PAUSE, type PauseStep } from "../engine/work.ts";
-import type { LoadStep } from "./contract.ts";
+import { type LoadStep, PAUSE, type PauseStep } from "../engine/work.ts";
+import type { Run } from "./contract.ts";
 
 /** Yields ranges, and is given what they loaded; or nothing, for a pause. */
 export type Steps<Done> = Generator<readonly RangeRequest[] | void, Done, readonly LoadedRange[] | undefined>;
 
-export class SteppedRun<Done> {
+export class SteppedRun<Done> implements Run<Done> {
   readonly #steps: Steps<Done>;
   #waiting = false;
   #done = false;

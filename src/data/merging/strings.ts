@@ -5,16 +5,17 @@ import { isMonotonic } from "../../core/replications.ts";
 import { Failure, OK, type Reply } from "../../core/reply.ts";
 import { integerArg, keyArg } from "../engine/arguments.ts";
 import type { Args } from "../engine/contract.ts";
-import { parseDecrement } from "../types/string/counters.ts";
 import { EXPIRY_UNITS, type ExpiryUnit, positiveExpireMoment } from "../engine/expiry-time.ts";
 import { NOT_AN_INTEGER, VALUE_TOO_LARGE, WOULD_OVERFLOW, wrongArity } from "../engine/failures.ts";
-import { negated } from "./lattices/index.ts";
+import { EMPTY } from "../engine/keys.ts";
 import { addIntegers, type Int } from "../engine/numbers.ts";
+import { inPieces, valuesOf, type Work } from "../engine/work.ts";
+import { parseDecrement } from "../types/string/counters.ts";
 import { parseStringOptions } from "../types/string/string-options.ts";
 import { parseSpan, partOf } from "../types/string/string-parts.ts";
-import { inPieces, valuesOf, type Work } from "../engine/work.ts";
 import { kindOf, STRING } from "./address.ts";
 import { adding, expiryOf, numberOf } from "./cells.ts";
+import { negated } from "./lattices/index.ts";
 import type { Look, MergingCommand, Writing } from "./look.ts";
 import { assign, NEVER_EXPIRES, NO_INCREMENTS, shownValue, valueProblem } from "./registers.ts";
 
@@ -135,11 +136,9 @@ const getrange: MergingCommand = {
     const span = parseSpan(args);
     if (span instanceof Failure) return span;
     const value = get(look, keyArg(args, 0));
-    return value instanceof Failure ? value : partOf(value ?? NOTHING, span);
+    return value instanceof Failure ? value : partOf(value ?? EMPTY, span);
   },
 };
-
-const NOTHING = new Uint8Array(0);
 
 export const stringCommands: Readonly<Record<string, MergingCommand>> = {
   get: { access: "read", run: (look, args) => get(look, keyArg(args, 0)) },

@@ -1,19 +1,17 @@
 /** Implements `redis.call`: finds the command, checks it against the script's scope, and starts it. */
 import { binaryBytes } from "../../core/bytes.ts";
 import { Failure, flattened, type Reply } from "../../core/reply.ts";
-import { formatNumber, type Value } from "../lua/index.ts";
 import { admitsArguments, optionName } from "../engine/arguments.ts";
-import type { Args, CommandSpec } from "../engine/contract.ts";
+import type { Args, CommandSpec, FindCommand } from "../engine/contract.ts";
 import { VALUE_TOO_LARGE } from "../engine/failures.ts";
 import { parseInteger } from "../engine/numbers.ts";
-import type { Task } from "../engine/work.ts";
-import type { Protocol } from "./conversions.ts";
-import type { Workspace } from "./workspace.ts";
-import { MAX_OUTPUT_BYTES, ScriptLimit, SCRIPTS_VERSION } from "./limits.ts";
 import { refuseKey, type Scope } from "../engine/scope.ts";
+import type { Task } from "../engine/work.ts";
+import { formatNumber, type Value } from "../lua/index.ts";
+import type { Protocol } from "./conversions.ts";
+import { MAX_OUTPUT_BYTES, ScriptLimit, SCRIPTS_VERSION } from "./limits.ts";
 import { NOT_FOR_SCRIPTS, type Server, SERVER_COMMANDS, type ServerCommand } from "./server-commands.ts";
-
-export type FindCommand = (name: string) => CommandSpec | undefined;
+import type { Workspace } from "./workspace.ts";
 
 interface Call {
   readonly command: CommandSpec | ServerCommand;

@@ -1,12 +1,13 @@
 /** Shard commands behind SCRIPT and FUNCTION, including those that copy sources between shards. */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { RecordReader } from "../../core/records.ts";
-import { Failure, MapReply, OK, type Reply, SetReply, Status } from "../../core/reply.ts";
+import { Failure, OK, type Reply, SetReply, Status } from "../../core/reply.ts";
 import { keyArg, optionName } from "../engine/arguments.ts";
 import type { Args, CommandSpec } from "../engine/contract.ts";
 import { type CommandFacts, noKeys, readCommand, writeCommand } from "../engine/define.ts";
 import { quotedAtEnd } from "../engine/failures.ts";
 import { compileGlob, refuseGlobs } from "../engine/glob.ts";
+import { mapOf } from "../engine/replies.ts";
 import { mapped } from "../engine/work.ts";
 import { dumpOf } from "./dump.ts";
 import { allLibraries, keepOnly, librarySource, libraryWith, loadLibraries } from "./libraries.ts";
@@ -29,14 +30,6 @@ const facts = (
 
 const shaOf = (arg: Uint8Array): string =>
   arg.length === 40 ? binaryString(arg).replace(/[A-F]/g, (digit) => digit.toLowerCase()) : "";
-
-const fields = (record: Readonly<Record<string, Reply | string>>): MapReply =>
-  new MapReply(
-    Object.entries(record).map(([name, value]) => [
-      binaryBytes(name),
-      typeof value === "string" ? binaryBytes(value) : value,
-    ]),
-  );
 
 export const managingCommands: readonly CommandSpec[] = [
   writeCommand({
@@ -116,7 +109,7 @@ export const managingCommands: readonly CommandSpec[] = [
         libraries_count: all.length,
         functions_count: all.flatMap(({ functions }) => functions).length,
       };
-      return fields({ running_script: null, engines: fields({ LUA: fields(counts) }) });
+      return mapOf({ running_script: null, engines: mapOf({ LUA: mapOf(counts) }) });
     },
   }),
   readCommand({
@@ -143,11 +136,11 @@ function list(records: RecordReader, args: Args): Reply {
   return allLibraries(records)
     .filter(({ name }) => matches(name.toLowerCase()))
     .map(({ name, sha, functions }) =>
-      fields({
+      mapOf({
         library_name: name,
         engine: "LUA",
         functions: functions.map((each) =>
-          fields({ ...each, flags: new SetReply(each.flags.map((flag) => new Status(flag))) }),
+          mapOf({ ...each, flags: new SetReply(each.flags.map((flag) => new Status(flag))) }),
         ),
         ...(withCode && { library_code: librarySource(records, sha)! }),
       }),

@@ -10,28 +10,23 @@
  *
  * Only nodes send 4 and 5. The operation inside 5 has no envelope.
  */
-import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
-import { commandById } from "./command-table.ts";
-import type { CommandCall } from "../engine/contract.ts";
-import {
-  OPERATION_TAG,
-  type WatchedKey,
-  writeCall,
-  writeEnvelope,
-  writeTransaction,
-} from "../../api/operation.ts";
 import { decodeEnvelope } from "../../api/envelope.ts";
-import { decodeSerial, encodeSerial } from "../engine/serial.ts";
+import { OPERATION_TAG, writeCall, writeEnvelope, writeTransaction } from "../../api/operation.ts";
+import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
+import { readList } from "../../core/fields.ts";
 import { admitsArguments } from "../engine/arguments.ts";
-import { decodeStep, encodeStep } from "../engine/transaction-steps.ts";
 import {
   type Batch,
   type BatchHeader,
+  inEnvelope,
   type Operation,
   type Transaction,
-  inEnvelope,
   withSerial,
 } from "../engine/batch.ts";
+import type { CommandCall } from "../engine/contract.ts";
+import { decodeSerial, encodeSerial } from "../engine/serial.ts";
+import { decodeStep, encodeStep } from "../engine/transaction-steps.ts";
+import { commandById } from "./command-table.ts";
 
 /** The cluster version that each format stands for, from format 1 on. */
 const FORMAT_VERSIONS: readonly number[] = [1, 4, 5];
@@ -178,12 +173,8 @@ function readTransaction(reader: ByteReader, id: number): Transaction {
   const mode = id === OPERATION_TAG.atomic ? "atomic" : id === OPERATION_TAG.rehearsal ? "rehearsal" : null;
   if (mode === null && id !== OPERATION_TAG.transaction)
     throw new CodecError(`${id} does not begin a transaction`);
-  const watched: WatchedKey[] = [];
-  for (let left = reader.varint(); left > 0; left--) {
-    watched.push({ key: reader.bytes(), version: reader.varint() });
-  }
-  const calls: CommandCall[] = [];
-  for (let left = reader.varint(); left > 0; left--) calls.push(readCall(reader, reader.varint()));
+  const watched = readList(reader, () => ({ key: reader.bytes(), version: reader.varint() }));
+  const calls = readList(reader, () => readCall(reader, reader.varint()));
   return mode === null
     ? { kind: "transaction", watched, calls }
     : { kind: "transaction", watched, calls, mode };

@@ -1,6 +1,7 @@
 /** Fingerprints requests to detect accidental, not malicious, reuse of an idempotency key. */
 import type { Operation } from "../engine/batch.ts";
 import type { CommandCall } from "../engine/contract.ts";
+import { u32 } from "../engine/header.ts";
 
 const FNV_OFFSETS = [0x811c9dc5, 0x050c5d1f] as const;
 const FNV_PRIME = 0x01000193;
@@ -34,6 +35,6 @@ export function digestOf(operation: Operation): string {
       }
       for (const call of operation.calls) addCall(call);
     }
-    return String.fromCharCode(hash >>> 24, (hash >>> 16) & 0xff, (hash >>> 8) & 0xff, hash & 0xff);
+    return u32(hash);
   }).join("");
 }

@@ -20,7 +20,7 @@ import { expireKey } from "../engine/keys.ts";
 import { BEING_HANDED_OVER } from "../engine/prefixes.ts";
 import { expireRemembered, forgetRemembered, rangesOfRemembered } from "../engine/remembered.ts";
 import { DEADLINE_INDEXES, reachedSince } from "../engine/rewinds.ts";
-import type { Garbage, ShardContext, ShardState } from "../engine/shard-state.ts";
+import type { ShardContext, ShardState } from "../engine/shard-state.ts";
 
 /** Due keys that one `.expire` removes. */
 const MAX_DUE = 200;
@@ -160,7 +160,7 @@ export function flush(records: RecordWriter, _args: Args, context: ShardContext)
   if (shard.prefixes?.isCopying === true) return BEING_HANDED_OVER;
   const headers = context.loaded[0];
   if (shard.collections > 0 && headers === undefined) {
-    shard.garbage.push(garbageOf(shard));
+    shard.garbage.push({ epoch: shard.epoch, collections: shard.collections, from: "" });
     context.noteExpiry(context.time);
   } else {
     for (const { value } of headers?.entries ?? [])
@@ -175,10 +175,6 @@ export function flush(records: RecordWriter, _args: Args, context: ShardContext)
   shard.keys = 0;
   shard.collections = 0;
   return OK;
-}
-
-function garbageOf({ epoch, collections }: ShardState): Garbage {
-  return { epoch, collections, from: "" };
 }
 
 export function rangesOfNextExpiry(

@@ -5,7 +5,7 @@ import type { RecordReader, RecordWriter } from "../../core/records.ts";
 import { Failure } from "../../core/reply.ts";
 import { VALUE_TOO_LARGE } from "../engine/failures.ts";
 import type { Header } from "../engine/header.ts";
-import { findKeyToReplace, removeKey } from "../engine/keys.ts";
+import { clearKey } from "../engine/keys.ts";
 import type { ShardContext } from "../engine/shard-state.ts";
 import type { Work } from "../engine/work.ts";
 import type { Scored } from "./sorted-set/arguments.ts";
@@ -62,12 +62,6 @@ export function stringsOf(value: Value): readonly Uint8Array[] {
   if (value.type === "string") return [value.bytes];
   if (value.type === "stream") return value.entries.flatMap(({ fields }) => fields);
   return value.type === "zset" ? value.entries.map(({ member }) => member) : value.elements;
-}
-
-/** Removes the key, if it exists. */
-export function clearKey(records: RecordWriter, context: ShardContext, key: string): void {
-  const old = findKeyToReplace(records, context, key);
-  if (old !== undefined) removeKey(records, context, key, old);
 }
 
 /** Builds `replace` from a function that stores a value under an absent key. */

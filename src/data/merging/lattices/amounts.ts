@@ -13,7 +13,7 @@ export type Amount = number | bigint;
 /** Limit on one replica's total: far above Redis' 64 bits, yet small enough to bound the state. */
 export const MAX_ADDED = 2n ** 126n;
 
-/** Bytes of seven bits each that a safe number fits into, whatever they are. */
+/** An amount of up to this many seven-bit groups is a safe number. */
 const SAFE_BYTES = 7;
 
 /** LEB128 as in core, without its limit. */

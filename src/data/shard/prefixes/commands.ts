@@ -1,11 +1,11 @@
 /** Internal commands that hand a key prefix over to another keyspace (SPEC.md). */
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
+import { includes, restOf, spanOfKeyspace } from "../../../core/placement/spans.ts";
 import type { LoadedRecord, RangeRequest, RecordReader, RecordWriter } from "../../../core/records.ts";
 import { type Failure, OK, type Reply } from "../../../core/reply.ts";
-import { includes, restOf, spanOfKeyspace } from "../../../core/placement/spans.ts";
-import { keyArg } from "../../engine/arguments.ts";
-import { restorePieces } from "../backup/commands.ts";
-import type { Args, CommandSpec, ReadCommand } from "../../engine/contract.ts";
+import { Line, linesWithin } from "../../commands/pops/line.ts";
+import { admitsArguments, keyArg } from "../../engine/arguments.ts";
+import type { Args, CommandSpec, ReadCommand, FindCommand } from "../../engine/contract.ts";
 import { everyOtherKey, noKeys, readCommand, writeCommand } from "../../engine/define.ts";
 import { NOTHING_TO_LOAD } from "../../engine/elements.ts";
 import { SYNTAX_ERROR } from "../../engine/failures.ts";
@@ -18,12 +18,7 @@ import {
   splitExpiryId,
   withExpiry,
 } from "../../engine/header.ts";
-import { expiryInEffect, findKey, forgetKeyQuietly } from "../../engine/keys.ts";
-import { Line, linesWithin } from "../../commands/pops/line.ts";
-import { numberArg } from "../ranges/define.ts";
-import { LAST_IDEMPOTENCY_KEY, rememberedReply } from "../../engine/remembered.ts";
-import type { ShardContext } from "../../engine/shard-state.ts";
-import { inPieces, PIECE, type Work } from "../../engine/work.ts";
+import { expiryInEffect, findKey, removeKeyQuietly } from "../../engine/keys.ts";
 import {
   BEING_HANDED_OVER,
   PREFIX_STATES,
@@ -31,6 +26,11 @@ import {
   PREFIXES_VERSION,
   type PrefixState,
 } from "../../engine/prefixes.ts";
+import { LAST_IDEMPOTENCY_KEY, rememberedReply } from "../../engine/remembered.ts";
+import type { ShardContext } from "../../engine/shard-state.ts";
+import { inPieces, PIECE, type Work } from "../../engine/work.ts";
+import { restorePieces } from "../backup/commands.ts";
+import { numberArg } from "../ranges/define.ts";
 
 /** Size limit of a page. A page has at least one record, however large. */
 export const PAGE_BYTES = 1024 * 1024;
@@ -194,11 +194,11 @@ const PEEKED: ReadonlySet<string> = new Set(
 );
 
 /** `command argument ...` reads a key that the shard does not serve. */
-function peek(find: (name: string) => CommandSpec | undefined): CommandSpec {
+function peek(find: FindCommand): CommandSpec {
   const readOf = (args: Args): ReadCommand | null => {
     const spec = PEEKED.has(keyArg(args, 0)) ? find(keyArg(args, 0)) : undefined;
     if (spec?.access !== "read") return null;
-    const fits = spec.arity < 0 ? args.length >= -spec.arity : args.length === spec.arity;
+    const fits = admitsArguments(spec.arity, args.length - 1);
     return fits && (spec.validate?.(args.slice(1)) ?? null) === null ? spec : null;
   };
   return readCommand({
@@ -216,17 +216,11 @@ function peek(find: (name: string) => CommandSpec | undefined): CommandSpec {
   });
 }
 
-/** Does not notify watchers, as the key still exists in its keyspace. */
-function discard(records: RecordWriter, context: ShardContext, key: string, header: Header): void {
-  if (isCollection(header)) records.drop(elementSpace(header));
-  forgetKeyQuietly(records, context, key, header);
-}
-
 /** `name` answers 1 while something is left. */
 function* purge(records: RecordWriter, _args: Args, context: ShardContext): Work {
   const [keys, ...lines] = context.loaded;
   if (keys === undefined) return 0;
-  yield* inPieces(keys.entries, ({ id, value }) => discard(records, context, id, value));
+  yield* inPieces(keys.entries, ({ id, value }) => removeKeyQuietly(records, context, id, value));
   for (const { id } of lines.flatMap(({ entries }) => entries))
     yield* Line.named(records, id).replace(records, []);
   return Number(context.loaded.some(({ more }) => more));
@@ -237,7 +231,7 @@ function* remove(records: RecordWriter, args: Args, context: ShardContext): Work
   yield* inPieces(args.map(binaryString), (key) => {
     const isTaken = context.shard.prefixes?.stateOfId(key) === "taking";
     const header = isTaken ? records.get(context.shard.keySpace, key) : undefined;
-    if (header !== undefined) discard(records, context, key, header);
+    if (header !== undefined) removeKeyQuietly(records, context, key, header);
   });
   return OK;
 }
@@ -266,7 +260,7 @@ function adopt(_records: RecordWriter, args: Args, { shard }: ShardContext): Rep
   return OK;
 }
 
-export const prefixCommands = (find: (name: string) => CommandSpec | undefined): readonly CommandSpec[] => [
+export const prefixCommands = (find: FindCommand): readonly CommandSpec[] => [
   writeCommand({
     ...STEP,
     id: 740,

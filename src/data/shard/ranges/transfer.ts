@@ -2,21 +2,22 @@
  * Exports and imports the records of a frozen slice: key headers, collection elements, and the wait queues of
  * blocking pops. An export returns null once the slice is released.
  */
-import { binaryBytes, ByteReader, ByteWriter, CodecError } from "../../../core/bytes.ts";
-import { readList } from "../../../core/fields.ts";
+import { binaryBytes, ByteReader, ByteWriter } from "../../../core/bytes.ts";
+import { readList, writeList } from "../../../core/fields.ts";
+import { restOf } from "../../../core/placement/spans.ts";
 import type { LoadedRange, RangeRequest, RecordWriter } from "../../../core/records.ts";
 import { Failure, OK } from "../../../core/reply.ts";
-import { restOf } from "../../../core/placement/spans.ts";
+import { Line, linesWithin } from "../../commands/pops/line.ts";
 import { keyArg } from "../../engine/arguments.ts";
+import { writeRecord } from "../../engine/backup-pieces.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { readCommand, writeCommand } from "../../engine/define.ts";
 import { NOTHING_TO_LOAD } from "../../engine/elements.ts";
-import { failureReply, NO_SUCH_KEY } from "../../engine/failures.ts";
+import { failureReply, NO_SUCH_KEY, unlessMalformed } from "../../engine/failures.ts";
 import { copyOf, elementSpace, isCollection, withCollectionId } from "../../engine/header.ts";
-import { forgetKeyQuietly, storeKeyQuietly } from "../../engine/keys.ts";
-import { Line, linesWithin } from "../../commands/pops/line.ts";
-import type { ShardContext } from "../../engine/shard-state.ts";
 import { heldSentence } from "../../engine/holds.ts";
+import { removeKeyQuietly, storeKeyQuietly } from "../../engine/keys.ts";
+import type { ShardContext } from "../../engine/shard-state.ts";
 import { inPieces, PIECE, type Work } from "../../engine/work.ts";
 import { begin, during, LOOK, numberArg, spanArg, STEP } from "./define.ts";
 
@@ -49,11 +50,7 @@ class Parcel {
     const taken = left < 0 ? entries : entries.slice(0, left);
     writer.u8(kind);
     writer.binary(owner);
-    writer.varint(taken.length);
-    for (const { id, value } of taken) {
-      writer.binary(id);
-      writer.bytes(value);
-    }
+    writeList(writer, taken, writeRecord);
     return [taken, entries[left]?.id ?? (more ? `${taken.at(-1)!.id}\0` : null)];
   }
 
@@ -68,20 +65,16 @@ interface Part {
   readonly entries: Entries;
 }
 
-function unpack(parcels: Args): readonly Part[] | Failure {
+/** Throws `CodecError`. */
+function unpack(parcels: Args): readonly Part[] {
   const parts: Part[] = [];
-  try {
-    for (const reader of parcels.map((parcel) => new ByteReader(parcel)))
-      while (reader.remaining > 0)
-        parts.push({
-          kind: reader.u8(),
-          owner: reader.binary(),
-          entries: readList(reader, () => ({ id: reader.binary(), value: copyOf(reader.bytes()) })),
-        });
-  } catch (error) {
-    if (error instanceof CodecError) return new Failure(`ERR not a parcel of records: ${error.message}`);
-    throw error;
-  }
+  for (const reader of parcels.map((parcel) => new ByteReader(parcel)))
+    while (reader.remaining > 0)
+      parts.push({
+        kind: reader.u8(),
+        owner: reader.binary(),
+        entries: readList(reader, () => ({ id: reader.binary(), value: copyOf(reader.bytes()) })),
+      });
   return parts;
 }
 
@@ -164,7 +157,7 @@ const exportElements = readCommand({
 
 /** `step from to parcel [parcel ...]` */
 function* importParcels(records: RecordWriter, args: Args, context: ShardContext): Work {
-  const parts = unpack(args.slice(3));
+  const parts = unlessMalformed("a parcel of records", () => unpack(args.slice(3)));
   if (parts instanceof Failure) return parts;
   const begun = begin(context, args);
   if (begun !== null) {
@@ -208,8 +201,7 @@ function* purge(records: RecordWriter, _args: Args, context: ShardContext): Work
   if (headers === undefined) return 0;
   const ownership = context.shard.ownership!;
   yield* inPieces(headers.entries, ({ id, value }) => {
-    if (isCollection(value)) records.drop(elementSpace(value));
-    forgetKeyQuietly(records, context, id, value);
+    removeKeyQuietly(records, context, id, value);
     ownership.purged++;
   });
   for (const { id } of lines.flatMap(({ entries }) => entries))

@@ -2,8 +2,8 @@
 import type { RecordReader } from "../../../core/records.ts";
 import type { Operation } from "../../engine/batch.ts";
 import { expireAt } from "../../engine/header.ts";
+import { type Blocker, claimOf, NO_CLAIM } from "../../engine/holds.ts";
 import type { ShardState } from "../../engine/shard-state.ts";
-import { claimOf, NO_CLAIM, type Blocker } from "../../engine/holds.ts";
 import type { AttemptId, Claim } from "../../engine/transaction-steps.ts";
 
 export function blockerOf(
@@ -50,13 +50,8 @@ export function blockersOfRead(
     // its prefix.
     const name = read.kind === "command" ? read.spec.name : "";
     if (waited || name === ".prepared" || name.startsWith(".prefix-")) return [];
-    return [...shard.transactions.prepared].flatMap(
-      ([
-        holder,
-        {
-          claim: { writes },
-        },
-      ]) => (writes.length === 0 ? [] : [{ key: writes[0]!, holder }]),
+    return [...shard.transactions.prepared].flatMap(([holder, prepared]) =>
+      prepared.claim.writes.slice(0, 1).map((key) => ({ key, holder })),
     );
   }
   const find = waited && claim.reads.length === 1 ? dueAndHeld : blockerOf;

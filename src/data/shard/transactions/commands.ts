@@ -1,16 +1,17 @@
 /** Commands used only by transactions: versioned reads, and moving a key between shards. */
 import { tooLarge } from "../../../api/too-large.ts";
-import { binaryString, ByteReader, ByteWriter, CodecError } from "../../../core/bytes.ts";
+import { binaryString, ByteReader, ByteWriter } from "../../../core/bytes.ts";
 import { readList } from "../../../core/fields.ts";
-import type { LoadedRange, RecordReader, RecordWriter } from "../../../core/records.ts";
+import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Failure, OK } from "../../../core/reply.ts";
 import { MAX_VALUE_BYTES } from "../../../core/sizes.ts";
 import { hasLine } from "../../commands/pops/line.ts";
 import { admitsArguments, failureOrNull, keyArg } from "../../engine/arguments.ts";
-import type { Args, CommandSpec, ReadCommand } from "../../engine/contract.ts";
+import { readRecord, writeRecord } from "../../engine/backup-pieces.ts";
+import type { Args, CommandSpec, ReadCommand, FindCommand } from "../../engine/contract.ts";
 import { readCommand, writeCommand } from "../../engine/define.ts";
 import { isCutShort, MAX_ELEMENTS, NOTHING_TO_LOAD, wholeCollection } from "../../engine/elements.ts";
-import { VALUE_TOO_LARGE } from "../../engine/failures.ts";
+import { unlessMalformed, VALUE_TOO_LARGE } from "../../engine/failures.ts";
 import {
   copyOf,
   elementCount,
@@ -37,7 +38,7 @@ const TOO_LARGE_TO_MOVE = tooLarge("collection", " to be brought to another shar
  * `.versioned key command [argument ...]` returns the key's version and the command's reply, plus a third
  * element while transactions take turns at the key.
  */
-export function versionedCommand(find: (name: string) => CommandSpec | undefined): CommandSpec {
+export function versionedCommand(find: FindCommand): CommandSpec {
   const inner = ([key, name, ...rest]: Args): { spec: ReadCommand; args: Args } | Failure => {
     const spec = find(binaryString(name!));
     const args = [key!, ...rest];
@@ -75,7 +76,7 @@ export function versionedCommand(find: (name: string) => CommandSpec | undefined
  * `.part key whole command [argument ...]` runs a write as part of the command `whole`, which keyspace
  * notifications then name.
  */
-export function partCommand(find: (name: string) => CommandSpec | undefined): CommandSpec {
+export function partCommand(find: FindCommand): CommandSpec {
   const inner = ([key, ...words]: Args): { whole: CommandSpec; spec: CommandSpec; args: Args } | null => {
     const [whole, spec] = words.slice(0, 2).map((name) => find(binaryString(name)));
     const args = [key!, ...words.slice(2)];
@@ -116,36 +117,21 @@ function* exportKey(records: RecordReader, args: Args, context: ShardContext): W
   const writer = new ByteWriter(header.length + 16);
   writer.bytes(header);
   writer.varint(elements.length);
-  yield* inPieces(elements, ({ id, value }) => {
-    writer.binary(id);
-    writer.bytes(value);
-  });
+  yield* inPieces(elements, (element) => writeRecord(writer, element));
   return isCutShort(context) || writer.length - header.length > MAX_VALUE_BYTES
     ? TOO_LARGE_TO_MOVE
     : writer.finish();
 }
 
-interface Exported {
-  readonly source: Header;
-  readonly elements: LoadedRange["entries"];
-}
-
-function decodeExport(bytes: Uint8Array): Exported | Failure {
-  const reader = new ByteReader(bytes);
-  try {
-    const source = reader.bytes();
-    return { source, elements: readList(reader, () => ({ id: reader.binary(), value: reader.bytes() })) };
-  } catch (error) {
-    if (error instanceof CodecError) return new Failure(`ERR not an exported key: ${error.message}`);
-    throw error;
-  }
-}
-
 function* importKey(records: RecordWriter, args: Args, context: ShardContext): Work {
   const key = keyArg(args, 0);
-  const exported = decodeExport(args[1]!);
+  const reader = new ByteReader(args[1]!);
+  const exported = unlessMalformed(
+    "an exported key",
+    () => [reader.bytes(), readList(reader, readRecord)] as const,
+  );
   if (exported instanceof Failure) return exported;
-  const { source, elements } = exported;
+  const [source, elements] = exported;
   const values = isCollection(source) ? elements.map(({ value }) => value) : [stringValue(source)];
   // A record of a tree holds more than a value: a page of several, or a member with its score.
   const slack = isCollection(source) && headerType(source) !== HASH ? 2 * PAGE_BYTES : 0;

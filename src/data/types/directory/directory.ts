@@ -1,18 +1,18 @@
 /** One command's view of a directory. Nothing is written before `save`, so a failed command has no effect. */
+import { DEFAULT_SETTINGS, KEPT_CHANGES } from "../../../api/types/directory/limits.ts";
+import { TYPES } from "../../../api/types/table.ts";
 import { binaryBytes } from "../../../core/bytes.ts";
 import type { Millis } from "../../../core/machine.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Failure } from "../../../core/reply.ts";
 import { Draft } from "../../engine/draft.ts";
-import { findCollection } from "../../engine/elements.ts";
-import { elementCount, type Header, withCount } from "../../engine/header.ts";
-import { elementSpaceToWrite, findKeyToWrite, storeCollection, storeKeyQuietly } from "../../engine/keys.ts";
+import { draftOf, findCollection } from "../../engine/elements.ts";
+import { type Header, withCount } from "../../engine/header.ts";
+import { findKeyToWrite, storeCollection, storeKeyQuietly } from "../../engine/keys.ts";
 import { refuse } from "../../engine/refusal.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { Tree } from "../../engine/tree/tree.ts";
-import { DEFAULT_SETTINGS, KEPT_CHANGES } from "../../../api/types/directory/limits.ts";
-import { type Entry, Index, type Root, type Server, Table, type Ownership } from "./records.ts";
-import { TYPES } from "../../../api/types/table.ts";
+import { type Entry, Index, type Ownership, type Root, type Server, Table } from "./records.ts";
 
 export const DIRECTORY = TYPES.directory.code;
 
@@ -67,8 +67,7 @@ export class Directory {
   constructor(records: RecordReader, context: ShardContext, key: string, now = context.time) {
     const header = findCollection(records, context, key, DIRECTORY);
     if (header instanceof Failure) refuse(header);
-    const size = header === undefined ? 0 : elementCount(header);
-    const draft = new Draft(records, elementSpaceToWrite(context, header), size);
+    const draft = draftOf(records, context, header);
     this.context = context;
     this.now = now;
     this.draft = draft;

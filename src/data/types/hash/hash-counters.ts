@@ -6,6 +6,7 @@ import { failureOrNull, integerArg, keyArg } from "../../engine/arguments.ts";
 import { CANNOT_MERGE } from "../../engine/cannot-merge.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { writeCommand } from "../../engine/define.ts";
+import { findCollectionToWrite } from "../../engine/elements.ts";
 import { NOT_A_FLOAT, VALUE_TOO_LARGE, WOULD_BE_NAN, WOULD_OVERFLOW } from "../../engine/failures.ts";
 import { elementSpace } from "../../engine/header.ts";
 import {
@@ -17,7 +18,7 @@ import {
 } from "../../engine/long-double.ts";
 import { addIntegers, parseInteger } from "../../engine/numbers.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
-import { findHashToWrite, storeField } from "./hashes.ts";
+import { HASH, storeField } from "./hashes.ts";
 
 const NOT_AN_INTEGER_FIELD = new Failure("ERR hash value is not an integer");
 const NOT_A_FLOAT_FIELD = new Failure("ERR hash value is not a float");
@@ -27,7 +28,7 @@ function hincrby(records: RecordWriter, args: Args, context: ShardContext): Repl
   const increment = integerArg(args[2]!);
   if (increment instanceof Failure) return increment;
   const key = keyArg(args, 0);
-  const hash = findHashToWrite(records, key, context);
+  const hash = findCollectionToWrite(records, context, key, HASH);
   if (hash instanceof Failure) return hash;
   const field = keyArg(args, 1);
   const stored = hash === undefined ? undefined : records.get(elementSpace(hash), field);
@@ -50,7 +51,7 @@ function hincrbyfloat(records: RecordWriter, args: Args, context: ShardContext):
   const increment = parseIncrement(args[2]!);
   if (increment instanceof Failure) return increment;
   const key = keyArg(args, 0);
-  const hash = findHashToWrite(records, key, context);
+  const hash = findCollectionToWrite(records, context, key, HASH);
   if (hash instanceof Failure) return hash;
   const field = keyArg(args, 1);
   const stored = hash === undefined ? undefined : records.get(elementSpace(hash), field);

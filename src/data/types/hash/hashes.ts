@@ -1,39 +1,31 @@
 /** Hashes: every field is a record of its own. */
 import { TYPES } from "../../../api/types/table.ts";
 import { binaryString } from "../../../core/bytes.ts";
-import type { RecordReader, RecordWriter } from "../../../core/records.ts";
+import type { RecordReader, RecordWriter, LoadedRecord } from "../../../core/records.ts";
 import { Failure, MapReply, OK, type Reply } from "../../../core/reply.ts";
-import { keyArg } from "../../engine/arguments.ts";
+import { failureOrNull, keyArg } from "../../engine/arguments.ts";
 import { CANNOT_MERGE } from "../../engine/cannot-merge.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { type CommandFacts, readCommand, writeCommand } from "../../engine/define.ts";
-import { findCollection, loadWhole, nameOf, wholeEntries } from "../../engine/elements.ts";
-import { VALUE_TOO_LARGE, WRONG_TYPE, wrongArity } from "../../engine/failures.ts";
-import { copyOf, elementCount, elementSpace, type Header, headerType } from "../../engine/header.ts";
+import { drawn, loadSample, parseDraw } from "../../engine/draws.ts";
+import {
+  findCollection,
+  findCollectionToWrite,
+  loadWhole,
+  nameOf,
+  readsCollection,
+  sizeOf,
+  wholeEntries,
+} from "../../engine/elements.ts";
+import { VALUE_TOO_LARGE, wrongArity } from "../../engine/failures.ts";
+import { copyOf, elementCount, elementSpace, type Header } from "../../engine/header.ts";
 import { removes } from "../../engine/key-events.ts";
-import { elementSpaceToWrite, findKeyToWrite, storeCollection } from "../../engine/keys.ts";
+import { elementSpaceToWrite, storeCollection } from "../../engine/keys.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { inPieces, mapped, valuesOf, type Work } from "../../engine/work.ts";
 import { inOrder, withFields } from "./field-order.ts";
 
 export const HASH = TYPES.hash.code;
-
-export function findHash(
-  records: RecordReader,
-  args: Args,
-  context: ShardContext,
-): Header | undefined | Failure {
-  return findCollection(records, context, keyArg(args, 0), HASH);
-}
-
-export function findHashToWrite(
-  records: RecordWriter,
-  key: string,
-  context: ShardContext,
-): Header | undefined | Failure {
-  const header = findKeyToWrite(records, context, key);
-  return header === undefined || headerType(header) === HASH ? header : WRONG_TYPE;
-}
 
 function valueOf(records: RecordReader, hash: Header | undefined, field: Uint8Array): Uint8Array | undefined {
   return hash === undefined ? undefined : records.get(elementSpace(hash), binaryString(field));
@@ -51,7 +43,7 @@ export function storeField(
   const space = elementSpaceToWrite(context, hash);
   const added = hash === undefined || records.get(space, field) === undefined ? [field] : [];
   records.put(space, field, value);
-  const count = (hash === undefined ? 0 : elementCount(hash)) + added.length;
+  const count = sizeOf(hash) + added.length;
   storeCollection(records, context, key, hash, HASH, count, (header) =>
     withFields(header, context.clusterVersion >= 4 ? added : [], []),
   );
@@ -66,7 +58,7 @@ function* setFields(
 ): Generator<void, number | Failure, unknown> {
   if (args.length % 2 === 0) return wrongArity(name);
   const key = keyArg(args, 0);
-  const hash = findHashToWrite(records, key, context);
+  const hash = findCollectionToWrite(records, context, key, HASH);
   if (hash instanceof Failure) return hash;
   for (let i = 1; i < args.length; i++) if (args[i]!.length > context.maxValueBytes) return VALUE_TOO_LARGE;
 
@@ -78,7 +70,7 @@ function* setFields(
     if (hash === undefined || records.get(space, field) === undefined) added.add(field);
     records.put(space, field, copyOf(args[i + 1]!));
   });
-  const count = (hash === undefined ? 0 : elementCount(hash)) + added.size;
+  const count = sizeOf(hash) + added.size;
   storeCollection(records, context, key, hash, HASH, count, (header) =>
     withFields(header, context.clusterVersion >= 4 ? [...added] : [], []),
   );
@@ -96,7 +88,7 @@ function* hmset(records: RecordWriter, args: Args, context: ShardContext): Work 
 
 function hsetnx(records: RecordWriter, args: Args, context: ShardContext): Reply {
   const key = keyArg(args, 0);
-  const hash = findHashToWrite(records, key, context);
+  const hash = findCollectionToWrite(records, context, key, HASH);
   if (hash instanceof Failure) return hash;
   if (valueOf(records, hash, args[1]!) !== undefined) return 0;
   if (Math.max(args[1]!.length, args[2]!.length) > context.maxValueBytes) return VALUE_TOO_LARGE;
@@ -106,7 +98,7 @@ function hsetnx(records: RecordWriter, args: Args, context: ShardContext): Reply
 
 function* hdel(records: RecordWriter, args: Args, context: ShardContext): Work {
   const key = keyArg(args, 0);
-  const hash = findHashToWrite(records, key, context);
+  const hash = findCollectionToWrite(records, context, key, HASH);
   if (hash instanceof Failure) return hash;
   if (hash === undefined) return 0;
   const space = elementSpace(hash);
@@ -123,35 +115,7 @@ function* hdel(records: RecordWriter, args: Args, context: ShardContext): Work {
   return removed.length;
 }
 
-function hget(records: RecordReader, args: Args, context: ShardContext): Reply {
-  const hash = findHash(records, args, context);
-  return hash instanceof Failure ? hash : (valueOf(records, hash, args[1]!) ?? null);
-}
-
-function* hmget(records: RecordReader, args: Args, context: ShardContext): Work {
-  const hash = findHash(records, args, context);
-  if (hash instanceof Failure) return hash;
-  return yield* valuesOf(args.slice(1), (field) => valueOf(records, hash, field) ?? null);
-}
-
-function hexists(records: RecordReader, args: Args, context: ShardContext): Reply {
-  const hash = findHash(records, args, context);
-  if (hash instanceof Failure) return hash;
-  return valueOf(records, hash, args[1]!) === undefined ? 0 : 1;
-}
-
-function hstrlen(records: RecordReader, args: Args, context: ShardContext): Reply {
-  const hash = findHash(records, args, context);
-  return hash instanceof Failure ? hash : (valueOf(records, hash, args[1]!)?.length ?? 0);
-}
-
-function hlen(records: RecordReader, args: Args, context: ShardContext): Reply {
-  const hash = findHash(records, args, context);
-  if (hash instanceof Failure) return hash;
-  return hash === undefined ? 0 : elementCount(hash);
-}
-
-type Entries = Exclude<ReturnType<typeof wholeEntries>, Failure>;
+type Entries = readonly LoadedRecord[];
 
 /** HGETALL, HKEYS and HVALS. */
 function wholeHash(reply: (entries: Entries) => Work, facts: CommandFacts): CommandSpec {
@@ -164,7 +128,7 @@ function wholeHash(reply: (entries: Entries) => Work, facts: CommandFacts): Comm
     run(records, args, context) {
       const entries = wholeEntries(records, context, keyArg(args, 0), HASH);
       if (entries instanceof Failure) return entries;
-      const hash = findHash(records, args, context);
+      const hash = findCollection(records, context, keyArg(args, 0), HASH);
       return reply(hash === undefined || hash instanceof Failure ? entries : inOrder(hash, entries));
     },
   });
@@ -234,7 +198,7 @@ export const hashCommands: readonly CommandSpec[] = [
     syntax: "key field",
     doc: ["hash", "2.0.0", "Reads one field"],
     arity: 3,
-    run: hget,
+    run: readsCollection(HASH, (hash, records, args) => valueOf(records, hash, args[1]!) ?? null),
   }),
   readCommand({
     id: 132,
@@ -243,7 +207,9 @@ export const hashCommands: readonly CommandSpec[] = [
     syntax: "key field [field ...]",
     doc: ["hash", "2.0.0", "Reads several fields"],
     arity: -3,
-    run: hmget,
+    run: readsCollection(HASH, (hash, records, args) =>
+      valuesOf(args.slice(1), (field) => valueOf(records, hash, field) ?? null),
+    ),
   }),
   readCommand({
     id: 135,
@@ -253,7 +219,9 @@ export const hashCommands: readonly CommandSpec[] = [
     doc: ["hash", "2.0.0", "Tells whether a field is there"],
     arity: 3,
     keyFlags: ["RO"],
-    run: hexists,
+    run: readsCollection(HASH, (hash, records, args) =>
+      valueOf(records, hash, args[1]!) === undefined ? 0 : 1,
+    ),
   }),
   readCommand({
     id: 137,
@@ -263,7 +231,7 @@ export const hashCommands: readonly CommandSpec[] = [
     doc: ["hash", "3.2.0", "Counts the bytes in a field"],
     arity: 3,
     keyFlags: ["RO"],
-    run: hstrlen,
+    run: readsCollection(HASH, (hash, records, args) => valueOf(records, hash, args[1]!)?.length ?? 0),
   }),
   readCommand({
     id: 136,
@@ -273,7 +241,20 @@ export const hashCommands: readonly CommandSpec[] = [
     doc: ["hash", "2.0.0", "Counts the fields"],
     arity: 2,
     keyFlags: ["RO"],
-    run: hlen,
+    run: readsCollection(HASH, sizeOf),
+  }),
+  readCommand({
+    id: 142,
+    name: "hrandfield",
+    cost: { work: "linear", written: "nothing", reply: "values" },
+    syntax: "key [count [WITHVALUES]]",
+    doc: ["hash", "6.2.0", "Draws fields at random"],
+    arity: -2,
+    pairs: true,
+    validate: (args) => failureOrNull(parseDraw(args, "withvalues")),
+    ranges: (records, args, context) =>
+      loadSample(records, args, context, HASH, parseDraw(args, "withvalues")),
+    run: (records, args, context) => drawn(records, args, context, HASH, parseDraw(args, "withvalues")),
   }),
   wholeHash(fieldsAndValues, { id: 133, name: "hgetall", doc: ["hash", "2.0.0", "Reads a whole hash"] }),
   wholeHash((entries) => mapped(entries, nameOf), {

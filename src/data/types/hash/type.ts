@@ -10,18 +10,12 @@ import { replacing } from "../value.ts";
 import { inOrder } from "./field-order.ts";
 import { hashCounterCommands } from "./hash-counters.ts";
 import { HASH, hashCommands, hset } from "./hashes.ts";
-import { randomFieldCommands } from "./random-fields.ts";
 
 /** Redis' default for hash-max-listpack-value. */
 const SMALL_ELEMENT = 64;
 
 export const hashType: DataType<"hash"> = {
-  commands: [
-    ...hashCommands,
-    ...hashCounterCommands,
-    ...randomFieldCommands,
-    elementScan(HASH, { id: 23, name: ".hscan" }),
-  ],
+  commands: [...hashCommands, ...hashCounterCommands, elementScan(HASH, { id: 23, name: ".hscan" })],
   whole: {
     loadsElements: true,
     *read(records, context, key, header) {

@@ -8,9 +8,9 @@ import {
   PAGE_BYTES,
 } from "../../../api/types/ledger/limits.ts";
 import { consistencyProof, inclusionProof } from "../../../api/types/ledger/merkle.ts";
-import { binaryBytes, sameBytes } from "../../../core/bytes.ts";
+import { sameBytes } from "../../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
-import { Failure, MapReply, type Reply } from "../../../core/reply.ts";
+import { Failure, type Reply } from "../../../core/reply.ts";
 import {
   type ArgumentReader,
   parsed,
@@ -25,6 +25,7 @@ import { findCollection } from "../../engine/elements.ts";
 import { failureReply, storedFailure, textOfKey } from "../../engine/failures.ts";
 import { findKeyToWrite, removeKey } from "../../engine/keys.ts";
 import { failureOf, orFailure, refuse } from "../../engine/refusal.ts";
+import { mapOf } from "../../engine/replies.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { isWork, type Work } from "../../engine/work.ts";
 import { Damage, LEDGER, Ledger, type StoredEntry } from "./ledger.ts";
@@ -33,8 +34,12 @@ const CANNOT_MERGE = because("both sides of a partition would append at the same
 /** A longer root is refused for its length, before its digits are looked at. */
 const MAX_ROOT_BYTES = 256;
 
-interface Definition<Request, Run> extends ParsedDefinition<Request> {
-  readonly run: Run;
+interface ReadDefinition<Request> extends ParsedDefinition<Request> {
+  readonly run: (ledger: Ledger, request: Request) => Reply | Work;
+}
+
+interface WriteDefinition<Request> extends ParsedDefinition<Request> {
+  readonly run: (records: RecordWriter, context: ShardContext, key: string, request: Request) => Reply;
 }
 
 function open(records: RecordReader, context: ShardContext, key: string): Ledger {
@@ -42,9 +47,7 @@ function open(records: RecordReader, context: ShardContext, key: string): Ledger
   return header instanceof Failure ? refuse(header) : new Ledger(records, context, header);
 }
 
-function ledgerRead<Request>(
-  definition: Definition<Request, (ledger: Ledger, request: Request) => Reply | Work>,
-): CommandSpec {
+function ledgerRead<Request>(definition: ReadDefinition<Request>): CommandSpec {
   return readCommand({
     ...parsedCommand("ledger", CANNOT_MERGE, definition),
     cost: { work: "page", written: "nothing", reply: "values" },
@@ -66,12 +69,7 @@ function ledgerRead<Request>(
 }
 
 /** `lasting`: to the holder of a receipt, an entry lost in a failover looks as if it had been removed. */
-function ledgerWrite<Request>(
-  definition: Definition<
-    Request,
-    (records: RecordWriter, context: ShardContext, key: string, request: Request) => Reply
-  >,
-): CommandSpec {
+function ledgerWrite<Request>(definition: WriteDefinition<Request>): CommandSpec {
   return writeCommand({
     ...parsedCommand("ledger", CANNOT_MERGE, definition),
     cost: { work: "page", written: "arguments", reply: "small" },
@@ -242,16 +240,14 @@ const verify = ledgerRead({
   arity: -2,
   parse: (words) => numbers(words, { from: ANY, count: [1, MAX_CHECKED_ENTRIES] }),
   *run(ledger, { from = 0, count = MAX_CHECKED_ENTRIES }): Work {
-    const report = (state: string, index: number, problem: Reply): Reply => {
-      const fields = { state: binaryBytes(state), index, size: ledger.size, problem };
-      return new MapReply(Object.entries(fields).map(([name, value]) => [binaryBytes(name), value]));
-    };
+    const report = (state: string, index: number, problem: string | null): Reply =>
+      mapOf({ state, index, size: ledger.size, problem });
     try {
       const next = yield* ledger.check(within(ledger, from), count);
       return report(next === ledger.size ? "ok" : "more", next, null);
     } catch (error) {
       if (!(error instanceof Damage)) throw error;
-      return report("damaged", error.index, binaryBytes(error.message));
+      return report("damaged", error.index, error.message);
     }
   },
 });

@@ -1,16 +1,16 @@
 /** A list is one tree without keys (../../engine/tree/RECORDS.md), named `l`, in its key's element space. */
+import { TYPES } from "../../../api/types/table.ts";
 import { binaryString, sameBytes } from "../../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Failure } from "../../../core/reply.ts";
 import { Draft } from "../../engine/draft.ts";
-import { findCollection, MAX_ELEMENTS } from "../../engine/elements.ts";
+import { draftOf, findCollection, MAX_ELEMENTS } from "../../engine/elements.ts";
 import { COUNT_TOO_LARGE } from "../../engine/failures.ts";
-import { elementCount, type Header } from "../../engine/header.ts";
-import { elementSpaceToWrite, findKeyToWrite, storeCollection } from "../../engine/keys.ts";
+import type { Header } from "../../engine/header.ts";
+import { findKeyToWrite, storeCollection } from "../../engine/keys.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { Tree } from "../../engine/tree/tree.ts";
 import { endsPiece } from "../../engine/work.ts";
-import { TYPES } from "../../../api/types/table.ts";
 
 export const LIST = TYPES.list.code;
 
@@ -29,11 +29,7 @@ export class List {
   constructor(records: RecordReader, context: ShardContext, key: string, header: Header | undefined) {
     this.#key = key;
     this.#header = header;
-    this.#draft = new Draft(
-      records,
-      elementSpaceToWrite(context, header),
-      header === undefined ? 0 : elementCount(header),
-    );
+    this.#draft = draftOf(records, context, header);
     this.elements = new Tree(this.#draft, "l");
   }
 

@@ -13,25 +13,12 @@
  *
  * Nothing is written before `save`, so a failed command has no effect.
  */
-import { binaryString } from "../../../core/bytes.ts";
+import { sameBytes } from "../../../core/bytes.ts";
 import type { Millis } from "../../../core/machine.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Failure } from "../../../core/reply.ts";
 import { findCollection } from "../../engine/elements.ts";
 import type { Header } from "../../engine/header.ts";
-import {
-  LOCK,
-  type Claim,
-  claimId,
-  decodeClaim,
-  decodeRoot,
-  decodeToken,
-  encodeClaim,
-  encodeToken,
-  lockHeader,
-  ownerId,
-  type Root,
-} from "./records.ts";
 import {
   elementSpaceToWrite,
   findKeyToWrite,
@@ -41,6 +28,19 @@ import {
 } from "../../engine/keys.ts";
 import type { Rewind } from "../../engine/rewinds.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
+import {
+  type Claim,
+  claimId,
+  decodeClaim,
+  decodeRoot,
+  decodeToken,
+  encodeClaim,
+  encodeToken,
+  LOCK,
+  lockHeader,
+  ownerId,
+  type Root,
+} from "./records.ts";
 
 /**
  * Waiters that each command checks for expiry: more than it can add, so dead ones do not pile up behind a
@@ -159,7 +159,7 @@ export class Lock {
   }
 
   setValue(claim: Claim, value: Uint8Array): void {
-    if (binaryString(claim.value) === binaryString(value)) return;
+    if (sameBytes(claim.value, value)) return;
     claim.value = value;
     this.#changed.add(claim);
     if (claim.granted > 0) this.#announce(claim);

@@ -5,18 +5,18 @@ import {
   MAX_JOBS_PER_COMMAND,
   MAX_NAME_BYTES,
 } from "../../../api/types/queue/limits.ts";
-import type { Words } from "../../engine/argument-reader.ts";
+import type { ArgumentReader } from "../../engine/argument-reader.ts";
 import { refuse } from "../../engine/refusal.ts";
 
-export const readName = (words: Words, what: string): string => words.text(what, MAX_NAME_BYTES);
+export const readName = (words: ArgumentReader, what: string): string => words.text(what, MAX_NAME_BYTES);
 
-export function readState(words: Words): JobState {
+export function readState(words: ArgumentReader): JobState {
   const name = words.option();
   return JOB_STATES.find((state) => state === name) ?? refuse(`a state is one of ${JOB_STATES.join(", ")}`);
 }
 
 /** Applies `read` once for each job, up to the end or to the option `until`. */
-export function readJobs<T>(words: Words, read: (words: Words) => T, until?: string): T[] {
+export function readJobs<T>(words: ArgumentReader, read: (words: ArgumentReader) => T, until?: string): T[] {
   const all: T[] = [];
   while (words.more) {
     if (until !== undefined && words.isAt(until)) break;
@@ -27,4 +27,5 @@ export function readJobs<T>(words: Words, read: (words: Words) => T, until?: str
   return all;
 }
 
-export const readJobIds = (words: Words): string[] => readJobs(words, () => readName(words, "an id"));
+export const readJobIds = (words: ArgumentReader): string[] =>
+  readJobs(words, () => readName(words, "an id"));

@@ -13,6 +13,7 @@ import { binaryBytes, ByteReader } from "../../../core/bytes.ts";
 import { MapReply, type Reply, Status } from "../../../core/reply.ts";
 import { type ArgumentReader, noWords } from "../../engine/argument-reader.ts";
 import type { CommandSpec } from "../../engine/contract.ts";
+import { mapOf } from "../../engine/replies.ts";
 import { readJobIds, readName, readState } from "./arguments.ts";
 import { queueRead } from "./define.ts";
 import { current } from "./due.ts";
@@ -24,15 +25,6 @@ import { BEFORE_ALL, type Entry } from "./tree.ts";
 const PAGE_BYTES = 1024 * 1024;
 const DEFAULT_PAGE_JOBS = 100;
 
-/** A binary string is a bulk string, and null if it is empty. */
-export const mapOf = (fields: Readonly<Record<string, Reply | string>>): MapReply =>
-  new MapReply(
-    Object.entries(fields).map(([name, value]) => [
-      binaryBytes(name),
-      typeof value !== "string" ? value : value === "" ? null : binaryBytes(value),
-    ]),
-  );
-
 /** That a delay is over needs no entry in the log. */
 const stateOf = ({ context }: Queue, job: Job): JobState =>
   job.state === "delayed" && job.dueAt <= context.clock ? "waiting" : job.state;
@@ -43,12 +35,12 @@ function describe(queue: Queue, job: Job): MapReply {
     state: stateOf(queue, job),
     data: job.state === "completed" ? null : queue.draft.get(dataId(job)),
     result: job.hasResult ? queue.draft.get(resultId(job)) : null,
-    error: job.error,
-    progress: job.progress,
+    error: job.error || null,
+    progress: job.progress || null,
     attempt: job.attempt,
     attempts: job.settings.attempts,
     priority: job.settings.priority,
-    group: job.settings.group,
+    group: job.settings.group || null,
     parent: job.parent === 0 ? null : (queue.find(job.parent)?.id ?? null),
     children: job.children,
     "pending-children": job.pending,
@@ -153,7 +145,7 @@ function children(queue: Queue, { id, from }: { readonly id: string; readonly fr
     return mapOf({
       id: reader.binary(),
       state: CHILD_STATES[reader.u8()]!,
-      error: reader.binary(),
+      error: reader.binary() || null,
       result: reader.remaining === 0 ? null : reader.bytes(),
     });
   });

@@ -1,13 +1,12 @@
 /** A page of a tree, searched in its record and copied when a command first changes it. */
+import { readU64, writeU64 } from "../../../core/big-endian.ts";
 import { Slabs } from "../../../core/slabs.ts";
-import { readU32, writeU32 } from "../../../core/big-endian.ts";
 
 export const PAGE_ENTRIES = 32;
 
 /** A page begins with the width of its entries: rank and number, and in a branch the child's page. */
 const LEAF = 16;
 const BRANCH = 24;
-const TWO_32 = 0x1_0000_0000;
 
 /** Most page copies are short-lived, so they do not share slabs with long-lived values. */
 const slabs = new Slabs(16 * 1024);
@@ -35,15 +34,15 @@ export class Page {
   }
 
   rankAt(index: number): number {
-    return this.#read(this.#offset(index));
+    return readU64(this.#bytes, this.#offset(index));
   }
 
   numberAt(index: number): number {
-    return this.#read(this.#offset(index) + 8);
+    return readU64(this.#bytes, this.#offset(index) + 8);
   }
 
   childAt(index: number): number {
-    return this.#read(this.#offset(index) + 16);
+    return readU64(this.#bytes, this.#offset(index) + 16);
   }
 
   /** The index of the first entry after this one. The first entry of a branch is before everything. */
@@ -63,9 +62,9 @@ export class Page {
     this.#copy();
     if (index < this.size) this.#bytes.copyWithin(at + this.#width, at, this.#offset(this.size));
     this.size++;
-    this.#write(at, rank);
-    this.#write(at + 8, number);
-    if (!this.isLeaf) this.#write(at + 16, child);
+    writeU64(this.#bytes, at, rank);
+    writeU64(this.#bytes, at + 8, number);
+    if (!this.isLeaf) writeU64(this.#bytes, at + 16, child);
   }
 
   remove(index: number): void {
@@ -97,14 +96,5 @@ export class Page {
 
   #offset(index: number): number {
     return 1 + index * this.#width;
-  }
-
-  #read(at: number): number {
-    return readU32(this.#bytes, at) * TWO_32 + readU32(this.#bytes, at + 4);
-  }
-
-  #write(at: number, value: number): void {
-    writeU32(this.#bytes, at, Math.floor(value / TWO_32));
-    writeU32(this.#bytes, at + 4, value >>> 0);
   }
 }

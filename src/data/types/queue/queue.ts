@@ -2,17 +2,18 @@
  * One command's view of a queue: its records (RECORDS.md), decoded on demand. The rules are in
  * `lifecycle.ts`.
  */
+import { type JobState, type Total, TOTALS } from "../../../api/types/queue/limits.ts";
+import { TYPES } from "../../../api/types/table.ts";
 import { invariant } from "../../../core/assert.ts";
 import { ByteReader, CodecError } from "../../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
-import { elementCount, type Header, withCount } from "../../engine/header.ts";
-import { elementSpaceToWrite, findKeyToWrite, storeCollection, storeKeyQuietly } from "../../engine/keys.ts";
-import type { ShardContext } from "../../engine/shard-state.ts";
 import { Draft, numberedId } from "../../engine/draft.ts";
+import { draftOf } from "../../engine/elements.ts";
+import { type Header, withCount } from "../../engine/header.ts";
+import { findKeyToWrite, storeCollection, storeKeyQuietly } from "../../engine/keys.ts";
+import type { ShardContext } from "../../engine/shard-state.ts";
 import { isGeneratedId, Job, writer } from "./job.ts";
-import { type JobState, type Total, TOTALS } from "../../../api/types/queue/limits.ts";
 import { Tree } from "./tree.ts";
-import { TYPES } from "../../../api/types/table.ts";
 
 export const QUEUE = TYPES.queue.code;
 
@@ -57,8 +58,7 @@ export class Queue {
   #touched = false;
 
   constructor(records: RecordReader, context: ShardContext, header: Header | undefined, now: number) {
-    const size = header === undefined ? 0 : elementCount(header);
-    const draft = new Draft(records, elementSpaceToWrite(context, header), size);
+    const draft = draftOf(records, context, header);
     this.draft = draft;
     this.context = context;
     this.now = now;

@@ -9,12 +9,12 @@ import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { numberedId } from "../../engine/draft.ts";
 import { copyOf } from "../../engine/header.ts";
 import { refuse } from "../../engine/refusal.ts";
+import { mapOf } from "../../engine/replies.ts";
 import type { Rewind } from "../../engine/rewinds.ts";
 import { GivenSettings, SETTINGS_SYNTAX } from "./adding.ts";
 import { readName } from "./arguments.ts";
 import { nextTime, parseCron, parseOffsets } from "./cron.ts";
 import { checkSize, queueRead, queueWrite } from "./define.ts";
-import { mapOf } from "./inspecting.ts";
 import { readSettings, type Settings, writer, writeSettings } from "./job.ts";
 import { create, place } from "./lifecycle.ts";
 import type { Queue } from "./queue.ts";
@@ -215,7 +215,7 @@ export const scheduleCommands: readonly CommandSpec[] = [
     run: (queue) =>
       queue.schedules.after(BEFORE_ALL, MAX_SCHEDULES).map(({ number }) => {
         const { name, cron, every, zone, nextAt } = load(queue, number);
-        return mapOf({ name, cron, every: every === 0 ? null : every, tz: zone, "next-at": nextAt });
+        return mapOf({ name, cron: cron || null, every: every || null, tz: zone || null, "next-at": nextAt });
       }),
   }),
 ];

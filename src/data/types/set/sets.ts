@@ -2,34 +2,28 @@
 import { TYPES } from "../../../api/types/table.ts";
 import { binaryString } from "../../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
-import { Failure, type Reply, SetReply } from "../../../core/reply.ts";
+import { Failure, SetReply } from "../../../core/reply.ts";
 import { keyArg } from "../../engine/arguments.ts";
 import { CANNOT_MERGE } from "../../engine/cannot-merge.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { firstTwoKeys, readCommand, writeCommand } from "../../engine/define.ts";
-import { findCollection, loadWhole, nameOf, wholeEntries } from "../../engine/elements.ts";
-import { VALUE_TOO_LARGE, WRONG_TYPE } from "../../engine/failures.ts";
-import { elementCount, elementSpace, type Header, headerType } from "../../engine/header.ts";
+import {
+  findCollectionToWrite,
+  loadWhole,
+  nameOf,
+  readsCollection,
+  sizeOf,
+  wholeEntries,
+} from "../../engine/elements.ts";
+import { VALUE_TOO_LARGE } from "../../engine/failures.ts";
+import { elementCount, elementSpace, type Header } from "../../engine/header.ts";
 import { removes } from "../../engine/key-events.ts";
-import { elementSpaceToWrite, EMPTY, findKeyToWrite, storeCollection } from "../../engine/keys.ts";
+import { elementSpaceToWrite, EMPTY, storeCollection } from "../../engine/keys.ts";
 import { moveMember } from "../../engine/plans.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { inPieces, mapped, type Work } from "../../engine/work.ts";
 
 export const SET = TYPES.set.code;
-
-export function findSetToWrite(
-  records: RecordWriter,
-  context: ShardContext,
-  key: string,
-): Header | undefined | Failure {
-  const header = findKeyToWrite(records, context, key);
-  return header === undefined || headerType(header) === SET ? header : WRONG_TYPE;
-}
-
-function findSet(records: RecordReader, args: Args, context: ShardContext): Header | undefined | Failure {
-  return findCollection(records, context, keyArg(args, 0), SET);
-}
 
 export function hasMember(records: RecordReader, set: Header | undefined, member: string): boolean {
   return set !== undefined && records.get(elementSpace(set), member) !== undefined;
@@ -37,7 +31,7 @@ export function hasMember(records: RecordReader, set: Header | undefined, member
 
 export function* sadd(records: RecordWriter, args: Args, context: ShardContext): Work {
   const key = keyArg(args, 0);
-  const set = findSetToWrite(records, context, key);
+  const set = findCollectionToWrite(records, context, key, SET);
   if (set instanceof Failure) return set;
   for (let i = 1; i < args.length; i++) if (args[i]!.length > context.maxValueBytes) return VALUE_TOO_LARGE;
 
@@ -49,14 +43,13 @@ export function* sadd(records: RecordWriter, args: Args, context: ShardContext):
     records.put(space, member, EMPTY);
     added++;
   });
-  if (added > 0)
-    storeCollection(records, context, key, set, SET, (set === undefined ? 0 : elementCount(set)) + added);
+  if (added > 0) storeCollection(records, context, key, set, SET, sizeOf(set) + added);
   return added;
 }
 
 function* srem(records: RecordWriter, args: Args, context: ShardContext): Work {
   const key = keyArg(args, 0);
-  const set = findSetToWrite(records, context, key);
+  const set = findCollectionToWrite(records, context, key, SET);
   if (set instanceof Failure) return set;
   if (set === undefined) return 0;
   return yield* removeMembers(records, context, key, set, args.slice(1).map(binaryString));
@@ -81,24 +74,6 @@ export function* removeMembers(
   return removed;
 }
 
-function sismember(records: RecordReader, args: Args, context: ShardContext): Reply {
-  const set = findSet(records, args, context);
-  if (set instanceof Failure) return set;
-  return hasMember(records, set, keyArg(args, 1)) ? 1 : 0;
-}
-
-function* smismember(records: RecordReader, args: Args, context: ShardContext): Work {
-  const set = findSet(records, args, context);
-  if (set instanceof Failure) return set;
-  return yield* mapped(args.slice(1), (member) => (hasMember(records, set, binaryString(member)) ? 1 : 0));
-}
-
-function scard(records: RecordReader, args: Args, context: ShardContext): Reply {
-  const set = findSet(records, args, context);
-  if (set instanceof Failure) return set;
-  return set === undefined ? 0 : elementCount(set);
-}
-
 /** Members in byte order. */
 function* smembers(records: RecordReader, args: Args, context: ShardContext): Work {
   const entries = wholeEntries(records, context, keyArg(args, 0), SET);
@@ -110,9 +85,9 @@ function* smembers(records: RecordReader, args: Args, context: ShardContext): Wo
 function* smove(records: RecordWriter, args: Args, context: ShardContext): Work {
   const from = keyArg(args, 0);
   const to = keyArg(args, 1);
-  const source = findSetToWrite(records, context, from);
+  const source = findCollectionToWrite(records, context, from, SET);
   if (source === undefined) return 0;
-  const target = findSetToWrite(records, context, to);
+  const target = findCollectionToWrite(records, context, to, SET);
   if (source instanceof Failure) return source;
   if (target instanceof Failure) return target;
   const member = keyArg(args, 2);
@@ -120,8 +95,7 @@ function* smove(records: RecordWriter, args: Args, context: ShardContext): Work 
   if ((yield* removeMembers(records, context, from, source, [member])) === 0) return 0;
   if (!hasMember(records, target, member)) {
     records.put(elementSpaceToWrite(context, target), member, EMPTY);
-    const count = target === undefined ? 0 : elementCount(target);
-    storeCollection(records, context, to, target, SET, count + 1);
+    storeCollection(records, context, to, target, SET, sizeOf(target) + 1);
   }
   return 1;
 }
@@ -172,7 +146,7 @@ export const setCommands: readonly CommandSpec[] = [
     doc: ["set", "1.0.0", "Tells whether a member is there"],
     arity: 3,
     keyFlags: ["RO"],
-    run: sismember,
+    run: readsCollection(SET, (set, records, args) => (hasMember(records, set, keyArg(args, 1)) ? 1 : 0)),
   }),
   readCommand({
     id: 179,
@@ -181,7 +155,9 @@ export const setCommands: readonly CommandSpec[] = [
     syntax: "key member [member ...]",
     doc: ["set", "6.2.0", "Tells for each member whether it is there"],
     arity: -3,
-    run: smismember,
+    run: readsCollection(SET, (set, records, args) =>
+      mapped(args.slice(1), (member) => (hasMember(records, set, binaryString(member)) ? 1 : 0)),
+    ),
   }),
   readCommand({
     id: 181,
@@ -191,7 +167,7 @@ export const setCommands: readonly CommandSpec[] = [
     doc: ["set", "1.0.0", "Counts the members"],
     arity: 2,
     keyFlags: ["RO"],
-    run: scard,
+    run: readsCollection(SET, sizeOf),
   }),
   readCommand({
     id: 180,

@@ -6,12 +6,12 @@ import { Failure, type Reply } from "../../../core/reply.ts";
 import { failureOrNull, keyArg } from "../../engine/arguments.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { readCommand } from "../../engine/define.ts";
+import { parseDraw } from "../../engine/draws.ts";
 import { MAX_ELEMENTS, NOTHING_TO_LOAD } from "../../engine/elements.ts";
 import { COUNT_TOO_LARGE } from "../../engine/failures.ts";
 import { matcher, parseStep, stepSize } from "../../engine/scan-steps.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { endsPiece, inPieces, type Work } from "../../engine/work.ts";
-import { parseDraw } from "../hash/random-fields.ts";
 import type { Scored } from "./arguments.ts";
 import { sortedSetRead } from "./define.ts";
 import { entriesReply } from "./replies.ts";
@@ -72,8 +72,8 @@ export const browsingCommands: readonly CommandSpec[] = [
     pairs: true,
     parse: (args) => parseDraw(args, "withscores"),
     *run(set, { count, withValues }, context) {
-      const drawn = yield* entriesReply(yield* draw(set, count ?? 1, context), withValues);
-      return count !== null || drawn instanceof Failure ? drawn : (drawn[0] ?? null);
+      const reply = yield* entriesReply(yield* draw(set, count ?? 1, context), withValues);
+      return count !== null || reply instanceof Failure ? reply : (reply[0] ?? null);
     },
   }),
   readCommand({

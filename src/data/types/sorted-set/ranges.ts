@@ -16,7 +16,7 @@ function* read(set: SortedSet, query: Query): Work {
   return yield* entriesReply(yield* set.entries(spanOfQuery(set, query), query.reverse), query.withScores);
 }
 
-const reading = (form: QueryForm, facts: CommandFacts): CommandSpec =>
+const reading = ({ form, ...facts }: CommandFacts & { readonly form: QueryForm }): CommandSpec =>
   sortedSetRead({
     ...facts,
     cost: { work: "linear", written: "nothing", reply: "values" },
@@ -66,60 +66,48 @@ export const rangeCommands: readonly CommandSpec[] = [
     name: "zlexcount",
     doc: ["sorted-set", "2.8.9", "Counts the members between two strings"],
   }),
-  reading(
-    {},
-    {
-      id: 303,
-      name: "zrange",
-      syntax: "key start stop [BYSCORE|BYLEX] [REV] [LIMIT offset count] [WITHSCORES]",
-      doc: ["sorted-set", "1.2.0", "Reads the members between two ranks, scores or strings"],
-    },
-  ),
-  reading(
-    { by: "rank", reverse: true },
-    {
-      id: 304,
-      name: "zrevrange",
-      syntax: "key start stop [WITHSCORES]",
-      doc: ["sorted-set", "1.2.0", "ZRANGE with REV"],
-    },
-  ),
-  reading(
-    { by: "score", reverse: false },
-    {
-      id: 305,
-      name: "zrangebyscore",
-      syntax: "key min max [WITHSCORES] [LIMIT offset count]",
-      doc: ["sorted-set", "1.0.5", "ZRANGE with BYSCORE"],
-    },
-  ),
-  reading(
-    { by: "score", reverse: true },
-    {
-      id: 306,
-      name: "zrevrangebyscore",
-      syntax: "key max min [WITHSCORES] [LIMIT offset count]",
-      doc: ["sorted-set", "2.2.0", "ZRANGE with BYSCORE and REV"],
-    },
-  ),
-  reading(
-    { by: "lex", reverse: false },
-    {
-      id: 307,
-      name: "zrangebylex",
-      syntax: "key min max [LIMIT offset count]",
-      doc: ["sorted-set", "2.8.9", "ZRANGE with BYLEX"],
-    },
-  ),
-  reading(
-    { by: "lex", reverse: true },
-    {
-      id: 308,
-      name: "zrevrangebylex",
-      syntax: "key max min [LIMIT offset count]",
-      doc: ["sorted-set", "2.8.9", "ZRANGE with BYLEX and REV"],
-    },
-  ),
+  reading({
+    id: 303,
+    name: "zrange",
+    syntax: "key start stop [BYSCORE|BYLEX] [REV] [LIMIT offset count] [WITHSCORES]",
+    doc: ["sorted-set", "1.2.0", "Reads the members between two ranks, scores or strings"],
+    form: {},
+  }),
+  reading({
+    id: 304,
+    name: "zrevrange",
+    syntax: "key start stop [WITHSCORES]",
+    doc: ["sorted-set", "1.2.0", "ZRANGE with REV"],
+    form: { by: "rank", reverse: true },
+  }),
+  reading({
+    id: 305,
+    name: "zrangebyscore",
+    syntax: "key min max [WITHSCORES] [LIMIT offset count]",
+    doc: ["sorted-set", "1.0.5", "ZRANGE with BYSCORE"],
+    form: { by: "score", reverse: false },
+  }),
+  reading({
+    id: 306,
+    name: "zrevrangebyscore",
+    syntax: "key max min [WITHSCORES] [LIMIT offset count]",
+    doc: ["sorted-set", "2.2.0", "ZRANGE with BYSCORE and REV"],
+    form: { by: "score", reverse: true },
+  }),
+  reading({
+    id: 307,
+    name: "zrangebylex",
+    syntax: "key min max [LIMIT offset count]",
+    doc: ["sorted-set", "2.8.9", "ZRANGE with BYLEX"],
+    form: { by: "lex", reverse: false },
+  }),
+  reading({
+    id: 308,
+    name: "zrevrangebylex",
+    syntax: "key max min [LIMIT offset count]",
+    doc: ["sorted-set", "2.8.9", "ZRANGE with BYLEX and REV"],
+    form: { by: "lex", reverse: true },
+  }),
   removing("rank", {
     id: 309,
     name: "zremrangebyrank",

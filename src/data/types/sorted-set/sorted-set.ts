@@ -1,13 +1,14 @@
 /** A sorted set as one command sees it (../../RECORDS.md). Changes reach the shard with `save`. */
+import { TYPES } from "../../../api/types/table.ts";
 import { binaryString } from "../../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Failure } from "../../../core/reply.ts";
 import { Draft } from "../../engine/draft.ts";
-import { findCollection, MAX_ELEMENTS } from "../../engine/elements.ts";
+import { draftOf, findCollection, MAX_ELEMENTS } from "../../engine/elements.ts";
 import { COUNT_TOO_LARGE } from "../../engine/failures.ts";
-import { elementCount, elementSpace, type Header, newCollectionHeader } from "../../engine/header.ts";
+import { elementSpace, type Header, newCollectionHeader } from "../../engine/header.ts";
 import {
-  elementSpaceToWrite,
+  clearKey,
   EMPTY,
   findKeyToReplace,
   removeKey,
@@ -22,7 +23,6 @@ import { charge, endsPiece, inPieces, PIECE, type Work } from "../../engine/work
 import type { Scored } from "./arguments.ts";
 import { beyondScore, decodeScore, encodeScore, SCORE_BYTES } from "./scores.ts";
 import type { Ranked, Span } from "./spans.ts";
-import { TYPES } from "../../../api/types/table.ts";
 
 export const SORTED_SET = TYPES.zset.code;
 
@@ -45,7 +45,7 @@ export class SortedSet implements Ranked {
 
   constructor(records: RecordReader, context: ShardContext, header: Header | undefined) {
     this.header = header;
-    this.#draft = new Draft(records, elementSpaceToWrite(context, header), header ? elementCount(header) : 0);
+    this.#draft = draftOf(records, context, header);
     this.#indexed = this.#draft.size > 1;
   }
 
@@ -212,8 +212,7 @@ export function* replaceBySortedSet(
   entries: readonly Scored[],
 ): Work<number> {
   if (entries.length === 0) {
-    const old = findKeyToReplace(records, context, binaryString(key));
-    if (old !== undefined) removeKey(records, context, binaryString(key), old);
+    clearKey(records, context, binaryString(key));
     return 0;
   }
   const set = new SortedSet(records, context, undefined);

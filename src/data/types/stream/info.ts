@@ -1,10 +1,10 @@
 /** XINFO. */
-import { binaryBytes } from "../../../core/bytes.ts";
-import { MapReply, type Reply } from "../../../core/reply.ts";
+import type { Reply } from "../../../core/reply.ts";
 import { optionName } from "../../engine/arguments.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { NO_SUCH_KEY } from "../../engine/failures.ts";
 import { refuse } from "../../engine/refusal.ts";
+import { mapOf } from "../../engine/replies.ts";
 import { mapped, type Work } from "../../engine/work.ts";
 import { container, streamRead } from "./define.ts";
 import { Group } from "./group.ts";
@@ -16,9 +16,6 @@ import { collect } from "./walks.ts";
 const DEFAULT_COUNT = 10;
 
 type Fields = Readonly<Record<string, Reply>>;
-
-const named = (fields: Fields): MapReply =>
-  new MapReply(Object.entries(fields).map(([name, value]) => [binaryBytes(name), value]));
 
 function openStream(streams: Streams, key: Uint8Array): Stream {
   const stream = streams.open(key);
@@ -39,7 +36,7 @@ const progressOf = ({ lastId, entriesRead, lag }: Group): Fields => ({
 
 function* describeGroups(streams: Streams, key: Uint8Array): Work {
   return yield* mapped(yield* groupsOf(openStream(streams, key)), (group) =>
-    named({
+    mapOf({
       name: group.name,
       consumers: group.consumers.size,
       pending: group.pending.size,
@@ -51,7 +48,7 @@ function* describeGroups(streams: Streams, key: Uint8Array): Work {
 function* describeConsumers(streams: Streams, [, key, groupName]: Args): Work {
   const group = Group.find(openStream(streams, key!), groupName!) ?? refuse(noGroup(key!, groupName!));
   return yield* mapped(yield* group.listConsumers(), ({ name, pending, seenAt }) =>
-    named({ name, pending: pending.size, idle: Math.max(0, streams.context.clock - seenAt) }),
+    mapOf({ name, pending: pending.size, idle: Math.max(0, streams.context.clock - seenAt) }),
   );
 }
 
@@ -61,7 +58,7 @@ function* groupInFull(group: Group, most: number): Work {
     const own = yield* group.deliveries({ count: most }, consumer);
     const pending = yield* mapped(own, ({ id, time, count }) => [idReply(id), time, count]);
     consumers.push(
-      named({
+      mapOf({
         name: consumer.name,
         "seen-time": consumer.seenAt,
         "pel-count": consumer.pending.size,
@@ -71,7 +68,7 @@ function* groupInFull(group: Group, most: number): Work {
   }
   const all = yield* group.deliveries({ count: most });
   const pending = yield* mapped(all, ({ id, consumer, time, count }) => [idReply(id), consumer, time, count]);
-  return named({
+  return mapOf({
     name: group.name,
     ...progressOf(group),
     "pel-count": group.pending.size,
@@ -103,12 +100,12 @@ function* describeStream(streams: Streams, args: Args): Work {
   if (args.length === 2) {
     const [first = null] = yield* stream.range({ count: 1 });
     const [last = null] = yield* stream.range({ count: 1, reverse: true });
-    return named({ ...summary, groups: stream.groups.size, "first-entry": first, "last-entry": last });
+    return mapOf({ ...summary, groups: stream.groups.size, "first-entry": first, "last-entry": last });
   }
   const count = countInFull(args);
   const groups: Reply[] = [];
   for (const group of yield* groupsOf(stream)) groups.push(yield* groupInFull(group, count));
-  return named({ ...summary, entries: yield* stream.range({ count }), groups });
+  return mapOf({ ...summary, entries: yield* stream.range({ count }), groups });
 }
 
 export const infoCommand: CommandSpec = streamRead({

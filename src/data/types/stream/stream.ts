@@ -1,26 +1,20 @@
 /** A stream as one command sees it (RECORDS.md). Changes reach the shard with `Streams.save`. */
+import { TYPES } from "../../../api/types/table.ts";
 import { binaryString, ByteReader, ByteWriter, ON_HEAP_BYTES } from "../../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import type { Args } from "../../engine/contract.ts";
 import { Draft } from "../../engine/draft.ts";
-import { findCollection, MAX_ELEMENTS } from "../../engine/elements.ts";
+import { draftOf, findCollection, MAX_ELEMENTS } from "../../engine/elements.ts";
 import { COUNT_TOO_LARGE } from "../../engine/failures.ts";
-import { elementCount, type Header, newCollectionHeader, withCount } from "../../engine/header.ts";
-import {
-  elementSpaceToWrite,
-  findKeyToReplace,
-  storeCollection,
-  storeKey,
-  storeKeyQuietly,
-} from "../../engine/keys.ts";
+import { type Header, newCollectionHeader, withCount } from "../../engine/header.ts";
+import { findKeyToReplace, storeCollection, storeKey, storeKeyQuietly } from "../../engine/keys.ts";
 import { refuse } from "../../engine/refusal.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { Tree } from "../../engine/tree/tree.ts";
 import type { Work } from "../../engine/work.ts";
 import { decodeId, encodeId, type Id, ID_BYTES, idReply } from "./ids.ts";
 import { collect, type Walk } from "./walks.ts";
-import { TYPES } from "../../../api/types/table.ts";
 
 export const STREAM = TYPES.stream.code;
 
@@ -95,8 +89,7 @@ export class Stream {
   constructor(command: Streams, header: Header | undefined) {
     this.command = command;
     this.header = header;
-    const space = elementSpaceToWrite(command.context, header);
-    this.draft = new Draft(command.records, space, header ? elementCount(header) : 0);
+    this.draft = draftOf(command.records, command.context, header);
     if (header === undefined) return;
     const reader = new ByteReader(this.draft.get(SUMMARY));
     this.lastId = decodeId(reader.raw(ID_BYTES));

@@ -1,16 +1,17 @@
 /** Strings as arrays of bits; bit 0 is the highest of the first byte. */
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
-import { failureOrNull, integerArg, keyArg, offsetArg, optionName } from "../../engine/arguments.ts";
+import { failureOrNull, keyArg, offsetArg, optionName } from "../../engine/arguments.ts";
 import { CANNOT_MERGE } from "../../engine/cannot-merge.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { readCommand, writeCommand } from "../../engine/define.ts";
 import { SYNTAX_ERROR, WRONG_TYPE } from "../../engine/failures.ts";
 import { bodyOffset, stringValue } from "../../engine/header.ts";
-import { EMPTY, findKey, findKeyToWrite, isString, storeKey } from "../../engine/keys.ts";
+import { EMPTY, findKeyToWrite, isString, storeKey } from "../../engine/keys.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { charge, isPieceFull, PIECE, PIECE_BYTES, type Work } from "../../engine/work.ts";
-import { fromBack, resolveSpan, stretchedString } from "./string-parts.ts";
+import { findString } from "./string-operands.ts";
+import { fromBack, parseSpan, resolveSpan, stretchedString } from "./string-parts.ts";
 
 export const BAD_OFFSET = new Failure("ERR bit offset is not an integer or out of range");
 const BAD_BIT = new Failure("ERR bit is not an integer or out of range");
@@ -53,29 +54,23 @@ function getbit(records: RecordReader, args: Args, context: ShardContext): Reply
   if (offset instanceof Failure) return offset;
   const byte = Math.floor(offset / 8);
   if (byte >= context.maxValueBytes) return BAD_OFFSET;
-  const header = findKey(records, context, keyArg(args, 0));
-  if (header === undefined) return 0;
-  if (!isString(header)) return WRONG_TYPE;
-  const value = header[bodyOffset(header) + byte] ?? 0;
-  return (value & (0x80 >> (offset % 8))) === 0 ? 0 : 1;
+  const value = findString(records, context, args[0]!) ?? EMPTY;
+  if (value instanceof Failure) return value;
+  return ((value[byte] ?? 0) & (0x80 >> (offset % 8))) === 0 ? 0 : 1;
 }
 
 /** Redis looks at the key before it reads the rest, so none of this is in a `validate`. */
 function bitcount(records: RecordReader, args: Args, context: ShardContext): Reply | Work {
-  const header = findKey(records, context, keyArg(args, 0));
-  if (header === undefined) return 0;
-  if (!isString(header)) return WRONG_TYPE;
-  const value = stringValue(header);
+  const value = findString(records, context, args[0]!);
+  if (!(value instanceof Uint8Array)) return value ?? 0;
   if (args.length === 1) return countBits(value);
   if (args.length !== 3 && args.length !== 4) return SYNTAX_ERROR;
-  const start = integerArg(args[1]!);
-  if (start instanceof Failure) return start;
-  const end = integerArg(args[2]!);
-  if (end instanceof Failure) return end;
-  if (start < 0 && end < 0 && start > end) return 0;
+  const asked = parseSpan(args);
+  if (asked instanceof Failure) return asked;
+  if (asked.start < 0 && asked.end < 0 && asked.start > asked.end) return 0;
   const unit = args.length === 4 ? optionName(args[3]!) : "byte";
   if (unit !== "bit" && unit !== "byte") return SYNTAX_ERROR;
-  const span = resolveSpan({ start, end }, unit === "bit" ? value.length * 8 : value.length);
+  const span = resolveSpan(asked, unit === "bit" ? value.length * 8 : value.length);
   if (span === null) return 0;
   return unit === "bit"
     ? countBitSpan(value, span.start, span.end)
@@ -124,10 +119,8 @@ function parseBitposBit(arg: Uint8Array): number | Failure {
 function* bitpos(records: RecordReader, args: Args, context: ShardContext): Work {
   const bit = parseBitposBit(args[1]!);
   if (bit instanceof Failure) return bit;
-  const header = findKey(records, context, keyArg(args, 0));
-  if (header === undefined) return bit === 1 ? -1 : 0;
-  if (!isString(header)) return WRONG_TYPE;
-  const value = stringValue(header);
+  const value = findString(records, context, args[0]!);
+  if (!(value instanceof Uint8Array)) return value ?? (bit === 1 ? -1 : 0);
   if (args.length > 5) return SYNTAX_ERROR;
   const start = args.length > 2 ? offsetArg(args[2]!) : 0;
   if (start instanceof Failure) return start;

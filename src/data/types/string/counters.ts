@@ -67,46 +67,47 @@ function incrbyfloat(records: RecordWriter, args: Args, context: ShardContext): 
   return binaryBytes(text);
 }
 
+const COUNTER = {
+  cost: { work: "constant", written: "arguments", reply: "small" },
+  event: "$ incrby",
+} as const;
+
 export const counterCommands: readonly CommandSpec[] = [
   writeCommand({
+    ...COUNTER,
     id: 72,
     name: "incr",
-    cost: { work: "constant", written: "arguments", reply: "small" },
     syntax: "key",
     doc: ["string", "1.0.0", "Adds 1 to a counter"],
     arity: 2,
-    event: "$ incrby",
-    run: (r, args, c) => addToKey(r, args, c, 1),
+    run: (records, args, context) => addToKey(records, args, context, 1),
   }),
   writeCommand({
+    ...COUNTER,
     id: 73,
     name: "decr",
-    cost: { work: "constant", written: "arguments", reply: "small" },
     syntax: "key",
     doc: ["string", "1.0.0", "Takes 1 from a counter"],
     arity: 2,
-    event: "$ incrby",
-    run: (r, args, c) => addToKey(r, args, c, -1),
+    run: (records, args, context) => addToKey(records, args, context, -1),
   }),
   writeCommand({
+    ...COUNTER,
     id: 74,
     name: "incrby",
-    cost: { work: "constant", written: "arguments", reply: "small" },
     syntax: "key amount",
     doc: ["string", "1.0.0", "Adds a whole number to a counter"],
     arity: 3,
-    event: "$ incrby",
     validate: (args) => failureOrNull(integerArg(args[1]!)),
     run: incrby,
   }),
   writeCommand({
+    ...COUNTER,
     id: 75,
     name: "decrby",
-    cost: { work: "constant", written: "arguments", reply: "small" },
     syntax: "key amount",
     doc: ["string", "1.0.0", "Takes a whole number from a counter"],
     arity: 3,
-    event: "$ incrby",
     validate: (args) => failureOrNull(parseDecrement(args[1]!)),
     run: decrby,
   }),

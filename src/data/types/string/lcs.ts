@@ -1,17 +1,17 @@
 /** LCS: the longest common subsequence of two strings, by dynamic programming over a table of lengths. */
-import { binaryString } from "../../../core/bytes.ts";
 import type { RecordReader } from "../../../core/records.ts";
-import { Failure, MapReply, type Reply } from "../../../core/reply.ts";
+import { Failure, type Reply } from "../../../core/reply.ts";
 import { integerArg, optionsIn } from "../../engine/arguments.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { firstTwoKeys, readCommand } from "../../engine/define.ts";
 import { SYNTAX_ERROR } from "../../engine/failures.ts";
-import { stringValue } from "../../engine/header.ts";
-import { EMPTY, findKey, isString } from "../../engine/keys.ts";
+import { EMPTY } from "../../engine/keys.ts";
 import { clampToSafe } from "../../engine/numbers.ts";
-import type { ShardContext } from "../../engine/shard-state.ts";
 import { answering, type Plan } from "../../engine/plans.ts";
+import { mapOf } from "../../engine/replies.ts";
+import type { ShardContext } from "../../engine/shard-state.ts";
 import { atOnce, charge, isPieceFull, type Work } from "../../engine/work.ts";
+import { findString } from "./string-operands.ts";
 
 /** Cells of the table: the work that one call may cost. Enough for the longest numbers, of 4,933 digits. */
 const MAX_CELLS = 25_000_000;
@@ -47,17 +47,11 @@ function lcsOptions(args: Args): Options | Failure {
   return options.length && options.indexes ? BOTH_FORMS : options;
 }
 
-function operand(records: RecordReader, context: ShardContext, key: Uint8Array): Uint8Array | Failure {
-  const header = findKey(records, context, binaryString(key));
-  if (header === undefined) return EMPTY;
-  return isString(header) ? stringValue(header) : NOT_STRINGS;
-}
-
 function lcs(records: RecordReader, args: Args, context: ShardContext): Reply | Work {
-  const a = operand(records, context, args[0]!);
-  if (a instanceof Failure) return a;
-  const b = operand(records, context, args[1]!);
-  return b instanceof Failure ? b : compare(a, b, args);
+  const a = findString(records, context, args[0]!) ?? EMPTY;
+  if (a instanceof Failure) return NOT_STRINGS;
+  const b = findString(records, context, args[1]!) ?? EMPTY;
+  return b instanceof Failure ? NOT_STRINGS : compare(a, b, args);
 }
 
 const lcsApart = (args: Args): Plan => ({
@@ -83,14 +77,8 @@ function* compare(a: Uint8Array, b: Uint8Array, args: Args): Work {
   const shown = matches
     .filter(({ length }) => length >= options.shortest)
     .map((match) => matchReply(match, options));
-  return new MapReply([
-    [MATCHES, shown],
-    [LENGTH, total],
-  ]);
+  return mapOf({ matches: shown, len: total });
 }
-
-const MATCHES = Uint8Array.from("matches", (char) => char.charCodeAt(0));
-const LENGTH = Uint8Array.from("len", (char) => char.charCodeAt(0));
 
 /** Row i, column j: the length for the first i bytes of `a` and the first j of `b`. */
 function* lengthTable(a: Uint8Array, b: Uint8Array): Work<Uint16Array> {

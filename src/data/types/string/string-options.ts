@@ -25,7 +25,10 @@ export function parseStringOptions(
   const options: StringOptions = { condition: null, get: false, expiry: null };
   for (let i = from; i < args.length; i++) {
     const name = optionName(args[i]!);
-    if (command === "set" ? takeSetOption(options, name) : takeGetexOption(options, name)) continue;
+    if (
+      command === "set" ? takeSetOption(options, name) : name === "persist" && takeExpiryWord(options, name)
+    )
+      continue;
     const arg = args[++i];
     if (!isExpiryUnit(name) || arg === undefined || !admitsExpiry(options, name)) return SYNTAX_ERROR;
     options.expiry = { arg, unit: EXPIRY_UNITS[name], name };
@@ -41,10 +44,6 @@ function takeSetOption(options: StringOptions, name: string): boolean {
   }
   if (name === "get") return (options.get = true);
   return name === "keepttl" && takeExpiryWord(options, "keep");
-}
-
-function takeGetexOption(options: StringOptions, name: string): boolean {
-  return name === "persist" && takeExpiryWord(options, "persist");
 }
 
 function takeExpiryWord(options: StringOptions, word: "keep" | "persist"): boolean {

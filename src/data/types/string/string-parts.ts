@@ -4,12 +4,13 @@ import { Failure, type Reply } from "../../../core/reply.ts";
 import { failureOrNull, integerArg, keyArg, offsetArg } from "../../engine/arguments.ts";
 import { CANNOT_MERGE } from "../../engine/cannot-merge.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
-import { readCommand, writeCommand } from "../../engine/define.ts";
+import { type CommandFacts, readCommand, writeCommand } from "../../engine/define.ts";
 import { VALUE_TOO_LARGE, WRONG_TYPE } from "../../engine/failures.ts";
-import { bodyOffset, expireAt, type Header, newHeader, STRING, stringValue } from "../../engine/header.ts";
-import { EMPTY, findKey, findKeyToWrite, isString, storeKey } from "../../engine/keys.ts";
+import { bodyOffset, expireAt, type Header, newHeader, STRING } from "../../engine/header.ts";
+import { EMPTY, findKeyToWrite, isString, storeKey } from "../../engine/keys.ts";
 import { clampToSafe, type Int } from "../../engine/numbers.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
+import { findString } from "./string-operands.ts";
 
 const OFFSET_OUT_OF_RANGE = new Failure("ERR offset is out of range");
 
@@ -89,10 +90,8 @@ export function fromBack(index: number, length: number): number {
 function getrange(records: RecordReader, args: Args, context: ShardContext): Reply {
   const asked = parseSpan(args);
   if (asked instanceof Failure) return asked;
-  const header = findKey(records, context, keyArg(args, 0));
-  if (header === undefined) return EMPTY;
-  if (!isString(header)) return WRONG_TYPE;
-  return partOf(stringValue(header), asked);
+  const value = findString(records, context, args[0]!) ?? EMPTY;
+  return value instanceof Failure ? value : partOf(value, asked);
 }
 
 export function partOf(value: Uint8Array, asked: Span): Uint8Array {
@@ -100,7 +99,15 @@ export function partOf(value: Uint8Array, asked: Span): Uint8Array {
   return span === null ? EMPTY : value.subarray(span.start, span.end + 1);
 }
 
-const validateSpan = (args: Args): Failure | null => failureOrNull(parseSpan(args));
+const getrangeCommand = (facts: CommandFacts): CommandSpec =>
+  readCommand({
+    ...facts,
+    cost: { work: "constant", written: "nothing", reply: "value" },
+    syntax: "key start end",
+    arity: 4,
+    validate: (args) => failureOrNull(parseSpan(args)),
+    run: getrange,
+  });
 
 export const stringPartCommands: readonly CommandSpec[] = [
   writeCommand({
@@ -128,24 +135,10 @@ export const stringPartCommands: readonly CommandSpec[] = [
     validate: (args) => failureOrNull(parseSetrange(args)),
     run: setrange,
   }),
-  readCommand({
+  getrangeCommand({
     id: 45,
     name: "getrange",
-    cost: { work: "constant", written: "nothing", reply: "value" },
-    syntax: "key start end",
     doc: ["string", "2.4.0", "Reads the bytes between two offsets, both included"],
-    arity: 4,
-    validate: validateSpan,
-    run: getrange,
   }),
-  readCommand({
-    id: 46,
-    name: "substr",
-    cost: { work: "constant", written: "nothing", reply: "value" },
-    syntax: "key start end",
-    doc: ["string", "1.0.0", "An older name of GETRANGE"],
-    arity: 4,
-    validate: validateSpan,
-    run: getrange,
-  }),
+  getrangeCommand({ id: 46, name: "substr", doc: ["string", "1.0.0", "An older name of GETRANGE"] }),
 ];

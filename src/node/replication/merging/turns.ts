@@ -6,8 +6,7 @@
 import type { MergingEntry } from "../../../core/merging.ts";
 import type { LoadedRange } from "../../../core/records.ts";
 import type { Clock, DiskError } from "../../../core/world.ts";
-import type { LoadStep } from "../../../data/merging/index.ts";
-import type { PauseStep } from "../../../data/engine/work.ts";
+import type { LoadStep, PauseStep } from "../../../data/engine/work.ts";
 import type { ShardRecords } from "../../../io/storage/state/records.ts";
 import { forOneTurn } from "../hosting/one-turn.ts";
 import type { Request } from "../request.ts";
