@@ -92,13 +92,13 @@ function* restore(records: RecordWriter, args: Args, context: ShardContext): Wor
   if (value instanceof Failure) return value;
 
   const expiry = options.has("absttl") ? ttl : clampToSafe(context.time + ttl);
-  if (ttl > 0 && expiry <= context.time) {
-    clearKey(records, context, key);
-    return OK;
+  if (ttl > 0 && expiry <= context.time) clearKey(records, context, key);
+  else {
+    const { whole }: DataType = DATA_TYPES[value.type];
+    const refusal = yield* whole!.replace(records, context, args[0]!, value);
+    if (refusal !== null) return refusal;
   }
-  const { whole }: DataType = DATA_TYPES[value.type];
-  const refusal = yield* whole!.replace(records, context, args[0]!, value);
-  if (refusal !== null) return refusal;
+  // Also for a key that was just cleared: the look-up counts towards the cost, which is part of the log format.
   const header = ttl > 0 ? findKey(records, context, key) : undefined;
   if (header !== undefined)
     storeKey(records, context, key, header, withExpiry(header, context.version, expiry));
