@@ -1,7 +1,6 @@
 /** Times to live: EXPIRE and its family. A time that has passed already removes the key. */
 import { binaryString } from "../../core/bytes.ts";
-import type { RecordWriter } from "../../core/records.ts";
-import { Failure, type Reply } from "../../core/reply.ts";
+import { Failure } from "../../core/reply.ts";
 import { failureOrNull, keyArg, optionName } from "../engine/arguments.ts";
 import type { Args, CommandSpec } from "../engine/contract.ts";
 import { type CommandFacts, readCommand, writeCommand } from "../engine/define.ts";
@@ -9,7 +8,6 @@ import { expireMoment, EXPIRY_UNITS, type ExpiryUnit } from "../engine/expiry-ti
 import { quotedAtEnd } from "../engine/failures.ts";
 import { expireAt, headerType, withExpiry } from "../engine/header.ts";
 import { expiryInEffect, findKey, findKeyToWrite, removeKey, storeKey } from "../engine/keys.ts";
-import type { ShardContext } from "../engine/shard-state.ts";
 import { dataTypeOf } from "../types/table.ts";
 
 const NX_WITH_OTHERS = new Failure("ERR NX and XX, GT or LT options at the same time are not compatible");
@@ -71,14 +69,6 @@ function expireCommand(unit: ExpiryUnit, facts: CommandFacts): CommandSpec {
   });
 }
 
-function persist(records: RecordWriter, args: Args, context: ShardContext): Reply {
-  const key = keyArg(args, 0);
-  const header = findKeyToWrite(records, context, key);
-  if (header === undefined || expireAt(header) === 0) return 0;
-  storeKey(records, context, key, header, withExpiry(header, context.version, 0));
-  return 1;
-}
-
 /** The reply of TTL and its family for a missing key. */
 export const NO_KEY = -2;
 
@@ -138,7 +128,13 @@ export const expiringCommands: readonly CommandSpec[] = [
     arity: 2,
     keyFlags: ["RW update"],
     event: "g persist",
-    run: persist,
+    run(records, args, context) {
+      const key = keyArg(args, 0);
+      const header = findKeyToWrite(records, context, key);
+      if (header === undefined || expireAt(header) === 0) return 0;
+      storeKey(records, context, key, header, withExpiry(header, context.version, 0));
+      return 1;
+    },
   }),
   ttlCommand(EXPIRY_UNITS.ex, {
     id: 89,

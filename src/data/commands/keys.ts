@@ -12,46 +12,14 @@ import { renames } from "../engine/key-events.ts";
 import { findKey, findKeyToReplace, findKeyToWrite, forgetKey, removeKey, storeKey } from "../engine/keys.ts";
 import { transfer } from "../engine/plans.ts";
 import type { ShardContext } from "../engine/shard-state.ts";
-import { inPieces, type Work } from "../engine/work.ts";
+import { inPieces } from "../engine/work.ts";
 import { dataTypeOf } from "../types/table.ts";
-
-function* del(records: RecordWriter, args: Args, context: ShardContext): Work {
-  let removed = 0;
-  yield* inPieces(args, (arg) => {
-    const key = binaryString(arg);
-    const header = findKeyToReplace(records, context, key);
-    if (header === undefined) return;
-    removeKey(records, context, key, header);
-    removed++;
-  });
-  return removed;
-}
-
-/** A key named twice counts twice, as in Redis. */
-function* exists(records: RecordReader, args: Args, context: ShardContext): Work {
-  let found = 0;
-  yield* inPieces(args, (arg) => {
-    if (findKey(records, context, binaryString(arg)) !== undefined) found++;
-  });
-  return found;
-}
 
 const NO_TYPE = new Status("none");
 
 function type(records: RecordReader, args: Args, context: ShardContext): Reply {
   const header = findKey(records, context, keyArg(args, 0));
   return header === undefined ? NO_TYPE : new Status(typeName(header));
-}
-
-function rename(records: RecordWriter, args: Args, context: ShardContext): Reply {
-  const moved = move(records, args, context, true);
-  return moved instanceof Failure ? moved : OK;
-}
-
-function renamenx(records: RecordWriter, args: Args, context: ShardContext): Reply {
-  const moved = move(records, args, context, false);
-  if (moved instanceof Failure) return moved;
-  return moved ? 1 : 0;
 }
 
 /** A collection keeps its elements where they are: only the header moves. */
@@ -81,7 +49,17 @@ const delCommand = (facts: CommandFacts): CommandSpec =>
     keyFlags: ["RM delete"],
     frees: true,
     acrossShards: "sum",
-    run: del,
+    *run(records, args, context) {
+      let removed = 0;
+      yield* inPieces(args, (arg) => {
+        const key = binaryString(arg);
+        const header = findKeyToReplace(records, context, key);
+        if (header === undefined) return;
+        removeKey(records, context, key, header);
+        removed++;
+      });
+      return removed;
+    },
   });
 
 const existsCommand = (facts: CommandFacts): CommandSpec =>
@@ -93,7 +71,14 @@ const existsCommand = (facts: CommandFacts): CommandSpec =>
     keys: allKeys,
     keyFlags: ["RO"],
     acrossShards: "sum",
-    run: exists,
+    // A key named twice counts twice, as in Redis.
+    *run(records, args, context) {
+      let found = 0;
+      yield* inPieces(args, (arg) => {
+        if (findKey(records, context, binaryString(arg)) !== undefined) found++;
+      });
+      return found;
+    },
   });
 
 export const keyspaceCommands: readonly CommandSpec[] = [
@@ -135,7 +120,10 @@ export const keyspaceCommands: readonly CommandSpec[] = [
     event: renames,
     cannotMerge: CANNOT_MERGE.moves,
     apart: (args) => transfer(args, { replaces: true, keepsSource: false, missing: NO_SUCH_KEY, done: OK }),
-    run: rename,
+    run(records, args, context) {
+      const moved = move(records, args, context, true);
+      return moved instanceof Failure ? moved : OK;
+    },
   }),
   writeCommand({
     id: 95,
@@ -149,6 +137,10 @@ export const keyspaceCommands: readonly CommandSpec[] = [
     event: renames,
     cannotMerge: CANNOT_MERGE.first,
     apart: (args) => transfer(args, { replaces: false, keepsSource: false, missing: NO_SUCH_KEY, done: 1 }),
-    run: renamenx,
+    run(records, args, context) {
+      const moved = move(records, args, context, false);
+      if (moved instanceof Failure) return moved;
+      return moved ? 1 : 0;
+    },
   }),
 ];

@@ -1,16 +1,16 @@
 /** One step of SCAN, and RANDOMKEY, on one shard. */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { RangeRequest, RecordReader } from "../../core/records.ts";
-import { Failure, type Reply } from "../../core/reply.ts";
+import { Failure } from "../../core/reply.ts";
 import { failureOrNull, keyArg } from "../engine/arguments.ts";
 import type { Args, CommandSpec } from "../engine/contract.ts";
 import { noKeys, readCommand } from "../engine/define.ts";
 import { NOTHING_TO_LOAD } from "../engine/elements.ts";
 import { expireAt, typeName } from "../engine/header.ts";
 import { chooseOne, sampleOf, sampleRanges } from "../engine/sampling.ts";
+import { isLeftOver, matcher, matching, parseStep, stepReply, stepSize } from "../engine/scan-steps.ts";
 import type { ShardContext } from "../engine/shard-state.ts";
 import type { Work } from "../engine/work.ts";
-import { isLeftOver, matcher, matching, parseStep, stepReply, stepSize } from "../engine/scan-steps.ts";
 
 /** `.scan from count pattern type`: keys in byte order; an empty type stands for all. */
 function rangesOfScan(_records: RecordReader, args: Args, context: ShardContext): readonly RangeRequest[] {
@@ -50,17 +50,6 @@ function rangesOfRandomKey(
     : sampleRanges(shard.keySpace, shard.keys, 1, () => context.random());
 }
 
-function randomKey(_records: RecordReader, _args: Args, context: ShardContext): Reply {
-  const live = sampleOf(context.loaded).filter(
-    ({ id, value }) =>
-      context.shard.ownership?.owns(id) !== false &&
-      !isLeftOver(context, id) &&
-      !context.isDue(expireAt(value)),
-  );
-  const chosen = chooseOne(live, () => context.random());
-  return chosen === undefined ? null : binaryBytes(chosen.id);
-}
-
 export const scanCommands: readonly CommandSpec[] = [
   readCommand({
     id: 17,
@@ -80,6 +69,15 @@ export const scanCommands: readonly CommandSpec[] = [
     arity: 1,
     keys: noKeys,
     ranges: rangesOfRandomKey,
-    run: randomKey,
+    run(_records, _args, context) {
+      const live = sampleOf(context.loaded).filter(
+        ({ id, value }) =>
+          context.shard.ownership?.owns(id) !== false &&
+          !isLeftOver(context, id) &&
+          !context.isDue(expireAt(value)),
+      );
+      const chosen = chooseOne(live, () => context.random());
+      return chosen === undefined ? null : binaryBytes(chosen.id);
+    },
   }),
 ];

@@ -81,21 +81,6 @@ export function hset(records: RecordWriter, args: Args, context: ShardContext): 
   return setFields(records, args, context, "hset");
 }
 
-function* hmset(records: RecordWriter, args: Args, context: ShardContext): Work {
-  const added = yield* setFields(records, args, context, "hmset");
-  return added instanceof Failure ? added : OK;
-}
-
-function hsetnx(records: RecordWriter, args: Args, context: ShardContext): Reply {
-  const key = keyArg(args, 0);
-  const hash = findCollectionToWrite(records, context, key, HASH);
-  if (hash instanceof Failure) return hash;
-  if (valueOf(records, hash, args[1]!) !== undefined) return 0;
-  if (Math.max(args[1]!.length, args[2]!.length) > context.maxValueBytes) return VALUE_TOO_LARGE;
-  storeField(records, context, key, hash, keyArg(args, 1), copyOf(args[2]!));
-  return 1;
-}
-
 function* hdel(records: RecordWriter, args: Args, context: ShardContext): Work {
   const key = keyArg(args, 0);
   const hash = findCollectionToWrite(records, context, key, HASH);
@@ -165,7 +150,10 @@ export const hashCommands: readonly CommandSpec[] = [
     keyFlags: ["RW update"],
     event: "h hset",
     validate: validateFields("hmset"),
-    run: hmset,
+    *run(records, args, context) {
+      const added = yield* setFields(records, args, context, "hmset");
+      return added instanceof Failure ? added : OK;
+    },
   }),
   writeCommand({
     id: 129,
@@ -177,7 +165,15 @@ export const hashCommands: readonly CommandSpec[] = [
     keyFlags: ["RW insert"],
     event: "h hset",
     cannotMerge: CANNOT_MERGE.first,
-    run: hsetnx,
+    run(records, args, context) {
+      const key = keyArg(args, 0);
+      const hash = findCollectionToWrite(records, context, key, HASH);
+      if (hash instanceof Failure) return hash;
+      if (valueOf(records, hash, args[1]!) !== undefined) return 0;
+      if (Math.max(args[1]!.length, args[2]!.length) > context.maxValueBytes) return VALUE_TOO_LARGE;
+      storeField(records, context, key, hash, keyArg(args, 1), copyOf(args[2]!));
+      return 1;
+    },
   }),
   writeCommand({
     id: 134,

@@ -47,14 +47,6 @@ export function* sadd(records: RecordWriter, args: Args, context: ShardContext):
   return added;
 }
 
-function* srem(records: RecordWriter, args: Args, context: ShardContext): Work {
-  const key = keyArg(args, 0);
-  const set = findCollectionToWrite(records, context, key, SET);
-  if (set instanceof Failure) return set;
-  if (set === undefined) return 0;
-  return yield* removeMembers(records, context, key, set, args.slice(1).map(binaryString));
-}
-
 /** How many of them were there. */
 export function* removeMembers(
   records: RecordWriter,
@@ -72,13 +64,6 @@ export function* removeMembers(
   });
   if (removed > 0) storeCollection(records, context, key, set, SET, elementCount(set) - removed);
   return removed;
-}
-
-/** Members in byte order. */
-function* smembers(records: RecordReader, args: Args, context: ShardContext): Work {
-  const entries = wholeEntries(records, context, keyArg(args, 0), SET);
-  if (entries instanceof Failure) return entries;
-  return new SetReply(yield* mapped(entries, nameOf));
 }
 
 /** A missing source comes before any wrong type, as in Redis. */
@@ -122,7 +107,13 @@ export const setCommands: readonly CommandSpec[] = [
     keyFlags: ["RW delete"],
     event: removes("s srem"),
     frees: true,
-    run: srem,
+    *run(records, args, context) {
+      const key = keyArg(args, 0);
+      const set = findCollectionToWrite(records, context, key, SET);
+      if (set instanceof Failure) return set;
+      if (set === undefined) return 0;
+      return yield* removeMembers(records, context, key, set, args.slice(1).map(binaryString));
+    },
   }),
   writeCommand({
     id: 184,
@@ -177,6 +168,11 @@ export const setCommands: readonly CommandSpec[] = [
     doc: ["set", "1.0.0", "Reads a whole set"],
     arity: 2,
     ranges: (records, args, context) => loadWhole(records, context, keyArg(args, 0), SET),
-    run: smembers,
+    // Members in byte order.
+    *run(records, args, context) {
+      const entries = wholeEntries(records, context, keyArg(args, 0), SET);
+      if (entries instanceof Failure) return entries;
+      return new SetReply(yield* mapped(entries, nameOf));
+    },
   }),
 ];

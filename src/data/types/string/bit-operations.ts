@@ -1,5 +1,5 @@
 /** BITOP. Shorter strings count as followed by zeros. */
-import type { RecordWriter } from "../../../core/records.ts";
+import { binaryString } from "../../../core/bytes.ts";
 import { Failure } from "../../../core/reply.ts";
 import { keyArg, optionName } from "../../engine/arguments.ts";
 import { CANNOT_MERGE } from "../../engine/cannot-merge.ts";
@@ -7,8 +7,6 @@ import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { allKeys, writeCommand } from "../../engine/define.ts";
 import { SYNTAX_ERROR } from "../../engine/failures.ts";
 import { EMPTY, findKeyToReplace, removeKey, storeString } from "../../engine/keys.ts";
-import type { ShardContext } from "../../engine/shard-state.ts";
-import { findStrings, type Operand, withStrings } from "./string-operands.ts";
 import { answering } from "../../engine/plans.ts";
 import {
   atOnce,
@@ -20,7 +18,7 @@ import {
   stepsOfBytes,
   type Work,
 } from "../../engine/work.ts";
-import { binaryString } from "../../../core/bytes.ts";
+import { findStrings, type Operand, withStrings } from "./string-operands.ts";
 
 const ONE_SOURCE = new Failure("ERR BITOP NOT must be called with a single source key.");
 
@@ -78,16 +76,6 @@ function* combine(args: Args, operands: Iterable<Operand>): Work<Uint8Array | Fa
   return operator === "and" ? result.fill(0, shortest) : result;
 }
 
-function* bitop(records: RecordWriter, args: Args, context: ShardContext): Work {
-  const result = yield* combine(args, findStrings(records, context, args.slice(2)));
-  if (result instanceof Failure) return result;
-  const key = keyArg(args, 1);
-  const old = findKeyToReplace(records, context, key);
-  if (result.length > 0) storeString(records, context, key, old, result, 0);
-  else if (old !== undefined) removeKey(records, context, key, old);
-  return result.length;
-}
-
 export const bitopCommand: CommandSpec = writeCommand({
   id: 194,
   name: "bitop",
@@ -107,5 +95,13 @@ export const bitopCommand: CommandSpec = writeCommand({
       if (result instanceof Failure) return answering(result);
       return answering(result.length, [result.length > 0 ? ["set", args[1]!, result] : ["del", args[1]!]]);
     }),
-  run: bitop,
+  *run(records, args, context) {
+    const result = yield* combine(args, findStrings(records, context, args.slice(2)));
+    if (result instanceof Failure) return result;
+    const key = keyArg(args, 1);
+    const old = findKeyToReplace(records, context, key);
+    if (result.length > 0) storeString(records, context, key, old, result, 0);
+    else if (old !== undefined) removeKey(records, context, key, old);
+    return result.length;
+  },
 });

@@ -49,16 +49,6 @@ function setbit(records: RecordWriter, args: Args, context: ShardContext): Reply
   return previous;
 }
 
-function getbit(records: RecordReader, args: Args, context: ShardContext): Reply {
-  const offset = parseOffset(args[1]!);
-  if (offset instanceof Failure) return offset;
-  const byte = Math.floor(offset / 8);
-  if (byte >= context.maxValueBytes) return BAD_OFFSET;
-  const value = findString(records, context, args[0]!) ?? EMPTY;
-  if (value instanceof Failure) return value;
-  return ((value[byte] ?? 0) & (0x80 >> (offset % 8))) === 0 ? 0 : 1;
-}
-
 /** Redis looks at the key before it reads the rest, so none of this is in a `validate`. */
 function bitcount(records: RecordReader, args: Args, context: ShardContext): Reply | Work {
   const value = findString(records, context, args[0]!);
@@ -181,7 +171,15 @@ export const bitCommands: readonly CommandSpec[] = [
     doc: ["bitmap", "2.2.0", "Reads one bit"],
     arity: 3,
     validate: validateOffset,
-    run: getbit,
+    run(records, args, context) {
+      const offset = parseOffset(args[1]!);
+      if (offset instanceof Failure) return offset;
+      const byte = Math.floor(offset / 8);
+      if (byte >= context.maxValueBytes) return BAD_OFFSET;
+      const value = findString(records, context, args[0]!) ?? EMPTY;
+      if (value instanceof Failure) return value;
+      return ((value[byte] ?? 0) & (0x80 >> (offset % 8))) === 0 ? 0 : 1;
+    },
   }),
   readCommand({
     id: 58,

@@ -42,16 +42,6 @@ export function parseDecrement(arg: Uint8Array): Int | Failure {
   return decrement === LONG_MIN ? DECREMENT_OVERFLOW : decrement;
 }
 
-function incrby(records: RecordWriter, args: Args, context: ShardContext): Reply {
-  const increment = integerArg(args[1]!);
-  return increment instanceof Failure ? increment : addToKey(records, args, context, increment);
-}
-
-function decrby(records: RecordWriter, args: Args, context: ShardContext): Reply {
-  const decrement = parseDecrement(args[1]!);
-  return decrement instanceof Failure ? decrement : addToKey(records, args, context, -decrement);
-}
-
 /** Redis looks at the key before it reads the increment. */
 function incrbyfloat(records: RecordWriter, args: Args, context: ShardContext): Reply {
   const key = keyArg(args, 0);
@@ -99,7 +89,10 @@ export const counterCommands: readonly CommandSpec[] = [
     doc: ["string", "1.0.0", "Adds a whole number to a counter"],
     arity: 3,
     validate: (args) => failureOrNull(integerArg(args[1]!)),
-    run: incrby,
+    run(records, args, context) {
+      const increment = integerArg(args[1]!);
+      return increment instanceof Failure ? increment : addToKey(records, args, context, increment);
+    },
   }),
   writeCommand({
     ...COUNTER,
@@ -109,7 +102,10 @@ export const counterCommands: readonly CommandSpec[] = [
     doc: ["string", "1.0.0", "Takes a whole number from a counter"],
     arity: 3,
     validate: (args) => failureOrNull(parseDecrement(args[1]!)),
-    run: decrby,
+    run(records, args, context) {
+      const decrement = parseDecrement(args[1]!);
+      return decrement instanceof Failure ? decrement : addToKey(records, args, context, -decrement);
+    },
   }),
   writeCommand({
     id: 76,

@@ -1,5 +1,4 @@
 /** LCS: the longest common subsequence of two strings, by dynamic programming over a table of lengths. */
-import type { RecordReader } from "../../../core/records.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import { integerArg, optionsIn } from "../../engine/arguments.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
@@ -9,7 +8,6 @@ import { EMPTY } from "../../engine/keys.ts";
 import { clampToSafe } from "../../engine/numbers.ts";
 import { answering, type Plan } from "../../engine/plans.ts";
 import { mapOf } from "../../engine/replies.ts";
-import type { ShardContext } from "../../engine/shard-state.ts";
 import { atOnce, charge, isPieceFull, type Work } from "../../engine/work.ts";
 import { findString } from "./string-operands.ts";
 
@@ -45,13 +43,6 @@ function lcsOptions(args: Args): Options | Failure {
     } else return SYNTAX_ERROR;
   }
   return options.length && options.indexes ? BOTH_FORMS : options;
-}
-
-function lcs(records: RecordReader, args: Args, context: ShardContext): Reply | Work {
-  const a = findString(records, context, args[0]!) ?? EMPTY;
-  if (a instanceof Failure) return NOT_STRINGS;
-  const b = findString(records, context, args[1]!) ?? EMPTY;
-  return b instanceof Failure ? NOT_STRINGS : compare(a, b, args);
 }
 
 const lcsApart = (args: Args): Plan => ({
@@ -164,6 +155,11 @@ export const lcsCommands: readonly CommandSpec[] = [
     arity: -3,
     keys: firstTwoKeys,
     apart: lcsApart,
-    run: lcs,
+    run(records, args, context) {
+      const a = findString(records, context, args[0]!) ?? EMPTY;
+      if (a instanceof Failure) return NOT_STRINGS;
+      const b = findString(records, context, args[1]!) ?? EMPTY;
+      return b instanceof Failure ? NOT_STRINGS : compare(a, b, args);
+    },
   }),
 ];

@@ -1,5 +1,5 @@
 /** Strings: parts of values. */
-import type { RecordReader, RecordWriter } from "../../../core/records.ts";
+import type { RecordWriter } from "../../../core/records.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import { failureOrNull, integerArg, keyArg, offsetArg } from "../../engine/arguments.ts";
 import { CANNOT_MERGE } from "../../engine/cannot-merge.ts";
@@ -87,13 +87,6 @@ export function fromBack(index: number, length: number): number {
   return Math.max(index < 0 ? length + index : index, 0);
 }
 
-function getrange(records: RecordReader, args: Args, context: ShardContext): Reply {
-  const asked = parseSpan(args);
-  if (asked instanceof Failure) return asked;
-  const value = findString(records, context, args[0]!) ?? EMPTY;
-  return value instanceof Failure ? value : partOf(value, asked);
-}
-
 export function partOf(value: Uint8Array, asked: Span): Uint8Array {
   const span = resolveSpan(asked, value.length);
   return span === null ? EMPTY : value.subarray(span.start, span.end + 1);
@@ -106,7 +99,12 @@ const getrangeCommand = (facts: CommandFacts): CommandSpec =>
     syntax: "key start end",
     arity: 4,
     validate: (args) => failureOrNull(parseSpan(args)),
-    run: getrange,
+    run(records, args, context) {
+      const asked = parseSpan(args);
+      if (asked instanceof Failure) return asked;
+      const value = findString(records, context, args[0]!) ?? EMPTY;
+      return value instanceof Failure ? value : partOf(value, asked);
+    },
   });
 
 export const stringPartCommands: readonly CommandSpec[] = [

@@ -29,7 +29,7 @@ import {
 import { setAll, setAllIfAbsent } from "../../engine/plans.ts";
 import { CHECKS_ITSELF } from "../../engine/protected-keys.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
-import { inPieces, valuesOf, type Work } from "../../engine/work.ts";
+import { inPieces, valuesOf } from "../../engine/work.ts";
 import { parseStringOptions } from "./string-options.ts";
 
 /** What GET answers for this header. */
@@ -40,19 +40,6 @@ function valueReply(header: Header | undefined): Uint8Array | null | Failure {
 
 function get(records: RecordReader, args: Args, context: ShardContext): Reply {
   return valueReply(findKey(records, context, keyArg(args, 0)));
-}
-
-function strlen(records: RecordReader, args: Args, context: ShardContext): Reply {
-  const header = findKey(records, context, keyArg(args, 0));
-  if (header === undefined) return 0;
-  return isString(header) ? header.length - bodyOffset(header) : WRONG_TYPE;
-}
-
-function mget(records: RecordReader, args: Args, context: ShardContext): Work {
-  return valuesOf(args, (key) => {
-    const value = valueReply(findKey(records, context, binaryString(key)));
-    return value instanceof Failure ? null : value;
-  });
 }
 
 function set(records: RecordWriter, args: Args, context: ShardContext): Reply {
@@ -122,15 +109,6 @@ function validateDuration(arg: Uint8Array, unit: ExpiryUnit, command: string): F
   return failureOrNull(positiveExpireMoment(arg, unit, 0, command));
 }
 
-function setnx(records: RecordWriter, args: Args, context: ShardContext): Reply {
-  const value = args[1]!;
-  if (value.length > context.maxValueBytes) return VALUE_TOO_LARGE;
-  const key = keyArg(args, 0);
-  if (findKeyToReplace(records, context, key) !== undefined) return 0;
-  storeString(records, context, key, undefined, value, 0);
-  return 1;
-}
-
 function whySetCannotMerge(args: Args): string | null {
   if (args.length === 2) return null;
   const options = parseStringOptions(args, 2, "set");
@@ -163,26 +141,6 @@ function setExpiring(unit: ExpiryUnit, facts: CommandFacts): CommandSpec {
       return OK;
     },
   });
-}
-
-function getset(records: RecordWriter, args: Args, context: ShardContext): Reply {
-  const value = args[1]!;
-  if (value.length > context.maxValueBytes) return VALUE_TOO_LARGE;
-  const key = keyArg(args, 0);
-  const old = findKeyToWrite(records, context, key);
-  const previous = valueReply(old);
-  if (previous instanceof Failure) return previous;
-  storeString(records, context, key, old, value, 0);
-  return previous;
-}
-
-function getdel(records: RecordWriter, args: Args, context: ShardContext): Reply {
-  const key = keyArg(args, 0);
-  const old = findKeyToWrite(records, context, key);
-  const previous = valueReply(old);
-  if (previous instanceof Failure || old === undefined) return previous;
-  removeKey(records, context, key, old);
-  return previous;
 }
 
 function getex(records: RecordWriter, args: Args, context: ShardContext): Reply {
@@ -225,25 +183,6 @@ function storePairs(
   });
 }
 
-function* mset(records: RecordWriter, args: Args, context: ShardContext): Work {
-  const refused = refusePairs(args, context, "mset");
-  if (refused !== null) return refused;
-  yield* storePairs(records, args, context);
-  return OK;
-}
-
-function* msetnx(records: RecordWriter, args: Args, context: ShardContext): Work {
-  const refused = refusePairs(args, context, "msetnx");
-  if (refused !== null) return refused;
-  let found = false;
-  yield* inPieces(args, (arg, i) => {
-    found ||= i % 2 === 0 && findKeyToReplace(records, context, binaryString(arg)) !== undefined;
-  });
-  if (found) return 0;
-  yield* storePairs(records, args, context);
-  return 1;
-}
-
 export const stringCommands: readonly CommandSpec[] = [
   readCommand({
     id: 32,
@@ -262,7 +201,11 @@ export const stringCommands: readonly CommandSpec[] = [
     doc: ["string", "2.2.0", "Counts the bytes of a string"],
     arity: 2,
     keyFlags: ["RO"],
-    run: strlen,
+    run(records, args, context) {
+      const header = findKey(records, context, keyArg(args, 0));
+      if (header === undefined) return 0;
+      return isString(header) ? header.length - bodyOffset(header) : WRONG_TYPE;
+    },
   }),
   readCommand({
     id: 40,
@@ -273,7 +216,12 @@ export const stringCommands: readonly CommandSpec[] = [
     arity: -2,
     keys: allKeys,
     acrossShards: "array",
-    run: mget,
+    run(records, args, context) {
+      return valuesOf(args, (key) => {
+        const value = valueReply(findKey(records, context, binaryString(key)));
+        return value instanceof Failure ? null : value;
+      });
+    },
   }),
   writeCommand({
     id: 33,
@@ -299,7 +247,14 @@ export const stringCommands: readonly CommandSpec[] = [
     keyFlags: ["OW insert"],
     event: "$ set",
     cannotMerge: CANNOT_MERGE.first,
-    run: setnx,
+    run(records, args, context) {
+      const value = args[1]!;
+      if (value.length > context.maxValueBytes) return VALUE_TOO_LARGE;
+      const key = keyArg(args, 0);
+      if (findKeyToReplace(records, context, key) !== undefined) return 0;
+      storeString(records, context, key, undefined, value, 0);
+      return 1;
+    },
   }),
   setExpiring(EXPIRY_UNITS.ex, {
     id: 35,
@@ -322,7 +277,16 @@ export const stringCommands: readonly CommandSpec[] = [
     arity: 3,
     event: "$ set",
     cannotMerge: CANNOT_MERGE.previous,
-    run: getset,
+    run(records, args, context) {
+      const value = args[1]!;
+      if (value.length > context.maxValueBytes) return VALUE_TOO_LARGE;
+      const key = keyArg(args, 0);
+      const old = findKeyToWrite(records, context, key);
+      const previous = valueReply(old);
+      if (previous instanceof Failure) return previous;
+      storeString(records, context, key, old, value, 0);
+      return previous;
+    },
   }),
   writeCommand({
     id: 38,
@@ -334,7 +298,14 @@ export const stringCommands: readonly CommandSpec[] = [
     keyFlags: ["RW access delete"],
     cannotMerge: CANNOT_MERGE.previous,
     frees: true,
-    run: getdel,
+    run(records, args, context) {
+      const key = keyArg(args, 0);
+      const old = findKeyToWrite(records, context, key);
+      const previous = valueReply(old);
+      if (previous instanceof Failure || old === undefined) return previous;
+      removeKey(records, context, key, old);
+      return previous;
+    },
   }),
   writeCommand({
     id: 39,
@@ -360,7 +331,12 @@ export const stringCommands: readonly CommandSpec[] = [
     event: "$ set",
     validate: validatePairs("mset"),
     apart: setAll,
-    run: mset,
+    *run(records, args, context) {
+      const refused = refusePairs(args, context, "mset");
+      if (refused !== null) return refused;
+      yield* storePairs(records, args, context);
+      return OK;
+    },
   }),
   writeCommand({
     id: 42,
@@ -375,6 +351,16 @@ export const stringCommands: readonly CommandSpec[] = [
     cannotMerge: CANNOT_MERGE.first,
     validate: validatePairs("msetnx"),
     apart: setAllIfAbsent,
-    run: msetnx,
+    *run(records, args, context) {
+      const refused = refusePairs(args, context, "msetnx");
+      if (refused !== null) return refused;
+      let found = false;
+      yield* inPieces(args, (arg, i) => {
+        found ||= i % 2 === 0 && findKeyToReplace(records, context, binaryString(arg)) !== undefined;
+      });
+      if (found) return 0;
+      yield* storePairs(records, args, context);
+      return 1;
+    },
   }),
 ];

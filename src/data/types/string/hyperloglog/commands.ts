@@ -1,10 +1,10 @@
 /** PFADD, PFCOUNT and PFMERGE. */
 import { binaryBytes } from "../../../../core/bytes.ts";
-import type { RecordReader, RecordWriter } from "../../../../core/records.ts";
+import type { RecordWriter } from "../../../../core/records.ts";
 import { Failure, OK } from "../../../../core/reply.ts";
 import { keyArg } from "../../../engine/arguments.ts";
 import { CANNOT_MERGE } from "../../../engine/cannot-merge.ts";
-import type { Args, CommandSpec } from "../../../engine/contract.ts";
+import type { CommandSpec } from "../../../engine/contract.ts";
 import { allKeys, readCommand, writeCommand } from "../../../engine/define.ts";
 import { VALUE_TOO_LARGE } from "../../../engine/failures.ts";
 import { bodyOffset, expireAt, newHeader, STRING } from "../../../engine/header.ts";
@@ -67,25 +67,6 @@ function store(
   return null;
 }
 
-function* pfadd(records: RecordWriter, args: Args, context: ShardContext): Work {
-  const old = asSketch(findString(records, context, args[0]!));
-  if (old instanceof Failure) return old;
-  const sketch = withObservations(old, yield* mapped(args.slice(1), observe));
-  return sketch === old ? 0 : (store(records, context, keyArg(args, 0), sketch) ?? 1);
-}
-
-function* pfcount(records: RecordReader, args: Args, context: ShardContext): Work {
-  if (args.length > 1) return yield* ofUnion(findStrings(records, context, args), estimate);
-  const sketch = asSketch(findString(records, context, args[0]!));
-  if (!(sketch instanceof Uint8Array)) return sketch ?? 0;
-  return cachedCount(sketch) ?? (yield* ofUnion([sketch], estimate));
-}
-
-function* pfmerge(records: RecordWriter, args: Args, context: ShardContext): Work {
-  const sketch = yield* ofUnion(findStrings(records, context, args), sketchOf);
-  return store(records, context, keyArg(args, 0), sketch) ?? OK;
-}
-
 export const hyperLogLogCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 195,
@@ -98,7 +79,12 @@ export const hyperLogLogCommands: readonly CommandSpec[] = [
     peerVersion: 4,
     event: "$ pfadd",
     cannotMerge: CANNOT_MERGE.part,
-    run: pfadd,
+    *run(records, args, context) {
+      const old = asSketch(findString(records, context, args[0]!));
+      if (old instanceof Failure) return old;
+      const sketch = withObservations(old, yield* mapped(args.slice(1), observe));
+      return sketch === old ? 0 : (store(records, context, keyArg(args, 0), sketch) ?? 1);
+    },
   }),
   readCommand({
     id: 196,
@@ -111,7 +97,12 @@ export const hyperLogLogCommands: readonly CommandSpec[] = [
     keyFlags: ["RW access"],
     peerVersion: 4,
     apart: (args) => withStrings(args, (operands) => answering(atOnce(ofUnion(operands, estimate)))),
-    run: pfcount,
+    *run(records, args, context) {
+      if (args.length > 1) return yield* ofUnion(findStrings(records, context, args), estimate);
+      const sketch = asSketch(findString(records, context, args[0]!));
+      if (!(sketch instanceof Uint8Array)) return sketch ?? 0;
+      return cachedCount(sketch) ?? (yield* ofUnion([sketch], estimate));
+    },
   }),
   writeCommand({
     id: 197,
@@ -131,6 +122,9 @@ export const hyperLogLogCommands: readonly CommandSpec[] = [
         if (sketch instanceof Failure) return answering(sketch);
         return { ...answering(OK, [["set", args[0]!, sketch, KEEP_TTL]]), asWhole: true };
       }),
-    run: pfmerge,
+    *run(records, args, context) {
+      const sketch = yield* ofUnion(findStrings(records, context, args), sketchOf);
+      return store(records, context, keyArg(args, 0), sketch) ?? OK;
+    },
   }),
 ];
