@@ -5,8 +5,9 @@ import { allCommands, commandById, findCommand } from "../shard/command-table.ts
 /**
  * Logs on disk hold these numbers, so this list only grows. Each row counts up from its number.
  *
- * 0–15 belong to the framing of a batch, and 27 and 28 stay unused. Ranges: 16 internal, 32 strings, 72 counters, 80 keys,
- * 128 hashes, 176 sets, 192 various, 224 lists, 288 sorted sets, 368 streams, 400 transactions, 416 locks, 448 queues, 512 lattices.
+ * 0–15 belong to the framing of a batch, and 27 and 28 stay unused. Ranges: 16 internal, 32 strings, 72
+ * counters, 80 keys, 128 hashes, 176 sets, 192 various, 224 lists, 288 sorted sets, 368 streams, 400
+ * transactions, 416 locks, 448 queues, 512 lattices.
  */
 const GIVEN: Readonly<Record<number, string>> = {
   16: ".version .scan .dbsize .randomkey .next-expiry .expire .flush .hscan .sscan .session-open",

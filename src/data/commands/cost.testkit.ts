@@ -2,14 +2,14 @@
 import type { LoadedRange, RangeRequest } from "../../core/records.ts";
 import type { Reply } from "../../core/reply.ts";
 import { PEER_VERSION } from "../../core/world.ts";
-import { BatchRun } from "../shard/apply.ts";
+import { bytes, call, Shard, type Word } from "../data.testkit.ts";
 import type { Operation } from "../engine/batch.ts";
 import type { CommandSpec } from "../engine/contract.ts";
-import { bytes, call, Shard, type Word } from "../data.testkit.ts";
 import { Meter } from "../engine/meter.ts";
-import { OperationContext } from "./operation-context.ts";
 import { decodeShardState } from "../engine/shard-state.ts";
 import { TrialRecords } from "../engine/trial-records.ts";
+import { BatchRun } from "../shard/apply.ts";
+import { OperationContext } from "./operation-context.ts";
 
 export const VALUE_BYTES = 256 * 1024;
 export const ELEMENTS = 2500;
@@ -114,7 +114,10 @@ function parseSyntax(tokens: string[], optional = false): Syntax {
   return { optional, choices };
 }
 
-/** Arguments after a command's own syntax; for an internal command, any. What may repeat does so `repeats` times. */
+/**
+ * Arguments after a command's own syntax; for an internal command, any. What may repeat does so `repeats`
+ * times.
+ */
 export function argumentsFor(
   { syntax, doc, subcommands, arity }: CommandSpec,
   { words }: Fixture,

@@ -33,7 +33,10 @@ const BAD_FRAME = new Failure("ERR DUMP payload version or checksum are wrong");
 const BAD_FORMAT = new Failure("ERR Bad data format");
 const TOO_LARGE = new Failure(`ERR Kvorum cannot dump more than ${BOUNDS.bytes} bytes`);
 
-/** DUMP looks its key up once for each of these. That counts towards its cost, which is part of the log format. */
+/**
+ * DUMP looks its key up once for each of these. That counts towards its cost, which is part of the log
+ * format.
+ */
 const LOADED_TYPES = ALL_TYPES.filter(({ name }) => DATA_TYPES[name].whole?.loadsElements).map(
   ({ code }) => code,
 );

@@ -1,10 +1,11 @@
 /**
- * Replies recorded from redis-server 7.0.15 (RESP3): each line is a command and its reply. Replayed here without a
- * server; unordered replies were sorted. The differential test of the RESP door goes on from here with fresh sequences.
+ * Replies recorded from redis-server 7.0.15 (RESP3): each line is a command and its reply. Replayed here
+ * without a server; unordered replies were sorted. The differential test of the Redis endpoint goes on from
+ * here with fresh sequences.
  */
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
-import { call, plain, Shard, type Plain } from "../data.testkit.ts";
+import { call, plain, type Plain, Shard } from "../data.testkit.ts";
 import { checkRecords } from "../engine/records.testkit.ts";
 
 const transcript = readFileSync(new URL("./transcripts/redis-7.0.15.tsv", import.meta.url), "utf8");

@@ -1,9 +1,9 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { Shard, type Plain, type Word } from "../data.testkit.ts";
 import { tries } from "../../../test/extent.ts";
+import { type Plain, Shard, type Word } from "../data.testkit.ts";
 
-/** Walks a scan to its end, as a door does; `between` runs after every step. */
+/** Walks a scan to its end, as an endpoint does; `between` runs after every step. */
 function walk(
   shard: Shard,
   name: string,

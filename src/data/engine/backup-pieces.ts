@@ -9,7 +9,7 @@ import { binaryBytes, ByteReader, ByteWriter } from "../../core/bytes.ts";
 import { readList, writeList } from "../../core/fields.ts";
 import { hash64 } from "../../core/hash64.ts";
 import type { LoadedRecord } from "../../core/records.ts";
-import { Failure } from "../../core/reply.ts";
+import type { Failure } from "../../core/reply.ts";
 import { keyArg } from "./arguments.ts";
 import type { Args } from "./contract.ts";
 import { unlessMalformed } from "./failures.ts";

@@ -161,7 +161,9 @@ export interface WriteCommand extends CommandBase {
 
 export type CommandSpec = ReadCommand | WriteCommand;
 
-/** Looks a command up by name; for commands that run others, and so cannot import the table that lists them. */
+/**
+ * Looks a command up by name; for commands that run others, and so cannot import the table that lists them.
+ */
 export type FindCommand = (name: string) => CommandSpec | undefined;
 
 export interface CommandCall {

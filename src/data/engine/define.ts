@@ -7,7 +7,7 @@ import type { Failure, Reply } from "../../core/reply.ts";
 import type { Args, CommandTraits, ReadCommand, WriteCommand } from "./contract.ts";
 import type { Cost } from "./cost.ts";
 import { keyByKey } from "./plans.ts";
-import { isDestructive, sparingProtectedKeys } from "./protected-keys.ts";
+import { checkingProtectedKeys, isDestructive } from "./protected-keys.ts";
 import type { ShardContext } from "./shard-state.ts";
 import type { Work } from "./work.ts";
 
@@ -49,7 +49,10 @@ export function readCommand(definition: ReadDefinition): ReadCommand {
 
 export function writeCommand(definition: WriteDefinition): WriteCommand {
   const { run, keys = firstKey, keyFlags = [], destroys = keyFlags.map(isDestructive) } = definition;
-  return complete("write", { ...definition, run: sparingProtectedKeys(run, keys, destroys) }) as WriteCommand;
+  return complete("write", {
+    ...definition,
+    run: checkingProtectedKeys(run, keys, destroys),
+  }) as WriteCommand;
 }
 
 /** Sets every field in a fixed order, so that the hot path sees objects of one shape. */

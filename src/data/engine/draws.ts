@@ -55,7 +55,9 @@ export function loadSample(
   return sampleRanges(elementSpace(header), size, wanted, () => context.random());
 }
 
-/** Draws from what `loadSample` loaded. With values the reply is an array of pairs, which RESP2 shows flat. */
+/**
+ * Draws from what `loadSample` loaded. With values the reply is an array of pairs, which RESP2 shows flat.
+ */
 export function* drawn(
   records: RecordReader,
   args: Args,

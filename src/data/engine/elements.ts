@@ -1,4 +1,7 @@
-/** Finds collections, and loads them whole up to a size limit. Beyond it a client must page with SSCAN or HSCAN. */
+/**
+ * Finds collections, and loads them whole up to a size limit. Beyond it a client must page with SSCAN or
+ * HSCAN.
+ */
 import { binaryBytes } from "../../core/bytes.ts";
 import type {
   LoadedRange,

@@ -17,7 +17,7 @@ export const EXPIRY_UNITS = {
 } as const satisfies Record<string, ExpiryUnit>;
 
 /** Up to this, a number of seconds from now on is a safe number of milliseconds. */
-const EASY = 8e12;
+const MAX_SAFE_SECONDS = 8e12;
 
 /**
  * The expiry time in milliseconds for EXPIRE and its variants. It may be in the past, and is clamped to
@@ -31,7 +31,7 @@ export function expireMoment(
 ): number | Failure {
   const value = parseInteger(arg);
   if (value === undefined) return NOT_AN_INTEGER;
-  if (typeof value === "number" && Math.abs(value) <= EASY) {
+  if (typeof value === "number" && Math.abs(value) <= MAX_SAFE_SECONDS) {
     return (seconds ? value * 1000 : value) + (absolute ? 0 : now);
   }
   const milliseconds = BigInt(value) * (seconds ? 1000n : 1n);

@@ -311,7 +311,7 @@ export class History {
     this.#end(block, revision, at, count);
   }
 
-  /** The event that begins at the end of the block ends at `at`. */
+  /** Completes the event that was written from the end of the block up to `at`. */
   #end(block: Block, revision: number, at: number, changes: number): void {
     const begin = block.length;
     writeU32(block.bytes, begin, at - begin - 4);
@@ -499,7 +499,7 @@ function putChange(
   return carried ? putBytes(bytes, at, state as Header) : at;
 }
 
-/** With their length before them. */
+/** Writes the bytes after their length. */
 function putBytes(bytes: Uint8Array, at: number, part: Uint8Array): number {
   const begin = putVarint(bytes, at, part.length);
   bytes.set(part, begin);

@@ -1,4 +1,4 @@
-import { Failure } from "../../core/reply.ts";
+import type { Failure } from "../../core/reply.ts";
 import { admitsArguments } from "./arguments.ts";
 import type { CommandCall } from "./contract.ts";
 import { wrongArity } from "./failures.ts";

@@ -198,7 +198,7 @@ export class Meter implements RecordWriter, Account {
     }
   }
 
-  /** Answers the reply, or the work that is left after the command's first piece. */
+  /** Returns the reply, or the work that is left after the command's first piece. */
   run<Context extends Loaded>(
     command: Metered<Context>,
     records: RecordWriter,

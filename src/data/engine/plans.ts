@@ -15,7 +15,7 @@ export interface Plan {
 export interface Acts {
   /** If one of them is refused, the whole transaction is. */
   readonly commands: readonly Words[];
-  /** Keyspace notifications name the whole command: those of its parts would be others than Redis sends. */
+  /** Keyspace notifications name the whole command, as in Redis, instead of its parts. */
   readonly asWhole?: true;
   reply(replies: readonly Reply[]): Reply;
 }

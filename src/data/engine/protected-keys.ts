@@ -17,7 +17,7 @@ export const isDestructive = (flags: KeyFlags): boolean => flags === "OW update"
 export const CHECKS_ITSELF: readonly boolean[] = [];
 
 /** Checks all keys first, because a rejected command must not have changed anything. */
-export function sparingProtectedKeys(
+export function checkingProtectedKeys(
   run: Run,
   keys: (args: Args) => readonly number[],
   destroys: readonly boolean[],

@@ -4,19 +4,19 @@
  *
  * These limits are part of the log format: replicas with different limits would reply differently.
  */
-import { ByteReader, ByteWriter, binaryBytes, binaryString } from "../../core/bytes.ts";
-import type { LoadedRange, RangeRequest, RecordReader, RecordWriter } from "../../core/records.ts";
-import { decodeReply, encodeReply } from "../../core/reply-codec.ts";
-import type { Reply } from "../../core/reply.ts";
 import {
   type Envelope,
   type IdempotencyEnvelope,
   SESSION_WINDOW,
   type SessionEnvelope,
 } from "../../api/envelope.ts";
+import { binaryBytes, binaryString, ByteReader, ByteWriter } from "../../core/bytes.ts";
+import type { LoadedRange, RangeRequest, RecordReader, RecordWriter } from "../../core/records.ts";
+import { decodeReply, encodeReply } from "../../core/reply-codec.ts";
+import type { Reply } from "../../core/reply.ts";
+import { failureReply } from "./failures.ts";
 import { copyOf, expiryId, splitExpiryId, u64 } from "./header.ts";
 import type { ShardContext, ShardState } from "./shard-state.ts";
-import { failureReply } from "./failures.ts";
 
 /** A session that is not used for so long (log time) ends. */
 export const SESSION_LIFETIME_MS = 15 * 60_000;
@@ -122,7 +122,7 @@ function newToken(records: RecordWriter, context: ShardContext): number {
   return token;
 }
 
-/** Answers the session's token. */
+/** Returns the session's token. */
 export function openSession(records: RecordWriter, context: ShardContext): number {
   const { shard, time } = context;
   const token = newToken(records, context);
@@ -157,7 +157,7 @@ function recallInSession(records: RecordWriter, envelope: SessionEnvelope): Repl
   if (session === undefined) return EXPIRED;
   const acknowledged = Math.max(session.acknowledged, envelope.acknowledged);
   if (acknowledged > session.acknowledged) {
-    // No number beyond the window was ever done: nothing else can be there.
+    // Only numbers within the window can have replies.
     const end = Math.min(acknowledged, session.acknowledged + SESSION_WINDOW);
     for (let done = session.acknowledged; done < end; done++) records.delete(repliesOf(token), u64(done));
     writeSession(records, token, { expires: session.expires, acknowledged });

@@ -3,7 +3,7 @@
  * IDLETIME. It is in memory only: for commands before the state was loaded, it has just an upper bound.
  */
 const STEP_MS = 1000;
-const MOST = 512;
+const MAX_POINTS = 512;
 
 export class Timeline {
   /** In order: from `times[i]` on commands had numbers above `versions[i]`. */
@@ -16,8 +16,8 @@ export class Timeline {
     if (last !== undefined && time - last < STEP_MS) return;
     this.#versions.push(version);
     this.#times.push(time);
-    if (this.#times.length <= MOST) return;
-    const isKept = (_: number, i: number): boolean => i % 2 === 0 || i > MOST / 2;
+    if (this.#times.length <= MAX_POINTS) return;
+    const isKept = (_: number, i: number): boolean => i % 2 === 0 || i > MAX_POINTS / 2;
     this.#versions = this.#versions.filter(isKept);
     this.#times = this.#times.filter(isKept);
   }

@@ -1,4 +1,8 @@
-/** The log encoding of two-phase commit steps, and the shards' replies. data/shard/transactions/SPEC.md describes the protocol. */
+/**
+ * The log encoding of two-phase commit steps, and the shards' replies. data/shard/transactions/SPEC.md
+ * describes the protocol.
+ */
+import { decodeEnvelope, encodeEnvelope, type Envelope } from "../../api/envelope.ts";
 import { unreachable } from "../../core/assert.ts";
 import { type ByteReader, type ByteWriter, CodecError } from "../../core/bytes.ts";
 import { readList, writeNumbers } from "../../core/fields.ts";
@@ -6,7 +10,6 @@ import { type GroupId, groupId, type NodeId, nodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import { decodeReply, encodeReply } from "../../core/reply-codec.ts";
 import type { Reply } from "../../core/reply.ts";
-import { decodeEnvelope, encodeEnvelope, type Envelope } from "../../api/envelope.ts";
 
 /** Identifies one commit attempt: its stamp, the coordinating node, and that node's incarnation. */
 export type AttemptId = `${number}.${number}.${number}`;

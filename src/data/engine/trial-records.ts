@@ -32,7 +32,7 @@ export class TrialRecords implements RecordWriter {
     this.put(space, id, null);
   }
 
-  /** Nobody looks at a dropped space again. */
+  /** Reads need not hide a dropped space, because commands never use one again. */
   drop(space: string): void {
     this.#changes.delete(space);
     this.#dropped.push(space);

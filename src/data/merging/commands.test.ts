@@ -1,11 +1,11 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { allCommands, findCommand } from "../shard/command-table.ts";
+import { tries } from "../../../test/extent.ts";
 import { call, type Plain, plain, Shard } from "../data.testkit.ts";
+import { allCommands, findCommand } from "../shard/command-table.ts";
 import { refusalOf } from "./commands.ts";
 import { Replica, threeReplicas } from "./merging.testkit.ts";
 import { checkRecords } from "./records.testkit.ts";
-import { tries } from "../../../test/extent.ts";
 
 const word = fc.constantFrom(
   ..."a b c 0 1 -1 2 nx ex px keepttl limit gt 12x 9007199254740993".split(" "),
@@ -44,7 +44,10 @@ test("every command that is not refused is total, and answers what `validate` re
   );
 });
 
-/** Whose answers are made of versions or of chance, or have no fixed order, or which ordered keyspaces do not have. */
+/**
+ * Whose answers are made of versions or of chance, or have no fixed order, or which ordered keyspaces do not
+ * have.
+ */
 const INCOMPARABLE = new Set([".entry", ".siblings", ".resolve", ".randomkey", "srandmember", ".zscan"]);
 
 test.each(["siblings", "timestamps"] as const)(

@@ -5,10 +5,10 @@
 import { Failure } from "../../core/reply.ts";
 import { CANNOT_MERGE } from "../engine/cannot-merge.ts";
 import type { CommandCall } from "../engine/contract.ts";
+import type { MergingCommand } from "./access.ts";
 import { expiringCommands } from "./expiring.ts";
 import { hashCommands } from "./hashes.ts";
 import { keyCommands } from "./keys.ts";
-import type { MergingCommand } from "./look.ts";
 import { restoreCommand } from "./restoring.ts";
 import { scanCommands } from "./scans.ts";
 import { setAlgebraCommands } from "./set-algebra.ts";

@@ -1,17 +1,17 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
+import { tries } from "../../../test/extent.ts";
 import { CONFLICTS, type Conflicts } from "../../core/replications.ts";
-import { causal, dotMap } from "./lattices/causal.testkit.ts";
-import { knows } from "./lattices/index.ts";
 import { call, plain } from "../data.testkit.ts";
 import { atOnce } from "../engine/work.ts";
 import { splitAddress } from "./address.ts";
 import { decodeDelta, type Store, storesOf } from "./delta.ts";
+import { causal, dotMap } from "./lattices/causal.testkit.ts";
+import { knows } from "./lattices/index.ts";
 import { lwwAdd, lwwElements, lwwElementSets, lwwRemove } from "./lattices/lww-element-set.testkit.ts";
 import { maxRegisters, minRegisters } from "./lattices/monotonic-register.testkit.ts";
 import { type Replica, threeReplicas } from "./merging.testkit.ts";
 import { checkRecords } from "./records.testkit.ts";
-import { tries } from "../../../test/extent.ts";
 import { TOMBSTONE_MS } from "./stamped.ts";
 
 const keys = fc.constantFrom("a", "b");
@@ -128,7 +128,7 @@ class Story {
     }
   }
 
-  /** Deltas of all lives: a delta may come late. */
+  /** Deltas of all incarnations: a delta may come late. */
   sent(from: number): readonly Uint8Array[] {
     return [...this.deltas[from]!, ...this.replicas[from]!.deltas];
   }

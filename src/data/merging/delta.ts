@@ -65,7 +65,7 @@ const EVENT = 1;
 const SCOPED = 2;
 const SPACES = ["items", "index"] as const;
 
-/** Deltas are forgotten once they are sent. */
+/** Slabs suit deltas, which are dropped once they are sent. */
 const writer = new ByteWriter(1024, { slabs: true });
 
 export const byAddress = (a: Item, b: Item): number =>
@@ -100,7 +100,7 @@ export function* decodeDelta(bytes: Uint8Array): Generator<void, Delta, unknown>
   const context = causalContexts.decode(reader);
   const scopes = form === SCOPED ? decodeScopes(reader) : null;
   const items: Item[] = [];
-  const places = new Places(context);
+  const places = new DotValidator(context);
   let last = "";
   for (let left = counts.decode(reader); left > 0; left--) {
     const address = texts.decode(reader);
@@ -117,7 +117,7 @@ export function* decodeDelta(bytes: Uint8Array): Generator<void, Delta, unknown>
 }
 
 /** Validates dots: each must be in the delta's context and occur at only one address. */
-class Places {
+class DotValidator {
   readonly #context: CausalContext;
   readonly #seen = new Map<ReplicaId, Set<number>>();
   /** Cached because most dots belong to one replica, and V8 hashes its id outside of compiled code. */

@@ -8,9 +8,9 @@ import { NO_KEY, parseConditions, permits, ttlReply } from "../commands/expiring
 import { keyArg } from "../engine/arguments.ts";
 import type { Args } from "../engine/contract.ts";
 import { expireMoment, EXPIRY_UNITS, type ExpiryUnit } from "../engine/expiry-time.ts";
+import type { MergingCommand, MergingWriter } from "./access.ts";
 import { STRING } from "./address.ts";
 import { expiring, expiryOf } from "./cells.ts";
-import type { MergingCommand, Writing } from "./look.ts";
 import { NEVER_EXPIRES } from "./registers.ts";
 
 const NO_COLLECTIONS = new Failure(
@@ -18,41 +18,41 @@ const NO_COLLECTIONS = new Failure(
   "contradiction",
 );
 
-function expire(work: Writing, args: Args, name: string, unit: ExpiryUnit): Reply {
+function expire(writer: MergingWriter, args: Args, name: string, unit: ExpiryUnit): Reply {
   const conditions = parseConditions(args);
   if (conditions instanceof Failure) return conditions;
-  const moment = expireMoment(args[1]!, unit, work.now, name);
+  const moment = expireMoment(args[1]!, unit, writer.now, name);
   if (moment instanceof Failure) return moment;
-  if (isMonotonic(work.conflicts)) return NEVER_EXPIRES;
+  if (isMonotonic(writer.conflicts)) return NEVER_EXPIRES;
   const key = keyArg(args, 0);
-  const cell = work.cell(key, STRING);
-  if (cell === undefined) return work.hasElements(key) ? NO_COLLECTIONS : 0;
+  const cell = writer.cell(key, STRING);
+  if (cell === undefined) return writer.hasElements(key) ? NO_COLLECTIONS : 0;
   if (!permits(conditions, moment, expiryOf(cell))) return 0;
-  if (moment <= work.now) work.remove(key, STRING);
-  else work.changeCell(key, STRING, "", expiring(moment, work.stamp()));
+  if (moment <= writer.now) writer.remove(key, STRING);
+  else writer.changeCell(key, STRING, "", expiring(moment, writer.stamp()));
   return 1;
 }
 
 function expireCommand(name: string, unit: ExpiryUnit): MergingCommand {
-  return { access: "write", run: (work, args) => expire(work, args, name, unit) };
+  return { access: "write", run: (writer, args) => expire(writer, args, name, unit) };
 }
 
-function persist(work: Writing, args: Args): Reply {
+function persist(writer: MergingWriter, args: Args): Reply {
   const key = keyArg(args, 0);
-  const cell = work.cell(key, STRING);
+  const cell = writer.cell(key, STRING);
   if (cell === undefined || expiryOf(cell) === 0) return 0;
-  work.changeCell(key, STRING, "", expiring(0, work.stamp()));
+  writer.changeCell(key, STRING, "", expiring(0, writer.stamp()));
   return 1;
 }
 
 function ttlCommand(unit: ExpiryUnit): MergingCommand {
   return {
     access: "read",
-    run(look, args) {
+    run(reader, args) {
       const key = keyArg(args, 0);
-      const cell = look.cell(key, STRING);
-      if (cell === undefined && !look.hasElements(key)) return NO_KEY;
-      return ttlReply(unit, cell === undefined ? 0 : expiryOf(cell), look.now);
+      const cell = reader.cell(key, STRING);
+      if (cell === undefined && !reader.hasElements(key)) return NO_KEY;
+      return ttlReply(unit, cell === undefined ? 0 : expiryOf(cell), reader.now);
     },
   };
 }

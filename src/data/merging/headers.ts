@@ -53,7 +53,7 @@ export const totalOf = ({ strings, members, fields, scores }: Counts): number =>
 const writer = new ByteWriter();
 
 /** Most keys have a few items of one kind, so their encoded headers are shared. */
-const ALIKE = 128;
+const MAX_SHARED_TOTAL = 128;
 const strings: Uint8Array[] = [];
 const members: Uint8Array[] = [];
 const fields: Uint8Array[] = [];
@@ -61,7 +61,7 @@ const fields: Uint8Array[] = [];
 /** The result may be shared and must not be modified. */
 export function encodeCounts(counts: Counts): Uint8Array {
   const total = totalOf(counts);
-  if (total >= ALIKE) return encode(counts);
+  if (total >= MAX_SHARED_TOTAL) return encode(counts);
   if (counts.strings === total) return (strings[total] ??= encode(counts));
   if (counts.members === total) return (members[total] ??= encode(counts));
   return counts.fields === total ? (fields[total] ??= encode(counts)) : encode(counts);

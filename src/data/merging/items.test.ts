@@ -1,4 +1,7 @@
-/** Of a cell with a long value only the dots are remembered. Replica 3 remembers what it changes (`merging.testkit.ts`). */
+/**
+ * Of a cell with a long value only the dots are remembered. Replica 3 remembers what it changes
+ * (`merging.testkit.ts`).
+ */
 import { expect, test, vi } from "vitest";
 import { ITEMS } from "./items.ts";
 import { Replica } from "./merging.testkit.ts";

@@ -54,7 +54,7 @@ const HEADER_BYTES = 150;
 const MAX_CACHED_BYTES = 256;
 
 /** An item that is being changed, or was lately. */
-export interface Held {
+export interface OpenItem {
   readonly address: string;
   readonly kind: Kind;
   readonly key: string;
@@ -85,11 +85,11 @@ export class Items {
   readonly #records: RecordWriter;
   readonly #meta: Meta;
   readonly #noteExpiry: (at: number) => void;
-  readonly #cells: GenerationalCache<Held>;
+  readonly #cells: GenerationalCache<OpenItem>;
   /** Set members are cached only until the next commit: they are numerous and short. */
-  readonly #members = new Map<string, Held>();
+  readonly #members = new Map<string, OpenItem>();
   readonly #headers: GenerationalCache<Header>;
-  #changed: Held[] = [];
+  #changed: OpenItem[] = [];
   #changedHeaders: Header[] = [];
 
   constructor(
@@ -152,14 +152,14 @@ export class Items {
   }
 
   /** Opens an item for a change. Returns the same object until `commit`. */
-  hold(address: string, kind: Kind, key: string): Held {
+  hold(address: string, kind: Kind, key: string): OpenItem {
     const known = kind === MEMBER ? this.#members.get(address) : this.#cells.get(address);
     if (known !== undefined) return known;
     const bytes = this.bytes(address);
     const store = decodeStore(kind, bytes);
     const entry = bytes === undefined ? NO_ENTRY : this.#entryOf(address, bytes);
     const place = placeOf(address);
-    const held: Held = {
+    const held: OpenItem = {
       address,
       kind,
       key,
@@ -180,16 +180,16 @@ export class Items {
   }
 
   /** The item's current value. */
-  storeOf(held: Held): Store {
+  storeOf(held: OpenItem): Store {
     return (held.store ??= decodeStore(held.kind, this.bytes(held.address)));
   }
 
-  dotsOf({ kind, store, dots }: Held): readonly Dot[] {
+  dotsOf({ kind, store, dots }: OpenItem): readonly Dot[] {
     return store === null ? dots : storesOf(kind).dots(store);
   }
 
   /** Puts `store` in the place of what the item held. */
-  change(held: Held, store: Store): void {
+  change(held: OpenItem, store: Store): void {
     const counted = isCounted(held.kind, store);
     held.store = store;
     if (counted !== held.counted) this.#count(held.key, held.kind, counted ? 1 : -1);
@@ -216,11 +216,11 @@ export class Items {
     this.#headers.age();
   }
 
-  #lookUp(address: string, kind: Kind): Held | undefined {
+  #lookUp(address: string, kind: Kind): OpenItem | undefined {
     return kind === MEMBER ? this.#members.get(address) : this.#cells.peek(address);
   }
 
-  #write(held: Held): void {
+  #write(held: OpenItem): void {
     held.changed = false;
     const { address, kind, place } = held;
     const store = held.store!;
@@ -259,7 +259,7 @@ export class Items {
     return this.tree.hashEntry(writer.finish());
   }
 
-  #noteInTree(held: Held, { high, low }: Hash64): void {
+  #noteInTree(held: OpenItem, { high, low }: Hash64): void {
     const { tree } = this;
     const leaf = tree.leafAt(held.place >>> 0);
     tree.flip(leaf, held.high ^ high, held.low ^ low);
@@ -295,13 +295,13 @@ export class Items {
     header.stored = totalOf(header) > 0;
   }
 
-  #indexPresence({ address, stored, expiry }: Held, present: boolean): void {
+  #indexPresence({ address, stored, expiry }: OpenItem, present: boolean): void {
     if (present === (stored && expiry === 0)) return;
     if (present) this.#records.put(PRESENT, address, EMPTY);
     else this.#records.delete(PRESENT, address);
   }
 
-  #indexExpiry(held: Held, to: number): void {
+  #indexExpiry(held: OpenItem, to: number): void {
     const from = held.expiry;
     if (from === to) return;
     held.expiry = to;
@@ -313,7 +313,7 @@ export class Items {
   }
 }
 
-/** What is written goes to the store within seconds, and is forgotten then. */
+/** Slabs suit these records, which are flushed to the store and dropped within seconds. */
 const writer = new ByteWriter(256, { slabs: true });
 
 /**
@@ -335,7 +335,7 @@ function keepsDecoded(store: Store, length: number): boolean {
   return !("writes" in store) || store.writes.every(({ value: { value } }) => value.length <= SMALL_BYTES);
 }
 
-const hasEntry = (held: Held, { high, low }: Hash64): boolean =>
+const hasEntry = (held: OpenItem, { high, low }: Hash64): boolean =>
   held.high === (high | 0) && held.low === (low | 0);
 
 const placeOf = (address: string): number => hash64(binaryBytes(address), SHAPE.seed).high;

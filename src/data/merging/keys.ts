@@ -6,39 +6,39 @@ import { Failure, type Reply, Status } from "../../core/reply.ts";
 import { keyArg } from "../engine/arguments.ts";
 import type { Args } from "../engine/contract.ts";
 import { splitExpiryId } from "../engine/header.ts";
-import { toBytes } from "./lattices/index.ts";
 import { inPieces, type Work } from "../engine/work.ts";
+import type { MergingReader, MergingCommand, MergingWriter } from "./access.ts";
 import { type Address, FIELD, KINDS, MEMBER, SCORE, splitAddress, STAMPED, STRING } from "./address.ts";
 import { cells, expiryOf } from "./cells.ts";
 import { EXPIRIES, TOMBSTONES } from "./items.ts";
-import type { Look, MergingCommand, Writing } from "./look.ts";
+import { toBytes } from "./lattices/index.ts";
 import { shownValue } from "./registers.ts";
 
 /** Due keys that one `.expire` frees. */
 const MAX_DUE = 200;
 const NOTHING_DUE = -1;
 
-function rangesOfDel(look: Look, args: Args): readonly RangeRequest[] {
-  const ranges = look.allOf(args.map(binaryString));
+function rangesOfDel(reader: MergingReader, args: Args): readonly RangeRequest[] {
+  const ranges = reader.allOf(args.map(binaryString));
   return ranges instanceof Failure ? [] : ranges;
 }
 
-function* del(work: Writing, args: Args): Work {
+function* del(writer: MergingWriter, args: Args): Work {
   const keys = new Set(args.map(binaryString));
-  const ranges = work.allOf(keys);
+  const ranges = writer.allOf(keys);
   if (ranges instanceof Failure) return ranges;
   let removed = 0;
-  for (const key of keys) if (work.has(key, ...KINDS)) removed++;
-  for (const { entries } of work.loaded) yield* inPieces(entries, ({ id }) => work.removeAt(id));
+  for (const key of keys) if (writer.has(key, ...KINDS)) removed++;
+  for (const { entries } of writer.loaded) yield* inPieces(entries, ({ id }) => writer.removeAt(id));
   return removed;
 }
 
-function* exists(look: Look, args: Args): Work {
+function* exists(reader: MergingReader, args: Args): Work {
   let found = 0;
   yield* inPieces(args, (arg) => {
     const key = binaryString(arg);
-    look.traceKey(key);
-    if (look.has(key, ...KINDS)) found++;
+    reader.traceKey(key);
+    if (reader.has(key, ...KINDS)) found++;
   });
   return found;
 }
@@ -52,22 +52,22 @@ const TYPES = [
 const NO_TYPE = new Status("none");
 
 /** If a merge has left several kinds under the key, the first one determines its type. */
-export function typeOf(look: Look, key: string): Status {
-  return TYPES.find(([kind]) => look.has(key, kind))?.[1] ?? NO_TYPE;
+export function typeOf(reader: MergingReader, key: string): Status {
+  return TYPES.find(([kind]) => reader.has(key, kind))?.[1] ?? NO_TYPE;
 }
 
-/** As in ordered keyspaces; the version is made of the cell's bytes, and 0 for sets and hashes. */
-function entry(look: Look, args: Args): Reply {
+/** As in ordered keyspaces; the version is a hash of a string's cell, and 0 for collections. */
+function entry(reader: MergingReader, args: Args): Reply {
   const key = keyArg(args, 0);
-  const type = typeOf(look, key);
+  const type = typeOf(reader, key);
   if (type === NO_TYPE) return null;
-  const cell = look.cell(key, STRING);
+  const cell = reader.cell(key, STRING);
   const expiry = cell === undefined ? 0 : expiryOf(cell);
   return [
     binaryBytes(type.text),
     cell === undefined ? 0 : versionOf(toBytes(cells, cell)),
-    expiry === 0 ? -1 : Math.max(expiry - look.now, 0),
-    shownValue(look, cell),
+    expiry === 0 ? -1 : Math.max(expiry - reader.now, 0),
+    shownValue(reader, cell),
   ];
 }
 
@@ -80,13 +80,13 @@ function versionOf(bytes: Uint8Array): number {
   return (high % 2 ** 21) * 2 ** 32 + low;
 }
 
-function rangesOfDue(look: Look, limit: number): readonly RangeRequest[] {
-  const spaces = look.memberKind === STAMPED ? [EXPIRIES, TOMBSTONES] : [EXPIRIES];
+function rangesOfDue(reader: MergingReader, limit: number): readonly RangeRequest[] {
+  const spaces = reader.memberKind === STAMPED ? [EXPIRIES, TOMBSTONES] : [EXPIRIES];
   return spaces.map((space) => ({ space, from: "", limit }));
 }
 
 /** The items that `rangesOfDue` loaded, earliest first. */
-function dueItems({ loaded }: Look): { readonly expiry: number; readonly item: Address }[] {
+function dueItems({ loaded }: MergingReader): { readonly expiry: number; readonly item: Address }[] {
   return loaded
     .flatMap(({ entries }, range) =>
       entries.map(({ id }) => {
@@ -99,10 +99,10 @@ function dueItems({ loaded }: Look): { readonly expiry: number; readonly item: A
 }
 
 /** Returns when to propose the next `.expire`, in milliseconds, or -1. */
-function expire(work: Writing): Reply {
-  for (const [i, { expiry, item }] of dueItems(work).entries()) {
-    if (expiry > work.now || i === MAX_DUE) return expiry;
-    work.forget(item);
+function expire(writer: MergingWriter): Reply {
+  for (const [i, { expiry, item }] of dueItems(writer).entries()) {
+    if (expiry > writer.now || i === MAX_DUE) return expiry;
+    writer.forget(item);
   }
   return NOTHING_DUE;
 }
@@ -114,21 +114,21 @@ export const keyCommands: Readonly<Record<string, MergingCommand>> = {
   touch: { access: "read", run: exists },
   type: {
     access: "read",
-    run(look, args) {
-      look.traceKey(keyArg(args, 0));
-      return typeOf(look, keyArg(args, 0));
+    run(reader, args) {
+      reader.traceKey(keyArg(args, 0));
+      return typeOf(reader, keyArg(args, 0));
     },
   },
   ".entry": { access: "read", run: entry },
   ".dbsize": { access: "read", run: ({ meta }) => meta.keys },
   ".expire": {
     access: "write",
-    ranges: (look) => rangesOfDue(look, MAX_DUE + 1),
+    ranges: (reader) => rangesOfDue(reader, MAX_DUE + 1),
     run: expire,
   },
   ".next-expiry": {
     access: "read",
-    ranges: (look) => rangesOfDue(look, 1),
-    run: (look) => dueItems(look)[0]?.expiry ?? NOTHING_DUE,
+    ranges: (reader) => rangesOfDue(reader, 1),
+    run: (reader) => dueItems(reader)[0]?.expiry ?? NOTHING_DUE,
   },
 };

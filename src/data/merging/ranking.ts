@@ -1,17 +1,17 @@
 /** Orders a sorted set for one command. Members are stored by name, so all of them are loaded and sorted. */
 import { binaryString } from "../../core/bytes.ts";
 import { Failure } from "../../core/reply.ts";
-import { counterValue, fromBytes } from "./lattices/index.ts";
-import type { Ranked, Span } from "../types/sorted-set/spans.ts";
 import { mapped, sorted, type Work } from "../engine/work.ts";
+import type { Ranked, Span } from "../types/sorted-set/spans.ts";
+import type { MergingReader } from "./access.ts";
 import { SCORE, splitAddress } from "./address.ts";
 import { type Cell, cells } from "./cells.ts";
-import type { Look } from "./look.ts";
+import { counterValue, fromBytes } from "./lattices/index.ts";
 import { type Policy, shownValue } from "./registers.ts";
 
 /** The increments are summed exactly and added once, so that all replicas round alike. */
-export function scoreOf(look: Policy, { writes, counts }: Cell): number {
-  const base = shownValue(look, { writes, counts: [] });
+export function scoreOf(reader: Policy, { writes, counts }: Cell): number {
+  const base = shownValue(reader, { writes, counts: [] });
   return (base === null ? 0 : Number(binaryString(base))) + Number(counterValue(counts));
 }
 
@@ -20,13 +20,13 @@ interface Entry {
   readonly score: number;
 }
 
-/** Ranks the members that `look.whole` has loaded. */
-export function* rankingOf(look: Look, key: string): Work<Ranking | Failure> {
-  const records = look.wholeEntries(key, SCORE);
+/** Ranks the members that `reader.whole` has loaded. */
+export function* rankingOf(reader: MergingReader, key: string): Work<Ranking | Failure> {
+  const records = reader.wholeEntries(key, SCORE);
   if (records instanceof Failure) return records;
   const entries = yield* mapped(records, ({ id, value }) => ({
     member: splitAddress(id).part,
-    score: scoreOf(look, fromBytes(cells, value)),
+    score: scoreOf(reader, fromBytes(cells, value)),
   }));
   return new Ranking(yield* sorted(entries, (a, b) => a.score - b.score || (a.member < b.member ? -1 : 1)));
 }

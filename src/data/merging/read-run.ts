@@ -5,17 +5,17 @@ import type { Args } from "../engine/contract.ts";
 import type { Cost } from "../engine/cost.ts";
 import { Meter, type Metered } from "../engine/meter.ts";
 import { isWork, type LoadStep, PAUSE, type PauseStep, type Work } from "../engine/work.ts";
+import type { MergingReader, ReadCommand } from "./access.ts";
 import type { ReadDone, ReadRun } from "./contract.ts";
-import type { Look, ReadCommand } from "./look.ts";
 import type { Trace } from "./reading.ts";
 
 export class CommandRead implements ReadRun {
-  readonly #command: Metered<Look>;
+  readonly #command: Metered<MergingReader>;
   readonly #records: RecordWriter;
   /** Null for a read of constant cost, which can neither pause nor reach a limit. */
   readonly #meter: Meter | null;
   readonly #args: Args;
-  readonly #look: Look;
+  readonly #reader: MergingReader;
   readonly #trace: Trace | null;
   #work: Work | null = null;
 
@@ -24,36 +24,36 @@ export class CommandRead implements ReadRun {
     cost: Cost,
     records: RecordWriter,
     args: Args,
-    look: Look,
+    reader: MergingReader,
     trace: Trace | null,
   ) {
-    // A `Look` accesses the records directly, and `Items` charges for that.
+    // A `MergingReader` accesses the records directly, and `Items` charges for that.
     this.#command = {
       cost,
-      ranges: () => command.ranges?.(look, args) ?? [],
-      run: () => command.run(look, args),
+      ranges: () => command.ranges?.(reader, args) ?? [],
+      run: () => command.run(reader, args),
     };
     this.#records = records;
     this.#meter =
       cost.work === "constant" && command.ranges === undefined ? null : new Meter({ outsideLog: true });
     this.#meter?.begin();
     this.#args = args;
-    this.#look = look;
+    this.#reader = reader;
     this.#trace = trace;
   }
 
   next(loaded?: readonly LoadedRange[]): LoadStep | PauseStep | ReadDone {
     if (this.#work === null) {
-      const look = this.#look;
+      const reader = this.#reader;
       if (loaded === undefined) {
-        const requests = this.#meter?.ranges(this.#command, this.#records, this.#args, look);
+        const requests = this.#meter?.ranges(this.#command, this.#records, this.#args, reader);
         if (requests !== undefined && requests.length > 0) return { type: "load", requests };
-      } else look.loaded = loaded;
-      look.trace = this.#trace;
+      } else reader.loaded = loaded;
+      reader.trace = this.#trace;
       const result =
         this.#meter === null
-          ? this.#command.run(this.#records, this.#args, look)
-          : this.#meter.run(this.#command, this.#records, this.#args, look);
+          ? this.#command.run(this.#records, this.#args, reader)
+          : this.#meter.run(this.#command, this.#records, this.#args, reader);
       if (!isWork(result)) return this.#done(result);
       this.#work = result;
     }

@@ -6,14 +6,14 @@
 import { binaryBytes } from "../../core/bytes.ts";
 import { isMonotonic } from "../../core/replications.ts";
 import { Failure } from "../../core/reply.ts";
-import type { Mutation } from "./lattices/index.ts";
 import { parseInteger } from "../engine/numbers.ts";
 import { parseDouble } from "../types/sorted-set/scores.ts";
+import type { MergingReader, MergingWriter } from "./access.ts";
 import type { CellKind } from "./address.ts";
 import { type Cell, own, textOf, writing } from "./cells.ts";
-import type { Look, Writing } from "./look.ts";
+import type { Mutation } from "./lattices/index.ts";
 
-export type Policy = Pick<Look, "conflicts">;
+export type Policy = Pick<MergingReader, "conflicts">;
 
 const refusal = (why: string): Failure =>
   new Failure(`ERR a keyspace with conflicts max or min ${why}`, "contradiction");
@@ -32,47 +32,47 @@ function beats({ conflicts }: Policy, one: Uint8Array, other: Uint8Array): boole
 }
 
 /** Why the keyspace cannot hold this value; null: it can. */
-export function valueProblem({ conflicts }: Look, value: Uint8Array): Failure | null {
+export function valueProblem({ conflicts }: MergingReader, value: Uint8Array): Failure | null {
   return isMonotonic(conflicts) && !Number.isFinite(Number(parseNumber(value))) ? NUMBERS_ONLY : null;
 }
 
 /** The value that a read returns. */
-export function shownValue(look: Policy, cell: Cell | undefined): Uint8Array | null {
+export function shownValue(reader: Policy, cell: Cell | undefined): Uint8Array | null {
   if (cell === undefined) return null;
-  if (!isMonotonic(look.conflicts)) return textOf(cell) ?? null;
+  if (!isMonotonic(reader.conflicts)) return textOf(cell) ?? null;
   let best: Uint8Array | null = null;
   for (const { value: write } of cell.writes)
-    if (best === null || beats(look, write.value, best)) best = write.value;
+    if (best === null || beats(reader, write.value, best)) best = write.value;
   return best;
 }
 
 export function assign(
-  work: Writing,
+  writer: MergingWriter,
   key: string,
   kind: CellKind,
   part: string,
   value: Uint8Array,
   expiry = 0,
 ): void {
-  if (isMonotonic(work.conflicts)) work.changeCell(key, kind, part, assigning(work, value));
-  else work.replaceCell(key, kind, part, { stamp: work.stamp(), value: own(value), expiry });
+  if (isMonotonic(writer.conflicts)) writer.changeCell(key, kind, part, assigning(writer, value));
+  else writer.replaceCell(key, kind, part, { stamp: writer.stamp(), value: own(value), expiry });
 }
 
-export function assigning(work: Writing, value: Uint8Array): Mutation<Cell> {
-  return isMonotonic(work.conflicts)
-    ? offering(work, binaryBytes(String(parseNumber(value))))
-    : writing(value, 0, work.stamp());
+export function assigning(writer: MergingWriter, value: Uint8Array): Mutation<Cell> {
+  return isMonotonic(writer.conflicts)
+    ? offering(writer, binaryBytes(String(parseNumber(value))))
+    : writing(value, 0, writer.stamp());
 }
 
 /**
  * A losing write is an event too: the number that beats it may be on fewer than W disks, or be deleted
  * concurrently. Each replica writes only its own best value; writing another's would undo such a deletion.
  */
-function offering(work: Writing, offer: Uint8Array): Mutation<Cell> {
+function offering(writer: MergingWriter, offer: Uint8Array): Mutation<Cell> {
   return ({ writes }, dot) => {
     const own = writes.find((write) => write.dot.replica === dot.replica)?.value.value;
-    const value = own !== undefined && beats(work, own, offer) ? own : offer;
-    const outdone = writes.filter((write) => !beats(work, write.value.value, value));
-    return writing(value, 0, work.stamp())({ writes: outdone, counts: [] }, dot);
+    const value = own !== undefined && beats(writer, own, offer) ? own : offer;
+    const outdone = writes.filter((write) => !beats(writer, write.value.value, value));
+    return writing(value, 0, writer.stamp())({ writes: outdone, counts: [] }, dot);
   };
 }

@@ -6,11 +6,11 @@ import { binaryBytes, CodecError } from "../../core/bytes.ts";
 import type { LoadedRecord } from "../../core/records.ts";
 import { Failure } from "../../core/reply.ts";
 import { FATE, piecesOf } from "../engine/backup-pieces.ts";
-import { compareStamps, fromBytes, type Stamp } from "./lattices/index.ts";
 import { PIECE, type Work } from "../engine/work.ts";
+import type { MergingCommand, MergingWriter } from "./access.ts";
 import { type Kind, KINDS, MEMBER, SCORE, splitAddress, STAMPED } from "./address.ts";
 import { type Cell, cells, expiryOf, shown, textOf, type Write, writing } from "./cells.ts";
-import type { MergingCommand, Writing } from "./look.ts";
+import { compareStamps, fromBytes, type Stamp } from "./lattices/index.ts";
 import { scoreOf } from "./ranking.ts";
 import { type Policy, shownValue } from "./registers.ts";
 import { addMember } from "./sets.ts";
@@ -43,15 +43,15 @@ export function shownItem(policy: Policy, element: LoadedRecord): ShownItem {
   return { kind, part, value, expiry: expiryOf(cell), stamp: shown(cell)?.stamp, siblings };
 }
 
-function restoreItem(work: Writing, key: string, item: ShownItem): number {
+function restoreItem(writer: MergingWriter, key: string, item: ShownItem): number {
   const { kind, part, value, expiry, stamp, siblings = [] } = item;
-  if (kind === MEMBER ? work.hasMember(key, part) : work.cell(key, kind, part) !== undefined)
+  if (kind === MEMBER ? writer.hasMember(key, part) : writer.cell(key, kind, part) !== undefined)
     return FATE.kept;
-  if (expiry !== 0 && expiry <= work.now) return FATE.expired;
-  if (kind === MEMBER) addMember(work, key, part);
+  if (expiry !== 0 && expiry <= writer.now) return FATE.expired;
+  if (kind === MEMBER) addMember(writer, key, part);
   else {
-    work.changeCell(key, kind, part, writing(value, expiry, stamp ?? work.stamp()));
-    if (siblings.length > 0) work.addSiblings(key, kind, part, siblings);
+    writer.changeCell(key, kind, part, writing(value, expiry, stamp ?? writer.stamp()));
+    if (siblings.length > 0) writer.addSiblings(key, kind, part, siblings);
   }
   return FATE.restored;
 }
@@ -64,20 +64,20 @@ const ORDERED_KEYS = new Failure(
 
 export const restoreCommand: MergingCommand = {
   access: "write",
-  *run(work, args): Work {
+  *run(writer, args): Work {
     const pieces = piecesOf(args, (piece) => ({
       ...piece,
-      items: piece.elements.map((each) => shownItem(work, each)),
+      items: piece.elements.map((each) => shownItem(writer, each)),
     }));
     if (pieces instanceof Failure) return pieces;
     if (pieces.some(({ header }) => header !== null && header.length > 0)) return ORDERED_KEYS;
     const fates: number[] = [];
     let count = 0;
     for (const { key, items, header } of pieces) {
-      const hasOtherType = work.has(key, ...KINDS) && !items.some(({ kind }) => work.has(key, kind));
+      const hasOtherType = writer.has(key, ...KINDS) && !items.some(({ kind }) => writer.has(key, kind));
       let fate: number = hasOtherType ? FATE.kept : FATE.expired;
       for (const item of hasOtherType ? [] : items) {
-        fate = Math.min(fate, restoreItem(work, key, item));
+        fate = Math.min(fate, restoreItem(writer, key, item));
         if (++count % PIECE === 0) yield;
       }
       fates.push(header === null ? FATE.staged : fate);

@@ -19,6 +19,7 @@ import {
 } from "../engine/sampling.ts";
 import { matcher, matching, parseStep, stepReply, stepSize } from "../engine/scan-steps.ts";
 import type { Work } from "../engine/work.ts";
+import { type Entries, MAX_ELEMENTS, type MergingCommand, type MergingReader } from "./access.ts";
 import {
   addressOf,
   type ElementKind,
@@ -32,19 +33,18 @@ import {
 import { fieldOf, valueOf } from "./hashes.ts";
 import { ITEMS, KEYS, spaceOf } from "./items.ts";
 import { typeOf } from "./keys.ts";
-import { type Entries, type Look, MAX_ELEMENTS, type MergingCommand } from "./look.ts";
 
 const NOTHING_FOUND: Reply = [null, []];
 
-function* scan(look: Look, args: Args): Work {
+function* scan(reader: MergingReader, args: Args): Work {
   const limit = parseStep(args[1]!, args[2]!);
   if (limit instanceof Failure) return limit;
-  const range = look.loaded[0]!;
+  const range = reader.loaded[0]!;
   const matches = matcher(args[2]!);
   const type = binaryString(args[3]!).toLowerCase();
   const found = yield* matching(
     range.entries,
-    ({ id }) => matches(id) && look.has(id, ...KINDS) && (type === "" || typeOf(look, id).text === type),
+    ({ id }) => matches(id) && reader.has(id, ...KINDS) && (type === "" || typeOf(reader, id).text === type),
   );
   return stepReply(range, found.map(nameOf));
 }
@@ -56,69 +56,69 @@ function within({ entries, more }: LoadedRange, { to }: Span): LoadedRange {
 }
 
 export function elementScan(
-  kindIn: (look: Look) => ElementKind,
-  shown: (entry: Entries[number], look: Look) => readonly Reply[],
+  kindIn: (reader: MergingReader) => ElementKind,
+  shown: (entry: Entries[number], reader: MergingReader) => readonly Reply[],
 ): MergingCommand {
   return {
     access: "read",
-    ranges(look, args) {
-      const kind = kindIn(look);
+    ranges(reader, args) {
+      const kind = kindIn(reader);
       const limit = stepSize(args[2]!);
-      const size = look.size(keyArg(args, 0), kind);
+      const size = reader.size(keyArg(args, 0), kind);
       if (limit instanceof Failure || size instanceof Failure || size === 0) return [];
       return [{ space: spaceOf(kind), from: addressOf(keyArg(args, 0), kind, keyArg(args, 1)), limit }];
     },
-    *run(look, args) {
-      const kind = kindIn(look);
+    *run(reader, args) {
+      const kind = kindIn(reader);
       const key = keyArg(args, 0);
       const limit = parseStep(args[2]!, args[3]!);
       if (limit instanceof Failure) return limit;
-      const size = look.size(key, kind);
+      const size = reader.size(key, kind);
       if (size instanceof Failure) return size;
       const span = spanOfKind(key, kind);
       const from = addressOf(key, kind, keyArg(args, 1));
       if (size === 0) {
-        look.trace?.span({ ...span, from });
+        reader.trace?.span({ ...span, from });
         return NOTHING_FOUND;
       }
-      const { entries, more } = within(look.loaded[0]!, span);
+      const { entries, more } = within(reader.loaded[0]!, span);
       const next = more ? `${entries.at(-1)!.id}\0` : null;
-      look.trace?.span({ from, to: next ?? span.to });
+      reader.trace?.span({ from, to: next ?? span.to });
       const matches = matcher(args[3]!);
       const found = yield* matching(entries, ({ id }) => matches(splitAddress(id).part));
       return [
         next === null ? null : binaryBytes(next.slice(addressOf(key, kind).length)),
-        found.flatMap((entry) => shown(entry, look)),
+        found.flatMap((entry) => shown(entry, reader)),
       ];
     },
   };
 }
 
-function rangesOfSample(look: Look, args: Args): readonly RangeRequest[] {
+function rangesOfSample(reader: MergingReader, args: Args): readonly RangeRequest[] {
   const draw = parseDraw(args);
-  const size = look.size(keyArg(args, 0), MEMBER);
+  const size = reader.size(keyArg(args, 0), MEMBER);
   if (draw instanceof Failure || size instanceof Failure || size === 0 || draw.count === 0) return [];
   const wanted = Math.min(size, Math.max(draw.count ?? 1, 1));
   if (wanted > MAX_ELEMENTS) return [];
-  const prefix = spanOfKind(keyArg(args, 0), look.memberKind).from;
-  const ranges = sampleRanges(spaceOf(look.memberKind), size, wanted, () => look.random());
+  const prefix = spanOfKind(keyArg(args, 0), reader.memberKind).from;
+  const ranges = sampleRanges(spaceOf(reader.memberKind), size, wanted, () => reader.random());
   return ranges.map((range) => ({ ...range, from: prefix + range.from }));
 }
 
-function* srandmember(look: Look, args: Args): Work {
+function* srandmember(reader: MergingReader, args: Args): Work {
   const draw = parseDraw(args);
   if (draw instanceof Failure) return draw;
   const { count } = draw;
   const key = keyArg(args, 0);
-  const size = look.size(key, MEMBER);
+  const size = reader.size(key, MEMBER);
   if (size instanceof Failure) return size;
-  look.traceKey(key);
+  reader.traceKey(key);
   if (size === 0 || count === 0) return count === null ? null : [];
   if (Math.min(Math.abs(count ?? 1), (count ?? 1) > 0 ? size : Infinity) > MAX_ELEMENTS)
     return COUNT_TOO_LARGE;
-  const span = spanOfKind(key, look.memberKind);
-  const members = sampleOf(look.loaded.map((range) => within(range, span))).map(fieldOf);
-  const random = (): number => look.random();
+  const span = spanOfKind(key, reader.memberKind);
+  const members = sampleOf(reader.loaded.map((range) => within(range, span))).map(fieldOf);
+  const random = (): number => reader.random();
   if (count === null) return chooseOne(members, random) ?? null;
   const chosen =
     count > 0 ? chooseDistinct(members, count, random) : yield* chooseRepeatedly(members, -count, random);
@@ -134,8 +134,8 @@ const TOO_MANY = new Failure(
   "too-large",
 );
 
-function rangesOfFlush(look: Look): readonly RangeRequest[] {
-  return look.meta.keys === 0 ? [] : [{ space: ITEMS, from: "", limit: MAX_ELEMENTS }];
+function rangesOfFlush(reader: MergingReader): readonly RangeRequest[] {
+  return reader.meta.keys === 0 ? [] : [{ space: ITEMS, from: "", limit: MAX_ELEMENTS }];
 }
 
 export const scanCommands: Readonly<Record<string, MergingCommand>> = {
@@ -148,20 +148,20 @@ export const scanCommands: Readonly<Record<string, MergingCommand>> = {
     run: scan,
   },
   ".sscan": elementScan(
-    (look) => look.memberKind,
+    (reader) => reader.memberKind,
     (entry) => [fieldOf(entry)],
   ),
   ".hscan": elementScan(
     () => FIELD,
-    (entry, look) => [fieldOf(entry), valueOf(look, entry)],
+    (entry, reader) => [fieldOf(entry), valueOf(reader, entry)],
   ),
   ".randomkey": {
     access: "read",
-    ranges: (look) =>
-      look.meta.keys === 0 ? [] : sampleRanges(KEYS, look.meta.keys, 1, () => look.random()),
-    run(look) {
-      const live = sampleOf(look.loaded).filter(({ id }) => look.has(id, ...KINDS));
-      const chosen = chooseOne(live, () => look.random());
+    ranges: (reader) =>
+      reader.meta.keys === 0 ? [] : sampleRanges(KEYS, reader.meta.keys, 1, () => reader.random()),
+    run(reader) {
+      const live = sampleOf(reader.loaded).filter(({ id }) => reader.has(id, ...KINDS));
+      const chosen = chooseOne(live, () => reader.random());
       return chosen === undefined ? null : binaryBytes(chosen.id);
     },
   },
@@ -170,10 +170,10 @@ export const scanCommands: Readonly<Record<string, MergingCommand>> = {
   ".flush": {
     access: "write",
     ranges: rangesOfFlush,
-    run(work) {
-      const range = work.loaded[0];
+    run(writer) {
+      const range = writer.loaded[0];
       if (range?.more === true) return TOO_MANY;
-      for (const { id } of range?.entries ?? []) work.removeAt(id);
+      for (const { id } of range?.entries ?? []) writer.removeAt(id);
       return OK;
     },
   },

@@ -11,6 +11,8 @@
  * comparison. The list is part of the meta, because merges depend on it.
  */
 import { type ByteReader, type ByteWriter, CodecError } from "../../core/bytes.ts";
+import { decodeScopes, encodeScopes, type Scope } from "./delta.ts";
+import { indexId } from "./items.ts";
 import {
   type CausalContext,
   causalContexts,
@@ -20,8 +22,6 @@ import {
   knows,
   withoutCloud,
 } from "./lattices/index.ts";
-import { decodeScopes, encodeScopes, type Scope } from "./delta.ts";
-import { indexId } from "./items.ts";
 
 interface ScopedContext {
   /** Sorted and disjoint. */
@@ -37,14 +37,14 @@ const MAX_CLOUD = 64;
 
 export class ScopedContexts {
   /** The oldest first. */
-  #said: ScopedContext[] = [];
+  #entries: ScopedContext[] = [];
 
   get size(): number {
-    return this.#said.length;
+    return this.#entries.length;
   }
 
   get scopes(): number {
-    return this.#said.reduce((sum, { scopes }) => sum + scopes.length, 0);
+    return this.#entries.reduce((sum, { scopes }) => sum + scopes.length, 0);
   }
 
   /**
@@ -52,7 +52,7 @@ export class ScopedContexts {
    * removed it.
    */
   knows(address: string, dot: Dot): boolean {
-    return this.#said.some(({ scopes, context }) => knows(context, dot) && covers(scopes, address));
+    return this.#entries.some(({ scopes, context }) => knows(context, dot) && covers(scopes, address));
   }
 
   /**
@@ -65,20 +65,21 @@ export class ScopedContexts {
     for (const address of points)
       if (!covers(ranges, address)) about.push({ space: "items", from: address, to: `${address}\0` });
     if (about.length === 0) return;
-    const again = this.#said.find((said) => equal(said.context, context));
-    const said = { scopes: united([...(again?.scopes ?? []), ...about]), context };
-    this.#said = [...this.#said.filter((one) => one !== again && !replaces(said, one)), said];
-    while (this.size > MAX_CONTEXTS || this.scopes > MAX_SCOPES) this.#said.shift();
+    const again = this.#entries.find((entries) => equal(entries.context, context));
+    const entries = { scopes: united([...(again?.scopes ?? []), ...about]), context };
+    this.#entries = [...this.#entries.filter((one) => one !== again && !replaces(entries, one)), entries];
+    while (this.size > MAX_CONTEXTS || this.scopes > MAX_SCOPES) this.#entries.shift();
   }
 
   /** Drops the entries that the replica's own context now covers. */
   settle(own: CausalContext): void {
-    if (this.size > 0) this.#said = this.#said.filter(({ context }) => !causalContexts.leq(context, own));
+    if (this.size > 0)
+      this.#entries = this.#entries.filter(({ context }) => !causalContexts.leq(context, own));
   }
 
   encode(writer: ByteWriter): void {
     writer.varint(this.size);
-    for (const { scopes, context } of this.#said) {
+    for (const { scopes, context } of this.#entries) {
       encodeScopes(writer, scopes);
       causalContexts.encode(writer, context);
     }
@@ -88,7 +89,7 @@ export class ScopedContexts {
   decode(reader: ByteReader): void {
     for (let left = counts.decode(reader); left > 0; left--) {
       const scopes = decodeScopes(reader);
-      this.#said.push({ scopes, context: causalContexts.decode(reader) });
+      this.#entries.push({ scopes, context: causalContexts.decode(reader) });
     }
     if (this.size > MAX_CONTEXTS || this.scopes > MAX_SCOPES)
       throw new CodecError("hearsay beyond its bound");

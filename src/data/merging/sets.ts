@@ -8,9 +8,15 @@ import { keyArg } from "../engine/arguments.ts";
 import type { Args } from "../engine/contract.ts";
 import { VALUE_TOO_LARGE } from "../engine/failures.ts";
 import { inPieces, mapped, type Work } from "../engine/work.ts";
+import {
+  type Entries,
+  type MergingCommand,
+  type MergingReader,
+  type MergingWriter,
+  sizeCommand,
+} from "./access.ts";
 import { MEMBER, splitAddress, STAMPED } from "./address.ts";
 import type { Mutation, DotFun } from "./lattices/index.ts";
-import { type Entries, type Look, type MergingCommand, sizeCommand, type Writing } from "./look.ts";
 import { stampedAddition } from "./stamped.ts";
 
 const adding: Mutation<DotFun<null>> = (store, dot) => ({
@@ -20,45 +26,45 @@ const adding: Mutation<DotFun<null>> = (store, dot) => ({
 
 export const membersOf = (entries: Entries): string[] => entries.map(({ id }) => splitAddress(id).part);
 
-export function addMember(work: Writing, key: string, member: string): void {
-  if (work.memberKind === STAMPED) work.changeCell(key, STAMPED, member, stampedAddition(work.stamp()));
-  else work.changeMember(key, member, adding);
+export function addMember(writer: MergingWriter, key: string, member: string): void {
+  if (writer.memberKind === STAMPED) writer.changeCell(key, STAMPED, member, stampedAddition(writer.stamp()));
+  else writer.changeMember(key, member, adding);
 }
 
-function* sadd(work: Writing, args: Args): Work {
+function* sadd(writer: MergingWriter, args: Args): Work {
   const key = keyArg(args, 0);
-  const size = work.size(key, MEMBER);
+  const size = writer.size(key, MEMBER);
   if (size instanceof Failure) return size;
-  for (const arg of args) if (arg.length > work.maxValueBytes) return VALUE_TOO_LARGE;
+  for (const arg of args) if (arg.length > writer.maxValueBytes) return VALUE_TOO_LARGE;
   let added = 0;
   yield* inPieces(args.slice(1), (arg) => {
     const member = binaryString(arg);
-    if (!work.hasMember(key, member)) added++;
-    addMember(work, key, member);
+    if (!writer.hasMember(key, member)) added++;
+    addMember(writer, key, member);
   });
   return added;
 }
 
-function* srem(work: Writing, args: Args): Work {
+function* srem(writer: MergingWriter, args: Args): Work {
   const key = keyArg(args, 0);
-  const size = work.size(key, MEMBER);
+  const size = writer.size(key, MEMBER);
   if (size instanceof Failure) return size;
   let removed = 0;
   yield* inPieces(args.slice(1), (arg) => {
     const member = binaryString(arg);
-    if (work.hasMember(key, member)) removed++;
+    if (writer.hasMember(key, member)) removed++;
     // A member too long to be added needs no tombstone.
-    else if (arg.length > work.maxValueBytes) return;
-    work.remove(key, work.memberKind, member);
+    else if (arg.length > writer.maxValueBytes) return;
+    writer.remove(key, writer.memberKind, member);
   });
   return removed;
 }
 
-function has(look: Look, args: Args): Failure | number[] {
+function has(reader: MergingReader, args: Args): Failure | number[] {
   const key = keyArg(args, 0);
-  const size = look.size(key, MEMBER);
+  const size = reader.size(key, MEMBER);
   if (size instanceof Failure) return size;
-  return args.slice(1).map((arg) => (look.hasMember(key, binaryString(arg)) ? 1 : 0));
+  return args.slice(1).map((arg) => (reader.hasMember(key, binaryString(arg)) ? 1 : 0));
 }
 
 export const setCommands: Readonly<Record<string, MergingCommand>> = {
@@ -66,8 +72,8 @@ export const setCommands: Readonly<Record<string, MergingCommand>> = {
   srem: { access: "write", run: srem },
   sismember: {
     access: "read",
-    run(look, args) {
-      const found = has(look, args);
+    run(reader, args) {
+      const found = has(reader, args);
       return found instanceof Failure ? found : found[0]!;
     },
   },
@@ -75,9 +81,9 @@ export const setCommands: Readonly<Record<string, MergingCommand>> = {
   scard: sizeCommand(MEMBER),
   smembers: {
     access: "read",
-    ranges: (look, args) => look.whole(keyArg(args, 0), look.memberKind),
-    *run(look, args) {
-      const entries = look.wholeEntries(keyArg(args, 0), look.memberKind);
+    ranges: (reader, args) => reader.whole(keyArg(args, 0), reader.memberKind),
+    *run(reader, args) {
+      const entries = reader.wholeEntries(keyArg(args, 0), reader.memberKind);
       if (entries instanceof Failure) return entries;
       return new SetReply(yield* mapped(entries, ({ id }) => binaryBytes(splitAddress(id).part)));
     },

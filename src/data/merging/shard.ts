@@ -9,6 +9,7 @@ import type { LoadedRange, RangeRequest, RecordWriter } from "../../core/records
 import type { Conflicts } from "../../core/replications.ts";
 import type { Batch, BatchObserver } from "../engine/batch.ts";
 import type { CommandCall } from "../engine/contract.ts";
+import { MergingReader, MergingWriter } from "./access.ts";
 import { batchSteps } from "./batch-run.ts";
 import { mergingCommand } from "./commands.ts";
 import type { MergeDone, MergeRun, ReadRun, Run, QueryDone, BatchDone, Description } from "./contract.ts";
@@ -16,7 +17,6 @@ import { decodeDelta } from "./delta.ts";
 import { joinedDeltas } from "./edits.ts";
 import { Items } from "./items.ts";
 import { causalContexts, fromBytes } from "./lattices/index.ts";
-import { Look, Writing } from "./look.ts";
 import { DeltaMerge } from "./merge-run.ts";
 import { Meta } from "./meta.ts";
 import { answering, describing } from "./query-run.ts";
@@ -43,13 +43,16 @@ export interface MergingShardOptions {
 
 const MAX_CLOUD = 10_000;
 
-/** As with `ShardMachine`, nothing else is called during a batch or a merge; reads and queries run between them. */
+/**
+ * As with `ShardMachine`, nothing else is called during a batch or a merge; reads and queries run between
+ * them.
+ */
 export class MergingShard {
   readonly summary: Summary;
   readonly #records: RecordWriter;
   readonly #meta: Meta;
   readonly #items: Items;
-  readonly #work: Writing;
+  readonly #writer: MergingWriter;
   readonly #maxCloud: number;
   #busy = false;
   #reads = 0;
@@ -69,7 +72,7 @@ export class MergingShard {
     this.#records = records;
     this.#meta = meta === undefined ? new Meta(replica) : Meta.decode(meta, replica);
     this.#items = new Items(records, this.#meta, noteExpiry, rememberedBytes);
-    this.#work = new Writing(records, this.#items, this.#meta, conflicts);
+    this.#writer = new MergingWriter(records, this.#items, this.#meta, conflicts);
     this.#maxCloud = maxCloud;
     this.summary = {
       tree: this.#items.tree,
@@ -113,7 +116,7 @@ export class MergingShard {
   start(batch: Batch, observer?: BatchObserver): Run<BatchDone> {
     this.#beIdle();
     this.#busy = true;
-    return new SteppedRun(this.#untilIdle(batchSteps(batch, this.#work, observer)));
+    return new SteppedRun(this.#untilIdle(batchSteps(batch, this.#writer, observer)));
   }
 
   /** Begins joining a delta. Malformed input throws `CodecError` before anything has changed. */
@@ -134,15 +137,15 @@ export class MergingShard {
     this.#beIdle();
     const command = mergingCommand(call.spec.name);
     invariant(command !== undefined && command.access === "read", () => `${call.spec.name} is no read here`);
-    const look = new Look(this.#records, this.#items, this.#meta, this.#work.conflicts);
-    look.now = now;
-    look.seed(now >>> 0, this.#reads++);
+    const reader = new MergingReader(this.#records, this.#items, this.#meta, this.#writer.conflicts);
+    reader.now = now;
+    reader.seed(now >>> 0, this.#reads++);
     return new CommandRead(
       command,
       call.spec.cost,
       this.#records,
       call.args,
-      look,
+      reader,
       trace ? new Trace() : null,
     );
   }

@@ -10,11 +10,11 @@ import { Failure, OK, type Reply } from "../../core/reply.ts";
 import { keyArg } from "../engine/arguments.ts";
 import type { Args } from "../engine/contract.ts";
 import { SYNTAX_ERROR, VALUE_TOO_LARGE } from "../engine/failures.ts";
-import { causalContexts, compareStamps, contextOf, knows, toBytes } from "./lattices/index.ts";
-import { parseToken } from "./ordered-siblings.ts";
+import type { MergingReader, MergingCommand, MergingWriter } from "./access.ts";
 import { FIELD, STRING } from "./address.ts";
 import { type Cell, cells, resolving, textOf } from "./cells.ts";
-import type { Look, MergingCommand, Writing } from "./look.ts";
+import { causalContexts, compareStamps, contextOf, knows, toBytes } from "./lattices/index.ts";
+import { parseToken } from "./ordered-siblings.ts";
 
 const NO_SIBLINGS = new Failure(
   "ERR this keyspace shows only one of concurrent writes; create it with conflicts: siblings to see all",
@@ -37,14 +37,14 @@ function placeOf(args: Args, at: number): Place | Failure {
   return args.length === at ? { kind: STRING, part: "" } : { kind: FIELD, part: keyArg(args, at) };
 }
 
-function siblings(look: Look, args: Args): Reply {
-  if (look.conflicts !== "siblings") return NO_SIBLINGS;
+function siblings(reader: MergingReader, args: Args): Reply {
+  if (reader.conflicts !== "siblings") return NO_SIBLINGS;
   const place = placeOf(args, 1);
   if (place instanceof Failure) return place;
   const key = keyArg(args, 0);
-  const cell = look.cell(key, place.kind, place.part) ?? cells.empty;
+  const cell = reader.cell(key, place.kind, place.part) ?? cells.empty;
   if (cells.isEmpty(cell) && place.kind === STRING) {
-    const other = look.string(key);
+    const other = reader.string(key);
     if (other instanceof Failure) return other;
   }
   const token = toBytes(causalContexts, contextOf(cells.dots(cell)));
@@ -59,28 +59,28 @@ function valuesOf({ writes, counts }: Cell): Reply[] {
     .map((write) => textOf({ writes: [write], counts }) ?? null);
 }
 
-function resolve(work: Writing, args: Args): Reply {
-  if (work.conflicts !== "siblings") return NO_SIBLINGS;
+function resolve(writer: MergingWriter, args: Args): Reply {
+  if (writer.conflicts !== "siblings") return NO_SIBLINGS;
   const place = placeOf(args, 3);
   if (place instanceof Failure) return place;
   const seen = parseToken(args[1]!);
   if (seen instanceof Failure) return seen;
   const value = args[2]!;
-  if (Math.max(value.length, place.part.length) > work.maxValueBytes) return VALUE_TOO_LARGE;
+  if (Math.max(value.length, place.part.length) > writer.maxValueBytes) return VALUE_TOO_LARGE;
   const key = keyArg(args, 0);
-  const other = place.kind === STRING ? work.string(key) : work.size(key, FIELD);
+  const other = place.kind === STRING ? writer.string(key) : writer.size(key, FIELD);
   if (other instanceof Failure) return other;
   // A cell holds one write per replica. Version 0.1.0 dropped the unseen one, and its log must replay
   // identically.
-  const own = work
+  const own = writer
     .cell(key, place.kind, place.part)
-    ?.writes.find(({ dot }) => dot.replica === work.meta.clock.node);
-  if (work.clusterVersion >= 4 && own !== undefined && !knows(seen, own.dot)) return WOULD_REPLACE_UNSEEN;
-  work.changeCell(
+    ?.writes.find(({ dot }) => dot.replica === writer.meta.clock.node);
+  if (writer.clusterVersion >= 4 && own !== undefined && !knows(seen, own.dot)) return WOULD_REPLACE_UNSEEN;
+  writer.changeCell(
     key,
     place.kind,
     place.part,
-    resolving(value, work.stamp(), (dot) => knows(seen, dot)),
+    resolving(value, writer.stamp(), (dot) => knows(seen, dot)),
   );
   return OK;
 }

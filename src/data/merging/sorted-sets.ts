@@ -20,60 +20,61 @@ import {
 } from "../types/sorted-set/arguments.ts";
 import { entriesReply, scoreReply } from "../types/sorted-set/replies.ts";
 import { spanOfQuery, spanOfRange } from "../types/sorted-set/spans.ts";
+import { type MergingCommand, type MergingReader, type MergingWriter, sizeCommand } from "./access.ts";
 import { SCORE } from "./address.ts";
 import { adding, cells } from "./cells.ts";
 import { fieldOf, removeCells } from "./hashes.ts";
 import { fromBytes } from "./lattices/index.ts";
-import { type Look, type MergingCommand, sizeCommand, type Writing } from "./look.ts";
 import { rankingOf, scoreOf } from "./ranking.ts";
 import { assigning, NO_INCREMENTS, NUMBERS_ONLY } from "./registers.ts";
 import { elementScan } from "./scans.ts";
 
-function scoreAt(look: Look, key: string, member: Uint8Array): number | undefined {
-  const cell = look.cell(key, SCORE, binaryString(member));
-  return cell === undefined ? undefined : scoreOf(look, cell);
+function scoreAt(reader: MergingReader, key: string, member: Uint8Array): number | undefined {
+  const cell = reader.cell(key, SCORE, binaryString(member));
+  return cell === undefined ? undefined : scoreOf(reader, cell);
 }
 
 /** Conditions and fractional increments were refused before. */
-function* add(work: Writing, args: Args, increments: boolean): Work {
+function* add(writer: MergingWriter, args: Args, increments: boolean): Work {
   const addition = parseAddition(args, increments);
   if (addition instanceof Failure) return addition;
   const { entries, incr, ch } = addition;
   const key = keyArg(args, 0);
-  const size = work.size(key, SCORE);
+  const size = writer.size(key, SCORE);
   if (size instanceof Failure) return size;
-  if (entries.some(({ member }) => member.length > work.maxValueBytes)) return VALUE_TOO_LARGE;
-  if (isMonotonic(work.conflicts)) {
+  if (entries.some(({ member }) => member.length > writer.maxValueBytes)) return VALUE_TOO_LARGE;
+  if (isMonotonic(writer.conflicts)) {
     if (incr) return NO_INCREMENTS;
     if (entries.some(({ score }) => !Number.isFinite(score))) return NUMBERS_ONLY;
   }
   const counted = yield* filtered(entries, ({ member, score }) => {
-    const old = scoreAt(work, key, member);
-    const change = incr ? adding(BigInt(score)) : assigning(work, binaryBytes(String(score)));
-    work.changeCell(key, SCORE, binaryString(member), change);
-    return old === undefined || (ch && old !== scoreAt(work, key, member));
+    const old = scoreAt(writer, key, member);
+    const change = incr ? adding(BigInt(score)) : assigning(writer, binaryBytes(String(score)));
+    writer.changeCell(key, SCORE, binaryString(member), change);
+    return old === undefined || (ch && old !== scoreAt(writer, key, member));
   });
-  return incr ? scoreReply(scoreAt(work, key, entries[0]!.member)) : counted.length;
+  return incr ? scoreReply(scoreAt(writer, key, entries[0]!.member)) : counted.length;
 }
 
 const scoring = (several: boolean): MergingCommand => ({
   access: "read",
-  *run(look, args) {
+  *run(reader, args) {
     const key = keyArg(args, 0);
-    const size = look.size(key, SCORE);
+    const size = reader.size(key, SCORE);
     if (size instanceof Failure) return size;
-    const scores = yield* mapped(args.slice(1), (member) => scoreReply(scoreAt(look, key, member)));
+    const scores = yield* mapped(args.slice(1), (member) => scoreReply(scoreAt(reader, key, member)));
     return several ? scores : scores[0]!;
   },
 });
 
-const ranges = (look: Look, args: Args): readonly RangeRequest[] => look.whole(keyArg(args, 0), SCORE);
+const ranges = (reader: MergingReader, args: Args): readonly RangeRequest[] =>
+  reader.whole(keyArg(args, 0), SCORE);
 
 const ranking = (reverse: boolean): MergingCommand => ({
   access: "read",
   ranges,
-  *run(look, args) {
-    const set = yield* rankingOf(look, keyArg(args, 0));
+  *run(reader, args) {
+    const set = yield* rankingOf(reader, keyArg(args, 0));
     return set instanceof Failure ? set : set.rank(keyArg(args, 1), reverse);
   },
 });
@@ -81,10 +82,10 @@ const ranking = (reverse: boolean): MergingCommand => ({
 const reading = (form: QueryForm): MergingCommand => ({
   access: "read",
   ranges,
-  *run(look, args) {
+  *run(reader, args) {
     const query = parseQuery(args, form);
     if (query instanceof Failure) return query;
-    const set = yield* rankingOf(look, keyArg(args, 0));
+    const set = yield* rankingOf(reader, keyArg(args, 0));
     if (set instanceof Failure) return set;
     const found = yield* mapped(set.within(spanOfQuery(set, query)), ({ member, score }) => ({
       member: binaryBytes(member),
@@ -96,7 +97,7 @@ const reading = (form: QueryForm): MergingCommand => ({
 
 /** Counts the members in `key min max`, and shows each to `visit`. */
 function* inRange(
-  look: Look,
+  reader: MergingReader,
   args: Args,
   by: Range["by"],
   visit?: (key: string, member: string) => void,
@@ -104,7 +105,7 @@ function* inRange(
   const range = parseRange(by, args[1]!, args[2]!);
   if (range instanceof Failure) return range;
   const key = keyArg(args, 0);
-  const set = yield* rankingOf(look, key);
+  const set = yield* rankingOf(reader, key);
   if (set instanceof Failure) return set;
   const span = spanOfRange(set, range);
   if (visit !== undefined) yield* inPieces(set.within(span), ({ member }) => visit(key, member));
@@ -114,20 +115,20 @@ function* inRange(
 const removing = (by: Range["by"]): MergingCommand => ({
   access: "write",
   ranges,
-  run: (work, args) => inRange(work, args, by, (key, member) => work.remove(key, SCORE, member)),
+  run: (writer, args) => inRange(writer, args, by, (key, member) => writer.remove(key, SCORE, member)),
 });
 
 export const sortedSetCommands: Readonly<Record<string, MergingCommand>> = {
-  zadd: { access: "write", run: (work, args) => add(work, args, false) },
-  zincrby: { access: "write", run: (work, args) => add(work, args, true) },
-  zrem: { access: "write", run: (work, args) => removeCells(work, args, SCORE) },
+  zadd: { access: "write", run: (writer, args) => add(writer, args, false) },
+  zincrby: { access: "write", run: (writer, args) => add(writer, args, true) },
+  zrem: { access: "write", run: (writer, args) => removeCells(writer, args, SCORE) },
   zcard: sizeCommand(SCORE),
   zscore: scoring(false),
   zmscore: scoring(true),
   zrank: ranking(false),
   zrevrank: ranking(true),
-  zcount: { access: "read", ranges, run: (look, args) => inRange(look, args, "score") },
-  zlexcount: { access: "read", ranges, run: (look, args) => inRange(look, args, "lex") },
+  zcount: { access: "read", ranges, run: (reader, args) => inRange(reader, args, "score") },
+  zlexcount: { access: "read", ranges, run: (reader, args) => inRange(reader, args, "lex") },
   zrange: reading({}),
   zrevrange: reading({ by: "rank", reverse: true }),
   zrangebyscore: reading({ by: "score", reverse: false }),
@@ -139,6 +140,9 @@ export const sortedSetCommands: Readonly<Record<string, MergingCommand>> = {
   zremrangebylex: removing("lex"),
   ".zscan": elementScan(
     () => SCORE,
-    (entry, look) => [fieldOf(entry), binaryBytes(doubleText(scoreOf(look, fromBytes(cells, entry.value))))],
+    (entry, reader) => [
+      fieldOf(entry),
+      binaryBytes(doubleText(scoreOf(reader, fromBytes(cells, entry.value)))),
+    ],
   ),
 };

@@ -13,58 +13,58 @@ import { inPieces, valuesOf, type Work } from "../engine/work.ts";
 import { parseDecrement } from "../types/string/counters.ts";
 import { parseStringOptions } from "../types/string/string-options.ts";
 import { parseSpan, partOf } from "../types/string/string-parts.ts";
+import type { MergingReader, MergingCommand, MergingWriter } from "./access.ts";
 import { kindOf, STRING } from "./address.ts";
 import { adding, expiryOf, numberOf } from "./cells.ts";
 import { negated } from "./lattices/index.ts";
-import type { Look, MergingCommand, Writing } from "./look.ts";
 import { assign, NEVER_EXPIRES, NO_INCREMENTS, shownValue, valueProblem } from "./registers.ts";
 
-function get(look: Look, key: string): Uint8Array | null | Failure {
-  const cell = look.string(key);
+function get(reader: MergingReader, key: string): Uint8Array | null | Failure {
+  const cell = reader.string(key);
   if (cell instanceof Failure) return cell;
-  return shownValue(look, cell);
+  return shownValue(reader, cell);
 }
 
-function store(work: Writing, key: string, value: Uint8Array, expiry: number): void {
-  if (expiry !== 0 && expiry <= work.now) work.remove(key, STRING);
-  else assign(work, key, STRING, "", value, expiry);
+function store(writer: MergingWriter, key: string, value: Uint8Array, expiry: number): void {
+  if (expiry !== 0 && expiry <= writer.now) writer.remove(key, STRING);
+  else assign(writer, key, STRING, "", value, expiry);
 }
 
 const NO_RANGES: readonly RangeRequest[] = [];
 
 /** SET replaces whatever the key holds, and so its other kinds too. */
-function otherKinds(look: Look, keys: readonly string[]): readonly RangeRequest[] | Failure {
-  if (!keys.some((key) => look.hasElements(key))) return NO_RANGES;
-  return look.allOf(keys.filter((key) => look.hasElements(key)));
+function otherKinds(reader: MergingReader, keys: readonly string[]): readonly RangeRequest[] | Failure {
+  if (!keys.some((key) => reader.hasElements(key))) return NO_RANGES;
+  return reader.allOf(keys.filter((key) => reader.hasElements(key)));
 }
 
-function rangesOfSet(look: Look, keys: readonly string[]): readonly RangeRequest[] {
-  const others = otherKinds(look, keys);
+function rangesOfSet(reader: MergingReader, keys: readonly string[]): readonly RangeRequest[] {
+  const others = otherKinds(reader, keys);
   return others instanceof Failure ? [] : others;
 }
 
-function removeOthers(work: Writing): void {
-  for (const { entries } of work.loaded)
-    for (const { id } of entries) if (kindOf(id) !== STRING) work.removeAt(id);
+function removeOthers(writer: MergingWriter): void {
+  for (const { entries } of writer.loaded)
+    for (const { id } of entries) if (kindOf(id) !== STRING) writer.removeAt(id);
 }
 
-function set(work: Writing, args: Args): Reply {
+function set(writer: MergingWriter, args: Args): Reply {
   const value = args[1]!;
-  if (value.length > work.maxValueBytes) return VALUE_TOO_LARGE;
+  if (value.length > writer.maxValueBytes) return VALUE_TOO_LARGE;
   const key = keyArg(args, 0);
   const options = parseStringOptions(args, 2, "set");
   if (options instanceof Failure) return options;
   const { expiry } = options;
   let moment: number | Failure = 0;
-  if (expiry === "keep") moment = expiryOf(work.cell(key, STRING) ?? NO_CELL);
+  if (expiry === "keep") moment = expiryOf(writer.cell(key, STRING) ?? NO_CELL);
   else if (typeof expiry === "object" && expiry !== null)
-    moment = positiveExpireMoment(expiry.arg, expiry.unit, work.now, "set");
+    moment = positiveExpireMoment(expiry.arg, expiry.unit, writer.now, "set");
   if (moment instanceof Failure) return moment;
-  if (moment !== 0 && isMonotonic(work.conflicts)) return NEVER_EXPIRES;
-  const others = valueProblem(work, value) ?? otherKinds(work, [key]);
+  if (moment !== 0 && isMonotonic(writer.conflicts)) return NEVER_EXPIRES;
+  const others = valueProblem(writer, value) ?? otherKinds(writer, [key]);
   if (others instanceof Failure) return others;
-  removeOthers(work);
-  store(work, key, value, moment);
+  removeOthers(writer);
+  store(writer, key, value, moment);
   return OK;
 }
 
@@ -72,16 +72,16 @@ function set(work: Writing, args: Args): Reply {
 function setExpiring(name: "setex" | "psetex", unit: ExpiryUnit): MergingCommand {
   return {
     access: "write",
-    ranges: (look, args) => rangesOfSet(look, [keyArg(args, 0)]),
-    run(work, args) {
-      const moment = positiveExpireMoment(args[1]!, unit, work.now, name);
+    ranges: (reader, args) => rangesOfSet(reader, [keyArg(args, 0)]),
+    run(writer, args) {
+      const moment = positiveExpireMoment(args[1]!, unit, writer.now, name);
       if (moment instanceof Failure) return moment;
-      if (isMonotonic(work.conflicts)) return NEVER_EXPIRES;
-      if (args[2]!.length > work.maxValueBytes) return VALUE_TOO_LARGE;
-      const others = otherKinds(work, [keyArg(args, 0)]);
+      if (isMonotonic(writer.conflicts)) return NEVER_EXPIRES;
+      if (args[2]!.length > writer.maxValueBytes) return VALUE_TOO_LARGE;
+      const others = otherKinds(writer, [keyArg(args, 0)]);
       if (others instanceof Failure) return others;
-      removeOthers(work);
-      store(work, keyArg(args, 0), args[2]!, moment);
+      removeOthers(writer);
+      store(writer, keyArg(args, 0), args[2]!, moment);
       return OK;
     },
   };
@@ -91,61 +91,61 @@ const NO_CELL = { writes: [], counts: [] };
 
 const everyOther = (args: Args): string[] => args.filter((_, i) => i % 2 === 0).map(binaryString);
 
-function* mset(work: Writing, args: Args): Work {
+function* mset(writer: MergingWriter, args: Args): Work {
   if (args.length % 2 !== 0) return wrongArity("mset");
   for (let i = 1; i < args.length; i += 2) {
-    const problem = args[i]!.length > work.maxValueBytes ? VALUE_TOO_LARGE : valueProblem(work, args[i]!);
+    const problem = args[i]!.length > writer.maxValueBytes ? VALUE_TOO_LARGE : valueProblem(writer, args[i]!);
     if (problem !== null) return problem;
   }
-  const others = otherKinds(work, everyOther(args));
+  const others = otherKinds(writer, everyOther(args));
   if (others instanceof Failure) return others;
-  removeOthers(work);
+  removeOthers(writer);
   yield* inPieces(args, (arg, i) => {
-    if (i % 2 === 0) store(work, binaryString(arg), args[i + 1]!, 0);
+    if (i % 2 === 0) store(writer, binaryString(arg), args[i + 1]!, 0);
   });
   return OK;
 }
 
-function add(work: Writing, key: string, by: Int): Reply {
-  if (isMonotonic(work.conflicts)) return NO_INCREMENTS;
-  const cell = work.string(key);
+function add(writer: MergingWriter, key: string, by: Int): Reply {
+  if (isMonotonic(writer.conflicts)) return NO_INCREMENTS;
+  const cell = writer.string(key);
   if (cell instanceof Failure) return cell;
   const value = cell === undefined ? 0 : numberOf(cell);
   if (value === undefined) return NOT_AN_INTEGER;
   const sum = addIntegers(value, by);
   if (sum === undefined) return WOULD_OVERFLOW;
   // Remove an expired cell first, so that the increment does not add to it.
-  if (cell === undefined) work.remove(key, STRING);
-  work.changeCell(key, STRING, "", adding(by));
+  if (cell === undefined) writer.remove(key, STRING);
+  writer.changeCell(key, STRING, "", adding(by));
   return sum;
 }
 
-function incrby(work: Writing, args: Args): Reply {
+function incrby(writer: MergingWriter, args: Args): Reply {
   const by = integerArg(args[1]!);
-  return by instanceof Failure ? by : add(work, keyArg(args, 0), by);
+  return by instanceof Failure ? by : add(writer, keyArg(args, 0), by);
 }
 
-function decrby(work: Writing, args: Args): Reply {
+function decrby(writer: MergingWriter, args: Args): Reply {
   const by = parseDecrement(args[1]!);
-  return by instanceof Failure ? by : add(work, keyArg(args, 0), negated(by));
+  return by instanceof Failure ? by : add(writer, keyArg(args, 0), negated(by));
 }
 
 const getrange: MergingCommand = {
   access: "read",
-  run(look, args) {
+  run(reader, args) {
     const span = parseSpan(args);
     if (span instanceof Failure) return span;
-    const value = get(look, keyArg(args, 0));
+    const value = get(reader, keyArg(args, 0));
     return value instanceof Failure ? value : partOf(value ?? EMPTY, span);
   },
 };
 
 export const stringCommands: Readonly<Record<string, MergingCommand>> = {
-  get: { access: "read", run: (look, args) => get(look, keyArg(args, 0)) },
+  get: { access: "read", run: (reader, args) => get(reader, keyArg(args, 0)) },
   strlen: {
     access: "read",
-    run(look, args) {
-      const value = get(look, keyArg(args, 0));
+    run(reader, args) {
+      const value = get(reader, keyArg(args, 0));
       return value instanceof Uint8Array ? value.length : (value ?? 0);
     },
   },
@@ -153,18 +153,18 @@ export const stringCommands: Readonly<Record<string, MergingCommand>> = {
   substr: getrange,
   mget: {
     access: "read",
-    run: (look, args) =>
+    run: (reader, args) =>
       valuesOf(args, (arg) => {
-        const value = get(look, binaryString(arg));
+        const value = get(reader, binaryString(arg));
         return value instanceof Failure ? null : value;
       }),
   },
-  set: { access: "write", ranges: (look, args) => rangesOfSet(look, [keyArg(args, 0)]), run: set },
+  set: { access: "write", ranges: (reader, args) => rangesOfSet(reader, [keyArg(args, 0)]), run: set },
   setex: setExpiring("setex", EXPIRY_UNITS.ex),
   psetex: setExpiring("psetex", EXPIRY_UNITS.px),
-  mset: { access: "write", ranges: (look, args) => rangesOfSet(look, everyOther(args)), run: mset },
-  incr: { access: "write", run: (work, args) => add(work, keyArg(args, 0), 1) },
-  decr: { access: "write", run: (work, args) => add(work, keyArg(args, 0), -1) },
+  mset: { access: "write", ranges: (reader, args) => rangesOfSet(reader, everyOther(args)), run: mset },
+  incr: { access: "write", run: (writer, args) => add(writer, keyArg(args, 0), 1) },
+  decr: { access: "write", run: (writer, args) => add(writer, keyArg(args, 0), -1) },
   incrby: { access: "write", run: incrby },
   decrby: { access: "write", run: decrby },
 };

@@ -5,7 +5,7 @@
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { RecordWriter } from "../../core/records.ts";
 import { Failure, OK, type Reply, Status } from "../../core/reply.ts";
-import { formatNumber } from "../lua/index.ts";
+import { shardChannel } from "../commands/shard-channels.ts";
 import type { Args } from "../engine/contract.ts";
 import { firstKey, noKeys } from "../engine/define.ts";
 import { NOT_AN_INTEGER, wrongArity } from "../engine/failures.ts";
@@ -13,8 +13,8 @@ import { EMPTY } from "../engine/keys.ts";
 import { parseInteger } from "../engine/numbers.ts";
 import { parseScanOptions } from "../engine/scan-options.ts";
 import type { Task } from "../engine/work.ts";
-import { shardChannel } from "../commands/shard-channels.ts";
-import { tellTime } from "./told-time.ts";
+import { formatNumber } from "../lua/index.ts";
+import { nextScriptTime } from "./script-time.ts";
 
 export interface Server {
   readonly records: RecordWriter;
@@ -104,7 +104,7 @@ function publishing(channelOf: (name: Uint8Array) => Uint8Array): ServerCommand 
  * member.
  */
 function time({ records, time: now }: Server): Reply {
-  const microseconds = tellTime(records, now);
+  const microseconds = nextScriptTime(records, now);
   return [bulk(Math.floor(microseconds / 1e6)), bulk(microseconds % 1e6)];
 }
 

@@ -45,7 +45,7 @@ const HEADER = new Uint8Array(HEADER_BYTES);
  * builder.
  */
 export class BatchBuilder {
-  /** The batches of a shard leave the log in the order in which they came. */
+  /** Batches can share slabs, because they leave the log in the order in which they were built. */
   readonly #writer = new ByteWriter(256, { slabs: true, refers: true });
   #count = 0;
 
@@ -184,7 +184,7 @@ export function readCall(reader: ByteReader, id: number): CommandCall {
   const spec = commandById(id);
   if (spec === undefined) throw new CodecError(`command ${id} is not known here; a newer version wrote it`);
   const count = reader.varint();
-  // The first push makes room for 17 elements.
+  // Literals for the common counts: the first `push` would allocate room for 17 elements.
   if (count === 1) return { spec, args: [reader.bytes()] };
   if (count === 2) return { spec, args: [reader.bytes(), reader.bytes()] };
   const args: Uint8Array[] = [];

@@ -5,13 +5,13 @@
 import type { RangeRequest, RecordReader, RecordWriter } from "../../core/records.ts";
 import type { Args, CommandSpec } from "../engine/contract.ts";
 import { noKeys, writeCommand } from "../engine/define.ts";
-import { firstDeadline, rangesOfNextExpiry } from "./freeing.ts";
-import { indexSpaceOf, u64, INDEXED_TYPES } from "../engine/header.ts";
+import { INDEXED_TYPES, indexSpaceOf, u64 } from "../engine/header.ts";
 import { DEADLINE_INDEXES, MAX_LEAD_MS, Rewind, withRewind } from "../engine/rewinds.ts";
-import { forgetToldTime } from "../scripts/told-time.ts";
 import type { ShardContext } from "../engine/shard-state.ts";
 import type { Work } from "../engine/work.ts";
+import { forgetScriptTime } from "../scripts/script-time.ts";
 import { DATA_TYPES } from "../types/table.ts";
+import { firstDeadline, rangesOfNextExpiry } from "./freeing.ts";
 
 /** Keys rewound for each type with leases. Leases of further keys run until their stored deadlines. */
 const MAX_KEYS = 1_000_000;
@@ -41,7 +41,7 @@ function* run(records: RecordWriter, _args: Args, context: ShardContext): Work {
     for (const { id } of loaded[DEADLINE_INDEXES + at]!.entries)
       yield* DATA_TYPES[name].rewind!(records, context, id, rewind);
   }
-  forgetToldTime(records);
+  forgetScriptTime(records);
   shard.logTime = rewind.to;
   shard.timeline.rewind(rewind.to);
   shard.rewinds = withRewind(shard.rewinds, rewind);

@@ -15,7 +15,7 @@ const MAX_DUE_COUNTED = 1000;
 
 export const shardCommands: readonly CommandSpec[] = [
   changesCommand,
-  /** For WATCH: changes with every change of the key; 0 while it does not exist. */
+  /** For WATCH: changes with every change of the key, and is odd while the key is absent. */
   readCommand({
     id: 16,
     name: ".version",

@@ -2,7 +2,7 @@
 import { tooLarge } from "../../api/too-large.ts";
 import { binaryString } from "../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../core/records.ts";
-import { Failure } from "../../core/reply.ts";
+import type { Failure } from "../../core/reply.ts";
 import { VALUE_TOO_LARGE } from "../engine/failures.ts";
 import type { Header } from "../engine/header.ts";
 import { clearKey } from "../engine/keys.ts";

@@ -29,7 +29,7 @@ export const DIRECTORY_BUGS: readonly PlantedBug[] = [
   {
     name: "sharer-passes-the-fence",
     breaks: "An owner of a shared key can write.",
-    file: "views.ts",
+    file: "reading.ts",
     find: "if (ownership.owners === 1) return OK;",
     replace: "if (ownership.owners >= 1) return OK;",
     scenarios: ["directory"],

@@ -2,15 +2,15 @@
  * The FIFO wait queue of a key, for blocking pops and for transactions that take turns (SPEC.md). It is
  * stored separately from the key, which need not exist.
  */
+import { OWNER_LENGTH, PLACE_LEASE_MS } from "../../../api/types/list/turns.ts";
 import { binaryBytes, binaryString, ByteReader, ByteWriter } from "../../../core/bytes.ts";
+import type { Span } from "../../../core/placement/spans.ts";
 import type { LoadedRange, RangeRequest, RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Draft } from "../../engine/draft.ts";
 import { u64 } from "../../engine/header.ts";
 import { MAX_LEAD_MS } from "../../engine/rewinds.ts";
 import { Tree } from "../../engine/tree/tree.ts";
 import { inPieces, PIECE, type Work } from "../../engine/work.ts";
-import { OWNER_LENGTH, PLACE_LEASE_MS } from "../../../api/types/list/turns.ts";
-import type { Span } from "../../../core/placement/spans.ts";
 
 const SPACE = "w";
 /** For this long after elements arrive, waiters are served strictly in order. */
@@ -18,7 +18,7 @@ export const SINGLE_FILE_MS = 100;
 /** Time that the first waiter has to collect its element. */
 const GRACE_MS = 2000;
 
-/** Records are named by the first letter. */
+/** The first letter of a kind is part of the ids of its records. */
 const LINE_KINDS = ["list", "zset", "transaction"] as const;
 
 type LineKind = (typeof LINE_KINDS)[number];

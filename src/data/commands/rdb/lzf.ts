@@ -3,14 +3,14 @@
  * distance:8` repeats earlier ones.
  */
 import { ByteReader } from "../../../core/bytes.ts";
-import { check } from "./input.ts";
 import { charge } from "../../engine/work.ts";
+import { check } from "./input.ts";
 
 /** Three bytes stand for at most 264. */
-const BEST_RATIO = 88;
+const MAX_RATIO = 88;
 
 export function expand(compressed: Uint8Array, length: number): Uint8Array {
-  check(length <= compressed.length * BEST_RATIO, "LZF cannot expand that much");
+  check(length <= compressed.length * MAX_RATIO, "LZF cannot expand that much");
   charge(length >>> 8);
   const input = new ByteReader(compressed);
   const output = new Uint8Array(length);

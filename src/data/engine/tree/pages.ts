@@ -117,7 +117,7 @@ export class Pages {
     this.update(page);
   }
 
-  /** Answers what stands for the bytes in a page: the first `kept` of them, and their record's number. */
+  /** Returns what stands for the bytes in a page: the first `kept` of them, and their record's number. */
   #putOutside(bytes: Uint8Array, kept: number): Uint8Array {
     const number = this.#nextNumber();
     this.#draft.create(this.#id(number), copyOf(bytes));

@@ -70,7 +70,7 @@ export class Tree {
     return holds(place, key) ? place.value() : undefined;
   }
 
-  /** Answers whether the key is new. */
+  /** Returns whether the key is new. */
   set(key: Uint8Array, value: Uint8Array): boolean {
     const place = this.#placeOf(key);
     const isNew = !holds(place, key);
@@ -79,7 +79,7 @@ export class Tree {
     return isNew;
   }
 
-  /** Answers whether the key was there. */
+  /** Returns whether the key was there. */
   delete(key: Uint8Array): boolean {
     const place = this.#placeOf(key);
     const found = holds(place, key);

@@ -1,6 +1,7 @@
 /**
- * Stores by key in one causal context, as whole states with deltas: what a shard's items are to come to, whatever way they are kept
- * (Almeida et al. 2018: Causal, and ORMap). A removal takes away what its replica has seen under the key.
+ * Stores by key in one causal context, as whole states with deltas: what a shard's items are to come to,
+ * whatever way they are kept (Almeida et al. 2018: Causal, and ORMap). A removal takes away what its replica
+ * has seen under the key.
  */
 import { CodecError } from "../../../core/bytes.ts";
 import type { ReplicaId } from "../../../core/ids.ts";
@@ -12,9 +13,9 @@ import {
   knows,
   nextDot,
 } from "../../../core/lattices/causal-context.ts";
-import type { DotStore, Mutation } from "./dot-store.ts";
 import { maps, texts } from "../../../core/lattices/encoding.ts";
 import { lattice, type Lattice } from "../../../core/lattices/lattice.ts";
+import type { DotStore, Mutation } from "./dot-store.ts";
 
 type DotMap<Inner> = ReadonlyMap<string, Inner>;
 

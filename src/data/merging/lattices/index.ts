@@ -1,6 +1,6 @@
 /**
- * Lattices: data that replicas change independently and merge without conflicts. `core/lattices/lattice.ts` states their
- * laws.
+ * Lattices: data that replicas change independently and merge without conflicts. `core/lattices/lattice.ts`
+ * states their laws.
  */
 export * from "./amounts.ts";
 export * from "../../../core/lattices/causal-context.ts";

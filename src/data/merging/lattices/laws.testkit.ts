@@ -1,12 +1,13 @@
 /**
- * What every lattice has to hold, asked of all of them alike. States are made as they come about in a cluster: three
- * replicas do operations of the type, hand each other whole states, and receive single deltas late, twice or never.
+ * What every lattice has to hold, asked of all of them alike. States are made as they come about in a
+ * cluster: three replicas do operations of the type, hand each other whole states, and receive single deltas
+ * late, twice or never.
  */
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
+import { tries } from "../../../../test/extent.ts";
 import { CodecError } from "../../../core/bytes.ts";
 import { type ReplicaId, replicaId } from "../../../core/ids.ts";
-import { tries } from "../../../../test/extent.ts";
 import {
   clockOf,
   type DotFun,
@@ -71,7 +72,10 @@ function steps<Op>(operations: fc.Arbitrary<Op>): fc.Arbitrary<Step<Op>[]> {
 export interface Run<State, Op> {
   readonly states: readonly [State, State, State];
   readonly deltas: readonly State[];
-  /** Operations in the order of their deltas, with the operations (by number) whose deltas had arrived where they were done. */
+  /**
+   * Operations in the order of their deltas, with the operations (by number) whose deltas had arrived where
+   * they were done.
+   */
   readonly events: readonly { readonly op: Op; readonly past: ReadonlySet<number> }[];
 }
 

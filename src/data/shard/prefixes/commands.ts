@@ -36,7 +36,7 @@ import { numberArg } from "../ranges/define.ts";
 export const PAGE_BYTES = 1024 * 1024;
 const PAGE_RECORDS = 8 * PIECE;
 
-const LOOK = {
+const READ = {
   keys: noKeys,
   peerVersion: PREFIXES_VERSION,
   cost: { work: "page", written: "nothing", reply: "values" },
@@ -44,7 +44,7 @@ const LOOK = {
 
 /** `frees`: a prefix that is closed has to open again, also on a nearly full disk. */
 const STEP = {
-  ...LOOK,
+  ...READ,
   cost: { work: "page", written: "arguments", reply: "small" },
   lasting: true,
   housekeeping: true,
@@ -98,7 +98,7 @@ function recordsOf(name: string, { shard }: ShardContext, limit: number): readon
   return [{ space: shard.keySpace, ...span }, ...linesWithin(span)].map((range) => ({ ...range, limit }));
 }
 
-/** As many as a page holds. */
+/** The first entries that fit into `room`, which they reduce. */
 function fitting(entries: readonly LoadedRecord[], room: { bytes: number }): readonly LoadedRecord[] {
   const end = entries.findIndex(({ id, value }) => {
     const isFirst = room.bytes === PAGE_BYTES;
@@ -116,7 +116,7 @@ export type RecordPage = readonly [next: Uint8Array | null, records: Args];
 
 /** `name from count` answers the headers of keys with the prefix. */
 const headers = readCommand({
-  ...LOOK,
+  ...READ,
   id: 743,
   name: ".prefix-headers",
   arity: 4,
@@ -157,7 +157,7 @@ const collectionsOf = (records: RecordReader, args: Args, context: ShardContext)
  * exists.
  */
 const elements = readCommand({
-  ...LOOK,
+  ...READ,
   id: 744,
   name: ".prefix-elements",
   arity: -3,
@@ -202,7 +202,7 @@ function peek(find: FindCommand): CommandSpec {
     return fits && (spec.validate?.(args.slice(1)) ?? null) === null ? spec : null;
   };
   return readCommand({
-    ...LOOK,
+    ...READ,
     id: 745,
     name: ".prefix-peek",
     cost: { work: "linear", written: "nothing", reply: "values" },
@@ -271,7 +271,7 @@ export const prefixCommands = (find: FindCommand): readonly CommandSpec[] => [
   }),
   /** Answers names and states in turn; null if the shard has never been given any. */
   readCommand({
-    ...LOOK,
+    ...READ,
     id: 741,
     name: ".prefix-states",
     arity: 1,
@@ -280,7 +280,7 @@ export const prefixCommands = (find: FindCommand): readonly CommandSpec[] => [
   }),
   /** `idempotency-key digest [digest ...]` answers which digest is remembered and its reply, or null. */
   readCommand({
-    ...LOOK,
+    ...READ,
     id: 742,
     name: ".prefix-recall",
     arity: -3,

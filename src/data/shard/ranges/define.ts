@@ -3,14 +3,14 @@ import type { Span } from "../../../core/placement/spans.ts";
 import { keyArg } from "../../engine/arguments.ts";
 import type { Args } from "../../engine/contract.ts";
 import { noKeys } from "../../engine/define.ts";
-import type { ShardContext } from "../../engine/shard-state.ts";
 import { Ownership, type Phase } from "../../engine/ownership.ts";
+import type { ShardContext } from "../../engine/shard-state.ts";
 
 export const RANGES_VERSION = 4;
 
-export const LOOK = { keys: noKeys, peerVersion: RANGES_VERSION } as const;
+export const READ = { keys: noKeys, peerVersion: RANGES_VERSION } as const;
 /** `frees`: a frozen slice must finish its move, even on a nearly full disk. */
-export const STEP = { ...LOOK, lasting: true, housekeeping: true, frees: true } as const;
+export const STEP = { ...READ, lasting: true, housekeeping: true, frees: true } as const;
 
 /** A non-numeric argument counts as 0, a step that is always over. */
 export function numberArg(args: Args, at: number): number {

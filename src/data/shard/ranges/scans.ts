@@ -1,4 +1,5 @@
 /** Reading a span of keys in their order. A shard refuses a span that it does not own as a whole. */
+import { scanOf, type ScanPage } from "../../../api/scan-call.ts";
 import { binaryBytes } from "../../../core/bytes.ts";
 import type { LoadedRange } from "../../../core/records.ts";
 import { Failure } from "../../../core/reply.ts";
@@ -10,16 +11,15 @@ import {
   elementCount,
   elementSpace,
   expireAt,
-  isCollection,
   indexedTypeNamed,
   indexSpaceOf,
+  isCollection,
   stringValue,
   typeName,
 } from "../../engine/header.ts";
-import { stepSize } from "../../engine/scan-steps.ts";
-import { LOOK, numberArg, spanArg } from "./define.ts";
 import { NOT_HERE } from "../../engine/ownership.ts";
-import { scanOf, type ScanPage } from "../../../api/scan-call.ts";
+import { stepSize } from "../../engine/scan-steps.ts";
+import { numberArg, READ, spanArg } from "./define.ts";
 
 /** A page ends with the record that exceeds this. */
 export const SCAN_PAGE_BYTES = 512 * 1024;
@@ -28,7 +28,7 @@ const SAMPLE = { from: "", limit: 32, bytes: 64 * 1024 } as const;
 const bytesOf = ({ id, value }: LoadedRange["entries"][number]): number => id.length + value.length;
 
 const scan = readCommand({
-  ...LOOK,
+  ...READ,
   id: 609,
   name: ".range-scan",
   cost: { work: "page", written: "nothing", reply: "values" },
@@ -76,7 +76,7 @@ export type Sizes = readonly [
  * `from to limit`: sizes of the span's last keys, descending. They feed only estimates, so any shard answers.
  */
 const sizes = readCommand({
-  ...LOOK,
+  ...READ,
   id: 610,
   name: ".range-sizes",
   cost: { work: "page", written: "nothing", reply: "values" },
@@ -104,7 +104,7 @@ const sizes = readCommand({
 
 /** `key` answers the mean bytes of the first records of a collection. */
 const sample = readCommand({
-  ...LOOK,
+  ...READ,
   id: 611,
   name: ".range-sample",
   cost: { work: "page", written: "nothing", reply: "small" },
@@ -126,7 +126,7 @@ export type Standing = readonly [revision: number, passed: number];
 
 /** A client that sends it gets the revisions of all shards from its node. */
 const revisions = readCommand({
-  ...LOOK,
+  ...READ,
   id: 612,
   name: ".range-revisions",
   cost: { work: "constant", written: "nothing", reply: "small" },

@@ -19,7 +19,7 @@ import { heldSentence } from "../../engine/holds.ts";
 import { removeKeyQuietly, storeKeyQuietly } from "../../engine/keys.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { inPieces, PIECE, type Work } from "../../engine/work.ts";
-import { begin, during, LOOK, numberArg, spanArg, STEP } from "./define.ts";
+import { begin, during, numberArg, READ, spanArg, STEP } from "./define.ts";
 
 type Entries = LoadedRange["entries"];
 
@@ -90,7 +90,7 @@ export type ExportedKeys = readonly [parcels: Args, next: Uint8Array | null, col
 
 /** `step bytes from`. The first page brings the waiters along. */
 const exportKeys = readCommand({
-  ...LOOK,
+  ...READ,
   id: 605,
   name: ".range-keys",
   cost: { work: "page", written: "nothing", reply: "values" },
@@ -127,7 +127,7 @@ export type ExportedElements = readonly [parcel: Uint8Array, next: readonly (Uin
 
 /** `step bytes key from [key from ...]` */
 const exportElements = readCommand({
-  ...LOOK,
+  ...READ,
   id: 606,
   name: ".range-elements",
   cost: { work: "page", written: "nothing", reply: "values" },

@@ -2,12 +2,12 @@
 import type { Reply } from "../../../core/reply.ts";
 import type { Transaction } from "../../engine/batch.ts";
 import { decodeKept, encodeKept, recall, remember } from "../../engine/remembered.ts";
-import { performWhole, type Site } from "./perform.ts";
 import { type Receipt, stampOf, type StepOf, VERDICT, type Verdict } from "../../engine/transaction-steps.ts";
 import type { Task } from "../../engine/work.ts";
+import { performWhole, type TransactionContext } from "./perform.ts";
 
 export function* decide(
-  site: Site,
+  site: TransactionContext,
   part: Transaction,
   { id, participants, receipt }: StepOf<"decide">,
 ): Task<Verdict> {
@@ -36,20 +36,22 @@ export function completed(
   return replies;
 }
 
-export function refuse(site: Site, { receipt }: StepOf<"refuse">): Verdict {
+export function refuse(site: TransactionContext, { receipt }: StepOf<"refuse">): Verdict {
   const earlier = earlierReply(site, receipt);
   if (earlier !== undefined) return [VERDICT.answered, earlier];
   keep(site, receipt, receipt.reply);
   return [VERDICT.answered, receipt.reply];
 }
 
-const earlierReply = ({ records, context }: Site, { envelope, digest }: Receipt): Reply | undefined =>
-  recall(records, context.shard, envelope, () => digest);
+const earlierReply = (
+  { records, context }: TransactionContext,
+  { envelope, digest }: Receipt,
+): Reply | undefined => recall(records, context.shard, envelope, () => digest);
 
-const keep = ({ records, context }: Site, { envelope, digest }: Receipt, reply: Reply): void =>
+const keep = ({ records, context }: TransactionContext, { envelope, digest }: Receipt, reply: Reply): void =>
   remember(records, context, envelope, reply, () => digest);
 
-export function inquire({ context }: Site, { id }: StepOf<"inquire">): Verdict {
+export function inquire({ context }: TransactionContext, { id }: StepOf<"inquire">): Verdict {
   const { transactions } = context.shard;
   const committed = transactions.committed.get(id);
   if (committed !== undefined) return [VERDICT.done, decodeKept(committed.replies, 0)];
@@ -60,7 +62,10 @@ export function inquire({ context }: Site, { id }: StepOf<"inquire">): Verdict {
   ];
 }
 
-export function forget({ records, context }: Site, { ids, orphaned }: StepOf<"forget">): Verdict {
+export function forget(
+  { records, context }: TransactionContext,
+  { ids, orphaned }: StepOf<"forget">,
+): Verdict {
   const { transactions } = context.shard;
   for (const id of ids) {
     transactions.forget(records, id);

@@ -1,24 +1,24 @@
 /**
  * A participant in two-phase commit: prepares its part of a transaction, then applies or drops it (SPEC.md).
  */
+import { writeCall } from "../../../api/operation.ts";
 import { ByteReader, ByteWriter } from "../../../core/bytes.ts";
 import { readList } from "../../../core/fields.ts";
 import { Failure } from "../../../core/reply.ts";
 import type { BatchHeader, Transaction } from "../../engine/batch.ts";
-import { readCall } from "../batch-codec.ts";
-import { writeCall } from "../../../api/operation.ts";
 import { claimOf } from "../../engine/holds.ts";
 import type { Prepared } from "../../engine/open-transactions.ts";
+import { type AttemptId, type StepOf, VERDICT, type Verdict } from "../../engine/transaction-steps.ts";
+import type { Task } from "../../engine/work.ts";
+import { readCall } from "../batch-codec.ts";
 import {
   isAllOrNothing,
   numbered,
   perform,
   refuseChanged,
-  type Site,
+  type TransactionContext,
   type VersionedCall,
 } from "./perform.ts";
-import { type AttemptId, type StepOf, VERDICT, type Verdict } from "../../engine/transaction-steps.ts";
-import type { Task } from "../../engine/work.ts";
 
 /** The writes that were tried, with all that their effect depends on besides the held keys. */
 interface Intent {
@@ -27,7 +27,7 @@ interface Intent {
 }
 
 export function* prepare(
-  site: Site,
+  site: TransactionContext,
   part: Transaction,
   { id, decider, patience }: StepOf<"prepare">,
 ): Task<Verdict> {
@@ -37,14 +37,18 @@ export function* prepare(
   return yield* add(site, part, id, { decider, patience, claim: claimOf(part) }, nothing);
 }
 
-export function* extend(site: Site, part: Transaction, { id }: StepOf<"extend">): Task<Verdict> {
+export function* extend(
+  site: TransactionContext,
+  part: Transaction,
+  { id }: StepOf<"extend">,
+): Task<Verdict> {
   const prepared = site.context.shard.transactions.prepared.get(id);
   if (prepared === undefined) return [VERDICT.aborted, 0];
   return yield* add(site, part, id, prepared, decodeIntent(prepared.intent));
 }
 
 function* add(
-  site: Site,
+  site: TransactionContext,
   part: Transaction,
   id: AttemptId,
   { decider, patience, claim }: Omit<Prepared, "intent">,
@@ -62,7 +66,7 @@ function* add(
   return [VERDICT.done, replies.slice(writes.length)];
 }
 
-export function* finish(site: Site, { id, commit }: StepOf<"finish">): Task<Verdict> {
+export function* finish(site: TransactionContext, { id, commit }: StepOf<"finish">): Task<Verdict> {
   const { shard } = site.context;
   const prepared = shard.transactions.prepared.get(id);
   if (prepared === undefined) return [VERDICT.done, null];

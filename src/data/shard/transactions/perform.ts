@@ -5,16 +5,16 @@
 import { binaryString } from "../../../core/bytes.ts";
 import type { LoadedRange, RangeRequest, RecordWriter } from "../../../core/records.ts";
 import { Failure, NULL_ARRAY, type Reply } from "../../../core/reply.ts";
+import { OperationContext } from "../../commands/operation-context.ts";
 import type { BatchHeader, Transaction } from "../../engine/batch.ts";
 import type { CommandCall } from "../../engine/contract.ts";
 import { failureReply, textOfKey } from "../../engine/failures.ts";
 import { isAbsentVersion, keyVersion } from "../../engine/keys.ts";
-import { OperationContext } from "../../commands/operation-context.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
-import { isWork, PAUSE, PIECE, type Task } from "../../engine/work.ts";
 import { TrialRecords } from "../../engine/trial-records.ts";
+import { isWork, PAUSE, PIECE, type Task } from "../../engine/work.ts";
 
-export interface Site {
+export interface TransactionContext {
   readonly records: RecordWriter;
   readonly context: ShardContext;
   /** The header of the batch being applied, with the shard's log time. */
@@ -25,9 +25,11 @@ export interface VersionedCall extends CommandCall {
   readonly version: number;
 }
 
-/** Takes the shard's next command numbers for them. */
-export const numbered = ({ context: { shard } }: Site, calls: readonly CommandCall[]): VersionedCall[] =>
-  calls.map(({ spec, args }) => ({ spec, args, version: ++shard.version }));
+/** Assigns the shard's next command numbers to the calls. */
+export const numbered = (
+  { context: { shard } }: TransactionContext,
+  calls: readonly CommandCall[],
+): VersionedCall[] => calls.map(({ spec, args }) => ({ spec, args, version: ++shard.version }));
 
 /** Whether the first failure rolls back the whole transaction. */
 export const isAllOrNothing = ({ mode, calls }: Transaction): boolean =>
@@ -35,12 +37,15 @@ export const isAllOrNothing = ({ mode, calls }: Transaction): boolean =>
 
 const CHANGED = "has changed since the transaction read it.";
 
-/** Commands have conflicts of their own, such as a ledger of another size. */
+/** Whether a watched key caused this conflict, rather than a command, such as LEDGER.APPEND with IFSIZE. */
 export const isChangedKey = (reply: Reply): boolean =>
   reply instanceof Failure && reply.code === "conflict" && reply.message.includes(CHANGED);
 
 /** The reply of a transaction one of whose watched keys has changed; null: none has. */
-export function refuseChanged({ records, context }: Site, { watched, mode }: Transaction): Reply {
+export function refuseChanged(
+  { records, context }: TransactionContext,
+  { watched, mode }: Transaction,
+): Reply {
   for (const { key, version } of watched) {
     const name = binaryString(key);
     const now = keyVersion(records, context, name);
@@ -52,9 +57,10 @@ export function refuseChanged({ records, context }: Site, { watched, mode }: Tra
   return null;
 }
 
-interface Manner {
+interface PerformOptions {
+  /** False for a trial run, whose writes are discarded. */
   readonly keeps: boolean;
-  /** The first refusal is the result. */
+  /** Whether the first failure ends the transaction and becomes its result. */
   readonly stops: boolean;
   /**
    * A cost-limit failure is the result too, because the limits are not enforced when the transaction runs
@@ -64,9 +70,9 @@ interface Manner {
 }
 
 export function* perform(
-  site: Site,
+  site: TransactionContext,
   calls: readonly VersionedCall[],
-  { keeps, stops, isPrepared }: Manner,
+  { keeps, stops, isPrepared }: PerformOptions,
 ): Task<Reply[] | Failure> {
   const trial = keeps ? null : new TrialRecords(site.records);
   const records = trial ?? site.records;
@@ -120,7 +126,7 @@ function* onTrial<T>(task: Task<T>, trial: TrialRecords | null): Task<T> {
 }
 
 /** A transaction in one step. Answers an array if it was done, else why not. */
-export function* performWhole(site: Site, transaction: Transaction): Task<Reply> {
+export function* performWhole(site: TransactionContext, transaction: Transaction): Task<Reply> {
   const changed = refuseChanged(site, transaction);
   if (changed !== null) return changed;
   const calls = numbered(site, transaction.calls);

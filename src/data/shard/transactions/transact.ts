@@ -2,12 +2,12 @@
 import { unreachable } from "../../../core/assert.ts";
 import type { Reply } from "../../../core/reply.ts";
 import type { Transaction } from "../../engine/batch.ts";
+import type { Task } from "../../engine/work.ts";
 import { decide, forget, inquire, refuse } from "./decider.ts";
 import { extend, finish, prepare } from "./participant.ts";
-import { performWhole, type Site } from "./perform.ts";
-import type { Task } from "../../engine/work.ts";
+import { performWhole, type TransactionContext } from "./perform.ts";
 
-export function* transact(site: Site, transaction: Transaction): Task<Reply> {
+export function* transact(site: TransactionContext, transaction: Transaction): Task<Reply> {
   const { step } = transaction;
   if (step === undefined) return yield* performWhole(site, transaction);
   switch (step.type) {

@@ -30,10 +30,6 @@ import {
 } from "./arguments.ts";
 import { Directory } from "./directory.ts";
 import { assign, move, release, share } from "./ownership.ts";
-import { rebalance } from "./rebalance.ts";
-import { report, withdraw } from "./reports.ts";
-import { confirm, endLeases, holderOf, join, renew, serverNamed, setStatus } from "./servers.ts";
-import { advance, expire } from "./settle.ts";
 import {
   changesAfter,
   info,
@@ -43,7 +39,11 @@ import {
   placement,
   placements,
   serverInfo,
-} from "./views.ts";
+} from "./reading.ts";
+import { rebalance } from "./rebalance.ts";
+import { report, withdraw } from "./reports.ts";
+import { confirm, endLeases, holderOf, join, renew, serverNamed, setStatus } from "./servers.ts";
+import { advance, expire } from "./settle.ts";
 
 const CANNOT_MERGE = because("the sides of a partition would each give a key an owner");
 

@@ -5,7 +5,7 @@ import { binaryBytes } from "../../../core/bytes.ts";
 import type { Millis } from "../../../core/machine.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Failure } from "../../../core/reply.ts";
-import { Draft } from "../../engine/draft.ts";
+import type { Draft } from "../../engine/draft.ts";
 import { draftOf, findCollection } from "../../engine/elements.ts";
 import { type Header, withCount } from "../../engine/header.ts";
 import { findKeyToWrite, storeCollection, storeKeyQuietly } from "../../engine/keys.ts";
@@ -62,7 +62,7 @@ export class Directory {
   readonly #roots: Table<"", Root>;
   #up: readonly Server[] | undefined;
   /** Whether to notify watchers; renewals and reports do not. */
-  #news = false;
+  #notifies = false;
 
   constructor(records: RecordReader, context: ShardContext, key: string, now = context.time) {
     const header = findCollection(records, context, key, DIRECTORY);
@@ -86,7 +86,7 @@ export class Directory {
     if (this.root.serial < floor) this.#skipTo(floor);
   }
 
-  /** Without this, a directory that does not exist is empty and stays absent. */
+  /** Creates the directory if it is absent. Other changes leave an absent directory absent. */
   create(): void {
     if (this.#header !== undefined) return;
     const first = this.context.version * SERIALS_PER_COMMAND;
@@ -107,7 +107,7 @@ export class Directory {
   }
 
   nextSerial(): number {
-    this.#news = true;
+    this.#notifies = true;
     return ++this.root.serial;
   }
 
@@ -139,7 +139,7 @@ export class Directory {
 
   /** Tells caches that the key has other owners. */
   noteChange(key: string): void {
-    this.#news = true;
+    this.#notifies = true;
     this.root.version++;
     this.changes.insertAt(this.changes.size, binaryBytes(key));
   }
@@ -159,7 +159,7 @@ export class Directory {
     // Frees an expired key of this name.
     if (old === undefined) findKeyToWrite(records, context, this.#key);
     draft.writeTo(records);
-    if (this.#news || old === undefined)
+    if (this.#notifies || old === undefined)
       storeCollection(records, context, this.#key, old, DIRECTORY, draft.size);
     else storeKeyQuietly(records, context, this.#key, old, withCount(old, context.version, draft.size));
   }

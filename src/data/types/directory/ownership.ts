@@ -3,15 +3,15 @@
  * ends.
  */
 import type { Release } from "../../../api/types/directory/calls.ts";
+import { MAX_KEYS } from "../../../api/types/directory/limits.ts";
 import { binaryBytes } from "../../../core/bytes.ts";
-import { Failure } from "../../../core/reply.ts";
 import { rendezvousWinner } from "../../../core/placement/rendezvous.ts";
-import { copyOf } from "../../engine/header.ts";
+import { Failure } from "../../../core/reply.ts";
 import { shown } from "../../engine/argument-reader.ts";
+import { copyOf } from "../../engine/header.ts";
 import { refuse } from "../../engine/refusal.ts";
 import type { Directory } from "./directory.ts";
-import { MAX_KEYS } from "../../../api/types/directory/limits.ts";
-import { type Entry, PARKED, type Server, type Ownership } from "./records.ts";
+import { type Entry, type Ownership, PARKED, type Server } from "./records.ts";
 
 /**
  * A key is dropped after this many consecutive owners failed to acquire it, so that a bad state does not
@@ -177,7 +177,7 @@ export function release(
 
 export const noServer = (why: string): never => refuse(new Failure(`NOSERVER ${why}`, "no-server"));
 
-/** Without a target: to any other server. */
+/** Starts moving the key to `target`, or without one to any other server. */
 export function move(directory: Directory, key: string, target: Server | undefined): void {
   if (target !== undefined && target.status !== "up")
     noServer(`${shown(target.name)} is ${target.status}, and takes no keys.`);

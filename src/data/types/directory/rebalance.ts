@@ -2,16 +2,16 @@
  * Balances load by weight. The whole plan uses one snapshot of the loads, because reports lag behind moves
  * and replanning would overshoot.
  */
-import type { Directory } from "./directory.ts";
 import { BATCH, MAX_BACKLOG } from "../../../api/types/directory/limits.ts";
-import type { Server, Ownership, Transfer } from "./records.ts";
+import type { Directory } from "./directory.ts";
 import { recall } from "./ownership.ts";
+import type { Server, Ownership, Transfer } from "./records.ts";
 
 const MAX_HOT_MOVES = 128;
 /** Absorbs rounding where a quotient should be whole. */
 const EPSILON = 1e-9;
 
-interface Standing {
+interface ServerLoad {
   readonly server: Server;
   readonly share: number;
   /** Its load beyond its share, after the moves that are planned so far. */
@@ -31,7 +31,7 @@ export const moving = ({ root, recalls }: Directory): number =>
   recalls.size + sum(root.transfers.map(({ count }) => count));
 
 /** If no server reports a load, each key counts 1. */
-function standings(directory: Directory): Standing[] {
+function serverLoads(directory: Directory): ServerLoad[] {
   const up = directory.up();
   const reported = up.some(({ load }) => load > 0);
   const loadOf = ({ load, keys }: Server): number => (reported ? load : keys);
@@ -49,10 +49,11 @@ function standings(directory: Directory): Standing[] {
   });
 }
 
-const fullestFirst = (all: readonly Standing[]): Standing[] => all.toSorted((a, b) => b.surplus - a.surplus);
+const fullestFirst = (all: readonly ServerLoad[]): ServerLoad[] =>
+  all.toSorted((a, b) => b.surplus - a.surplus);
 
 /** Hot keys shift the most load for the least churn. */
-function moveHotKeys(directory: Directory, all: readonly Standing[], budget: number): number {
+function moveHotKeys(directory: Directory, all: readonly ServerLoad[], budget: number): number {
   let moved = 0;
   let to = fullestFirst(all).at(-1)!;
   for (const from of fullestFirst(all)) {
@@ -71,7 +72,7 @@ function moveHotKeys(directory: Directory, all: readonly Standing[], budget: num
 }
 
 /** No server is given more than its share. */
-function coldTransfers(all: readonly Standing[]): Transfer[] {
+function coldTransfers(all: readonly ServerLoad[]): Transfer[] {
   const transfers: Transfer[] = [];
   const takers = fullestFirst(all.filter(({ surplus }) => surplus < 0)).reverse();
   for (const from of fullestFirst(all.filter(({ coldLoad }) => coldLoad > EPSILON))) {
@@ -97,7 +98,7 @@ export function rebalance(directory: Directory, most?: number): number {
   if (moving(directory) > 0) return 0;
   root.rebalancedAt = directory.now;
   const { churn, tolerance } = root.settings;
-  const all = standings(directory);
+  const all = serverLoads(directory);
   if (all.every(({ surplus, share }) => Math.abs(surplus) <= tolerance * share)) return 0;
   const budget = most ?? Math.ceil(churn * root.keys - EPSILON);
   let left = budget - moveHotKeys(directory, all, Math.min(budget, MAX_HOT_MOVES));

@@ -1,4 +1,6 @@
 /** The lifecycle of a server's lease. */
+import type { Registration } from "../../../api/types/directory/calls.ts";
+import { BATCH, MAX_SERVERS, type ServerStatus } from "../../../api/types/directory/limits.ts";
 import { binaryBytes } from "../../../core/bytes.ts";
 import { hash64 } from "../../../core/hash64.ts";
 import type { Millis } from "../../../core/machine.ts";
@@ -6,10 +8,8 @@ import { Failure } from "../../../core/reply.ts";
 import { shown } from "../../engine/argument-reader.ts";
 import { refuse } from "../../engine/refusal.ts";
 import { type Directory, NEVER } from "./directory.ts";
-import { BATCH, MAX_SERVERS, type ServerStatus } from "../../../api/types/directory/limits.ts";
-import type { Registration } from "../../../api/types/directory/calls.ts";
-import type { Server } from "./records.ts";
 import { dropState } from "./ownership.ts";
+import type { Server } from "./records.ts";
 
 export const holderOf = (directory: Directory, lease: number): Server =>
   directory.leased(lease) ??
@@ -29,7 +29,7 @@ export function setStatus(directory: Directory, server: Server, status: ServerSt
   if (status === "draining") keepSomeUp(directory);
 }
 
-/** A server that some clients reach is better than none. */
+/** Ends all shunning if no server is up: one that some clients reach is better than none. */
 function keepSomeUp(directory: Directory): void {
   if (directory.up().length > 0) return;
   for (const server of directory.members())

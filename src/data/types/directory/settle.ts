@@ -2,13 +2,13 @@
  * Time-driven changes of a directory. There are no timers: every write does a bounded part of the work, and
  * reads report when a write is needed.
  */
+import { BATCH, BATCH_BYTES, MAX_DURATION_MS } from "../../../api/types/directory/limits.ts";
 import type { Millis } from "../../../core/machine.ts";
 import { type Directory, NEVER } from "./directory.ts";
-import { BATCH, BATCH_BYTES, MAX_DURATION_MS } from "../../../api/types/directory/limits.ts";
+import { stateOf, vacate } from "./ownership.ts";
 import { advanceTransfers, rebalance } from "./rebalance.ts";
 import { PARKED } from "./records.ts";
 import { endLeases, setStatus } from "./servers.ts";
-import { stateOf, vacate } from "./ownership.ts";
 
 function nextDue({ root, servers }: Directory): Millis {
   return root.leases.reduce((due, lease) => {
@@ -17,7 +17,7 @@ function nextDue({ root, servers }: Directory): Millis {
   }, NEVER);
 }
 
-/** Before a write. */
+/** Ends the leases and shunnings that are due. Runs before every write. */
 export function expire(directory: Directory): void {
   const { root, now } = directory;
   if (root.due > now) return;
@@ -39,7 +39,7 @@ function orphaned(directory: Directory): number | undefined {
   return root.ended[0] ?? (owned.count(PARKED) > 0 && directory.up().length > 0 ? PARKED : undefined);
 }
 
-/** After a write. */
+/** Clears a bounded number of orphaned keys and continues rebalancing. Runs after every write. */
 export function advance(directory: Directory): void {
   const { root, now } = directory;
   for (let steps = BATCH / 2, bytes = 0; steps > 0 && bytes < BATCH_BYTES; steps--) {

@@ -1,12 +1,10 @@
 /**
- * A seeded fuzzer of proofs. What the commands answer must equal the recursive definitions of RFC 6962 over Node's SHA-256; every true
- * proof must pass and every altered one fail; and a flipped bit in any record must be found at its entry.
+ * A seeded fuzzer of proofs. What the commands answer must equal the recursive definitions of RFC 6962 over
+ * Node's SHA-256; every true proof must pass and every altered one fail; and a flipped bit in any record must
+ * be found at its entry.
  */
 import { deepStrictEqual as same, ok } from "node:assert";
 import { createHash } from "node:crypto";
-import type { Reply } from "../../../core/reply.ts";
-import { SimulatedRandom } from "../../../sim/simulated-random.ts";
-import { call, Shard, type Word } from "../../data.testkit.ts";
 import {
   appendedOf,
   checkStepOf,
@@ -21,6 +19,9 @@ import {
   type RawEntry,
   verifyConsistency,
 } from "../../../api/types/ledger/verify.ts";
+import type { Reply } from "../../../core/reply.ts";
+import { SimulatedRandom } from "../../../sim/simulated-random.ts";
+import { call, Shard, type Word } from "../../data.testkit.ts";
 
 const digest = (...parts: string[]): string =>
   createHash("sha256").update(parts.join(""), "hex").digest("hex");

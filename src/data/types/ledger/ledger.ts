@@ -1,17 +1,17 @@
 /** A ledger in the records of a shard; ../../RECORDS.md has the layout. */
-import { sameBytes } from "../../../core/bytes.ts";
-import type { RecordReader, RecordWriter } from "../../../core/records.ts";
-import { bodyOffset, copyOf, elementCount, type Header, newHeader, u64 } from "../../engine/header.ts";
-import { readU64, writeU64 } from "../../../core/big-endian.ts";
-import { elementSpaceToWrite, storeKey } from "../../engine/keys.ts";
-import type { ShardContext } from "../../engine/shard-state.ts";
-import { allocate } from "../../engine/slab.ts";
-import { PIECE, PIECE_BYTES, type Work } from "../../engine/work.ts";
 import { entryHash, type Hash, HASH_BYTES, NO_HASH } from "../../../api/types/ledger/hashes.ts";
 import { MAX_CHECKED_BYTES } from "../../../api/types/ledger/limits.ts";
 import { addLeaf, peaksOf, type PerfectHashes, rootOf } from "../../../api/types/ledger/merkle.ts";
 import { WRONG_HASH, WRONG_LINK } from "../../../api/types/ledger/verify.ts";
 import { TYPES } from "../../../api/types/table.ts";
+import { readU64, writeU64 } from "../../../core/big-endian.ts";
+import { sameBytes } from "../../../core/bytes.ts";
+import type { RecordReader, RecordWriter } from "../../../core/records.ts";
+import { bodyOffset, copyOf, elementCount, type Header, newHeader, u64 } from "../../engine/header.ts";
+import { elementSpaceToWrite, storeKey } from "../../engine/keys.ts";
+import type { ShardContext } from "../../engine/shard-state.ts";
+import { allocate } from "../../engine/slab.ts";
+import { PIECE, PIECE_BYTES, type Work } from "../../engine/work.ts";
 
 export const LEDGER = TYPES.ledger.code;
 
@@ -66,7 +66,7 @@ export interface StoredEntry {
   readonly data: Uint8Array;
 }
 
-/** Lives for one command. A key that does not exist is an empty ledger. Reads throw `Damage`. */
+/** One command's view of a ledger. A key that does not exist is an empty ledger. Reads throw `Damage`. */
 export class Ledger {
   readonly header: Header | undefined;
   readonly size: number;
@@ -89,7 +89,7 @@ export class Ledger {
   readonly stored: PerfectHashes = (level, end) =>
     hashAt(this.#record(end - 1), HASHES_AT + level * HASH_BYTES);
 
-  /** Of the first `size` entries. */
+  /** The Merkle root of the first `size` entries. */
   root(size: number): Hash {
     return rootOf(size === this.size ? this.#peaks : peaksOf(this.stored, 0, size));
   }

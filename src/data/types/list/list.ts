@@ -3,7 +3,7 @@ import { TYPES } from "../../../api/types/table.ts";
 import { binaryString, sameBytes } from "../../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Failure } from "../../../core/reply.ts";
-import { Draft } from "../../engine/draft.ts";
+import type { Draft } from "../../engine/draft.ts";
 import { draftOf, findCollection, MAX_ELEMENTS } from "../../engine/elements.ts";
 import { COUNT_TOO_LARGE } from "../../engine/failures.ts";
 import type { Header } from "../../engine/header.ts";
@@ -41,7 +41,7 @@ export class List {
     this.elements.insertAt(end === "left" ? 0 : this.size, element);
   }
 
-  /** In the order in which they leave. */
+  /** Removes elements from an end, and returns them outermost first. */
   *pop(end: End, wanted: number): Generator<void, Uint8Array[] | Failure, unknown> {
     const count = Math.min(wanted, this.size);
     const from = end === "left" ? 0 : this.size - count;

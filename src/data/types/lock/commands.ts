@@ -22,7 +22,7 @@ import { headerType } from "../../engine/header.ts";
 import { EMPTY, findKey } from "../../engine/keys.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { Directory, DIRECTORY } from "../directory/directory.ts";
-import { checkToken } from "../directory/views.ts";
+import { checkToken } from "../directory/reading.ts";
 import { type Claiming, parseClaim, parseInfo, parseOwner, parseRenewal, parseToken } from "./arguments.ts";
 import { Lock } from "./lock.ts";
 import type { Claim } from "./records.ts";
@@ -70,7 +70,7 @@ function claim(lock: Lock, asked: Claiming, time: number, waits: boolean): Stand
   };
 }
 
-/** Answers whether it held the lock. */
+/** Returns whether it held the lock. */
 function release(lock: Lock, own: Claim | undefined): Reply {
   if (own === undefined) return 0;
   lock.remove(own);
@@ -110,7 +110,7 @@ function waitInLine(args: Args): Blocking | null {
   };
 }
 
-function waitForNews(args: Args): Blocking | null {
+function waitForChange(args: Args): Blocking | null {
   const options = parseInfo(args);
   if (options instanceof Failure) return null;
   const { after, block } = options;
@@ -244,10 +244,10 @@ export const lockCommands: readonly CommandSpec[] = [
     doc: ["lock", null, "Get the holders of a lock, or wait until they change"],
     arity: -2,
     parse: parseInfo,
-    blocking: waitForNews,
+    blocking: waitForChange,
     run: info,
   }),
-  /** One attempt of LOCK.ACQUIRE; with BLOCK it takes or keeps a place in the line. Answers a `Standing`. */
+  /** One attempt of LOCK.ACQUIRE; with BLOCK it joins the wait queue or stays in it. Answers a `Standing`. */
   lockWrite({
     id: 422,
     name: ".lock-claim",

@@ -60,7 +60,7 @@ export class Lock {
   readonly #changed = new Set<Claim>();
   readonly #removed: Claim[] = [];
   /** Whether to notify watchers; renewals and changes among the waiters do not. */
-  #news = false;
+  #notifies = false;
 
   static open(records: RecordReader, context: ShardContext, key: string): Lock | Failure {
     const header = findCollection(records, context, key, LOCK);
@@ -114,12 +114,12 @@ export class Lock {
     this.#admit();
   }
 
-  /** A new claim would be granted at once. */
+  /** Whether a new claim would be granted at once. */
   isFreeFor(permits: number): boolean {
     return this.#root.waiters === 0 && this.#hasRoomFor(permits);
   }
 
-  /** At the end of the line. */
+  /** Adds a claim at the end of the wait queue, and grants it if the lock is free for it. */
   add({ owner, permits, value }: Pick<Claim, "owner" | "permits" | "value">, ttl: Millis): Claim {
     const root = this.#root;
     const token = this.#context.version;
@@ -134,11 +134,11 @@ export class Lock {
     return claim;
   }
 
-  /** Its lease ends `ttl` from now. */
+  /** Makes the claim's lease end `ttl` from now. */
   extend(claim: Claim, ttl: Millis): void {
     const expiry = this.#context.time + ttl;
     // A shortened lease must wake the waiters, or they would sleep until the old expiry.
-    if (claim.granted > 0 && expiry < claim.expiry) this.#news = true;
+    if (claim.granted > 0 && expiry < claim.expiry) this.#notifies = true;
     claim.expiry = expiry;
     this.#changed.add(claim);
     this.#root.until = Math.max(this.#root.until, claim.expiry);
@@ -155,7 +155,7 @@ export class Lock {
     }
     root.due = rewind.setBack(root.due);
     root.until = rewind.setBack(root.until);
-    this.#news = true;
+    this.#notifies = true;
   }
 
   setValue(claim: Claim, value: Uint8Array): void {
@@ -189,7 +189,7 @@ export class Lock {
       return;
     }
     if (root.first === root.last) root.until = this.#claim(root.first)!.expiry;
-    const store = this.#news ? storeKey : storeKeyQuietly;
+    const store = this.#notifies ? storeKey : storeKeyQuietly;
     store(records, context, this.#key, old, lockHeader(old, context.version, root));
   }
 
@@ -218,7 +218,7 @@ export class Lock {
   #announce(holder: Claim): void {
     holder.granted = this.#context.version;
     this.#changed.add(holder);
-    this.#news = true;
+    this.#notifies = true;
   }
 
   #noteLease({ expiry }: Claim): void {
@@ -238,7 +238,7 @@ export class Lock {
     if (claim.granted === 0) root.waiters--;
     else {
       root.holders--;
-      this.#news = true;
+      this.#notifies = true;
     }
     this.#claims.set(token, undefined);
     this.#changed.delete(claim);

@@ -12,7 +12,7 @@ import type { Queue } from "./queue.ts";
  */
 const SWEEP_DELAY_MS = 10_000;
 
-/** Up to `budget` jobs of each kind. */
+/** Ends due leases, delays and retention periods, for up to `budget` jobs of each kind. */
 export function settle(queue: Queue, budget: number): void {
   const { now, starts, trees } = queue;
   const { completed } = trees;
@@ -23,7 +23,7 @@ export function settle(queue: Queue, budget: number): void {
     starts.remove(starts.least, starts.first);
 }
 
-/** Leases and delays alone. */
+/** Like `settle`, for leases and delays only. */
 export function settleUnfinished(queue: Queue, budget: number): void {
   const { now, trees } = queue;
   const { active, delayed } = trees;

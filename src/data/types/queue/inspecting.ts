@@ -10,7 +10,8 @@ import {
 } from "../../../api/types/queue/limits.ts";
 import { jobOf } from "../../../api/types/queue/replies.ts";
 import { binaryBytes, ByteReader } from "../../../core/bytes.ts";
-import { MapReply, type Reply, Status } from "../../../core/reply.ts";
+import type { MapReply } from "../../../core/reply.ts";
+import { type Reply, Status } from "../../../core/reply.ts";
 import { type ArgumentReader, noWords } from "../../engine/argument-reader.ts";
 import type { CommandSpec } from "../../engine/contract.ts";
 import { mapOf } from "../../engine/replies.ts";
@@ -25,7 +26,7 @@ import { BEFORE_ALL, type Entry } from "./tree.ts";
 const PAGE_BYTES = 1024 * 1024;
 const DEFAULT_PAGE_JOBS = 100;
 
-/** That a delay is over needs no entry in the log. */
+/** A delayed job is shown as waiting as soon as the reader's clock says so, without a write. */
 const stateOf = ({ context }: Queue, job: Job): JobState =>
   job.state === "delayed" && job.dueAt <= context.clock ? "waiting" : job.state;
 
@@ -67,7 +68,10 @@ function oldestAge({ trees, now }: Queue): number {
 /** Completed jobs up to here are forgotten, though no write has swept them yet. */
 const lastForgotten = ({ now }: Queue): Entry => ({ rank: now + 1, number: 0 });
 
-/** Exact unless there are more than `MAX_JOBS_PER_COMMAND` both of forgotten jobs and of kept ones. Reads no job. */
+/**
+ * Exact unless there are more than `MAX_JOBS_PER_COMMAND` both of forgotten jobs and of kept ones. Reads no
+ * job.
+ */
 function keptCount(queue: Queue): number {
   const { completed } = queue.trees;
   if (completed.least > queue.now) return completed.size;

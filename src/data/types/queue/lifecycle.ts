@@ -12,10 +12,10 @@
  *
  * A job passes straight through any state whose condition does not apply.
  */
-import { SeededRandom } from "../../engine/random.ts";
-import { copyOf } from "../../engine/header.ts";
-import { Job, type Settings, writer } from "./job.ts";
 import { CHILD_STATES, type ChildState, type JobState } from "../../../api/types/queue/limits.ts";
+import { copyOf } from "../../engine/header.ts";
+import { SeededRandom } from "../../engine/random.ts";
+import { Job, type Settings, writer } from "./job.ts";
 import { childId, dataId, groupId, type Queue, resultId } from "./queue.ts";
 
 const LEASE_ENDED = "The lease ended: the worker died, stalled or was cut off.";
@@ -88,7 +88,7 @@ export function complete(queue: Queue, job: Job, result: Uint8Array | null): voi
   enter(queue, job, "completed");
 }
 
-/** Without a delay it has its old place in the line. */
+/** Gives an active job back. Without a delay it keeps its old position among the waiting jobs. */
 export function release(queue: Queue, job: Job, delayMs: number): void {
   lift(queue, job);
   job.attempt--;

@@ -1,4 +1,7 @@
-/** What docs/QUEUES.md promises, as a plain list of jobs: states are derived from it, and nothing is indexed or lazy. Backoffs are zero. */
+/**
+ * What docs/QUEUES.md promises, as a plain list of jobs: states are derived from it, and nothing is indexed
+ * or lazy. Backoffs are zero.
+ */
 import { isFinished, type JobState } from "../../../api/types/queue/limits.ts";
 import type { Enqueued, Rate } from "../../../api/types/queue/replies.ts";
 

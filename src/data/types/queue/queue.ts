@@ -7,7 +7,8 @@ import { TYPES } from "../../../api/types/table.ts";
 import { invariant } from "../../../core/assert.ts";
 import { ByteReader, CodecError } from "../../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
-import { Draft, numberedId } from "../../engine/draft.ts";
+import type { Draft } from "../../engine/draft.ts";
+import { numberedId } from "../../engine/draft.ts";
 import { draftOf } from "../../engine/elements.ts";
 import { type Header, withCount } from "../../engine/header.ts";
 import { findKeyToWrite, storeCollection, storeKeyQuietly } from "../../engine/keys.ts";
@@ -87,7 +88,7 @@ export class Queue {
     this.lastSchedule = reader.varint();
   }
 
-  /** For changes to nothing but the summary. */
+  /** Makes `save` write the summary even if no other record has changed. */
   touch(): void {
     this.#touched = true;
   }

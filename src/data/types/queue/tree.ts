@@ -95,7 +95,7 @@ export class Tree {
     return found;
   }
 
-  /** Answers the page's new right neighbour, if it had to be split. */
+  /** Returns the page's new right neighbour, if it had to be split. */
   #insert(page: Page, rank: number, number: number, isLast: boolean): Page | null {
     const at = page.after(rank, number);
     const appends = isLast && at === page.size;

@@ -6,9 +6,9 @@ import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import type { RangeRequest, RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Failure, SetReply } from "../../../core/reply.ts";
 import { countArg, failureOrNull, optionName } from "../../engine/arguments.ts";
-import type { Args, CommandSpec } from "../../engine/contract.ts";
-import { allKeys, readCommand, writeCommand, type CommandFacts } from "../../engine/define.ts";
 import { CANNOT_MERGE } from "../../engine/cannot-merge.ts";
+import type { Args, CommandSpec } from "../../engine/contract.ts";
+import { allKeys, type CommandFacts, readCommand, writeCommand } from "../../engine/define.ts";
 import {
   findCollection,
   isCutShort,
@@ -17,9 +17,9 @@ import {
   wholeCollection,
 } from "../../engine/elements.ts";
 import { COLLECTION_TOO_LARGE, SYNTAX_ERROR } from "../../engine/failures.ts";
-import { elementCount, newCollectionHeader, newElementSpace, type Header } from "../../engine/header.ts";
-import { SET, hasMember } from "./sets.ts";
+import { elementCount, type Header, newCollectionHeader, newElementSpace } from "../../engine/header.ts";
 import { EMPTY, findKeyToWrite, removeKey, storeKey } from "../../engine/keys.ts";
+import { type Acts, answering, type Plan, type Words } from "../../engine/plans.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import {
   charge,
@@ -30,7 +30,7 @@ import {
   mapped,
   type Work,
 } from "../../engine/work.ts";
-import { type Acts, answering, type Plan, type Words } from "../../engine/plans.ts";
+import { hasMember, SET } from "./sets.ts";
 
 type Operands = readonly (Header | undefined)[];
 
@@ -66,7 +66,7 @@ const intersection: Operation = {
   },
 };
 
-/** Undefined when one of them is empty. */
+/** The smallest set; undefined if one of the keys is missing. */
 function smallestOf(sets: Operands): Header | undefined {
   let smallest = sets[0];
   for (const set of sets) {
@@ -97,7 +97,7 @@ const union: Operation = {
   },
 };
 
-/** Two lists in byte order as one, without what is in both a second time. */
+/** Merges two sorted lists, dropping duplicates. */
 function* merged(one: readonly string[], other: readonly string[]): Members {
   const members: string[] = [];
   let at = 0;

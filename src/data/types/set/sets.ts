@@ -47,7 +47,7 @@ export function* sadd(records: RecordWriter, args: Args, context: ShardContext):
   return added;
 }
 
-/** How many of them were there. */
+/** Removes the members, and returns how many of them were in the set. */
 export function* removeMembers(
   records: RecordWriter,
   context: ShardContext,

@@ -3,7 +3,7 @@ import { TYPES } from "../../../api/types/table.ts";
 import { binaryString } from "../../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Failure } from "../../../core/reply.ts";
-import { Draft } from "../../engine/draft.ts";
+import type { Draft } from "../../engine/draft.ts";
 import { draftOf, findCollection, MAX_ELEMENTS } from "../../engine/elements.ts";
 import { COUNT_TOO_LARGE } from "../../engine/failures.ts";
 import { elementSpace, type Header, newCollectionHeader } from "../../engine/header.ts";
@@ -26,9 +26,9 @@ import type { Ranked, Span } from "./spans.ts";
 
 export const SORTED_SET = TYPES.zset.code;
 
-/** Before a member in the id of its record. These come last in the space. */
+/** The prefix of the ids of member records, which sort last in the element space. */
 export const MEMBER = "m";
-/** No command reads more of members at once. */
+/** Limit on the bytes of the members that one command reads. */
 const MAX_BYTES = 64 * 1024 * 1024;
 
 const idOf = (member: Uint8Array): string => MEMBER + binaryString(member);
@@ -150,7 +150,7 @@ export class SortedSet implements Ranked {
     return true;
   }
 
-  /** Only `save` may follow. */
+  /** Removes the members with these ranks. Only `save` may be called afterwards. */
   *removeSpan(span: Span): Work<void> {
     // Dropping the space takes constant time.
     this.#cleared = span.count === this.size && span.count > PIECE;
@@ -178,7 +178,7 @@ export class Gathered<T extends Scored = Scored> {
   readonly entries: T[] = [];
   #bytes = 0;
 
-  /** False: they are too many. */
+  /** Returns false once the entries exceed a limit. */
   add(entry: T): boolean {
     this.entries.push(entry);
     this.#bytes += entry.member.length;

@@ -4,7 +4,7 @@ import { elementCount } from "../../engine/header.ts";
 import type { DataType } from "../descriptor.ts";
 import { replacing, TOO_LARGE_TO_READ } from "../value.ts";
 import { algebraCommands } from "./algebra.ts";
-import { browsingCommands } from "./browsing.ts";
+import { browsingCommands } from "./draw-and-scan.ts";
 import { geoCommands } from "./geo/commands.ts";
 import { memberCommands } from "./members.ts";
 import { popCommands } from "./pops.ts";

@@ -80,7 +80,7 @@ export class Group {
     this.stream.groups.set(this.name, writer.finish());
   }
 
-  /** To the next entry. */
+  /** Moves the read position to `id`, the next entry of the stream. */
   advance(id: Id): void {
     const { stream, entriesRead } = this;
     this.entriesRead =
@@ -143,7 +143,7 @@ export class Group {
     return { ...delivery, time: happenedAt(shard.rewinds, delivery.time, time) };
   }
 
-  /** Those of one consumer or of all, made no later than `latest`. */
+  /** The pending deliveries of one consumer or of all, made no later than `latest`. */
   deliveries(walk: Walk, consumer?: Consumer, latest = Infinity): Work<Delivery[]> {
     return collect((consumer ?? this).pending, walk, (at) => {
       const id = decodeId(at.key());
@@ -166,7 +166,7 @@ export class Group {
     to.pending.set(key, EMPTY);
   }
 
-  /** Answers whether the entry was pending. */
+  /** Returns whether the entry was pending. */
   acknowledge(id: Id): boolean {
     this.#disown(id);
     return this.pending.delete(encodeId(id));

@@ -4,7 +4,7 @@ import { binaryString, ByteReader, ByteWriter, ON_HEAP_BYTES } from "../../../co
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import type { Args } from "../../engine/contract.ts";
-import { Draft } from "../../engine/draft.ts";
+import type { Draft } from "../../engine/draft.ts";
 import { draftOf, findCollection, MAX_ELEMENTS } from "../../engine/elements.ts";
 import { COUNT_TOO_LARGE } from "../../engine/failures.ts";
 import { type Header, newCollectionHeader, withCount } from "../../engine/header.ts";
@@ -121,7 +121,7 @@ export class Stream {
     return tree;
   }
 
-  /** The first change of a new stream. */
+  /** Writes the summary. In a new stream this must precede all other changes. */
   storeSummary(): void {
     const writer = new ByteWriter(ON_HEAP_BYTES);
     writer.raw(encodeId(this.lastId));
@@ -132,7 +132,7 @@ export class Stream {
     else this.draft.create(SUMMARY, writer.finish());
   }
 
-  /** For a group or a consumer: it names their trees. */
+  /** Allocates the number that names the trees of a new group or consumer. */
   newNumber(): number {
     this.#lastNumber++;
     this.storeSummary();

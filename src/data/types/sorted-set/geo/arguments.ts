@@ -31,7 +31,7 @@ export function parsePoint(words: Args): Point | Failure {
   );
 }
 
-/** All in metres. */
+/** A circle or a box to search in. All lengths are in metres. */
 export interface Shape {
   readonly isBox: boolean;
   /** From the centre to the edge. */

@@ -12,7 +12,7 @@ export const EARTH_RADIUS = 6372797.560856;
 export const DEGREE = Math.PI / 180;
 
 const HALF_PI = Math.PI / 2;
-/** What a double leaves out of it. */
+/** The rounding error of `HALF_PI`. */
 const HALF_PI_REST = 6.123233995736766e-17;
 
 /** sin(x + quarters × π/2) */

@@ -51,7 +51,7 @@ function* ofUnion<T>(
   return use(registers, dense);
 }
 
-/** The expiry stays. */
+/** Stores the sketch, and keeps the key's expiry. */
 function store(
   records: RecordWriter,
   context: ShardContext,

@@ -10,8 +10,8 @@
 import { binaryBytes, ByteWriter } from "../../../../core/bytes.ts";
 import { Failure } from "../../../../core/reply.ts";
 import { fitting, type Int } from "../../../engine/numbers.ts";
-import { type Observation, REGISTERS } from "./estimate.ts";
 import { charge } from "../../../engine/work.ts";
+import { type Observation, REGISTERS } from "./estimate.ts";
 
 const CORRUPT = new Failure("INVALIDOBJ Corrupted HLL object detected");
 
@@ -36,7 +36,7 @@ export function isSketch(value: Uint8Array): boolean {
   return isDense(value) ? value.length === DENSE_BYTES : value[ENCODING_AT] === SPARSE;
 }
 
-/** Only Redis writes one: here PFCOUNT is a read. */
+/** The count cached in a sketch that came from Redis. Here PFCOUNT is a read, and caches nothing. */
 export function cachedCount(sketch: Uint8Array): Int | undefined {
   return fitting(new DataView(sketch.buffer, sketch.byteOffset).getBigUint64(COUNT_AT, true));
 }
@@ -106,7 +106,7 @@ export function sketchOf(registers: Uint8Array, dense: boolean): Uint8Array {
   return sketch;
 }
 
-/** `sketch` itself if they change nothing. */
+/** Adds the observations. Returns `sketch` itself if they change nothing. */
 export function withObservations(
   sketch: Uint8Array | null,
   seen: readonly Observation[],

@@ -1,10 +1,5 @@
 /** Read views of a directory, for servers, clients and operators. */
-import { binaryString } from "../../../core/bytes.ts";
-import { Failure, OK, type Reply } from "../../../core/reply.ts";
-import type { Directory } from "./directory.ts";
 import { BATCH, BATCH_BYTES } from "../../../api/types/directory/limits.ts";
-import { moving } from "./rebalance.ts";
-import { PARKED, type Server } from "./records.ts";
 import type {
   Changes,
   DirectoryInfo,
@@ -18,9 +13,14 @@ import type {
   Placements,
   ServerInfo,
 } from "../../../api/types/directory/replies.ts";
+import { binaryString } from "../../../core/bytes.ts";
+import { Failure, OK, type Reply } from "../../../core/reply.ts";
+import type { Directory } from "./directory.ts";
+import { stateOf } from "./ownership.ts";
+import { moving } from "./rebalance.ts";
+import { PARKED, type Server } from "./records.ts";
 import { suspicions } from "./reports.ts";
 import { dueIn } from "./settle.ts";
-import { stateOf } from "./ownership.ts";
 
 export function placement(directory: Directory, key: string): Placement {
   const ownerships = directory.ownershipsOf(key);

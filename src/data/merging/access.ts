@@ -1,4 +1,4 @@
-/** A command's view of a merging shard: `Look` for reads, `Writing` for writes. */
+/** A command's view of a merging shard: `MergingReader` for reads, `MergingWriter` for writes. */
 import { invariant } from "../../core/assert.ts";
 import { aliasOf, type ReplicaId } from "../../core/ids.ts";
 import type { OwnDelta } from "../../core/merging.ts";
@@ -28,7 +28,7 @@ import { type Cell, cells, isDue, type Write } from "./cells.ts";
 import { decodeStore, type Store, storesOf } from "./delta.ts";
 import { deltaOf, type Edit, edited } from "./edits.ts";
 import { countOf, type Counts, totalOf } from "./headers.ts";
-import { type Held, ITEMS, type Items, PRESENT, spaceOf } from "./items.ts";
+import { ITEMS, type Items, type OpenItem, PRESENT, spaceOf } from "./items.ts";
 import {
   causalContexts,
   contextOf,
@@ -62,14 +62,14 @@ const NO_ENTRIES: Entries = [];
 
 export interface ReadCommand {
   readonly access: "read";
-  ranges?(look: Look, args: Args): readonly RangeRequest[];
-  run(look: Look, args: Args): Reply | Work;
+  ranges?(reader: MergingReader, args: Args): readonly RangeRequest[];
+  run(reader: MergingReader, args: Args): Reply | Work;
 }
 
 export interface WriteCommand {
   readonly access: "write";
-  ranges?(look: Look, args: Args): readonly RangeRequest[];
-  run(writing: Writing, args: Args): Reply | Work;
+  ranges?(reader: MergingReader, args: Args): readonly RangeRequest[];
+  run(writing: MergingWriter, args: Args): Reply | Work;
 }
 
 export type MergingCommand = ReadCommand | WriteCommand;
@@ -77,13 +77,13 @@ export type MergingCommand = ReadCommand | WriteCommand;
 /** HLEN, SCARD and ZCARD. */
 export const sizeCommand = (kind: ElementKind): ReadCommand => ({
   access: "read",
-  run(look, args) {
-    look.traceKey(keyArg(args, 0));
-    return look.size(keyArg(args, 0), kind);
+  run(reader, args) {
+    reader.traceKey(keyArg(args, 0));
+    return reader.size(keyArg(args, 0), kind);
   },
 });
 
-export class Look {
+export class MergingReader {
   /** Wall clock in milliseconds: of the batch, or of the reader. */
   now = 0;
   loaded: readonly LoadedRange[] = [];
@@ -212,7 +212,7 @@ export class Look {
 }
 
 /** A running batch of commands, and the items it has written and removed. */
-export class Writing extends Look {
+export class MergingWriter extends MergingReader {
   maxValueBytes = 0;
   /** See `BatchHeader`. */
   clusterVersion = 1;
@@ -223,8 +223,12 @@ export class Writing extends Look {
   /** The last counter of each alias that this batch wrote under. */
   #aliases: Map<ReplicaId, number> | null = null;
   /** Caches the last item accessed: most commands read one and then change it. */
-  #last: { readonly key: string; readonly kind: Kind; readonly part: string; readonly held: Held } | null =
-    null;
+  #last: {
+    readonly key: string;
+    readonly kind: Kind;
+    readonly part: string;
+    readonly held: OpenItem;
+  } | null = null;
 
   begin(): void {
     this.#edits = [];
@@ -342,7 +346,7 @@ export class Writing extends Look {
     return delta;
   }
 
-  #hold(key: string, kind: Kind, part: string): Held {
+  #hold(key: string, kind: Kind, part: string): OpenItem {
     const last = this.#last;
     if (last !== null && last.key === key && last.kind === kind && last.part === part) return last.held;
     const held = this.items.hold(addressOf(key, kind, part), kind, key);
@@ -360,7 +364,7 @@ export class Writing extends Look {
     this.#next++;
   }
 
-  #edit(held: Held, store: Store, replaced: readonly Dot[]): void {
+  #edit(held: OpenItem, store: Store, replaced: readonly Dot[]): void {
     const edit: Edit = { address: held.address, kind: held.kind, key: held.key, store, replaced };
     this.#edits.push(edit);
     this.items.change(held, edited(this.items.storeOf(held), edit));

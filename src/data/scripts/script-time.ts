@@ -6,7 +6,7 @@ const SPACE = "t";
 const ID = "t";
 
 /** In microseconds, and never the same twice, although a whole batch has one time. `now`: milliseconds. */
-export function tellTime(records: RecordWriter, now: number): number {
+export function nextScriptTime(records: RecordWriter, now: number): number {
   const last = records.get(SPACE, ID);
   const microseconds = Math.max(now * 1000, (last === undefined ? 0 : Number(binaryString(last))) + 1);
   records.put(SPACE, ID, binaryBytes(String(microseconds)));
@@ -14,6 +14,6 @@ export function tellTime(records: RecordWriter, now: number): number {
 }
 
 /** The log time was set back, and TIME goes with it. */
-export function forgetToldTime(records: RecordWriter): void {
+export function forgetScriptTime(records: RecordWriter): void {
   if (records.get(SPACE, ID) !== undefined) records.delete(SPACE, ID);
 }
