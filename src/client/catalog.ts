@@ -1,10 +1,10 @@
 /** Compares the keyspaces that the client declares with the cluster's catalog. */
 import { promisesOf } from "../core/replications.ts";
 import { KvorumError } from "../core/errors.ts";
-import type { KeyspaceInfo } from "../api/keyspaces.ts";
+import type { KeyspaceDeclaration, KeyspaceInfo } from "../api/keyspaces.ts";
 import type { Descriptor, KeyspaceOptions } from "./schema/keyspaces.ts";
-import type { KeyspaceDeclaration } from "../api/keyspaces.ts";
 import type { Topology } from "../api/transport.ts";
+import { definedOf } from "./calls/options.ts";
 
 export type Declarations = Readonly<Record<string, Descriptor>>;
 
@@ -63,25 +63,14 @@ export function missing(declared: Declarations, { keyspaces }: Topology): Keyspa
     .map(([name, descriptor]) => definitionOf(name, descriptor));
 }
 
-/** Without what a JavaScript caller may have put there besides. */
+/** Copies only the known options, since a JavaScript caller may have added others. */
 function definitionOf(name: string, descriptor: Descriptor): KeyspaceDeclaration {
   const { replication, replicas, limits, quorum, conflicts, placement, ack, answer, order, minInSync } =
     descriptor.options;
-  const shards = descriptor.options.shards ?? descriptor.defaultShards;
-  return {
-    name,
-    ...(replication === undefined ? {} : { replication }),
-    ...(replicas === undefined ? {} : { replicas }),
-    ...(shards === undefined ? {} : { shards }),
-    ...(limits === undefined ? {} : { limits }),
-    ...(quorum === undefined ? {} : { quorum }),
-    ...(conflicts === undefined ? {} : { conflicts }),
-    ...(placement === undefined ? {} : { placement }),
-    ...(ack === undefined ? {} : { ack }),
-    ...(answer === undefined ? {} : { answer }),
-    ...(order === undefined ? {} : { order }),
-    ...(minInSync === undefined ? {} : { minInSync }),
-  };
+  const shards =
+    descriptor.options.shards ?? (descriptor.kind === "opened" ? descriptor.defaultShards : undefined);
+  const options = { replication, replicas, shards, limits, quorum, conflicts, placement, ack, answer, order };
+  return { name, ...definedOf({ ...options, minInSync }) };
 }
 
 /**

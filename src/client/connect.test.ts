@@ -2,6 +2,7 @@ import { describe, expect, test } from "vitest";
 import { FakeCluster, passing } from "./cluster.testkit.ts";
 import { type ClientOptions, type Keyspaces, openClient } from "./connect.ts";
 import { counter, map, register, set } from "./keyspaces/declare.ts";
+import { list } from "./lists/declare.ts";
 
 const open = <const K extends Keyspaces>(cluster: FakeCluster, options: ClientOptions<K>) =>
   passing(cluster, openClient(cluster.connect(), cluster.runtime, options));
@@ -82,6 +83,27 @@ describe("opening", () => {
       ),
     );
     await open(cluster, { keyspaces: { hits: counter({ shards: 4, replication: "raft" }), tags: map() } });
+  });
+
+  test("takes declarations that a program has copied, or written itself", async () => {
+    const cluster = new FakeCluster(1, {});
+    const { values } = register<number>();
+    const lines = list<number>();
+    const db = await open(cluster, {
+      ensure: true,
+      keyspaces: {
+        hits: { kind: "counter", options: {} },
+        exact: { ...counter(), bigint: true },
+        ages: { kind: "map", options: { shards: 1 }, values },
+        tags: { ...set<string>(), values },
+        lines: { kind: "opened", options: lines.options, open: lines.open },
+      },
+    });
+    expect(await passing(cluster, db.hits.increment("a"))).toBe(1);
+    expect(await passing(cluster, db.exact.increment("a"))).toBe(1n);
+    expect(await passing(cluster, db.ages.set("a", "ann", 7))).toBe(true);
+    expect(await passing(cluster, db.tags.add("a", 7))).toBe(true);
+    expect(await passing(cluster, db.lines.push("a", 7))).toBe(1);
   });
 
   test("without a cluster: unreachable, in time", async () => {

@@ -5,8 +5,9 @@ import { Caller } from "./calls/caller.ts";
 import { BOUNDS, type CallDefaults, type OfAck, READ_OPTIONS } from "./calls/options.ts";
 import type { directories, Directory } from "./directory/directory.ts";
 import { ClientDriver, type ClientRuntime } from "./driver.ts";
-import type { CounterKeyspace } from "./keyspaces/counter.ts";
-import type { MapKeyspace } from "./keyspaces/map.ts";
+import { CounterKeyspace } from "./keyspaces/counter.ts";
+import { asBigint, asNumber } from "./keyspaces/integers.ts";
+import { MapKeyspace } from "./keyspaces/map.ts";
 import type {
   MergingCounterKeyspace,
   MergingMapKeyspace,
@@ -16,7 +17,8 @@ import type {
 import { Names } from "./keyspaces/names.ts";
 import type { PerKeyCounterKeyspace, PerKeyRegisterKeyspace } from "./keyspaces/per-key.ts";
 import type { RegisterKeyspace } from "./keyspaces/register.ts";
-import type { SetKeyspace } from "./keyspaces/set.ts";
+import { SetKeyspace } from "./keyspaces/set.ts";
+import { SiblingRegisterKeyspace } from "./keyspaces/sibling-register.ts";
 import { type ClientStatus, DEFAULT_MACHINE_OPTIONS, type MachineOptions } from "./machine/machine.ts";
 import { type ReachOptions, reachProblem } from "./machine/reach.ts";
 import { opened } from "./opening.ts";
@@ -217,16 +219,34 @@ export async function openClient<const K extends Keyspaces = Record<never, never
   const transactions: Transactions<K> = {
     transaction: (body, how) => caller.transact((tx: Transaction<K>) => body(tx), how),
   };
-  for (const [name, descriptor] of Object.entries<Descriptor>(keyspaces)) {
-    transport.addCommands?.(descriptor.commandIds);
-    caller.handles.set(name, descriptor.open(caller, new Names(keyspaceNameOf(name))));
-  }
+  for (const [name, descriptor] of Object.entries<Descriptor>(keyspaces))
+    caller.handles.set(name, handleOf(caller, new Names(keyspaceNameOf(name)), descriptor));
   return Object.freeze({
     ...transactions,
     directory: options.directories?.(caller, driver.status().zone) ?? refuseDirectory,
     ...Object.fromEntries(caller.handles),
     ...controls,
   }) as Database<K>;
+}
+
+/** Declarations of the four basic kinds are plain data, which programs may copy or write themselves. */
+function handleOf(caller: Caller, names: Names, descriptor: Descriptor): object {
+  switch (descriptor.kind) {
+    case "opened":
+      return descriptor.open(caller, names);
+    case "register":
+      return new SiblingRegisterKeyspace(caller, names, descriptor.values);
+    case "counter":
+      return new CounterKeyspace<number | bigint>(
+        caller,
+        names,
+        descriptor.bigint === true ? asBigint : asNumber,
+      );
+    case "set":
+      return new SetKeyspace(caller, names, descriptor.values);
+    case "map":
+      return new MapKeyspace(caller, names, descriptor.values);
+  }
 }
 
 function refuseDirectory(): never {

@@ -14,7 +14,7 @@ const { PAGES, clientSize } = (await import(
 )) as Sizes;
 
 test.each([
-  ["registers and counters", 112_000],
+  ["registers and counters", 118_000],
   ["everything", 222_000],
 ])("the client of a web page with %s is small, and needs nothing of Node.js", async (page, budgetBytes) => {
   const { minified, imports } = await clientSize(PAGES[page]!);
@@ -22,13 +22,16 @@ test.each([
   expect(minified).toBeLessThan(budgetBytes);
 });
 
+/** The names that `combine` puts together from their parts. */
+const COMPOSED = /^s(union|inter|diff)(store)?$/;
+
 test("keyspaces that bring no table of commands name only the basic ones", async () => {
   const { code } = await clientSize(
-    `export { channel, connect, counter, max, register } from "kvorum/client";`,
+    `export { channel, connect, counter, map, max, register, set } from "kvorum/client";`,
   );
   // The minifier writes every string in backticks. "object" is a `typeof` there, and "expire" a method.
   const named = Object.entries(COMMAND_IDS).filter(
-    ([name]) => !["object", "expire"].includes(name) && code.includes(`\`${name}\``),
+    ([name]) => COMPOSED.test(name) || (!["object", "expire"].includes(name) && code.includes(`\`${name}\``)),
   );
   expect(BASIC_COMMAND_IDS).toEqual(Object.fromEntries(named));
 });

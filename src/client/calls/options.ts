@@ -141,3 +141,9 @@ export const LIFETIME_WORDS =
 
 /** Of a write that stores a value and takes no lifetime. */
 export const NO_LIFETIME = { "expire()": LIFETIME_WORDS };
+
+/** Leaves out the members that are undefined, which optional properties do not admit. */
+export const definedOf = <T extends object>(given: T) =>
+  Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined)) as {
+    readonly [Name in keyof T]?: Exclude<T[Name], undefined>;
+  };

@@ -59,7 +59,6 @@ export function channel<In, Out>(given: ChannelOptions & ValueOptions<In, Out> =
     kind: "opened",
     options: {},
     stored: false,
-    commandIds: {},
     open: (caller, { keyspace }) =>
       new Channel(caller, prefix, checkedName(name ?? keyspace), valuesOf(given)),
   };

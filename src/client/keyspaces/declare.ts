@@ -1,7 +1,4 @@
 /** Declares keyspaces of registers, counters, sets and maps. */
-import { COMMAND_IDS } from "../../api/command-ids.ts";
-import type { CommandIds } from "../../api/transport.ts";
-import type { Caller } from "../calls/caller.ts";
 import type { OptionNames } from "../calls/check-options.ts";
 import type { Codec } from "../schema/codec.ts";
 import { checkDeclared, VALUE_OPTIONS } from "../schema/declared-options.ts";
@@ -33,32 +30,19 @@ import type {
   TypedOptions,
 } from "../schema/keyspaces.ts";
 import type { InputOf, OutputOf, StandardSchema } from "../schema/standard-schema.ts";
-import { type Values, valuesOf } from "../schema/values.ts";
-import { CounterKeyspace } from "./counter.ts";
-import { asBigint, asNumber, type IntegerType } from "./integers.ts";
-import { MapKeyspace } from "./map.ts";
-import type { Names } from "./names.ts";
-import { SetKeyspace } from "./set.ts";
-import { SiblingRegisterKeyspace } from "./sibling-register.ts";
+import { type ValueOptions, valuesOf } from "../schema/values.ts";
 
 type AnyValueOptions = KeyspaceOptions & {
   readonly schema?: StandardSchema;
   readonly codec?: Pick<Codec<never>, "name" | "encode"> & Pick<Codec<unknown>, "decode">;
 };
 
-/** Declares a keyspace of the class `Handle`, which stores values. */
 function ofValues(
   kind: "register" | "set" | "map",
-  Handle: new (caller: Caller, names: Names, values: Values<never, never>) => object,
-  commandIds: CommandIds,
   { schema, codec, ...options }: AnyValueOptions,
 ): Descriptor {
-  const values = valuesOf<never, never>({
-    ...(schema === undefined ? {} : { schema: schema as StandardSchema<never, never> }),
-    ...(codec === undefined ? {} : { codec: codec as Codec<never> }),
-  });
-  const open = (caller: Caller, names: Names): object => new Handle(caller, names, values);
-  return { kind, options, values, commandIds, open } as Descriptor;
+  const values = valuesOf({ schema, codec } as ValueOptions<never, unknown>);
+  return { kind, options, values } as Descriptor;
 }
 
 /** Declares a keyspace with one versioned value for each key, read and replaced as a whole. */
@@ -87,7 +71,7 @@ export function register<T>(
 ): Register<NoInfer<T>>;
 export function register(options: AnyValueOptions = {}): Descriptor {
   checkDeclared(options);
-  return ofValues("register", SiblingRegisterKeyspace, {}, options);
+  return ofValues("register", options);
 }
 
 interface AsBigint {
@@ -106,15 +90,7 @@ export function counter(options: PerKeyOptions): PerKeyCounter;
 export function counter(options?: OrderedOptions | EtcdOptions): Counter;
 export function counter({ bigint, ...options }: KeyspaceOptions & Partial<AsBigint> = {}): Descriptor {
   checkDeclared(options, { bigint: "" } satisfies OptionNames<AsBigint>);
-  const type: IntegerType<number | bigint> = bigint === true ? asBigint : asNumber;
-  const open = (caller: Caller, names: Names): object => new CounterKeyspace(caller, names, type);
-  return {
-    kind: "counter",
-    options,
-    ...(bigint === true && { bigint }),
-    commandIds: {},
-    open,
-  } as Descriptor;
+  return { kind: "counter", options, ...(bigint === true && { bigint }) } as Descriptor;
 }
 
 /** The later of an add and a removal wins: short for `conflicts: "timestamps"`, by default with `gossip`. */
@@ -149,7 +125,7 @@ export function set({
   checkDeclared(options, { ...VALUE_OPTIONS, conflict: "" });
   const chosen =
     conflict === "latest" ? { replication: "gossip", ...options, conflicts: "timestamps" } : options;
-  return ofValues("set", SetKeyspace, COMMAND_IDS, chosen as AnyValueOptions);
+  return ofValues("set", chosen as AnyValueOptions);
 }
 
 /** Declares a keyspace with a map of fields for each key. Each field is read and replaced on its own. */
@@ -168,5 +144,5 @@ export function map<T>(options: TypedOptions<T, MergingOptions>): MergingMapOf<N
 export function map<T>(this: FitsJson<T>, options?: TypedOptions<T>): MapOf<NoInfer<T>>;
 export function map(options: AnyValueOptions = {}): Descriptor {
   checkDeclared(options);
-  return ofValues("map", MapKeyspace, COMMAND_IDS, options);
+  return ofValues("map", options);
 }

@@ -30,7 +30,6 @@ function monotonic<N extends number | bigint>(
   return {
     kind: "opened",
     options: { replication: "gossip", ...options, conflicts } as MergingOptions,
-    commandIds: {},
     open: (caller, names) =>
       new RegisterKeyspace(caller, names, valuesOf<N, N>(codec === undefined ? {} : { codec })),
   };

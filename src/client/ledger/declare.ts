@@ -1,5 +1,4 @@
 /** Declares a keyspace of ledgers. */
-import { COMMAND_IDS } from "../../api/command-ids.ts";
 import type { OfAck } from "../calls/options.ts";
 import type {
   AckedOptions,
@@ -16,6 +15,7 @@ import { type HeadStore, TrustedHeads } from "./trusted-heads.ts";
 import { checkDeclared, VALUE_OPTIONS } from "../schema/declared-options.ts";
 import type { OptionNames } from "../calls/check-options.ts";
 import type { FitsJson } from "../schema/json-type.ts";
+import { openedBy } from "../schema/opened.ts";
 
 export type LedgerOf<In, Out = In, Choices = unknown> = Opened<LedgerKeyspace<In, Out, Choices>>;
 
@@ -46,11 +46,9 @@ export function ledger<In, Out>(
 ): Opened<object> {
   checkDeclared(given, { ...VALUE_OPTIONS, ...LEDGER_OPTIONS });
   const { schema: _schema, codec: _codec, heads, ...options } = given;
-  return {
-    kind: "opened",
+  return openedBy(
     options,
-    commandIds: COMMAND_IDS,
-    open: (caller, names) =>
+    (caller, names) =>
       new LedgerKeyspace(caller, names, valuesOf(given), new TrustedHeads(names.keyspace, heads)),
-  };
+  );
 }

@@ -1,5 +1,4 @@
 /** Declarations of keyspaces of locks, elections and ephemeral keys. */
-import { COMMAND_IDS } from "../../api/command-ids.ts";
 import { KvorumError } from "../../core/errors.ts";
 import { hasRevisions } from "../../core/replications.ts";
 import type {
@@ -18,6 +17,7 @@ import { LEASE_OPTIONS, type LeaseOptions, Leases } from "./leases.ts";
 import { LockKeyspace } from "./lock-keyspace.ts";
 import { checkDeclared, VALUE_OPTIONS } from "../schema/declared-options.ts";
 import type { FitsJson } from "../schema/json-type.ts";
+import { openedBy } from "../schema/opened.ts";
 
 type Options = (OrderedOptions | EtcdOptions) & LeaseOptions;
 
@@ -29,12 +29,7 @@ function leased<Handle>(options: Options, handleOf: (leases: Leases) => Handle):
       "contradiction",
       `Leases need one order, which ${replication} does not have: use raft.`,
     );
-  return {
-    kind: "opened",
-    options,
-    commandIds: COMMAND_IDS,
-    open: (caller, names) => handleOf(new Leases(caller, names, options)),
-  };
+  return openedBy(options, (caller, names) => handleOf(new Leases(caller, names, options)));
 }
 
 /** Declares a keyspace with a mutex, read/write lock or semaphore for each key. */

@@ -1,5 +1,4 @@
 /** Declares a queue among a client's keyspaces: `jobs: queue<T>()`. */
-import { COMMAND_IDS } from "../../api/command-ids.ts";
 import { DEFAULT_QUEUE, type JobSettings } from "../../api/types/queue/calls.ts";
 import type { Codec } from "../schema/codec.ts";
 import type {
@@ -17,6 +16,7 @@ import { checkOptions, type OptionNames } from "../calls/check-options.ts";
 import { checkDeclared, VALUE_OPTIONS } from "../schema/declared-options.ts";
 import { JOB_SETTINGS } from "./option-names.ts";
 import type { FitsJson } from "../schema/json-type.ts";
+import { openedBy } from "../schema/opened.ts";
 
 export type QueueOptions<Result = unknown> = OrderedOptions & {
   /** Default settings of the jobs and schedules that this client adds. */
@@ -60,13 +60,7 @@ export function queue(options: QueueOptions & ValueOptions<unknown, unknown> = {
   const values = valuesOf(options);
   const results = valuesOf(options.results === undefined ? {} : { codec: options.results });
   const declared = { values, results, defaults: options.defaults };
-  return {
-    kind: "opened",
-    defaultShards: 1,
-    options,
-    values,
-    results,
-    commandIds: COMMAND_IDS,
-    open: (caller, names) => new QueueKeyspace(new Remote(caller, names, DEFAULT_QUEUE), declared),
-  };
+  const open: Opened<object>["open"] = (caller, names) =>
+    new QueueKeyspace(new Remote(caller, names, DEFAULT_QUEUE), declared);
+  return { ...openedBy(options, open), defaultShards: 1, values, results };
 }

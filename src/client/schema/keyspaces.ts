@@ -13,7 +13,6 @@ import type {
 } from "../../core/replications.ts";
 import type { KeyspaceLimits } from "../../api/keyspaces.ts";
 import type { Placement } from "../../api/keyspaces.ts";
-import type { CommandIds } from "../../api/transport.ts";
 import type { Caller } from "../calls/caller.ts";
 import type { Names } from "../keyspaces/names.ts";
 import type { Codec } from "./codec.ts";
@@ -128,93 +127,84 @@ export type CheckedOptions<S extends StandardSchema, O = OrderedOptions> = O & {
   readonly codec?: Codec<OutputOf<S>> | Codec<unknown>;
 } & Encodable<OutputOf<S>>;
 
-/** A declaration brings the code of its keyspace, so that programs which lack it do not bundle that. */
-interface Declared<Handle = object> {
-  /** For `ensure`, unless the options name a number; not compared with the catalog. */
-  readonly defaultShards?: number;
-  /** Covers the commands that the keyspace sends besides `BASIC_COMMAND_IDS`. */
-  readonly commandIds: CommandIds;
-  open(caller: Caller, names: Names): Handle;
-}
-
 /** Marks a keyspace whose writes can choose their `ack`. */
 export interface Acked {
   readonly options: AckedOptions;
 }
 
-export interface Register<In, Out = In> extends Declared {
+export interface Register<In, Out = In> {
   readonly kind: "register";
   readonly options: OrderedOptions | EtcdOptions;
   readonly values: Values<In, Out>;
 }
 
-export interface MergingRegister<In, Out = In> extends Declared {
+export interface MergingRegister<In, Out = In> {
   readonly kind: "register";
   readonly options: MergingOptions;
   readonly values: Values<In, Out>;
 }
 
-export interface Counter extends Declared {
+export interface Counter {
   readonly kind: "counter";
   readonly options: OrderedOptions | EtcdOptions;
   readonly bigint?: false;
 }
 
-export interface BigintCounter extends Declared {
+export interface BigintCounter {
   readonly kind: "counter";
   readonly options: OrderedOptions | EtcdOptions;
   readonly bigint: true;
 }
 
-export interface MergingCounter extends Declared {
+export interface MergingCounter {
   readonly kind: "counter";
   readonly options: MergingOptions;
   readonly bigint?: false;
 }
 
-export interface MergingBigintCounter extends Declared {
+export interface MergingBigintCounter {
   readonly kind: "counter";
   readonly options: MergingOptions;
   readonly bigint: true;
 }
 
-export interface PerKeyRegister<In, Out = In> extends Declared {
+export interface PerKeyRegister<In, Out = In> {
   readonly kind: "register";
   readonly options: PerKeyOptions;
   readonly values: Values<In, Out>;
 }
 
-export interface PerKeyCounter extends Declared {
+export interface PerKeyCounter {
   readonly kind: "counter";
   readonly options: PerKeyOptions;
   readonly bigint?: false;
 }
 
-export interface PerKeyBigintCounter extends Declared {
+export interface PerKeyBigintCounter {
   readonly kind: "counter";
   readonly options: PerKeyOptions;
   readonly bigint: true;
 }
 
-export interface SetOf<In, Out = In> extends Declared {
+export interface SetOf<In, Out = In> {
   readonly kind: "set";
   readonly options: OrderedOptions;
   readonly values: Values<In, Out>;
 }
 
-export interface MergingSetOf<In, Out = In> extends Declared {
+export interface MergingSetOf<In, Out = In> {
   readonly kind: "set";
   readonly options: MergingOptions;
   readonly values: Values<In, Out>;
 }
 
-export interface MapOf<In, Out = In> extends Declared {
+export interface MapOf<In, Out = In> {
   readonly kind: "map";
   readonly options: OrderedOptions;
   readonly values: Values<In, Out>;
 }
 
-export interface MergingMapOf<In, Out = In> extends Declared {
+export interface MergingMapOf<In, Out = In> {
   readonly kind: "map";
   readonly options: MergingOptions;
   readonly values: Values<In, Out>;
@@ -234,12 +224,15 @@ type Merging =
   | MergingMapOf<never, unknown>;
 type PerKey = PerKeyRegister<never, unknown> | PerKeyCounter | PerKeyBigintCounter;
 
-/** A declaration whose type names its handle, whatever the options are. */
-export interface Opened<Handle> extends Declared<Handle> {
+/** A declaration that brings the code of its keyspace, so that programs which lack it do not bundle that. */
+export interface Opened<Handle> {
   readonly kind: "opened";
   readonly options: KeyspaceOptions;
+  /** For `ensure`, unless the options name a number; not compared with the catalog. */
+  readonly defaultShards?: number;
   /** False for channels, which the catalog does not know. */
   readonly stored?: false;
+  open(caller: Caller, names: Names): Handle;
 }
 
 export type Descriptor = Ordered | Merging | PerKey | Opened<object>;

@@ -1,11 +1,16 @@
-/** A short table of commands, which spares a web page with only registers and counters the whole one. */
+/** A short table of commands, which spares a web page with only the basic keyspaces the whole one. */
 import type { CommandIds } from "../../api/transport.ts";
 
-/** What registers, counters, transactions and sessions send. `test/client/size.test.ts` keeps it complete. */
+/**
+ * What registers, counters, sets, maps, transactions and sessions send. `test/client/size.test.ts` keeps it
+ * complete.
+ */
 export const BASIC_COMMAND_IDS: CommandIds = {
   ".version": 16,
   ".scan": 17,
   ".dbsize": 18,
+  ".hscan": 23,
+  ".sscan": 24,
   ".session-open": 25,
   ".entry": 29,
   get: 32,
@@ -18,6 +23,27 @@ export const BASIC_COMMAND_IDS: CommandIds = {
   pexpire: 86,
   pttl: 90,
   persist: 93,
+  hset: 128,
+  hsetnx: 129,
+  hget: 131,
+  hmget: 132,
+  hgetall: 133,
+  hdel: 134,
+  hexists: 135,
+  hlen: 136,
+  hincrby: 140,
+  sadd: 176,
+  srem: 177,
+  sismember: 178,
+  smismember: 179,
+  smembers: 180,
+  scard: 181,
+  sinter: 185,
+  sinterstore: 186,
+  sunion: 188,
+  sunionstore: 189,
+  sdiff: 190,
+  sdiffstore: 191,
   ".versioned": 400,
   ".turn-take": 404,
   ".turn-end": 405,

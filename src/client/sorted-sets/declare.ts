@@ -1,5 +1,4 @@
 /** Declares a keyspace of sorted sets. */
-import { COMMAND_IDS } from "../../api/command-ids.ts";
 import type { OfAck } from "../calls/options.ts";
 import type {
   AckedOptions,
@@ -11,11 +10,11 @@ import type {
   TypedOptions,
 } from "../schema/keyspaces.ts";
 import type { InputOf, OutputOf, StandardSchema } from "../schema/standard-schema.ts";
-import { type ValueOptions, valuesOf } from "../schema/values.ts";
+import type { ValueOptions } from "../schema/values.ts";
 import { SortedSetKeyspace } from "./keyspace.ts";
 import type { MergingSortedSetKeyspace } from "./merging.ts";
-import { checkDeclared } from "../schema/declared-options.ts";
 import type { FitsJson } from "../schema/json-type.ts";
+import { collectionOf } from "../schema/opened.ts";
 
 export type SortedSetOf<In, Out = In, Choices = unknown> = Opened<SortedSetKeyspace<In, Out, Choices>>;
 
@@ -41,12 +40,5 @@ export function sortedSet<T>(
 export function sortedSet<T>(options: EncodedOptions<T>): SortedSetOf<T>;
 export function sortedSet<T>(this: FitsJson<T>, options?: TypedOptions<T>): SortedSetOf<NoInfer<T>>;
 export function sortedSet<In, Out>(given: KeyspaceOptions & ValueOptions<In, Out> = {}): Opened<object> {
-  checkDeclared(given);
-  const { schema: _schema, codec: _codec, ...options } = given;
-  return {
-    kind: "opened",
-    options,
-    commandIds: COMMAND_IDS,
-    open: (caller, names) => new SortedSetKeyspace(caller, names, valuesOf(given)),
-  };
+  return collectionOf(SortedSetKeyspace<In, Out>, given);
 }

@@ -1,5 +1,4 @@
 /** Declares a keyspace of streams. */
-import { COMMAND_IDS } from "../../api/command-ids.ts";
 import type { OfAck } from "../calls/options.ts";
 import type {
   AckedOptions,
@@ -10,10 +9,10 @@ import type {
   TypedOptions,
 } from "../schema/keyspaces.ts";
 import type { InputOf, OutputOf, StandardSchema } from "../schema/standard-schema.ts";
-import { type ValueOptions, valuesOf } from "../schema/values.ts";
+import type { ValueOptions } from "../schema/values.ts";
 import { StreamKeyspace } from "./keyspace.ts";
-import { checkDeclared } from "../schema/declared-options.ts";
 import type { FitsJson } from "../schema/json-type.ts";
+import { collectionOf } from "../schema/opened.ts";
 
 export type StreamOf<In, Out = In, Choices = unknown> = Opened<StreamKeyspace<In, Out, Choices>>;
 
@@ -30,12 +29,5 @@ export function stream<S extends StandardSchema>(
 export function stream<T>(options: EncodedOptions<T>): StreamOf<T>;
 export function stream<T>(this: FitsJson<T>, options?: TypedOptions<T>): StreamOf<NoInfer<T>>;
 export function stream<In, Out>(given: OrderedOptions & ValueOptions<In, Out> = {}): Opened<object> {
-  checkDeclared(given);
-  const { schema: _schema, codec: _codec, ...options } = given;
-  return {
-    kind: "opened",
-    options,
-    commandIds: COMMAND_IDS,
-    open: (caller, names) => new StreamKeyspace(caller, names, valuesOf(given)),
-  };
+  return collectionOf(StreamKeyspace<In, Out>, given);
 }
