@@ -39,7 +39,8 @@ export type Optional<T> = { readonly [Name in keyof T]?: T[Name] | undefined };
 export type Word = string | number | bigint | Uint8Array;
 
 function encoded(word: Word): Uint8Array {
-  if (word instanceof Uint8Array) return word;
+  // Not `instanceof`: a codec may return the bytes of another realm, such as a frame or a test runner's.
+  if (ArrayBuffer.isView(word)) return word;
   const text = String(word);
   if (/^[ -~]*$/.test(text)) return binaryBytes(text);
   // Replacing it would make two ids one.
