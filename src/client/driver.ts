@@ -108,6 +108,12 @@ export class ClientDriver {
     this.transport.refresh();
   }
 
+  /** Runs the task once this turn of the event loop has handled all its input. */
+  defer(task: () => void): void {
+    if (this.clock.defer === undefined) this.clock.setTimer(0, task);
+    else this.clock.defer(task);
+  }
+
   groupOfKey(key: Uint8Array): GroupId | null {
     return this.#machine.groupOfKey(key);
   }

@@ -50,7 +50,7 @@ export class Lookups {
     this.#waiting.set(key, { promise, ...settle });
     if (this.#senders < MAX_BATCHES_IN_FLIGHT) {
       this.#senders++;
-      this.#remote.defer(() => void this.#sendAll());
+      this.#remote.driver.defer(() => void this.#sendAll());
     }
     return promise;
   }

@@ -66,11 +66,4 @@ export class Remote {
       this.send(call, (result) => (result.ok ? resolve(result.value) : reject(result.error)));
     });
   }
-
-  /** Once this turn of the event loop has brought all that it has. */
-  defer(task: () => void): void {
-    const { clock } = this.driver;
-    if (clock.defer === undefined) clock.setTimer(0, task);
-    else clock.defer(task);
-  }
 }

@@ -102,7 +102,7 @@ export class ServerLease {
   }
 
   release(key: string, release: Release): void {
-    if (this.#releases.push({ key, release }) === 1) this.#remote.defer(() => this.#sendReleases());
+    if (this.#releases.push({ key, release }) === 1) this.#remote.driver.defer(() => this.#sendReleases());
   }
 
   /** The directory is not told. */

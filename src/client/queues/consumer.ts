@@ -16,7 +16,7 @@ import { type AbortSignalLike, KEEPS_OUTCOME, onAbort } from "../calls/abort-sig
 import type { ClientDriver } from "../driver.ts";
 import { isTransient, STOP_WAIT_MS, waitFor } from "../watch/waiting.ts";
 import { Attempt, type Worker } from "./attempt.ts";
-import { afterTurn, type Deferred, deferred, Gathered } from "./gathered.ts";
+import { type Deferred, deferred, Gathered } from "./gathered.ts";
 import type { Job } from "./job.ts";
 import { Leases } from "./leases.ts";
 import type { Declared, Remote } from "./remote.ts";
@@ -104,7 +104,7 @@ export class Consumer<Data, Result = unknown, Tx = unknown> implements AsyncIter
       declared,
       write,
       leases: new Leases(remote, lease),
-      acks: new Gathered(driver.clock, (acks) => write(queueCalls.ackMany(acks))),
+      acks: new Gathered(driver, (acks) => write(queueCalls.ackMany(acks))),
       report: (error, job) => this.#report(error, job),
       started: async (attempt) => {
         this.#running.add(attempt);
@@ -252,7 +252,7 @@ export class Consumer<Data, Result = unknown, Tx = unknown> implements AsyncIter
     )
       return;
     this.#isTaking = true;
-    afterTurn(this.#driver.clock, () => void this.#takeSome());
+    this.#driver.defer(() => void this.#takeSome());
   }
 
   async #takeSome(): Promise<void> {

@@ -1,17 +1,9 @@
 /** Batches the requests of one event loop turn into one command. */
 import { MAX_JOBS_PER_COMMAND } from "../../api/types/queue/limits.ts";
-import type { ClientRuntime } from "../driver.ts";
-
-type Clock = ClientRuntime["clock"];
-
-export function afterTurn(clock: Clock, run: () => void): void {
-  // Web pages have no setImmediate, by which the real clock defers.
-  if (clock.defer === undefined || !("setImmediate" in globalThis)) clock.setTimer(0, run);
-  else clock.defer(run);
-}
+import type { ClientDriver } from "../driver.ts";
 
 export class Gathered<Item, Answer> {
-  readonly #clock: Clock;
+  readonly #driver: ClientDriver;
   readonly #send: (items: readonly Item[]) => Promise<readonly Answer[]>;
   #open: {
     readonly items: Item[];
@@ -19,8 +11,8 @@ export class Gathered<Item, Answer> {
     readonly leave: () => void;
   } | null = null;
 
-  constructor(clock: Clock, send: (items: readonly Item[]) => Promise<readonly Answer[]>) {
-    this.#clock = clock;
+  constructor(driver: ClientDriver, send: (items: readonly Item[]) => Promise<readonly Answer[]>) {
+    this.#driver = driver;
     this.#send = send;
   }
 
@@ -29,7 +21,7 @@ export class Gathered<Item, Answer> {
       const items: Item[] = [];
       const { promise: answers, resolve } = deferred<readonly Answer[]>();
       this.#open = { items, answers, leave: () => resolve(this.#send(items)) };
-      afterTurn(this.#clock, () => this.flush());
+      this.#driver.defer(() => this.flush());
     }
     const { items, answers } = this.#open;
     const index = items.push(item) - 1;

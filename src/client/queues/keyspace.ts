@@ -73,9 +73,7 @@ export class QueueKeyspace<In, Out = In, Result = unknown, Tx = unknown> impleme
   constructor(remote: Remote, declared: Declared<In, Out, Result>) {
     this.#remote = remote;
     this.#declared = declared;
-    this.#states = new Gathered(remote.caller.driver.clock, (ids) =>
-      remote.read(queueCalls.states(ids), NEWEST),
-    );
+    this.#states = new Gathered(remote.caller.driver, (ids) => remote.read(queueCalls.states(ids), NEWEST));
   }
 
   /** The name of the queue's keyspace. */

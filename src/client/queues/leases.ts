@@ -33,7 +33,7 @@ export class Leases {
   constructor(remote: Remote, duration: Millis) {
     this.#clock = remote.caller.driver.clock;
     this.#duration = duration;
-    this.#renewals = new Gathered(this.#clock, (receipts) =>
+    this.#renewals = new Gathered(remote.caller.driver, (receipts) =>
       remote.write(queueCalls.renew(duration, receipts), { delivery: "at-least-once" }),
     );
   }

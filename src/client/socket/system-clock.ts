@@ -6,7 +6,8 @@ const MAX_TIMEOUT_MS = 2 ** 31 - 1;
 
 export const systemClock: ClientRuntime["clock"] = {
   now: () => performance.now(),
-  defer: (task) => void setImmediate(task),
+  // Web pages have no `setImmediate`.
+  defer: (task) => void (globalThis.setImmediate === undefined ? setTimeout(task, 0) : setImmediate(task)),
   setTimer(delay, fire) {
     let timeout: ReturnType<typeof setTimeout>;
     const arm = (left: number): void => {
