@@ -32,7 +32,7 @@ export type MigrationRequest =
   | { readonly type: "migration-start"; readonly name: string; readonly to: MigrationTarget }
   | { readonly type: "migration-cancel"; readonly name: string };
 
-/** Goes on from the replica at `node` though it may lack acknowledged writes (V9 in core/views.ts). */
+/** Continues a shard from the replica at `node`, although that may lack acknowledged writes (V9 in core/views.ts). */
 export interface Promotion {
   readonly type: "shard-promote";
   readonly name: string;
@@ -60,7 +60,7 @@ export type AdminRequest =
   | UserSet
   | UserDelete
   | QuarantineOrder
-  /** Of a proxy, about a service behind it. */
+  /** A proxy's report about a service behind it. */
   | Finding
   /** Nodes add themselves when they join; this removes one: its replicas move to other nodes. */
   | { readonly type: "node-remove"; readonly node: string }
@@ -88,7 +88,7 @@ export interface Verification {
   }[];
 }
 
-/** The `detail` of a `Verification` that is worth another try. */
+/** The `detail` of a `Verification` that should be retried. */
 export const LEADER_CHANGED = "its leader has changed";
 
 export type AdminResult =

@@ -70,7 +70,7 @@ export interface InSyncInfo<Node = NodeId> {
   readonly enough: number;
   /** With fewer replicas the shard takes no writes. */
   readonly minimum: number;
-  /** Of the configured replicas. */
+  /** A majority of the configured replicas. */
   readonly majority: number;
   /** Up, but left out: they cannot replicate with one of the others. */
   readonly barred: readonly Node[];

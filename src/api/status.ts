@@ -148,7 +148,7 @@ export interface NodeStatus {
 export interface HandoverStatus {
   readonly keyspace: string;
   readonly phase: string;
-  /** Of keys with its prefix. */
+  /** Whether keys with the keyspace's prefix can be written. */
   readonly takesWrites: boolean;
   /** Only on the node doing the work: the number of keys this attempt has processed. */
   readonly keys?: number;

@@ -8,12 +8,12 @@ import type { GroupId, NodeId } from "../core/ids.ts";
 import type { Ack, Millis } from "../core/machine.ts";
 import type { Site } from "../core/mesh.ts";
 import type { Reply } from "../core/reply.ts";
-import type { CommandName } from "../api/command-ids.ts";
+import type { CommandName } from "./command-ids.ts";
 import type { Seen } from "../core/seen.ts";
 import type { Envelope } from "./envelope.ts";
-import type { AdminResult } from "../api/admin.ts";
-import type { KeyspaceDeclaration, KeyspaceInfo } from "../api/keyspaces.ts";
-import type { WatchHandle, WatchListener, WatchOptions } from "../api/watch.ts";
+import type { AdminResult } from "./admin.ts";
+import type { KeyspaceDeclaration, KeyspaceInfo } from "./keyspaces.ts";
+import type { WatchHandle, WatchListener, WatchOptions } from "./watch.ts";
 import type { NumberedCall, TransactionMode, WatchedKey, WireOperation } from "./operation.ts";
 import type { ShardRequest } from "./request.ts";
 
@@ -75,8 +75,9 @@ export interface Topology {
   readonly nodes: readonly NodeId[];
   readonly keyspaces: readonly KeyspaceInfo[];
   readonly sites?: ReadonlyMap<NodeId, Site>;
+  /** The node that sent this topology. */
   readonly toldBy?: NodeId;
-  /** Tells clusters apart; older nodes do not say. */
+  /** Identifies the cluster. Older nodes omit it. */
   readonly cluster?: number;
   /** As in `WireTopology`. */
   readonly clusterVersion?: number | undefined;

@@ -20,6 +20,7 @@ import type { KeyspaceInfo, KeyspaceSpec, KeyspaceDeclaration } from "../api/key
 import { DEFAULT_HISTORY_LIMITS, type History } from "../data/engine/history.ts";
 import { Scheduler } from "../sim/scheduler.ts";
 import { SimulatedRandom } from "../sim/simulated-random.ts";
+import { type ClientOptions, type Database, type Keyspaces, openClient } from "./connect.ts";
 import { ClientDriver, type ClientRuntime } from "./driver.ts";
 import type { MachineOptions } from "./machine/machine.ts";
 import { FakeWatches } from "./watch/watches.testkit.ts";
@@ -215,6 +216,11 @@ export class FakeCluster {
       },
       random: this.random.fork("client"),
     };
+  }
+
+  /** Resolves only while time is `passing`. */
+  open<const K extends Keyspaces>(options: ClientOptions<K>): Promise<Database<K>> {
+    return openClient(this.connect(), this.runtime, options);
   }
 
   driver(options?: Partial<MachineOptions>): ClientDriver {

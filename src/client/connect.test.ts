@@ -5,7 +5,7 @@ import { counter, map, register, set } from "./keyspaces/declare.ts";
 import { list } from "./lists/declare.ts";
 
 const open = <const K extends Keyspaces>(cluster: FakeCluster, options: ClientOptions<K>) =>
-  passing(cluster, openClient(cluster.connect(), cluster.runtime, options));
+  passing(cluster, cluster.open(options));
 
 const refused = (code: string, ...words: readonly string[]) =>
   expect.objectContaining({
@@ -54,7 +54,7 @@ describe("opening", () => {
   test("two clients that ensure the same keyspace at once both open", async () => {
     const cluster = new FakeCluster(1, {});
     const options = { keyspaces: { hits: counter({ shards: 3 }) }, ensure: true };
-    const both = [1, 2].map(() => openClient(cluster.connect(), cluster.runtime, options));
+    const both = [1, 2].map(() => cluster.open(options));
     await passing(cluster, Promise.all(both));
     expect(cluster.topology().keyspaces).toHaveLength(1);
   });

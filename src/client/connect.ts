@@ -207,7 +207,7 @@ export async function openClient<const K extends Keyspaces = Record<never, never
     checkOptions(options, CLIENT_OPTIONS, transportOptions);
     checkOptions(options.machine, MACHINE_OPTIONS);
     refuseNames(Object.keys(keyspaces));
-    await opened(transport, driver, { declared: byClusterName(keyspaces), ensure, timeout });
+    await opened(driver, { declared: byClusterName(keyspaces), ensure, timeout });
     if (mesh === "proxy" && driver.nodes.length === 0)
       throw new KvorumError("contradiction", "The cluster has no proxies: start nodes with --mesh proxy.");
   } catch (error) {

@@ -6,7 +6,6 @@ import { unreachable } from "../core/assert.ts";
 import type { KvorumError } from "../core/errors.ts";
 import type { GroupId, NodeId } from "../core/ids.ts";
 import type { Clock, Random, TimerHandle } from "../core/world.ts";
-import type { WatchHandle } from "../api/watch.ts";
 import type { CallSpec } from "./machine/call.ts";
 import {
   ClientMachine,
@@ -19,6 +18,8 @@ import {
 import type { Outcome } from "./machine/outcome.ts";
 import type { ClientCommand, ClientTransport, Topology } from "../api/transport.ts";
 import { PendingMap } from "../core/pending-map.ts";
+import type { Millis } from "../core/machine.ts";
+import type { KeyspaceInfo } from "../api/keyspaces.ts";
 
 /** The client's clock and random source. Those of a `World` fit. */
 export interface ClientRuntime {
@@ -34,7 +35,7 @@ const CLOSE_GRACE_MS = 1_000;
 export class ClientDriver {
   readonly clock: ClientRuntime["clock"];
   readonly random: ClientRuntime["random"];
-  /** Exposed for channels, which do their own routing. */
+  /** Exposed for watches and channels, which do their own routing. */
   readonly transport: ClientTransport;
   readonly #machine: ClientMachine;
   readonly #listeners = new PendingMap<number, OutcomeListener>();
@@ -86,7 +87,7 @@ export class ClientDriver {
     this.#step({ type: "abort", id, why, keepsOutcome });
   }
 
-  /** The newest one; null before the first. */
+  /** The newest topology; null before the first. */
   get topology(): Topology | null {
     return this.#topology;
   }
@@ -103,9 +104,13 @@ export class ClientDriver {
     return () => this.#refusalListeners.delete(listener);
   }
 
-  /** Asks for the present topology. */
-  refresh(): void {
-    this.transport.refresh();
+  /** The keyspace as the newest topology describes it. */
+  keyspace(name: string): KeyspaceInfo | undefined {
+    return this.#topology?.keyspaces.find((keyspace) => keyspace.name === name);
+  }
+
+  sleep(delay: Millis): Promise<void> {
+    return new Promise((resolve) => void this.clock.setTimer(delay, resolve));
   }
 
   /** Runs the task once this turn of the event loop has handled all its input. */
@@ -118,7 +123,7 @@ export class ClientDriver {
     return this.#machine.groupOfKey(key);
   }
 
-  /** Those that the client may connect to at present. */
+  /** The nodes that the client may connect to at present. */
   get nodes(): readonly NodeId[] {
     return this.#machine.subset ?? this.#topology?.nodes ?? [];
   }
@@ -139,11 +144,6 @@ export class ClientDriver {
   onClose(listener: () => void): () => void {
     this.#closing.add(listener);
     return () => this.#closing.delete(listener);
-  }
-
-  /** Watches bypass the state machine and do their own routing. */
-  watch(...watch: Parameters<ClientTransport["watch"]>): WatchHandle {
-    return this.transport.watch(...watch);
   }
 
   close(): void {

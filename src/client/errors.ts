@@ -1,5 +1,7 @@
-/** Errors of the client that carry more than a code and a sentence. */
+/** Errors that several parts of the client raise. */
 import { KvorumError } from "../core/errors.ts";
+
+export const closedError = (): KvorumError => new KvorumError("aborted", "The client is closed.");
 
 /** A problem that a schema, a codec or the client found in a value. */
 export interface ValueIssue {
@@ -19,6 +21,9 @@ export class InvalidValueError extends KvorumError {
     this.issues = issues;
   }
 }
+
+export const invalidValue = (message: string, path: readonly PropertyKey[] = []): InvalidValueError =>
+  new InvalidValueError([{ path, message }]);
 
 function sentenceOf({ path, message }: ValueIssue): string {
   const sentence = /[.!?]$/.test(message) ? message : `${message}.`;

@@ -53,7 +53,7 @@ export type { UpdateOptions, Updater } from "./keyspaces/update.ts";
 export type { Channel } from "./channels/channel.ts";
 export { channel, type ChannelOf, type ChannelOptions, type ChannelOrder } from "./channels/declare.ts";
 export type { ChannelEvent, SubscribeOptions, Subscription } from "./channels/subscription.ts";
-export { election, ephemeral, lock } from "./locks/descriptors.ts";
+export { election, ephemeral, lock } from "./locks/declare.ts";
 export type { ElectionKeyspace, Leader, Leadership } from "./locks/election-keyspace.ts";
 export type { EphemeralChange, EphemeralKeyspace, EphemeralOptions } from "./locks/ephemeral-keyspace.ts";
 export type { LeaseOptions } from "./locks/leases.ts";

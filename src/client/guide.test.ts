@@ -18,7 +18,7 @@ import {
   KvorumError,
   list,
   map,
-  openClient,
+  type Database,
   register,
   richJson,
   set,
@@ -39,14 +39,14 @@ const source = readFileSync(new URL(import.meta.url), "utf8");
 /** Runs a story of the guide on a cluster in virtual time. */
 async function told<T>(story: (connect: Connect, cluster: FakeCluster) => Promise<T>): Promise<T> {
   const cluster = new FakeCluster(1, {});
-  const connect: Connect = (_address, options) => openClient(cluster.connect(), cluster.runtime, options);
+  const connect: Connect = (_address, options) => cluster.open(options);
   return passing(cluster, story(connect, cluster));
 }
 
 type Connect = <const K extends Keyspaces>(
   address: string,
   options: ClientOptions<K>,
-) => ReturnType<typeof openClient<K>>;
+) => Promise<Database<K>>;
 
 test("every block of the guide that is no whole program stands in this file", () => {
   const page = readFileSync(new URL("../../docs/CLIENT.md", import.meta.url), "utf8");

@@ -7,7 +7,7 @@ import type { Millis } from "../core/machine.ts";
 import type { TimerHandle } from "../core/world.ts";
 import { type Declarations, drift, isServed, missing } from "./catalog.ts";
 import type { ClientDriver } from "./driver.ts";
-import type { ClientTransport, Topology } from "../api/transport.ts";
+import type { Topology } from "../api/transport.ts";
 import type { KeyspaceDeclaration } from "../api/keyspaces.ts";
 
 /** How often the topology is asked for while something is waited for. */
@@ -21,7 +21,6 @@ export interface OpeningOptions {
 
 /** Rejects with a definite error, except where it is unknown whether a keyspace was created. */
 export async function opened(
-  transport: ClientTransport,
   driver: ClientDriver,
   { declared: all, ensure, timeout }: OpeningOptions,
 ): Promise<void> {
@@ -38,7 +37,7 @@ export async function opened(
       `The cluster does not have ${names}, or this user may not read them, and ensure is not set.`,
     );
   }
-  await Promise.all(wanted.map((definition) => create(transport, driver, definition, deadline)));
+  await Promise.all(wanted.map((definition) => create(driver, definition, deadline)));
   const isReady = (topology: Topology): boolean =>
     missing(declared, topology).length === 0 && isServed(declared, topology);
   // Another client may have been faster, with other options.
@@ -61,7 +60,7 @@ function topologyWhere(
     let timer: TimerHandle | null = null;
     const stop = (): void => {
       stopListening();
-      stopMinding();
+      stopOnRefusal();
       timer?.cancel();
     };
     const take = (topology: Topology): void => {
@@ -71,7 +70,7 @@ function topologyWhere(
     };
     const stopListening = driver.onTopology(take);
     // One node's refusal matters only while no other has let the client in.
-    const stopMinding = driver.onRefused((error) => {
+    const stopOnRefusal = driver.onRefused((error) => {
       if (driver.topology !== null) return;
       stop();
       reject(error);
@@ -84,7 +83,7 @@ function topologyWhere(
           reject(new KvorumError(otherwise));
           return;
         }
-        driver.refresh();
+        driver.transport.refresh();
         poll();
       });
     };
@@ -95,8 +94,7 @@ function topologyWhere(
 
 /** Retries until success, refusal or the deadline. An existing keyspace counts as success. */
 function create(
-  transport: ClientTransport,
-  { clock }: ClientDriver,
+  { clock, transport }: ClientDriver,
   definition: KeyspaceDeclaration,
   deadline: Millis,
 ): Promise<void> {
@@ -120,7 +118,7 @@ function create(
           code,
           `The keyspace "${definition.name}" was not created: ${result.message}`,
         );
-        if (isWorthAnother(error)) {
+        if (isWorthRetrying(error)) {
           if (!error.definite) last = error;
           clock.setTimer(POLL_MS, attempt);
           return;
@@ -133,7 +131,7 @@ function create(
   });
 }
 
-const PASSING: ReadonlySet<ErrorCode> = new Set([
+const TRANSIENT: ReadonlySet<ErrorCode> = new Set([
   "not-leader",
   "no-leader",
   "overwritten",
@@ -142,4 +140,4 @@ const PASSING: ReadonlySet<ErrorCode> = new Set([
   "unreachable",
 ]);
 
-const isWorthAnother = ({ code, definite }: KvorumError): boolean => !definite || PASSING.has(code);
+const isWorthRetrying = ({ code, definite }: KvorumError): boolean => !definite || TRANSIENT.has(code);

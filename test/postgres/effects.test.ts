@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import type { PoolClient } from "pg";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { lock as locks, queue } from "../../src/client/index.ts";
-import { deferred } from "../../src/client/queues/gathered.ts";
+import { deferred } from "../../src/client/queues/batcher.ts";
 import { Fences, Inbox, Outbox } from "../../src/client/postgres/index.ts";
 import { extent } from "../extent.ts";
 import { lacksPostgres, range, useStores } from "./stores.testkit.ts";

@@ -4,7 +4,7 @@ import { Pool, type QueryConfig } from "pg";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { z } from "zod";
 import { queue } from "../../src/client/index.ts";
-import { deferred } from "../../src/client/queues/gathered.ts";
+import { deferred } from "../../src/client/queues/batcher.ts";
 import type { Destination } from "../../src/client/postgres/delivery.ts";
 import { Fences, Inbox, Outbox, type RelayOptions } from "../../src/client/postgres/index.ts";
 import { extent } from "../extent.ts";

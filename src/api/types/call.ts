@@ -49,7 +49,7 @@ function encoded(word: Word): Uint8Array {
   return new TextEncoder().encode(text);
 }
 
-/** Appends those that are given: a flag by its name, the others with their values. */
+/** Appends the options that are set: a flag by its name, the others with their values. */
 export function withOptions(
   words: Word[],
   options: Readonly<Record<string, Word | boolean | null | undefined>>,
@@ -62,6 +62,6 @@ export function withOptions(
   return words;
 }
 
-/** Computed durations have fractions. */
+/** Rounds a duration up, since commands take whole milliseconds. */
 export const whole = (ms: number | undefined): number | undefined =>
   typeof ms === "number" ? Math.ceil(ms) : ms;

@@ -185,17 +185,16 @@ export function decodeClientMessage<Operation>(
   readOperation: (reader: ByteReader) => Operation,
 ): ClientMessage<Operation> {
   const reader = new ByteReader(frame);
-  const kind = reader.u8();
-  const message = decodeClient(reader, kind, readOperation);
+  const message = decodeClient(reader, readOperation);
   reader.end();
   return message;
 }
 
 function decodeClient<Operation>(
   reader: ByteReader,
-  kind: number,
   readOperation: (reader: ByteReader) => Operation,
 ): ClientMessage<Operation> {
+  const kind = reader.u8();
   switch (kind) {
     case CLIENT.request:
       return { type: "request", request: decodeRequest(reader, readOperation) };
@@ -276,13 +275,13 @@ export function encodeNodeMessage(message: NodeMessage): Uint8Array {
 /** Throws `CodecError` on anything malformed. */
 export function decodeNodeMessage(frame: Uint8Array): NodeMessage {
   const reader = new ByteReader(frame);
-  const kind = reader.u8();
-  const message = decodeNode(reader, kind);
+  const message = decodeNode(reader);
   reader.end();
   return message;
 }
 
-function decodeNode(reader: ByteReader, kind: number): NodeMessage {
+function decodeNode(reader: ByteReader): NodeMessage {
+  const kind = reader.u8();
   switch (kind) {
     case NODE.reply: {
       const id = reader.varint();

@@ -1,7 +1,7 @@
 import { getEventListeners } from "node:events";
 import { expect, test } from "vitest";
 import { FakeCluster, passing } from "../cluster.testkit.ts";
-import { list, lock, openClient, queue, register } from "../index.ts";
+import { list, lock, queue, register } from "../index.ts";
 
 const keyspaces = { locks: lock(), jobs: queue<number>(), names: register<string>(), lines: list<number>() };
 
@@ -9,7 +9,7 @@ test("all calls with one signal share a listener, which goes with the last, and 
   const cluster = new FakeCluster(1, {});
   const sleep = (ms: number) => new Promise<void>((done) => void cluster.runtime.clock.setTimer(ms, done));
   const story = async (): Promise<void> => {
-    const db = await openClient(cluster.connect(), cluster.runtime, { keyspaces, ensure: true });
+    const db = await cluster.open({ keyspaces, ensure: true });
     const stop = new AbortController();
     const { signal } = stop;
     const listeners = (): number => getEventListeners(signal, "abort").length;

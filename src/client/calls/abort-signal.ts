@@ -1,4 +1,5 @@
 /** Abort signals: portable types, and one shared listener per signal. */
+import { KvorumError } from "../../core/errors.ts";
 
 /** The part of an `AbortSignal` that is used, for projects with the types of neither Node nor browsers. */
 export interface AbortSignalLike {
@@ -20,6 +21,9 @@ export type RealAbortSignal = typeof globalThis extends { AbortSignal: { prototy
 export function abortReason({ reason }: AbortSignalLike): string {
   return reason instanceof Error ? reason.message : `The caller aborted: ${String(reason)}`;
 }
+
+export const abortError = (signal: AbortSignalLike): KvorumError =>
+  new KvorumError("aborted", abortReason(signal));
 
 interface Subscription {
   readonly listeners: Set<() => void>;

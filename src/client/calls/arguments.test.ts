@@ -3,7 +3,7 @@ import { afterEach, describe, expect, test, vi } from "vitest";
 import { FakeCluster, passing } from "../cluster.testkit.ts";
 import * as kvorum from "../index.ts";
 
-const { counter, election, ephemeral, ledger, list, lock, map, openClient, queue, register } = kvorum;
+const { counter, election, ephemeral, ledger, list, lock, map, queue, register } = kvorum;
 const { set, sortedSet, stream, text } = kvorum;
 
 async function story() {
@@ -23,10 +23,7 @@ async function story() {
     online: ephemeral<string>(),
     jobs: queue<string>(),
   };
-  const db = await passing(
-    cluster,
-    openClient(cluster.connect(), cluster.runtime, { keyspaces, ensure: true }),
-  );
+  const db = await passing(cluster, cluster.open({ keyspaces, ensure: true }));
   cluster.seen.length = 0;
   return { cluster, db };
 }
@@ -120,8 +117,7 @@ describe("names", () => {
     );
     expect(db.userProfiles.name).toBe("user-profiles");
     expect(cluster.value("user-profiles", "user-profiles:ada")).toBe('"v"');
-    const open = (keyspaces: kvorum.Keyspaces) =>
-      passing(cluster, openClient(cluster.connect(), cluster.runtime, { keyspaces } as object));
+    const open = (keyspaces: kvorum.Keyspaces) => passing(cluster, cluster.open({ keyspaces } as object));
     await expect(open({ userProfiles: register({ shards: 7 }) })).rejects.toThrow("user-profiles has shards");
     await expect(open({ userProfiles: register(), "user-profiles": counter() })).rejects.toThrow("are both");
   });
@@ -184,7 +180,7 @@ describe("options", () => {
     }
     await expect(setting(db, "EX" as never)).rejects.toThrow("Options are an object");
     expect(cluster.seen).toEqual([]);
-    const opening = openClient(cluster.connect(), cluster.runtime, { keyspace: {} } as object);
+    const opening = cluster.open({ keyspace: {} } as object);
     await expect(opening).rejects.toThrow("did you mean keyspaces?");
   });
 

@@ -34,7 +34,7 @@ const OF_OTHER_CALLS = new Set(
  * call next to one of this call also only warns: several calls may share the object.
  */
 export function checkOptions(options: unknown, known: AnyOptionNames, alsoKnown = known): void {
-  // Also `false` and 0, as of `isTemporary && { expiresIn }`.
+  // Also skips `false` and 0, which `isTemporary && { expiresIn }` yields.
   if (options) check(options, known, alsoKnown, true);
 }
 

@@ -139,7 +139,7 @@ export const WRITE_OPTIONS: OptionNames<WriteOptions & OfQuorum & OfAck> = {
 export const LIFETIME_WORDS =
   "ttl ex px exAt pxAt expire expires expiry expiration expirationTtl expireAt expiresAt expireAfter maxAge lifetime";
 
-/** Of a write that stores a value and takes no lifetime. */
+/** For writes that store a value and take no lifetime: points to `expire()`. */
 export const NO_LIFETIME = { "expire()": LIFETIME_WORDS };
 
 /** Leaves out the members that are undefined, which optional properties do not admit. */

@@ -1,7 +1,7 @@
 /** The conversions of replies that throw the client's own errors. */
 import { Failure, type Reply } from "../../core/reply.ts";
 import { bigintOf } from "../../api/types/replies.ts";
-import { InvalidValueError } from "../errors.ts";
+import { invalidValue } from "../errors.ts";
 import { refusalError } from "../machine/outcome.ts";
 
 /** Throws the error of a command that was refused inside a transaction. */
@@ -19,5 +19,5 @@ export function exactNumber(integer: bigint): number {
   const number = Number(integer);
   if (Number.isSafeInteger(number)) return number;
   const message = `${integer} is beyond 2^53: a JavaScript number cannot hold it exactly, a bigint can (counter({ bigint: true }), map({ codec: bigint() })).`;
-  throw new InvalidValueError([{ path: [], message }]);
+  throw invalidValue(message);
 }

@@ -25,7 +25,7 @@ export class Channel<In, Out = In> {
   readonly #values: Values<In, Out>;
   readonly #topic: string | undefined;
 
-  /** `prefix`: that of the guarantee. */
+  /** `prefix` selects the guarantee, such as `causal:`. */
   constructor(caller: Caller, prefix: string, declared: string, values: Values<In, Out>, topic?: string) {
     this.name = prefix + declared + (topic === undefined ? "" : `:${topic}`);
     this.#caller = caller;

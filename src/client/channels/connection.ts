@@ -24,6 +24,7 @@ import {
 } from "../../api/wire/channel-messages.ts";
 import type { ClientDriver } from "../driver.ts";
 import type { ChannelLink } from "../../api/transport.ts";
+import { closedError } from "../errors.ts";
 
 export type Answer = Exclude<ChannelNotice, { readonly type: "closing" }>;
 
@@ -49,8 +50,6 @@ export function connectionOf(driver: ClientDriver): ChannelConnection {
   CONNECTIONS.set(driver, connection);
   return connection;
 }
-
-export const closedError = (): KvorumError => new KvorumError("aborted", "The client is closed.");
 
 export class ChannelConnection {
   readonly driver: ClientDriver;
@@ -118,7 +117,7 @@ export class ChannelConnection {
       this.#fail(new KvorumError("bad-request", "This client's transport does not carry channels."));
     else if ((topology?.clusterVersion ?? 0) < CHANNELS_VERSION) {
       this.#tooOldSince ??= clock.now();
-      this.driver.refresh();
+      this.driver.transport.refresh();
       if (clock.now() - this.#tooOldSince < UPGRADE_GRACE_MS) this.#openAfter(UPGRADE_GRACE_MS / 10);
       else this.#fail(new KvorumError("upgrade-pending", TOO_OLD));
     } else if (node === null) this.#lose(false);
@@ -151,7 +150,7 @@ export class ChannelConnection {
   #onOpen(link: ChannelLink): void {
     this.#link = link;
     this.#tooOldSince = null;
-    for (const user of this.#present()) user.onOpen();
+    for (const user of this.#copyOfUsers()) user.onOpen();
   }
 
   #onNotice(bytes: Uint8Array): void {
@@ -180,9 +179,9 @@ export class ChannelConnection {
   #lose(isOrderly: boolean): void {
     this.#drop();
     if (this.#node !== null) this.#avoid.add(this.#node);
-    this.driver.refresh();
+    this.driver.transport.refresh();
     this.#openAfter(pauseAfter(++this.#failures, BACKOFF, this.driver.random.next()));
-    for (const user of this.#present()) user.onLost(isOrderly);
+    for (const user of this.#copyOfUsers()) user.onLost(isOrderly);
   }
 
   #drop(): void {
@@ -195,11 +194,11 @@ export class ChannelConnection {
   #fail(error: KvorumError): void {
     this.#isIdle = true;
     this.#tooOldSince = null;
-    for (const user of this.#present()) user.onFailed(error);
+    for (const user of this.#copyOfUsers()) user.onFailed(error);
   }
 
-  /** A copy, since users register anew while they are told. */
-  #present(): ReadonlySet<ConnectionUser> {
+  /** A copy of the users, since their callbacks may register again. */
+  #copyOfUsers(): ReadonlySet<ConnectionUser> {
     return new Set(this.#users.values());
   }
 }

@@ -10,9 +10,10 @@ import { type ErrorCode, KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { TimerHandle } from "../../core/world.ts";
 import { MAX_LIST_LENGTH, type MessagePosition, type Refusal } from "../../api/wire/channel-messages.ts";
-import { abortReason, type AbortSignalLike, onAbort } from "../calls/abort-signal.ts";
+import { abortError, type AbortSignalLike, onAbort } from "../calls/abort-signal.ts";
 import { MAX_TIMEOUT_MS } from "../calls/caller.ts";
-import { type Answer, type ChannelConnection, closedError, type ConnectionUser } from "./connection.ts";
+import { type Answer, type ChannelConnection, type ConnectionUser } from "./connection.ts";
+import { closedError } from "../errors.ts";
 
 interface Pending {
   readonly channel: Uint8Array;
@@ -88,9 +89,7 @@ class Publisher implements ConnectionUser {
           if (this.#batch === null) queueMicrotask(() => this.#send());
         },
       };
-      const stopListening = onAbort(signal, () =>
-        this.#cancel(pending, new KvorumError("aborted", abortReason(signal!))),
-      );
+      const stopListening = onAbort(signal, () => this.#cancel(pending, abortError(signal!)));
       const { clock } = this.#connection.driver;
       const timer =
         refusal === null ? clock.setTimer(timeout, () => pending.settle(this.#timedOut(pending))) : null;
@@ -158,7 +157,7 @@ class Publisher implements ConnectionUser {
 
   #refuse(timeout: Millis, signal: AbortSignalLike | undefined): KvorumError | null {
     if (this.#connection.driver.closed) return closedError();
-    if (signal?.aborted === true) return new KvorumError("aborted", abortReason(signal));
+    if (signal?.aborted === true) return abortError(signal);
     if (!(timeout > 0 && timeout <= MAX_TIMEOUT_MS))
       return new KvorumError("bad-request", `A timeout must be above 0 and at most ${MAX_TIMEOUT_MS} ms.`);
     if (this.#pending.size < MAX_PENDING && this.#bytes < MAX_PENDING_BYTES) return null;

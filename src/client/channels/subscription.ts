@@ -3,16 +3,10 @@ import { pauseAfter } from "../../core/backoff.ts";
 import { KvorumError, mayPass } from "../../core/errors.ts";
 import type { TimerHandle } from "../../core/world.ts";
 import type { MessagePosition, Publication, Refusal } from "../../api/wire/channel-messages.ts";
-import { abortReason, type AbortSignalLike, onAbort } from "../calls/abort-signal.ts";
-import { InvalidValueError } from "../errors.ts";
+import { abortError, type AbortSignalLike, onAbort } from "../calls/abort-signal.ts";
+import { closedError, InvalidValueError } from "../errors.ts";
 import { Queue, type Queued } from "../machine/queue.ts";
-import {
-  type Answer,
-  BACKOFF,
-  type ChannelConnection,
-  closedError,
-  type ConnectionUser,
-} from "./connection.ts";
+import { type Answer, BACKOFF, type ChannelConnection, type ConnectionUser } from "./connection.ts";
 
 export interface SubscribeOptions {
   /** Subscribes to the matching topics instead of the channel itself. As in Redis: `*`, `?`, `[a-z]`. */
@@ -86,7 +80,7 @@ export class Subscription<T> implements AsyncIterableIterator<ChannelEvent<T>, u
   #gap: GapReason = "interrupted";
   /** Thrown once, after the buffered events. */
   #error: KvorumError | null = null;
-  /** Of reliable channels, by origin: the last message that was heard. */
+  /** For reliable channels: the last message received from each origin. */
   readonly #heard = new Map<string, { readonly number: number; readonly at: number }>();
   #id = 0;
   #failures = 0;
@@ -114,7 +108,7 @@ export class Subscription<T> implements AsyncIterableIterator<ChannelEvent<T>, u
     this.#connection = connection;
     this.#source = source;
     this.#limit = bufferBytes;
-    const abort = (): void => this.#discard(new KvorumError("aborted", abortReason(signal!)));
+    const abort = (): void => this.#discard(abortError(signal!));
     if (connection.driver.closed) this.#stop(closedError());
     else if (signal?.aborted === true) abort();
     else {

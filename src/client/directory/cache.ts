@@ -38,7 +38,7 @@ export class OwnerCache {
     return this.#found.get(key)?.owners;
   }
 
-  /** Asks the directory in any case. */
+  /** Looks the key up in the directory, bypassing the cache. */
   async fetch(key: string): Promise<readonly Owner[]> {
     const asking = this.#asking.get(key) ?? { count: 0, changed: 0 };
     this.#asking.set(key, asking);
@@ -53,7 +53,7 @@ export class OwnerCache {
     }
   }
 
-  /** Takes in all changes up to now. */
+  /** Applies all of the directory's changes up to now. */
   async catchUp(): Promise<void> {
     while (this.#found.size > 0) {
       const from = this.#cursor;

@@ -158,10 +158,7 @@ export class Directory {
         else if (owner === undefined ? !mayFindOwner(error) : !unreachable(error)) throw error;
         if (!(driver.clock.now() < deadline) || driver.closed) throw error;
       }
-      if (attempt > 0)
-        await new Promise<void>((resolve) =>
-          driver.clock.setTimer(Math.min(RETRY_MS, 10 * attempt), resolve),
-        );
+      if (attempt > 0) await driver.sleep(Math.min(RETRY_MS, 10 * attempt));
     }
   }
 

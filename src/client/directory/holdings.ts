@@ -45,7 +45,7 @@ export interface Holding {
 
 export interface Service {
   acquire(holding: Holding, done: (succeeded: boolean) => void): void;
-  /** Once after each `acquire` that succeeded. */
+  /** Called once after each successful `acquire`. */
   release(holding: Holding, done: (state: Uint8Array | undefined) => void): void;
   onStopped(holding: Holding): void;
   /** The key is held now, or has left. */

@@ -32,7 +32,7 @@ export function checkKey(key: string): void {
 
 export class Lookups {
   readonly #remote: Remote;
-  /** Not sent yet, so that every answer is newer than its question. */
+  /** Keys not sent yet. A caller joins only these, so that its answer is read after its call. */
   readonly #waiting = new Map<string, Asked>();
   #senders = 0;
 
@@ -40,7 +40,7 @@ export class Lookups {
     this.#remote = remote;
   }
 
-  /** With at least one owner. */
+  /** Resolves with at least one owner, which the directory assigns if needed. */
   ask(key: string): Promise<Found> {
     const known = this.#waiting.get(key);
     if (known !== undefined) return known.promise;
@@ -81,7 +81,7 @@ export class Lookups {
     this.#senders--;
   }
 
-  /** Leaves those in the batch that have no owner. */
+  /** Resolves the keys that have an owner, and leaves the others in the batch. */
   async #resolve(batch: Map<string, Asked>, how: "owners" | "lookup"): Promise<void> {
     const call = how === "lookup" ? directoryCalls.lookup : directoryCalls.owners;
     const { version, keys } = await this.#remote.ask(call([...batch.keys()]));

@@ -21,6 +21,7 @@ import { type Holding, Holdings, type Service } from "./holdings.ts";
 import { type Remote, RETRY_MS } from "./remote.ts";
 import { type LeaseTimes, ServerLease } from "./server-lease.ts";
 import { ownersNeeded, type Period, Usage } from "./usage.ts";
+import { closedError } from "../errors.ts";
 
 export interface HotKeys {
   /** Requests per second and owner beyond which a key gets more owners. */
@@ -87,7 +88,7 @@ export class Member {
     this.#join(driver.clock.now() + timeout);
     if (this.#phase === "over") return;
     this.#forgetClient = driver.onClose(() => {
-      this.close(new KvorumError("aborted", "The client is closed."));
+      this.close(closedError());
       if (this.#lease === null) return;
       const { name, rest } = directoryCalls.leave(this.#lease.id);
       driver.sendRelease({ name, args: [key, ...rest] });

@@ -6,6 +6,7 @@ import type { Millis } from "../../core/machine.ts";
 import type { DirectoryCall } from "../../api/types/directory/calls.ts";
 import type { ClientDriver } from "../driver.ts";
 import { encodeText } from "../schema/codec.ts";
+import { plainCall } from "../machine/call.ts";
 
 export type Result<R> =
   | { readonly ok: true; readonly value: R }
@@ -34,8 +35,7 @@ export class Remote {
   }
 
   get maxValueBytes(): number {
-    const own = this.#keyspace;
-    return this.driver.topology?.keyspaces.find(({ name }) => name === own)?.limits.maxValueBytes ?? Infinity;
+    return this.driver.keyspace(this.#keyspace)?.limits.maxValueBytes ?? Infinity;
   }
 
   send<R>(
@@ -43,21 +43,17 @@ export class Remote {
     done: (result: Result<R>) => void,
     timeout = this.timeout,
   ): void {
-    this.driver.submit(
+    const call = plainCall(
+      { kind: "keys", keyspace: this.#keyspace, keys: [this.key] },
+      { name, args: [this.key, ...rest] },
       {
-        target: { kind: "keys", keyspace: this.#keyspace, keys: [this.key] },
-        operation: { kind: "command", name, args: [this.key, ...rest] },
         write: kind !== "read",
         repetition: kind === "once" ? "exactly-once" : "read",
-        consistency: "linearizable",
-        idempotency: null,
-        maxStaleness: null,
-        quorum: null,
-        ack: null,
-        hedgeAfter: null,
         deadline: this.driver.clock.now() + timeout,
       },
-      (outcome) => done(outcome.ok ? { ok: true, value: decode(outcome.reply) } : outcome),
+    );
+    this.driver.submit(call, (outcome) =>
+      done(outcome.ok ? { ok: true, value: decode(outcome.reply) } : outcome),
     );
   }
 

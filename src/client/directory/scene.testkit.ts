@@ -1,24 +1,19 @@
 /** Servers and clients of one directory, on whole nodes in virtual time. */
-import { Story } from "../../sim/stories.testkit.ts";
-import { ClientClock } from "../../sim/typed/client-clock.ts";
-import { NO_CLIENT_FAULTS } from "../../sim/typed/client-network.ts";
-import { SimulatedClientTransport } from "../../sim/typed/simulated-client-transport.ts";
 import { passing } from "../cluster.testkit.ts";
 import {
   counter,
   directories,
   type Directory,
   KvorumError,
-  openClient,
   type ServeHandlers,
   type ServeOptions,
 } from "../index.ts";
+import { ClientStory } from "../simulated.testkit.ts";
 
 export const TTL = 3000;
 
-export class Scene extends Story {
+export class Scene extends ClientStory {
   readonly #reachable = new Map<string, (key: string) => Promise<number>>();
-  #clients = 0;
 
   static play(story: (scene: Scene) => Promise<void>): () => Promise<void> {
     return () => {
@@ -30,11 +25,8 @@ export class Scene extends Story {
   }
 
   async connect(zone?: string) {
-    const process = new ClientClock(this.cluster.scheduler);
-    const random = this.cluster.random.fork(`client ${++this.#clients}`);
-    const transport = new SimulatedClientTransport(this.cluster, random, NO_CLIENT_FAULTS, process);
     const options = { keyspaces: { counts: counter() }, directories, ...(zone && { zone }) };
-    const db = await openClient(transport, { clock: process, random }, options);
+    const { db, process, transport } = await this.open(options);
     return { db, rooms: db.directory("rooms"), process, transport };
   }
 
@@ -78,16 +70,6 @@ export class Scene extends Story {
 
   visit(rooms: Directory, key: string): Promise<number> {
     return rooms.route(key, ({ url }) => this.send(url, key));
-  }
-
-  sleep(milliseconds: number): Promise<void> {
-    return new Promise((resolve) => this.cluster.scheduler.after(milliseconds, resolve));
-  }
-
-  async timed(promise: Promise<unknown>): Promise<number> {
-    const began = this.cluster.scheduler.now();
-    await promise;
-    return this.cluster.scheduler.now() - began;
   }
 }
 

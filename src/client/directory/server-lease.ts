@@ -5,12 +5,10 @@
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { TimerHandle } from "../../core/world.ts";
-import type { Renewal } from "../../api/types/directory/calls.ts";
+import type { DirectoryCall, Release, Renewal } from "../../api/types/directory/calls.ts";
 import * as directoryCalls from "../../api/types/directory/calls.ts";
-import type { DirectoryCall } from "../../api/types/directory/calls.ts";
 import { BATCH, BATCH_BYTES, MAX_BACKLOG } from "../../api/types/directory/limits.ts";
 import type { Lease, Orders } from "../../api/types/directory/replies.ts";
-import type { Release } from "../../api/types/directory/calls.ts";
 import { renewalPeriod } from "../../api/types/lock/limits.ts";
 import { isTransient } from "../watch/waiting.ts";
 import { PACE_MS, Poller } from "./poller.ts";
@@ -30,7 +28,7 @@ type Heartbeat = Omit<Renewal, "lease" | "seen">;
 interface Listener {
   /** Called once per period for the contents of the renewal. */
   heartbeat(): Heartbeat;
-  /** No more are fetched until it calls back. */
+  /** No further orders are fetched until `obeyed` is called. */
   onOrders(orders: Orders, obeyed: () => void): void;
   /** The directory has these releases, and more may follow. */
   onReleased(keys: readonly string[]): void;
@@ -39,14 +37,14 @@ interface Listener {
 
 export class ServerLease {
   readonly id: number;
-  /** It has orders that the listener is yet to get. */
+  /** True while the receipt of orders is being confirmed, before the listener gets them. */
   confirming = false;
   readonly #remote: Remote;
   readonly #times: LeaseTimes;
   readonly #listener: Listener;
   readonly #poller: Poller;
   readonly #timers = new Set<TimerHandle>();
-  /** Until the directory has confirmed them. */
+  /** Releases that the directory has not confirmed yet. */
   readonly #releases: { readonly key: string; readonly release: Release }[] = [];
   #over = false;
   #validUntil: Millis = -Infinity;
@@ -95,7 +93,7 @@ export class ServerLease {
     this.#unconfirmed = 0;
     const call = directoryCalls.renew({ ...heartbeat, lease: this.id, seen: this.#cursor });
     // Short enough for a second attempt within the lease.
-    this.#insist(call, Math.min(this.#remote.timeout, this.#times.ttl / 3), (granted, sentAt) => {
+    this.#sendWhileHeld(call, Math.min(this.#remote.timeout, this.#times.ttl / 3), (granted, sentAt) => {
       this.#extend(granted, sentAt);
       then?.(sentAt);
     });
@@ -105,7 +103,7 @@ export class ServerLease {
     if (this.#releases.push({ key, release }) === 1) this.#remote.driver.defer(() => this.#sendReleases());
   }
 
-  /** The directory is not told. */
+  /** Stops renewing and polling, without telling the directory. */
   end(): void {
     this.#over = true;
     this.#poller.stop();
@@ -129,7 +127,7 @@ export class ServerLease {
   }
 
   #poll(again: (after: Millis) => void): void {
-    this.#insist(directoryCalls.orders(this.id, this.#cursor), this.#remote.timeout, (reply) => {
+    this.#sendWhileHeld(directoryCalls.orders(this.id, this.#cursor), this.#remote.timeout, (reply) => {
       const { cursor, orders, dueIn } = reply;
       this.#cursor = cursor;
       this.#unconfirmed += orders.length;
@@ -154,7 +152,7 @@ export class ServerLease {
       if (batch.length === BATCH || (batch.length > 0 && bytes > BATCH_BYTES)) break;
       batch.push(release);
     }
-    this.#insist(directoryCalls.release(this.id, batch), this.#remote.timeout, ({ backlog }) => {
+    this.#sendWhileHeld(directoryCalls.release(this.id, batch), this.#remote.timeout, ({ backlog }) => {
       if (backlog > MAX_BACKLOG) this.#holdBack(backlog);
       const done = this.#releases.splice(0, batch.length);
       if (this.#releases.length > 0) this.#sendReleases();
@@ -162,7 +160,7 @@ export class ServerLease {
     });
   }
 
-  /** Never for so long that the directory would take the drain for stalled. */
+  /** Pauses a drain, but never for so long that the directory would consider it stalled. */
   #holdBack(backlog: number): void {
     const pause = Math.min(this.#times.handover / 4, (backlog - MAX_BACKLOG) * PAUSE_PER_ORDER_MS);
     this.#pauses++;
@@ -173,7 +171,7 @@ export class ServerLease {
   }
 
   /** Repeats the call for as long as the lease holds, and calls back only while it does. */
-  #insist<R>(call: DirectoryCall<R>, timeout: Millis, then: (value: R, sentAt: Millis) => void): void {
+  #sendWhileHeld<R>(call: DirectoryCall<R>, timeout: Millis, then: (value: R, sentAt: Millis) => void): void {
     if (!this.isHeld()) return;
     const sentAt = this.#now();
     this.#remote.send(
@@ -182,7 +180,7 @@ export class ServerLease {
         if (!this.isHeld()) return;
         if (result.ok) then(result.value, sentAt);
         else if (isTransient(result.error))
-          this.#at(sentAt + RETRY_MS, () => this.#insist(call, timeout, then));
+          this.#at(sentAt + RETRY_MS, () => this.#sendWhileHeld(call, timeout, then));
         else this.#lose(result.error);
       },
       timeout,

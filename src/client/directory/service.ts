@@ -41,7 +41,7 @@ export interface ServeOptions<State = unknown> {
   readonly idle?: Millis;
   /** Allows keys with several owners: on request, or also by themselves when they are hot. */
   readonly share?: boolean | HotKeys;
-  /** Of states. Default: a `Uint8Array` as bytes, anything else as JSON. */
+  /** Encodes the states that are handed over. Default: a `Uint8Array` as bytes, anything else as JSON. */
   readonly codec?: Codec<State>;
 }
 

@@ -4,7 +4,7 @@ import { Failure, type Reply } from "../../core/reply.ts";
 import type { WatchedKey } from "../../api/operation.ts";
 import type { Caller } from "../calls/caller.ts";
 import type { Operation } from "../calls/operation.ts";
-import type { WriteOptions } from "../calls/options.ts";
+import { definedOf, type WriteOptions } from "../calls/options.ts";
 import { numberOf } from "../calls/replies.ts";
 import { BatchError } from "../errors.ts";
 import { refusalError } from "../machine/outcome.ts";
@@ -58,10 +58,6 @@ export async function watchedBy(
   versions: BatchOptions["ifVersions"] = {},
   { timeout, signal, idempotencyKey }: WriteOptions,
 ): Promise<readonly WatchedKey[] | null> {
-  const options = {
-    ...(timeout === undefined ? {} : { timeout }),
-    ...(signal === undefined ? {} : { signal }),
-  };
   if (idempotencyKey !== undefined && Object.values(versions).includes(null)) {
     // The effect of an earlier call with this idempotency key would be mistaken for another writer's.
     throw new KvorumError(
@@ -77,7 +73,7 @@ export async function watchedBy(
       const reply = await caller.read(
         target,
         { kind: "command", name: ".version", args: [key] },
-        { ...options, consistency: "linearizable" },
+        { ...definedOf({ timeout, signal }), consistency: "linearizable" },
       );
       return { key, version: numberOf(reply) };
     }),

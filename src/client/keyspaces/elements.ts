@@ -15,8 +15,6 @@ const ELEMENT_OPTIONS: OptionNames<Omit<ElementOptions, keyof ReadOptions>> = {
   pageSize: PAGE_OPTIONS.pageSize,
 };
 
-const NOTHING = new Uint8Array(0);
-
 /** Yields the scan's results page by page. */
 export async function* elements(
   caller: Caller,
@@ -29,7 +27,7 @@ export async function* elements(
   const inside = names.inside(key);
   const target = { kind: "keys", keyspace: names.keyspace, keys: [inside] } as const;
   const size = pageSizeArg(pageSize);
-  let from: Uint8Array | null = NOTHING;
+  let from: Uint8Array | null = new Uint8Array(0);
   while (from !== null) {
     const { rest, decode }: ReturnType<typeof scanElements> = scanElements(name, from, size);
     const page = decode(

@@ -1,7 +1,7 @@
 /** Numbers that JavaScript would round: exact, or an error. */
 import { describe, expect, expectTypeOf, test } from "vitest";
 import { FakeCluster, passing } from "../cluster.testkit.ts";
-import { type KeyspaceOf, openClient } from "../connect.ts";
+import type { KeyspaceOf } from "../connect.ts";
 import { bigint, text } from "../schema/codec.ts";
 import { counter, map, register } from "./declare.ts";
 import type { MergingCounterKeyspace } from "./merging.ts";
@@ -15,13 +15,13 @@ async function story() {
   const cluster = new FakeCluster(1, { hits: 2, ages: 1, things: 1 });
   const numbers = await passing(
     cluster,
-    openClient(cluster.connect(), cluster.runtime, {
+    cluster.open({
       keyspaces: { hits: counter(), ages: map<number>(), things: register<unknown>() },
     }),
   );
   const exact = await passing(
     cluster,
-    openClient(cluster.connect(), cluster.runtime, {
+    cluster.open({
       keyspaces: {
         hits: counter({ bigint: true }),
         ages: map({ codec: bigint() }),

@@ -2,7 +2,7 @@
 import { binaryString } from "../../core/bytes.ts";
 import { KvorumError } from "../../core/errors.ts";
 import { exactNumber } from "../calls/replies.ts";
-import { InvalidValueError } from "../errors.ts";
+import { invalidValue, InvalidValueError } from "../errors.ts";
 
 /** Throws `InvalidValueError` for an integer that the application's type would change. */
 export type IntegerType<N extends number | bigint> = (integer: bigint) => N;
@@ -30,7 +30,7 @@ export function answered<N extends number | bigint>(integer: bigint, type: Integ
 export function storedInteger(stored: Uint8Array): bigint {
   const text = binaryString(stored);
   if (/^-?\d+$/.test(text)) return BigInt(text);
-  throw new InvalidValueError([{ path: [], message: "The key does not hold an integer" }]);
+  throw invalidValue("The key does not hold an integer");
 }
 
 /**

@@ -3,14 +3,15 @@ import { hasRevisions } from "../../core/replications.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import { NullArray, type Reply } from "../../core/reply.ts";
-import type { CommandName, ReadName, WriteName } from "../../api/command-ids.ts";
+import type { ReadName, WriteName } from "../../api/command-ids.ts";
 import type { WatchedKey } from "../../api/operation.ts";
 import type { KeyspaceInfo, ShardInfo } from "../../api/keyspaces.ts";
 import * as keyCalls from "../../api/types/key/calls.ts";
-import { InvalidValueError } from "../errors.ts";
-import { type Args, commandsOf, Operation, type PendingCall } from "../calls/operation.ts";
+import { invalidValue } from "../errors.ts";
+import { commandsOf, Operation, type PendingCall } from "../calls/operation.ts";
 import {
   type ConditionalWriteOptions,
+  definedOf,
   NO_LIFETIME,
   READ_OPTIONS,
   type ReadOptions,
@@ -23,6 +24,8 @@ import { arrayOf } from "../../api/types/replies.ts";
 import { exactNumber, numberOf } from "../calls/replies.ts";
 import { type BatchOptions, type BatchResults, batchResults, watchedBy } from "./batch.ts";
 import { type Placement, Watch, WATCH_OPTIONS, type WatchOptions } from "../watch/watch.ts";
+import type { ClientOperation } from "../../api/transport.ts";
+import type { Target } from "../machine/call.ts";
 import type { Names } from "./names.ts";
 import {
   asksForOrder,
@@ -79,13 +82,8 @@ export class KeyOperations {
   protected write<R>(key: string, call: PendingCall<R, WriteName>): Operation<R>;
   protected write<T, R>(key: string, call: PendingCall<T, WriteName>, convert: (raw: T) => R): Operation<R>;
   protected write<T>(key: string, call: PendingCall<T, WriteName>, convert?: (raw: T) => unknown) {
-    return new Operation(
-      "write",
-      call.name,
-      this.names.inside(key),
-      call.rest,
-      chained(call.decode, convert),
-    );
+    const { name, rest, decode } = call;
+    return new Operation("write", name, this.names.inside(key), rest, chained(decode, convert));
   }
 }
 
@@ -97,10 +95,10 @@ const chained = <T>(
 /** For a call on one element that counts the elements it has changed. */
 export const isOneElement = (count: number): boolean => count === 1;
 
-/** The typed client answers undefined for what is missing. */
+/** The typed client returns undefined for what is missing, where calls return null. */
 export const orUndefined = <T>(found: T | null): T | undefined => found ?? undefined;
 
-/** The reads among these that are available in transactions. */
+/** The methods of `KeyOperations` that transactions offer. */
 export const KEY_READS = ["exists", "expiresIn"] as const;
 export const KEY_WRITES = ["expire", "persist"] as const;
 
@@ -121,10 +119,10 @@ export function wholeMillis(duration: Millis): number {
 
 /** Thrown in a watch of a collection keyspace when another client has stored a string there. */
 export function notAString(): never {
-  throw new InvalidValueError([{ path: [], message: "The key holds another type." }]);
+  throw invalidValue("The key holds another type.");
 }
 
-/** The base class of keyspaces. `Choices` is the extra options of its writes. */
+/** `Choices` is the extra options of its writes. */
 export abstract class Keyspace<Ops extends KeyOperations, Choices = unknown> {
   readonly #caller: Caller;
   readonly #operations: Ops;
@@ -295,7 +293,7 @@ export abstract class Keyspace<Ops extends KeyOperations, Choices = unknown> {
     await this.#caller.read(
       { kind: "keys", keyspace: this.name, keys },
       { kind: "command", name: "exists", args: keys },
-      { ...(timeout !== undefined && { timeout }), ...(signal !== undefined && { signal }) },
+      definedOf({ timeout, signal }),
     );
   }
 
@@ -320,13 +318,13 @@ export abstract class Keyspace<Ops extends KeyOperations, Choices = unknown> {
     make: (at: Ops) => Operation<R>,
     options: object | undefined,
     known: AnyOptionNames,
-    send: (target: KeyTarget, command: Command) => Promise<Reply>,
+    send: (target: Target, command: ClientOperation) => Promise<Reply>,
   ): Promise<R> {
     try {
       const operation = make(this.#operations);
       if (options) checkOptions(options, operation.known, operation.stores ? KEY_WRITE_OPTIONS : known);
       const { key, name, rest, decode } = operation;
-      const target: KeyTarget = { kind: "keys", keyspace: this.name, keys: [key] };
+      const target: Target = { kind: "keys", keyspace: this.name, keys: [key] };
       const sent =
         rest instanceof Promise
           ? rest.then((args) => send(target, { kind: "command", name, args: [key, ...args] }))
@@ -378,18 +376,6 @@ export abstract class Keyspace<Ops extends KeyOperations, Choices = unknown> {
   }
 
   protected get info(): KeyspaceInfo | undefined {
-    return this.#caller.driver.topology?.keyspaces.find(({ name }) => name === this.name);
+    return this.#caller.driver.keyspace(this.name);
   }
-}
-
-interface KeyTarget {
-  readonly kind: "keys";
-  readonly keyspace: string;
-  readonly keys: readonly Uint8Array[];
-}
-
-interface Command {
-  readonly kind: "command";
-  readonly name: CommandName;
-  readonly args: Args;
 }

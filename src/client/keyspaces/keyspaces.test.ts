@@ -1,7 +1,6 @@
 import { describe, expect, expectTypeOf, test } from "vitest";
 import { z } from "zod";
 import { FakeCluster, NO_FAULTS, passing } from "../cluster.testkit.ts";
-import { openClient } from "../connect.ts";
 import type { CallDefaults } from "../calls/options.ts";
 import { BatchError } from "../errors.ts";
 import { text } from "../schema/codec.ts";
@@ -17,7 +16,7 @@ async function story(defaults: CallDefaults = {}) {
   cluster.createKeyspace({ name: "carts", replication: "primary" });
   const db = await passing(
     cluster,
-    openClient(cluster.connect(), cluster.runtime, {
+    cluster.open({
       ...defaults,
       keyspaces: {
         default: register({ codec: text() }),
@@ -118,13 +117,9 @@ describe("a register", () => {
   test("a key of another type, and a value of another form, are told apart", async () => {
     const { cluster, db, let: letPass } = await story();
     await letPass(db.default.set("x", "{"));
-    const other = await letPass(
-      openClient(cluster.connect(), cluster.runtime, { keyspaces: { default: register<Account>() } }),
-    );
+    const other = await letPass(cluster.open({ keyspaces: { default: register<Account>() } }));
     await expect(letPass(other.default.get("x"))).rejects.toMatchObject({ code: "invalid-value" });
-    const sets = await letPass(
-      openClient(cluster.connect(), cluster.runtime, { keyspaces: { default: set<string>() } }),
-    );
+    const sets = await letPass(cluster.open({ keyspaces: { default: set<string>() } }));
     await expect(letPass(sets.default.add("x", "y"))).rejects.toMatchObject({
       code: "wrong-type",
       definite: true,
@@ -224,9 +219,7 @@ describe("scans", () => {
     await letPass(
       Promise.all(Array.from({ length: 60 }, (_, i) => db.accounts.set(`k${i}`, { balance: i }))),
     );
-    const other = await letPass(
-      openClient(cluster.connect(), cluster.runtime, { keyspaces: { accounts: register<Account>() } }),
-    );
+    const other = await letPass(cluster.open({ keyspaces: { accounts: register<Account>() } }));
     const found: string[] = [];
     let cursor: string | undefined;
     do {
@@ -286,9 +279,7 @@ describe("a batch", () => {
 
   test("tells which operations were refused; the others are done", async () => {
     const { cluster, db, let: letPass } = await story();
-    const words = await letPass(
-      openClient(cluster.connect(), cluster.runtime, { keyspaces: { hits: register({ codec: text() }) } }),
-    );
+    const words = await letPass(cluster.open({ keyspaces: { hits: register({ codec: text() }) } }));
     await letPass(words.hits.set("{t}word", "hello"));
     const batch = db.hits.batch((at) => [at.increment("{t}n"), at.increment("{t}word")]);
     const error = await letPass(batch.catch((thrown: unknown) => thrown));
@@ -306,9 +297,7 @@ describe("a batch", () => {
 describe("options of a call", () => {
   test("an idempotency key is in the place of a session, and done once for all clients", async () => {
     const { cluster, db, let: letPass } = await story();
-    const other = await letPass(
-      openClient(cluster.connect(), cluster.runtime, { keyspaces: { hits: counter() } }),
-    );
+    const other = await letPass(cluster.open({ keyspaces: { hits: counter() } }));
     const once = { idempotencyKey: "order-17", idempotencyLifetime: 60_000 };
     expect(await letPass(db.hits.increment("n", 1, once))).toBe(1);
     expect(await letPass(other.hits.increment("n", 1, once))).toBe(1);

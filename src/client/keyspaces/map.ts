@@ -4,7 +4,7 @@ import * as hashCalls from "../../api/types/hash/calls.ts";
 import type { Caller } from "../calls/caller.ts";
 import type { Operation } from "../calls/operation.ts";
 import type { ConditionalWriteOptions, ReadOptions, WriteOptions } from "../calls/options.ts";
-import { InvalidValueError } from "../errors.ts";
+import { invalidValue } from "../errors.ts";
 import { decodeText, encodeText } from "../schema/codec.ts";
 import type { Values } from "../schema/values.ts";
 import { type ElementOptions, elements } from "./elements.ts";
@@ -116,7 +116,7 @@ function fieldName(field: Uint8Array): string {
   try {
     return decodeText(field);
   } catch {
-    throw new InvalidValueError([{ path: [], message: "There is a field whose name is not UTF-8" }]);
+    throw invalidValue("There is a field whose name is not UTF-8");
   }
 }
 

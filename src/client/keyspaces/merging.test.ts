@@ -1,7 +1,7 @@
 import { describe, expect, expectTypeOf, test } from "vitest";
 import { FakeCluster, NO_FAULTS, passing } from "../cluster.testkit.ts";
 import type { CallDefaults } from "../calls/options.ts";
-import { type KeyspaceOf, openClient } from "../connect.ts";
+import type { KeyspaceOf } from "../connect.ts";
 import { text } from "../schema/codec.ts";
 import { counter, map, register, set } from "./declare.ts";
 import type { CounterKeyspace } from "./counter.ts";
@@ -25,10 +25,7 @@ const KEYSPACES = {
 
 async function story(defaults: CallDefaults = {}) {
   const cluster = new FakeCluster(1, { default: 1 });
-  const db = await passing(
-    cluster,
-    openClient(cluster.connect(), cluster.runtime, { ...defaults, keyspaces: KEYSPACES, ensure: true }),
-  );
+  const db = await passing(cluster, cluster.open({ ...defaults, keyspaces: KEYSPACES, ensure: true }));
   cluster.seen.length = 0;
   return { cluster, db, let: <T>(promise: Promise<T>) => passing(cluster, promise) };
 }
@@ -232,7 +229,7 @@ describe("a declaration", () => {
   test("that leaves replication out does not open a keyspace that merges: its calls would promise too much", async () => {
     const cluster = new FakeCluster(1, {});
     cluster.createKeyspace({ name: "likes", replication: "gossip" });
-    const opening = openClient(cluster.connect(), cluster.runtime, { keyspaces: { likes: counter() } });
+    const opening = cluster.open({ keyspaces: { likes: counter() } });
     await expect(passing(cluster, opening)).rejects.toEqual(
       contradiction(/likes has replication gossip, declared is raft/),
     );
@@ -248,9 +245,7 @@ describe("a declaration", () => {
         conflicts: "siblings",
       }),
     };
-    await expect(
-      passing(cluster, openClient(cluster.connect(), cluster.runtime, { keyspaces })),
-    ).rejects.toEqual(
+    await expect(passing(cluster, cluster.open({ keyspaces }))).rejects.toEqual(
       contradiction(
         /r 2, declared is 1; .*w 3, declared is 2; .*sloppy true, .*false; .*conflicts latest, .*siblings/,
       ),

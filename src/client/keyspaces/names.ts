@@ -1,6 +1,6 @@
 /** Converts between the application's keys and full keys, which carry the name of a non-default keyspace. */
 import { encodeText, decodeText } from "../schema/codec.ts";
-import { InvalidValueError } from "../errors.ts";
+import { invalidValue } from "../errors.ts";
 import { nameText } from "../calls/name-text.ts";
 
 /** The keyspace of keys without a prefix. */
@@ -35,7 +35,7 @@ export class Names {
     try {
       return decodeText(key.subarray(this.#prefix.length));
     } catch {
-      throw new InvalidValueError([{ path: [], message: "There is a key that is not UTF-8." }]);
+      throw invalidValue("There is a key that is not UTF-8.");
     }
   }
 

@@ -79,7 +79,7 @@ export class RegisterOperations<In, Out> extends KeyOperations {
   }
 
   get(key: string): Operation<Out | undefined> {
-    return this.read(key, stringCalls.get(), this.#decoded);
+    return this.read(key, stringCalls.get(), this.decoded);
   }
 
   set(key: string, value: In, expiry: Expiry = {}): Operation<void> {
@@ -117,15 +117,12 @@ export class RegisterOperations<In, Out> extends KeyOperations {
     });
   }
 
-  decoded(bytes: Uint8Array | null): Out | undefined {
-    return bytes === null ? undefined : this.#values.decode(bytes);
-  }
+  readonly decoded = (bytes: Uint8Array | null): Out | undefined =>
+    bytes === null ? undefined : this.#values.decode(bytes);
 
   value(bytes: Uint8Array): Out {
     return this.#values.decode(bytes);
   }
-
-  readonly #decoded = (bytes: Uint8Array | null): Out | undefined => this.decoded(bytes);
 }
 
 function setOptions({ expiresIn, keepExpiry }: Expiry): stringCalls.SetOptions | undefined {
@@ -162,10 +159,8 @@ export class RegisterKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
     return Object.assign(scoped(at, scope, READS, WRITES), {
       async getMany(keys: readonly string[]) {
         const values: (Out | undefined)[] = [];
-        for (const reads of chunks(
-          keys.map((key) => at.get(key)),
-          KEYS_PER_READ,
-        ))
+        const all = keys.map((key) => at.get(key));
+        for (const reads of chunks(all, KEYS_PER_READ))
           values.push(...(await Promise.all(reads.map((read) => scope.read(read)))));
         return values;
       },

@@ -56,7 +56,7 @@ export interface EntryPage<T> {
 }
 
 export const PAGE_SIZE = 500;
-const LARGEST_PAGE = 10_000;
+const MAX_PAGE_SIZE = 10_000;
 
 /** Reads one page from one shard. */
 export async function readPage(
@@ -144,9 +144,9 @@ export const pageSizeArg = (pageSize = PAGE_SIZE): Uint8Array => word(checkedSiz
 function checkedSize(pageSize: number, limit = Infinity): number {
   if (!(limit >= 1 && Math.floor(limit) === limit))
     throw new KvorumError("bad-request", "limit must be a whole number from 1.");
-  if (Number.isInteger(pageSize) && pageSize > 0 && pageSize <= LARGEST_PAGE)
+  if (Number.isInteger(pageSize) && pageSize > 0 && pageSize <= MAX_PAGE_SIZE)
     return Math.min(pageSize, limit);
-  throw new KvorumError("bad-request", `pageSize must be a whole number from 1 to ${LARGEST_PAGE}.`);
+  throw new KvorumError("bad-request", `pageSize must be a whole number from 1 to ${MAX_PAGE_SIZE}.`);
 }
 
 /** Yields the items of all pages. */

@@ -2,30 +2,24 @@
 import { describe, expect, test } from "vitest";
 import { z } from "zod";
 import { PEER_VERSION } from "../../core/world.ts";
-import { Story } from "../../sim/stories.testkit.ts";
-import { ClientClock } from "../../sim/typed/client-clock.ts";
 import { NO_CLIENT_FAULTS } from "../../sim/typed/client-network.ts";
-import { SimulatedClientTransport } from "../../sim/typed/simulated-client-transport.ts";
 import { passing } from "../cluster.testkit.ts";
-import { map, openClient, register } from "../index.ts";
+import { map, register } from "../index.ts";
+import { ClientStory } from "../simulated.testkit.ts";
 
 function cluster(replication: "raft" | "paxos" | "gossip") {
-  const story = new Story({ defaultShards: 1, peerVersion: PEER_VERSION });
+  const story = new ClientStory({ defaultShards: 1, peerVersion: PEER_VERSION });
   story.admin("n1", { type: "keyspace-create", spec: { name: "my-counts", shards: 2, replication } });
   story.pass(1000);
-  let clients = 0;
-  const connect = (faults = NO_CLIENT_FAULTS) => {
-    const clock = new ClientClock(story.cluster.scheduler);
-    const random = story.cluster.random.fork(`client ${++clients}`);
-    const transport = new SimulatedClientTransport(story.cluster, random, faults, clock);
+  const connect = async (faults = NO_CLIENT_FAULTS) => {
     const schema = z.number().transform(Math.round);
     const keyspaces = {
       myCounts: register({ schema, replication: replication as "raft" }),
       default: map<number>(),
     };
-    return openClient(transport, { clock, random }, { keyspaces });
+    return (await story.open({ keyspaces }, faults)).db;
   };
-  const sleep = (ms: number) => new Promise<void>((resolve) => story.cluster.scheduler.after(ms, resolve));
+  const sleep = (ms: number) => story.sleep(ms);
   return { connect, sleep, run: (body: () => Promise<void>) => passing(story.cluster, body()) };
 }
 

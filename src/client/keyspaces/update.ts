@@ -33,6 +33,6 @@ export async function untilSwapped<R>(
     // Prefer a definite conflict to a write that the deadline would leave with an unknown outcome.
     if (made >= attempts || clock.now() + pause + 2 * (clock.now() - began) >= deadline)
       throw new KvorumError("conflict", `The key was changed by others during each of ${made} attempts.`);
-    await new Promise<void>((resolve) => void clock.setTimer(pause, resolve));
+    await caller.driver.sleep(pause);
   }
 }

@@ -8,7 +8,7 @@ import type { Names } from "../keyspaces/names.ts";
 import type { Values } from "../schema/values.ts";
 import { type Scoped, scoped, type TransactionScope, WITHIN } from "../transactions/scope.ts";
 import type { Watch, WatchOptions } from "../watch/watch.ts";
-import { Turns } from "./in-turn.ts";
+import { BlockingPops } from "./blocking-pops.ts";
 import { checkEnd, END_OPTIONS, type ListEnd, ListOperations, type ListRange } from "./operations.ts";
 import { writeAcross } from "../calls/across-shards.ts";
 import { word } from "../calls/operation.ts";
@@ -40,11 +40,11 @@ export class ListKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
   ListOperations<In, Out>,
   Choices
 > {
-  readonly #turns: Turns;
+  readonly #blockingPops: BlockingPops;
 
   constructor(caller: Caller, names: Names, values: Values<In, Out>) {
     super(caller, new ListOperations(names, values), "list");
-    this.#turns = new Turns(caller);
+    this.#blockingPops = new BlockingPops(caller);
   }
 
   [WITHIN](
@@ -77,7 +77,7 @@ export class ListKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
     const { names, decoded } = this.operations;
     const name = checkEnd(options.at) === "head" ? "blpop" : "brpop";
     const keys = [names.inside(key)];
-    const reply = await this.#turns.take(
+    const reply = await this.#blockingPops.take(
       { keyspace: this.name, keys, name, args: keys },
       options.wait,
       options,
@@ -99,7 +99,7 @@ export class ListKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
     return decoded(
       options?.wait === undefined || options.wait === 0
         ? await writeAcross(this.caller, { ...move, name: "lmove" }, options)
-        : await this.#turns.take({ ...move, name: "blmove" }, options.wait, options),
+        : await this.#blockingPops.take({ ...move, name: "blmove" }, options.wait, options),
     );
   }
 

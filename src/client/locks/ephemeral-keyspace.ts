@@ -148,7 +148,7 @@ export class EphemeralKeyspace<In, Out = In> {
         const hasNoLeader = error instanceof KvorumError && isCutOff(error.code, error.message);
         if (hasNoLeader && options.requireLeader === true) throw error;
         if (!(error instanceof CompactedError) && !isTransient(error)) throw error;
-        await new Promise<void>((resolve) => this.#leases.driver.clock.setTimer(SOON.retryAfter, resolve));
+        await this.#leases.driver.sleep(SOON.retryAfter);
       } finally {
         await changes.return();
       }

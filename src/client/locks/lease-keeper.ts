@@ -24,6 +24,8 @@ import type { ClientDriver, OutcomeListener } from "../driver.ts";
 import type { Repetition } from "../machine/outcome.ts";
 import { isTransient, waitsOf } from "../watch/waiting.ts";
 import { LockedError } from "./locked-error.ts";
+import { closedError } from "../errors.ts";
+import { plainCall } from "../machine/call.ts";
 
 export interface LeaseTerms {
   readonly keyspace: string;
@@ -83,7 +85,7 @@ export class LeaseKeeper {
     const { key, owner, timeout } = this.#terms;
     const deadline = driver.clock.now() + timeout;
     this.#forgetClient = driver.onClose(() => {
-      this.#end(new KvorumError("aborted", "The client is closed."));
+      this.#end(closedError());
       driver.sendRelease({ name: ".lock-leave", args: [key, owner] });
     });
     this.#stopWaiting = waitsOf(driver).wait({
@@ -175,7 +177,7 @@ export class LeaseKeeper {
       return;
     }
     if (this.#driver.closed) {
-      this.#end(new KvorumError("aborted", "The client is closed."));
+      this.#end(closedError());
       return;
     }
     if (this.#mayHaveClaim) this.#leave(() => undefined);
@@ -241,21 +243,8 @@ export class LeaseKeeper {
     done: OutcomeListener,
   ): void {
     const { keyspace, key } = this.#terms;
-    this.#driver.submit(
-      {
-        target: { kind: "keys", keyspace, keys: [key] },
-        operation: { kind: "command", name, args: [key, ...rest] },
-        write: true,
-        repetition,
-        consistency: "linearizable",
-        idempotency: null,
-        maxStaleness: null,
-        quorum: null,
-        ack: null,
-        hedgeAfter: null,
-        deadline: this.#driver.clock.now() + timeout,
-      },
-      done,
-    );
+    const target = { kind: "keys", keyspace, keys: [key] } as const;
+    const how = { write: true, repetition, deadline: this.#driver.clock.now() + timeout };
+    this.#driver.submit(plainCall(target, { name, args: [key, ...rest] }, how), done);
   }
 }

@@ -1,6 +1,5 @@
 /** The application's handle to a held lock. */
-import { KvorumError } from "../../core/errors.ts";
-import { abortReason, type AbortSignalLike, onAbort, type RealAbortSignal } from "../calls/abort-signal.ts";
+import { abortError, type AbortSignalLike, onAbort, type RealAbortSignal } from "../calls/abort-signal.ts";
 import type { ClientDriver } from "../driver.ts";
 import type { Fence } from "../transactions/fence.ts";
 import { LeaseKeeper, type LeaseTerms } from "./lease-keeper.ts";
@@ -40,10 +39,10 @@ export interface Grant {
 
 /** `signal` ends the wait, and nothing afterwards. */
 export function obtain(driver: ClientDriver, terms: LeaseTerms, signal?: AbortSignalLike): Promise<Grant> {
-  if (signal?.aborted === true) return Promise.reject(new KvorumError("aborted", abortReason(signal)));
+  if (signal?.aborted === true) return Promise.reject(abortError(signal));
   return new Promise((resolve, reject) => {
     const over = new AbortController();
-    const unlisten = onAbort(signal, () => keeper.cancel(new KvorumError("aborted", abortReason(signal!))));
+    const unlisten = onAbort(signal, () => keeper.cancel(abortError(signal!)));
     const keeper = new LeaseKeeper(driver, terms, {
       onGranted(token) {
         unlisten();

@@ -1,13 +1,10 @@
 /** The typed client's leases, on whole nodes in virtual time. */
 import { expect, expectTypeOf, test } from "vitest";
 import { z } from "zod";
-import { ClientClock } from "../../sim/typed/client-clock.ts";
-import { Story } from "../../sim/stories.testkit.ts";
-import { NO_CLIENT_FAULTS } from "../../sim/typed/client-network.ts";
-import { SimulatedClientTransport } from "../../sim/typed/simulated-client-transport.ts";
 import { commandCall } from "../../sim/workloads/workload.ts";
 import { passing } from "../cluster.testkit.ts";
-import { counter, election, ephemeral, type Lock, lock, openClient } from "../index.ts";
+import { counter, election, ephemeral, type Lock, lock } from "../index.ts";
+import { ClientStory } from "../simulated.testkit.ts";
 
 const keyspaces = {
   locks: lock({ ttl: 3000 }),
@@ -16,9 +13,7 @@ const keyspaces = {
   counts: counter(),
 };
 
-class Scene extends Story {
-  #clients = 0;
-
+class Scene extends ClientStory {
   constructor() {
     super({ defaultShards: 1 });
     for (const name of Object.keys(keyspaces))
@@ -27,20 +22,8 @@ class Scene extends Story {
   }
 
   async connect() {
-    const process = new ClientClock(this.cluster.scheduler);
-    const random = this.cluster.random.fork(`client ${++this.#clients}`);
-    const transport = new SimulatedClientTransport(this.cluster, random, NO_CLIENT_FAULTS, process);
-    return { ...(await openClient(transport, { clock: process, random }, { keyspaces })), process };
-  }
-
-  sleep(milliseconds: number): Promise<void> {
-    return new Promise((resolve) => this.cluster.scheduler.after(milliseconds, resolve));
-  }
-
-  async timed(promise: Promise<unknown>): Promise<number> {
-    const began = this.cluster.scheduler.now();
-    await promise;
-    return this.cluster.scheduler.now() - began;
+    const { db, process } = await this.open({ keyspaces });
+    return { ...db, process };
   }
 }
 

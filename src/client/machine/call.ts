@@ -4,7 +4,7 @@ import type { ErrorCode, KvorumError } from "../../core/errors.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Ack, Millis } from "../../core/machine.ts";
 import type { Envelope, IdempotencyEnvelope } from "../../api/envelope.ts";
-import type { ClientOperation } from "../../api/transport.ts";
+import type { ClientCommand, ClientOperation } from "../../api/transport.ts";
 import type { Sleeper } from "./alarms.ts";
 import type { Lane } from "./lane.ts";
 import type { Repetition } from "./outcome.ts";
@@ -48,6 +48,25 @@ export interface CallSpec {
   /** Milliseconds after which a read that has no answer is also sent to another node; null: never. */
   readonly hedgeAfter: Millis | null;
 }
+
+/** A linearizable call of the client's own, with the keyspace's settings. */
+export const plainCall = (
+  target: Target,
+  { name, args }: ClientCommand,
+  { write, repetition, deadline }: Pick<CallSpec, "write" | "repetition" | "deadline">,
+): CallSpec => ({
+  target,
+  operation: { kind: "command", name, args },
+  write,
+  repetition,
+  consistency: "linearizable",
+  idempotency: null,
+  maxStaleness: null,
+  quorum: null,
+  ack: null,
+  hedgeAfter: null,
+  deadline,
+});
 
 /**
  * ```
@@ -115,7 +134,7 @@ export class Call implements Sleeper, Queued<Call> {
   /** The error code that explains why a call was never sent. */
   get waitsFor(): ErrorCode {
     if (this.lane === null) return "unreachable";
-    // Its session could not be opened: nobody there answered.
+    // A write without a session means that the shard did not answer the session's opening.
     return this.needsSession && this.lane.session === null ? "no-leader" : "overloaded";
   }
 

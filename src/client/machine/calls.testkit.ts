@@ -1,7 +1,7 @@
 /** Calls to a driver in few words. */
 import type { ClientDriver } from "../driver.ts";
 import type { ClientCommand } from "../../api/transport.ts";
-import type { CallSpec } from "./call.ts";
+import { type CallSpec, plainCall } from "./call.ts";
 import type { Outcome } from "./outcome.ts";
 
 const utf8 = new TextEncoder();
@@ -13,20 +13,9 @@ export const command = (name: ClientCommand["name"], ...words: readonly string[]
 
 /** A write to `hits` with ten seconds to live, unless said otherwise. */
 export function writeTo(key: string, now: number, more: Partial<CallSpec> = {}): CallSpec {
-  return {
-    target: { kind: "keys", keyspace: "hits", keys: [utf8.encode(key)] },
-    operation: { kind: "command", ...command("incrby", key, "1") },
-    write: true,
-    repetition: "exactly-once",
-    consistency: "linearizable",
-    maxStaleness: null,
-    quorum: null,
-    ack: null,
-    idempotency: null,
-    deadline: now + 10_000,
-    hedgeAfter: null,
-    ...more,
-  };
+  const target = { kind: "keys", keyspace: "hits", keys: [utf8.encode(key)] } as const;
+  const how = { write: true, repetition: "exactly-once", deadline: now + 10_000 } as const;
+  return { ...plainCall(target, command("incrby", key, "1"), how), ...more };
 }
 
 export const readOf = (key: string, now: number, more: Partial<CallSpec> = {}): CallSpec =>

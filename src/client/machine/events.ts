@@ -5,7 +5,7 @@ import { fromBytes, toBytes } from "../../core/lattices/lattice.ts";
 
 export const NO_EVENTS = new Uint8Array(0);
 
-/** Throws `CodecError` on what no node has sent. */
+/** Joins two encoded contexts. Throws `CodecError` for a malformed one. */
 export function joinEvents(left: Uint8Array, right: Uint8Array): Uint8Array {
   if (left.length === 0 || binaryString(left) === binaryString(right)) return right;
   if (right.length === 0) return left;

@@ -65,7 +65,6 @@ export class Lane {
     this.#queueOf(call).add(call);
   }
 
-  /** A waiting call leaves. */
   remove(call: Call): void {
     this.#queueOf(call).remove(call);
   }
@@ -83,7 +82,7 @@ export class Lane {
     return ready;
   }
 
-  /** The writes that wait for a session that cannot be opened. */
+  /** The writes that wait for a session, or for room in its window. */
   writesWaiting(): readonly Call[] {
     const writes: Call[] = [];
     for (let call = this.#writes.first; call !== null; call = call.behind) writes.push(call);

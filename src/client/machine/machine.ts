@@ -14,7 +14,7 @@
  * See `outcome.ts` for what each reply means for a call, `call.ts` for a call's states, and `session.ts` for
  * a session's.
  */
-import { unreachable as neverReached } from "../../core/assert.ts";
+import { unreachable } from "../../core/assert.ts";
 import { type Backoff, pauseAfter } from "../../core/backoff.ts";
 import { KvorumError, mayPass } from "../../core/errors.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
@@ -23,13 +23,14 @@ import { Failure, type Reply } from "../../core/reply.ts";
 import type { Seen } from "../../core/seen.ts";
 import type { ClientRequest, Topology } from "../../api/transport.ts";
 import { Alarms } from "./alarms.ts";
-import { Call, type CallSpec } from "./call.ts";
+import { Call, type CallSpec, plainCall } from "./call.ts";
 import { Lane } from "./lane.ts";
 import { atAbort, atDeadline, atMissingKeyspace, judge, type Outcome } from "./outcome.ts";
 import { probeOf, Reach, type ReachOptions } from "./reach.ts";
 import { chooseNode, Outages, Routes } from "./routes.ts";
 import { Session } from "./session.ts";
 import { PendingMap } from "../../core/pending-map.ts";
+import { closedError } from "../errors.ts";
 
 export interface MachineOptions extends ReachOptions {
   /** Open calls of the whole client; beyond it, `overloaded`. */
@@ -168,28 +169,21 @@ export class ClientMachine {
   #take(input: Input): void {
     switch (input.type) {
       case "call":
-        this.#admit(input.id, input.call);
-        return;
+        return this.#admit(input.id, input.call);
       case "abort":
-        this.#abort(input.id, input.why, input.keepsOutcome);
-        return;
+        return this.#abort(input.id, input.why, input.keepsOutcome);
       case "reply":
-        this.#onReply(input);
-        return;
+        return this.#onReply(input);
       case "topology":
-        this.#onTopology(input.topology);
-        return;
+        return this.#onTopology(input.topology);
       case "down":
-        this.#suspect(input.node);
-        return;
+        return this.#suspect(input.node);
       case "wake":
-        this.#onWake();
-        return;
+        return this.#onWake();
       case "close":
-        this.#close();
-        return;
+        return this.#close();
       default:
-        neverReached(input);
+        unreachable(input);
     }
   }
 
@@ -208,7 +202,7 @@ export class ClientMachine {
   }
 
   #refusal(): KvorumError | null {
-    if (this.#closed) return new KvorumError("aborted", "The client is closed.");
+    if (this.#closed) return closedError();
     if (this.#calls.size < this.#options.maxCalls) return null;
     return new KvorumError("overloaded", `The client has ${this.#calls.size} open calls.`);
   }
@@ -261,7 +255,7 @@ export class ClientMachine {
     return lane;
   }
 
-  /** Sends what can be sent. */
+  /** Sends the lane's waiting calls while it has free slots, and opens a session if writes need one. */
   #pump(lane: Lane): void {
     if (this.#closed) return;
     if (lane.wantsSession && lane.opening === null) this.#openSession(lane);
@@ -278,20 +272,10 @@ export class ClientMachine {
   }
 
   #openSession(lane: Lane): void {
-    const spec: CallSpec = {
-      target: { kind: "group", group: lane.group },
-      operation: { kind: "command", name: ".session-open", args: [] },
-      write: true,
-      // A duplicate only leaves an unused session, which the shard eventually evicts.
-      repetition: "at-least-once",
-      consistency: "linearizable",
-      maxStaleness: null,
-      quorum: null,
-      ack: null,
-      idempotency: null,
-      deadline: this.#now + 10 * this.#options.attemptTimeout,
-      hedgeAfter: null,
-    };
+    const deadline = this.#now + 10 * this.#options.attemptTimeout;
+    // A duplicate only leaves an unused session, which the shard eventually evicts.
+    const how = { write: true, repetition: "at-least-once", deadline } as const;
+    const spec = plainCall({ kind: "group", group: lane.group }, { name: ".session-open", args: [] }, how);
     const call = new Call(spec, ++this.#lastOrder, { kind: "session", lane });
     call.lane = lane;
     lane.opening = call;
@@ -370,11 +354,11 @@ export class ClientMachine {
     const { call, node } = sent;
     call.attempts.delete(attempt);
     call.avoid = null;
-    // Null: it was about another shard than where the key is now.
+    // A call without a lane is being rerouted: the reply is from the shard that its key has left.
     if (call.lane !== null) {
       this.#learn(call.lane, node, reply, leader);
       if (seen !== null) call.lane.note(seen);
-      // The node has found the key in another shard.
+      // Without a position, the node may have forwarded the call to the shard that the key has moved to.
       else if (this.#routes!.isRanged(call.lane.group)) this.#refresh();
       const isCurrent = call.spec.consistency !== "stale" && !(reply instanceof Failure);
       if (isCurrent && call.order > call.lane.unseenUpTo) call.lane.unseenUpTo = 0;
@@ -417,7 +401,7 @@ export class ClientMachine {
     }
   }
 
-  /** The node does not answer: others are asked first for a while. */
+  /** Avoids a node that does not answer for a while. */
   #suspect(node: NodeId): void {
     this.#outages.note(node, this.#now);
     this.#reach.shun(node, this.#now);
@@ -451,7 +435,7 @@ export class ClientMachine {
     this.#setAlarm(call, this.#now + pauseAfter(call.failures, this.#options.backoff, this.#random()));
   }
 
-  /** Its key may lie in another shard by now, and so may those that wait for a session of this one. */
+  /** Routes a call anew, as its key may have moved. For a session's opening, so are the writes behind it. */
   #reroute(call: Call, error: KvorumError): void {
     const { lane } = call;
     this.#refresh();
@@ -500,7 +484,7 @@ export class ClientMachine {
         call.avoid = call.currentNode;
         this.#send(call);
       } else {
-        // Only the call turns away from the node: others may still get their answers there.
+        // Only this call avoids the node: it may still answer others.
         call.avoid = call.currentNode;
         this.#reach.shun(call.currentNode!, this.#now);
         if (call.lane!.reader === call.avoid) call.lane!.reader = null;

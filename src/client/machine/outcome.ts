@@ -37,7 +37,7 @@ import { Failure, type Reply } from "../../core/reply.ts";
 
 export type Delivery = "at-most-once" | "at-least-once" | "exactly-once";
 
-/** How often a call may be done: a read any number of times. */
+/** How often a call may be executed. A read may be repeated freely. */
 export type Repetition = "read" | Delivery;
 
 export type Outcome =
@@ -60,7 +60,7 @@ export function judge(repetition: Repetition, reply: Reply, othersUnresolved: bo
   const { code, message } = reply;
   if (code === null || code === "conflict" || code === "fenced") {
     return repetition === "at-least-once" && othersUnresolved
-      ? unknown(`an earlier attempt may have been done; a repetition was refused: ${message}`)
+      ? unknown(refusedRepetition(message))
       : failed(code ?? refusalCode(message), message);
   }
   const error = new KvorumError(code, message);
@@ -73,7 +73,7 @@ export function judge(repetition: Repetition, reply: Reply, othersUnresolved: bo
   if (mayPass(code)) return { type: "again", error, renew: "nothing" };
   if (ERRORS[code].definite) {
     return repetition !== "read" && othersUnresolved
-      ? unknown(`an earlier attempt may have been done; a repetition was refused: ${message}`)
+      ? unknown(refusedRepetition(message))
       : settle({ ok: false, error });
   }
   // Another attempt would hear the same.
@@ -97,8 +97,7 @@ export function atDeadline(
 /** Its keyspace or shard is gone. What an unresolved attempt wrote may have been read, or be in a backup. */
 export function atMissingKeyspace(repetition: Repetition, unresolved: boolean, error: KvorumError): Outcome {
   if (repetition === "read" || !unresolved) return { ok: false, error };
-  const detail = `an earlier attempt may have been done; a repetition was refused: ${error.message}`;
-  return { ok: false, error: new KvorumError("unknown", detail) };
+  return { ok: false, error: new KvorumError("unknown", refusedRepetition(error.message)) };
 }
 
 /** The caller has aborted the call, with the reason `why`. */
@@ -121,3 +120,5 @@ const settle = (outcome: Outcome): Verdict => ({ type: "settle", outcome });
 const failed = (code: ErrorCode, detail: string): Verdict =>
   settle({ ok: false, error: new KvorumError(code, detail) });
 const unknown = (detail: string): Verdict => failed("unknown", detail);
+const refusedRepetition = (message: string): string =>
+  `an earlier attempt may have been done; a repetition was refused: ${message}`;

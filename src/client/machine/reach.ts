@@ -62,16 +62,16 @@ export function reachProblem({
 }
 
 export class Reach {
-  /** Undefined until a node has told. */
+  /** Undefined until it is given, or learned from the first node that answers. */
   zone: string | null | undefined;
   readonly #options: ReachOptions;
   readonly #random: () => number;
   readonly #probeInterval: Millis;
   #index: number | undefined;
   #near: ReadonlySet<NodeId> = new Set();
-  /** The client's own, then those to fall back on. Null in a full mesh. */
+  /** The client's own subset, then those to fall back on. Null in a full mesh. */
   #subsets: (readonly NodeId[])[] | null = null;
-  /** With the time of the next probe. */
+  /** Each shunned node, with the time of its next probe. */
   readonly #shunned = new Map<NodeId, Millis>();
 
   constructor(options: ReachOptions, random: () => number, probeInterval: Millis) {

@@ -132,7 +132,7 @@ export class Routes {
   }
 }
 
-/** Nodes that did not answer lately. They are asked again when nobody else is left, and after `pause`. */
+/** Nodes that recently failed to answer. They are avoided for `pause`, unless no other node is left. */
 export class Outages {
   readonly #until = new Map<NodeId, Millis>();
   readonly #pause: Millis;

@@ -9,12 +9,12 @@
  * 3 would conflict. Random names, unlike a counter, do not repeat after PostgreSQL is restored.
  */
 import { Operation } from "../calls/operation.ts";
-import { bytesOf } from "../../api/types/replies.ts";
 import { INLET, type Inlet } from "../queues/remote.ts";
 import { decodeText, encodeText } from "../schema/codec.ts";
 import { parseJson } from "../schema/exact-json.ts";
 import { KvorumError } from "../../core/errors.ts";
-import { MapReply, type Reply } from "../../core/reply.ts";
+import type { Reply } from "../../core/reply.ts";
+import * as hashCalls from "../../api/types/hash/calls.ts";
 import * as queueCalls from "../../api/types/queue/calls.ts";
 import type { NewJob } from "../../api/types/queue/calls.ts";
 import type { Claim, OutboxTables, Refusals, Row } from "./outbox-tables.ts";
@@ -58,7 +58,7 @@ export function deliver(
       if (last === batch) return { ids: [], refusals: known };
       const rows = await tables.read(keyOf(queue), batch);
       if (rows.length === 0) return { ids: [], refusals: {} };
-      const { jobs, refusals } = await sortOut(inlet, rows);
+      const { jobs, refusals } = await toJobs(inlet, rows);
       const fields = Object.entries({ batch, ...refusals })
         .flat()
         .map(encodeText);
@@ -76,7 +76,7 @@ export function deliver(
  * The table's constraints and `encoded` catch every row that the queue would refuse, so no row fails its
  * batch.
  */
-async function sortOut(
+async function toJobs(
   inlet: Inlet<never>,
   rows: readonly Row[],
 ): Promise<{ jobs: NewJob[]; refusals: Refusals }> {
@@ -117,8 +117,10 @@ const storable = (error: unknown): string =>
     (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`,
   );
 
-function fieldsOf(reply: Reply): Record<string, string> {
-  if (!(reply instanceof MapReply)) throw new KvorumError("internal", "HGETALL answered no map.");
-  const text = (word: Reply): string => decodeText(bytesOf(word));
-  return Object.fromEntries(reply.pairs.map(([field, value]) => [text(field), text(value)]));
-}
+const fieldsOf = (reply: Reply): Record<string, string> =>
+  Object.fromEntries(
+    hashCalls
+      .getAll()
+      .decode(reply)
+      .map(([field, value]) => [decodeText(field), decodeText(value)]),
+  );

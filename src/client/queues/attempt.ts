@@ -9,7 +9,7 @@ import type { RealAbortSignal } from "../calls/abort-signal.ts";
 import type { TransactionOptions } from "../transactions/transact.ts";
 import { isTransient } from "../watch/waiting.ts";
 import { errorText } from "./error-text.ts";
-import { deferred, type Gathered } from "./gathered.ts";
+import { deferred, type Batcher } from "./batcher.ts";
 import { type Job, type JobHandler, type JobOutcome, PROGRESS } from "./job.ts";
 import type { Leased, Leases } from "./leases.ts";
 import type { Declared, Remote } from "./remote.ts";
@@ -17,14 +17,14 @@ import { checkOptions } from "../calls/check-options.ts";
 import { FAIL_OPTIONS, RELEASE_OPTIONS } from "./option-names.ts";
 
 /** A larger result is sent alone, so that a full batch of acknowledgements fits into a request. */
-const GATHERED_RESULT_BYTES = 4096;
+const MAX_BATCHED_RESULT_BYTES = 4096;
 
 /** The consumer, as its attempts see it. */
 export interface Worker<Data, Result, Tx> {
   readonly remote: Remote;
   readonly declared: Declared<never, Data, Result>;
   readonly leases: Leases;
-  readonly acks: Gathered<Ack, boolean>;
+  readonly acks: Batcher<Ack, boolean>;
   write<R>(call: Call<R>): Promise<R>;
   report(error: unknown, job: Job<Data, Result, Tx>): void;
   /** Resolves when there is room for another handler. */
@@ -145,7 +145,7 @@ export class Attempt<Data, Result, Tx> implements Job<Data, Result, Tx>, Leased 
 
   async #acknowledge(result: Uint8Array | undefined): Promise<JobOutcome> {
     const ack = { receipt: this.receipt, result };
-    if (result !== undefined && result.length > GATHERED_RESULT_BYTES)
+    if (result !== undefined && result.length > MAX_BATCHED_RESULT_BYTES)
       await this.#worker.write(queueCalls.ack(ack));
     else if (!(await this.#worker.acks.ask(ack)))
       throw new KvorumError("fenced", "The job's lease had ended before it was acknowledged.");
@@ -246,7 +246,7 @@ export class Attempt<Data, Result, Tx> implements Job<Data, Result, Tx>, Leased 
     return settlement;
   }
 
-  /** The first outcome counts. */
+  /** Only the first call sets the outcome. */
   #end(outcome: JobOutcome): void {
     this.#hasOutcome = true;
     this.#outcome.resolve(outcome);

@@ -16,10 +16,11 @@ import { type AbortSignalLike, KEEPS_OUTCOME, onAbort } from "../calls/abort-sig
 import type { ClientDriver } from "../driver.ts";
 import { isTransient, STOP_WAIT_MS, waitFor } from "../watch/waiting.ts";
 import { Attempt, type Worker } from "./attempt.ts";
-import { type Deferred, deferred, Gathered } from "./gathered.ts";
+import { type Deferred, deferred, Batcher } from "./batcher.ts";
 import type { Job } from "./job.ts";
 import { Leases } from "./leases.ts";
 import type { Declared, Remote } from "./remote.ts";
+import { closedError } from "../errors.ts";
 
 export interface ConsumeOptions<Data = unknown, Result = unknown, Tx = unknown> {
   /** The maximum number of concurrent jobs, up to 10 000. Default 1. */
@@ -104,7 +105,7 @@ export class Consumer<Data, Result = unknown, Tx = unknown> implements AsyncIter
       declared,
       write,
       leases: new Leases(remote, lease),
-      acks: new Gathered(driver, (acks) => write(queueCalls.ackMany(acks))),
+      acks: new Batcher(driver, (acks) => write(queueCalls.ackMany(acks))),
       report: (error, job) => this.#report(error, job),
       started: async (attempt) => {
         this.#running.add(attempt);
@@ -122,10 +123,10 @@ export class Consumer<Data, Result = unknown, Tx = unknown> implements AsyncIter
       },
     };
     const stop = (): void => void this.stop();
-    const stopMinding = driver.onClose(() => this.#onClose());
+    const stopOnClose = driver.onClose(() => this.#onClose());
     const unlisten = onAbort(signal, stop);
     this.#unlisten = () => {
-      stopMinding();
+      stopOnClose();
       unlisten();
     };
     if (signal?.aborted === true || driver.closed) stop();
@@ -155,7 +156,10 @@ export class Consumer<Data, Result = unknown, Tx = unknown> implements AsyncIter
     void this.stop();
     for (const attempt of this.#open)
       if (attempt.isUnattended)
-        this.#see(attempt, attempt.fail("The worker's loop ended without settling the job.", { delay: 0 }));
+        this.#reportFailureOf(
+          attempt,
+          attempt.fail("The worker's loop ended without settling the job.", { delay: 0 }),
+        );
     return this.#end();
   }
 
@@ -200,7 +204,7 @@ export class Consumer<Data, Result = unknown, Tx = unknown> implements AsyncIter
 
   #onClose(): void {
     this.#ready.length = 0;
-    this.#abandon(new KvorumError("aborted", "The client is closed."));
+    this.#abandon(closedError());
     this.#giveUp();
     void this.stop();
   }
@@ -224,11 +228,11 @@ export class Consumer<Data, Result = unknown, Tx = unknown> implements AsyncIter
 
   #giveBack(attempts: readonly Attempt<Data, Result, Tx>[]): void {
     for (const attempt of attempts)
-      if (!attempt.hasOutcome && !attempt.isSettling) this.#see(attempt, attempt.release());
+      if (!attempt.hasOutcome && !attempt.isSettling) this.#reportFailureOf(attempt, attempt.release());
   }
 
-  /** For settlements that nobody else waits for. */
-  #see(attempt: Attempt<Data, Result, Tx>, settlement: Promise<void>): void {
+  /** For a settlement that the application does not await. */
+  #reportFailureOf(attempt: Attempt<Data, Result, Tx>, settlement: Promise<void>): void {
     void settlement.catch((error: unknown) => this.#report(error, attempt)).then(() => this.#wake());
   }
 

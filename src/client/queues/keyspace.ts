@@ -26,7 +26,7 @@ import { type Transactional, type TransactionScope, WITHIN } from "../transactio
 import { waitFor } from "../watch/waiting.ts";
 import { Consumer, type ConsumeOptions } from "./consumer.ts";
 import { enqueue, type QueueInTransaction, within } from "./enqueue.ts";
-import { Gathered } from "./gathered.ts";
+import { Batcher } from "./batcher.ts";
 import { PROGRESS } from "./job.ts";
 import { type Declared, INLET, type Inlet, Remote } from "./remote.ts";
 import { checkOptions, type OptionNames } from "../calls/check-options.ts";
@@ -68,12 +68,12 @@ export class QueueKeyspace<In, Out = In, Result = unknown, Tx = unknown> impleme
   readonly #remote: Remote;
   readonly #declared: Declared<In, Out, Result>;
   /** Every change of the queue wakes all callers of `result`, so their reads are batched. */
-  readonly #states: Gathered<string, JobState | null>;
+  readonly #states: Batcher<string, JobState | null>;
 
   constructor(remote: Remote, declared: Declared<In, Out, Result>) {
     this.#remote = remote;
     this.#declared = declared;
-    this.#states = new Gathered(remote.caller.driver, (ids) => remote.read(queueCalls.states(ids), NEWEST));
+    this.#states = new Batcher(remote.caller.driver, (ids) => remote.read(queueCalls.states(ids), NEWEST));
   }
 
   /** The name of the queue's keyspace. */

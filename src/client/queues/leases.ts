@@ -8,7 +8,7 @@ import type { Millis } from "../../core/machine.ts";
 import type { TimerHandle } from "../../core/world.ts";
 import * as queueCalls from "../../api/types/queue/calls.ts";
 import type { ClientRuntime } from "../driver.ts";
-import { Gathered } from "./gathered.ts";
+import { Batcher } from "./batcher.ts";
 import type { Remote } from "./remote.ts";
 
 /** Renewals within one lease: two may fail. */
@@ -24,7 +24,7 @@ export interface Leased {
 export class Leases {
   readonly #clock: ClientRuntime["clock"];
   readonly #duration: Millis;
-  readonly #renewals: Gathered<string, boolean>;
+  readonly #renewals: Batcher<string, boolean>;
   readonly #ends = new Map<Leased, Millis>();
   #timer: TimerHandle | null = null;
   /** Why the last renewal got no reply. Reported with the leases that expire as a result. */
@@ -33,7 +33,7 @@ export class Leases {
   constructor(remote: Remote, duration: Millis) {
     this.#clock = remote.caller.driver.clock;
     this.#duration = duration;
-    this.#renewals = new Gathered(remote.caller.driver, (receipts) =>
+    this.#renewals = new Batcher(remote.caller.driver, (receipts) =>
       remote.write(queueCalls.renew(duration, receipts), { delivery: "at-least-once" }),
     );
   }

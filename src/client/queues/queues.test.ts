@@ -1,7 +1,7 @@
 import { expect, expectTypeOf, test } from "vitest";
 import { z } from "zod";
 import { FakeCluster, NO_FAULTS, passing } from "../cluster.testkit.ts";
-import { type ConsumeOptions, type Database, type Job, openClient, queue } from "../index.ts";
+import { type ConsumeOptions, type Database, type Job, queue } from "../index.ts";
 
 const keyspaces = {
   jobs: queue<number>({ defaults: { backoff: 10, attempts: 3 } }),
@@ -21,7 +21,7 @@ class Story {
   readonly onError = (error: unknown): void => void this.errors.push(error);
 
   open(): Promise<Db> {
-    return openClient(this.cluster.connect(), this.cluster.runtime, {
+    return this.cluster.open({
       keyspaces,
       ensure: true,
       timeout: 60_000,

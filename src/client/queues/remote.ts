@@ -40,8 +40,7 @@ export class Remote {
   }
 
   get maxValueBytes(): number {
-    const keyspace = this.caller.driver.topology?.keyspaces.find(({ name }) => name === this.names.keyspace);
-    return keyspace?.limits.maxValueBytes ?? Infinity;
+    return this.caller.driver.keyspace(this.names.keyspace)?.limits.maxValueBytes ?? Infinity;
   }
 
   read<R>(call: Call<R>, options?: ReadOptions): Promise<R> {

@@ -3,7 +3,7 @@
  * a set recognises its members and an idempotency key its request. Values that JSON would silently change or
  * drop (NaN, a Date, a Map, a function, a sparse array) are rejected; an `undefined` member is omitted.
  */
-import { InvalidValueError } from "../errors.ts";
+import { invalidValue, type InvalidValueError } from "../errors.ts";
 
 /** A deeper value is assumed to be cyclic. */
 const MAX_DEPTH = 200;
@@ -20,13 +20,13 @@ function write(given: unknown, path: readonly PropertyKey[], replace: Replace | 
   if (typeof value === "string") return JSON.stringify(value);
   if (value === null || typeof value === "boolean") return String(value);
   if (typeof value === "number") {
-    if (!Number.isFinite(value)) throw refused(path, `JSON has no ${value}.`);
+    if (!Number.isFinite(value)) throw invalidValue(`JSON has no ${value}.`, path);
     return JSON.stringify(value);
   }
   if (typeof value === "bigint") throw needsRichJson(path, "bigint");
-  if (typeof value !== "object") throw refused(path, `JSON has no ${typeof value}.`);
+  if (typeof value !== "object") throw invalidValue(`JSON has no ${typeof value}.`, path);
   if (path.length > MAX_DEPTH)
-    throw refused(path.slice(0, 3), `This is nested deeper than ${MAX_DEPTH} levels.`);
+    throw invalidValue(`This is nested deeper than ${MAX_DEPTH} levels.`, path.slice(0, 3));
   if (Array.isArray(value))
     return `[${Array.from(value, (item, i) => write(item, [...path, i], replace)).join(",")}]`;
   return writeObject(value, path, replace);
@@ -36,7 +36,7 @@ function writeObject(value: object, path: readonly PropertyKey[], replace: Repla
   if (!isPlain(value)) {
     const name = value.constructor?.name ?? "object of a class";
     if (richKindOf(value) !== null) throw needsRichJson(path, name);
-    throw refused(path, `A ${name} cannot be restored from JSON. Store its parts instead.`);
+    throw invalidValue(`A ${name} cannot be restored from JSON. Store its parts instead.`, path);
   }
   const members = Object.entries(value)
     .filter(([, member]) => member !== undefined)
@@ -65,7 +65,7 @@ export function richKindOf(value: object): (typeof RICH_KINDS)[number] | null {
 }
 
 const needsRichJson = (path: readonly PropertyKey[], what: string): InvalidValueError =>
-  refused(path, `JSON has no ${what}. A keyspace that is declared with { codec: richJson() } stores it.`);
-
-const refused = (path: readonly PropertyKey[], message: string): InvalidValueError =>
-  new InvalidValueError([{ path, message }]);
+  invalidValue(
+    `JSON has no ${what}. A keyspace that is declared with { codec: richJson() } stores it.`,
+    path,
+  );

@@ -1,5 +1,5 @@
 /** Codecs: conversions between a keyspace's values and bytes. */
-import { InvalidValueError } from "../errors.ts";
+import { invalidValue } from "../errors.ts";
 import { canonicalJson } from "./canonical-json.ts";
 import { parseJson } from "./exact-json.ts";
 import { nameText } from "../calls/name-text.ts";
@@ -70,8 +70,7 @@ export function bytes(): Codec<Uint8Array> {
 
 /** Throws `InvalidValueError` for a lone surrogate, which UTF-8 would silently replace. */
 export function encodeText(value: string): Uint8Array {
-  if (/\p{Surrogate}/u.test(value))
-    throw new InvalidValueError([{ path: [], message: "UTF-8 cannot encode a lone surrogate." }]);
+  if (/\p{Surrogate}/u.test(value)) throw invalidValue("UTF-8 cannot encode a lone surrogate.");
   return encoder.encode(value);
 }
 

@@ -2,7 +2,7 @@
  * Like `JSON.parse`, but rejects numbers that would be silently rounded. Other languages write integers that
  * a JavaScript number cannot hold (9007199254740993 would become 9007199254740992).
  */
-import { InvalidValueError } from "../errors.ts";
+import { invalidValue } from "../errors.ts";
 
 /** Only a number with this many digits, or a three-digit exponent, can be unrepresentable. */
 const SUSPICIOUS = /[\d.]{16}|[eE]\+?\d{3}/;
@@ -16,7 +16,7 @@ export function parseJson(text: string): unknown {
   for (const [token] of text.matchAll(STRINGS_AND_NUMBERS)) {
     if (token.startsWith('"') || isHeld(token)) continue;
     const message = `The number ${token.slice(0, 40)} would become ${Number(token)} in JavaScript: read it as text(), or with a codec of your own (integers: bigint()).`;
-    throw new InvalidValueError([{ path: [], message }]);
+    throw invalidValue(message);
   }
   return value;
 }

@@ -11,8 +11,7 @@ import type {
   Ordering,
   QuorumSpec,
 } from "../../core/replications.ts";
-import type { KeyspaceLimits } from "../../api/keyspaces.ts";
-import type { Placement } from "../../api/keyspaces.ts";
+import type { KeyspaceLimits, Placement } from "../../api/keyspaces.ts";
 import type { Caller } from "../calls/caller.ts";
 import type { Names } from "../keyspaces/names.ts";
 import type { Codec } from "./codec.ts";

@@ -1,5 +1,5 @@
 /** Combines a schema and a codec: writes are validated and encoded, reads are decoded. */
-import { InvalidValueError } from "../errors.ts";
+import { invalidValue, InvalidValueError } from "../errors.ts";
 import { type Codec, json } from "./codec.ts";
 import type { StandardIssue, StandardResult, StandardSchema } from "./standard-schema.ts";
 
@@ -53,6 +53,6 @@ function wrapped<T>(run: () => T, what: string): T {
   } catch (error) {
     if (error instanceof InvalidValueError) throw error;
     const why = error instanceof Error ? error.message : String(error);
-    throw new InvalidValueError([{ path: [], message: `${what}: ${why}` }]);
+    throw invalidValue(`${what}: ${why}`);
   }
 }

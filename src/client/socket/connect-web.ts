@@ -2,10 +2,10 @@
 import { KvorumError } from "../../core/errors.ts";
 import type { ClientOptions, Database, Keyspaces } from "../connect.ts";
 import { parseTarget, type Target } from "./address.ts";
-import { type Common, openTransport, loginOf } from "./open-transport.ts";
+import { type ConnectionOptions, openTransport, loginOf } from "./open-transport.ts";
 import { dialWebSocket } from "./web-socket.ts";
 
-export type WebConnectOptions<K extends Keyspaces> = ClientOptions<K> & Common;
+export type WebConnectOptions<K extends Keyspaces> = ClientOptions<K> & ConnectionOptions;
 
 /**
  * Connects to a cluster, checks that its keyspaces match the declarations, and returns them with the methods

@@ -6,11 +6,11 @@ import { parseTarget } from "./address.ts";
 import { dialSocket } from "./attached-socket.ts";
 import type { SocketAddress } from "./channel.ts";
 import { openByWeb } from "./connect-web.ts";
-import { type Common, loginOf, openTransport } from "./open-transport.ts";
+import { type ConnectionOptions, loginOf, openTransport } from "./open-transport.ts";
 import type { TlsOptions } from "./tls-options.ts";
 
 export type ConnectOptions<K extends Keyspaces> = ClientOptions<K> &
-  Common & {
+  ConnectionOptions & {
     /** For `kvorums:`, as in Node's `tls.connect`: `ca`, and `cert` with `key` where the nodes want one. */
     readonly tls?: TlsOptions;
     /** Maps a node's advertised address to the one to dial, for forwarded ports and proxies. */

@@ -61,14 +61,13 @@ export class Link {
   readonly #channel: Channel;
   readonly #deadline: NodeJS.Timeout;
   #phase: Phase = "connecting";
-  #error: LinkError | null = null;
   readonly #pending = new PendingMap<number, ReplyListener>();
   readonly #pendingAdmin = new Map<number, (result: AdminResult) => void>();
   readonly #watches = new Map<number, LinkWatch>();
   #channels: ChannelLinkListener | null = null;
   #lastId = 0;
   #lastHeard = 0;
-  #asked = false;
+  #isPinged = false;
   #watchdog: NodeJS.Timeout | null = null;
 
   constructor(address: SocketAddress, options: LinkOptions, owner: LinkOwner) {
@@ -98,7 +97,7 @@ export class Link {
     return this.#pending.size + this.#pendingAdmin.size + this.#watches.size === 0 && this.#channels === null;
   }
 
-  /** Only while it is attached. The request is given its `id`. */
+  /** Adds an `id` to the request and sends it. The link must be attached. */
   request(request: ShardRequest, done: ReplyListener): void {
     const id = ++this.#lastId;
     const frame = encodeClientMessage({ type: "request", request: Object.assign(request, { id }) });
@@ -174,22 +173,22 @@ export class Link {
     this.#channel.send(frame);
     if (this.#watchdog !== null) return;
     this.#lastHeard = performance.now();
-    this.#asked = false;
-    this.#watchdog = setInterval(() => this.#watch(), this.#options.silence / 2);
+    this.#isPinged = false;
+    this.#watchdog = setInterval(() => this.#checkSilence(), this.#options.silence / 2);
     // Do not keep the process alive. Timers in browsers have no `unref`.
     this.#watchdog.unref?.();
   }
 
   /** Detects a dead peer: a machine that lost power never closes its connections. */
-  #watch(): void {
+  #checkSilence(): void {
     if (performance.now() - this.#lastHeard < this.#options.silence) return;
-    if (this.idle && !this.#asked) {
+    if (this.idle && !this.#isPinged) {
       clearInterval(this.#watchdog!);
       this.#watchdog = null;
-    } else if (this.#asked) {
+    } else if (this.#isPinged) {
       this.#fail("unreachable", "it stopped answering");
     } else {
-      this.#asked = true;
+      this.#isPinged = true;
       this.#lastHeard = performance.now();
       this.askTopology();
     }
@@ -199,7 +198,7 @@ export class Link {
 
   #onFrame(frame: Uint8Array): void {
     this.#lastHeard = performance.now();
-    this.#asked = false;
+    this.#isPinged = false;
     let message: NodeMessage;
     try {
       message = decodeNodeMessage(frame);
@@ -264,16 +263,16 @@ export class Link {
   #fail(code: LinkError["code"], detail: string): void {
     if (this.#phase === "closed") return;
     this.#phase = "closed";
-    this.#error = { code, detail: `${this.#where}: ${detail}` };
+    const error = { code, detail: `${this.#where}: ${detail}` };
     clearTimeout(this.#deadline);
     if (this.#watchdog !== null) clearInterval(this.#watchdog);
     this.#channel.close();
-    this.#answerAll();
-    this.#owner.onClose(this.#error);
+    this.#answerAll(error.detail);
+    this.#owner.onClose(error);
   }
 
   /** Fails all open requests. Any of them may have taken effect. */
-  #answerAll(): void {
+  #answerAll(detail: string): void {
     const open = [...this.#pending.values()];
     const admin = [...this.#pendingAdmin.values()];
     const watches = [...this.#watches.values()];
@@ -282,10 +281,10 @@ export class Link {
     this.#watches.clear();
     const failure = new Failure(`UNKNOWN ${ERRORS.unknown.sentence}`, "unknown");
     for (const done of open) done(failure, null, null);
-    for (const { listener, told } of watches) listener.onEnd("unreachable", this.#error!.detail, told);
+    for (const { listener, told } of watches) listener.onEnd("unreachable", detail, told);
     const channels = this.#channels;
     this.#channels = null;
-    channels?.onEnd("unreachable", this.#error!.detail);
-    for (const done of admin) done({ ok: false, code: "unknown", message: this.#error!.detail });
+    channels?.onEnd("unreachable", detail);
+    for (const done of admin) done({ ok: false, code: "unknown", message: detail });
   }
 }

@@ -5,8 +5,9 @@ import type { Target } from "./address.ts";
 import { systemClock } from "./system-clock.ts";
 import { type SocketOptions, SocketTransport } from "./socket-transport.ts";
 import type { OptionNames } from "../calls/check-options.ts";
+import { definedOf } from "../calls/options.ts";
 
-export interface Common {
+export interface ConnectionOptions {
   /** Credentials, if the cluster has users. They override those in the URL. */
   readonly user?: string;
   readonly password?: string;
@@ -15,7 +16,7 @@ export interface Common {
 }
 
 /** Includes the options that only `connect` in Node.js reads. */
-const SOCKET_OPTIONS: OptionNames<Common & Record<"tls" | "route", unknown>> = {
+const SOCKET_OPTIONS: OptionNames<ConnectionOptions & Record<"tls" | "route", unknown>> = {
   user: "username",
   password: "pass auth",
   connectTimeout: "connectionTimeout",
@@ -27,17 +28,20 @@ const CONNECT_TIMEOUT_MS = 3_000;
 const SILENCE_MS = 5_000;
 const RETRY_MS = 250;
 
-export function loginOf(target: Target, options: Common): Pick<Common, "user" | "password"> {
+export function loginOf(
+  target: Target,
+  options: ConnectionOptions,
+): Pick<ConnectionOptions, "user" | "password"> {
   const user = options.user ?? target.user;
   const password = options.password ?? target.password;
   if (user !== undefined && password === undefined)
     throw new KvorumError("bad-request", `A password is missing for the user "${user}".`);
-  return { ...(user === undefined ? {} : { user }), ...(password === undefined ? {} : { password }) };
+  return definedOf({ user, password });
 }
 
 export async function openTransport<const K extends Keyspaces>(
   way: Pick<SocketOptions, "seeds" | "dial" | "route" | "seedsOnly">,
-  options: ClientOptions<K> & Common,
+  options: ClientOptions<K> & ConnectionOptions,
 ): Promise<Database<K>> {
   const transport = new SocketTransport({
     ...way,

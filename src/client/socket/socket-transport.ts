@@ -10,17 +10,17 @@ import { Failure } from "../../core/reply.ts";
 import type { AdminResult } from "../../api/admin.ts";
 import type { WatchHandle, WatchListener, WatchOptions } from "../../api/watch.ts";
 import type { CommandName } from "../../api/command-ids.ts";
-import { toForwarded } from "../../api/transport.ts";
+import {
+  type ChannelLinkListener,
+  type ClientRequest,
+  type ClientTransport,
+  type CommandIds,
+  type ReplyListener,
+  toForwarded,
+  type TransportListener,
+} from "../../api/transport.ts";
 import { topologyFrom } from "../topology.ts";
 import type { WireTopology } from "../../api/wire/messages.ts";
-import type {
-  ChannelLinkListener,
-  ClientRequest,
-  ClientTransport,
-  CommandIds,
-  ReplyListener,
-  TransportListener,
-} from "../../api/transport.ts";
 import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
 import { BASIC_COMMAND_IDS } from "./basic-commands.ts";
 import type { LinkError, SocketAddress } from "./channel.ts";
@@ -43,11 +43,11 @@ interface Waiting {
   fail(error: LinkError): void;
 }
 
-interface Place {
+interface Peer {
   address: SocketAddress | null;
   link: Link | null;
   /** Requests made before the link was attached. */
-  waiting: Waiting[];
+  readonly waiting: Waiting[];
 }
 
 /** The longest pause between rounds while nodes reject the client's password, which a retry will not fix. */
@@ -57,7 +57,7 @@ const TRIM_INTERVAL_MS = 1_000;
 
 export class SocketTransport implements ClientTransport {
   readonly #options: SocketOptions;
-  readonly #places = new Map<NodeId, Place>();
+  readonly #peers = new Map<NodeId, Peer>();
   readonly #commandIds = { ...BASIC_COMMAND_IDS };
   #listener: TransportListener | null = null;
   /** Connections whose node is not yet known. */
@@ -65,8 +65,8 @@ export class SocketTransport implements ClientTransport {
   #asking = false;
   #round: ReturnType<typeof setTimeout> | null = null;
   #trimming: ReturnType<typeof setInterval> | undefined;
-  /** Since a node has last let the client in. */
   #takesTraces = false;
+  /** Refused connections since a node last accepted the client. */
   #refusals = 0;
   #hasLostLink = false;
   #closed = false;
@@ -85,7 +85,7 @@ export class SocketTransport implements ClientTransport {
   refresh(): void {
     if (this.#asking || this.#closed) return;
     this.#asking = true;
-    const open = [...this.#places.values()].flatMap(({ link }) => (link?.attached === true ? [link] : []));
+    const open = [...this.#peers.values()].flatMap(({ link }) => (link?.attached === true ? [link] : []));
     // Ask all links rather than one in turn, since that one may have gone silent.
     if (open.length > 0) for (const link of open) link.askTopology();
     else this.#askSeeds();
@@ -106,7 +106,7 @@ export class SocketTransport implements ClientTransport {
       this.#takesTraces || request.traceparent === undefined
         ? request
         : { ...request, traceparent: undefined };
-    this.#at(node, {
+    this.#whenAttached(node, {
       start: (link) => link.request(toForwarded(understood, this.#numberOf), done),
       fail: ({ code, detail }) => done(failureOf(code, detail), null, null),
     });
@@ -116,7 +116,7 @@ export class SocketTransport implements ClientTransport {
     let handle: WatchHandle | null = null;
     let closed = false;
     let paused = false;
-    this.#at(node, {
+    this.#whenAttached(node, {
       start: (link) => {
         if (closed) return;
         handle = link.watch(group, options, listener);
@@ -143,33 +143,33 @@ export class SocketTransport implements ClientTransport {
   }
 
   channels(node: NodeId, listener: ChannelLinkListener): void {
-    this.#at(node, {
+    this.#whenAttached(node, {
       start: (link) => link.channels(listener),
       fail: ({ code, detail }) => listener.onEnd(code, detail),
     });
   }
 
-  #at(node: NodeId, waiting: Waiting): void {
-    const place = this.#places.get(node);
-    const link = this.#attachedTo(place);
+  #whenAttached(node: NodeId, waiting: Waiting): void {
+    const peer = this.#peers.get(node);
+    const link = this.#attachedTo(peer);
     if (!this.#closed && link !== undefined) waiting.start(link);
-    else if (place === undefined || place.address === null || this.#closed) {
+    else if (peer === undefined || peer.address === null || this.#closed) {
       const detail = this.#closed ? "the client is closed" : `node ${node} is not known`;
       queueMicrotask(() => waiting.fail({ code: "unreachable", detail }));
     } else {
-      place.waiting.push(waiting);
-      place.link ??= this.#open(place.address, node);
+      peer.waiting.push(waiting);
+      peer.link ??= this.#open(peer.address, node);
     }
   }
 
-  /** The link over which that node is to be reached now. */
-  #attachedTo(place: Place | undefined): Link | undefined {
-    if (place?.link?.attached === true) return place.link;
+  /** The node's attached link; with `seedsOnly`, any other one, since nodes forward. */
+  #attachedTo(peer: Peer | undefined): Link | undefined {
+    if (peer?.link?.attached === true) return peer.link;
     return this.#options.seedsOnly === true ? this.#anyAttached() : undefined;
   }
 
   #anyAttached(): Link | undefined {
-    for (const { link } of this.#places.values()) if (link?.attached === true) return link;
+    for (const { link } of this.#peers.values()) if (link?.attached === true) return link;
     return undefined;
   }
 
@@ -185,7 +185,7 @@ export class SocketTransport implements ClientTransport {
     if (this.#round !== null) clearTimeout(this.#round);
     clearInterval(this.#trimming);
     for (const link of this.#unnamed) link.close();
-    for (const { link } of this.#places.values()) link?.close();
+    for (const { link } of this.#peers.values()) link?.close();
   }
 
   #subset(): readonly NodeId[] | null {
@@ -198,12 +198,12 @@ export class SocketTransport implements ClientTransport {
    */
   #trim(): void {
     const subset = this.#subset()!;
-    let open = [...this.#places.values()].filter(({ link }) => link?.attached === true).length;
-    for (const [node, place] of this.#places) {
-      const { link } = place;
+    let open = [...this.#peers.values()].filter(({ link }) => link?.attached === true).length;
+    for (const [node, peer] of this.#peers) {
+      const { link } = peer;
       if (open === 1 || link?.attached !== true || !link.idle || subset.includes(node)) continue;
       open--;
-      place.link = null;
+      peer.link = null;
       this.#asking = false;
       link.close();
     }
@@ -212,8 +212,8 @@ export class SocketTransport implements ClientTransport {
   // Discovery
 
   #askSeeds(): void {
-    const known = (this.#subset() ?? [...this.#places.keys()]).flatMap(
-      (node) => this.#places.get(node)?.address ?? [],
+    const known = (this.#subset() ?? [...this.#peers.keys()]).flatMap(
+      (node) => this.#peers.get(node)?.address ?? [],
     );
     const all = new Map([...this.#options.seeds, ...known].map((a) => [`${a.host}:${a.port}`, a]));
     for (const address of all.values()) this.#open(address, null);
@@ -261,27 +261,24 @@ export class SocketTransport implements ClientTransport {
   /** Returns false if the link is redundant, because the node already has one. */
   #adopt(node: NodeId | null, link: Link): boolean {
     if (node === null) return false;
-    const place = this.#place(node);
-    if (place.link !== null) return false;
-    place.link = link;
+    const peer = this.#peer(node);
+    if (peer.link !== null) return false;
+    peer.link = link;
     this.#flush(node, link);
     return true;
   }
 
-  #place(node: NodeId): Place {
-    let place = this.#places.get(node);
-    if (place === undefined) {
-      place = { address: null, link: null, waiting: [] };
-      this.#places.set(node, place);
+  #peer(node: NodeId): Peer {
+    let peer = this.#peers.get(node);
+    if (peer === undefined) {
+      peer = { address: null, link: null, waiting: [] };
+      this.#peers.set(node, peer);
     }
-    return place;
+    return peer;
   }
 
   #flush(node: NodeId, link: Link): void {
-    const place = this.#place(node);
-    const { waiting } = place;
-    place.waiting = [];
-    for (const { start } of waiting) start(link);
+    for (const { start } of this.#peer(node).waiting.splice(0)) start(link);
   }
 
   #onTopology(topology: WireTopology): void {
@@ -291,11 +288,11 @@ export class SocketTransport implements ClientTransport {
     this.#refusals = 0;
     if (this.#closed) return;
     for (const { id, resp } of nodes)
-      this.#place(id).address = resp === "" || this.#options.seedsOnly === true ? null : addressOf(resp);
-    for (const [id, place] of this.#places) {
+      this.#peer(id).address = resp === "" || this.#options.seedsOnly === true ? null : addressOf(resp);
+    for (const [id, peer] of this.#peers) {
       if (nodes.some((node) => node.id === id)) continue;
-      place.address = null;
-      if (place.link === null) this.#places.delete(id);
+      peer.address = null;
+      if (peer.link === null) this.#peers.delete(id);
     }
     this.#listener!.onTopology(topologyFrom(topology));
     if (this.#subset() !== null && !this.#closed)
@@ -303,14 +300,12 @@ export class SocketTransport implements ClientTransport {
   }
 
   #onClosed(node: NodeId | null, link: Link, error: LinkError): void {
-    const place = node === null ? undefined : this.#places.get(node);
-    const wasInUse = place?.link === link;
+    const peer = node === null ? undefined : this.#peers.get(node);
+    const wasInUse = peer?.link === link;
     if (wasInUse) {
       this.#hasLostLink = true;
-      place.link = null;
-      const { waiting } = place;
-      place.waiting = [];
-      for (const { fail } of waiting) fail(error);
+      peer.link = null;
+      for (const { fail } of peer.waiting.splice(0)) fail(error);
     }
     if (this.#closed) return;
     this.lastError = error;
@@ -319,7 +314,7 @@ export class SocketTransport implements ClientTransport {
       this.#listener!.onRefused(new KvorumError(error.code, error.detail));
     }
     if (wasInUse) this.#listener!.onDown(node!);
-    if (this.#unnamed.size === 0 && ![...this.#places.values()].some((other) => other.link !== null)) {
+    if (this.#unnamed.size === 0 && ![...this.#peers.values()].some((other) => other.link !== null)) {
       this.#askAgain();
     }
   }

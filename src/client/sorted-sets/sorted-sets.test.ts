@@ -1,7 +1,7 @@
 import { expect, expectTypeOf, test } from "vitest";
 import { z } from "zod";
 import { FakeCluster, passing } from "../cluster.testkit.ts";
-import { type Database, openClient, type Scored, sortedSet, text } from "../index.ts";
+import { type Database, type Scored, sortedSet, text } from "../index.ts";
 
 const keyspaces = {
   board: sortedSet<string>(),
@@ -11,10 +11,7 @@ const keyspaces = {
 
 async function story(tell: (db: Database<typeof keyspaces>) => Promise<void>): Promise<void> {
   const cluster = new FakeCluster(1, {});
-  await passing(
-    cluster,
-    openClient(cluster.connect(), cluster.runtime, { keyspaces, ensure: true }).then(tell),
-  );
+  await passing(cluster, cluster.open({ keyspaces, ensure: true }).then(tell));
 }
 
 const LETTERS = [..."abcdefgh"].map((member, score) => ({ member, score }));

@@ -5,7 +5,7 @@ import type { Millis } from "../../core/machine.ts";
 import type { PendingEntry, RawEntry } from "../../api/types/stream/replies.ts";
 import * as streamCalls from "../../api/types/stream/calls.ts";
 import { type Args, checkedCount, type Operation } from "../calls/operation.ts";
-import { InvalidValueError } from "../errors.ts";
+import { invalidValue } from "../errors.ts";
 import { KeyOperations } from "../keyspaces/keyspace.ts";
 import type { Names } from "../keyspaces/names.ts";
 import { decodeText, encodeText } from "../schema/codec.ts";
@@ -166,8 +166,7 @@ export class StreamOperations<In, Out = In> extends KeyOperations {
   #entry({ id, fields }: RawEntry): StreamEntry<Out> {
     try {
       const field = fields.find(([name]) => binaryString(name) === FIELD);
-      if (field === undefined)
-        throw new InvalidValueError([{ path: [], message: `The entry ${id} has no field "${FIELD}".` }]);
+      if (field === undefined) throw invalidValue(`The entry ${id} has no field "${FIELD}".`);
       return { id, value: this.#values.decode(field[1]) };
     } catch (error) {
       return {

@@ -1,28 +1,22 @@
 /** Streams in the typed client, on whole nodes in virtual time. */
 import { expect, test } from "vitest";
-import { Story } from "../../sim/stories.testkit.ts";
-import { ClientClock } from "../../sim/typed/client-clock.ts";
-import { NO_CLIENT_FAULTS } from "../../sim/typed/client-network.ts";
-import { SimulatedClientTransport } from "../../sim/typed/simulated-client-transport.ts";
 import { passing } from "../cluster.testkit.ts";
-import { type Database, openClient, stream, type StreamEntry } from "../index.ts";
+import { type Database, stream, type StreamEntry } from "../index.ts";
+import { ClientStory } from "../simulated.testkit.ts";
 
 const keyspaces = { logs: stream<string>() };
 const ANN = { group: "g", consumer: "Änn" };
 const letters = (entries: readonly StreamEntry<string>[]): string =>
   entries.map(({ value }) => value).join("");
 
-function told(tell: (db: Database<typeof keyspaces>, story: Story) => Promise<void>): Promise<void> {
-  const story = new Story({ defaultShards: 1 });
+function told(tell: (db: Database<typeof keyspaces>, story: ClientStory) => Promise<void>): Promise<void> {
+  const story = new ClientStory({ defaultShards: 1 });
   story.admin("n1", { type: "keyspace-create", spec: { name: "logs", shards: 2 } });
   story.pass(1000);
   story.do("n1", "xadd logs:foreign 1 other field");
-  const clock = new ClientClock(story.cluster.scheduler);
-  const random = story.cluster.random.fork("client");
-  const transport = new SimulatedClientTransport(story.cluster, random, NO_CLIENT_FAULTS, clock);
   return passing(
     story.cluster,
-    openClient(transport, { clock, random }, { keyspaces }).then((db) => tell(db, story)),
+    story.open({ keyspaces }).then(({ db }) => tell(db, story)),
   );
 }
 

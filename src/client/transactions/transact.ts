@@ -97,7 +97,7 @@ export async function transact<Tx, R>(
       if (!isNewInLine) {
         const pause = pauseAfter(made, turns.isEmpty ? BACKOFF : BACKOFF_IN_TURN, random.next());
         if (clock.now() + pause >= lastStart) throw outcome;
-        await new Promise<void>((resolve) => void clock.setTimer(pause, resolve));
+        await caller.driver.sleep(pause);
       }
       if (!(await turns.wait(lastStart, signal)) || clock.now() >= lastStart) throw outcome;
       // Without a snapshot, a transaction that reads many busy keys might never see a consistent state.

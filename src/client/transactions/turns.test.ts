@@ -2,19 +2,15 @@
 import { expect, test } from "vitest";
 import { PEER_VERSION } from "../../core/world.ts";
 import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
-import { Story } from "../../sim/stories.testkit.ts";
-import { ClientClock } from "../../sim/typed/client-clock.ts";
-import { NO_CLIENT_FAULTS } from "../../sim/typed/client-network.ts";
-import { SimulatedClientTransport } from "../../sim/typed/simulated-client-transport.ts";
 import { passing } from "../cluster.testkit.ts";
-import { counter, openClient, type TransactionOptions } from "../index.ts";
+import { counter, type TransactionOptions } from "../index.ts";
+import { ClientStory } from "../simulated.testkit.ts";
 
 type Client = Awaited<ReturnType<Shop["connect"]>>;
 
 /** The keyspaces `stock` and `sold` have one shard each. */
-class Shop extends Story {
+class Shop extends ClientStory {
   runs = 0;
-  #clients = 0;
   readonly #choice: Pick<KeyspaceDeclaration, "replication">;
 
   constructor(choice: Pick<KeyspaceDeclaration, "replication"> = {}, peerVersion = PEER_VERSION) {
@@ -30,15 +26,9 @@ class Shop extends Story {
   }
 
   async connect() {
-    const process = new ClientClock(this.cluster.scheduler);
-    const random = this.cluster.random.fork(`client ${++this.#clients}`);
-    const transport = new SimulatedClientTransport(this.cluster, random, NO_CLIENT_FAULTS, process);
     const keyspaces = { stock: counter(this.#choice as object), sold: counter(this.#choice as object) };
-    return { ...(await openClient(transport, { clock: process, random }, { keyspaces })), process };
-  }
-
-  sleep(milliseconds: number): Promise<void> {
-    return new Promise((resolve) => this.cluster.scheduler.after(milliseconds, resolve));
+    const { db, process } = await this.open({ keyspaces });
+    return { ...db, process };
   }
 
   /** Answers whether there was stock. `meanwhile` is called between the reads and the writes of each run. */

@@ -94,7 +94,7 @@ export class ShardWatch {
     const attempt = ++this.#attempt;
     const isCurrent = (): boolean => attempt === this.#attempt;
     const crossings = rangedShards(this.#driver.topology?.keyspaces, this.#shard.group) !== undefined;
-    this.#handle = this.#driver.watch(
+    this.#handle = this.#driver.transport.watch(
       node,
       this.#shard.group,
       { prefix: this.#prefix, ...(from === null ? {} : { from }), ...(crossings && { crossings }) },
@@ -182,7 +182,7 @@ export class ShardWatch {
     // Once all have failed another round begins, at another node than this one.
     if (this.#driver.nodes.every((each) => each === node || this.#avoid.has(each))) this.#avoid.clear();
     this.#avoid.add(node);
-    this.#driver.refresh();
+    this.#driver.transport.refresh();
     this.#again();
   }
 

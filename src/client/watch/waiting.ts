@@ -2,10 +2,11 @@
 import { KvorumError, mayPass } from "../../core/errors.ts";
 import { KeyWaits, type NotYet, SOON } from "../../core/key-waits.ts";
 import type { Millis } from "../../core/machine.ts";
-import { abortReason, type AbortSignalLike, onAbort } from "../calls/abort-signal.ts";
+import { abortError, type AbortSignalLike, onAbort } from "../calls/abort-signal.ts";
 import type { ClientDriver } from "../driver.ts";
 import { ShardWatch } from "./shard-watch.ts";
 import { rangedShards } from "../../core/placement/layout.ts";
+import { closedError } from "../errors.ts";
 
 /** Not a field of the driver: programs that never wait do not bundle this. */
 const WAITS = new WeakMap<ClientDriver, KeyWaits>();
@@ -69,7 +70,7 @@ export function waitFor<T>(
   { key, line, timeout = Infinity, signal, requireLeader = false, onlyReads = false }: Waiting,
   attempt: () => Promise<{ readonly value: T } | NotYet>,
 ): Promise<T | undefined> {
-  if (signal?.aborted === true) return Promise.reject(new KvorumError("aborted", abortReason(signal)));
+  if (signal?.aborted === true) return Promise.reject(abortError(signal));
   return new Promise((resolve, reject) => {
     let settle: () => void;
     let cutOff: KvorumError | null = null;
@@ -96,13 +97,13 @@ export function waitFor<T>(
       ended(end) {
         unlisten();
         if (end !== "cancelled") settle();
-        else if (signal?.aborted === true) reject(new KvorumError("aborted", abortReason(signal)));
-        else reject(cutOff ?? new KvorumError("aborted", "The client is closed."));
+        else if (signal?.aborted === true) reject(abortError(signal));
+        else reject(cutOff ?? closedError());
       },
     });
     const unlisten = onAbort(signal, () => {
       cancel();
-      if (onlyReads) reject(new KvorumError("aborted", abortReason(signal!)));
+      if (onlyReads) reject(abortError(signal!));
     });
   });
 }

@@ -1,6 +1,5 @@
 import { describe, expect, test } from "vitest";
 import { FakeCluster, passing } from "../cluster.testkit.ts";
-import { openClient } from "../connect.ts";
 import { nodeId } from "../../core/ids.ts";
 import { CompactedError } from "../errors.ts";
 import { text } from "../schema/codec.ts";
@@ -13,7 +12,7 @@ async function story(seed = 1) {
   const open = () =>
     passing(
       cluster,
-      openClient(cluster.connect(), cluster.runtime, {
+      cluster.open({
         keyspaces: { hits: counter(), accounts: register<number>(), tags: set<string>() },
       }),
     );
@@ -95,9 +94,7 @@ describe("a watch", () => {
 
   test("tells of a value that another client wrote wrongly, and goes on", async () => {
     const { cluster, db, let: letPass } = await story();
-    const words = await letPass(
-      openClient(cluster.connect(), cluster.runtime, { keyspaces: { hits: register({ codec: text() }) } }),
-    );
+    const words = await letPass(cluster.open({ keyspaces: { hits: register({ codec: text() }) } }));
     const watch = db.hits.watch();
     await letPass(watch.started());
     await letPass(words.hits.set("a", "many"));

@@ -2,9 +2,9 @@
 import { KvorumError } from "../../core/errors.ts";
 import type { ShardInfo } from "../../api/keyspaces.ts";
 import type { WatchedChange, WatchEvent } from "../../api/watch.ts";
-import { abortReason, type AbortSignalLike, onAbort } from "../calls/abort-signal.ts";
+import { abortError, type AbortSignalLike, onAbort } from "../calls/abort-signal.ts";
 import type { ClientDriver } from "../driver.ts";
-import { CompactedError, InvalidValueError } from "../errors.ts";
+import { closedError, CompactedError, InvalidValueError } from "../errors.ts";
 import type { Names } from "../keyspaces/names.ts";
 import { clusterTagFor, decodeRevision, encodeRevision, isOfAnotherCluster } from "./revision.ts";
 import { ShardWatch } from "./shard-watch.ts";
@@ -100,7 +100,7 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
   #shards: readonly ShardInfo[] = [];
   readonly #options: WatchOptions;
   #present: Present | undefined;
-  /** Null once it has been used. */
+  /** Fetches the keyspace's current shards. Used at most once, and null afterwards. */
   #relocate: (() => Promise<Placement>) | null;
   readonly #decode: (value: Uint8Array) => T;
   #watches: readonly ShardWatch[] = [];
@@ -223,12 +223,12 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
   #begin(): void {
     if (this.#state !== "new") return;
     const { signal } = this.#options;
-    if (this.#driver.closed) this.#end(new KvorumError("aborted", "The client is closed."));
-    else if (signal?.aborted === true) this.#end(new KvorumError("aborted", abortReason(signal)));
+    if (this.#driver.closed) this.#end(closedError());
+    else if (signal?.aborted === true) this.#end(abortError(signal));
     else {
       this.#state = "open";
-      const unlisten = onAbort(signal, () => this.#end(new KvorumError("aborted", abortReason(signal!))));
-      const stop = this.#driver.onClose(() => this.#end(new KvorumError("aborted", "The client is closed.")));
+      const unlisten = onAbort(signal, () => this.#end(abortError(signal!)));
+      const stop = this.#driver.onClose(() => this.#end(closedError()));
       const stopFollowing = this.#driver.onTopology((topology) =>
         this.#onCluster(clusterTagFor(topology, this.#shards)),
       );
@@ -264,7 +264,7 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
       } catch (error) {
         if (!(error instanceof KvorumError)) throw error;
         if (!isTransient(error)) return this.#end(error);
-        await new Promise<void>((resolve) => this.#driver.clock.setTimer(RETRY_MS, resolve));
+        await this.#driver.sleep(RETRY_MS);
       }
     }
     if (this.#state === "open") await this.#startShards();

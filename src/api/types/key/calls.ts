@@ -35,7 +35,7 @@ export const entry = () =>
     }),
   );
 
-/** What the commands that scan answer. */
+/** The reply of a scan. */
 interface Page {
   /** Where the next step begins; null at the end. */
   readonly next: Uint8Array | null;

@@ -56,7 +56,7 @@ export const hex = (hash: Hash): string => binaryString(hexBytes(hash));
 export const isHex = (text: unknown): text is string =>
   typeof text === "string" && /^[\da-f]{64}$/i.test(text);
 
-/** Of what `isHex` accepts. */
+/** The text must have passed `isHex`. */
 export function unhex(text: string): Hash {
   const digit = (code: number): number => (code & 15) + (code >> 6) * 9;
   const hash = new Uint8Array(HASH_BYTES);

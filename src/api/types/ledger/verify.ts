@@ -64,7 +64,7 @@ export interface Misfit {
   readonly problem: string;
 }
 
-/** Null: these are the entries of `head` from the index `from` on. */
+/** Returns the first entry that does not fit; null if these are the entries of `head` from `from` on. */
 export function findMisfit(
   from: number,
   entries: readonly RawEntry[],
@@ -111,7 +111,7 @@ export class Audit {
     return { size: this.size, root: hex(rootOf(this.#peaks)) };
   }
 
-  /** Why it is not the next entry; null if it is. */
+  /** Adds the next entry. Returns why it does not fit, or null. */
   add(entry: RawEntry): string | null {
     const hash = fit(entry, this.size, this.#last);
     if (typeof hash === "string") return hash;

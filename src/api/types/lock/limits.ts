@@ -16,5 +16,5 @@ export const MAX_LEASE_MS = 7 * 86_400_000;
  */
 export const placeLease = (ttl: Millis): Millis => Math.min(15_000, Math.max(2_000, ttl));
 
-/** A renewal may fail, and another one still be in time. */
+/** Short enough that after a failed renewal the next one is still in time. */
 export const renewalPeriod = (ttl: Millis): Millis => ttl / 3;

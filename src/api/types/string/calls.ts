@@ -2,7 +2,7 @@
 import { type Call, call, type Optional, withOptions, type Word } from "../call.ts";
 import { bigintOf, bytesOrNull, nothing } from "../replies.ts";
 
-/** They are sent in the order in which they are given. */
+/** The options are sent in the order of the object's members. */
 export type SetOptions = Optional<{ px: number; keepttl: boolean; nx: boolean; xx: boolean }>;
 
 const GET: Call<Uint8Array | null, "get"> = { name: "get", rest: [], decode: bytesOrNull };

@@ -16,7 +16,7 @@ import { type SpanningCommand, writeAcross } from "../calls/across-shards.ts";
 /** Long, because an abandoned attempt may have popped a value. */
 const ATTEMPT_TIMEOUT_MS = 30_000;
 
-export class Turns {
+export class BlockingPops {
   readonly #caller: Caller;
   readonly #newWaiter: () => string;
 

@@ -2,7 +2,7 @@
 import { MAX_JOBS_PER_COMMAND } from "../../api/types/queue/limits.ts";
 import type { ClientDriver } from "../driver.ts";
 
-export class Gathered<Item, Answer> {
+export class Batcher<Item, Answer> {
   readonly #driver: ClientDriver;
   readonly #send: (items: readonly Item[]) => Promise<readonly Answer[]>;
   #open: {
