@@ -32,7 +32,7 @@ export function threeReplicas(sharedPulses, make) {
       logger: { info() {}, warn() {}, error() {}, debug() {} },
       persister: { busy: false, add: (sink, write) => writes.push([sink, write]) },
       pulses: sharedPulses(clock),
-      crowd: { size: 1, count: () => 0 },
+      activeGroups: { size: 1, count: () => 0 },
       frameStart: () => new Uint8Array(0),
       // A large frame comes in pieces, which a socket would join.
       send: (to, frame) => mail.push([id, to, frame.parts ? Buffer.concat(frame.parts) : frame]),

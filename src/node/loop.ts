@@ -6,13 +6,13 @@
 import type { NodeId } from "../core/ids.ts";
 import type { Bytes } from "../core/pieces.ts";
 import type { Clock, Transport } from "../core/world.ts";
-import type { Replica } from "./replication/replica.ts";
+import type { HostedReplica } from "./replication/hosted.ts";
 
 export class TurnLoop {
   readonly #clock: Clock;
   readonly #transport: Transport;
   readonly #flush: () => void;
-  #dirty = new Set<Replica>();
+  #dirty = new Set<HostedReplica>();
   #scheduled = false;
   turns = 0;
 
@@ -30,7 +30,7 @@ export class TurnLoop {
   }
 
   /** The replica has something for the end of the turn. */
-  scheduleReplica(replica: Replica): void {
+  scheduleReplica(replica: HostedReplica): void {
     this.#dirty.add(replica);
     this.schedule();
   }

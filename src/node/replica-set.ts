@@ -17,7 +17,7 @@ import type { MergingReplica } from "./replication/merging/merging-replica.ts";
 import { invitesStandIn, type Opening, type Protocol, PROTOCOLS } from "./replication/protocols.ts";
 import type { OrderedReplica } from "./replication/log/ordered-replica.ts";
 import type { RecoveredLog } from "./replication/recovered-log.ts";
-import type { OpeningHost, Replica } from "./replication/replica.ts";
+import type { ReplicaHost, Replica } from "./replication/replica.ts";
 
 /** A checkpoint without content: the group was deleted here. */
 const DELETED = new Uint8Array(0);
@@ -30,7 +30,7 @@ const OPENED_AT_ONCE = 50;
 /** Per group: enough for the first messages of its founders. */
 const MAX_EARLY_MESSAGES = 32;
 
-export interface ReplicaSetHost extends OpeningHost {
+export interface ReplicaSetHost extends ReplicaHost {
   /** Called before the replica starts. */
   onOpened(replica: Replica): void;
   /** The replica was deleted here; its counters remain part of the totals. */

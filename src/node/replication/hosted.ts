@@ -1,8 +1,14 @@
-/** The interface between the node and a replica, independent of the keyspace's replication protocol. */
-import type { GroupId, NodeId } from "../../core/ids.ts";
+/** What all replicas on a node have in common, whatever the replication protocol of their keyspace. */
+import { type GroupId, type NodeId, type RequestId, requestId } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/machine.ts";
 import type { ReplicaDescription } from "../../core/replica-description.ts";
 import type { Request } from "./request.ts";
+import { InvariantError } from "../../core/assert.ts";
+import { CodecError } from "../../core/bytes.ts";
+import type { ErrorCode } from "../../core/errors.ts";
+import { DiskError } from "../../core/world.ts";
+import type { ShardRecords } from "../../io/storage/state/records.ts";
+import type { ReplicaHost } from "./replica.ts";
 
 /**
  * Where a request should be served, as far as this replica knows: here, at the group's leader, at any other
@@ -10,30 +16,91 @@ import type { Request } from "./request.ts";
  */
 export type Place = "here" | "leader" | "holder" | "nowhere";
 
-export interface Hosted {
+/** A replica runs until it fails or is closed. Either is final, and fails the requests that wait in it. */
+export abstract class HostedReplica {
   readonly group: GroupId;
-  readonly failure: Error | null;
+  readonly host: ReplicaHost;
+  readonly records: ShardRecords;
+  #failure: Error | null = null;
+  #isClosed = false;
+  #lastRequest = 0;
+
+  constructor(group: GroupId, host: ReplicaHost, records: ShardRecords) {
+    this.group = group;
+    this.host = host;
+    this.records = records;
+  }
+
   /** The group's leader; null if it is unknown, or the protocol has none. */
-  readonly leader: NodeId | null;
-  readonly isLeader: boolean;
+  abstract readonly leader: NodeId | null;
+  abstract readonly isLeader: boolean;
   /**
    * The source of membership: the group's log, the views or acceptors in the catalog, or each replica for
    * itself once it has caught up.
    */
-  readonly membersBy: "log" | "views" | "acceptors" | "themselves";
+  abstract readonly membersBy: "log" | "views" | "acceptors" | "themselves";
   /** Whether the group is quiesced: it does no work until a request arrives. */
-  readonly isQuiesced: boolean;
+  abstract readonly isQuiesced: boolean;
   /** Other replicas no longer need the log before this index. */
-  readonly neededFrom: LogIndex;
+  abstract readonly neededFrom: LogIndex;
   /** `canLog`: whether this node's disk accepts writes. */
-  placeOf(request: Request, canLog: boolean): Place;
+  abstract placeOf(request: Request, canLog: boolean): Place;
   /** Serves a request that was placed here. */
-  take(request: Request): void;
-  /** Signals that a request for the group is being forwarded from here to another node. */
-  wake(): void;
-  onReachable(peer: NodeId): void;
-  onUnreachable(peer: NodeId): void;
-  /** Called when this node's lease is granted or extended. */
-  onLease(): void;
-  describe(): ReplicaDescription;
+  abstract take(request: Request): void;
+  /** Passes what the turn has collected to the machine. */
+  abstract flushTurn(): void;
+  abstract describe(): ReplicaDescription;
+  /** Stops timers and queues. Waiting requests fail with `error`, or as `unknown` if they may take effect. */
+  protected abstract stop(error: ErrorCode): void;
+
+  wake(): void {
+    // Called when this node forwards a request of the group. Only protocols with a leader need to know.
+  }
+
+  onLease(): void {
+    // Called when this node's lease is granted or extended. Only protocols under views need to know.
+  }
+
+  get failure(): Error | null {
+    return this.#failure;
+  }
+
+  get isStopped(): boolean {
+    return this.#failure !== null || this.#isClosed;
+  }
+
+  /** Stops without notifying the group. */
+  close(error: ErrorCode): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.stop(error);
+  }
+
+  /** Stops and reports it, because the node's disk has failed or an invariant is broken. */
+  fail(error: Error): void {
+    if (this.isStopped) return;
+    this.#failure = error;
+    this.stop(error instanceof InvariantError ? "internal" : "storage-failed");
+    this.host.onFailed(this, error);
+  }
+
+  /** Runs work that may meet a broken invariant or an unreadable disk. Either fails only this replica. */
+  guard(work: () => void): void {
+    try {
+      work();
+    } catch (error) {
+      if (!(error instanceof InvariantError || error instanceof DiskError || error instanceof CodecError))
+        throw error;
+      this.fail(error);
+    }
+  }
+
+  /** Has `flushTurn` called at the end of this turn. */
+  schedule(): void {
+    this.host.schedule(this);
+  }
+
+  newRequest(): RequestId {
+    return requestId(++this.#lastRequest);
+  }
 }

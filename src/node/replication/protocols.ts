@@ -11,11 +11,8 @@ import type { Replication, ReplicationChoice } from "../../core/replications.ts"
 import { quorumCodec } from "../../protocols/quorum/index.ts";
 import type { ShardRecords } from "../../io/storage/state/records.ts";
 import type { StateStore } from "../../io/storage/state/state-store.ts";
-import { openActive } from "./log/open-active.ts";
-import { openChain } from "./log/open-chain.ts";
 import { openMerging } from "./merging/open-merging.ts";
-import { openOrdered } from "./log/open-ordered.ts";
-import { openPrimary } from "./log/open-primary.ts";
+import { openActive, openChain, openPrimary, openRaft } from "./log/open-ordered.ts";
 import { PaxosReplica } from "./per-key/paxos-replica.ts";
 import {
   ACTIVE_RECORDS,
@@ -27,7 +24,7 @@ import {
   RAFT_RECORDS,
   type RecordFormat,
 } from "./record-formats.ts";
-import type { OpeningHost, Replica } from "./replica.ts";
+import type { ReplicaHost, Replica } from "./replica.ts";
 
 /** The parameters for opening a replica. */
 export interface Opening {
@@ -43,18 +40,18 @@ export interface Opening {
    * after it.
    */
   readonly base?: LogIndex;
-  /** By the catalog. Null: the catalog is not known yet, or the group is its own. */
+  /** From the catalog. Null for the system group, and while the catalog is not known yet. */
   readonly shard: { readonly keyspace: ReplicationChoice; readonly members: GroupMembers } | null;
 }
 
 export interface Protocol {
   readonly format: RecordFormat;
   /** Returns a replica that is not started yet. */
-  open(host: OpeningHost, opening: Opening): Replica;
+  open(host: ReplicaHost, opening: Opening): Replica;
 }
 
 export const PROTOCOLS: Readonly<Record<Replication, Protocol>> = {
-  raft: { format: RAFT_RECORDS, open: openOrdered },
+  raft: { format: RAFT_RECORDS, open: openRaft },
   primary: { format: PRIMARY_RECORDS, open: openPrimary },
   chain: { format: CHAIN_RECORDS, open: openChain },
   active: { format: ACTIVE_RECORDS, open: openActive },

@@ -7,20 +7,17 @@ import { InvariantError } from "../../core/assert.ts";
 import { CodecError } from "../../core/bytes.ts";
 import type { LogIndex } from "../../core/machine.ts";
 import { FIRST_MERGING_RECORD } from "../../core/merging.ts";
-import { activeCodec, FIRST_ACTIVE_RECORD, recover as recoverActive } from "../../protocols/active/index.ts";
-import { chainCodec, FIRST_CHAIN_RECORD, recover as recoverChain } from "../../protocols/chain/index.ts";
+import { activeCodec, FIRST_ACTIVE_RECORD } from "../../protocols/active/index.ts";
+import { chainCodec, FIRST_CHAIN_RECORD } from "../../protocols/chain/index.ts";
 import { gossipCodec } from "../../protocols/gossip/index.ts";
 import { recover as recoverMerging } from "../../protocols/merging/index.ts";
 import { FIRST_PAXOS_RECORD, paxosCodec } from "../../protocols/paxos/codec.ts";
 import { unapplied } from "../../protocols/paxos/journal.ts";
-import {
-  FIRST_PRIMARY_RECORD,
-  primaryCodec,
-  recover as recoverPrimary,
-} from "../../protocols/primary/index.ts";
-import type { RelayRecovered } from "../../protocols/relay/recovery.ts";
+import { FIRST_PRIMARY_RECORD, primaryCodec } from "../../protocols/primary/index.ts";
+import { recover as recoverRelay } from "../../protocols/relay/recovery.ts";
 import { raftCodec } from "../../protocols/raft/codec.ts";
 import { recover as recoverRaft } from "../../protocols/raft/recovery.ts";
+import type { RelayRecord } from "../../protocols/relay/messages.ts";
 
 /** Data found missing: the state store's newest writes, or the log's oldest segments. */
 export interface Gap {
@@ -60,17 +57,19 @@ export const RAFT_RECORDS: RecordFormat = {
   },
 };
 
-/** The record format of a view-based protocol. */
-const viewedRecords = (
-  first: number,
-  recover: (records: readonly Uint8Array[], reached: LogIndex) => RelayRecovered,
-): RecordFormat => ({
+export interface RelayRecordCodec {
+  decodeRecord(bytes: Uint8Array): RelayRecord;
+}
+
+/** The record format of a protocol under views. */
+const relayRecords = (first: number, codec: RelayRecordCodec): RecordFormat => ({
   first,
   last: first + 0x0f,
   standsAlone: false,
   gap(records, reached) {
     try {
-      const { start } = recover(records, reached);
+      const log = records.map((bytes) => codec.decodeRecord(bytes));
+      const { start } = recoverRelay(log, reached);
       return start.index > reached && !start.isVoid
         ? { lost: "writes", why: `the log begins after entry ${start.index}` }
         : null;
@@ -80,26 +79,9 @@ const viewedRecords = (
   },
 });
 
-export const PRIMARY_RECORDS = viewedRecords(FIRST_PRIMARY_RECORD, (records, reached) =>
-  recoverPrimary(
-    records.map((bytes) => primaryCodec.decodeRecord(bytes)),
-    reached,
-  ),
-);
-
-export const CHAIN_RECORDS = viewedRecords(FIRST_CHAIN_RECORD, (records, reached) =>
-  recoverChain(
-    records.map((bytes) => chainCodec.decodeRecord(bytes)),
-    reached,
-  ),
-);
-
-export const ACTIVE_RECORDS = viewedRecords(FIRST_ACTIVE_RECORD, (records, reached) =>
-  recoverActive(
-    records.map((bytes) => activeCodec.decodeRecord(bytes)),
-    reached,
-  ),
-);
+export const PRIMARY_RECORDS = relayRecords(FIRST_PRIMARY_RECORD, primaryCodec);
+export const CHAIN_RECORDS = relayRecords(FIRST_CHAIN_RECORD, chainCodec);
+export const ACTIVE_RECORDS = relayRecords(FIRST_ACTIVE_RECORD, activeCodec);
 
 export const MERGING_RECORDS: RecordFormat = {
   first: FIRST_MERGING_RECORD,

@@ -15,6 +15,7 @@ import type { Persister } from "./hosting/persister.ts";
 import type { ActiveGroupCounter } from "./hosting/active-groups.ts";
 import type { Pulse } from "./hosting/pulse.ts";
 import type { QuarantineGuard } from "./hosting/quarantine-guard.ts";
+import type { HostedReplica } from "./hosted.ts";
 
 export type Replica = OrderedReplica | MergingReplica | PaxosReplica;
 
@@ -27,7 +28,7 @@ export interface ReplicaHost {
   readonly logger: Logger;
   readonly persister: Persister;
   readonly pulses: ReadonlyMap<string, Pulse>;
-  readonly crowd: ActiveGroupCounter;
+  readonly activeGroups: ActiveGroupCounter;
   readonly elections: Elections;
   /** The event-loop lag of this node and its peers, by which answers are delayed. */
   lateness(): Millis;
@@ -40,26 +41,27 @@ export interface ReplicaHost {
   frameStart(group: GroupId, era?: number): Uint8Array;
   send(to: NodeId, frame: Bytes): void;
   /** The replica has work for the end of this turn: `flushTurn` will be called. */
-  schedule(replica: Replica): void;
+  schedule(replica: HostedReplica): void;
   onLeaderChange(replica: OrderedReplica): void;
   /** The protocol generation of the replica that is given this host. Default 0. */
   readonly era?: number;
   /** Called when the replica reaches a seal. If false, it has to stop before the seal. */
   mayPassSeal(replica: OrderedReplica, step: number): boolean;
-  /** Where protocols have views: until then this node may answer clients of the group. */
+  /** For protocols under views: the time until which this node may answer clients of the group. */
   leaseUntil(group: GroupId): Millis;
-  /** Members of its present view, or a learner, have what they lacked: the system group has to know. */
+  /** Tells the system group that the members of the current view, or a learner, have caught up. */
   onViewReport(replica: OrderedReplica, report: ViewReport): void;
   /** Asks for a view in which `to` leads. `done` receives the outcome. */
   handOver(replica: OrderedReplica, to: NodeId, done: (outcome: AdminOutcome) => void): void;
-  /** A replica may be asked now; a merging one has nothing more to do here. */
+  /** The replica can serve requests that found no place before. */
   onReady(replica: Replica): void;
+  /** A merging replica has handed over all its data, and is no longer needed here. */
   onRetired(replica: MergingReplica): void;
-  /** Frees what is due in a merging replica. */
+  /** Writes the command that removes a merging replica's expired keys. */
   expire(replica: MergingReplica, done: () => void): void;
-  /** The next acceptors of this epoch have every key: the system group has to know. */
+  /** Tells the system group that the next acceptors of this epoch have every key. */
   onMoved(group: GroupId, epoch: number): void;
-  onFailed(replica: Replica, error: Error): void;
+  onFailed(replica: HostedReplica, error: Error): void;
   /**
    * The replica discards writes that may have been acknowledged but that the group lacks: these, and perhaps
    * earlier ones. `applied`: its state includes them, so it has to be rebuilt.
@@ -81,10 +83,6 @@ export interface ReplicaHost {
   /** For `BatchHeader.clusterVersion`. */
   clusterVersion(): number;
   quarantineGuard(group: GroupId): QuarantineGuard;
-}
-
-/** The additional services needed to open a replica. */
-export interface OpeningHost extends ReplicaHost {
   readonly timings: RaftTimings;
   readonly merging: MergingTuning;
   readonly snapshotChunkBytes: number;

@@ -72,7 +72,7 @@ export function openReplicas(parts: Parts): ReplicaSet {
     logger,
     persister,
     pulses: sharedPulses(clock),
-    crowd: new ActiveGroupCounter(clock, options.raft.sleepAfter ?? DEFAULT_RAFT_OPTIONS.sleepAfter),
+    activeGroups: new ActiveGroupCounter(clock, options.raft.sleepAfter ?? DEFAULT_RAFT_OPTIONS.sleepAfter),
     elections: parts.elections,
     lateness: () => parts.loads.lateness(clock.now()),
     self: identity.node,

@@ -5,7 +5,6 @@ import { Active } from "./active.ts";
 import { activeCodec } from "./codec.ts";
 import type { ActiveOptions } from "./options.ts";
 
-export { recover } from "../relay/recovery.ts";
 export { activeCodec, FIRST_ACTIVE_RECORD } from "./codec.ts";
 
 /** Without a sequencer, about as many entries as busy front ends have under way. */

@@ -4,7 +4,6 @@ import { primaryCodec } from "./codec.ts";
 import type { PrimaryMessage } from "./messages.ts";
 import type { Primary } from "./primary.ts";
 
-export { recover } from "../relay/recovery.ts";
 export { FIRST_PRIMARY_RECORD, primaryCodec } from "./codec.ts";
 export { DEFAULT_PRIMARY_OPTIONS, type PrimaryOptions } from "./options.ts";
 export { Primary } from "./primary.ts";

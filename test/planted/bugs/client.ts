@@ -15,9 +15,9 @@ export const CLIENT_BUGS: readonly PlantedBug[] = [
     name: "staleness-unbounded",
     breaks:
       "A replica serves a stale read with a bound without asking when it last confirmed with its leader.",
-    file: "ordered-replica.ts",
-    find: `return this.#host.clock.now() - this.freshAt > maxStaleness;`,
-    replace: `return this.#host.clock.now() - this.freshAt > maxStaleness + 60_000;`,
+    file: "read-routing.ts",
+    find: `return replica.host.clock.now() - replica.freshAt > maxStaleness;`,
+    replace: `return replica.host.clock.now() - replica.freshAt > maxStaleness + 60_000;`,
     scenarios: ["stale-reads"],
   },
   {
@@ -25,7 +25,7 @@ export const CLIENT_BUGS: readonly PlantedBug[] = [
     breaks: "A replica that has just served a stale read takes its state to be as fresh as that.",
     file: "reads.ts",
     find: `if (asked !== null && !clean) this.#freshAt = Math.max(this.#freshAt, asked);`,
-    replace: `this.#freshAt = this.#host.clock.now() + 0 * (asked ?? 0);`,
+    replace: `this.#freshAt = this.#clock.now() + 0 * (asked ?? 0);`,
     scenarios: ["stale-reads"],
   },
   {

@@ -94,8 +94,8 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     name: "read-passes-held-keys",
     breaks: "T6: a read does not wait for a transaction that may have been acknowledged.",
     file: "reads.ts",
-    find: `if (obstacles.length > 0) {`,
-    replace: `if (obstacles.length < 0) {`,
+    find: `if (blockers.length > 0) {`,
+    replace: `if (blockers.length < 0) {`,
     scenarios: ["lists"],
   },
   {

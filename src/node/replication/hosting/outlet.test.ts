@@ -3,7 +3,8 @@ import { LARGE_PAYLOAD_BYTES } from "../../../core/bytes.ts";
 import { groupId, nodeId, writeId } from "../../../core/ids.ts";
 import { type Bytes, joined, partsOf } from "../../../core/pieces.ts";
 import { raftCodec } from "../../../protocols/raft/codec.ts";
-import { Outlet, type OutletHost } from "./outlet.ts";
+import { Outlet } from "./outlet.ts";
+import type { ReplicaHost } from "../replica.ts";
 
 test("a large command reaches the peers and the log without a copy", () => {
   const out: Bytes[] = [];
@@ -12,7 +13,7 @@ test("a large command reaches the peers and the log without a copy", () => {
     send: (_to: unknown, frame: Bytes) => out.push(frame),
     persister: { add: (_sink: unknown, _id: unknown, records: readonly Bytes[]) => out.push(...records) },
   };
-  const outlet = new Outlet(groupId(1), host as unknown as OutletHost, raftCodec, () => undefined);
+  const outlet = new Outlet(groupId(1), host as unknown as ReplicaHost, raftCodec, () => undefined);
   const command = new Uint8Array(LARGE_PAYLOAD_BYTES).fill(7);
   const entries = [
     { kind: "command", term: 1, command },

@@ -3,23 +3,15 @@ import { CodecError } from "../../../core/bytes.ts";
 import { type GroupId, type NodeId, type WriteId, writeId } from "../../../core/ids.ts";
 import type { Codec, Vocabulary } from "../../../core/machine.ts";
 import type { Bytes } from "../../../core/pieces.ts";
-import type { Logger } from "../../../core/world.ts";
-import type { Persister, PersistSink } from "./persister.ts";
+import type { PersistSink } from "./persister.ts";
 import { encodeEra } from "../era.ts";
-
-export interface OutletHost {
-  readonly logger: Logger;
-  readonly persister: Persister;
-  readonly era?: number;
-  frameStart(group: GroupId, era?: number): Uint8Array;
-  send(to: NodeId, frame: Bytes): void;
-}
+import type { ReplicaHost } from "../replica.ts";
 
 type AnyCodec = Pick<Codec<Vocabulary>, "encodeMessage" | "decodeMessage" | "encodeRecord">;
 
 export class Outlet {
   readonly #group: GroupId;
-  readonly #host: OutletHost;
+  readonly #host: ReplicaHost;
   readonly #codec: AnyCodec;
   readonly #frameStart: Uint8Array;
   readonly #sink: PersistSink;
@@ -27,7 +19,7 @@ export class Outlet {
   /** The last message sent, cached because most messages go to several peers. */
   #sent: { readonly message: unknown; readonly frame: Bytes } | null = null;
 
-  constructor(group: GroupId, host: OutletHost, codec: AnyCodec, onPersisted: (upTo: WriteId) => void) {
+  constructor(group: GroupId, host: ReplicaHost, codec: AnyCodec, onPersisted: (upTo: WriteId) => void) {
     this.#group = group;
     this.#host = host;
     this.#codec = codec;

@@ -3,37 +3,40 @@
  * those that depend on a write are held until it is durable (H3). A broken invariant or an unreadable disk
  * stops only this machine.
  */
-import { InvariantError } from "../../../core/assert.ts";
-import { CodecError } from "../../../core/bytes.ts";
 import type { WriteId } from "../../../core/ids.ts";
 import type { Millis } from "../../../core/machine.ts";
-import { type Clock, DiskError } from "../../../core/world.ts";
+import type { HostedReplica } from "../hosted.ts";
 
 interface AnyEffect {
   readonly after?: WriteId;
 }
 
-export interface StepperHost<Effect> {
-  readonly clock: Clock;
-  /** Runs an effect that is no longer held. */
-  run(effect: Effect): void;
-  /** The machine has taken a step. */
-  stepped(): void;
-  failed(error: Error): void;
+interface Machine<Input, Effect> {
+  step(now: Millis, input: Input): readonly Effect[];
 }
 
 export class Stepper<Input, Effect extends object> {
-  readonly #machine: { step(now: Millis, input: Input): readonly Effect[] };
-  readonly #host: StepperHost<Effect>;
+  readonly #replica: HostedReplica;
+  readonly #machine: Machine<Input, Effect>;
+  readonly #run: (effect: Effect) => void;
+  readonly #stepped: (() => void) | undefined;
   readonly #inputs: Input[] = [];
   #held: { readonly after: WriteId; readonly effect: Effect }[] = [];
   #persistedUpTo = 0 as WriteId;
   #stepping = false;
   #stopped = false;
 
-  constructor(machine: { step(now: Millis, input: Input): readonly Effect[] }, host: StepperHost<Effect>) {
+  /** `stepped` is called after each step, before `run` gets its effects. */
+  constructor(
+    replica: HostedReplica,
+    machine: Machine<Input, Effect>,
+    run: (effect: Effect) => void,
+    stepped?: () => void,
+  ) {
+    this.#replica = replica;
     this.#machine = machine;
-    this.#host = host;
+    this.#run = run;
+    this.#stepped = stepped;
   }
 
   /** Inputs that callbacks submit while a step's effects run are queued until those have finished. */
@@ -44,7 +47,7 @@ export class Stepper<Input, Effect extends object> {
       return;
     }
     this.#stepping = true;
-    this.guard(() => {
+    this.#replica.guard(() => {
       this.#stepOnce(input);
       for (let next = this.#inputs.shift(); next !== undefined; next = this.#inputs.shift())
         this.#stepOnce(next);
@@ -58,21 +61,10 @@ export class Stepper<Input, Effect extends object> {
     this.#persistedUpTo = upTo;
     let released = 0;
     while (released < this.#held.length && this.#held[released]!.after <= upTo) {
-      this.#host.run(this.#held[released]!.effect);
+      this.#run(this.#held[released]!.effect);
       released++;
     }
     if (released > 0) this.#held.splice(0, released);
-  }
-
-  /** Runs work that may meet a broken invariant or an unreadable disk. */
-  guard(work: () => void): void {
-    try {
-      work();
-    } catch (error) {
-      if (!(error instanceof InvariantError || error instanceof DiskError || error instanceof CodecError))
-        throw error;
-      this.#host.failed(error);
-    }
   }
 
   stop(): void {
@@ -83,12 +75,12 @@ export class Stepper<Input, Effect extends object> {
 
   #stepOnce(input: Input): void {
     if (this.#stopped) return;
-    const effects = this.#machine.step(this.#host.clock.now(), input);
-    this.#host.stepped();
+    const effects = this.#machine.step(this.#replica.host.clock.now(), input);
+    this.#stepped?.();
     for (const effect of effects) {
       const { after } = effect as AnyEffect;
       if (after !== undefined && after > this.#persistedUpTo) this.#held.push({ after, effect });
-      else this.#host.run(effect);
+      else this.#run(effect);
     }
   }
 }

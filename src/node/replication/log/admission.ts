@@ -7,15 +7,13 @@
  */
 import type { NodeId } from "../../../core/ids.ts";
 import type { LogIndex, Millis } from "../../../core/machine.ts";
-import type { Clock } from "../../../core/world.ts";
 import type { OrderedMachine } from "../../../core/ordered.ts";
 import { decodeBatch } from "../../../data/shard/batch-codec.ts";
 import type { Operation } from "../../../data/engine/batch.ts";
-import type { WatchedKey } from "../../../api/operation.ts";
 import { claimOf, heldSentence, Holds, NO_CLAIM } from "../../../data/engine/holds.ts";
-import type { Prepared } from "../../../data/engine/open-transactions.ts";
 import type { AttemptId, Claim, Step } from "../../../data/engine/transaction-steps.ts";
 import type { Request } from "../request.ts";
+import type { OrderedReplica } from "./ordered-replica.ts";
 
 /**
  * No write waits longer for a key, or for a key that has been held this long: a shard of that transaction is
@@ -23,7 +21,7 @@ import type { Request } from "../request.ts";
  */
 const MAX_WAIT_MS = 3000;
 /** Waiting writes are reviewed about once a second. */
-const NEXT_LOOK_MS = 1100;
+const NEXT_REVIEW_MS = 1100;
 /** Longer than keys are held through a failover. */
 const MIN_WAIT_MS = 800;
 
@@ -32,19 +30,7 @@ const MIN_WAIT_MS = 800;
  * key.
  */
 export const hasWaitedEnough = ({ deadline }: Request, since: Millis, now: Millis): boolean =>
-  now - since > (deadline - now < NEXT_LOOK_MS ? MIN_WAIT_MS : MAX_WAIT_MS);
-
-export interface AdmissionHost {
-  readonly clock: Clock;
-  /** The prepared transactions as of the applied index. */
-  prepared(): ReadonlyMap<AttemptId, Prepared>;
-  isOutdated(watched: WatchedKey): boolean;
-  /** Operations after the applied index, in the log or on their way there. */
-  unapplied(): readonly Operation[];
-  order(request: Request): void;
-  /** `endTurn` will be called. */
-  schedule(): void;
-}
+  now - since > (deadline - now < NEXT_REVIEW_MS ? MIN_WAIT_MS : MAX_WAIT_MS);
 
 interface Waiter {
   readonly request: Request;
@@ -68,7 +54,9 @@ export const stepOf = (operation: Operation): Step | undefined =>
   operation.kind === "transaction" ? operation.step : undefined;
 
 export class Admission {
-  readonly #host: AdmissionHost;
+  readonly #replica: OrderedReplica;
+  readonly #unapplied: () => readonly Operation[];
+  readonly #order: (request: Request) => void;
   #held = new Holds<AttemptId>();
   #heldSince = new Map<AttemptId, Millis>();
   /** Whether the log may contain transaction steps that did not pass through here. */
@@ -82,16 +70,25 @@ export class Admission {
   readonly #lines = new Map<NodeId | null, string>();
   #mayMoveOn = false;
 
-  constructor(host: AdmissionHost) {
-    this.#host = host;
+  /**
+   * `unapplied`: the operations after the applied index, in the log or on their way there. `order` passes an
+   * admitted write on to the log.
+   */
+  constructor(
+    replica: OrderedReplica,
+    unapplied: () => readonly Operation[],
+    order: (request: Request) => void,
+  ) {
+    this.#replica = replica;
+    this.#unapplied = unapplied;
+    this.#order = order;
   }
 
   take(request: Request): void {
     if (this.#isOutdated) this.#update();
     const { operation } = request;
-    if (this.#held.size + this.#waiters.length === 0 && stepOf(operation) === undefined)
-      this.#host.order(request);
-    else this.#consider({ request, claim: claimOf(operation), since: this.#host.clock.now() });
+    if (this.#held.size + this.#waiters.length === 0 && stepOf(operation) === undefined) this.#order(request);
+    else this.#consider({ request, claim: claimOf(operation), since: this.#replica.host.clock.now() });
   }
 
   #consider(waiter: Waiter, hasWaited = false): void {
@@ -107,14 +104,14 @@ export class Admission {
     request.heldKey = key ?? null;
     if (key === undefined) {
       if (!hasWaited || !this.#willBeRefused(request.operation)) this.#note(step, claim, this.#heldSince);
-      this.#host.order(request);
+      this.#order(request);
       return;
     }
     const from = held === null ? since : Math.min(since, this.#heldSince.get(held.holder)!);
     const waits = step === undefined || ("waits" in step && step.waits);
-    if (!waits || hasWaitedEnough(request, from, this.#host.clock.now())) {
+    if (!waits || hasWaitedEnough(request, from, this.#replica.host.clock.now())) {
       // Deferred, because the caller may write again from its callback.
-      this.#host.clock.defer(() => request.fail("contended", heldSentence(key)));
+      this.#replica.host.clock.defer(() => request.fail("contended", heldSentence(key)));
       return;
     }
     this.#waiters.push(waiter);
@@ -128,7 +125,7 @@ export class Admission {
    */
   #willBeRefused(operation: Operation): boolean {
     if (operation.kind !== "transaction" || operation.step?.type !== "prepare") return false;
-    return operation.watched.some((watched) => this.#host.isOutdated(watched));
+    return operation.watched.some((watched) => this.#replica.applier.isOutdated?.(watched) === true);
   }
 
   #note(step: Step | undefined, claim: Claim, known: ReadonlyMap<AttemptId, Millis>): void {
@@ -138,7 +135,7 @@ export class Admission {
 
   #hold(id: AttemptId, claim: Claim, known: ReadonlyMap<AttemptId, Millis>): void {
     this.#held.add(id, claim);
-    this.#heldSince.set(id, known.get(id) ?? this.#host.clock.now());
+    this.#heldSince.set(id, known.get(id) ?? this.#replica.host.clock.now());
   }
 
   #release(id: AttemptId): void {
@@ -149,7 +146,7 @@ export class Admission {
   #wake(): void {
     if (this.#waiters.length === 0) return;
     this.#mayMoveOn = true;
-    this.#host.schedule();
+    this.#replica.schedule();
   }
 
   #update(): void {
@@ -157,8 +154,8 @@ export class Admission {
     this.#isOutdated = false;
     this.#held = new Holds();
     this.#heldSince = new Map();
-    for (const [id, { claim }] of this.#host.prepared()) this.#hold(id, claim, known);
-    for (const operation of this.#host.unapplied()) {
+    for (const [id, { claim }] of this.#replica.applier.prepared) this.#hold(id, claim, known);
+    for (const operation of this.#unapplied()) {
       const step = stepOf(operation);
       if (step !== undefined) this.#note(step, claimOf(operation), known);
     }
@@ -169,13 +166,13 @@ export class Admission {
     if (operations === null) this.review();
     else if (this.#held.size > 0) {
       for (const step of operations.map(stepOf))
-        if (step?.type === "prepare" && !this.#host.prepared().has(step.id)) this.#release(step.id);
+        if (step?.type === "prepare" && !this.#replica.applier.prepared.has(step.id)) this.#release(step.id);
     }
   }
 
   /** A proposal was refused, or time has passed. */
   review(): void {
-    if (this.#held.size + this.#host.prepared().size > 0) this.#isOutdated = true;
+    if (this.#held.size + this.#replica.applier.prepared.size > 0) this.#isOutdated = true;
     this.#wake();
   }
 

@@ -1,30 +1,26 @@
 /** Queues committed entries, applies them one at a time in log order, and tracks the applied index. */
-import type { RequestId } from "../../../core/ids.ts";
 import type { Committed, LogIndex } from "../../../core/machine.ts";
 import type { OrderedVocabulary } from "../../../core/ordered.ts";
 import type { Reply } from "../../../core/reply.ts";
-import type { Operation } from "../../../data/engine/batch.ts";
 import type { ShardRecords } from "../../../io/storage/state/records.ts";
 import type { Applier } from "../hosting/applier.ts";
 import type { Runs } from "./runs.ts";
 import { sealOf } from "./seal.ts";
+import type { OrderedReplica } from "./ordered-replica.ts";
+import type { Proposals } from "./proposals.ts";
 
 type Entry = Committed<OrderedVocabulary>;
 export type CommandEntry = Extract<Entry, { readonly kind: "command" }>;
 
-export interface ApplyQueueHost {
-  mayPassSeal(step: number): boolean;
-  onApply(index: LogIndex, command: Uint8Array): void;
-  /** Returns the operations of a command proposed here; null if another node proposed it. */
-  beginApply(request: RequestId): readonly Operation[] | null;
-  onApplied(entry: CommandEntry, replies: readonly Reply[]): void;
-}
+type OnApplied = (entry: CommandEntry, replies: readonly Reply[]) => void;
 
 export class ApplyQueue {
-  readonly #host: ApplyQueueHost;
+  readonly #replica: OrderedReplica;
   readonly #applier: Applier;
   readonly #records: ShardRecords;
   readonly #runs: Runs;
+  readonly #proposals: Proposals;
+  readonly #onApplied: OnApplied;
   readonly #meta = (): Uint8Array => this.#applier.meta();
   #entries: Entry[] = [];
   #head = 0;
@@ -37,12 +33,14 @@ export class ApplyQueue {
   /** The callback waiting for the applied index to be exactly `index`. */
   #awaited: { readonly index: LogIndex; readonly reached: (exactly: boolean) => void } | null = null;
 
-  constructor(host: ApplyQueueHost, applier: Applier, records: ShardRecords, runs: Runs) {
-    this.#host = host;
-    this.#applier = applier;
-    this.#records = records;
+  constructor(replica: OrderedReplica, runs: Runs, proposals: Proposals, onApplied: OnApplied) {
+    this.#replica = replica;
+    this.#applier = replica.applier;
+    this.#records = replica.records;
     this.#runs = runs;
-    this.#appliedIndex = records.appliedIndex;
+    this.#proposals = proposals;
+    this.#onApplied = onApplied;
+    this.#appliedIndex = replica.records.appliedIndex;
   }
 
   get appliedIndex(): LogIndex {
@@ -71,7 +69,7 @@ export class ApplyQueue {
     const entry = this.isEmpty ? undefined : this.#entries[this.#head];
     if (entry?.kind !== "command" || entry.index <= this.#appliedIndex) return false;
     const seal = sealOf(entry.command);
-    if (seal !== null) return !this.#host.mayPassSeal(seal);
+    if (seal !== null) return !this.#replica.host.mayPassSeal(this.#replica, seal);
     return this.#applier.admits?.(entry.index, entry.command) === false;
   }
 
@@ -102,14 +100,14 @@ export class ApplyQueue {
       this.#finish(entry.index);
       return;
     }
-    this.#host.onApply(entry.index, entry.command);
-    const known = entry.request === null ? null : this.#host.beginApply(entry.request);
+    this.#replica.host.onApply?.(this.#replica, entry.index, entry.command);
+    const known = entry.request === null ? null : this.#proposals.beginApply(entry.request);
     const run = this.#applier.apply(entry.index, entry.command, known);
     this.#suspended = true;
     this.#runs.finish(run, (replies) => {
       this.#suspended = false;
       this.#finish(entry.index);
-      this.#host.onApplied(entry, replies);
+      this.#onApplied(entry, replies);
     });
   }
 

@@ -11,11 +11,13 @@ import { ByteReader, ByteWriter } from "../../../core/bytes.ts";
 import type { Millis } from "../../../core/machine.ts";
 import { decodeReply, encodeReply, replyBytes } from "../../../core/reply-codec.ts";
 import type { Reply } from "../../../core/reply.ts";
-import type { Clock } from "../../../core/world.ts";
 import type { Operation } from "../../../data/engine/batch.ts";
 import type { Place } from "../hosted.ts";
 import type { Request } from "../request.ts";
 import { stepOf } from "./admission.ts";
+import type { OrderedReplica } from "./ordered-replica.ts";
+import type { Proposals } from "./proposals.ts";
+import type { LeaseGate } from "./lease-gate.ts";
 
 /** Transactions tend to come in bursts, so writes keep going to the leader for this long after one. */
 const QUIET_MS = 1000;
@@ -23,36 +25,34 @@ const QUIET_MS = 1000;
 /** A larger result is not worth sending: the front end computes it too. */
 const MAX_RESULT_BYTES = 256 << 10;
 
-export interface FrontEndHost {
-  readonly clock: Clock;
-  leads(): boolean;
-  /** The machine takes requests, and the state shows its last barrier. */
-  isCurrent(): boolean;
-  holdsKeys(): boolean;
-  hasLease(): boolean;
-  /** No write that was taken here waits for its answer. */
-  isIdle(): boolean;
-  /** Requests that found no place may have one now. */
-  onReady(): void;
-}
-
 export class FrontEnd {
   /** False: the replica is moving to another node, and about to lose its lease. */
   isWanted = true;
-  readonly #host: FrontEndHost;
+  readonly #replica: OrderedReplica;
+  readonly #proposals: Proposals;
+  readonly #gate: LeaseGate;
   #heldAt: Millis = -Infinity;
   #wasCurrent = false;
   #isAwaited = false;
 
-  constructor(host: FrontEndHost) {
-    this.#host = host;
+  constructor(replica: OrderedReplica, proposals: Proposals, gate: LeaseGate) {
+    this.#replica = replica;
+    this.#proposals = proposals;
+    this.#gate = gate;
   }
 
+  /** Whether this replica may multicast writes itself. */
   get isOpen(): boolean {
-    const host = this.#host;
-    if (host.leads()) return true;
-    if (!this.isWanted || !host.hasLease()) return false;
-    return host.isCurrent() && !host.holdsKeys() && host.clock.now() - this.#heldAt > QUIET_MS;
+    const { isLeader, applier, host } = this.#replica;
+    if (isLeader) return true;
+    if (!this.isWanted || !this.#gate.isOpen) return false;
+    return this.#isCurrent && applier.prepared.size === 0 && host.clock.now() - this.#heldAt > QUIET_MS;
+  }
+
+  /** The machine takes requests, and the state shows its last barrier. */
+  get #isCurrent(): boolean {
+    const replica = this.#replica;
+    return replica.takesRequests && replica.appliedIndex >= (replica.machine.frontEndFrom ?? Infinity);
   }
 
   /**
@@ -60,18 +60,18 @@ export class FrontEnd {
    * them.
    */
   placeOf({ forwarded, operation, isNumbered, doubtful }: Request, canLog: boolean): Place {
-    if (this.#host.leads()) return "here";
+    if (this.#replica.isLeader) return "here";
     if (forwarded) return "leader";
     if (canLog && stepOf(operation) === undefined && this.isOpen) return "here";
     // A retried numbered write may itself be among the unanswered ones, and its shard preserves the order.
-    if (this.#host.isIdle() || (isNumbered && doubtful)) return "leader";
+    if (this.#proposals.areAnswered || (isNumbered && doubtful)) return "leader";
     // Via the leader, this write could overtake the unanswered ones.
     this.#isAwaited = true;
     return "nowhere";
   }
 
   onApplied(): void {
-    if (this.#host.holdsKeys()) this.#heldAt = this.#host.clock.now();
+    if (this.#replica.applier.prepared.size > 0) this.#heldAt = this.#replica.host.clock.now();
   }
 
   /** Writes that were taken here have to go elsewhere. */
@@ -81,14 +81,14 @@ export class FrontEnd {
 
   /** Called after any progress, to wake the requests that can be placed now. */
   tend(): void {
-    const host = this.#host;
-    const isCurrent = host.isCurrent();
-    const isNews = (isCurrent && !this.#wasCurrent) || (this.#isAwaited && host.isIdle());
+    const { host } = this.#replica;
+    const isCurrent = this.#isCurrent;
+    const isNews = (isCurrent && !this.#wasCurrent) || (this.#isAwaited && this.#proposals.areAnswered);
     this.#wasCurrent = isCurrent;
     if (!isNews) return;
     this.#isAwaited = false;
     // Deferred, so that all refused writes are queued first.
-    host.clock.defer(() => host.onReady());
+    host.clock.defer(() => host.onReady(this.#replica));
   }
 }
 

@@ -49,7 +49,7 @@ function alone(applied: (command: Uint8Array, known: readonly Operation[] | null
     clock,
     random: { next: () => 0, bytes: (length: number) => new Uint8Array(length) },
     pulses: sharedPulses(clock),
-    crowd: new ActiveGroupCounter(clock, DEFAULT_RAFT_OPTIONS.sleepAfter),
+    activeGroups: new ActiveGroupCounter(clock, DEFAULT_RAFT_OPTIONS.sleepAfter),
     persister: { add: (sink: PersistSink, id: WriteId) => writes.push([sink, id]) },
     schedule: () => undefined,
     lateness: () => 0,

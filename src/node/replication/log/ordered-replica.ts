@@ -10,7 +10,7 @@
  */
 import { InvariantError } from "../../../core/assert.ts";
 import type { ErrorCode } from "../../../core/errors.ts";
-import { type GroupId, type NodeId, type RequestId, type WriteId, requestId } from "../../../core/ids.ts";
+import type { GroupId, NodeId, RequestId, WriteId } from "../../../core/ids.ts";
 import type { Effect, Input, LogIndex, Millis } from "../../../core/machine.ts";
 import type { GroupMembers } from "../../../core/merging.ts";
 import type {
@@ -27,7 +27,7 @@ import type { Applier } from "../hosting/applier.ts";
 import { Outlet } from "../hosting/outlet.ts";
 import { Stepper } from "../hosting/stepper.ts";
 import type { ReplicaDescription } from "../../../core/replica-description.ts";
-import type { Hosted, Place } from "../hosted.ts";
+import { type Place, HostedReplica } from "../hosted.ts";
 import type { ReplicaHost } from "../replica.ts";
 import type { Request } from "../request.ts";
 import { ApplyQueue } from "./apply-queue.ts";
@@ -50,15 +50,12 @@ export type AdminOutcome = { readonly ok: true } | { readonly ok: false; readonl
 const asksForChanges = ({ operation }: Request): boolean =>
   operation.kind === "command" && operation.spec === changesCommand;
 
-export class OrderedReplica implements Hosted {
+export class OrderedReplica extends HostedReplica {
   readonly kind = "ordered";
-  readonly group: GroupId;
   readonly machine: OrderedMachine;
   readonly applier: Applier;
-  readonly records: ShardRecords;
   /** Counts by node of origin the requests that this replica serves as leader. */
   readonly demand: Demand;
-  readonly #host: ReplicaHost;
   readonly #protocol: OrderedProtocol;
   /** The end of the log that an earlier process left. */
   readonly #recoveredUpTo: LogIndex;
@@ -73,7 +70,6 @@ export class OrderedReplica implements Hosted {
   readonly #queue: ApplyQueue;
   readonly #reads: Reads;
   readonly #snapshots: SnapshotTransfers;
-  #nextRequest = 1;
   #turn = 0;
   readonly #admins = new Map<RequestId, (outcome: AdminOutcome) => void>();
   readonly #leadershipQuestions = new Map<RequestId, (until: Millis | null) => void>();
@@ -81,8 +77,6 @@ export class OrderedReplica implements Hosted {
   /** The group has gone on from another replica, which may have lacked acknowledged entries of this log. */
   #missedPromotion = false;
   #pumping = false;
-  #failure: Error | null = null;
-  #closed = false;
 
   constructor(
     group: GroupId,
@@ -92,8 +86,7 @@ export class OrderedReplica implements Hosted {
     records: ShardRecords,
     snapshots: PeerSnapshots,
   ) {
-    this.group = group;
-    this.#host = host;
+    super(group, host, records);
     const { machine } = protocol;
     this.machine = machine;
     this.#protocol = protocol;
@@ -101,109 +94,54 @@ export class OrderedReplica implements Hosted {
     // Where all logs are complete, each replica decides the reads that come in there.
     this.demand = new Demand(!protocol.logsAreComplete);
     this.applier = applier;
-    this.records = records;
     this.#outlet = new Outlet(group, host, protocol.codec, (upTo) => this.#onPersisted(upTo));
-    this.#stepper = new Stepper(machine, {
-      clock: host.clock,
-      run: (effect) => this.#run(effect),
-      stepped: () => host.onStep?.(this),
-      failed: (error) => this.fail(error),
-    });
-    this.#timers = new ReplicaTimers(this, host);
+    this.#stepper = new Stepper(
+      this,
+      machine,
+      (effect) => this.#run(effect),
+      () => host.onStep?.(this),
+    );
+    this.#timers = new ReplicaTimers(this);
     this.#gate = new LeaseGate(host.self, () => this.#mayAnswer());
-    const { clock, logger } = host;
-    const parts = {
-      clock,
-      logger,
-      guard: (work: () => void) => this.#stepper.guard(work),
-      isStopped: () => this.#isStopped,
-      fail: (error: Error) => this.fail(error),
-      schedule: () => host.schedule(this),
-      onProgress: () => this.#goOn(),
-    };
-    const runs = new Runs(parts, records);
-    this.#queue = new ApplyQueue(
-      {
-        mayPassSeal: (step) => host.mayPassSeal(this, step),
-        onApply: (index, command) => host.onApply?.(this, index, command),
-        beginApply: (request) => this.#proposals.beginApply(request),
-        onApplied: (entry, replies) => {
-          this.#snapshots.storeWhatWaited();
-          this.#writes.onApplied(entry, replies);
-        },
-      },
-      applier,
-      records,
-      runs,
-    );
-    this.#writes = new Writes(this, host, {
-      protocol,
-      proposals: this.#proposals,
-      gate: this.#gate,
-      newRequest: () => this.#newRequest(),
-      needLease: () => this.#needLease(),
-      hasLease: () => this.#mayAnswer(),
-      takesRequests: () => this.#failure === null && !this.#isRetiring,
-      schedule: parts.schedule,
+    this.#writes = new Writes(this, protocol, this.#proposals, this.#gate);
+    const runs = new Runs(this);
+    this.#queue = new ApplyQueue(this, runs, this.#proposals, (entry, replies) => {
+      this.#snapshots.storeWhatWaited();
+      this.#writes.onApplied(entry, replies);
     });
-    this.#reads = new Reads(
-      {
-        leader: () => machine.leader,
-        leads: () => machine.role === "leader",
-        newRequest: () => this.#newRequest(),
-        ask: (id, lease, clean) => {
-          this.#needLease();
-          this.step({ type: "read", id, lease, ...(clean !== undefined && { clean }) });
-        },
-        lastIndex: () => machine.lastIndex,
-        onIdle: () => this.#snapshots.storeWhatWaited(),
-        ...parts,
-      },
-      this.#queue,
-      applier,
-      records,
-      runs,
-      this.#gate,
-      protocol.logsAreComplete ? new Unfinished(machine) : null,
+    const unfinished = protocol.logsAreComplete ? new Unfinished(machine) : null;
+    this.#reads = new Reads(this, this.#queue, runs, this.#gate, unfinished, () =>
+      this.#snapshots.storeWhatWaited(),
     );
-    this.#snapshots = new SnapshotTransfers(
-      group,
-      {
-        isStateInUse: () => this.#queue.isSuspended || this.#reads.areLoading,
-        onInstalled: () => {
-          this.#proposals.onInstalled();
-          this.#stepper.guard(() => this.#queue.onInstalled());
-        },
-        step: (input) => {
-          this.step(input);
-          host.schedule(this);
-        },
-        ...parts,
+    this.#snapshots = new SnapshotTransfers(this, snapshots, {
+      isInUse: () => this.#queue.isSuspended || this.#reads.areLoading,
+      onInstalled: () => {
+        this.#proposals.onInstalled();
+        this.guard(() => this.#queue.onInstalled());
       },
-      snapshots,
-    );
+    });
   }
 
   // Interface to the node
 
   get isLeader(): boolean {
-    return this.#failure === null && this.machine.role === "leader" && !this.#isRetiring;
+    return this.machine.role === "leader" && this.takesRequests;
   }
 
   /** Leads, and has committed an entry of its own term. */
   get isReady(): boolean {
-    return this.#failure === null && this.machine.isReady;
+    return this.failure === null && this.machine.isReady;
   }
 
   get leader(): NodeId | null {
     const { leader } = this.machine;
-    const isKnown = this.#failure === null && !(this.#isRetiring && leader === this.#host.self);
+    const isKnown = leader === this.host.self ? this.takesRequests : this.failure === null;
     return isKnown ? leader : null;
   }
 
-  /** Whether the replica has stopped accepting requests as leader, though its machine may still lead. */
-  get #isRetiring(): boolean {
-    return this.#drain.isOn || this.#closed;
+  /** False once the replica has stopped or is being drained, though its machine may still lead. */
+  get takesRequests(): boolean {
+    return !this.isStopped && !this.#drain.isOn;
   }
 
   /** Whether the group cannot serve requests yet. */
@@ -216,14 +154,14 @@ export class OrderedReplica implements Hosted {
    * quiesced group.
    */
   get cutOff(): string | null {
-    return whyCutOff(this, this.#host);
+    return whyCutOff(this);
   }
 
   /** False while the replica is only a learner, or its disk is full or stalled: it may then lag for long. */
   get getsChanges(): boolean {
     if (this.isLeader) return true;
-    const isVoter = this.configuration.voters.includes(this.#host.self);
-    const { persister } = this.#host;
+    const isVoter = this.configuration.voters.includes(this.host.self);
+    const { persister } = this.host;
     return isVoter && !this.records.installing && !persister.full && !persister.isStalled;
   }
 
@@ -237,14 +175,6 @@ export class OrderedReplica implements Hosted {
    */
   get freshAt(): Millis {
     return this.#reads.freshAt;
-  }
-
-  get #isStopped(): boolean {
-    return this.#failure !== null || this.#closed;
-  }
-
-  get failure(): Error | null {
-    return this.#failure;
   }
 
   get configuration(): Members {
@@ -278,18 +208,18 @@ export class OrderedReplica implements Hosted {
 
   placeOf(request: Request, canLog: boolean): Place {
     if (request.write) return this.#writes.placeOf(request, canLog);
-    return placeOfRead(this, this.#host, request, canLog);
+    return placeOfRead(this, request, canLog);
   }
 
   take(request: Request): void {
-    const origin = request.origin ?? this.#host.self;
+    const origin = request.origin ?? this.host.self;
     // The forwarding member has woken up, and would consider a leader that stays quiesced to be lost.
-    if (origin !== this.#host.self && this.isQuiesced && this.configuration.voters.includes(origin))
+    if (origin !== this.host.self && this.isQuiesced && this.configuration.voters.includes(origin))
       this.wake();
     if (request.write) {
       this.demand.write(origin);
       this.#writes.propose(request);
-    } else if (asksGroup(this, this.#host, request)) {
+    } else if (asksGroup(this, request)) {
       this.demand.read(origin, this.#turn);
       this.read(request);
     } else if (asksForChanges(request) && (this.cutOff !== null || !this.getsChanges))
@@ -309,7 +239,7 @@ export class OrderedReplica implements Hosted {
 
   /** Whether the expiry of the election timeout would start an election. */
   get isReadyToCampaign(): boolean {
-    return this.#failure === null && this.machine.isReadyToCampaign;
+    return this.failure === null && this.machine.isReadyToCampaign;
   }
 
   campaign(): void {
@@ -317,14 +247,14 @@ export class OrderedReplica implements Hosted {
   }
 
   /** Called when this node forwards a request to the leader, which is silent while the group is quiesced. */
-  wake(): void {
+  override wake(): void {
     if (this.isQuiesced) this.step({ type: "wake" });
-    this.#needLease();
+    this.needLease();
   }
 
-  /** Using the lease keeps it, and those of the other members, renewed. That detects absent members. */
-  #needLease(): void {
-    if (this.#protocol.hasViews) this.#host.leaseUntil(this.group);
+  /** Marks the lease as in use, so that all members keep renewing theirs and absent ones are detected. */
+  needLease(): void {
+    if (this.#protocol.hasViews) this.host.leaseUntil(this.group);
   }
 
   /** The peer may have restarted, and would otherwise discover the leader by asking for votes. */
@@ -374,16 +304,16 @@ export class OrderedReplica implements Hosted {
    * impossible, or another caller waits for another index.
    */
   whenApplied(index: LogIndex, reached: (exactly: boolean) => void): void {
-    if (this.#isStopped) reached(false);
+    if (this.isStopped) reached(false);
     else this.#queue.whenApplied(index, reached);
   }
 
   administer(request: GroupRequest, done: (outcome: AdminOutcome) => void): void {
     if (this.hasViews && request.type === "transfer") {
-      this.#host.handOver(this, request.to, done);
+      this.host.handOver(this, request.to, done);
       return;
     }
-    const id = this.#newRequest();
+    const id = this.newRequest();
     this.#admins.set(id, done);
     this.step({ type: "admin", id, request });
   }
@@ -395,7 +325,7 @@ export class OrderedReplica implements Hosted {
   drain(drained: () => void): void {
     this.#drain.begin(drained);
     this.#writes.dismissWaiting();
-    this.#host.schedule(this);
+    this.schedule();
   }
 
   resume(): void {
@@ -406,8 +336,8 @@ export class OrderedReplica implements Hosted {
   onMembers({ view, ack, holders, floor = 0 }: GroupMembers): void {
     this.#writes.floor = floor;
     // The catalog may have lifted the seal.
-    if (this.sealedBy !== null) this.#host.schedule(this);
-    if (this.#writes.frontEnd !== null) this.#writes.frontEnd.isWanted = holders.includes(this.#host.self);
+    if (this.sealedBy !== null) this.schedule();
+    if (this.#writes.frontEnd !== null) this.#writes.frontEnd.isWanted = holders.includes(this.host.self);
     if (ack !== undefined && this.#protocol.ack !== undefined) this.#protocol.ack = ack;
     if (view === undefined) return;
     this.#missedPromotion = epochOf(this.machine.log.lastTerm) < (view.promotedIn ?? 0);
@@ -417,8 +347,7 @@ export class OrderedReplica implements Hosted {
     this.step({ type: "view", view });
   }
 
-  /** Called when this node's lease is granted or extended. */
-  onLease(): void {
+  override onLease(): void {
     this.#gate.release((read) => this.read(read));
   }
 
@@ -427,7 +356,7 @@ export class OrderedReplica implements Hosted {
    * not sure.
    */
   askLeadership(done: (until: Millis | null) => void): void {
-    const id = this.#newRequest();
+    const id = this.newRequest();
     this.#leadershipQuestions.set(id, done);
     this.step({ type: "read", id, lease: "needed" });
   }
@@ -436,14 +365,14 @@ export class OrderedReplica implements Hosted {
     this.step({ type: "unreachable", peer });
     // An active leader would step down. A quiesced one would let the followers on its side of a partition
     // believe that all is well.
-    if (this.isQuiesced && hasLostMajority(this, this.#host)) this.wake();
+    if (this.isQuiesced && hasLostMajority(this)) this.wake();
   }
 
-  /** The end of a turn: what it collected goes to the machine, as one proposal and one read. */
+  /** What the turn has collected goes to the machine as one proposal and one read. */
   flushTurn(): void {
     this.#turn++;
-    if (this.#isStopped) return;
-    this.#stepper.guard(() => this.#writes.endTurn());
+    if (this.isStopped) return;
+    this.guard(() => this.#writes.endTurn());
     this.#reads.endTurn();
     this.#pump();
   }
@@ -455,32 +384,17 @@ export class OrderedReplica implements Hosted {
 
   /** Rewrites the group's whole durable state, so that older log segments can be freed. */
   writeCheckpoint(): void {
-    if (this.#isStopped) return;
+    if (this.isStopped) return;
     this.#outlet.checkpoint(this.machine.checkpoint());
-  }
-
-  /** Stops timers and queues without notifying the group. Pending requests fail with `error`. */
-  close(error: ErrorCode): void {
-    if (this.#closed) return;
-    this.#closed = true;
-    this.#stop(error);
-  }
-
-  /** The node's disk has failed, or an invariant broke: this replica takes no further part, and says so. */
-  fail(error: Error): void {
-    if (this.#isStopped) return;
-    this.#failure = error;
-    this.#stop(error instanceof InvariantError ? "internal" : "storage-failed");
-    this.#host.onFailed(this, error);
   }
 
   // Migration (src/node/migration/SPEC.md)
 
   get era(): number {
-    return this.#host.era ?? 0;
+    return this.host.era ?? 0;
   }
 
-  /** The step of the committed seal before which the state stands; null: of none. */
+  /** The migration step of the committed seal at which applying has stopped; null if it has not. */
   get sealedBy(): number | null {
     return this.records.installing ? null : this.#queue.sealedBy;
   }
@@ -510,7 +424,7 @@ export class OrderedReplica implements Hosted {
   // The protocol machine
 
   step(input: Input<OrderedVocabulary>): void {
-    if (this.#isStopped) return;
+    if (this.isStopped) return;
     this.#stepper.step(input);
     this.#outlet.forget();
     this.#pump();
@@ -518,11 +432,11 @@ export class OrderedReplica implements Hosted {
 
   #run(effect: Effect<OrderedVocabulary>): void {
     // An earlier effect of the same step may have stopped the replica.
-    if (this.#isStopped) return;
+    if (this.isStopped) return;
     switch (effect.type) {
       case "persist":
         this.#outlet.persist(effect.id, effect.records);
-        this.#host.schedule(this);
+        this.schedule();
         break;
       case "send":
         this.#send(effect.to, effect.message);
@@ -545,7 +459,7 @@ export class OrderedReplica implements Hosted {
       case "leader":
         this.#timers.noteTerm();
         this.#writes.onLeaderChange();
-        this.#host.onLeaderChange(this);
+        this.host.onLeaderChange(this);
         break;
       case "set-timer":
         this.#timers.set(effect.timer, effect.min, effect.max);
@@ -566,15 +480,15 @@ export class OrderedReplica implements Hosted {
           effect.entries.every(({ index }) => index > this.#recoveredUpTo)
         )
           break;
-        this.#host.onDiverged(this, effect.entries, effect.applied);
+        this.host.onDiverged(this, effect.entries, effect.applied);
         break;
       case "synchronised":
       case "caught-up":
-        this.#host.onViewReport(this, effect);
+        this.host.onViewReport(this, effect);
         break;
       case "watch":
         for (const peer of effect.peers) {
-          if (!this.#host.isUp(peer)) this.step({ type: "unreachable", peer });
+          if (!this.host.isUp(peer)) this.step({ type: "unreachable", peer });
         }
         break;
       case "snapshot-load":
@@ -587,28 +501,24 @@ export class OrderedReplica implements Hosted {
         this.#snapshots.release(effect.peer);
         break;
       case "forgotten":
-        this.#host.onForgotten(this, effect.peer, effect.index);
+        this.host.onForgotten(this, effect.peer, effect.index);
         break;
     }
   }
 
   #send(to: NodeId, message: unknown): void {
-    if (this.#host.versionOf(to) < this.#protocol.sinceVersion(message)) return;
+    if (this.host.versionOf(to) < this.#protocol.sinceVersion(message)) return;
     this.#outlet.send(to, message);
   }
 
   #onPersisted(upTo: WriteId): void {
-    if (this.#isStopped) return;
+    if (this.isStopped) return;
     this.#stepper.release(upTo);
     this.step({ type: "persisted", upTo });
-    this.#host.schedule(this);
+    this.schedule();
   }
 
   // Requests
-
-  #newRequest(): RequestId {
-    return requestId(this.#nextRequest++);
-  }
 
   #settle(
     id: RequestId,
@@ -641,7 +551,7 @@ export class OrderedReplica implements Hosted {
     this.#reads.sweep();
   }
 
-  #stop(error: ErrorCode): void {
+  protected stop(error: ErrorCode): void {
     this.#queue.stop();
     this.applier.close();
     this.#snapshots.stop();
@@ -663,9 +573,9 @@ export class OrderedReplica implements Hosted {
   // Applying and reading
 
   #pump(): void {
-    if (this.#pumping || this.#isStopped) return;
+    if (this.#pumping || this.isStopped) return;
     this.#pumping = true;
-    this.#stepper.guard(() => this.#pumpQueue());
+    this.guard(() => this.#pumpQueue());
     this.#pumping = false;
     this.#drain.tend(() => this.#writes.areDrained);
     this.#writes.frontEnd?.tend();
@@ -679,19 +589,19 @@ export class OrderedReplica implements Hosted {
   }
 
   readonly #mayApply = (): boolean =>
-    !this.#queue.isSuspended && !this.records.installing && !this.#reads.areLoading && this.#failure === null;
+    !this.#queue.isSuspended && !this.records.installing && !this.#reads.areLoading && this.failure === null;
 
   /** Continues after a run has made progress in a turn of its own. */
-  #goOn(): void {
+  onProgress(): void {
     this.#pump();
-    this.#host.schedule(this);
+    this.schedule();
   }
 
   // Leases
 
   /** Checked after the state was read or written. */
   #mayAnswer(): boolean {
-    return !this.#protocol.hasViews || this.#host.clock.now() <= this.#host.leaseUntil(this.group);
+    return !this.#protocol.hasViews || this.host.clock.now() <= this.host.leaseUntil(this.group);
   }
 
   #answerLeadership(id: RequestId, until: Millis | null): void {

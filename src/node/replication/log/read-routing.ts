@@ -1,19 +1,13 @@
 /** Decides whether an ordered replica's own state can serve a read or a watcher, or the group must be asked. */
 import { indexOf } from "../../../core/seen.ts";
 import type { Place } from "../hosted.ts";
-import type { ReplicaHost } from "../replica.ts";
 import type { Request } from "../request.ts";
 import type { OrderedReplica } from "./ordered-replica.ts";
 
-export function placeOfRead(
-  replica: OrderedReplica,
-  host: ReplicaHost,
-  request: Request,
-  canLog: boolean,
-): Place {
+export function placeOfRead(replica: OrderedReplica, request: Request, canLog: boolean): Place {
   if (replica.failure !== null || (request.leaderOnly && !replica.isLeader)) return "leader";
-  if (!asksGroup(replica, host, request))
-    return replica.appliedIndex > 0 || awaitsFirstEntry(replica, host, request) ? "here" : "leader";
+  if (!asksGroup(replica, request))
+    return replica.appliedIndex > 0 || awaitsFirstEntry(replica, request) ? "here" : "leader";
   // A follower asks its leader for the read index and then serves the read from its own state.
   if (!replica.servesReads || (!replica.isLeader && !canLog)) return "leader";
   return replica.leader === null ? "nowhere" : "here";
@@ -23,8 +17,8 @@ export function placeOfRead(
  * A voter of a new shard gets the first entry in a moment. If the read went to the leader, the connection's
  * next read would overtake it.
  */
-function awaitsFirstEntry(replica: OrderedReplica, host: ReplicaHost, { keepsOrder }: Request): boolean {
-  return keepsOrder && replica.configuration.voters.includes(host.self);
+function awaitsFirstEntry(replica: OrderedReplica, { keepsOrder }: Request): boolean {
+  return keepsOrder && replica.configuration.voters.includes(replica.host.self);
 }
 
 /**
@@ -33,7 +27,6 @@ function awaitsFirstEntry(replica: OrderedReplica, host: ReplicaHost, { keepsOrd
  */
 export function asksGroup(
   replica: OrderedReplica,
-  host: ReplicaHost,
   { consistency, maxStaleness, atLeast, keepsOrder }: Request,
 ): boolean {
   // A position beyond the log may belong to another history and never arrive. A linearizable read satisfies
@@ -43,21 +36,22 @@ export function asksGroup(
   // that consults the group.
   if (isBeyondLog && (!keepsOrder || replica.isLeader)) return true;
   if (consistency !== "stale" || maxStaleness === null) return consistency === "linearizable";
-  return host.clock.now() - replica.freshAt > maxStaleness;
+  return replica.host.clock.now() - replica.freshAt > maxStaleness;
 }
 
-export function whyCutOff(replica: OrderedReplica, host: ReplicaHost): string | null {
-  const { leader } = replica;
+export function whyCutOff(replica: OrderedReplica): string | null {
+  const { leader, host } = replica;
   if (leader === null) return "it knows no leader of the shard";
   if (leader !== host.self && !host.isUp(leader)) return "it cannot reach the shard's leader";
   if (replica.hasViews)
     return host.followsCatalog() ? null : "it cannot reach the leader of the system group";
-  return hasLostMajority(replica, host) ? "it cannot reach a majority of the shard's replicas" : null;
+  return hasLostMajority(replica) ? "it cannot reach a majority of the shard's replicas" : null;
 }
 
-export function hasLostMajority(replica: OrderedReplica, host: ReplicaHost): boolean {
+export function hasLostMajority(replica: OrderedReplica): boolean {
   if (replica.hasViews || !replica.isLeader) return false;
   const { voters } = replica.configuration;
+  const { host } = replica;
   const reached = voters.filter((node) => node === host.self || host.isUp(node));
   return 2 * reached.length <= voters.length;
 }

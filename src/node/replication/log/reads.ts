@@ -2,12 +2,11 @@
  * Serves reads at one replica. The linearizable reads of a turn share one read-index request to the machine;
  * other reads carry their own minimum position. All wait until the state has caught up.
  */
-import type { NodeId, RequestId } from "../../../core/ids.ts";
+import type { RequestId } from "../../../core/ids.ts";
 import type { LogIndex, Millis } from "../../../core/machine.ts";
 import type { Reply } from "../../../core/reply.ts";
 import { indexOf } from "../../../core/seen.ts";
 import type { Clock } from "../../../core/world.ts";
-import type { ShardRecords } from "../../../io/storage/state/records.ts";
 import type { Applier, EarlyStep, ReadRun, RunStep } from "../hosting/applier.ts";
 import { forOneTurn } from "../hosting/one-turn.ts";
 import type { Request } from "../request.ts";
@@ -19,6 +18,7 @@ import { heldSentence, type Blocker } from "../../../data/engine/holds.ts";
 import type { AttemptId } from "../../../data/engine/transaction-steps.ts";
 import { hasWaitedEnough } from "./admission.ts";
 import { PendingMap } from "../../../core/pending-map.ts";
+import type { OrderedReplica } from "./ordered-replica.ts";
 
 /** How long a linearizable read waits for this replica to catch up. */
 const CATCH_UP_TIMEOUT_MS = 500;
@@ -31,8 +31,8 @@ const MAX_LOADING = 4;
 
 /** After this long, the remaining reads wait for the next turn, so that many slow ones do not add up. */
 const MAX_SERVING_MS = 20;
-/** Reads of constant cost between two looks at the clock. */
-const READS_PER_LOOK = 16;
+/** Reads of constant cost are too quick to read the clock after each. */
+const READS_PER_CLOCK_CHECK = 16;
 
 interface AskedReads {
   /** No unapplied entry changes what these reads access. */
@@ -58,7 +58,7 @@ interface WaitingReads {
   readonly asked: Millis | null;
   readonly reads: readonly Request[];
   /** Transactions that hold keys of the read, and have to end first. */
-  readonly obstacles?: readonly Blocker<AttemptId>[];
+  readonly blockers?: readonly Blocker<AttemptId>[];
 }
 
 /** Whether the read accepts any state, even one that lacks acknowledged transactions. */
@@ -68,38 +68,18 @@ const takesAnyState = ({ consistency, maxStaleness, atLeast }: Request): boolean
 const hasConstantCost = ({ operation }: Request): boolean =>
   operation.kind === "command" && operation.spec.cost.work === "constant";
 
-export interface ReadsHost {
-  readonly clock: Clock;
-  /** The leader, as far as this replica knows. */
-  leader(): NodeId | null;
-  leads(): boolean;
-  newRequest(): RequestId;
-  /**
-   * Requests a read index. `lease`: the leader's lease suffices; otherwise the others must confirm its
-   * leadership. `clean` is passed to the machine.
-   */
-  ask(id: RequestId, lease: boolean, clean?: LogIndex): void;
-  lastIndex(): LogIndex;
-  /** There is work for the end of this turn: `endTurn` will be called. */
-  schedule(): void;
-  /** Runs work that may meet a broken invariant or an unreadable disk. */
-  guard(work: () => void): void;
-  /** No read needs the state as it is any more. */
-  onIdle(): void;
-  /** A read has ended in a turn of its own: others, or writes, can go on. */
-  onProgress(): void;
-}
-
 export class Reads {
-  readonly #host: ReadsHost;
+  readonly #replica: OrderedReplica;
+  readonly #clock: Clock;
   readonly #queue: ApplyQueue;
   readonly #applier: Applier;
-  readonly #records: ShardRecords;
   readonly #runs: Runs;
   readonly #gate: LeaseGate;
   /** Null where only the leader knows what was acknowledged. */
   readonly #unfinished: Unfinished | null;
+  readonly #onIdle: () => void;
   #batch: Request[] = [];
+  /** Reads that outlasted the lease under which they ran. They run again after a read-index round. */
   #batchAgain: Request[] = [];
   readonly #asked = new PendingMap<RequestId, AskedReads>();
   #waiting: WaitingReads[] = [];
@@ -111,22 +91,23 @@ export class Reads {
   #isYielding = false;
   #freshAt: Millis = -Infinity;
 
+  /** `onIdle` is called when no read needs the state frozen any more. */
   constructor(
-    host: ReadsHost,
+    replica: OrderedReplica,
     queue: ApplyQueue,
-    applier: Applier,
-    records: ShardRecords,
     runs: Runs,
     gate: LeaseGate,
     unfinished: Unfinished | null,
+    onIdle: () => void,
   ) {
-    this.#host = host;
+    this.#replica = replica;
+    this.#clock = replica.host.clock;
     this.#queue = queue;
-    this.#applier = applier;
-    this.#records = records;
+    this.#applier = replica.applier;
     this.#runs = runs;
     this.#gate = gate;
     this.#unfinished = unfinished;
+    this.#onIdle = onIdle;
   }
 
   /**
@@ -148,7 +129,7 @@ export class Reads {
 
   /** Adds a linearizable read. */
   add(request: Request): void {
-    if (this.#batch.length === 0) this.#host.schedule();
+    if (this.#batch.length === 0) this.#replica.schedule();
     this.#batch.push(request);
   }
 
@@ -163,11 +144,11 @@ export class Reads {
       now: request.byLogTime ? 0 : null,
       logTime: 0,
       validUntil: null,
-      since: this.#host.clock.now(),
+      since: this.#clock.now(),
       asked: null,
       reads: [request],
     });
-    this.#host.schedule();
+    this.#replica.schedule();
   }
 
   endTurn(): void {
@@ -188,19 +169,24 @@ export class Reads {
   #askForClean(reads: readonly Request[]): readonly Request[] {
     const applied = this.#queue.appliedIndex;
     const unfinished = this.#unfinished;
-    if (unfinished === null || this.#host.lastIndex() === applied) return reads;
+    if (unfinished === null || this.#replica.machine.lastIndex === applied) return reads;
     unfinished.update(applied);
     const clean: Request[] = [];
     const others: Request[] = [];
     for (const read of reads) (unfinished.leaves(read.operation, applied) ? clean : others).push(read);
-    if (clean.length > 0) this.#ask(clean, true, this.#host.lastIndex());
+    if (clean.length > 0) this.#ask(clean, true, this.#replica.machine.lastIndex);
     return others;
   }
 
+  /**
+   * Requests a read index. `lease`: the leader's lease suffices; otherwise the others must confirm its
+   * leadership. `clean`: no unapplied entry up to this index changes what the reads access.
+   */
   #ask(requests: readonly Request[], lease: boolean, clean?: LogIndex): void {
-    const id = this.#host.newRequest();
-    this.#asked.set(id, { clean: clean !== undefined, asked: this.#host.clock.now(), requests });
-    this.#host.ask(id, lease, clean);
+    const id = this.#replica.newRequest();
+    this.#asked.set(id, { clean: clean !== undefined, asked: this.#clock.now(), requests });
+    this.#replica.needLease();
+    this.#replica.step({ type: "read", id, lease, ...(clean !== undefined && { clean }) });
   }
 
   /** Handles the machine's read index. Returns false if `id` does not belong to these reads. */
@@ -214,7 +200,7 @@ export class Reads {
       now: null,
       logTime: 0,
       validUntil,
-      since: this.#host.clock.now(),
+      since: this.#clock.now(),
       asked: asked.asked,
       reads: asked.requests,
     });
@@ -228,12 +214,12 @@ export class Reads {
     return asked?.requests ?? [];
   }
 
-  /** Serves all that can be, as often as that makes room for others. */
+  /** Serves the reads that are due, and then those that waited for their turn to load. */
   serve(): void {
     let until: Millis | undefined;
     while (!this.#queue.isSuspended && !this.#isYielding && this.#waiting.length > 0) {
-      this.#serveOnce((until ??= this.#host.clock.now() + MAX_SERVING_MS));
-      // Some have their answer without loading anything, or need none any more.
+      this.#serveOnce((until ??= this.#clock.now() + MAX_SERVING_MS));
+      // A resumed read may finish without loading, or have timed out, which leaves room for the next.
       const free = this.#roomToLoad;
       if (free <= 0 || this.#toLoad.length === 0) break;
       this.#waiting.push(...this.#toLoad.splice(0, free));
@@ -242,21 +228,21 @@ export class Reads {
 
   /** How many more reads may load. Waiting reads resume when a load of this replica finishes. */
   get #roomToLoad(): number {
-    const room = MAX_LOADING - Math.max(this.#loading, this.#records.loadsAtNode);
+    const room = MAX_LOADING - Math.max(this.#loading, this.#replica.records.loadsAtNode);
     return this.#loading === 0 ? Math.max(1, room) : room;
   }
 
-  #blockerAmong(obstacles: WaitingReads["obstacles"]): Blocker<AttemptId> | undefined {
-    return obstacles?.find(({ holder }) => this.#applier.prepared.has(holder));
+  #blockerAmong(blockers: WaitingReads["blockers"]): Blocker<AttemptId> | undefined {
+    return blockers?.find(({ holder }) => this.#applier.prepared.has(holder));
   }
 
   #awaitedIndex({ index, asked }: WaitingReads): LogIndex {
     return asked === null ? index - (this.#applier.floor ?? 0) : index;
   }
 
-  #isServed(waiting: WaitingReads): boolean {
-    const { logTime, obstacles } = waiting;
-    if (this.#blockerAmong(obstacles) !== undefined) return false;
+  #isServable(waiting: WaitingReads): boolean {
+    const { logTime, blockers } = waiting;
+    if (this.#blockerAmong(blockers) !== undefined) return false;
     const index = this.#awaitedIndex(waiting);
     return index <= this.#queue.appliedIndex && logTime <= this.#applier.logTime;
   }
@@ -268,15 +254,15 @@ export class Reads {
    * they then saw it while no other leader could exist.
    */
   #serveOnce(until: Millis): void {
-    const due = this.#waiting.filter((waiting) => this.#isServed(waiting));
+    const due = this.#waiting.filter((waiting) => this.#isServable(waiting));
     if (due.length === 0) return;
     if (due.length === this.#waiting.length) this.#waiting.length = 0;
-    else this.#waiting = this.#waiting.filter((waiting) => !this.#isServed(waiting));
+    else this.#waiting = this.#waiting.filter((waiting) => !this.#isServable(waiting));
     let count = 0;
     for (const waiting of due) {
       const { reads, validUntil, asked, clean } = waiting;
       // Without a leader the log does not advance, so a local read does not wait for it.
-      const isCutOff = asked === null && this.#host.leader() === null;
+      const isCutOff = asked === null && this.#replica.machine.leader === null;
       const now = waiting.now ?? (isCutOff ? 0 : this.#now(clean));
       const served: Request[] = [];
       /** For each served read: its reply or, for a long read, the function that lets it answer. */
@@ -291,17 +277,17 @@ export class Reads {
         if (request.settled) continue;
         request.heldKey = null;
         if (this.#applier.prepared.size > 0 && !takesAnyState(request)) {
-          const obstacles = this.#applier.blockersOf(request.operation, now, waiting.obstacles !== undefined);
-          if (obstacles.length > 0) {
-            request.heldKey = obstacles[0]!.key;
-            this.#waiting.push({ ...waiting, obstacles, reads: [request] });
+          const blockers = this.#applier.blockersOf(request.operation, now, waiting.blockers !== undefined);
+          if (blockers.length > 0) {
+            request.heldKey = blockers[0]!.key;
+            this.#waiting.push({ ...waiting, blockers, reads: [request] });
             continue;
           }
         }
         const run = this.#applier.read(request.operation, now);
-        const step = forOneTurn(this.#host.clock, this.#records, run);
-        const mayBeLong = ++count % READS_PER_LOOK === 0 || !hasConstantCost(request);
-        if (mayBeLong && this.#host.clock.now() > until) this.#yieldTurn();
+        const step = forOneTurn(this.#clock, this.#replica.records, run);
+        const mayBeLong = ++count % READS_PER_CLOCK_CHECK === 0 || !hasConstantCost(request);
+        if (mayBeLong && this.#clock.now() > until) this.#yieldTurn();
         if (step.type === "early") {
           this.#waiting.push({ ...waiting, now, logTime: step.time, reads: [request] });
           continue;
@@ -322,9 +308,9 @@ export class Reads {
       }
       if (asked !== null && !this.#gate.isOpen) {
         this.#gate.holdReads(served.filter((read) => !read.settled));
-      } else if (validUntil !== null && this.#host.clock.now() > validUntil) {
+      } else if (validUntil !== null && this.#clock.now() > validUntil) {
         this.#batchAgain.push(...served.filter((read) => !read.settled));
-        this.#host.schedule();
+        this.#replica.schedule();
       } else {
         if (asked !== null && !clean) this.#freshAt = Math.max(this.#freshAt, asked);
         for (let at = 0; at < served.length; at++) {
@@ -338,15 +324,15 @@ export class Reads {
 
   #yieldTurn(): void {
     this.#isYielding = true;
-    this.#host.clock.defer(() => {
+    this.#clock.defer(() => {
       this.#isYielding = false;
-      if (this.#waiting.length > 0) this.#host.guard(() => this.#host.onProgress());
+      if (this.#waiting.length > 0) this.#replica.guard(() => this.#replica.onProgress());
     });
   }
 
   /** Other replicas may have applied the unfinished entries, and so have reached their time. */
   #now(clean: boolean): Millis {
-    const now = this.#host.clock.wall();
+    const now = this.#clock.wall();
     return clean ? Math.max(now, this.#unfinished!.time) : now;
   }
 
@@ -366,7 +352,7 @@ export class Reads {
       // A read that has timed out is given up, so that it holds up its shard no longer.
       if ((step.type === "load" || step.type === "pause") && !waiting.reads[0]!.settled) {
         this.#runs.prepareNext(step, (loaded) =>
-          this.#host.guard(() => goOn(forOneTurn(this.#host.clock, this.#records, run, loaded))),
+          this.#replica.guard(() => goOn(forOneTurn(this.#clock, this.#replica.records, run, loaded))),
         );
         return;
       }
@@ -377,8 +363,8 @@ export class Reads {
         else if (step.type === "early") this.#waiting.push({ ...waiting, logTime: step.time });
       };
       if (permitted) settle();
-      if (this.#loading === 0) this.#host.onIdle();
-      this.#host.onProgress();
+      if (this.#loading === 0) this.#onIdle();
+      this.#replica.onProgress();
     };
     this.#loading++;
     goOn(first);
@@ -398,8 +384,8 @@ export class Reads {
     const isAwaited = ({ reads }: WaitingReads): boolean => reads.some((read) => !read.settled);
     this.#waiting = this.#waiting.filter(isAwaited);
     this.#toLoad = this.#toLoad.filter(isAwaited);
-    if (this.#host.leads()) this.#serveLostPositions();
-    else this.#passOn();
+    if (this.#replica.machine.role === "leader") this.#serveLostPositions();
+    else this.#forwardLateReads();
   }
 
   /**
@@ -408,39 +394,39 @@ export class Reads {
    */
   #serveLostPositions(): void {
     const isLost = (waiting: WaitingReads): boolean =>
-      waiting.asked === null && this.#awaitedIndex(waiting) > this.#host.lastIndex();
+      waiting.asked === null && this.#awaitedIndex(waiting) > this.#replica.machine.lastIndex;
     const lost = this.#waiting.filter(isLost);
     this.#waiting = this.#waiting.filter((waiting) => !isLost(waiting));
     for (const { reads } of lost) for (const read of reads) this.add(read);
   }
 
   #refuseHeld(): void {
-    const now = this.#host.clock.now();
-    for (const { obstacles, reads, since } of this.#waiting) {
-      const blocker = this.#blockerAmong(obstacles);
+    const now = this.#clock.now();
+    for (const { blockers, reads, since } of this.#waiting) {
+      const blocker = this.#blockerAmong(blockers);
       if (blocker !== undefined && hasWaitedEnough(reads[0]!, since, now))
         reads[0]!.giveUp("contended", heldSentence(blocker.key));
     }
   }
 
   /** A follower that catches up, by a snapshot for example, may take minutes: its leader can answer now. */
-  #passOn(): void {
-    const before = this.#host.clock.now() - CATCH_UP_TIMEOUT_MS;
-    const isLate = (waiting: WaitingReads): boolean => !this.#isServed(waiting) && waiting.since < before;
+  #forwardLateReads(): void {
+    const before = this.#clock.now() - CATCH_UP_TIMEOUT_MS;
+    const isLate = (waiting: WaitingReads): boolean => !this.#isServable(waiting) && waiting.since < before;
     const late = this.#waiting.filter(isLate);
     if (late.length === 0) return;
     this.#waiting = this.#waiting.filter((waiting) => !isLate(waiting));
     for (const waiting of late) {
-      if (waiting.asked === null && waiting.obstacles === undefined && waiting.index <= this.#position) {
+      if (waiting.asked === null && waiting.blockers === undefined && waiting.index <= this.#position) {
         this.#waiting.push({ ...waiting, now: 0, logTime: 0 });
         continue;
       }
       for (const request of waiting.reads) {
         request.leaderOnly = true;
-        request.fail("not-leader", "", this.#host.leader());
+        request.fail("not-leader", "", this.#replica.machine.leader);
       }
     }
-    this.#host.schedule();
+    this.#replica.schedule();
   }
 
   /** Removes and returns all waiting requests. */

@@ -1,7 +1,6 @@
 /** The timers of an ordered replica, with election timeouts that allow for slow nodes. */
 import type { Millis } from "../../../core/machine.ts";
 import { MachineTimers } from "../hosting/machine-timers.ts";
-import type { ReplicaHost } from "../replica.ts";
 import type { OrderedReplica } from "./ordered-replica.ts";
 
 /** Consecutive event-loop turns across nodes that winning a vote takes: request, persist, answer. */
@@ -20,38 +19,38 @@ const carriesGroupCount = (timer: string): boolean => timer === "heartbeat" || t
 
 export class ReplicaTimers extends MachineTimers<string> {
   readonly #replica: OrderedReplica;
-  readonly #host: ReplicaHost;
   #term: number;
   #leaderlessTerms = 0;
   #countedIn: number | null = null;
 
-  constructor(replica: OrderedReplica, host: ReplicaHost) {
+  constructor(replica: OrderedReplica) {
+    const { host } = replica;
     super(host.clock, host.random, host.pulses, (timer) => {
       if (timer === "election" && replica.isReadyToCampaign) host.elections.enter(replica);
       else {
         // An older node that does not support quiescence would just miss its heartbeats.
-        const crowd = carriesGroupCount(timer) && host.clusterVersion() >= 4 ? host.crowd.size : 0;
+        const crowd = carriesGroupCount(timer) && host.clusterVersion() >= 4 ? host.activeGroups.size : 0;
         replica.step({ type: "timer", timer, late: host.lateness(), crowd });
       }
     });
     this.#replica = replica;
-    this.#host = host;
     this.#term = replica.machine.term;
   }
 
   override set(timer: string, min: Millis, max: Millis): void {
+    const { host } = this.#replica;
     if (timer !== "election") {
-      if (carriesGroupCount(timer)) this.#countedIn = this.#host.crowd.count(this.#countedIn);
+      if (carriesGroupCount(timer)) this.#countedIn = host.activeGroups.count(this.#countedIn);
       super.set(timer, min, max);
       return;
     }
     this.noteTerm();
-    const step = Math.max(this.#host.lateness(), BACKOFF_MS[this.#leaderlessTerms]!);
+    const step = Math.max(host.lateness(), BACKOFF_MS[this.#leaderlessTerms]!);
     const late = STEPS_OF_ELECTION * step;
     const { leader } = this.#replica.machine;
     // A leader whose connection has closed is not merely late. Candidates know no leader, and get the full
     // time.
-    if (step > 0 && leader !== null && !this.#host.isUp(leader)) super.set(timer, min, max + step);
+    if (step > 0 && leader !== null && !host.isUp(leader)) super.set(timer, min, max + step);
     else super.set(timer, min === 0 ? 0 : min + late, max + 2 * late);
   }
 

@@ -4,40 +4,28 @@
  */
 import type { LoadedRange } from "../../../core/records.ts";
 import type { Reply } from "../../../core/reply.ts";
-import type { Clock, DiskError } from "../../../core/world.ts";
-import type { ShardRecords } from "../../../io/storage/state/records.ts";
+import type { DiskError } from "../../../core/world.ts";
 import type { Run, RunStep } from "../hosting/applier.ts";
 import { forOneTurn } from "../hosting/one-turn.ts";
-
-export interface RunsHost {
-  readonly clock: Clock;
-  /** Runs work that may meet a broken invariant or an unreadable disk. */
-  guard(work: () => void): void;
-  isStopped(): boolean;
-  fail(error: Error): void;
-  /** A run has made progress in a turn of its own, which may unblock others. */
-  onProgress(): void;
-}
+import type { OrderedReplica } from "./ordered-replica.ts";
 
 export class Runs {
-  readonly #host: RunsHost;
-  readonly #records: ShardRecords;
+  readonly #replica: OrderedReplica;
 
-  constructor(host: RunsHost, records: ShardRecords) {
-    this.#host = host;
-    this.#records = records;
+  constructor(replica: OrderedReplica) {
+    this.#replica = replica;
   }
 
   /** `done` is called in this turn unless there is much to do, or records have to be loaded on the way. */
   finish(run: Run, done: (replies: readonly Reply[]) => void, loaded?: readonly LoadedRange[]): void {
-    const step = forOneTurn(this.#host.clock, this.#records, run, loaded);
+    const step = forOneTurn(this.#replica.host.clock, this.#replica.records, run, loaded);
     if (step.type === "done") {
       done(step.replies);
       return;
     }
     this.prepareNext(step, (ranges) => {
-      this.#host.guard(() => this.finish(run, done, ranges));
-      this.#host.onProgress();
+      this.#replica.guard(() => this.finish(run, done, ranges));
+      this.#replica.onProgress();
     });
   }
 
@@ -50,11 +38,11 @@ export class Runs {
     goOn: (loaded?: readonly LoadedRange[]) => void,
   ): void {
     const next = (error: DiskError | null, loaded?: readonly LoadedRange[]): void => {
-      if (this.#host.isStopped()) return;
+      if (this.#replica.isStopped) return;
       if (error === null) goOn(loaded);
-      else this.#host.fail(error);
+      else this.#replica.fail(error);
     };
-    if (step.type === "load") this.#records.load(step.requests, next);
-    else this.#host.clock.defer(() => next(null));
+    if (step.type === "load") this.#replica.records.load(step.requests, next);
+    else this.#replica.host.clock.defer(() => next(null));
   }
 }

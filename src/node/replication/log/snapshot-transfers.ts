@@ -1,47 +1,42 @@
 /** Moves snapshot pieces between the disk and the protocol machine, which directs the transfer. */
 import { InvariantError } from "../../../core/assert.ts";
-import type { GroupId, NodeId } from "../../../core/ids.ts";
+import type { NodeId } from "../../../core/ids.ts";
 import type { Input, SnapshotChunk, SnapshotId } from "../../../core/machine.ts";
 import type { OrderedVocabulary } from "../../../core/ordered.ts";
-import type { Clock, Logger } from "../../../core/world.ts";
 import type { PeerSnapshots } from "./peer-snapshots.ts";
+import type { OrderedReplica } from "./ordered-replica.ts";
 
 /** How soon a received piece of a snapshot is stored again when the disk was full. */
 const STORE_RETRY_MS = 500;
 
-export interface SnapshotTransfersHost {
-  readonly clock: Clock;
-  readonly logger: Logger;
+/** The replica's state, which a received snapshot replaces. */
+interface State {
   /** A half applied entry or a read needs the state as it is. */
-  isStateInUse(): boolean;
-  isStopped(): boolean;
-  /** Called when the snapshot has replaced the state. */
+  isInUse(): boolean;
   onInstalled(): void;
-  /** Steps the machine from outside its own steps. The effects belong to this turn. */
-  step(input: Input<OrderedVocabulary>): void;
-  fail(error: Error): void;
 }
 
 export class SnapshotTransfers {
-  readonly #group: GroupId;
-  readonly #host: SnapshotTransfersHost;
+  readonly #replica: OrderedReplica;
   readonly #snapshots: PeerSnapshots;
+  readonly #state: State;
   #storeLater: (() => void) | null = null;
 
-  constructor(group: GroupId, host: SnapshotTransfersHost, snapshots: PeerSnapshots) {
-    this.#group = group;
-    this.#host = host;
+  constructor(replica: OrderedReplica, snapshots: PeerSnapshots, state: State) {
+    this.#replica = replica;
     this.#snapshots = snapshots;
+    this.#state = state;
   }
 
   load(peer: NodeId, snapshot: SnapshotId | null, cursor: Uint8Array): void {
+    const { group, host } = this.#replica;
     this.#snapshots.load(peer, snapshot, cursor, (error, piece) => {
       if (error !== null || piece === undefined) {
         const problem = error?.message ?? "no piece";
-        this.#host.logger.warn({ group: this.#group, peer, problem }, "could not read a snapshot, retrying");
-        this.#host.step({ type: "snapshot-failed", peer });
+        host.logger.warn({ group, peer, problem }, "could not read a snapshot, retrying");
+        this.#step({ type: "snapshot-failed", peer });
       } else {
-        this.#host.step({ type: "snapshot-chunk", peer, ...piece });
+        this.#step({ type: "snapshot-chunk", peer, ...piece });
       }
     });
   }
@@ -51,28 +46,24 @@ export class SnapshotTransfers {
   }
 
   store(snapshot: SnapshotId, chunk: SnapshotChunk): void {
-    if (this.#host.isStateInUse()) {
+    if (this.#state.isInUse()) {
       this.#storeLater = () => this.store(snapshot, chunk);
       return;
     }
+    const { group, host } = this.#replica;
     this.#snapshots.store(snapshot, chunk, (error, stored) => {
-      if (this.#host.isStopped()) return;
+      if (this.#replica.isStopped) return;
       if (error?.kind === "full") {
-        this.#host.clock.setTimer(STORE_RETRY_MS, () => this.store(snapshot, chunk));
+        host.clock.setTimer(STORE_RETRY_MS, () => this.store(snapshot, chunk));
       } else if (error?.kind === "corrupt") {
         // The sender's fault, not this disk's, or a piece of an earlier transfer came between.
-        this.#host.logger.warn({ group: this.#group, problem: error.message }, "dropped a snapshot chunk");
-        this.#host.step({ type: "snapshot-stored", snapshot, next: null, installed: false });
+        host.logger.warn({ group, problem: error.message }, "dropped a snapshot chunk");
+        this.#step({ type: "snapshot-stored", snapshot, next: null, installed: false });
       } else if (error !== null || stored === undefined) {
-        this.#host.fail(error ?? new InvariantError("a stored piece without a result"));
+        this.#replica.fail(error ?? new InvariantError("a stored piece without a result"));
       } else {
-        if (stored.installed) this.#host.onInstalled();
-        this.#host.step({
-          type: "snapshot-stored",
-          snapshot,
-          next: stored.next,
-          installed: stored.installed,
-        });
+        if (stored.installed) this.#state.onInstalled();
+        this.#step({ type: "snapshot-stored", snapshot, ...stored });
       }
     });
   }
@@ -86,5 +77,11 @@ export class SnapshotTransfers {
 
   stop(): void {
     this.#snapshots.releaseAll();
+  }
+
+  /** Disk callbacks come outside of any turn, so one is scheduled for the effects. */
+  #step(input: Input<OrderedVocabulary>): void {
+    this.#replica.step(input);
+    this.#replica.schedule();
   }
 }

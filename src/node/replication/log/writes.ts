@@ -10,7 +10,7 @@ import type { OrderedProtocol } from "../../../core/ordered.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import type { View } from "../../../core/views.ts";
 import { BatchBuilder } from "../../../data/shard/batch-codec.ts";
-import { isLasting } from "../../../data/engine/batch.ts";
+import { isLasting, type Operation } from "../../../data/engine/batch.ts";
 import { internalCall } from "../../../data/shard/internal-call.ts";
 import { OUT_OF_ORDER } from "../../../data/engine/node-sessions.ts";
 import type { Place } from "../hosted.ts";
@@ -29,28 +29,13 @@ const INHERITANCE_MS = 500;
 
 const NO_MAJORITY = "The write asks for a majority of its shard's replicas, and fewer are in sync.";
 
-/** The replica's internals that only its write path uses. */
-interface Parts {
-  readonly protocol: OrderedProtocol;
-  readonly proposals: Proposals;
-  readonly gate: LeaseGate;
-  newRequest(): RequestId;
-  needLease(): void;
-  hasLease(): boolean;
-  /** Whether the replica has not failed and is not retiring. */
-  takesRequests(): boolean;
-  /** `endTurn` will be called. */
-  schedule(): void;
-}
-
 export class Writes {
   /** Null where only the leader proposes. */
   readonly frontEnd: FrontEnd | null;
-  /** By the catalog: no command may take a number below it. */
+  /** The catalog's lower bound for command numbers (catalog/numbers.ts). */
   floor = 0;
   readonly #replica: OrderedReplica;
   readonly #host: ReplicaHost;
-  readonly #parts: Parts;
   readonly #protocol: OrderedProtocol;
   readonly #proposals: Proposals;
   readonly #gate: LeaseGate;
@@ -63,41 +48,21 @@ export class Writes {
    */
   #lacksMajority = false;
 
-  constructor(replica: OrderedReplica, host: ReplicaHost, parts: Parts) {
-    const { machine, applier } = replica;
-    const { proposals } = parts;
+  constructor(replica: OrderedReplica, protocol: OrderedProtocol, proposals: Proposals, gate: LeaseGate) {
+    const { machine } = replica;
     this.#replica = replica;
-    this.#host = host;
-    this.#parts = parts;
-    this.#protocol = parts.protocol;
+    this.#host = replica.host;
+    this.#protocol = protocol;
     this.#proposals = proposals;
-    this.#gate = parts.gate;
-    this.frontEnd =
-      machine.frontEndFrom === undefined
-        ? null
-        : new FrontEnd({
-            clock: host.clock,
-            leads: () => replica.isLeader,
-            isCurrent: () =>
-              parts.takesRequests() && replica.appliedIndex >= (machine.frontEndFrom ?? Infinity),
-            holdsKeys: () => applier.prepared.size > 0,
-            hasLease: () => parts.hasLease(),
-            isIdle: () => proposals.areAnswered,
-            onReady: () => host.onReady(replica),
-          });
-    this.#admission = new Admission({
-      clock: host.clock,
-      schedule: () => parts.schedule(),
-      prepared: () => applier.prepared,
-      isOutdated: (watched) => applier.isOutdated?.(watched) === true,
-      unapplied: () => [
-        ...operationsAfter(machine, replica.appliedIndex),
-        // A proposal of a front end may not have its place in the log yet.
-        ...(this.frontEnd === null ? [] : proposals.underWay),
-        ...proposals.batch,
-      ],
-      order: (request) => this.#collect(request),
-    });
+    this.#gate = gate;
+    this.frontEnd = machine.frontEndFrom === undefined ? null : new FrontEnd(replica, proposals, gate);
+    const unapplied = (): Operation[] => [
+      ...operationsAfter(machine, replica.appliedIndex),
+      // A proposal of a front end may not have its place in the log yet.
+      ...(this.frontEnd === null ? [] : proposals.underWay),
+      ...proposals.batch,
+    ];
+    this.#admission = new Admission(replica, unapplied, (request) => this.#collect(request));
   }
 
   placeOf(request: Request, canLog: boolean): Place {
@@ -111,7 +76,7 @@ export class Writes {
     else this.#admission.take(request);
   }
 
-  /** The machine commits with the members that there are, so that the writes behind these are not held up. */
+  /** In a view without a majority the machine still commits, so writes that ask for one are failed here. */
   onView({ members, quorum = 1 }: View): void {
     this.#lacksMajority = members.length < quorum;
     if (!this.#lacksMajority) return;
@@ -127,14 +92,14 @@ export class Writes {
       this.#host.clock.defer(() => request.fail("no-quorum", NO_MAJORITY));
       return;
     }
-    if (this.#proposals.isBatchEmpty) this.#parts.schedule();
+    if (this.#proposals.isBatchEmpty) this.#replica.schedule();
     this.#proposals.collect(request);
     if (this.#proposals.isBatchFull) this.#proposeBatch();
   }
 
   proposeRaw(command: Uint8Array, request: Request): void {
     request.exposed = true;
-    const id = this.#parts.newRequest();
+    const id = this.#replica.newRequest();
     this.#proposals.add(id, { requests: [request], operations: null });
     this.#replica.step({ type: "propose", id, command });
   }
@@ -146,18 +111,18 @@ export class Writes {
     const command = new BatchBuilder().finish({ time, seed: 0, maxValueBytes: 0 });
     const choice = ack === undefined ? {} : { ack: this.#proposals.housekeepingAck(ack) };
     for (let count = 0; count <= othersAhead; count++) {
-      const id = this.#parts.newRequest();
+      const id = this.#replica.newRequest();
       this.#proposals.add(id, { requests: [], operations: [] });
       this.#replica.step({ type: "propose", id, command, ...choice });
     }
   }
 
   seal(step: number): void {
-    this.#parts.needLease();
+    this.#replica.needLease();
     const choice = this.#protocol.ack === undefined ? {} : { ack: "all" as const };
     this.#replica.step({
       type: "propose",
-      id: this.#parts.newRequest(),
+      id: this.#replica.newRequest(),
       command: encodeSeal(step),
       ...choice,
     });
@@ -179,12 +144,12 @@ export class Writes {
   }
 
   #proposeBatch(): void {
-    this.#parts.needLease();
+    this.#replica.needLease();
     if (this.floor > (this.#replica.applier.floor ?? 0)) this.#proposeNewHistory();
     const { ack } = this.#protocol;
     const choice = ack === undefined ? {} : { ack: this.#batchAck(ack) };
     const barrier = this.frontEnd !== null && this.#proposals.batch.some(isBarrier);
-    const id = this.#parts.newRequest();
+    const id = this.#replica.newRequest();
     const command = this.#proposals.finishBatch(id, {
       time: this.#host.proposalTime(),
       seed: Math.floor(this.#host.random.next() * 2 ** 32),
@@ -208,7 +173,7 @@ export class Writes {
     batch.add(operation);
     const clusterVersion = this.#host.clusterVersion();
     const command = batch.finish({ time: 0, seed: 0, maxValueBytes: 0, clusterVersion });
-    const id = this.#parts.newRequest();
+    const id = this.#replica.newRequest();
     this.#proposals.add(id, { requests: [], operations: [operation] });
     // The batch behind it waits for as many disks as it wants, and with it for this entry.
     const choice = this.#protocol.ack === undefined ? {} : { ack: "primary" as const };

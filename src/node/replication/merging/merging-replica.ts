@@ -10,7 +10,7 @@
 import { InvariantError } from "../../../core/assert.ts";
 import { CodecError } from "../../../core/bytes.ts";
 import type { ErrorCode } from "../../../core/errors.ts";
-import { type GroupId, type NodeId, type RequestId, type WriteId, requestId } from "../../../core/ids.ts";
+import type { GroupId, NodeId, WriteId } from "../../../core/ids.ts";
 import type { LogIndex } from "../../../core/machine.ts";
 import type {
   GroupMembers,
@@ -28,7 +28,7 @@ import type { ShardRecords } from "../../../io/storage/state/records.ts";
 import { MachineTimers } from "../hosting/machine-timers.ts";
 import { Outlet } from "../hosting/outlet.ts";
 import type { ReplicaDescription } from "../../../core/replica-description.ts";
-import type { Hosted, Place } from "../hosted.ts";
+import { type Place, HostedReplica } from "../hosted.ts";
 import type { ReplicaHost } from "../replica.ts";
 import type { Request } from "../request.ts";
 import { Stepper } from "../hosting/stepper.ts";
@@ -63,19 +63,16 @@ export interface Quorums {
 type Effect = MergingEffect<unknown, unknown, string>;
 type Input = MergingInput<unknown, string>;
 
-export class MergingReplica implements Hosted {
+export class MergingReplica extends HostedReplica {
   readonly kind = "merging";
-  readonly group: GroupId;
   readonly leader = null;
   readonly isLeader = false;
   readonly isQuiesced = false;
   readonly membersBy = "themselves";
   /** No log is needed: a lagging replica catches up by comparing states. */
   readonly neededFrom = Infinity;
-  readonly #host: ReplicaHost;
-  readonly #protocol: MergingProtocol;
-  readonly #state: MergingShard;
-  readonly #records: ShardRecords;
+  readonly machine: MergingProtocol["machine"];
+  readonly state: MergingShard;
   readonly #quorums: Quorums;
   /** The replica founded the group, or caught up in an earlier process. */
   readonly #opensComplete: boolean;
@@ -92,12 +89,9 @@ export class MergingReplica implements Hosted {
   readonly #early: { readonly from: NodeId; readonly bytes: Uint8Array }[] = [];
   #members: GroupMembers;
   #wasReady = false;
-  #nextRequest = 1;
   #appliedIndex: LogIndex;
   /** Asked for only between two entries, when the state is at rest. */
-  readonly #meta = (): Uint8Array => this.#state.encodeMeta();
-  #failure: Error | null = null;
-  #closed = false;
+  readonly #meta = (): Uint8Array => this.state.encodeMeta();
 
   constructor(
     group: GroupId,
@@ -109,35 +103,22 @@ export class MergingReplica implements Hosted {
     quorums: Quorums,
     opensComplete: boolean,
   ) {
-    this.group = group;
-    this.#host = host;
-    this.#protocol = protocol;
-    this.#state = state;
+    super(group, host, records);
+    this.machine = protocol.machine;
+    this.state = state;
     this.#quarantineGuard = host.quarantineGuard(group);
-    this.#records = records;
     this.#members = members;
     this.#quorums = quorums;
     this.#opensComplete = opensComplete;
     this.#appliedIndex = records.appliedIndex;
     this.#outlet = new Outlet(group, host, protocol.codec, (upTo) => this.#onPersisted(upTo));
-    this.#stepper = new Stepper<Input, Effect>(protocol.machine, {
-      clock: host.clock,
-      run: (effect) => this.#run(effect),
-      stepped: () => undefined,
-      failed: (error) => this.fail(error),
-    });
+    this.#stepper = new Stepper(this, protocol.machine, (effect) => this.#run(effect));
     this.#timers = new MachineTimers(host.clock, host.random, host.pulses, (timer) =>
       this.#step({ type: "timer", timer }),
     );
-    const schedule = (): void => host.schedule(this);
-    const newRequest = (): RequestId => requestId(this.#nextRequest++);
-    this.#turns = new Turns(host.clock, records, {
-      runs: () => this.#opened && this.#failure === null && !this.#closed,
+    this.#turns = new Turns(this, {
       admits: (entry) => this.#admits(entry),
       apply: (entry) => this.#apply(entry),
-      guard: (work) => this.#stepper.guard(work),
-      fail: (error) => this.fail(error),
-      schedule,
     });
     this.#reads = new Reads({
       clock: host.clock,
@@ -147,15 +128,13 @@ export class MergingReplica implements Hosted {
       r: quorums.r,
       appliedIndex: () => this.#appliedIndex,
       mayShare: () => !this.#members.holders.some((node) => failsOnLongAnswers(host.versionOf(node))),
-      newRequest,
+      newRequest: () => this.newRequest(),
       ask: (id, r, reading, digest) => this.#step({ type: "read", id, r, reading, digest }),
     });
-    this.#writes = new Writes(group, host, {
+    this.#writes = new Writes(this, {
       isOpen: () => this.#opened,
-      newRequest,
       propose: (id, command, w) => this.#step({ type: "propose", id, command, w }),
       seenBy: (request) => this.#reads.seenBy(request),
-      schedule,
     });
     this.#expiry = new Expiry(host.clock, state, this.#turns, (done) => host.expire(this, done));
   }
@@ -166,17 +145,22 @@ export class MergingReplica implements Hosted {
    * Whether the replica may serve requests: it has caught up with some other replica, or founded the group.
    */
   get isReady(): boolean {
-    return this.#failure === null && this.#opened && this.machine.isReady;
+    return this.failure === null && this.#opened && this.machine.isReady;
   }
 
   /** Whether the state is still being opened. */
   get isOpening(): boolean {
-    return this.#failure === null && !this.#opened;
+    return this.failure === null && !this.#opened;
+  }
+
+  /** Whether the state is open, and the replica has not stopped. */
+  get isRunning(): boolean {
+    return this.#opened && !this.isStopped;
   }
 
   /** Whether the replica should serve requests but cannot yet. */
   get isWaiting(): boolean {
-    return this.#members.holders.includes(this.#host.self) && this.#failure === null && !this.isReady;
+    return this.#members.holders.includes(this.host.self) && this.failure === null && !this.isReady;
   }
 
   /**
@@ -197,22 +181,6 @@ export class MergingReplica implements Hosted {
     return this.#appliedIndex;
   }
 
-  get records(): ShardRecords {
-    return this.#records;
-  }
-
-  get failure(): Error | null {
-    return this.#failure;
-  }
-
-  get machine(): MergingProtocol["machine"] {
-    return this.#protocol.machine;
-  }
-
-  get state(): MergingShard {
-    return this.#state;
-  }
-
   get members(): GroupMembers {
     return this.#members;
   }
@@ -224,12 +192,12 @@ export class MergingReplica implements Hosted {
 
   describe(): ReplicaDescription {
     const { machine, members } = this;
-    const { high, low } = this.#state.summary.tree.root;
-    const now = this.#host.clock.now();
-    const isHolder = members.holders.includes(this.#host.self);
+    const { high, low } = this.state.summary.tree.root;
+    const now = this.host.clock.now();
+    const isHolder = members.holders.includes(this.host.self);
     const working = !isHolder ? "stand-in" : this.isReady ? "holder" : "catching up";
     return {
-      role: this.#failure === null ? working : "failed",
+      role: this.failure === null ? working : "failed",
       term: 0,
       leader: null,
       lastIndex: machine.lastIndex,
@@ -250,19 +218,19 @@ export class MergingReplica implements Hosted {
   }
 
   start(): void {
-    this.#records.load([this.#state.opening], (error, loaded) => {
-      if (this.#failure !== null || this.#closed) return;
+    this.records.load([this.state.opening], (error, loaded) => {
+      if (this.isStopped) return;
       if (error !== null || loaded === undefined) {
         this.fail(error ?? new InvariantError("a load without a result"));
         return;
       }
-      this.#stepper.guard(() => this.#state.open(loaded[0]!));
+      this.guard(() => this.state.open(loaded[0]!));
       this.#opened = true;
       this.#step({ type: "members", members: this.#members });
       this.#step({ type: "start" });
       for (const { from, bytes } of this.#early.splice(0)) this.onMessage(from, bytes);
       this.#expiry.find();
-      this.#host.schedule(this);
+      this.schedule();
     });
   }
 
@@ -278,7 +246,7 @@ export class MergingReplica implements Hosted {
    */
   onMessage(from: NodeId, bytes: Uint8Array): void {
     if (!this.#opened) {
-      if (!this.#members.holders.includes(this.#host.self) && this.#early.length < MAX_EARLY_MESSAGES)
+      if (!this.#members.holders.includes(this.host.self) && this.#early.length < MAX_EARLY_MESSAGES)
         this.#early.push({ from, bytes: Uint8Array.from(bytes) });
       return;
     }
@@ -300,14 +268,6 @@ export class MergingReplica implements Hosted {
     if (this.#opened) this.#step({ type: "exchange", peer });
   }
 
-  wake(): void {
-    // A merging replica is never quiesced.
-  }
-
-  onLease(): void {
-    // No lease is needed, as there are no views.
-  }
-
   propose(request: Request): void {
     this.#writes.add(request, request.quorum ?? this.#quorums.w);
   }
@@ -320,10 +280,9 @@ export class MergingReplica implements Hosted {
     this.#expiry.note(at);
   }
 
-  /** The end of a turn: what it collected goes to the machine. */
   flushTurn(): void {
     this.#outlet.forget();
-    if (this.#failure !== null || this.#closed || !this.#opened) return;
+    if (!this.isRunning) return;
     this.#writes.endTurn();
     this.#turns.pump();
   }
@@ -335,7 +294,7 @@ export class MergingReplica implements Hosted {
 
   /** Rewrites the replica's whole durable state, so that older log segments can be freed. */
   writeCheckpoint(): void {
-    if (this.#failure !== null || this.#closed) return;
+    if (this.isStopped) return;
     this.#outlet.checkpoint(this.machine.checkpoint());
   }
 
@@ -346,28 +305,14 @@ export class MergingReplica implements Hosted {
     this.#expiry.sweep();
   }
 
-  close(error: ErrorCode): void {
-    if (this.#closed) return;
-    this.#closed = true;
-    this.#stop(error);
-  }
-
-  /** The node's disk has failed, or an invariant broke: this replica takes no further part, and says so. */
-  fail(error: Error): void {
-    if (this.#failure !== null || this.#closed) return;
-    this.#failure = error;
-    this.#stop(error instanceof InvariantError ? "internal" : "storage-failed");
-    this.#host.onFailed(this, error);
-  }
-
   // The protocol machine
 
   #step(input: Input): void {
-    if (this.#failure !== null || this.#closed) return;
+    if (this.isStopped) return;
     this.#stepper.step(input);
     if (!this.#wasReady && this.isReady) {
       this.#wasReady = true;
-      this.#host.onReady(this);
+      this.host.onReady(this);
     }
     this.#turns.pump();
   }
@@ -376,7 +321,7 @@ export class MergingReplica implements Hosted {
     switch (effect.type) {
       case "persist":
         this.#outlet.persist(effect.id, effect.records);
-        this.#host.schedule(this);
+        this.schedule();
         break;
       case "send":
         this.#outlet.send(effect.to, effect.message);
@@ -402,16 +347,16 @@ export class MergingReplica implements Hosted {
         this.#timers.cancel(effect.timer);
         break;
       case "retire":
-        this.#host.onRetired(this);
+        this.host.onRetired(this);
         break;
     }
   }
 
   #onPersisted(upTo: WriteId): void {
-    if (this.#failure !== null || this.#closed) return;
+    if (this.isStopped) return;
     this.#stepper.release(upTo);
     this.#step({ type: "persisted", upTo });
-    this.#host.schedule(this);
+    this.schedule();
   }
 
   // The shard state
@@ -426,14 +371,14 @@ export class MergingReplica implements Hosted {
 
   #apply(entry: MergingEntry): void {
     if (entry.index <= this.#appliedIndex) return;
-    this.#records.begin();
+    this.records.begin();
     switch (entry.type) {
       case "command": {
         const proposal = entry.request === null ? undefined : this.#writes.proposal(entry.request);
         const run = this.#quarantineGuard.apply(
           entry.index,
           decodeBatch(entry.command, proposal?.operations ?? null),
-          this.#state,
+          this.state,
         );
         this.#turns.resume(run, ({ replies, delta }) => {
           if (proposal !== undefined) {
@@ -450,7 +395,7 @@ export class MergingReplica implements Hosted {
         );
         break;
       case "adopt":
-        this.#state.adopt(entry.context);
+        this.state.adopt(entry.context);
         this.#applied(entry.index, null, true);
         break;
     }
@@ -458,14 +403,14 @@ export class MergingReplica implements Hosted {
 
   /** A malformed delta from a peer must not stop this replica. None of it is merged in that case. */
   #mergeOf(delta: Uint8Array): MergeRun {
-    const run = this.#state.merge(delta);
+    const run = this.state.merge(delta);
     return {
       next: (loaded) => {
         try {
           return run.next(loaded);
         } catch (error) {
           if (!(error instanceof CodecError)) throw error;
-          this.#host.logger.warn({ group: this.group, problem: error.message }, "dropped a malformed delta");
+          this.host.logger.warn({ group: this.group, problem: error.message }, "dropped a malformed delta");
           return { type: "done", taken: false };
         }
       },
@@ -474,16 +419,16 @@ export class MergingReplica implements Hosted {
 
   #applied(index: LogIndex, delta: OwnDelta | null, taken: boolean): void {
     this.#appliedIndex = index;
-    this.#records.applied(index, this.#meta);
+    this.records.applied(index, this.#meta);
     this.#step({ type: "applied", index, delta, taken });
     this.#reads.onApplied(index);
   }
 
   #answer(id: QueryId, query: StateQuery): void {
-    this.#turns.see(this.#state.query(query), ({ answer }) => this.#step({ type: "answer", id, answer }));
+    this.#turns.see(this.state.query(query), ({ answer }) => this.#step({ type: "answer", id, answer }));
   }
 
-  #stop(error: ErrorCode): void {
+  protected stop(error: ErrorCode): void {
     this.#expiry.stop();
     this.#timers.cancelAll();
     this.#stepper.stop();

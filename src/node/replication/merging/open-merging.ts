@@ -8,10 +8,10 @@ import { born, type MergingRecovered, recover } from "../../../protocols/merging
 import { DEFAULT_QUORUM_OPTIONS, Quorum, quorumCodec } from "../../../protocols/quorum/index.ts";
 import { type MergingProtocol, MergingReplica } from "./merging-replica.ts";
 import type { Opening } from "../protocols.ts";
-import type { OpeningHost } from "../replica.ts";
+import type { ReplicaHost } from "../replica.ts";
 
 /** A replica of a merging protocol. Not started yet. */
-export function openMerging(host: OpeningHost, opening: Opening): MergingReplica {
+export function openMerging(host: ReplicaHost, opening: Opening): MergingReplica {
   const { group, records } = opening;
   const { keyspace, members } = opening.shard!;
   const recovered = recover(recordsOf(host, opening), records.appliedIndex);
@@ -36,14 +36,14 @@ export function openMerging(host: OpeningHost, opening: Opening): MergingReplica
   return replica;
 }
 
-function recordsOf(host: OpeningHost, { recovered, founders }: Opening) {
+function recordsOf(host: ReplicaHost, { recovered, founders }: Opening) {
   if (recovered !== undefined) return recovered.map((bytes) => gossipCodec.decodeRecord(bytes));
   const life = Math.floor(host.random.next() * 2 ** 31);
   return born(replicaOf(host.self, life), founders.length > 0);
 }
 
 function protocolOf(
-  host: OpeningHost,
+  host: ReplicaHost,
   { replication, quorum }: ReplicationChoice,
   recovered: MergingRecovered,
   summary: Summary,

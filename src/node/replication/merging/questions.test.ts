@@ -5,7 +5,7 @@ import { DEFAULT_QUORUM_OPTIONS, type QuorumOptions } from "../../../protocols/q
 import { Story } from "../../../sim/stories.testkit.ts";
 import { partitions } from "../../../io/transport/network-faults.ts";
 import type { MergingReplica } from "./merging-replica.ts";
-import { type QuestionParts, Questions, type WideRead } from "./questions.ts";
+import { type QuestionParts, Questions, type QuorumRead } from "./questions.ts";
 
 /** Without anti-entropy: what a replica has missed only reads bring. */
 class Reading extends Story {
@@ -95,7 +95,7 @@ test("reads of different states do not share a digest", () => {
     if (address === "c") index++;
     const trace = new Trace();
     trace.point(address);
-    questions.add({} as WideRead, 2, trace, false);
+    questions.add({} as QuorumRead, 2, trace, false);
   }
   expect(see.mock.calls.map(([points]) => points)).toEqual([["a", "b"]]);
 });

@@ -29,8 +29,8 @@ export interface QuestionParts {
   ask(id: RequestId, r: number, reading: Uint8Array, digest: Hash64): void;
 }
 
-/** A read that has run here. */
-export interface WideRead {
+/** A read that has run here, and waits for the other replicas to confirm it. */
+export interface QuorumRead {
   readonly request: Request;
   /** Rounds so far. The set of items that the read accesses may grow with the other replicas' answers. */
   readonly rounds: number;
@@ -40,15 +40,15 @@ export interface WideRead {
   readonly seen: Seen;
 }
 
-/** `anew`: what it has asked is not answered. */
-type ReadAgain = (read: WideRead, anew: boolean) => void;
+/** `anew`: the shared question was refused as too large, so the read starts over and asks alone. */
+type ReadAgain = (read: QuorumRead, anew: boolean) => void;
 
 /** Reads of one state, which have not been asked about yet. */
 interface Gathering {
   readonly r: number;
   readonly index: LogIndex;
   readonly trace: Trace;
-  readonly reads: WideRead[];
+  readonly reads: QuorumRead[];
 }
 
 /**
@@ -64,9 +64,9 @@ export class Questions {
   readonly #parts: QuestionParts;
   readonly #readAgain: ReadAgain;
   #gathering: Gathering | null = null;
-  readonly #asked = new PendingMap<RequestId, readonly WideRead[]>();
+  readonly #asked = new PendingMap<RequestId, readonly QuorumRead[]>();
   /** Reads waiting for the other replicas' data to be applied at `index`. */
-  #waiting: { readonly index: LogIndex; readonly reads: readonly WideRead[] }[] = [];
+  #waiting: { readonly index: LogIndex; readonly reads: readonly QuorumRead[] }[] = [];
 
   constructor(parts: QuestionParts, readAgain: ReadAgain) {
     this.#parts = parts;
@@ -74,7 +74,7 @@ export class Questions {
   }
 
   /** Must be called within the look (turns.ts) in which the read ran. */
-  add(read: WideRead, r: number, trace: Trace, alone: boolean): void {
+  add(read: QuorumRead, r: number, trace: Trace, alone: boolean): void {
     const isShort = trace.scopes.length === 0 && trace.points.length <= MAX_ITEMS && trace.bytes <= MAX_BYTES;
     if (alone || !isShort || (this.#gathering === null && !this.#parts.mayShare())) {
       this.#ask([read], r, trace);
@@ -135,7 +135,7 @@ export class Questions {
     return reads.flat().map(({ request }) => request);
   }
 
-  #take(id: RequestId): readonly WideRead[] | undefined {
+  #take(id: RequestId): readonly QuorumRead[] | undefined {
     const reads = this.#asked.get(id);
     if (reads !== undefined) this.#asked.delete(id);
     return reads;
@@ -165,7 +165,7 @@ export class Questions {
     this.#ask(gathering.reads, gathering.r, gathering.trace);
   }
 
-  #ask(reads: readonly WideRead[], r: number, trace: Trace): void {
+  #ask(reads: readonly QuorumRead[], r: number, trace: Trace): void {
     const parts = this.#parts;
     const id = parts.newRequest();
     this.#asked.set(id, reads);
@@ -176,4 +176,4 @@ export class Questions {
   }
 }
 
-const areSettled = (reads: readonly WideRead[]): boolean => reads.every(({ request }) => request.settled);
+const areSettled = (reads: readonly QuorumRead[]): boolean => reads.every(({ request }) => request.settled);

@@ -12,7 +12,7 @@ import type { Operation } from "../../../data/engine/batch.ts";
 import { isSameReading, type MergingShard, type ReadRun } from "../../../data/merging/index.ts";
 import type { QuarantineGuard } from "../hosting/quarantine-guard.ts";
 import type { Request } from "../request.ts";
-import { type QuestionParts, Questions, type WideRead } from "./questions.ts";
+import { type QuestionParts, Questions, type QuorumRead } from "./questions.ts";
 import type { Turns } from "./turns.ts";
 
 interface Parts extends QuestionParts {
@@ -44,7 +44,7 @@ export class Reads {
     this.#state = parts.state;
     this.#turns = parts.turns;
     this.#questions = new Questions(parts, (read, anew) =>
-      this.#turns.look(read.request, () => this.#readWide(read.request, anew ? null : read, anew)),
+      this.#turns.look(read.request, () => this.#readQuorum(read.request, anew ? null : read, anew)),
     );
   }
 
@@ -55,7 +55,7 @@ export class Reads {
     }
     const r = request.quorum ?? this.#parts.r;
     if (r <= 1) this.#turns.look(request, () => this.#readHere(request));
-    else this.#turns.look(request, () => this.#readWide(request, null, false));
+    else this.#turns.look(request, () => this.#readQuorum(request, null, false));
   }
 
   onApplied(index: LogIndex): void {
@@ -112,7 +112,7 @@ export class Reads {
     return true;
   }
 
-  /** Sessions are told what they have seen now; nobody else carries that along. */
+  /** The causal context for a session's reply. Other callers do not track one, and get 0. */
   seenBy({ atLeast }: Request): Seen {
     return eventsOf(atLeast) === null ? 0 : this.#state.summary.context();
   }
@@ -135,7 +135,7 @@ export class Reads {
    * A quorum read: reads locally, then asks other replicas whether they agree. Asks again only if their
    * answer made the read access new items.
    */
-  #readWide(request: Request, before: WideRead | null, alone: boolean): void {
+  #readQuorum(request: Request, before: QuorumRead | null, alone: boolean): void {
     if (request.settled || request.operation.kind !== "command") return;
     if (before === null && this.#isBehind(request)) return;
     this.#turns.see(this.#startRead(request, request.operation, true), ({ reply, trace }) => {

@@ -7,20 +7,14 @@ import type { MergingEntry } from "../../../core/merging.ts";
 import type { LoadedRange } from "../../../core/records.ts";
 import type { Clock, DiskError } from "../../../core/world.ts";
 import type { LoadStep, PauseStep } from "../../../data/engine/work.ts";
-import type { ShardRecords } from "../../../io/storage/state/records.ts";
 import { forOneTurn } from "../hosting/one-turn.ts";
 import type { Request } from "../request.ts";
+import type { MergingReplica } from "./merging-replica.ts";
 
-interface Parts {
-  /** Whether the replica is open, and has neither failed nor been closed. */
-  runs(): boolean;
+interface EntryApplier {
   /** False: the entry has to wait. */
   admits(entry: MergingEntry): boolean;
   apply(entry: MergingEntry): void;
-  guard(work: () => void): void;
-  fail(error: Error): void;
-  /** `pump` will be called. */
-  schedule(): void;
 }
 
 /** Work on the state that may need records from the disk on the way. */
@@ -49,8 +43,8 @@ const MAX_LOOKING_MS = 20;
 
 export class Turns {
   readonly #clock: Clock;
-  readonly #records: ShardRecords;
-  readonly #parts: Parts;
+  readonly #replica: MergingReplica;
+  readonly #applier: EntryApplier;
   /** In the order in which they came. */
   #looks: Look[] = [];
   #entries: MergingEntry[] = [];
@@ -64,10 +58,10 @@ export class Turns {
   #pumping = false;
   #entriesInTurn = 0;
 
-  constructor(clock: Clock, records: ShardRecords, parts: Parts) {
-    this.#clock = clock;
-    this.#records = records;
-    this.#parts = parts;
+  constructor(replica: MergingReplica, applier: EntryApplier) {
+    this.#clock = replica.host.clock;
+    this.#replica = replica;
+    this.#applier = applier;
   }
 
   get isOverloaded(): boolean {
@@ -88,20 +82,20 @@ export class Turns {
   }
 
   pump(): void {
-    if (this.#pumping || !this.#parts.runs()) return;
+    if (this.#pumping || !this.#replica.isRunning) return;
     this.#pumping = true;
-    this.#parts.guard(() => {
-      while (!this.#suspended && this.#parts.runs()) {
+    this.#replica.guard(() => {
+      while (!this.#suspended && this.#replica.isRunning) {
         if (this.#head < this.#entries.length && !this.#isLooksTurn()) {
           // Looks that wait for the disk finish first. No new ones start, or entries could starve.
-          if (this.#looking > 0 || !this.#parts.admits(this.#entries[this.#head]!)) break;
+          if (this.#looking > 0 || !this.#applier.admits(this.#entries[this.#head]!)) break;
           this.#entriesInTurn++;
           const entry = this.#entries[this.#head++]!;
           if (this.#head >= 1024 || this.#head === this.#entries.length) {
             this.#entries = this.#entries.slice(this.#head);
             this.#head = 0;
           }
-          this.#parts.apply(entry);
+          this.#applier.apply(entry);
           continue;
         }
         if (this.#looks.length === 0 || !this.#mayLook()) break;
@@ -127,9 +121,9 @@ export class Turns {
       this.#isYielding = true;
       this.#clock.defer(() => {
         this.#isYielding = false;
-        if (!this.#parts.runs()) return;
+        if (!this.#replica.isRunning) return;
         this.pump();
-        this.#parts.schedule();
+        this.#replica.schedule();
       });
     }
     if (at < looks.length) this.#looks = looks.slice(at).concat(this.#looks);
@@ -146,7 +140,7 @@ export class Turns {
     done: (step: Done) => void,
     loaded?: readonly LoadedRange[],
   ): void {
-    const step = forOneTurn(this.#clock, this.#records, run, loaded);
+    const step = forOneTurn(this.#clock, this.#replica.records, run, loaded);
     if (isDone(step)) {
       this.#suspended = false;
       done(step);
@@ -162,23 +156,23 @@ export class Turns {
    */
   #prepareNext(step: LoadStep | PauseStep, goOn: (loaded?: readonly LoadedRange[]) => void): void {
     const next = (error: DiskError | null, loaded?: readonly LoadedRange[]): void => {
-      if (!this.#parts.runs()) return;
+      if (!this.#replica.isRunning) return;
       if (error !== null) {
-        this.#parts.fail(error);
+        this.#replica.fail(error);
         return;
       }
-      this.#parts.guard(() => goOn(loaded));
+      this.#replica.guard(() => goOn(loaded));
       this.pump();
-      this.#parts.schedule();
+      this.#replica.schedule();
     };
-    if (step.type === "load") this.#records.load(step.requests, next);
+    if (step.type === "load") this.#replica.records.load(step.requests, next);
     else this.#clock.defer(() => next(null));
   }
 
   /** Calls `run` as soon as the state is at rest. */
   look(request: Request | null, run: () => void): void {
     this.#looks.push({ request, run });
-    this.#parts.schedule();
+    this.#replica.schedule();
   }
 
   /** Runs a look to its end; the state stands still until it is done. */
@@ -187,7 +181,7 @@ export class Turns {
     done: (step: Done) => void,
     loaded?: readonly LoadedRange[],
   ): void {
-    const step = forOneTurn(this.#clock, this.#records, run, loaded);
+    const step = forOneTurn(this.#clock, this.#replica.records, run, loaded);
     if (isDone(step)) {
       done(step);
       return;

@@ -3,23 +3,20 @@
  * replicas have the write.
  */
 import type { ErrorCode } from "../../../core/errors.ts";
-import type { GroupId, RequestId } from "../../../core/ids.ts";
+import type { RequestId } from "../../../core/ids.ts";
 import { PendingMap } from "../../../core/pending-map.ts";
 import type { Reply } from "../../../core/reply.ts";
 import type { Seen } from "../../../core/seen.ts";
 import { MAX_BATCH_BYTES } from "../../../core/sizes.ts";
 import { BatchBuilder } from "../../../data/shard/batch-codec.ts";
 import type { Operation } from "../../../data/engine/batch.ts";
-import type { ReplicaHost } from "../replica.ts";
 import type { Request } from "../request.ts";
+import type { MergingReplica } from "./merging-replica.ts";
 
 interface Parts {
   isOpen(): boolean;
-  newRequest(): RequestId;
   propose(id: RequestId, command: Uint8Array, w: number): void;
   seenBy(request: Request): Seen;
-  /** `endTurn` will be called. */
-  schedule(): void;
 }
 
 interface Proposal {
@@ -36,15 +33,13 @@ interface Gathering {
 }
 
 export class Writes {
-  readonly #group: GroupId;
-  readonly #host: ReplicaHost;
+  readonly #replica: MergingReplica;
   readonly #parts: Parts;
   readonly #gathering = new Map<number, Gathering>();
   readonly #proposals = new PendingMap<RequestId, Proposal>();
 
-  constructor(group: GroupId, host: ReplicaHost, parts: Parts) {
-    this.#group = group;
-    this.#host = host;
+  constructor(replica: MergingReplica, parts: Parts) {
+    this.#replica = replica;
     this.#parts = parts;
   }
 
@@ -95,7 +90,7 @@ export class Writes {
       gathering = { batch: new BatchBuilder(), requests: [], operations: [] };
       this.#gathering.set(w, gathering);
     }
-    if (gathering.requests.length === 0) this.#parts.schedule();
+    if (gathering.requests.length === 0) this.#replica.schedule();
     gathering.batch.add(operation);
     gathering.requests.push(request);
     gathering.operations.push(operation);
@@ -104,17 +99,18 @@ export class Writes {
   }
 
   #proposeBatch(w: number, gathering: Gathering): void {
+    const { group, host } = this.#replica;
     const { requests, operations } = gathering;
     gathering.requests = [];
     gathering.operations = [];
     for (const request of requests) request.exposed = true;
-    const id = this.#parts.newRequest();
+    const id = this.#replica.newRequest();
     this.#proposals.set(id, { requests, operations, replies: [] });
     const command = gathering.batch.finish({
-      time: this.#host.proposalTime(),
-      seed: Math.floor(this.#host.random.next() * 2 ** 32),
-      maxValueBytes: this.#host.maxValueBytes(this.#group),
-      clusterVersion: this.#host.clusterVersion(),
+      time: host.proposalTime(),
+      seed: Math.floor(host.random.next() * 2 ** 32),
+      maxValueBytes: host.maxValueBytes(group),
+      clusterVersion: host.clusterVersion(),
     });
     this.#parts.propose(id, command, w);
   }

@@ -1,7 +1,7 @@
 /** Hosts the machine of CASPaxos for one shard, with its slots in the state store. */
-import { InvariantError, unreachable } from "../../../core/assert.ts";
+import { unreachable } from "../../../core/assert.ts";
 import type { ErrorCode } from "../../../core/errors.ts";
-import { type GroupId, type NodeId, type RequestId, requestId, type WriteId } from "../../../core/ids.ts";
+import type { GroupId, NodeId, RequestId, WriteId } from "../../../core/ids.ts";
 import type { LogIndex, Millis } from "../../../core/machine.ts";
 import type { GroupMembers } from "../../../core/merging.ts";
 import { everyAcceptor, newcomers } from "../../../core/per-key.ts";
@@ -15,8 +15,7 @@ import { born, unapplied } from "../../../protocols/paxos/journal.ts";
 import type { Effect, Input, Load, Message, Page, Timer } from "../../../protocols/paxos/messages.ts";
 import { Paxos } from "../../../protocols/paxos/paxos.ts";
 import { DEFAULT_PAXOS_OPTIONS } from "../../../protocols/paxos/site.ts";
-import type { ShardRecords } from "../../../io/storage/state/records.ts";
-import type { Hosted, Place } from "../hosted.ts";
+import { type Place, HostedReplica } from "../hosted.ts";
 import { MachineTimers } from "../hosting/machine-timers.ts";
 import { Outlet } from "../hosting/outlet.ts";
 import { Stepper } from "../hosting/stepper.ts";
@@ -35,9 +34,8 @@ interface Waiting<T> {
 /** The machine gives up a little before the node does, which would blame a missing leader. */
 const HEAD_START_MS = 20;
 
-export class PaxosReplica implements Hosted {
+export class PaxosReplica extends HostedReplica {
   readonly kind = "per-key";
-  readonly group: GroupId;
   readonly leader = null;
   readonly isLeader = false;
   /** Always quiesced: CASPaxos has no heartbeats, and needs nothing from the controller. */
@@ -48,8 +46,6 @@ export class PaxosReplica implements Hosted {
   readonly neededFrom = Infinity;
   readonly machine: Paxos<Operation, Reply>;
   readonly store: SlotStore;
-  readonly #host: ReplicaHost;
-  readonly #records: ShardRecords;
   readonly #stepper: Stepper<Input<Operation>, Effect<Reply>>;
   readonly #timers: MachineTimers<Timer>;
   readonly #outlet: Outlet;
@@ -62,14 +58,9 @@ export class PaxosReplica implements Hosted {
   });
   readonly #interpreter: KeyInterpreter;
   #members: GroupMembers;
-  #lastRequest = 0;
-  #failure: Error | null = null;
-  #isStopped = false;
 
   constructor(host: ReplicaHost, { group, records, recovered, shard }: Opening) {
-    this.group = group;
-    this.#host = host;
-    this.#records = records;
+    super(group, host, records);
     this.#members = shard!.members;
     this.store = new SlotStore(records);
     this.#interpreter = interpreterOf(host, group, () => this.#members.floor ?? 0);
@@ -80,22 +71,13 @@ export class PaxosReplica implements Hosted {
       this.#interpreter,
     );
     this.#outlet = new Outlet(group, host, paxosCodec, (upTo) => this.#onPersisted(upTo));
-    this.#stepper = new Stepper(this.machine, {
-      clock: host.clock,
-      run: (effect) => this.#run(effect),
-      stepped: () => undefined,
-      failed: (error) => this.fail(error),
-    });
+    this.#stepper = new Stepper(this, this.machine, (effect) => this.#run(effect));
     this.#timers = new MachineTimers(host.clock, host.random, host.pulses, (timer) =>
       this.#step({ type: "timer", timer }),
     );
   }
 
-  get failure(): Error | null {
-    return this.#failure;
-  }
-
-  /** Each key counts by itself: this is the highest version that was met here. */
+  /** Each key has its own version counter: this is the highest version seen here. */
   get commandNumber(): number {
     return this.#interpreter.highestVersion;
   }
@@ -105,11 +87,11 @@ export class PaxosReplica implements Hosted {
   }
 
   get appliedIndex(): LogIndex {
-    return this.#records.appliedIndex;
+    return this.records.appliedIndex;
   }
 
   start(): void {
-    this.#stepper.guard(() => {
+    this.guard(() => {
       for (const entry of unapplied(this.machine.checkpoint(), this.appliedIndex)) this.store.apply(entry);
     });
     this.#noteUnreachable();
@@ -122,11 +104,11 @@ export class PaxosReplica implements Hosted {
    */
   placeOf({ write }: Request, canLog: boolean): Place {
     const isAlone = this.#members.holders.length === 1;
-    return this.#failure === null && (canLog || !write || isAlone) ? "here" : "leader";
+    return this.failure === null && (canLog || !write || isAlone) ? "here" : "leader";
   }
 
   take(request: Request): void {
-    if (this.#isStopped) return request.fail("closing");
+    if (this.isStopped) return request.fail("closing");
     const { operation } = request;
     const key = soleKeyOf(operation);
     const done = (reply: Reply): void => request.succeed(reply, 0);
@@ -135,18 +117,18 @@ export class PaxosReplica implements Hosted {
     else this.#sessions.admit(request, () => this.#propose(request, key, operation, done));
   }
 
-  /** `done` hears whether every acceptor has all that was decided before. */
+  /** Brings all acceptors up to date. `done` is told whether each has all that was decided before. */
   level(done: (ok: boolean) => void): void {
-    if (this.#isStopped) done(false);
+    if (this.isStopped) done(false);
     else this.#step({ type: "level", id: this.#enrol(this.#levellings, done) });
   }
 
   describe(): ReplicaDescription {
     const { machine, appliedIndex, store } = this;
     const learners = newcomers(machine.acceptors);
-    const working = machine.isCatchingUp || learners.includes(this.#host.self) ? "catching up" : "holder";
+    const working = machine.isCatchingUp || learners.includes(this.host.self) ? "catching up" : "holder";
     return {
-      role: this.#failure === null ? working : "failed",
+      role: this.failure === null ? working : "failed",
       term: machine.acceptors.epoch,
       leader: null,
       lastIndex: machine.lastIndex,
@@ -180,20 +162,12 @@ export class PaxosReplica implements Hosted {
     this.#step({ type: "unreachable", peer });
   }
 
-  wake(): void {
-    // There is no leader to look for.
-  }
-
-  onLease(): void {
-    // Nothing depends on a lease.
-  }
-
   sweep(): void {
     this.#sessions.sweep();
   }
 
   flushTurn(): void {
-    this.#stepper.step({ type: "flush", wall: this.#host.clock.wall() });
+    this.#stepper.step({ type: "flush", wall: this.host.clock.wall() });
     this.#outlet.forget();
   }
 
@@ -202,12 +176,10 @@ export class PaxosReplica implements Hosted {
   }
 
   writeCheckpoint(): void {
-    if (!this.#isStopped) this.#outlet.checkpoint(this.machine.checkpoint());
+    if (!this.isStopped) this.#outlet.checkpoint(this.machine.checkpoint());
   }
 
-  close(error: ErrorCode): void {
-    if (this.#isStopped) return;
-    this.#isStopped = true;
+  protected stop(error: ErrorCode): void {
     this.#timers.cancelAll();
     this.#stepper.stop();
     const waiting = [...this.#proposals.values(), ...this.#pages.values()];
@@ -218,28 +190,21 @@ export class PaxosReplica implements Hosted {
     for (const id of this.#levellings.keys()) taken(this.#levellings, id)(false);
   }
 
-  fail(error: Error): void {
-    if (this.#isStopped) return;
-    this.#failure = error;
-    this.close(error instanceof InvariantError ? "internal" : "storage-failed");
-    this.#host.onFailed(this, error);
-  }
-
   #lastStoredToken(): number {
     let last = 0;
     // The record may be damaged.
-    this.#stepper.guard(() => (last = lastToken(this.store.get(SESSIONS_KEY)?.value?.content)));
+    this.guard(() => (last = lastToken(this.store.get(SESSIONS_KEY)?.value?.content)));
     return last;
   }
 
   #noteUnreachable(): void {
-    const host = this.#host;
+    const { host } = this;
     for (const peer of everyAcceptor(this.machine.acceptors))
       if (peer !== host.self && !host.isUp(peer)) this.onUnreachable(peer);
   }
 
   #shardFor(request: Request): Shard {
-    const { clock, random } = this.#host;
+    const { clock, random } = this.host;
     return {
       counts: this.store,
       mayBeStale: request.consistency === "stale",
@@ -254,34 +219,34 @@ export class PaxosReplica implements Hosted {
   }
 
   #propose(request: Request, key: string, command: Operation, done: (reply: Reply) => void): void {
-    if (this.#isStopped) return request.fail("closing");
+    if (this.isStopped) return request.fail("closing");
     const id = this.#enrol(this.#proposals, { request, done });
     this.#step({ type: "propose", id, key, command, deadline: this.#deadlineOf(request) });
   }
 
   #deadlineOf({ deadline }: Request): Millis {
-    return deadline - this.#host.clock.now() > 10 * HEAD_START_MS ? deadline - HEAD_START_MS : deadline;
+    return deadline - this.host.clock.now() > 10 * HEAD_START_MS ? deadline - HEAD_START_MS : deadline;
   }
 
   #enrol<T>(waiting: Map<RequestId, T>, what: T): RequestId {
-    const id = requestId(++this.#lastRequest);
+    const id = this.newRequest();
     waiting.set(id, what);
     return id;
   }
 
   #step(input: Input<Operation>): void {
-    if (this.#isStopped) return;
+    if (this.isStopped) return;
     this.#stepper.step(input);
-    this.#host.schedule(this);
+    this.schedule();
   }
 
   #onPersisted(upTo: WriteId): void {
-    this.#stepper.guard(() => this.#stepper.release(upTo));
+    this.guard(() => this.#stepper.release(upTo));
     this.#step({ type: "persisted", upTo });
   }
 
   #run(effect: Effect<Reply>): void {
-    if (this.#isStopped) return;
+    if (this.isStopped) return;
     switch (effect.type) {
       case "persist":
         return this.#outlet.persist(effect.id, effect.records);
@@ -289,7 +254,7 @@ export class PaxosReplica implements Hosted {
         return this.store.apply(effect.entry);
       case "send": {
         const { to, message } = effect;
-        if (to === this.#host.self) return this.#step({ type: "message", from: to, message });
+        if (to === this.host.self) return this.#step({ type: "message", from: to, message });
         return this.#outlet.send(to, message);
       }
       case "load-slots":
@@ -313,7 +278,7 @@ export class PaxosReplica implements Hosted {
       case "levelled":
         return taken(this.#levellings, effect.id)(effect.ok);
       case "moved":
-        return this.#host.onMoved(this.group, effect.epoch);
+        return this.host.onMoved(this.group, effect.epoch);
       case "set-timer":
         return this.#timers.set(effect.timer, effect.min, effect.max);
       default:
@@ -322,9 +287,9 @@ export class PaxosReplica implements Hosted {
   }
 
   #load(load: Load): void {
-    this.#records.load([this.store.rangeOf(load)], (error, ranges) => {
+    this.records.load([this.store.rangeOf(load)], (error, ranges) => {
       if (error !== null) this.fail(error);
-      else this.#stepper.guard(() => this.#step(loaded(load, ranges![0]!)));
+      else this.guard(() => this.#step(loaded(load, ranges![0]!)));
     });
   }
 }
