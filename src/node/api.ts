@@ -182,7 +182,8 @@ export interface ChannelsInfo {
 /** Publish/subscribe. The channel's name chooses the guarantee: docs/CHANNELS.md. */
 export interface Channels {
   /**
-   * `done` once it is on its way to all nodes, also in this turn. The bytes must stay unchanged until then.
+   * Calls back once the message is on its way to all nodes, possibly in this turn. The bytes must stay
+   * unchanged until then.
    */
   publish(channel: Uint8Array, message: Uint8Array, done: (outcome: PublishOutcome) => void): void;
   /** The same, and tells the position of a message that a reliable channel has accepted. */

@@ -22,7 +22,7 @@ import type { Identity } from "./cluster/identity.ts";
 import { Loads } from "./cluster/loads.ts";
 import { Lifecycle } from "./lifecycle/lifecycle.ts";
 import { MeshTransport } from "./mesh/mesh-transport.ts";
-import type { NodeState } from "./lifecycle/node-state.ts";
+import type { NodeState } from "./running/node-state.ts";
 import { backupAccess } from "./running/backup-access.ts";
 import type { NodeOptions } from "./options.ts";
 import { PrefixRouting } from "./prefixes/routing.ts";
@@ -36,8 +36,9 @@ import type { Watches } from "./requests/watches.ts";
 import type { Running } from "./running/running.ts";
 import { LostFiles } from "./replication/log/lost-files.ts";
 import { settle } from "./transactions/settle.ts";
-import { requestsHost, createWatches } from "./lifecycle/serving.ts";
+import { openWatches } from "./lifecycle/open-watches.ts";
 import type { UsersKnowledge } from "./catalog/known-users.ts";
+import type { NodeParts } from "./running/host.ts";
 
 export class Node implements KvorumNode {
   readonly #state: Readonly<NodeState>;
@@ -73,6 +74,10 @@ export class Node implements KvorumNode {
       catalogCurrent: false,
       waiting: { reason: "the data directory", since: world.clock.now() },
       closing: false,
+      storageProblem: null,
+      isDamaged: false,
+      unrecoverable: null,
+      needsRoom: false,
     };
     this.#prefixes = new PrefixRouting({
       clock: world.clock,
@@ -84,10 +89,10 @@ export class Node implements KvorumNode {
       askShard: (...asked) => this.#requests.askShard(...asked),
       onNewKeyspace: () => world.clock.defer(() => this.#blocked.followKeys()),
     });
-    this.#requests = new Requests(
-      requestsHost(world, options, this.#state, () => this.#lifecycle.trouble.lost, this.#prefixes),
+    this.#requests = new Requests(world, options, this.#state, (...part) =>
+      this.#prefixes.retryPart(...part),
     );
-    this.#watches = createWatches(world, options, this.#state, this.#requests);
+    this.#watches = openWatches(world, options, this.#state, this.#requests);
     const { clock, random, log: logger } = world;
     this.#blocked = new BlockedCalls(this, clock, () => random.next());
     this.lost = new LostFiles(world.disk);
@@ -98,31 +103,8 @@ export class Node implements KvorumNode {
       joinTimeout: options.requestTimeout,
       limit: options.limits.maxSubscriptions,
     });
-    this.#scripts = new Scripts({
-      requests: this.#requests,
-      channels: this.channels,
-      logger,
-      table: () => this.#state.table,
-    });
-    this.#report = new Report({
-      world,
-      options,
-      transport,
-      requests: this.#requests,
-      watches: this.#watches,
-      channels: this.channels,
-      condition: () => ({
-        identity: this.#state.identity,
-        running: this.#state.running,
-        table: this.#state.table,
-        waiting: this.#state.waiting,
-        storageProblem: this.#lifecycle.trouble.problem,
-        isDamaged: this.#lifecycle.trouble.isDamaged,
-        needsRoom: this.#lifecycle.trouble.needsRoom,
-        isClosing: this.#state.closing,
-      }),
-    });
-    this.#lifecycle = new Lifecycle(this.#state, {
+    this.#scripts = new Scripts(this.#requests, this.channels, logger, () => this.#state.table);
+    const parts: NodeParts = {
       world,
       options,
       transport,
@@ -134,9 +116,9 @@ export class Node implements KvorumNode {
       inquiries: this.inquiries,
       loads: new Loads(options.loopLag),
       clusterClock,
-      report: this.#report,
-      onFatal,
-    });
+    };
+    this.#report = new Report(this.#state, parts);
+    this.#lifecycle = new Lifecycle(this.#state, parts, this.#report, onFatal);
   }
 
   /**
@@ -257,9 +239,8 @@ export class Node implements KvorumNode {
     else running.administration.execute(request, done);
   }
 
-  // Telling -------------------------------------------------------------------------------------------------
+  // Reports -------------------------------------------------------------------------------------------------
 
-  /** The group of a key's shard; null while there are no keyspaces. */
   groupOfKey(key: Uint8Array): GroupId | null {
     const keyspace = this.#state.table.keyspaceOfKey(key);
     return keyspace === undefined ? null : this.#state.table.groupOfKey(keyspace, key);
@@ -311,7 +292,7 @@ export class Node implements KvorumNode {
     return this.#report.keyspaces();
   }
 
-  /** For the playground, which looks into the replicas. */
+  /** For the simulator and the playground, which look into the replicas. */
   get running(): Running | null {
     return this.#state.running;
   }

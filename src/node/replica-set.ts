@@ -8,7 +8,7 @@
 import { type GroupId, type NodeId, SYSTEM_GROUP, writeId } from "../core/ids.ts";
 import type { GroupMembers } from "../core/merging.ts";
 import { promisesOf } from "../core/replications.ts";
-import { DiskError, type Logger } from "../core/world.ts";
+import { DiskError } from "../core/world.ts";
 import type { ShardRecords } from "../io/storage/state/records.ts";
 import type { StateStore } from "../io/storage/state/state-store.ts";
 import type { WriteAheadLog } from "../io/storage/log/write-ahead-log.ts";
@@ -47,11 +47,10 @@ export class ReplicaSet {
   readonly #recovered: RecoveredLog;
   readonly #replicas = new Map<GroupId, Replica>();
   #catalog: Catalog | null = null;
-  /** Replicas that are being deleted: until that is durable, their groups cannot be opened again. */
+  /** Replicas that are being deleted. Until that is durable, their groups cannot be opened again. */
   readonly #deleting = new Set<GroupId>();
   /** Merging replicas that have handed over all that they had. */
   readonly #retired = new Set<GroupId>();
-  readonly #logger: Logger;
   /** To be opened in the next turns. */
   readonly #unopened = new Set<GroupId>();
   /**
@@ -66,7 +65,6 @@ export class ReplicaSet {
     this.#log = log;
     this.#state = state;
     this.#recovered = recovered;
-    this.#logger = host.logger;
   }
 
   get(group: GroupId): Replica | undefined {
@@ -101,7 +99,7 @@ export class ReplicaSet {
     return invitesStandIn(message) ? this.standIn(group) : null;
   }
 
-  /** There is a replica here, and nothing can be asked of its group yet. */
+  /** Whether this node holds a replica of the group that cannot serve requests yet. */
   isWaiting(group: GroupId): boolean {
     return this.#unopened.has(group) || this.#replicas.get(group)?.isWaiting === true;
   }
@@ -114,7 +112,7 @@ export class ReplicaSet {
     return this.#replicas.values();
   }
 
-  /** The system group and everything that was here before and needs no catalog. */
+  /** Opens the system group, and the recovered groups that can run without the catalog. */
   startRecovered(): void {
     for (const group of new Set([SYSTEM_GROUP, ...this.#recovered.groupsAlone()])) {
       const founders = group === SYSTEM_GROUP ? (this.#host.founders ?? []) : [];
@@ -136,7 +134,7 @@ export class ReplicaSet {
         this.#follow(catalog, group, keyspaces.get(group.keyspace)!);
   }
 
-  /** Only once the catalog is known to be current. */
+  /** Opens and deletes replicas to match the catalog, which must be known to be current. */
   follow(catalog: Catalog): void {
     this.#catalog = catalog;
     const { self } = this.#host;
@@ -159,7 +157,7 @@ export class ReplicaSet {
     for (const group of this.#replicas.keys()) {
       if (!wanted.has(group)) this.#delete(group, !catalog.groups.some((other) => other.id === group));
     }
-    // Of keyspaces that were dropped while this node was away.
+    // Log records of groups that were dropped or moved while this node was away.
     for (const group of this.#recovered.groups()) if (!wanted.has(group)) this.#forget(group, true);
   }
 
@@ -285,7 +283,7 @@ export class ReplicaSet {
     return replica;
   }
 
-  /** Null: a crash came between the two halves of a deletion, whose second half is done now. */
+  /** Null: a crash interrupted a deletion, which left state without a log. That state is freed first. */
   #openRecords(group: GroupId, fresh: boolean): ShardRecords | null {
     const records = this.#state.openGroup(group);
     if (!fresh || records.appliedIndex === 0) return records;
@@ -307,7 +305,7 @@ export class ReplicaSet {
       for (const request of replica.abdicate()) request.fail("not-leader");
     // Where the group only moved, others can answer what was waiting here.
     replica.close(dropped ? "unknown-keyspace" : "not-leader");
-    this.#logger.info({ group, dropped }, "this node no longer holds the group: deleting its replica");
+    this.#host.logger.info({ group, dropped }, "this node no longer holds the group: deleting its replica");
     this.#forget(group, dropped);
     this.#host.schedule(replica);
   }

@@ -22,6 +22,7 @@ import type { Blocker } from "../data/engine/holds.ts";
 import type { OpenTransactions, Prepared } from "../data/engine/open-transactions.ts";
 import type { AttemptId } from "../data/engine/transaction-steps.ts";
 import type { QuarantineGuard } from "./replication/hosting/quarantine-guard.ts";
+import type { Replica } from "./replication/replica.ts";
 
 export interface ShardApplierHost {
   readonly clock: Clock;
@@ -150,7 +151,7 @@ export class ShardApplier implements Applier {
         const step = run.next(loaded);
         if (step.type === "done") {
           this.#host.onChanges();
-          this.#mindTransactions();
+          this.#reportOpenTransactions();
           if (this.logTime > this.#plausibleUpTo) this.#checkLeap();
         }
         return step;
@@ -178,7 +179,7 @@ export class ShardApplier implements Applier {
 
   /** This replica has become leader, and proposes expiry from now on. */
   onLead(): void {
-    this.#mindTransactions();
+    this.#reportOpenTransactions();
     this.followClock();
     // In the middle of a batch that waits for the disk nothing may be read; ordering `.expire` later finds
     // out as well.
@@ -233,16 +234,14 @@ export class ShardApplier implements Applier {
     this.#due = Number.POSITIVE_INFINITY;
   }
 
-  /**
-   * A new leader may apply a leap only after it has taken over, and should take it back before clients write.
-   */
+  /** Rewinds at once if an applied entry has taken the log time far ahead, before clients write. */
   #checkLeap(): void {
     this.#plausibleUpTo = this.#host.clock.wall() + MAX_LEAD_MS;
     if (this.logTime > this.#plausibleUpTo && this.#host.isLeader())
       this.#host.clock.defer(() => this.followClock());
   }
 
-  #mindTransactions(): void {
+  #reportOpenTransactions(): void {
     if (this.transactions.size > 0 && this.#host.isLeader()) this.#host.onOpenTransactions();
   }
 
@@ -261,9 +260,9 @@ export class ShardApplier implements Applier {
     this.#timer = this.#host.clock.setTimer(delay, () => {
       this.#timer = null;
       this.#due = Number.POSITIVE_INFINITY;
-      // A shard with one replica has its leader before any other node was heard.
+      // A shard with one replica has a leader before the node has compared its clock with any other.
       if (this.#host.doubtsClock()) this.#noteExpiry(this.#host.clock.wall() + RETRY_MS);
-      // One that is under way answers what is due next.
+      // If an `.expire` is in flight, its reply says what is due next.
       else this.#expire(0);
     });
   }
@@ -283,3 +282,7 @@ export class ShardApplier implements Applier {
     });
   }
 }
+
+/** Null for the system group, and for replicas without one log. */
+export const shardStateOf = (replica: Replica | undefined): ShardApplier | null =>
+  replica?.kind === "ordered" && replica.applier instanceof ShardApplier ? replica.applier : null;

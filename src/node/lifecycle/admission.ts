@@ -1,6 +1,6 @@
 /** How a member answers a node that wants to join, or to give up its damaged directory and join again. */
 import { formatAddress } from "../../io/transport/address.ts";
-import type { NodeState } from "./node-state.ts";
+import type { NodeState } from "../running/node-state.ts";
 import type { Running } from "../running/running.ts";
 import type { TellHoldings, JoinDecision } from "../cluster/formation.ts";
 import { holdingsFor } from "../cluster/holdings.ts";
@@ -28,15 +28,17 @@ export function decideJoin(
   });
 }
 
-/** Answers only after a linearizable read, because the list of shards must be current. */
+/**
+ * Tells a node with a damaged directory which of its shards this node has too. Answers only after a
+ * linearizable read, because the list of shards must be current.
+ */
 export function tellHoldings(
   state: Readonly<NodeState>,
-  isDamaged: boolean,
   ...[name, id, answer]: Parameters<TellHoldings>
 ): void {
   const { running } = state;
   const refuse = (reason: string): void => answer({ ok: false, reason });
-  if (running === null || isDamaged || !state.catalogCurrent) {
+  if (running === null || state.isDamaged || !state.catalogCurrent) {
     refuse(`${state.identity.name} is not ready itself`);
     return;
   }

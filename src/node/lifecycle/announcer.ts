@@ -3,32 +3,29 @@
  * whether there are users.
  */
 import { committedVersion } from "../catalog/state.ts";
-import type { NodeState } from "./node-state.ts";
+import type { NodeState } from "../running/node-state.ts";
 import type { Running } from "../running/running.ts";
 import { announcement } from "../cluster/announcement.ts";
 import type { Identity } from "../cluster/identity.ts";
 import { outdatedNodes } from "../catalog/upgrade.ts";
 
-interface AnnouncerHost {
-  isDamaged(): boolean;
-  /** Adds to the stored identity, unless the disk is full. */
-  note(news: Pick<Identity, "peerVersion" | "hasUsers">, done: () => void): void;
-}
+/** Adds to the stored identity, unless the disk is full. */
+type Note = (news: Pick<Identity, "peerVersion" | "hasUsers">, done: () => void) => void;
 
 export class Announcer {
   readonly #state: Readonly<NodeState>;
-  readonly #host: AnnouncerHost;
+  readonly #note: Note;
   #isNoting = false;
 
-  constructor(state: Readonly<NodeState>, host: AnnouncerHost) {
+  constructor(state: Readonly<NodeState>, note: Note) {
     this.#state = state;
-    this.#host = host;
+    this.#note = note;
   }
 
   get #mayNote(): boolean {
-    const { catalogCurrent, closing, identity } = this.#state;
+    const { catalogCurrent, closing, identity, isDamaged } = this.#state;
     // Healing writes the identity too.
-    const isHealing = this.#host.isDamaged() || identity.damaged !== undefined;
+    const isHealing = isDamaged || identity.damaged !== undefined;
     return catalogCurrent && !closing && !isHealing && !this.#isNoting;
   }
 
@@ -37,7 +34,7 @@ export class Announcer {
     const { identity, table } = this.#state;
     if (identity.hasUsers === true || table.catalog.users.length === 0 || !this.#mayNote) return;
     this.#isNoting = true;
-    this.#host.note({ hasUsers: true }, () => (this.#isNoting = false));
+    this.#note({ hasUsers: true }, () => (this.#isNoting = false));
   }
 
   /** Steps 1 and 2 of `node/catalog/upgrade.ts`. */
@@ -46,7 +43,7 @@ export class Announcer {
     if (committedVersion(this.#state.identity) >= peerVersion || !this.#mayNote) return;
     if (outdatedNodes(this.#state.table.catalog, peerVersion, running.context.versionOf).length > 0) return;
     this.#isNoting = true;
-    this.#host.note({ peerVersion }, () => {
+    this.#note({ peerVersion }, () => {
       this.#isNoting = false;
       if (this.#state.identity.peerVersion !== peerVersion) return;
       running.context.logger.info(

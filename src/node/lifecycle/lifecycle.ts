@@ -17,79 +17,61 @@ import type { EstablishedIdentity, Identity } from "../cluster/identity.ts";
 import { Formation } from "../cluster/formation.ts";
 import { Healing } from "../cluster/healing.ts";
 import { saveIdentity } from "../cluster/identity.ts";
-import type { NodeState } from "./node-state.ts";
+import type { NodeState } from "../running/node-state.ts";
 import type { Report } from "../report/report.ts";
 import { RoutingTable } from "../catalog/routing-table.ts";
 import { removeBallast } from "../storage/ballast.ts";
 import { Running } from "../running/running.ts";
 import { type OpenStorage, openStorage } from "../storage/open-storage.ts";
-import { Trouble } from "./trouble.ts";
+import { StorageFaults } from "./storage-faults.ts";
 import { KnownUsers } from "../catalog/known-users.ts";
 import { plural } from "../../core/plural.ts";
-import type { RunningHost } from "../running/host.ts";
-import { type StartupContext } from "../cluster/startup-context.ts";
+import type { RunningHost, NodeParts } from "../running/host.ts";
+import type { StartupContext } from "../cluster/startup-context.ts";
 
-const SWEEP_REPLICAS_MS = 1000;
+const SWEEP_MS = 1000;
 const REOPEN_WHILE_LOW_MS = 15_000;
 const CURRENT_RETRY_MS = 100;
 
-/** The parts that exist for as long as the node does. */
-interface LastingParts extends Pick<
-  RunningHost,
-  | "world"
-  | "options"
-  | "transport"
-  | "requests"
-  | "prefixes"
-  | "watches"
-  | "channels"
-  | "lost"
-  | "inquiries"
-  | "loads"
-  | "clusterClock"
-> {
-  readonly report: Report;
-  onFatal(error: Error): void;
-}
-
 export class Lifecycle {
   readonly formation: Formation;
-  readonly trouble: Trouble;
   readonly users: KnownUsers;
   readonly #state: NodeState;
-  readonly #parts: LastingParts;
+  readonly #parts: NodeParts;
+  readonly #report: Report;
+  readonly #onFatal: (error: Error) => void;
   readonly #world: World;
   readonly #fencing: Fencing;
   readonly #healing: Healing;
   readonly #announcer: Announcer;
+  readonly #faults: StorageFaults;
   readonly #readyCallbacks: (() => void)[] = [];
   #ready = false;
   #leaderlessSweeps = 0;
   #reopenedAt = -Infinity;
 
-  constructor(state: NodeState, parts: LastingParts) {
-    const { world, options, transport, onFatal } = parts;
-    const { clock, log: logger } = world;
+  constructor(state: NodeState, parts: NodeParts, report: Report, onFatal: (error: Error) => void) {
+    const { world, options, transport } = parts;
+    const { clock, random, disk, log: logger } = world;
     this.#state = state;
     this.#parts = parts;
+    this.#report = report;
+    this.#onFatal = onFatal;
     this.#world = world;
     this.users = new KnownUsers(state);
-    this.#announcer = new Announcer(state, {
-      isDamaged: () => this.trouble.isDamaged,
-      note: (news, done) => this.#note(news, done),
-    });
+    this.#announcer = new Announcer(state, (news, done) => this.#note(news, done));
     const startup: StartupContext = {
       clock,
-      random: world.random,
+      random,
       logger,
-      disk: world.disk,
+      disk,
       transport,
       identity: () => state.identity,
       catalog: () => state.table.catalog,
       save: (next, done) => this.#saveIdentity(next, done),
       waitingFor: (reason) => this.#waitFor(reason),
       release: (done) => this.#stopServing(done),
-      failed: (error) => this.trouble.failed(error),
+      failed: (error) => this.#faults.failed(error),
       onFatal,
     };
     this.#fencing = new Fencing(startup);
@@ -97,23 +79,7 @@ export class Lifecycle {
       this.#openStorage(identity),
     );
     this.#healing = new Healing(startup, this.formation);
-    this.trouble = new Trouble({
-      clock,
-      logger,
-      options,
-      healing: this.#healing,
-      identity: () => state.identity,
-      replicas: () => state.running?.replicas.all() ?? null,
-      isClosing: () => state.closing,
-      waitFor: (reason) => {
-        if (reason === null) state.waiting = null;
-        else this.#waitFor(reason);
-      },
-      startAnew: (empty) => this.formation.start(empty),
-      closeStorage: (done) => this.#stopServing(done),
-      openStorage: () => this.formation.start(state.identity),
-      onFatal,
-    });
+    this.#faults = new StorageFaults(startup, state, options, this.formation, this.#healing);
   }
 
   // Starting ------------------------------------------------------------------------------------------------
@@ -127,15 +93,15 @@ export class Lifecycle {
   begin(identity: Identity): void {
     const { unreadable } = identity;
     if (unreadable === undefined) this.#healing.setAside(identity, (empty) => this.formation.start(empty));
-    else this.#world.clock.defer(() => this.trouble.failed(unreadable));
+    else this.#world.clock.defer(() => this.#faults.failed(unreadable));
   }
 
   #saveIdentity(identity: Identity, done: () => void): void {
     saveIdentity(this.#world.disk, identity, (error) => {
-      if (error?.kind === "full") this.trouble.awaitRoom(() => this.#saveIdentity(identity, done));
+      if (error?.kind === "full") this.#faults.awaitRoom(() => this.#saveIdentity(identity, done));
       else if (error?.kind === "descriptors") this.#retryLater(() => this.#saveIdentity(identity, done));
       else if (error !== null) {
-        this.trouble.failed(error);
+        this.#faults.failed(error);
       } else {
         this.#state.identity = identity;
         done();
@@ -145,7 +111,7 @@ export class Lifecycle {
 
   #retryLater(again: () => void): void {
     this.#waitFor("free file descriptors");
-    this.#world.clock.setTimer(SWEEP_REPLICAS_MS, () => {
+    this.#world.clock.setTimer(SWEEP_MS, () => {
       if (!this.#state.closing) again();
     });
   }
@@ -164,8 +130,8 @@ export class Lifecycle {
         onFailed: (error) => {
           if (error.kind === "full" && this.#state.running === null) {
             const { disk, log } = this.#world;
-            removeBallast(disk, log, () => this.trouble.awaitRoom(() => this.#openStorage(identity)));
-          } else this.trouble.storageFailed(error, instance);
+            removeBallast(disk, log, () => this.#faults.awaitRoom(() => this.#openStorage(identity)));
+          } else this.#faults.storageFailed(error, instance);
         },
       },
       (storage) => this.#run(identity, storage),
@@ -173,8 +139,8 @@ export class Lifecycle {
   }
 
   /**
-   * Below the reserve too, or deletions would never reach the store. But not often, as it may fail again at
-   * once.
+   * Whether a state store that stopped on a full disk may be opened anew. That must also happen below the
+   * reserve, or deletions would never reach the store; but seldom, as it may fail again at once.
    */
   #mayReopen({ space, storage }: Running): boolean {
     if (!space.isLow) return true;
@@ -191,25 +157,24 @@ export class Lifecycle {
   }
 
   #run(identity: EstablishedIdentity, storage: OpenStorage): void {
-    // Its timers would keep the process alive.
+    // The node was closed while it opened the storage, whose timers would keep the process alive.
     if (this.#state.closing) return storage.state.close(() => storage.log.close(() => undefined));
     const running = new Running(this.#runningHost(identity), identity, storage);
     this.#state.running = running;
-    this.trouble.onOpened();
-    this.formation.tellHoldings = (...question) =>
-      tellHoldings(this.#state, this.trouble.isDamaged, ...question);
+    this.#faults.onOpened();
+    this.formation.tellHoldings = (...question) => tellHoldings(this.#state, ...question);
     this.formation.decideJoin = (...question) => decideJoin(running, ...question);
     try {
       running.start();
     } catch (error) {
       // Replicas read the catalog and their open transactions as they are opened.
       if (error instanceof DiskError) {
-        this.trouble.storageFailed(error, identity.instance);
+        this.#faults.storageFailed(error, identity.instance);
         return;
       }
       if (!(error instanceof InvariantError || error instanceof CodecError)) throw error;
-      // Whole records that do not fit together: the node must not go on from them, and must say so.
-      this.trouble.failed(
+      // Each record is intact, but they are inconsistent. Treat that as damage.
+      this.#faults.failed(
         new DiskError("corrupt", "log", `its records contradict each other: ${error.message}`),
       );
       return;
@@ -224,13 +189,13 @@ export class Lifecycle {
     return {
       formation: this.formation,
       ...this.#parts,
-      counters: this.#parts.report.counters,
+      counters: this.#report.counters,
       table: () => this.#state.table,
       onCatalog: (catalog) => this.#onCatalog(catalog),
-      storageFailed: (error) => this.trouble.storageFailed(error, instance),
-      foundWrong: (problem) => this.trouble.foundWrong(problem),
-      onDoubt: (group, problem) => this.#parts.report.onDoubt(group, problem),
-      onDeleted: (replica) => this.#parts.report.gone.add(replica),
+      storageFailed: (error) => this.#faults.storageFailed(error, instance),
+      foundWrong: (problem) => this.#faults.foundWrong(problem),
+      onDoubt: (group, problem) => this.#report.onDoubt(group, problem),
+      onDeleted: (replica) => this.#report.gone.add(replica),
     };
   }
 
@@ -263,7 +228,7 @@ export class Lifecycle {
     saveIdentity(this.#world.disk, noted, (error) => {
       if (error === null) this.#state.identity = noted;
       else if (error.kind !== "full" && error.kind !== "descriptors") {
-        this.trouble.failed(error);
+        this.#faults.failed(error);
         return;
       }
       done();
@@ -299,7 +264,7 @@ export class Lifecycle {
     return this.#ready && !this.#state.closing;
   }
 
-  // What happens --------------------------------------------------------------------------------------------
+  // Events --------------------------------------------------------------------------------------------------
 
   #onCatalog(catalog: Catalog): void {
     this.#state.table = new RoutingTable(catalog);
@@ -311,7 +276,7 @@ export class Lifecycle {
     if (catalog.channels.epoch > 0)
       this.#world.clock.defer(() => this.#parts.channels.follow(catalog.channels));
     if (!this.#state.catalogCurrent) return;
-    // Not from within the step that applied it: replicas come and go.
+    // Deferred, because opening and deleting replicas must not happen within a step of the system group.
     this.#world.clock.defer(() => {
       if (this.#state.closing || running !== this.#state.running) return;
       const { catalog } = this.#state.table;
@@ -351,7 +316,7 @@ export class Lifecycle {
    */
   onSupplanted(peer: NodeId): void {
     const by = this.#state.table.catalog.nodes.find(({ id }) => id === peer)?.name ?? `node ${peer}`;
-    this.#parts.onFatal(
+    this.#onFatal(
       new Error(
         `another process runs as node ${this.#state.identity.name}, and ${by} talks to that one. ` +
           "Two data directories must not be copies of each other: give this node an empty one and a name of its own.",
@@ -387,7 +352,7 @@ export class Lifecycle {
       groups.every((group) => !group.replicas.includes(self) || group.settled.includes(self)) &&
       (!systemVoters.includes(self) ||
         replicas.ordered(SYSTEM_GROUP)?.configuration.voters.includes(self) === true);
-    // A group with a short log takes a replica for caught up before it has heard from it.
+    // The catalog is not enough: with a short log, a leader counts a replica as caught up before it answers.
     if (!isBack || groups.some(({ id }) => replicas.isWaiting(id))) return;
     this.#healing.finish(this.#state.identity, () =>
       this.#world.log.info({}, "all data was copied from the other nodes: removing the damaged files"),
@@ -396,14 +361,15 @@ export class Lifecycle {
 
   #sweep(running: Running): void {
     if (this.#state.closing || running !== this.#state.running) return;
-    if (this.trouble.isReopening) return;
+    if (this.#faults.isReopening) return;
     const { identity, replicas, storage } = running;
-    if (storage.state.isStuck && this.#mayReopen(running) && this.trouble.problem === null) {
+    if (storage.state.isStuck && this.#mayReopen(running) && this.#state.storageProblem === null) {
       this.#reopenStorage(identity);
       return;
     }
     running.sweep();
-    this.#parts.report.obstacle();
+    // Keeps the duration of an obstacle current, also while nobody asks for the status.
+    this.#report.obstacle();
     this.#fencing.sweep();
     this.#finishHealing(running);
     this.#announcer.commitToVersion(running);
@@ -411,9 +377,9 @@ export class Lifecycle {
     running.compareReplicas();
     this.#leaderlessSweeps = replicas.ordered(SYSTEM_GROUP)?.leader === null ? this.#leaderlessSweeps + 1 : 0;
     if (this.#leaderlessSweeps >= 2) running.seekMembers();
-    running.tellLoad(this.#parts.report.storageTrouble() !== null);
+    running.tellLoad(this.#report.storageTrouble() !== null);
     const { clock } = this.#world;
-    clock.setTimer(untilNextPeriod(SWEEP_REPLICAS_MS, clock.wall()), () => this.#sweep(running));
+    clock.setTimer(untilNextPeriod(SWEEP_MS, clock.wall()), () => this.#sweep(running));
   }
 
   // Ending --------------------------------------------------------------------------------------------------

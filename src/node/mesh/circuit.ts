@@ -65,7 +65,7 @@ export class Circuit {
     this.#resendTimer = this.#ackTimer = null;
   }
 
-  /** Lets the peer know that its end is outdated, before it entrusts a write to it. */
+  /** Sends an empty segment, from which the peer learns this end's id before it sends to an outdated one. */
   greet(): void {
     if (this.silent) this.#takeDetour(this.#detour + 1);
     this.#transmit(0, NO_FRAME, this.silent);

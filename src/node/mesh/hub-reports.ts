@@ -10,7 +10,7 @@ export class HubReports {
   /** Null until a hub has reported. */
   #down: ReadonlySet<NodeId> | null = null;
 
-  vouchFor(node: NodeId): boolean {
+  isUp(node: NodeId): boolean {
     return this.#down?.has(node) === false;
   }
 
@@ -25,7 +25,7 @@ export class HubReports {
   /**
    * Uses these hubs' reports from now on; without any, the last verdict stands. Returns whether it changed.
    */
-  weigh(hubs: readonly NodeId[]): boolean {
+  combine(hubs: readonly NodeId[]): boolean {
     const heard = hubs.flatMap((hub) => this.#heard.get(hub) ?? []);
     if (heard.length === 0) return false;
     this.version = Math.max(MESH_SINCE, Math.min(...heard.map(({ version }) => version)));

@@ -35,7 +35,7 @@ const REPORT_AFTER_MS = 10;
 const TICKS_PER_REPORT = 5;
 /** Far above log2 of any cluster; ends a loop between nodes whose catalogs differ. */
 const MAX_RELAYS = 32;
-const NOBODY = nodeId(0);
+const NO_NODE = nodeId(0);
 
 const isPacket = (frame: Uint8Array): boolean => frame[0] === MESH_FRAME;
 
@@ -44,8 +44,8 @@ export class MeshTransport implements Transport {
   readonly #world: MeshWorld;
   readonly #links: Transport;
   readonly #handlers: TransportHandlers;
-  #self = NOBODY;
-  #layout = new Layout(EMPTY_CATALOG, NOBODY);
+  #self = NO_NODE;
+  #layout = new Layout(EMPTY_CATALOG, NO_NODE);
   #peers: ReadonlyMap<NodeId, Peer> = new Map();
   readonly #linked = new Set<NodeId>();
   /** The peers last reported to the handlers as up. */
@@ -56,10 +56,10 @@ export class MeshTransport implements Transport {
    */
   readonly #lost = new Set<NodeId>();
   readonly #circuits = new Map<NodeId, Circuit>();
-  readonly #witnesses = new HubReports();
+  readonly #hubReports = new HubReports();
   #ticker: TimerHandle | null = null;
   #ticks = 0;
-  #willTestify = false;
+  #isReportDue = false;
   #willFlush = false;
   #closed = false;
 
@@ -100,7 +100,7 @@ export class MeshTransport implements Transport {
     if (before.members.size === 0 && this.#layout.members.size === 0) return;
     for (const peer of this.#lost) if (!this.#layout.partners.has(peer)) this.#lost.delete(peer);
     this.setPeers(this.#peers);
-    this.#testifySoon();
+    this.#reportSoon();
     this.#ticker ??= this.#world.clock.setTimer(TICK_MS, () => this.#tick());
     this.#world.clock.defer(() => this.#reviewAll());
   }
@@ -114,7 +114,7 @@ export class MeshTransport implements Transport {
   forgetIdentity(): void {
     this.#peers = new Map();
     this.follow(EMPTY_CATALOG);
-    this.#self = NOBODY;
+    this.#self = NO_NODE;
     this.#links.forgetIdentity();
   }
 
@@ -144,7 +144,7 @@ export class MeshTransport implements Transport {
   }
 
   versionOf(peer: NodeId): number {
-    return this.#links.versionOf(peer) || (this.isUp(peer) ? this.#witnesses.version : 0);
+    return this.#links.versionOf(peer) || (this.isUp(peer) ? this.#hubReports.version : 0);
   }
 
   send(to: NodeId, frame: Bytes): boolean {
@@ -197,9 +197,9 @@ export class MeshTransport implements Transport {
 
   #onPacket(neighbour: NodeId, packet: Packet): void {
     if (packet.type === "unneeded") this.#release(neighbour);
-    else if (packet.type === "testimony") {
-      this.#witnesses.hear(neighbour, packet);
-      if (this.#witnesses.weigh(this.#linkedHubs())) this.#reviewAll();
+    else if (packet.type === "liveness") {
+      this.#hubReports.hear(neighbour, packet);
+      if (this.#hubReports.combine(this.#linkedHubs())) this.#reviewAll();
     } else if (packet.to === this.#self) this.#arrive(packet);
     else if (packet.relays < MAX_RELAYS && this.#route({ ...packet, relays: packet.relays + 1 }, 0))
       this.counters.relayed++;
@@ -209,11 +209,10 @@ export class MeshTransport implements Transport {
     if (!this.#peers.has(from)) return;
     if (segment === null) this.#handlers.onFrames(from, [frame]);
     // Otherwise the answer to a request could not be sent. The sender repeats it, or gives up.
-    else if (this.#linked.has(from) || this.#isVouchedFor(from))
-      this.#circuitTo(from).receive(segment, frame);
+    else if (this.#linked.has(from) || this.#isUpByHubs(from)) this.#circuitTo(from).receive(segment, frame);
   }
 
-  /** To the destination, else to a finger, else to a hub. */
+  /** Sends directly if connected, else to the closest finger on the ring (as in Chord), else to a hub. */
   #route(packet: Routed, detour: number): boolean {
     const { from, to } = packet;
     if (this.#linked.has(to)) return this.#post(to, packet);
@@ -266,7 +265,7 @@ export class MeshTransport implements Transport {
 
   #onLinkDown(peer: NodeId): void {
     this.#linked.delete(peer);
-    this.#witnesses.forget(peer);
+    this.#hubReports.forget(peer);
     if (this.#layout.partners.has(peer)) this.#lost.add(peer);
     this.#release(peer);
     this.#onLinkChange(peer);
@@ -274,12 +273,12 @@ export class MeshTransport implements Transport {
 
   #onLinkChange(peer: NodeId): void {
     this.#review(peer);
-    this.#testifySoon();
-    if (this.#layout.isMember && (this.#witnesses.weigh(this.#linkedHubs()) || this.#linked.size <= 1))
+    this.#reportSoon();
+    if (this.#layout.isMember && (this.#hubReports.combine(this.#linkedHubs()) || this.#linked.size <= 1))
       this.#reviewAll();
   }
 
-  /** Not from within the connection's own callback. */
+  /** Closes a connection that this node does not need. Deferred, as its own callback may be running. */
   #release(peer: NodeId): void {
     if (!this.#layout.needsLink(peer)) this.#world.clock.defer(() => this.hangUp(peer));
   }
@@ -288,14 +287,14 @@ export class MeshTransport implements Transport {
     return this.#layout.hubs.filter((hub) => this.#linked.has(hub));
   }
 
-  #isVouchedFor(peer: NodeId): boolean {
+  #isUpByHubs(peer: NodeId): boolean {
     if (!this.#layout.isRouted(peer) || this.#linked.size === 0) return false;
-    return this.#peers.has(peer) && !this.#lost.has(peer) && this.#witnesses.vouchFor(peer);
+    return this.#peers.has(peer) && !this.#lost.has(peer) && this.#hubReports.isUp(peer);
   }
 
   #review(peer: NodeId): void {
     const circuit = this.#circuits.get(peer);
-    const isUp = this.#linked.has(peer) || (this.#isVouchedFor(peer) && circuit?.silent !== true);
+    const isUp = this.#linked.has(peer) || (this.#isUpByHubs(peer) && circuit?.silent !== true);
     if (isUp === this.#up.has(peer) || this.#closed) return;
     if (isUp) {
       this.#up.add(peer);
@@ -313,26 +312,27 @@ export class MeshTransport implements Transport {
     for (const peer of this.#peers.keys()) this.#review(peer);
   }
 
-  #testifySoon(): void {
-    if (this.#willTestify || !this.#layout.isHub || this.#layout.members.size === 0) return;
-    this.#willTestify = true;
+  /** At a hub: tells the connected members which of the others are down. */
+  #reportSoon(): void {
+    if (this.#isReportDue || !this.#layout.isHub || this.#layout.members.size === 0) return;
+    this.#isReportDue = true;
     this.#world.clock.setTimer(REPORT_AFTER_MS, () => {
-      this.#willTestify = false;
+      this.#isReportDue = false;
       const others = [...this.#layout.members].filter((node) => node !== this.#self);
       const up = others.filter((node) => this.#linked.has(node));
       const down = others.filter((node) => !this.#linked.has(node));
       const version = Math.min(PEER_VERSION, ...up.map((node) => this.#links.versionOf(node)));
-      for (const node of up) this.#post(node, { type: "testimony", version, down });
+      for (const node of up) this.#post(node, { type: "liveness", version, down });
     });
   }
 
   #tick(): void {
     const goesOn = this.#layout.members.size > 0 && !this.#closed;
     this.#ticker = goesOn ? this.#world.clock.setTimer(TICK_MS, () => this.#tick()) : null;
-    if (++this.#ticks % TICKS_PER_REPORT === 0) this.#testifySoon();
+    if (++this.#ticks % TICKS_PER_REPORT === 0) this.#reportSoon();
     for (const peer of this.#linked)
       if (!this.#layout.needsLink(peer)) this.#post(peer, { type: "unneeded" });
     for (const [peer, circuit] of this.#circuits)
-      if (circuit.silent && this.#isVouchedFor(peer)) circuit.greet();
+      if (circuit.silent && this.#isUpByHubs(peer)) circuit.greet();
   }
 }

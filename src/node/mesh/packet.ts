@@ -28,7 +28,7 @@ export interface Routed {
 
 /** A liveness report from a hub: a voter of the system group, which is connected to all nodes. */
 export interface LivenessReport {
-  readonly type: "testimony";
+  readonly type: "liveness";
   /** The lowest peer protocol version among the nodes that are up. */
   readonly version: number;
   readonly down: readonly NodeId[];
@@ -37,7 +37,7 @@ export interface LivenessReport {
 /** `unneeded`: the sender keeps this connection only for the receiver's sake. */
 export type Packet = Routed | LivenessReport | { readonly type: "unneeded" };
 
-const TYPE = { datagram: 1, segment: 2, testimony: 3, unneeded: 4 } as const;
+const TYPE = { datagram: 1, segment: 2, liveness: 3, unneeded: 4 } as const;
 const MAX_HEADER_BYTES = 52;
 
 export function encodePacket(packet: Packet): Uint8Array {
@@ -54,7 +54,7 @@ export function encodePacket(packet: Packet): Uint8Array {
     writer.raw(frame);
   } else {
     writer.u8(TYPE[packet.type]);
-    if (packet.type === "testimony")
+    if (packet.type === "liveness")
       for (const number of [packet.version, ...packet.down]) writer.varint(number);
   }
   return writer.finish();
@@ -76,11 +76,11 @@ export function decodePacket(bytes: Uint8Array): Packet {
         segment: type === TYPE.segment ? decodeSegment(reader) : null,
         frame: reader.raw(reader.remaining),
       };
-    case TYPE.testimony: {
+    case TYPE.liveness: {
       const version = reader.varint();
       const down: NodeId[] = [];
       while (reader.remaining > 0) down.push(nodeId(reader.varint()));
-      return { type: "testimony", version, down };
+      return { type: "liveness", version, down };
     }
     case TYPE.unneeded:
       return { type: "unneeded" };

@@ -8,6 +8,7 @@
  *   membership   failure detection: a message of src/protocols/swim
  *   channel      publish/subscribe: a message of src/protocols/broadcast, and its guarantee
  *   load         the sender's event-loop lag
+ *   room         the sender's free disk space, while it is near its reserve; from version 5 on
  *   clock        clock readings (cluster/cluster-clock.ts), as JSON; from version 5 on
  *   comparison   replica comparison (cluster/comparison.ts), as JSON
  *   quarantine   requests that harm processes (quarantine/messages.ts), as JSON
@@ -99,9 +100,8 @@ export type PeerFrame =
   | { readonly kind: "membership"; readonly message: Uint8Array }
   | { readonly kind: "channel"; readonly guarantee: number; readonly message: Uint8Array }
   | { readonly kind: "load"; readonly lag: Millis }
-  | { readonly kind: "clock"; readonly message: unknown }
   | { readonly kind: "room"; readonly report: RoomReport }
-  | { readonly kind: "comparison" | "lease" | "quarantine"; readonly message: unknown };
+  | { readonly kind: "clock" | "comparison" | "lease" | "quarantine"; readonly message: unknown };
 
 /** The header that precedes a message of the group in its frame. */
 export function protocolFrameStart(group: GroupId, era = 0): Uint8Array {
@@ -255,7 +255,7 @@ const ON_HEAP_BYTES = 64;
 /** Throws `CodecError` on anything malformed. */
 export function decodePeerFrame(bytes: Uint8Array): PeerFrame {
   if (bytes[0] === KIND.protocol && bytes.length > 1 && bytes[1]! < 0x80) {
-    // The most frequent ones, by hand.
+    // Fast path for the most frequent frames: protocol messages of groups below 128.
     const message = bytes.length <= ON_HEAP_BYTES ? bytes.slice(2) : bytes.subarray(2);
     return { kind: "protocol", group: groupId(bytes[1]!), message };
   }
@@ -312,10 +312,9 @@ export function decodePeerFrame(bytes: Uint8Array): PeerFrame {
     case KIND.quarantine:
       return { kind: "quarantine", message: parseJson(reader.raw(reader.remaining)) };
     case KIND.comparison:
-    case KIND.lease: {
-      const message = parseJson(reader.raw(reader.remaining));
-      return { kind: kind === KIND.lease ? "lease" : "comparison", message };
-    }
+      return { kind: "comparison", message: parseJson(reader.raw(reader.remaining)) };
+    case KIND.lease:
+      return { kind: "lease", message: parseJson(reader.raw(reader.remaining)) };
     default:
       throw new CodecError(`unknown frame kind ${kind}`);
   }

@@ -6,6 +6,7 @@ import type { NodeInfo, NodeStatus, ReplicaStatus } from "../../api/status.ts";
 import type { MergingStatus } from "../../core/replica-description.ts";
 import { NO_QUARANTINE } from "../quarantine/describe.ts";
 import type { QuarantineInfo } from "../../api/quarantine.ts";
+import { SYSTEM_KEYSPACE } from "./phrases.ts";
 
 export interface NodeView {
   readonly info: NodeInfo;
@@ -177,7 +178,7 @@ function shardViews(seen: NodeStatus, nodes: readonly NodeView[]): ShardView[] {
   const system = reports.get(0)?.[0]?.replica;
   const systemMembers = system === undefined ? [] : [...system.voters, ...system.learners];
   return [
-    ...(system === undefined ? [] : [view({ group: 0, keyspace: "(system)", shard: 0 }, systemMembers)]),
+    ...(system === undefined ? [] : [view({ group: 0, keyspace: SYSTEM_KEYSPACE, shard: 0 }, systemMembers)]),
     ...seen.keyspaces.flatMap((keyspace) =>
       keyspace.shardList.map((shard) => view(shard, shard.replicas, keyspace.replication, keyspace.quorum)),
     ),

@@ -11,7 +11,7 @@ import { type Outage, outagesOf, presentNodes, worksAt } from "./availability.ts
 import { type ClusterView, needsLeader } from "./cluster-view.ts";
 import { noCurrentAdvice, reducedViews, tooFewAdvice } from "./in-sync.ts";
 import { Links } from "./links.ts";
-import { alike, listOf, sentence, shardsOf } from "./phrases.ts";
+import { alike, listOf, sentence, shardsOf, shardsIn } from "./phrases.ts";
 import { plural } from "../../core/plural.ts";
 
 export interface Problem {
@@ -106,7 +106,7 @@ function unservedShards(view: ClusterView): Problem[] {
     .filter(({ group }) => outages.has(group))
     .sort((a, b) => Number(a.group === SYSTEM_GROUP) - Number(b.group === SYSTEM_GROUP));
   return alike(unserved, ({ group, keyspace }) => `${outages.get(group)!} ${keyspace}`).flatMap((shards) => {
-    const [{ group, keyspace }] = shards;
+    const [{ group }] = shards;
     const outage = outages.get(group)!;
     if (outage === "held-write" || outage === "no-etcd") return [];
     const holders = new Set(shards.flatMap(({ replicas }) => replicas.map(({ node }) => node)));
@@ -133,10 +133,7 @@ function unservedShards(view: ClusterView): Problem[] {
     };
     return critical(
       outage,
-      `${shardsOf(
-        keyspace,
-        shards.map(({ shard }) => shard),
-      )} ${effect}: ${CAUSES[outage]}`,
+      `${shardsIn(shards)} ${effect}: ${CAUSES[outage]}`,
       special[outage]?.() ?? remedy,
     );
   });
@@ -168,7 +165,7 @@ function* etcdProblems({ shards }: ClusterView, statuses: readonly NodeStatus[])
     );
 }
 
-/** Without a common log, the other replicas go on serving. */
+/** Only a warning where the shard has no common log, since its other replicas go on serving. */
 const heldWrites = ({ quarantine, shards }: ClusterView): Problem[] =>
   quarantine.held.map(({ group, keyspace, shard, fingerprint, index, awaited }) =>
     (shards.some((each) => each.group === group && needsLeader(each)) ? critical : warning)(
@@ -303,10 +300,7 @@ const stoppedReplicas = (statuses: readonly NodeStatus[]): Problem[] =>
     ).map((stopped) =>
       warning(
         "replica-stopped",
-        `${shardsOf(
-          stopped[0].keyspace,
-          stopped.map(({ shard }) => shard),
-        )} stopped at ${name}: ${stopped[0].failed!}`,
+        `${shardsIn(stopped)} stopped at ${name}: ${stopped[0].failed!}`,
         `Read the log of ${name}, remove the cause, and restart it.`,
       ),
     ),
@@ -322,14 +316,11 @@ function laggingReplicas(view: ClusterView): Problem[] {
       .map(({ node, lag }) => ({ keyspace, shard, node, lag: lag ?? 0 })),
   );
   return alike(behind, ({ node, keyspace }) => `${node} ${keyspace}`).map((replicas) => {
-    const [{ node, keyspace }] = replicas;
+    const [{ node }] = replicas;
     const most = Math.max(...replicas.map(({ lag }) => lag));
     return warning(
       "replica-behind",
-      `${shardsOf(
-        keyspace,
-        replicas.map(({ shard }) => shard),
-      )}: ${node} is ${most === 0 ? "catching up" : `up to ${plural(most, "log entry")} behind`}`,
+      `${shardsIn(replicas)}: ${node} is ${most === 0 ? "catching up" : `up to ${plural(most, "log entry")} behind`}`,
       `That is normal after a restart or a move; stop no other node meanwhile. If it lasts, check the disk and network of ${node}.`,
     );
   });

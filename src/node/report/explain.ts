@@ -171,13 +171,13 @@ const NO_CONFLICTS: Explanation["conflicts"] = {
   text: "None: concurrent writes are put into one order, the same for everybody.",
 };
 
-/** When a write is acknowledged that waits for all members of the view. */
+/** Describes the acknowledgement of writes that wait for all members of the view. */
 function byAllText(spec: KeyspaceSpec): string {
   const least = promisedDisks(spec, spec.replicas);
   return `A write is acknowledged once all replicas that are in sync have it on disk: ${spec.replicas}, as long as none is missing, and never fewer than ${least}.`;
 }
 
-/** When a write is acknowledged that waits for a majority. */
+/** Describes the acknowledgement of writes that wait for a majority. */
 function byMajorityText(spec: KeyspaceSpec, which = ""): string {
   const { replicas: n } = spec;
   const least = promisedDisks(spec, n);
@@ -212,6 +212,13 @@ function survivalUnderViews(spec: KeyspaceSpec, byMajority: boolean, caveat = ""
   };
 }
 
+const SINGLE_REPLICA = "There is one replica: while its node is down, the shard is unavailable.";
+
+const failoverUnderViews = (replicas: number, text: string): Particular["failover"] => ({
+  electionTimeout: null,
+  text: replicas === 1 ? SINGLE_REPLICA : text,
+});
+
 function primary(spec: KeyspaceSpec): Particular {
   const { replicas: n, ack = "majority" } = spec;
   return {
@@ -240,13 +247,10 @@ function primary(spec: KeyspaceSpec): Particular {
       ack === "primary" ? " If the primary fails, its latest writes may be lost." : "",
     ),
     quorum: null,
-    failover: {
-      electionTimeout: null,
-      text:
-        n === 1
-          ? "There is one replica: while its node is down, the shard is unavailable."
-          : "When the primary fails, the next replica takes over once the assurance of the old one is over, after at most 300 ms. Requests wait meanwhile.",
-    },
+    failover: failoverUnderViews(
+      n,
+      "When the primary fails, the next replica takes over once the assurance of the old one is over, after at most 300 ms. Requests wait meanwhile.",
+    ),
     staleness: null,
   };
 }
@@ -270,13 +274,10 @@ function chain(spec: KeyspaceSpec): Particular {
     },
     survives: survivalUnderViews(spec, false),
     quorum: null,
-    failover: {
-      electionTimeout: null,
-      text:
-        n === 1
-          ? "There is one replica: while its node is down, the shard is unavailable."
-          : "When a replica fails, wherever it stands, writes wait until the chain is closed without it: until it can have no assurance any more that it belongs there, after at most 300 ms.",
-    },
+    failover: failoverUnderViews(
+      n,
+      "When a replica fails, wherever it stands, writes wait until the chain is closed without it: until it can have no assurance any more that it belongs there, after at most 300 ms.",
+    ),
     staleness: null,
   };
 }
@@ -312,13 +313,10 @@ function active(spec: KeyspaceSpec): Particular {
         : "",
     ),
     quorum: null,
-    failover: {
-      electionTimeout: null,
-      text:
-        n === 1
-          ? "There is one replica: while its node is down, the shard is unavailable."
-          : `While a majority answers, nobody waits for a replica that is slow or has failed, unless it ${order === "agreed" ? "has requests of its own under way" : "is the sequencer"}: then requests wait until it goes on, or is dropped after about 300 ms.`,
-    },
+    failover: failoverUnderViews(
+      n,
+      `While a majority answers, nobody waits for a replica that is slow or has failed, unless it ${order === "agreed" ? "has requests of its own under way" : "is the sequencer"}: then requests wait until it goes on, or is dropped after about 300 ms.`,
+    ),
     staleness: null,
   };
 }
@@ -353,7 +351,7 @@ function raft({ replicas: n }: KeyspaceSpec): Particular {
       electionTimeout: { min, max },
       text:
         n === 1
-          ? "There is one replica: while its node is down, the shard is unavailable."
+          ? SINGLE_REPLICA
           : `When a shard's leader fails, the others notice after ${min} to ${max} ms (with default options) and elect a new one. ` +
             "Requests wait meanwhile. A node that is shut down hands its leaderships over first.",
     },

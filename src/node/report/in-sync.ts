@@ -1,6 +1,6 @@
 /** Health findings and advice for shards with views that lack replicas. */
 import type { ClusterView, ShardView } from "./cluster-view.ts";
-import { alike, listOf, shardsOf } from "./phrases.ts";
+import { alike, listOf, shardsIn } from "./phrases.ts";
 import type { Outage } from "./availability.ts";
 import { plural } from "../../core/plural.ts";
 
@@ -9,12 +9,6 @@ interface Finding {
   readonly text: string;
   readonly advice: string;
 }
-
-const titleOf = (shards: readonly [ShardView, ...ShardView[]]): string =>
-  shardsOf(
-    shards[0].keyspace,
-    shards.map(({ shard }) => shard),
-  );
 
 /** For shards of one keyspace. `missing`: nodes that should have a replica, and do not answer. */
 export function tooFewAdvice(
@@ -75,7 +69,7 @@ export function* reducedViews(
   ))
     yield {
       code: "below-majority",
-      text: `${titleOf(same)}: writes are stored by ${listOf(same[0].inSync!.replicas)} only, fewer than a majority of the replicas`,
+      text: `${shardsIn(same)}: writes are stored by ${listOf(same[0].inSync!.replicas)} only, fewer than a majority of the replicas`,
       advice: `Bring the others back before a disk fails. \`kvorum keyspace alter ${same[0].keyspace} --min-in-sync majority\` refuses such writes.`,
     };
   const barred = served.flatMap((shard) => shard.inSync!.barred.map((node) => ({ ...shard, node })));
@@ -84,7 +78,7 @@ export function* reducedViews(
     const others = [...new Set(same.flatMap(({ inSync }) => inSync!.replicas))].sort();
     yield {
       code: "replica-left-out",
-      text: `${titleOf(same)}: ${node} is left out, as it cannot replicate with all of ${listOf(others)}`,
+      text: `${shardsIn(same)}: ${node} is left out, as it cannot replicate with all of ${listOf(others)}`,
       advice: `Check the network between them, and the disk of ${node}. It is taken in again by itself.`,
     };
   }

@@ -1,24 +1,10 @@
-/** Assembles a node's metrics on demand: its own and those of its replicas. */
+/** The metrics that are summed over a node's replicas. `METRIC_HELP` in src/server/http explains each. */
 import type { NodeId } from "../../core/ids.ts";
 import type { MergingCounts } from "../../core/merging.ts";
 import type { PaxosCounts } from "../../protocols/paxos/site.ts";
-import type { MembershipInfo } from "../../api/status.ts";
 import type { NodeMetrics } from "../api.ts";
-import { membershipMetrics } from "../cluster/members.ts";
-import { ShardApplier } from "../shard-applier.ts";
+import { shardStateOf } from "../shard-applier.ts";
 import type { Replica } from "../replication/replica.ts";
-
-interface MetricsParts {
-  /** 0 while the node has no id, and no replicas either. */
-  readonly self: NodeId;
-  /** Counted by the node itself; each only grows. */
-  readonly counters: Readonly<Record<string, number>>;
-  readonly gauges: Readonly<Record<string, number>>;
-  readonly membership: MembershipInfo;
-  readonly replicas: readonly Replica[];
-  /** The totals of deleted leaderless replicas, kept so that counters never decrease. */
-  readonly gone: LeaderlessTotals;
-}
 
 type Counted = keyof MergingCounts | keyof PaxosCounts | "behind";
 
@@ -42,36 +28,13 @@ export class LeaderlessTotals {
   }
 }
 
-export function describeMetrics({
-  self,
-  counters,
-  gauges,
-  membership,
-  replicas,
-  gone,
-}: MetricsParts): NodeMetrics {
-  const members = membershipMetrics(membership);
-  const leaderless = describeLeaderless(self, replicas, gone);
-  const open = replicas.flatMap((replica) =>
-    replica.kind === "ordered" && replica.applier instanceof ShardApplier ? replica.applier.transactions : [],
-  );
-  return {
-    counters: { ...members.counters, ...counters, ...leaderless.counters },
-    gauges: {
-      ...members.gauges,
-      ...gauges,
-      replicas: replicas.length,
-      replicas_leading: replicas.filter((replica) => replica.isLeader).length,
-      replicas_failed: replicas.filter((replica) => replica.failure !== null).length,
-      transactions_prepared: open.reduce((sum, { prepared }) => sum + prepared.size, 0),
-      transactions_decided: open.reduce((sum, { committed }) => sum + committed.size, 0),
-      ...leaderless.gauges,
-    },
-  };
-}
-
-/** `METRIC_HELP` in src/server/http says what each means. */
-function describeLeaderless(self: NodeId, replicas: readonly Replica[], gone: LeaderlessTotals): NodeMetrics {
+/** `gone`: the totals of deleted replicas, so that counters never decrease. */
+export function replicaMetrics(
+  self: NodeId,
+  replicas: readonly Replica[],
+  gone: LeaderlessTotals,
+): NodeMetrics {
+  const open = replicas.flatMap((replica) => shardStateOf(replica)?.transactions ?? []);
   const merging = replicas.filter((replica) => replica.kind === "merging");
   const stores = replicas.flatMap((replica) => (replica.kind === "per-key" ? [replica.store] : []));
   const now = new LeaderlessTotals();
@@ -97,6 +60,11 @@ function describeLeaderless(self: NodeId, replicas: readonly Replica[], gone: Le
       paxos_forgotten_total: total("forgotten"),
     },
     gauges: {
+      replicas: replicas.length,
+      replicas_leading: replicas.filter((replica) => replica.isLeader).length,
+      replicas_failed: replicas.filter((replica) => replica.failure !== null).length,
+      transactions_prepared: open.reduce((sum, { prepared }) => sum + prepared.size, 0),
+      transactions_decided: open.reduce((sum, { committed }) => sum + committed.size, 0),
       replicas_merging: merging.length,
       replicas_ready: merging.filter((replica) => replica.isReady).length,
       replicas_standing_in: merging.filter(({ members }) => !members.holders.includes(self)).length,

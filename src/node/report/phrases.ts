@@ -8,12 +8,19 @@ export function listOf(items: readonly (string | number)[]): string {
   return items.length < 2 ? items.join("") : `${items.slice(0, -1).join(", ")} and ${items.at(-1)!}`;
 }
 
-/** Begins a sentence. */
+/** Names shards of a keyspace at the beginning of a sentence. */
 export function shardsOf(keyspace: string, shards: readonly number[]): string {
   if (keyspace === SYSTEM_KEYSPACE) return "The system group";
   if (shards.length > MAX_NAMED) return `${shards.length} shards of ${keyspace}`;
   return `${shards.length === 1 ? "Shard" : "Shards"} ${listOf([...shards].sort((a, b) => a - b))} of ${keyspace}`;
 }
+
+/** The same for items that each name a shard, all of one keyspace. */
+export const shardsIn = (items: readonly { readonly keyspace: string; readonly shard: number }[]): string =>
+  shardsOf(
+    items[0]!.keyspace,
+    items.map(({ shard }) => shard),
+  );
 
 export const sentence = (text: string): string => (text.endsWith(".") ? text : `${text}.`);
 

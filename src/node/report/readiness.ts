@@ -5,7 +5,7 @@ import type { Obstacle } from "../../api/status.ts";
 import type { Replica } from "../replication/replica.ts";
 import { plural } from "../../core/plural.ts";
 
-type Found = Pick<Obstacle, "problem" | "reason">;
+export type Finding = Pick<Obstacle, "problem" | "reason">;
 
 /**
  * How long a node without leaders still counts as ready. Elections take under a second, or two on a busy
@@ -14,11 +14,11 @@ type Found = Pick<Obstacle, "problem" | "reason">;
 const ELECTION_GRACE_MS = 5000;
 
 export class Readiness {
-  #found: Found | null = null;
+  #found: Finding | null = null;
   #since: Millis = 0;
 
   /** Call periodically, and on every readiness query. */
-  look(now: Millis, found: Found | null): Obstacle | null {
+  look(now: Millis, found: Finding | null): Obstacle | null {
     if (found?.problem !== this.#found?.problem) this.#since = now;
     this.#found = found;
     const milliseconds = Math.round(now - this.#since);
@@ -31,7 +31,7 @@ export class Readiness {
  * What is missing without a majority. One shard that has lost its replicas is no reason to send all clients
  * away, since no other node could serve it either; the system group, or most shards, are.
  */
-export function missingLeaders(replicas: Iterable<Replica>): Found | null {
+export function missingLeaders(replicas: Iterable<Replica>): Finding | null {
   let shards = 0;
   let leaderless = 0;
   for (const replica of replicas) {

@@ -1,39 +1,25 @@
 /** A node's reports about itself: its status, what keeps it from serving, its peers, and its metrics. */
 import { type GroupId, nodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
-import type { World } from "../../core/world.ts";
-import type { MeshTransport } from "../mesh/mesh-transport.ts";
 import type { KeyspaceInfo, ShardInfo } from "../../api/keyspaces.ts";
 import type { MembershipInfo, NodeInfo, NodeStatus, Obstacle } from "../../api/status.ts";
 import type { NodeMetrics, MeasuredLegs } from "../api.ts";
-import type { Channels } from "../channels/channels.ts";
-import type { Identity } from "../cluster/identity.ts";
 import { describeRepeatedDamage } from "../cluster/healing.ts";
-import { noMembership } from "../cluster/members.ts";
-import type { NodeOptions } from "../options.ts";
-import type { Requests } from "../requests/requests.ts";
-import type { RoutingTable } from "../catalog/routing-table.ts";
-import type { Watches } from "../requests/watches.ts";
-import type { Running } from "../running/running.ts";
+import { noMembership, membershipMetrics } from "../cluster/members.ts";
 import { legsOf } from "./measured-legs.ts";
-import { describeMetrics, LeaderlessTotals } from "./metrics.ts";
-import { missingLeaders, Readiness } from "./readiness.ts";
-import { describeKeyspaces, describeNodes, describeShards, describeStatus, inSyncGauges } from "./status.ts";
+import { LeaderlessTotals, replicaMetrics } from "./metrics.ts";
+import { missingLeaders, Readiness, type Finding } from "./readiness.ts";
+import {
+  describeKeyspaces,
+  describeNodes,
+  describeShards,
+  inSyncGauges,
+  describeReplicas,
+  waitingFor,
+} from "./status.ts";
 import type { MeterReading } from "../calls/meter.ts";
-
-/** The node's current condition. */
-export interface Condition {
-  readonly identity: Identity;
-  /** Null: it does not serve from its directory. */
-  readonly running: Running | null;
-  readonly table: RoutingTable;
-  readonly waiting: { readonly reason: string; readonly since: Millis } | null;
-  readonly storageProblem: string | null;
-  readonly isDamaged: boolean;
-  /** The directory cannot be opened, or written to, before the volume has room. */
-  readonly needsRoom: boolean;
-  readonly isClosing: boolean;
-}
+import type { NodeState } from "../running/node-state.ts";
+import type { NodeParts } from "../running/host.ts";
 
 /** For the history of metrics: src/server/history/series.ts says what each is. */
 export interface Vitals extends MeterReading {
@@ -43,39 +29,29 @@ export interface Vitals extends MeterReading {
   readonly diskFree: number | null;
 }
 
-interface ReportHost {
-  readonly world: World;
-  readonly options: NodeOptions;
-  readonly transport: MeshTransport;
-  readonly requests: Requests;
-  readonly watches: Watches;
-  readonly channels: Channels;
-  condition(): Condition;
-}
-
-type Trouble = Pick<Obstacle, "problem" | "reason">;
-
-const NO_USERS: Trouble = { problem: "no-users", reason: "the first administrator to be made" };
+const NO_USERS: Finding = { problem: "no-users", reason: "the first administrator to be made" };
 
 export class Report {
   readonly counters = { leaderChanges: 0, framesDropped: 0, writesLost: 0 };
   /** The totals of the replicas that this node has deleted. */
   readonly gone = new LeaderlessTotals();
-  readonly #host: ReportHost;
+  readonly #state: Readonly<NodeState>;
+  readonly #parts: NodeParts;
   readonly #startedAt: Millis;
   readonly #readiness = new Readiness();
   /** Shards whose replicas differ, and nobody can tell which is right. */
   readonly #doubts = new Map<GroupId, string>();
 
-  constructor(host: ReportHost) {
-    this.#host = host;
-    this.#startedAt = host.world.clock.now();
+  constructor(state: Readonly<NodeState>, parts: NodeParts) {
+    this.#state = state;
+    this.#parts = parts;
+    this.#startedAt = parts.world.clock.now();
   }
 
   onDoubt(group: GroupId, problem: string | null): void {
     if (problem === null) this.#doubts.delete(group);
     else {
-      this.#host.world.log.error({ group, problem }, "replicas differ");
+      this.#parts.world.log.error({ group, problem }, "replicas differ");
       this.#doubts.set(group, problem);
     }
   }
@@ -85,23 +61,22 @@ export class Report {
    * lasts.
    */
   obstacle(): Obstacle | null {
-    const { running, table, waiting, storageProblem, isDamaged, needsRoom, isClosing } =
-      this.#host.condition();
-    const now = this.#host.world.clock.now();
-    if (isClosing) return { problem: "stopping", reason: "the node to shut down", milliseconds: 0 };
+    const { running, table, waiting, storageProblem, isDamaged, needsRoom, closing } = this.#state;
+    const now = this.#parts.world.clock.now();
+    if (closing) return { problem: "stopping", reason: "the node to shut down", milliseconds: 0 };
     // A node starts even with little disk space; it is held up only if it cannot write at all.
     const isHeldUp = storageProblem !== null || needsRoom || running?.persister.full === true;
     if (waiting !== null && (!isHeldUp || isDamaged)) {
       const { reason, since } = waiting;
       return { problem: isDamaged ? "damaged" : "starting", reason, milliseconds: Math.round(now - since) };
     }
-    const nobody = this.#host.options.needsUsers === true && table.catalog.users.length === 0;
+    const nobody = this.#parts.options.needsUsers === true && table.catalog.users.length === 0;
     const found = this.storageTrouble() ?? (nobody ? NO_USERS : missingLeaders(running!.replicas.all()));
     return this.#readiness.look(now, found);
   }
 
-  storageTrouble(): Trouble | null {
-    const { running, storageProblem, needsRoom } = this.#host.condition();
+  storageTrouble(): Finding | null {
+    const { running, storageProblem, needsRoom } = this.#state;
     if (storageProblem !== null) return { problem: "disk-failed", reason: storageProblem };
     return needsRoom || running?.space.isFull === true
       ? { problem: "disk-full", reason: "the disk is full" }
@@ -109,19 +84,23 @@ export class Report {
   }
 
   status(): NodeStatus {
-    const { world, options } = this.#host;
-    const { identity, running, table } = this.#host.condition();
+    const { world, options } = this.#parts;
+    const { identity, running, table } = this.#state;
     const trouble = this.storageTrouble();
     const [doubt = null] = this.#doubts.values();
-    const status = describeStatus({
+    const obstacle = this.obstacle();
+    const status: NodeStatus = {
       version: options.version,
-      identity,
-      obstacle: this.obstacle(),
+      cluster: identity.cluster,
+      id: identity.node,
+      name: identity.name,
+      obstacle,
+      waiting: waitingFor(obstacle),
+      ready: obstacle === null,
       uptimeMilliseconds: Math.round(world.clock.now() - this.#startedAt),
-      ...this.#members(),
+      nodes: this.nodes(),
       keyspaces: this.keyspaces(),
-      groups: table.catalog.groups,
-      replicas: running === null ? [] : [...running.replicas.all()],
+      replicas: describeReplicas(table, running?.replicas.all() ?? []),
       storage: {
         healthy: trouble === null && doubt === null,
         problem: trouble?.reason ?? doubt ?? describeRepeatedDamage(identity, world.clock.wall()),
@@ -130,7 +109,7 @@ export class Report {
         overlayBytes: running?.storage.state.overlayBytes() ?? 0,
       },
       loopLagMilliseconds: options.loopLag(),
-    });
+    };
     if (running === null) return status;
     const usesEngine = table.catalog.keyspaces.some(({ groups }) => table.isExternal(groups[0]!));
     const handovers = running.lastingHandovers();
@@ -144,17 +123,17 @@ export class Report {
   }
 
   keyspaces(): readonly KeyspaceInfo[] {
-    const { running, table } = this.#host.condition();
+    const { running, table } = this.#state;
     return describeKeyspaces(table, (group) => running?.router.leaderOf(group) ?? null);
   }
 
   shards(): readonly ShardInfo[] {
-    const { running, table } = this.#host.condition();
+    const { running, table } = this.#state;
     return describeShards(table, (group) => running?.router.leaderOf(group) ?? null);
   }
 
   measuredLegs(name: string): MeasuredLegs | null {
-    const { running, table } = this.#host.condition();
+    const { running, table } = this.#state;
     const keyspace = table.keyspace(name);
     if (keyspace === undefined || keyspace.quorum === null) return null;
     const times = keyspace.groups.flatMap((group) => {
@@ -165,35 +144,33 @@ export class Report {
   }
 
   nodes(): readonly NodeInfo[] {
-    return describeNodes(this.#members());
-  }
-
-  #members(): Parameters<typeof describeNodes>[0] {
-    const { identity, running, table } = this.#host.condition();
-    const { catalog } = table;
-    return {
-      members: catalog.version > 0 ? catalog.nodes : identity.members,
-      isUp: (node) => node === identity.node || this.#host.transport.isUp(node),
-      membershipOf: (node) => running?.members?.stateOf(node) ?? null,
-    };
+    const { identity, running, table } = this.#state;
+    return describeNodes(
+      table.catalog.version > 0 ? table.catalog.nodes : identity.members,
+      (node) => node === identity.node || this.#parts.transport.isUp(node),
+      (node) => running?.members?.stateOf(node) ?? null,
+    );
   }
 
   members(): MembershipInfo {
-    return this.#host.condition().running?.members?.describe() ?? noMembership(this.#host.options.name);
+    return this.#state.running?.members?.describe() ?? noMembership(this.#parts.options.name);
   }
 
   metrics(): NodeMetrics {
-    const { identity, running } = this.#host.condition();
-    const { channels, requests, options } = this.#host;
+    const { identity, running } = this.#state;
+    const { channels, requests, options } = this.#parts;
     const log = running?.storage.log.stats();
     const totals = running?.totals();
     const clock = running === null ? null : running.describeClock();
-    const described = describeMetrics({
-      self: identity.node ?? nodeId(0),
-      membership: this.members(),
-      replicas: running === null ? [] : [...running.replicas.all()],
-      gone: this.gone,
+    const members = membershipMetrics(this.members());
+    const replicas = replicaMetrics(
+      identity.node ?? nodeId(0),
+      [...(running?.replicas.all() ?? [])],
+      this.gone,
+    );
+    return {
       counters: {
+        ...members.counters,
         ...channels.metrics().counters,
         commands_total: requests.counters.commands,
         refusals_total: requests.counters.failures,
@@ -212,28 +189,31 @@ export class Report {
         writes_repeated_total: running?.router.repeatedTotal ?? 0,
         requests_forwarded_total: running?.router.forwardedTotal ?? 0,
         peer_frames_dropped_total: this.counters.framesDropped,
-        mesh_relayed_total: this.#host.transport.counters.relayed,
-        mesh_resent_total: this.#host.transport.counters.resent,
+        mesh_relayed_total: this.#parts.transport.counters.relayed,
+        mesh_resent_total: this.#parts.transport.counters.resent,
         spans_exported_total: options.tracer?.counters.exported ?? 0,
         spans_dropped_total: options.tracer?.counters.dropped ?? 0,
         turns_total: totals?.turns ?? 0,
         log_appends_total: log?.appends ?? 0,
         log_syncs_total: log?.syncs ?? 0,
+        ...replicas.counters,
       },
       gauges: {
+        ...members.gauges,
         ...this.gauges(),
-        mesh_links: this.#host.transport.linkCount,
+        mesh_links: this.#parts.transport.linkCount,
         clock_skew_seconds: (clock?.skewMilliseconds ?? 0) / 1000,
         log_time_ahead_seconds: (clock?.logAheadMilliseconds ?? 0) / 1000,
-        ...inSyncGauges(this.#host.condition().table.catalog.groups),
+        ...inSyncGauges(this.#state.table.catalog.groups),
+        ...replicas.gauges,
       },
-    });
-    return { ...described, requests: requests.meter.totals() };
+      requests: requests.meter.totals(),
+    };
   }
 
   /** Starts the meter anew, so there can be only one caller. */
   takeVitals(): Vitals {
-    const { running } = this.#host.condition();
+    const { running } = this.#state;
     let lag = 0;
     let leading = 0;
     for (const replica of running?.replicas.all() ?? []) {
@@ -241,24 +221,24 @@ export class Report {
       leading++;
       for (const behind of replica.machine.peersLag().values()) lag = Math.max(lag, behind);
     }
-    const diskUsed = this.#host.options.diskUsed?.() ?? null;
+    const diskUsed = this.#parts.options.diskUsed?.() ?? null;
     return {
       lag,
       leading,
       diskUsed,
       diskFree: running?.space.free ?? null,
-      ...this.#host.requests.meter.take(),
+      ...this.#parts.requests.meter.take(),
     };
   }
 
   /** The cheap subset of `metrics`, which does not iterate over replicas. */
   gauges(): Readonly<Record<string, number>> {
-    const { identity, running, storageProblem } = this.#host.condition();
-    const { channels, requests, watches } = this.#host;
+    const { identity, running, storageProblem } = this.#state;
+    const { channels, requests, watches } = this.#parts;
     const { cases = [], held = [] } = running?.quarantine.describe() ?? {};
-    const diskSize = this.#host.options.diskSize?.() ?? null;
+    const diskSize = this.#parts.options.diskSize?.() ?? null;
     const diskFree = running?.space.free ?? null;
-    const diskUsed = this.#host.options.diskUsed?.() ?? null;
+    const diskUsed = this.#parts.options.diskUsed?.() ?? null;
     return {
       ready: this.obstacle() === null ? 1 : 0,
       requests_in_flight: requests.inFlight,

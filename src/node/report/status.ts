@@ -7,10 +7,10 @@ import type { InSyncInfo, KeyspaceInfo, ShardInfo } from "../../api/keyspaces.ts
 import type { MemberState, NodeInfo, NodeStatus, Obstacle, ReplicaStatus } from "../../api/status.ts";
 import type { CatalogGroup, CatalogKeyspace, CatalogNode } from "../catalog/state.ts";
 import { type GroupView, isShort } from "../catalog/views.ts";
-import type { Identity } from "../cluster/identity.ts";
 import type { Replica } from "../replication/replica.ts";
 import { isShadow } from "../catalog/shadow.ts";
 import type { RoutingTable } from "../catalog/routing-table.ts";
+import { SYSTEM_KEYSPACE } from "./phrases.ts";
 
 type LeaderOf = (group: GroupId) => NodeId | null;
 
@@ -63,13 +63,11 @@ export function inSyncGauges(groups: readonly CatalogGroup[]): Readonly<Record<s
   };
 }
 
-interface MemberParts {
-  readonly members: readonly CatalogNode[];
-  isUp(node: NodeId): boolean;
-  membershipOf(node: NodeId): MemberState | null;
-}
-
-export const describeNodes = ({ members, isUp, membershipOf }: MemberParts): readonly NodeInfo[] =>
+export const describeNodes = (
+  members: readonly CatalogNode[],
+  isUp: (node: NodeId) => boolean,
+  membershipOf: (node: NodeId) => MemberState | null,
+): readonly NodeInfo[] =>
   members.map(({ id, name, resp, http, peer, cluster, ...rest }) => ({
     id,
     name,
@@ -82,41 +80,7 @@ export const describeNodes = ({ members, isUp, membershipOf }: MemberParts): rea
     membership: membershipOf(id),
   }));
 
-interface StatusParts
-  extends
-    MemberParts,
-    Pick<
-      NodeStatus,
-      "version" | "obstacle" | "uptimeMilliseconds" | "keyspaces" | "storage" | "loopLagMilliseconds"
-    > {
-  readonly identity: Identity;
-  readonly groups: readonly CatalogGroup[];
-  readonly replicas: readonly Replica[];
-}
-
-export function describeStatus(parts: StatusParts): NodeStatus {
-  const { identity, obstacle } = parts;
-  const groups = new Map(parts.groups.map((group) => [group.id, group]));
-  return {
-    version: parts.version,
-    cluster: identity.cluster,
-    id: identity.node,
-    name: identity.name,
-    obstacle,
-    waiting: waitingFor(obstacle),
-    ready: obstacle === null,
-    uptimeMilliseconds: parts.uptimeMilliseconds,
-    nodes: describeNodes(parts),
-    keyspaces: parts.keyspaces,
-    replicas: parts.replicas
-      .map((replica) => describeReplica(replica, groups.get(replica.group)))
-      .sort((a, b) => a.group - b.group),
-    storage: parts.storage,
-    loopLagMilliseconds: parts.loopLagMilliseconds,
-  };
-}
-
-function waitingFor(obstacle: Obstacle | null): NodeStatus["waiting"] {
+export function waitingFor(obstacle: Obstacle | null): NodeStatus["waiting"] {
   if (obstacle === null || !PASSING.has(obstacle.problem)) return null;
   const { reason, milliseconds } = obstacle;
   return { reason, milliseconds };
@@ -125,13 +89,15 @@ function waitingFor(obstacle: Obstacle | null): NodeStatus["waiting"] {
 /** Transient problems, which are reported as something that the node waits for. */
 const PASSING: ReadonlySet<Obstacle["problem"]> = new Set(["starting", "damaged", "no-leader", "no-users"]);
 
-function describeReplica(replica: Replica, shard: CatalogGroup | undefined): ReplicaStatus {
-  const { group } = replica;
-  return {
-    group,
-    keyspace: group === SYSTEM_GROUP ? "(system)" : (shard?.keyspace ?? "(unknown)"),
-    shard: shard?.shard ?? 0,
-    failed: replica.failure?.message ?? null,
-    ...replica.describe(),
-  };
-}
+export const describeReplicas = (table: RoutingTable, replicas: Iterable<Replica>): ReplicaStatus[] =>
+  Array.from(replicas, (replica) => {
+    const { group } = replica;
+    const shard = table.group(group);
+    return {
+      group,
+      keyspace: group === SYSTEM_GROUP ? SYSTEM_KEYSPACE : (shard?.keyspace ?? "(unknown)"),
+      shard: shard?.shard ?? 0,
+      failed: replica.failure?.message ?? null,
+      ...replica.describe(),
+    };
+  }).sort((a, b) => a.group - b.group);

@@ -116,7 +116,10 @@ test("a leader that is short of disk space takes the deletes between the writes 
 
 test("writes that time out while there is no leader are let go, although newer ones always wait", () => {
   const group = groupId(1);
-  const writes = new NumberedWrites({ clock: new VirtualClock(), self: nodeId(1), epoch: 1, repeat() {} });
+  const writes = new NumberedWrites(
+    { clock: new VirtualClock(), self: nodeId(1), epoch: 1 },
+    () => undefined,
+  );
   const kept = new Set<number>();
   let newest = 0;
   for (const i of upTo(1000)) {

@@ -16,6 +16,7 @@ import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Clock, TimerHandle } from "../../core/world.ts";
 import { withSerial } from "../../data/engine/batch.ts";
 import type { Request } from "../replication/request.ts";
+import type { NodeContext } from "../context.ts";
 
 /**
  * Attempts are taken back when none was answered for this long: their leader is paused, cut off or deposed.
@@ -24,14 +25,8 @@ const DRAIN_TIMEOUT_MS = 250;
 /** Settled requests are dropped from the front in steps of at least this many. */
 const MIN_DROPPED = 64;
 
-export interface NumberedWritesHost {
-  readonly clock: Clock;
-  readonly self: NodeId;
-  /** Distinguishes this router's numbers from those of the node's earlier routers. */
-  readonly epoch: number;
-  /** Resends requests that may already have been executed. */
-  repeat(group: GroupId, requests: readonly Request[]): void;
-}
+/** Resends requests that may already have been executed. */
+type Repeat = (group: GroupId, requests: readonly Request[]) => void;
 
 interface Session {
   next: number;
@@ -46,17 +41,21 @@ const isUnderWay = ({ isNumbered, settled, isParked }: Request): boolean =>
   isNumbered && !settled && !isParked;
 
 export class NumberedWrites {
-  readonly #host: NumberedWritesHost;
-  /** 31 bits, which V8 keeps unboxed. */
+  readonly #clock: Clock;
+  readonly #self: NodeId;
+  readonly #repeat: Repeat;
+  /** Distinguishes these numbers from those of earlier incarnations. 31 bits, which V8 keeps unboxed. */
   readonly #epoch: number;
   /** Never forgotten: a number must not be given out twice. */
   readonly #sessions = new Map<GroupId, Session>();
   /** The sessions that are draining and hold back a write. */
   readonly #awaited = new Set<Session>();
 
-  constructor(host: NumberedWritesHost) {
-    this.#host = host;
-    this.#epoch = host.epoch >>> 1;
+  constructor({ clock, self, epoch }: Pick<NodeContext, "clock" | "self" | "epoch">, repeat: Repeat) {
+    this.#clock = clock;
+    this.#self = self;
+    this.#repeat = repeat;
+    this.#epoch = epoch >>> 1;
   }
 
   /** Gives a new write its number. */
@@ -90,7 +89,7 @@ export class NumberedWrites {
     while (before > session.head && open[before]!.settled) before--;
     const acknowledged = open[session.head]!.number;
     request.operation = withSerial(request.operation, {
-      node: this.#host.self,
+      node: this.#self,
       epoch: this.#epoch,
       sequence: request.number,
       after: before < session.head ? acknowledged - 1 : open[before]!.number,
@@ -107,13 +106,13 @@ export class NumberedWrites {
     const underWay = session.open.filter(isUnderWay);
     const { length } = underWay;
     if (length > 0 && length < countBefore) {
-      session.timer = this.#host.clock.setTimer(DRAIN_TIMEOUT_MS, () =>
+      session.timer = this.#clock.setTimer(DRAIN_TIMEOUT_MS, () =>
         this.#awaitAnswers(group, session, length),
       );
       return;
     }
     this.#endDrain(session);
-    if (length > 0) this.#host.repeat(group, underWay);
+    if (length > 0) this.#repeat(group, underWay);
   }
 
   /** True, once: writes that were held back can go on. */

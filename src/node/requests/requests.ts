@@ -7,7 +7,7 @@ import type { GroupId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import { Failure, NullArray, type Reply } from "../../core/reply.ts";
 import type { Seen } from "../../core/seen.ts";
-import type { Clock } from "../../core/world.ts";
+import type { Clock, World } from "../../core/world.ts";
 import { inEnvelope, isLasting, opensSession, type Operation } from "../../data/engine/batch.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import type { WatchedKey } from "../../api/operation.ts";
@@ -48,51 +48,42 @@ import { WholeKeyspace } from "../ranges/whole-keyspace.ts";
 import { Meter } from "../calls/meter.ts";
 import { REPLY_TOO_LARGE, sizeOfReply } from "../../data/engine/meter.ts";
 import { MAX_REPLY_BYTES } from "../../data/engine/cost.ts";
+import type { NodeOptions } from "../options.ts";
+import type { Coordinator } from "../transactions/coordinator.ts";
 
-export interface RequestsHost {
-  readonly clock: Clock;
-  readonly requestTimeout: Millis;
-  /** More are refused as `overloaded`. */
-  readonly maxInFlight: number;
-  readonly tracer: Tracer | undefined;
-  table(): RoutingTable;
-  /** The catalog holds everything from before the start of this process. */
-  catalogCurrent(): boolean;
-  closing(): boolean;
-  /** What the node waits for before it serves. */
-  waitingFor(): string;
-  /** Null: the node has no storage yet. */
-  router(): Router | null;
-  quarantine(): Quarantine | undefined;
-  /** If local data is damaged and no other node has it: the reason and the remedy. Otherwise null. */
-  lost(): string | null;
-  /**
-   * Refuses an operation on that many shards unless every member understands it and this node knows its
-   * keyspaces. Call only while there is a router.
-   */
-  refuseUnsupported(operation: Operation, shards: number): Failure | null;
-  /**
-   * A shard has refused its part of a command, which was split by `table`: its keys have changed their
-   * keyspace.
-   */
-  retryPart(call: CommandCall, options: CallOptions, table: RoutingTable, done: ReplyCallback): void;
-  random(): number;
-  /** Only while there is a router. */
-  readonly change: NodeContext["change"];
-  /** A transaction over several shards. Only while there is a router. */
-  commit(commit: Commit, done: ReplyCallback): void;
+/** The fields of `NodeState` (running/node-state.ts) that requests depend on. */
+interface State {
+  readonly table: RoutingTable;
+  readonly catalogCurrent: boolean;
+  readonly closing: boolean;
+  readonly waiting: { readonly reason: string } | null;
+  readonly unrecoverable: string | null;
+  readonly running: {
+    readonly context: NodeContext;
+    readonly router: Router;
+    readonly quarantine: Quarantine;
+    readonly coordinator: Coordinator;
+    refuseUnsupported(operation: Operation, shards: number): Failure | null;
+  } | null;
 }
 
-interface Manner {
+/** Retries one shard's part of a command that was split by `table`, after its keys changed their keyspace. */
+type RetryPart = (call: CommandCall, options: CallOptions, table: RoutingTable, done: ReplyCallback) => void;
+
+interface SubmitFlags {
   readonly leaderOnly?: boolean;
   /** Internal work, which does not count as a request in flight. */
   readonly isStep?: boolean;
 }
 
-const AS_USUAL: Manner = {};
+const NO_FLAGS: SubmitFlags = {};
 
 export class Requests {
-  readonly #host: RequestsHost;
+  readonly #clock: Clock;
+  readonly #state: State;
+  readonly #requestTimeout: Millis;
+  readonly #maxInFlight: number;
+  readonly #retryPart: RetryPart;
   readonly #tracer: Tracer | undefined;
   readonly deadlines: Deadlines;
   readonly meter: Meter;
@@ -108,17 +99,21 @@ export class Requests {
   /** Since the start. */
   readonly counters = { commands: 0, failures: 0, overloaded: 0 };
 
-  constructor(host: RequestsHost) {
-    this.#host = host;
-    this.#tracer = host.tracer;
-    this.meter = new Meter(host.clock);
-    this.pause = new WritePause(host.clock);
-    this.deadlines = new Deadlines(host.clock, (request) => expire(request, host.table()));
+  constructor({ clock, random }: World, options: NodeOptions, state: State, retryPart: RetryPart) {
+    this.#clock = clock;
+    this.#state = state;
+    this.#requestTimeout = options.requestTimeout;
+    this.#maxInFlight = options.limits.maxInFlight;
+    this.#retryPart = retryPart;
+    this.#tracer = options.tracer;
+    this.meter = new Meter(clock);
+    this.pause = new WritePause(clock);
+    this.deadlines = new Deadlines(clock, (request) => expire(request, state.table));
     const once: RoutingHost = {
-      clock: host.clock,
-      requestTimeout: host.requestTimeout,
-      random: () => host.random(),
-      table: () => host.table(),
+      clock,
+      requestTimeout: options.requestTimeout,
+      random: () => random.next(),
+      table: () => state.table,
       execute: (call, options, done) => {
         const refusal = this.#refuse();
         if (refusal === null) this.#route(call, options, done);
@@ -128,29 +123,31 @@ export class Requests {
       transaction: (...call) => this.#transaction(...call),
     };
     this.ranges = new RangeRouting(once);
-    this.#whole = new WholeKeyspace({ ...once, change: host.change }, this.ranges);
+    const change: NodeContext["change"] = (command, done) => state.running!.context.change(command, done);
+    this.#whole = new WholeKeyspace({ ...once, change }, this.ranges);
     this.shards = this.#shardsFor({});
   }
 
   /**
-   * The steps are part of the caller's trace, and its sequential reads wait for the parts that they prepare.
+   * Sends the steps of a transaction on behalf of a caller: they join its trace, and its sequential reads
+   * wait for them.
    */
   #shardsFor({ traceparent, positions }: CallOptions): Shards {
-    const host = this.#host;
+    const state = this.#state;
     return {
-      clock: host.clock,
-      isClosing: () => host.closing(),
-      isGone: (group) => group < host.table().catalog.nextGroup && host.table().group(group) === undefined,
+      clock: this.#clock,
+      isClosing: () => state.closing,
+      isGone: (group) => group < state.table.catalog.nextGroup && state.table.group(group) === undefined,
       send: (group, step, deadline, ack, done) => {
         const options = {
-          timeout: Math.max(1, deadline - host.clock.now()),
+          timeout: Math.max(1, deadline - this.#clock.now()),
           traceparent,
           positions,
           ...(ack && { ack }),
         };
         // A catalog from before the start may not know yet what a write has to wait for.
-        const isKnown = host.catalogCurrent() && host.table().group(group) !== undefined;
-        if (host.closing() || !isKnown) done(failureReply(host.closing() ? "closing" : "no-leader"), null);
+        const isKnown = state.catalogCurrent && state.table.group(group) !== undefined;
+        if (state.closing || !isKnown) done(failureReply(state.closing ? "closing" : "no-leader"), null);
         else this.#submit(group, step, true, options, done as ReplyCallback);
       },
     };
@@ -165,13 +162,12 @@ export class Requests {
       this.#answer(refusal, done);
       return;
     }
-    if (this.#host.table().hasRanges && this.ranges.concerns([call]))
-      this.ranges.execute(call, options, done);
+    if (this.#state.table.hasRanges && this.ranges.concerns([call])) this.ranges.execute(call, options, done);
     else this.#route(call, options, done);
   }
 
   #route(call: CommandCall, options: CallOptions, done: ReplyCallback): void {
-    const group = this.#host.catalogCurrent() ? groupOfOneKey(this.#host.table(), call, options) : null;
+    const group = this.#state.catalogCurrent ? groupOfOneKey(this.#state.table, call, options) : null;
     if (group === null) this.#routeParts(call, options, done);
     else {
       const { spec, args } = call;
@@ -181,7 +177,7 @@ export class Requests {
 
   /** A separate method, since its closures would make every command allocate a context. */
   #routeParts(call: CommandCall, options: CallOptions, done: ReplyCallback): void {
-    const parts = splitByShard(this.#host.table(), call);
+    const parts = splitByShard(this.#state.table, call);
     if (parts instanceof Failure) {
       this.#answer(this.#refuseUnlessCurrent([]) ?? parts, done);
       return;
@@ -191,7 +187,7 @@ export class Requests {
       return;
     }
     const contradiction =
-      this.#refuseUnlessCurrent(parts) ?? refuseContradiction(this.#host.table(), parts, options);
+      this.#refuseUnlessCurrent(parts) ?? refuseContradiction(this.#state.table, parts, options);
     if (contradiction !== null) {
       this.#answer(contradiction, done);
       return;
@@ -208,7 +204,7 @@ export class Requests {
     const replies: Reply[] = [];
     let open = parts.length;
     let bytes = 0;
-    const table = this.#host.table();
+    const table = this.#state.table;
     parts.forEach((part, i) => {
       const answered = (reply: Reply): void => {
         // Each shard bounds only its own part.
@@ -218,7 +214,7 @@ export class Requests {
       };
       this.#submit(part.group, { kind: "command", ...part.call }, write, options, (reply) => {
         if (reply instanceof Failure && reply.code === "wrong-shard")
-          this.#host.retryPart(part.call, options, table, answered);
+          this.#retryPart(part.call, options, table, answered);
         else answered(reply);
       });
     });
@@ -241,7 +237,7 @@ export class Requests {
       this.#refuseUnlessCurrent([{ group }]) ??
       this.check(call) ??
       refuseEnvelope(call.spec.access, options) ??
-      refuseContradiction(this.#host.table(), [{ group, call }], options);
+      refuseContradiction(this.#state.table, [{ group, call }], options);
     if (refusal !== null) {
       this.#answer(refusal, done);
       return;
@@ -261,7 +257,7 @@ export class Requests {
    * waiting for it.
    */
   askShard(group: GroupId, call: CommandCall, options: CallOptions, done: ReplyCallback): void {
-    const refusal = this.#host.closing() ? failureReply("closing") : this.#refuseUnlessCurrent([]);
+    const refusal = this.#state.closing ? failureReply("closing") : this.#refuseUnlessCurrent([]);
     if (refusal !== null) done(refusal, null);
     else
       this.#submit(group, { kind: "command", ...call }, call.spec.access === "write", options, done, {
@@ -278,7 +274,7 @@ export class Requests {
     this.counters.commands += calls.length;
     if (this.#tracer !== undefined) ({ options, caller } = this.#tracer.enter(calls, options, caller));
     const done = this.meter.start("write", caller);
-    if (this.#host.table().hasRanges && this.#refuse() === null && this.ranges.concerns(calls, watched))
+    if (this.#state.table.hasRanges && this.#refuse() === null && this.ranges.concerns(calls, watched))
       this.ranges.transaction(calls, watched, options, done);
     else this.#transaction(calls, watched, options, done);
   }
@@ -298,15 +294,15 @@ export class Requests {
       this.#answer(refusal, done);
       return;
     }
-    const { clock, requestTimeout } = this.#host;
-    const table = this.#host.table();
+    const clock = this.#clock;
+    const table = this.#state.table;
     const groups = groupsOfTransaction(table, calls, watched, options);
     if (groups instanceof Failure) {
       this.#answer(groups, done);
       return;
     }
     const { envelope, mode, ack } = options;
-    const deadline = clock.now() + (options.timeout ?? requestTimeout);
+    const deadline = clock.now() + (options.timeout ?? this.#requestTimeout);
     const left = (): CallOptions => ({ ...options, timeout: deadline - clock.now() });
     const groupOf = (key: Uint8Array): GroupId => table.groupOf(key);
     const mayRepeat = envelope === undefined && watched.some(({ version }) => isAbsentVersion(version));
@@ -339,7 +335,7 @@ export class Requests {
     else {
       const decider = options.decider ?? deciderOf(table, calls, groups);
       const shards = this.#shardsFor(options);
-      const tooNew = this.#host.refuseUnsupported(transaction, groups.length);
+      const tooNew = this.#state.running!.refuseUnsupported(transaction, groups.length);
       if (tooNew !== null) this.#answer(tooNew, done);
       else this.#commit({ transaction, groupOf, groups, decider, deadline, ack, shards }, answered);
     }
@@ -352,23 +348,20 @@ export class Requests {
       if (reply instanceof Failure) this.meter.failed(reply);
       done(reply, seen);
     };
-    const begin = (): void => this.#host.commit(commit, end);
+    const begin = (): void => this.#state.running!.coordinator.commit(commit, end);
     if (!commit.groups.some((group) => this.pause.holds(group))) begin();
-    else this.pause.wait(() => (this.#host.router() === null ? end(failureReply("closing"), null) : begin()));
+    else this.pause.wait(() => (this.#state.running === null ? end(failureReply("closing"), null) : begin()));
   }
 
   /** Calls back in this turn or a later one. A lagging replica's history is as valid as the leader's. */
   askForChanges(group: GroupId, after: number, prefix: Uint8Array, done: ReplyCallback): void {
     const refusal = this.#refuse() ?? this.#refuseUnlessCurrent([]);
-    if (refusal !== null) {
-      this.#answer(refusal, done);
-      return;
-    }
-    const operation = {
-      kind: "command",
-      ...internalCall(".changes", binaryBytes(String(after)), prefix),
-    } as const;
-    this.#submit(group, operation, false, { consistency: "stale" }, done, { leaderOnly: true });
+    const call = internalCall(".changes", binaryBytes(String(after)), prefix);
+    if (refusal !== null) this.#answer(refusal, done);
+    else
+      this.#submit(group, { kind: "command", ...call }, false, { consistency: "stale" }, done, {
+        leaderOnly: true,
+      });
   }
 
   /**
@@ -383,23 +376,23 @@ export class Requests {
 
   /** Why no request for an ordered keyspace can be routed now, or null. */
   refuseAny(): Failure | null {
-    const { keyspaces } = this.#host.table().catalog;
+    const { keyspaces } = this.#state.table.catalog;
     return this.#refuse() ?? this.#refuseUnlessCurrent([]) ?? (keyspaces.length === 0 ? NO_KEYSPACES : null);
   }
 
   /** Validates the arguments. A command's own validation code runs under quarantine's supervision. */
   check(call: CommandCall): Failure | null {
-    const quarantine = call.spec.validate === undefined ? undefined : this.#host.quarantine();
+    const quarantine = call.spec.validate === undefined ? undefined : this.#state.running?.quarantine;
     return quarantine === undefined ? refuseMalformed(call) : quarantine.check(call);
   }
 
   #refuse(): Failure | null {
-    if (this.#host.closing()) return failureReply("closing");
+    if (this.#state.closing) return failureReply("closing");
     // No leader will ever be elected, so fail without waiting.
-    const lost = this.#host.lost();
-    if (lost !== null) return failureReply("no-leader", lost);
-    if (this.#host.router() === null) return this.#starting();
-    if (this.inFlight + this.ranges.waiting >= this.#host.maxInFlight) {
+    const { unrecoverable } = this.#state;
+    if (unrecoverable !== null) return failureReply("no-leader", unrecoverable);
+    if (this.#state.running === null) return this.#starting();
+    if (this.inFlight + this.ranges.waiting >= this.#maxInFlight) {
       this.counters.overloaded++;
       return failureReply(
         "overloaded",
@@ -414,13 +407,16 @@ export class Requests {
    * route a newer keyspace's key to the default keyspace, whereas a named keyspace keeps its keys.
    */
   #refuseUnlessCurrent(parts: readonly { readonly group: GroupId }[]): Failure | null {
-    if (this.#host.catalogCurrent()) return null;
-    const isKnown = parts.length > 0 && parts.every(({ group }) => this.#host.table().mergesByName(group));
+    if (this.#state.catalogCurrent) return null;
+    const isKnown = parts.length > 0 && parts.every(({ group }) => this.#state.table.mergesByName(group));
     return isKnown ? null : this.#starting();
   }
 
   #starting(): Failure {
-    return failureReply("no-leader", `The node is starting: waiting for ${this.#host.waitingFor()}.`);
+    return failureReply(
+      "no-leader",
+      `The node is starting: waiting for ${this.#state.waiting?.reason ?? "nothing"}.`,
+    );
   }
 
   #answer(failure: Failure, done: ReplyCallback, isMetered = true): void {
@@ -435,16 +431,16 @@ export class Requests {
     write: boolean,
     options: CallOptions,
     done: ReplyCallback,
-    { leaderOnly = false, isStep = false }: Manner = AS_USUAL,
+    { leaderOnly = false, isStep = false }: SubmitFlags = NO_FLAGS,
   ): void {
-    const tooNew = this.#host.refuseUnsupported(operation, 1);
+    const tooNew = this.#state.running!.refuseUnsupported(operation, 1);
     if (tooNew !== null) {
       this.#answer(tooNew, done);
       return;
     }
-    const router = this.#host.router()!;
-    const timeout = options.timeout ?? this.#host.requestTimeout;
-    const deadline = this.#host.clock.now() + timeout;
+    const { router } = this.#state.running!;
+    const timeout = options.timeout ?? this.#requestTimeout;
+    const deadline = this.#clock.now() + timeout;
     const counts = !isStep && (operation.kind === "command" || operation.step === undefined);
     if (counts) this.inFlight++;
     const { envelope, consistency = "linearizable" } = options;
@@ -462,9 +458,9 @@ export class Requests {
         quorum: options.quorum ?? null,
         ack: isLasting(operation)
           ? lastingAck(
-              this.#host.table().keyspaceOfGroup(group),
+              this.#state.table.keyspaceOfGroup(group),
               options.ack,
-              this.#host.table().clusterVersion,
+              this.#state.table.clusterVersion,
             )
           : (options.ack ?? null),
         deadline,
@@ -482,7 +478,7 @@ export class Requests {
     request.keepsOrder = wanted > 0 || (consistency === "sequential" && options.positions !== undefined);
     // Steps and clients' sessions have retries of their own, and must not wait in line with other writes.
     if (write && counts && envelope === undefined && !opensSession(operation))
-      request.isNumbered = this.#host.table().takesNumberedWrites(group);
+      request.isNumbered = this.#state.table.takesNumberedWrites(group);
     if (this.#tracer !== undefined && options.traceparent !== undefined)
       this.trace(request, options.traceparent);
     this.deadlines.watch(request, timeout);
@@ -500,7 +496,7 @@ export class Requests {
 
   /** Not even a stale read may miss the keys that its shard has taken over from `default`. */
   #withTakenOver(group: GroupId, atLeast: Seen): Seen {
-    const taken = this.#host.table().group(group)?.takenOver?.index ?? 0;
+    const taken = this.#state.table.group(group)?.takenOver?.index ?? 0;
     return typeof atLeast === "number" ? Math.max(atLeast, taken) : atLeast;
   }
 
@@ -511,7 +507,7 @@ export class Requests {
   }
 
   trace(request: Request, traceparent: string): void {
-    request.trace = this.#tracer?.follow(request, traceparent, this.#host.table()) ?? null;
+    request.trace = this.#tracer?.follow(request, traceparent, this.#state.table) ?? null;
   }
 
   /**
@@ -522,12 +518,12 @@ export class Requests {
     wanted: Pick<RequestSpec, "group" | "operation" | "quorum">,
     done: (reply: Reply | null) => void,
   ): void {
-    if (this.#host.closing() || this.pause.holds(wanted.group)) {
+    if (this.#state.closing || this.pause.holds(wanted.group)) {
       done(null);
       return;
     }
-    const timeout = this.#host.requestTimeout;
-    const deadline = this.#host.clock.now() + timeout;
+    const timeout = this.#requestTimeout;
+    const deadline = this.#clock.now() + timeout;
     const request = new Request({ ...wanted, write: true, deadline }, null, (reply, failure) =>
       done(failure === null ? reply : null),
     );

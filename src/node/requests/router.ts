@@ -113,18 +113,13 @@ export class Router {
   constructor(node: NodeContext, parts: RouterParts) {
     this.#node = node;
     this.#parts = parts;
-    const { clock, self, epoch, transport } = node;
+    const { clock, epoch, transport } = node;
     this.#answers = new Answers({
       clock,
       send: (to, frame) => transport.send(to, frame),
       scheduleFlush: () => parts.loop.schedule(),
     });
-    this.#numbered = new NumberedWrites({
-      clock,
-      self,
-      epoch,
-      repeat: (group, requests) => this.#repeat(group, requests),
-    });
+    this.#numbered = new NumberedWrites(node, (group, requests) => this.#repeat(group, requests));
     this.#forwards = new Questions<Forward>(clock, epoch, (forward) => {
       this.#leaveLane(forward);
       // Requests sent there may have been executed: writes become indefinite, reads are simply retried.
@@ -183,11 +178,9 @@ export class Router {
       return;
     }
     const replica = this.#node.replicas.get(group);
-    const engine =
-      replica === undefined && this.#node.table().isExternal(group) ? this.#parts.external : null;
-    if (engine !== null) {
+    if (replica === undefined && this.#node.table().isExternal(group)) {
       if (this.#parts.quarantine.delays(request)) this.#park(request);
-      else engine.take(request);
+      else this.#parts.external.take(request);
       return;
     }
     const merges = this.#node.table().merges(group);
@@ -257,7 +250,7 @@ export class Router {
     return true;
   }
 
-  /** Writes that the old group has yet to give back come first. */
+  /** After a migration, a write waits for earlier ones that the replaced group has yet to refuse. */
   #waitsForPredecessor(request: Request): boolean {
     const old = this.#node.table().group(request.group)?.replaces;
     if (old === undefined) return false;
@@ -457,7 +450,7 @@ export class Router {
     this.retryParked();
   }
 
-  /** Their earlier attempts stay open: the first reply counts. */
+  /** Sends numbered writes again. Their earlier attempts stay open, and the first reply counts. */
   #repeat(group: GroupId, requests: readonly Request[]): void {
     this.#lanes.delete(group);
     for (const request of requests) {

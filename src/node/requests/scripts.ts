@@ -25,13 +25,6 @@ import { commonUnit } from "../../core/placement/spans.ts";
 import { keysOf } from "../transactions/rounds.ts";
 import { failureReply } from "../../data/engine/failures.ts";
 
-export interface ScriptsHost {
-  readonly requests: Requests;
-  readonly channels: Channels;
-  readonly logger: Logger;
-  table(): RoutingTable;
-}
-
 /** Flags of a scope are below this. */
 const FLAG_VALUES = 4;
 
@@ -49,16 +42,22 @@ const isMissing = (reply: Reply): boolean => reply instanceof Failure && reply.m
 type Resolved = (library: Uint8Array | Failure) => void;
 
 export class Scripts {
-  readonly #host: ScriptsHost;
+  readonly #requests: Requests;
+  readonly #channels: Channels;
+  readonly #logger: Logger;
+  readonly #table: () => RoutingTable;
   /** By group and flags. */
   readonly #scopes = new WeakMap<RoutingTable, Map<number, Uint8Array>>();
 
-  constructor(host: ScriptsHost) {
-    this.#host = host;
+  constructor(requests: Requests, channels: Channels, logger: Logger, table: () => RoutingTable) {
+    this.#requests = requests;
+    this.#channels = channels;
+    this.#logger = logger;
+    this.#table = table;
   }
 
   execute(call: CommandCall, options: CallOptions, done: ReplyCallback): void {
-    const group = this.#host.requests.check(call) ?? this.#groupOf(call);
+    const group = this.#requests.check(call) ?? this.#groupOf(call);
     if (group instanceof Failure) {
       done(group, null);
       return;
@@ -68,7 +67,7 @@ export class Scripts {
         done(library, null);
         return;
       }
-      this.#host.requests.execute(this.#placed(call, library, options), options, (reply, seen) => {
+      this.#requests.execute(this.#placed(call, library, options), options, (reply, seen) => {
         if (isMissing(reply) && !isLast) this.#supply(group, call, options, (found) => attempt(found, true));
         else this.#conclude(group, call, options, reply, (result) => done(result, seen));
       });
@@ -76,7 +75,7 @@ export class Scripts {
     this.#resolve(group, call, (library) => attempt(library, group === this.#home));
   }
 
-  /** It cannot be tried again, so the shard is given all code first. */
+  /** A transaction cannot be retried for a missing script, so the shard is given all code first. */
   transaction(
     calls: readonly CommandCall[],
     watched: readonly WatchedKey[],
@@ -112,7 +111,7 @@ export class Scripts {
       const placed = calls.map((call) =>
         runsAsScript(call.spec, call.args) ? this.#placed(call, libraries.get(codeOf(call))!, options) : call,
       );
-      this.#host.requests.transaction(placed, watched, options, (reply, seen) => {
+      this.#requests.transaction(placed, watched, options, (reply, seen) => {
         if (Array.isArray(reply)) conclude(reply as readonly Reply[], (results) => done(results, seen));
         else done(reply, seen);
       });
@@ -121,13 +120,13 @@ export class Scripts {
   }
 
   get #home(): GroupId {
-    return this.#host.table().groupOf(HOME_KEY);
+    return this.#table().groupOf(HOME_KEY);
   }
 
   #groupOf(call: CommandCall): GroupId | Failure {
-    const unready = this.#host.requests.refuseAny();
+    const unready = this.#requests.refuseAny();
     if (unready !== null) return unready;
-    const table = this.#host.table();
+    const table = this.#table();
     const group = table.groupOf(routingKeyOf(call));
     if (isRanged(table.keyspaceOfGroup(group)) && commonUnit(keysOf(call)) === null)
       return SCRIPT_ACROSS_UNITS;
@@ -148,7 +147,7 @@ export class Scripts {
   }
 
   #scopeOf(key: Uint8Array, { mayPublish = true, scriptHome }: CallOptions): Uint8Array {
-    const table = this.#host.table();
+    const table = this.#table();
     const group = table.groupOf(key);
     const isTransient = scriptHome === null && table.clusterVersion >= 5;
     const id = group * FLAG_VALUES + flagsOf({ mayPublish, isTransient });
@@ -184,7 +183,7 @@ export class Scripts {
    * Ensures that the shard has the code, if any; where keys move, so does every shard that they may move to.
    */
   #supply(group: GroupId, call: CommandCall, options: CallOptions, done: Resolved): void {
-    const keyspace = this.#host.table().keyspaceOfGroup(group);
+    const keyspace = this.#table().keyspaceOfGroup(group);
     const groups = isRanged(keyspace) ? keyspace.groups : [group];
     onEach(
       groups,
@@ -224,7 +223,7 @@ export class Scripts {
   }
 
   #ask(group: GroupId, name: string, arg: Uint8Array, done: (reply: Reply) => void): void {
-    this.#host.requests.executeOn(group, internalCall(name, arg), {}, done);
+    this.#requests.executeOn(group, internalCall(name, arg), {}, done);
   }
 
   /** The script has committed, so nothing that fails from here on may become its reply. */
@@ -239,13 +238,12 @@ export class Scripts {
       done(outcome);
       return;
     }
-    const { channels, logger } = this.#host;
     const [reply, isNewSource, messages, logged] = outcome as Outcome;
     for (const [level, text] of logged)
-      logger[LOG_LEVELS[level]!]({ text: new TextDecoder().decode(text) }, "a script logged");
+      this.#logger[LOG_LEVELS[level]!]({ text: new TextDecoder().decode(text) }, "a script logged");
     onEach(
       messages,
-      ([channel, message], next) => channels.publish(channel, message, next),
+      ([channel, message], next) => this.#channels.publish(channel, message, next),
       (results) =>
         this.#warn(
           results.find((each) => each instanceof Failure),
@@ -261,6 +259,6 @@ export class Scripts {
   }
 
   #warn(result: Reply | undefined, consequence: string): void {
-    if (result instanceof Failure) this.#host.logger.warn({ reason: result.message }, consequence);
+    if (result instanceof Failure) this.#logger.warn({ reason: result.message }, consequence);
   }
 }

@@ -22,17 +22,22 @@ import type { ChangeEvent, History } from "../../data/engine/history.ts";
 import type { WatchEvent, WatchHandle, WatchListener, WatchOptions } from "../../api/watch.ts";
 import { MERGES_NOW } from "../../core/migration.ts";
 
+export interface WatchRefusal {
+  readonly error: ErrorCode;
+  readonly detail: string;
+}
+
 export interface WatchesHost {
   readonly clock: Clock;
   readonly limit: number;
   /** Why watches are refused now, or null. */
-  refuses(): { readonly error: ErrorCode; readonly detail: string } | null;
+  refuses(): WatchRefusal | null;
   /** False: the group is not (or no longer) in the catalog. */
   exists(group: GroupId): boolean;
   /** A migration has put a group that merges in its place. */
   isReplaced?(group: GroupId): boolean;
   /** Why the keys with this prefix are not in the group any more, or null. */
-  handedOver?(group: GroupId, prefix: string): { readonly error: ErrorCode; readonly detail: string } | null;
+  handedOver?(group: GroupId, prefix: string): WatchRefusal | null;
   /** The history of a working local replica that has state. */
   history(group: GroupId): History | null;
   /** Why the replica here may not hear of changes; null also where there is none. */
@@ -129,7 +134,7 @@ export class Watches {
     };
   }
 
-  #tooMany(): { readonly error: ErrorCode; readonly detail: string } | null {
+  #tooMany(): WatchRefusal | null {
     const { limit } = this.#host;
     if (this.#count <= limit) return null;
     return { error: "overloaded", detail: `${limit} shards are being watched here (maxWatches).` };
@@ -154,10 +159,13 @@ export class Watches {
       this.#scheduled = true;
       this.#host.clock.defer(() => this.deliverDue());
     }
-    if (!this.#ticking) {
-      this.#ticking = true;
-      this.#host.clock.setTimer(TICK_MS, () => this.#tick());
-    }
+    this.#tickSoon();
+  }
+
+  #tickSoon(): void {
+    if (this.#ticking) return;
+    this.#ticking = true;
+    this.#host.clock.setTimer(TICK_MS, () => this.#tick());
   }
 
   deliverDue(): void {
@@ -190,10 +198,7 @@ export class Watches {
           this.#schedule(watcher);
       }
     }
-    if (this.#count > 0 && !this.#ticking) {
-      this.#ticking = true;
-      this.#host.clock.setTimer(TICK_MS, () => this.#tick());
-    }
+    if (this.#count > 0) this.#tickSoon();
   }
 
   /** Once for each tick. */
@@ -268,7 +273,7 @@ export class Watches {
       if (page instanceof Failure) return;
       watcher.unanswered = false;
       watcher.silentTicks = 0;
-      // A paused watcher asks anew as well: it is told nothing now.
+      // Drop the page if the watcher has paused or moved meanwhile. It asks again from its position.
       if (watcher.paused || watcher.at !== at || !this.#isWatching(watcher)) return;
       if (ahead === "unconfirmed") this.#onPresent(watcher, page.upTo);
       else this.#onPage(watcher, page);
@@ -307,7 +312,7 @@ export class Watches {
     }
     if (upTo <= at || watcher.paused) return;
     watcher.at = upTo;
-    let told = events.map(outside);
+    let told = events.map(toWatchEvent);
     if (watcher.crossings) told = [...told, ...crossings].sort((a, b) => a.revision - b.revision);
     if (this.#isWatching(watcher)) watcher.listener.onEvents(told, upTo);
   }
@@ -335,7 +340,7 @@ export class Watches {
 /** Whether the local replica has dropped the watcher's next events; another replica may still have them. */
 const isForgotten = (history: History, { at }: Watcher): boolean => at !== null && at < history.startFor(at);
 
-function outside({ revision, changes }: ChangeEvent): WatchEvent {
+function toWatchEvent({ revision, changes }: ChangeEvent): WatchEvent {
   return {
     revision,
     changes: changes.map((change) => {

@@ -1,4 +1,4 @@
-/** The parts of a node that outlive its open storage, and what they want to hear of. */
+/** What `Running` gets from its node. Storage may be closed and opened anew, for example to heal damage. */
 import type { DiskError, World } from "../../core/world.ts";
 import type { Replica } from "../replication/replica.ts";
 import type { Catalog } from "../catalog/state.ts";
@@ -16,11 +16,11 @@ import type { Watches } from "../requests/watches.ts";
 import type { LostFiles } from "../replication/log/lost-files.ts";
 import type { PrefixRouting } from "../prefixes/routing.ts";
 
-export interface RunningHost extends Findings {
+/** The parts that exist for as long as the node does. */
+export interface NodeParts {
   readonly world: World;
   readonly options: NodeOptions;
   readonly transport: MeshTransport;
-  readonly formation: Formation;
   readonly requests: Requests;
   readonly prefixes: PrefixRouting;
   readonly watches: Watches;
@@ -30,6 +30,10 @@ export interface RunningHost extends Findings {
   readonly loads: Loads;
   /** The same as `world.clock`. */
   readonly clusterClock: ClusterClock;
+}
+
+export interface RunningHost extends NodeParts, Findings {
+  readonly formation: Formation;
   readonly counters: { leaderChanges: number; framesDropped: number; writesLost: number };
   /** The routing table of the newest locally known catalog. */
   table(): RoutingTable;

@@ -21,7 +21,7 @@ import { MAX_SKEW_MS } from "../cluster/cluster-clock.ts";
 import { isSealLifted } from "../migration/migrations.ts";
 import { ReplicaSet, type ReplicaSetHost } from "../replica-set.ts";
 import { protocolFrameStart } from "../peers/frames.ts";
-import { ShardApplier } from "../shard-applier.ts";
+import { ShardApplier, shardStateOf } from "../shard-applier.ts";
 import type { NodeLimits } from "../options.ts";
 import type { EstablishedIdentity } from "../cluster/identity.ts";
 import type { NodeContext } from "../context.ts";
@@ -138,6 +138,7 @@ export function openReplicas(parts: Parts): ReplicaSet {
   return replicas;
 }
 
+/** The hooks by which a simulation's checkers see the replicas. */
 function observation(parts: Parts): Pick<ReplicaSetHost, "onApply" | "onStep"> {
   const { observe } = parts.options;
   const { node } = parts.identity;
@@ -147,16 +148,8 @@ function observation(parts: Parts): Pick<ReplicaSetHost, "onApply" | "onStep"> {
       observe({ type: "applied", node, group, era, index, command }),
     onStep: ({ group, era, machine }) => {
       const { term, commitIndex, log } = machine;
-      observe({
-        type: "stepped",
-        node,
-        group,
-        era,
-        term,
-        leads: machine.role === "leader",
-        commitIndex,
-        log,
-      });
+      const leads = machine.role === "leader";
+      observe({ type: "stepped", node, group, era, term, leads, commitIndex, log });
     },
   };
 }
@@ -193,15 +186,9 @@ function onLeaderChange(parts: Parts, replica: OrderedReplica): void {
   parts.counters.leaderChanges++;
   const { group, era, machine } = replica;
   if (replica.isLeader)
-    parts.options.observe?.({
-      type: "leader",
-      node: parts.identity.node,
-      group,
-      era,
-      term: machine.term,
-    });
+    parts.options.observe?.({ type: "leader", node: parts.identity.node, group, era, term: machine.term });
   parts.above.onLeaderChange(group);
-  if (replica.isReady && replica.applier instanceof ShardApplier) replica.applier.onLead();
+  if (replica.isReady) shardStateOf(replica)?.onLead();
 }
 
 /** A primary acknowledged writes that its successor lacks. Keep them, since users may want to redo them. */

@@ -34,7 +34,7 @@ import type { ReplicaSet } from "../replica-set.ts";
 import { Persister } from "../replication/hosting/persister.ts";
 import { Elections } from "../replication/log/elections.ts";
 import { Router } from "../requests/router.ts";
-import { ShardApplier } from "../shard-applier.ts";
+import { shardStateOf } from "../shard-applier.ts";
 import type { OpenStorage } from "../storage/open-storage.ts";
 import { Space } from "../storage/space.ts";
 import { Coordinator } from "../transactions/coordinator.ts";
@@ -45,6 +45,9 @@ import { handOverPlace } from "../views/stepping-down.ts";
 import type { Views } from "../views/views.ts";
 import type { RunningHost } from "./host.ts";
 import { openReplicas, type ReplicaCallbacks } from "./replica-host.ts";
+import { refuseUnsupported, requiredVersionOf } from "../catalog/upgrade.ts";
+import type { Failure } from "../../core/reply.ts";
+import type { Operation } from "../../data/engine/batch.ts";
 
 export class Running {
   readonly identity: EstablishedIdentity;
@@ -71,6 +74,8 @@ export class Running {
   readonly #controller: Controller;
   readonly #peers: PeerBook;
   readonly #comparisons: Comparisons;
+  /** The peer protocol version of this build. */
+  readonly #ownVersion: number;
   #stopped = false;
 
   constructor(host: RunningHost, identity: EstablishedIdentity, storage: OpenStorage) {
@@ -81,6 +86,7 @@ export class Running {
     this.#host = host;
     this.identity = identity;
     this.storage = storage;
+    this.#ownVersion = committedVersion(options.addresses);
 
     const loop = new TurnLoop(clock, transport, () => this.#endTurn());
     const persister = new Persister(log, {
@@ -213,7 +219,7 @@ export class Running {
 
   // Starting ------------------------------------------------------------------------------------------------
 
-  /** Throws when whole records of the log do not fit together: the node must not go on from them. */
+  /** Throws if stored data cannot be read, or the records of the log are inconsistent. */
   start(): void {
     this.#startChannels();
     this.#peers.open();
@@ -264,7 +270,7 @@ export class Running {
     });
   }
 
-  // What happens --------------------------------------------------------------------------------------------
+  // Events --------------------------------------------------------------------------------------------------
 
   /** Throws `CodecError` on a malformed frame. */
   onFrame(from: NodeId, bytes: Uint8Array): void {
@@ -347,13 +353,13 @@ export class Running {
     this.#host.requests.ranges.retry();
     this.#host.prefixes.retry();
     this.#ranges.tend();
-    // The upgrade that allows a log time to be set back may have come.
+    // This catalog may have completed the upgrade that allows setting log times back.
     this.#tendLogTimes();
     this.#handovers.tend();
     this.#migrations.follow();
   }
 
-  /** These groups keep the log's oldest segments from being freed. */
+  /** Rewrites the state of the groups that keep the log's oldest segments from being freed. */
   checkpoint(groups: readonly GroupId[]): void {
     for (const group of groups) this.replicas.get(group)?.writeCheckpoint();
     this.#loop.schedule();
@@ -369,6 +375,15 @@ export class Running {
     const isForced = replica.machine.logBytes >= this.storage.sizes.compactForcedAtBytes;
     replica.compact(isForced ? appliedIndex : Math.min(appliedIndex, replica.neededFrom));
     this.#loop.schedule();
+  }
+
+  /** Refuses an operation on so many shards unless all members understand it and its keyspaces are known. */
+  refuseUnsupported(operation: Operation, shards: number): Failure | null {
+    const { catalog, clusterVersion } = this.context.table();
+    const requirement =
+      clusterVersion >= this.#ownVersion ? null : requiredVersionOf(operation, shards, clusterVersion);
+    if (requirement === null) return this.administration.announced.refuse(operation);
+    return refuseUnsupported(catalog, requirement, this.context.versionOf);
   }
 
   verify(group: GroupId, done: (result: AdminResult) => void): void {
@@ -406,9 +421,7 @@ export class Running {
   }
 
   #tendLogTimes(): void {
-    for (const replica of this.replicas.all())
-      if (replica.kind === "ordered" && replica.applier instanceof ShardApplier)
-        replica.applier.followClock();
+    for (const replica of this.replicas.all()) shardStateOf(replica)?.followClock();
   }
 
   // Reporting -----------------------------------------------------------------------------------------------
@@ -437,9 +450,7 @@ export class Running {
   /** The latest log time of the shards here; 0: there is none. */
   #latestLogTime(): number {
     let latest = 0;
-    for (const replica of this.replicas.all())
-      if (replica.kind === "ordered" && replica.applier instanceof ShardApplier)
-        latest = Math.max(latest, replica.applier.logTime);
+    for (const replica of this.replicas.all()) latest = Math.max(latest, shardStateOf(replica)?.logTime ?? 0);
     return latest;
   }
 

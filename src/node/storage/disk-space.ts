@@ -8,12 +8,12 @@ import type { Clock, Disk, Logger } from "../../core/world.ts";
 import type { Ballast } from "./ballast.ts";
 
 /** The polling interval while free space is far above the reserve. */
-const SELDOM: Millis = 2000;
-const OFTEN: Millis = 100;
+const FAR_POLL_MS: Millis = 2000;
+const NEAR_POLL_MS: Millis = 100;
 /** Reclaiming space takes some space itself, so it is rate-limited. */
-const RELIEF: Millis = 1000;
+const RELIEF_INTERVAL_MS: Millis = 1000;
 /** With plenty of room, the ballast is not worth slowing down a start, or a node that lives only briefly. */
-const BALLAST_AFTER: Millis = 60_000;
+const BALLAST_AFTER_MS: Millis = 60_000;
 
 export interface SpaceHost {
   readonly ballast: Pick<Ballast, "bytes" | "keep" | "release">;
@@ -25,7 +25,7 @@ export interface SpaceHost {
   written(): number;
   /** Log or store have been refused a write for lack of room. */
   isBlocked(): boolean;
-  /** Called after each look that has found the reserve near. */
+  /** Called after each poll that finds the free space near the reserve. */
   onNear(): void;
 }
 
@@ -37,7 +37,7 @@ export class DiskSpace {
   readonly #startedAt: Millis;
   #isLow = false;
   /** `SpaceHost.written` when `#free` was asked for. */
-  #writtenAtLook = 0;
+  #writtenAtPoll = 0;
   #free: number | null = null;
   #relievedAt: Millis = Number.NEGATIVE_INFINITY;
   #stopped = false;
@@ -48,13 +48,13 @@ export class DiskSpace {
     this.#logger = logger;
     this.#host = host;
     this.#startedAt = clock.now();
-    this.#look();
+    this.#poll();
   }
 
   /** Bytes above the reserve at this moment, as far as this node's own writes go; negative below it. */
   get room(): number {
     if (this.#free === null) return Infinity;
-    return this.#free - (this.#host.written() - this.#writtenAtLook) - this.#host.reserve();
+    return this.#free - (this.#host.written() - this.#writtenAtPoll) - this.#host.reserve();
   }
 
   get isLow(): boolean {
@@ -70,46 +70,46 @@ export class DiskSpace {
     this.#stopped = true;
   }
 
-  #look(): void {
+  #poll(): void {
     if (this.#stopped) return;
     const written = this.#host.written();
     this.#disk.free((error, free = 0) => {
       if (this.#stopped) return;
       this.#free = error === null ? free : null;
-      this.#writtenAtLook = written;
+      this.#writtenAtPoll = written;
       const reserve = this.#host.reserve();
       // If the disk does not report its free space, a failing write will reveal it.
       const isLow = error === null && free < reserve;
-      if (isLow !== this.#isLow) this.#tell(isLow, free, reserve);
+      if (isLow !== this.#isLow) this.#logChange(isLow, free, reserve);
       this.#isLow = isLow;
       if (isLow) this.#relieve();
       const isFar = error !== null || free > 10 * reserve;
       if (!isFar) this.#host.onNear();
       if (error === null) this.#tendBallast(free, reserve, isFar);
-      const delay = isFar ? untilNextPeriod(SELDOM, this.#clock.wall()) : OFTEN;
-      this.#clock.setTimer(delay, () => this.#look());
+      const delay = isFar ? untilNextPeriod(FAR_POLL_MS, this.#clock.wall()) : NEAR_POLL_MS;
+      this.#clock.setTimer(delay, () => this.#poll());
     });
   }
 
   #tendBallast(free: number, reserve: number, isFar: boolean): void {
     const { ballast } = this.#host;
-    // With more room than that, deletions are stored without it.
+    // The ballast is given up only when writes are refused and hardly any space is left.
     if (free < 2 * ballast.bytes && this.#host.isBlocked()) ballast.release();
     else if (
       free > reserve + 2 * ballast.bytes &&
-      (!isFar || this.#clock.now() - this.#startedAt > BALLAST_AFTER)
+      (!isFar || this.#clock.now() - this.#startedAt > BALLAST_AFTER_MS)
     )
       ballast.keep();
   }
 
   #relieve(): void {
     const now = this.#clock.now();
-    if (now - this.#relievedAt < RELIEF) return;
+    if (now - this.#relievedAt < RELIEF_INTERVAL_MS) return;
     this.#relievedAt = now;
     this.#host.relieve();
   }
 
-  #tell(isLow: boolean, free: number, reserve: number): void {
+  #logChange(isLow: boolean, free: number, reserve: number): void {
     if (isLow) {
       this.#logger.warn({ free, reserve }, "the disk is nearly full: accepting only deletions");
     } else this.#logger.info({ free }, "the disk has free space again: accepting writes");

@@ -130,8 +130,8 @@ export class Space {
     const keyspace = table().keyspaceOfGroup(group);
     if (voters === undefined || keyspace === undefined) return Infinity;
     const others = voters.filter((node) => node !== self && isUp(node));
-    // A replica that the shard can do without still applies everything. Other writes fill its log, which stops
-    // it.
+    // A full replica keeps applying into memory, even if the shard can do without it. Ordinary writes fill
+    // its log, which stops it, but amplifying ones are too short for that.
     if (amplifies && others.some((node) => this.#peers.isOverloaded(node))) return -1;
     if (keyspace.ack === "primary") return Infinity;
     const needed = waitsForAll(keyspace)

@@ -15,10 +15,7 @@ const MIB = 1024 * 1024;
 /** LevelDB rewrites its first level as a whole, which has 10 MiB on any volume. */
 const FIRST_LEVEL = 12 * MIB;
 
-/**
- * The usual sizes fit from 1 GiB on, and from 4 GiB on what is kept of a shard's log for replicas that lag
- * behind.
- */
+/** The default sizes apply from 1 GiB on; the log that is kept for lagging replicas needs 4 GiB. */
 export function fitToVolume(
   limits: Pick<NodeLimits, Fitted | "maxOverlayBytes">,
   volumeBytes: number,
@@ -38,8 +35,8 @@ export function fitToVolume(
 }
 
 /**
- * Below this only deletions are taken. The log's next segments are in it, and twice what waits for the state
- * store.
+ * The free space below which only deletions are accepted. It covers the log's next segments, and twice the
+ * data that waits for the state store.
  */
 export const reserveOf = (sizes: StorageSizes, overlayBytes: number): number =>
   sizes.reserveBytes + sizes.deletionBytes + 2 * (sizes.logSegmentBytes + overlayBytes);

@@ -5,12 +5,11 @@
 import type { GroupId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import { Failure } from "../../core/reply.ts";
-import type { OpenTransactions } from "../../data/engine/open-transactions.ts";
 import { type AttemptId, coordinatorOf, VERDICT } from "../../data/engine/transaction-steps.ts";
 import { COORDINATOR_TIMEOUT_MS } from "./coordinator.ts";
 import { finishAt, insist, type Shards } from "./shards.ts";
 import type { NodeContext } from "../context.ts";
-import { ShardApplier } from "../shard-applier.ts";
+import { shardStateOf } from "../shard-applier.ts";
 
 const TICK_MS = 50;
 /** A decision blocks nothing, and its coordinator may still ask for it. */
@@ -35,20 +34,12 @@ export class Recovery {
     this.#node = node;
   }
 
-  /** The shard has open transactions. */
+  /** Checks the shard periodically, for as long as it is led here and has open transactions. */
   watch(group: GroupId): void {
     this.#groups.add(group);
     if (this.#isTicking) return;
     this.#isTicking = true;
     this.#shards.clock.setTimer(TICK_MS, () => this.#tick());
-  }
-
-  /** Null: the shard is not led here. */
-  #led(group: GroupId): OpenTransactions | null {
-    const replica = this.#node.replicas.ordered(group);
-    return replica?.isReady === true && replica.applier instanceof ShardApplier
-      ? replica.applier.transactions
-      : null;
   }
 
   #tick(): void {
@@ -57,8 +48,9 @@ export class Recovery {
     this.#isTicking = false;
     if (this.#shards.isClosing()) return;
     for (const group of groups) {
-      const open = this.#led(group);
-      if (open === null || open.size === 0) continue;
+      const replica = this.#node.replicas.ordered(group);
+      const open = replica?.isReady === true ? shardStateOf(replica)?.transactions : undefined;
+      if (open === undefined || open.size === 0) continue;
       this.watch(group);
       for (const [id, prepared] of open.prepared) {
         const patience = this.#node.isUp(coordinatorOf(id)) ? prepared.patience : 0;
@@ -71,7 +63,7 @@ export class Recovery {
     }
   }
 
-  /** Work that fails is begun again by a later tick. */
+  /** Starts `work` once the record has been seen for `after`. If it fails, a later tick starts it again. */
   #tend(record: object, after: Millis, work: (done: () => void) => void): void {
     const now = this.#shards.clock.now();
     const sighting = this.#sightings.get(record) ?? { since: now, isTended: false };

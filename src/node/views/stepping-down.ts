@@ -15,7 +15,7 @@ import type { Views } from "./views.ts";
  */
 const DRAIN_TIMEOUT_MS: Millis = 250;
 
-/** Another member becomes the first one. */
+/** Transfers the first place of the view to the member `to`. */
 export function handOverPlace(
   replica: OrderedReplica,
   to: NodeId,
@@ -68,7 +68,7 @@ function drain(replica: OrderedReplica, clock: Clock, done: (isDrained: boolean)
     if (over) return;
     over = true;
     timer.cancel();
-    // Not from within its own step.
+    // Deferred, because this may be called from within the replica's step.
     clock.defer(() => done(isDrained));
   };
   const timer = clock.setTimer(DRAIN_TIMEOUT_MS, () => finish(false));

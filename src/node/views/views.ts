@@ -62,7 +62,7 @@ export class Views {
   readonly #held = new HeldLease();
   /** Null: this node did not lead the system group when it looked last. */
   #given: GivenLeases | null = null;
-  /** Begins anew with `#given`. */
+  /** Reset together with `#given`. */
   #links = new Links(0);
   /** Nodes that share a group with this one, where views take account of links. */
   #partners: readonly NodeId[] = [];
@@ -80,12 +80,12 @@ export class Views {
   /** The founders of protocol generations up to this one were given time to ask for a lease. */
   #newestEra = 0;
   #proposing = false;
-  /** A node gave something up in the meantime. */
-  #isWaited = false;
+  /** A node resigned or stopped while a proposal was in flight, so views are planned again right after it. */
+  #mustPlanAgain = false;
   /** Members whom the views that are being made leave out: with a lease they would go on in the old ones. */
   readonly #leftOut = new Set<NodeId>();
-  /** Those of them that have asked for a lease meanwhile. */
-  readonly #askedInVain = new Set<NodeId>();
+  /** Those of `#leftOut` whose renewals were refused meanwhile. */
+  readonly #refused = new Set<NodeId>();
   /**
    * First members that lose their place in those views. They get no lease for that group, since their next
    * process would not know of the demotion.
@@ -105,7 +105,7 @@ export class Views {
     this.short = new ShortShards(host.clock);
   }
 
-  /** The replicas here know the views of this catalog. Without any, nothing happens here. */
+  /** Call after the local replicas have been given the views of this catalog. */
   follow(catalog: Catalog): void {
     const groups = viewed(catalog);
     this.#followed = catalog.version;
@@ -130,7 +130,7 @@ export class Views {
   leaseUntil(group: GroupId): Millis {
     const isFirst = !this.#isAsked;
     this.#isAsked = true;
-    // Not from within the step that asks.
+    // Deferred, because a replica asks from within a step of its machine.
     if (isFirst && this.#timer === null) this.#host.clock.defer(() => this.wake());
     return this.#held.untilFor(group);
   }
@@ -310,7 +310,7 @@ export class Views {
         const { id, stops } = renewal;
         if (this.#given.onRenewal(node, renewal)) isGivenUp = true;
         if (!renewal.idle) this.#awaken(this.#given, now);
-        if (this.#leftOut.has(node)) this.#askedInVain.add(node);
+        if (this.#leftOut.has(node)) this.#refused.add(node);
         if (stops || this.#leftOut.has(node)) continue;
         const isUnwanted = ({ id: group, view, replicas }: CatalogGroup): boolean =>
           this.#isReplaced(node, view!, replicas) ||
@@ -324,7 +324,7 @@ export class Views {
         const { version } = catalog();
         this.#tell(node, { type: "lease", id, left: until - now, version, without, sleeps });
       }
-      if (isGivenUp && this.#proposing) this.#isWaited = true;
+      if (isGivenUp && this.#proposing) this.#mustPlanAgain = true;
       else if (isGivenUp) this.#lead(groups);
     });
   }
@@ -345,8 +345,8 @@ export class Views {
   }
 
   /**
-   * This member is not wanted, and everybody who is has come. The first one hands its place over before it
-   * goes.
+   * Whether the member is no longer wanted, and all wanted nodes that are up have joined. Never true for the
+   * first member, which hands its place over first.
    */
   #isReplaced(node: NodeId, { members, minimum = 0 }: GroupView, wanted: readonly NodeId[]): boolean {
     if (members.indexOf(node) <= 0 || wanted.includes(node)) return false;
@@ -464,19 +464,19 @@ export class Views {
       this.#proposing = false;
       // Otherwise the change may still be made.
       if (!ok) return;
-      // Nodes ask as often as views are made: one could be left out anew, for silence, during each of its
-      // renewals.
-      given.expect([...this.#askedInVain], clock.now());
+      // Restart their grace period. Otherwise a node whose renewal was refused would count as silent, and
+      // could be left out of every next view.
+      given.expect([...this.#refused], clock.now());
       this.#forgetChanged();
-      const isWaited = this.#isWaited && !this.#closed && this.#given !== null;
-      this.#isWaited = false;
-      if (isWaited) this.#lead(viewed(this.#host.catalog()));
+      const mustPlanAgain = this.#mustPlanAgain && !this.#closed && this.#given !== null;
+      this.#mustPlanAgain = false;
+      if (mustPlanAgain) this.#lead(viewed(this.#host.catalog()));
     });
   }
 
   #forgetChanged(): void {
     this.#leftOut.clear();
-    this.#askedInVain.clear();
+    this.#refused.clear();
     this.#demoted.clear();
   }
 }

@@ -1,0 +1,67 @@
+/** Connects the watches, which outlive the open storage, to the replicas that run at the moment. */
+import type { GroupId } from "../../core/ids.ts";
+import type { World } from "../../core/world.ts";
+import type { History } from "../../data/engine/history.ts";
+import { DEFAULT_KEYSPACE } from "../catalog/state.ts";
+import type { NodeState } from "../running/node-state.ts";
+import type { NodeOptions } from "../options.ts";
+import type { Requests } from "../requests/requests.ts";
+import { Watches, type WatchRefusal } from "../requests/watches.ts";
+import { shardStateOf } from "../shard-applier.ts";
+
+export function openWatches(
+  world: World,
+  options: NodeOptions,
+  state: Readonly<NodeState>,
+  requests: Requests,
+): Watches {
+  return new Watches({
+    clock: world.clock,
+    limit: options.limits.maxWatches,
+    refuses: () => refusesWatches(state),
+    exists: (group) => !state.catalogCurrent || state.table.group(group) !== undefined,
+    isReplaced: (group) => state.table.successorOf(group) !== undefined,
+    handedOver: (group, prefix) => handedOver(state, group, prefix),
+    history: (group) => historyOf(state, group),
+    cutOff: (group) =>
+      (state.table.isExternal(group)
+        ? state.running?.external.cutOff()
+        : state.running?.replicas.ordered(group)?.cutOff) ?? null,
+    ask: (group, after, prefix, done) => requests.askForChanges(group, after, prefix, done),
+    askPresent: (group, done) => requests.askForPresent(group, done),
+  });
+}
+
+function refusesWatches(state: Readonly<NodeState>): WatchRefusal | null {
+  if (state.closing) return { error: "closing", detail: "" };
+  if (state.running !== null && state.catalogCurrent) return null;
+  return { error: "no-leader", detail: `The node is starting: waiting for ${state.waiting?.reason}.` };
+}
+
+/** The keys with this prefix have left `default`, by this node's catalog or by its replica's log. */
+function handedOver(
+  { table, running }: Readonly<NodeState>,
+  group: GroupId,
+  prefix: string,
+): WatchRefusal | null {
+  const name = prefix.slice(0, Math.max(0, prefix.indexOf(":")));
+  if (name === "" || name === DEFAULT_KEYSPACE || table.group(group)?.keyspace !== DEFAULT_KEYSPACE)
+    return null;
+  if (table.keyspace(name) !== undefined)
+    return {
+      error: "contradiction",
+      detail: `These keys belong to the keyspace "${name}": watch them there.`,
+    };
+  const state = shardStateOf(running?.replicas.get(group))?.prefixes?.states.get(name);
+  return state === undefined || state === "frozen"
+    ? null
+    : { error: "no-leader", detail: `This node has yet to learn what has become of the prefix "${name}:".` };
+}
+
+/** Null unless a working replica here has state and keeps up. The watch then polls another node. */
+function historyOf(state: Readonly<NodeState>, group: GroupId): History | null {
+  if (state.table.isExternal(group)) return state.running?.external.history(group) ?? null;
+  const replica = state.running?.replicas.get(group);
+  if (replica?.kind !== "ordered" || replica.failure !== null || replica.appliedIndex === 0) return null;
+  return replica.getsChanges ? (shardStateOf(replica)?.history ?? null) : null;
+}

@@ -1,0 +1,25 @@
+/** The state that changes as a node starts, heals and stops. `lifecycle/` writes it; all others only read. */
+import type { Identity } from "../cluster/identity.ts";
+import type { RoutingTable } from "../catalog/routing-table.ts";
+import type { Running } from "../running/running.ts";
+
+export interface NodeState {
+  identity: Identity;
+  /** Null: the node does not serve from its directory. */
+  running: Running | null;
+  /** The routing table of the newest locally known catalog. */
+  table: RoutingTable;
+  /** The catalog holds everything from before the start of this process. */
+  catalogCurrent: boolean;
+  /** Why the node is not ready yet, and since when. */
+  waiting: { readonly reason: string; readonly since: number } | null;
+  closing: boolean;
+  /** A description of the storage's fault; null if none is known. */
+  storageProblem: string | null;
+  /** Local data is damaged, and the other nodes are being asked whether they can do without it. */
+  isDamaged: boolean;
+  /** If local data is damaged and no other node has it: the reason and the remedy. */
+  unrecoverable: string | null;
+  /** The directory cannot be opened, or written to, before the volume has room. */
+  needsRoom: boolean;
+}
