@@ -87,7 +87,7 @@ ${table(["", ...SHARES.map((share) => percent(share, 0))], rows)}
 - **Without writes** the tail alone answers as much as one processor can, however long the chain is; all members together answer that many times over, as published.
 - **Reads of what is being written** ask the tail whenever a write is unfinished. Questions are small, and reads that come while one is under way share the next, so even with many writes the
   chain answers more than its tail alone would. But a question waits behind what the tail has to do, and it has as many readers of its own.
-- **Reads of other keys** ask nobody (\`src/node/replication/log/unfinished.ts\`). They lose only the time that all members spend on writes; with many writes the head, which also orders them, is the limit.
+- **Reads of other keys** ask nobody (\`src/node/replication/log/unapplied-writes.ts\`). They lose only the time that all members spend on writes; with many writes the head, which also orders them, is the limit.
 
 Each read, and each write at each member, takes 0.05 ms of a processor, and any other message 0.01 ms; a message is on its way for 0.1 ms, and a sync takes as long. 256 clients for each member always have a
 request under way, a write with the given probability. Measured are ${DURATION_MS / 1000} virtual seconds.

@@ -29,8 +29,8 @@ import {
   VERDICT,
   type Verdict,
 } from "../../data/engine/transaction-steps.ts";
-import { type GroupOf, type Hand, keysOf, Rounds, spansShards } from "./rounds.ts";
-import { finishAt, insist, type Shards, type StepCallback } from "./shards.ts";
+import { type GroupOf, type Assignment, keysOf, Rounds, spansShards } from "./rounds.ts";
+import { finishAt, retryStep, type Shards, type StepCallback } from "./shards.ts";
 
 export interface Commit {
   readonly transaction: Transaction;
@@ -44,7 +44,7 @@ export interface Commit {
   readonly shards?: Shards | undefined;
 }
 
-export interface Tactics {
+export interface Strategy {
   /** Prepares one shard after the other, and waits at each for its keys. */
   readonly inOrder: boolean;
   readonly patience: Millis;
@@ -93,7 +93,7 @@ export class Attempt {
   /** The groups that were asked to prepare. */
   readonly #participants: GroupId[] = [];
   /** The decider's calls, where it does them as it decides, and prepares nothing. */
-  #own: Hand | null = null;
+  #own: Assignment | null = null;
   #extensions = 0;
 
   constructor(shards: Shards, id: AttemptId, commit: Commit, end: (ending: Ending) => void) {
@@ -109,9 +109,9 @@ export class Attempt {
     for (const watched of transaction.watched) this.#parts.get(groupOf(watched.key))!.watched.push(watched);
   }
 
-  start({ inOrder, patience }: Tactics): void {
+  start({ inOrder, patience }: Strategy): void {
     const { transaction, groups, groupOf, decider } = this.#commit;
-    const hands = this.#rounds.deal();
+    const assignments = this.#rounds.assign();
     for (const call of this.#rounds.left) {
       for (const key of keysOf(call)) {
         const { later } = this.#parts.get(groupOf(key))!;
@@ -120,7 +120,7 @@ export class Attempt {
     }
     const isSimple = !transaction.calls.some((call) => spansShards(call, groupOf));
     if (isSimple && (!inOrder || decider === groups.at(-1)))
-      this.#own = hands.get(decider) ?? { calls: [], places: [], replies: [] };
+      this.#own = assignments.get(decider) ?? { calls: [], places: [], replies: [] };
     const asked = groups.filter((group) => this.#own === null || group !== decider);
     const waits = inOrder || asked.length === 1;
     const prepare = (group: GroupId): Step => {
@@ -136,16 +136,16 @@ export class Attempt {
     };
     const from = (next: number): void => {
       if (next === asked.length) this.#goOn();
-      else this.#round([asked[next]!], hands, prepare, () => from(next + 1));
+      else this.#round([asked[next]!], assignments, prepare, () => from(next + 1));
     };
     if (inOrder) from(0);
-    else this.#round(asked, hands, prepare, () => this.#goOn());
+    else this.#round(asked, assignments, prepare, () => this.#goOn());
   }
 
   /** Sends to all at once. Ends the attempt as soon as one does not agree. */
   #round(
     groups: readonly GroupId[],
-    hands: ReadonlyMap<GroupId, Hand>,
+    assignments: ReadonlyMap<GroupId, Assignment>,
     stepFor: (group: GroupId) => Step,
     agreed: () => void,
   ): void {
@@ -154,8 +154,8 @@ export class Attempt {
     if (open === 0) agreed();
     for (const group of groups) {
       if (isOver) return;
-      const hand = hands.get(group);
-      this.#send(group, stepFor(group), hand?.calls ?? [], (answer) => {
+      const assignment = assignments.get(group);
+      this.#send(group, stepFor(group), assignment?.calls ?? [], (answer) => {
         if (isOver) return;
         if (answer instanceof Failure || answer[0] !== VERDICT.done) {
           isOver = true;
@@ -163,7 +163,7 @@ export class Attempt {
           else this.#giveUp(answer);
           return;
         }
-        if (hand !== undefined) hand.replies = answer[1] as readonly Reply[];
+        if (assignment !== undefined) assignment.replies = answer[1] as readonly Reply[];
         if (--open === 0) agreed();
       });
     }
@@ -193,11 +193,11 @@ export class Attempt {
     else if (this.#rounds.left.length === 0) this.#decide();
     else if (++this.#extensions > MAX_ROUNDS) this.#refuse(TOO_MANY_ROUNDS);
     else {
-      const hands = this.#rounds.deal();
+      const assignments = this.#rounds.assign();
       const extend = { type: "extend", id: this.#id } as const;
       this.#round(
-        [...hands.keys()],
-        hands,
+        [...assignments.keys()],
+        assignments,
         () => extend,
         () => this.#goOn(),
       );
@@ -221,7 +221,7 @@ export class Attempt {
         else if (outcome[0] === VERDICT.forgotten) this.#onDecided([VERDICT.answered, answer], null);
         else this.#onDecided(outcome, index);
       };
-      insist(this.#shards, decider, { type: "inquire", id }, inquired, deadline);
+      retryStep(this.#shards, decider, { type: "inquire", id }, inquired, deadline);
     });
   }
 
@@ -252,7 +252,7 @@ export class Attempt {
     const { decider, deadline } = this.#commit;
     const done: StepCallback = (answer, seen) =>
       this.#answer(answer instanceof Failure ? answer : answer[1], seen);
-    insist(this.#shards, decider, { type: "refuse", receipt }, done, deadline);
+    retryStep(this.#shards, decider, { type: "refuse", receipt }, done, deadline);
   }
 
   #receipt(whole: Reply, places: readonly number[]): Receipt | null {

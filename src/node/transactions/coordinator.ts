@@ -2,8 +2,8 @@
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import { type AttemptId, attemptId } from "../../data/engine/transaction-steps.ts";
 import type { ReplyCallback } from "../api.ts";
-import { Attempt, type Commit, type Tactics } from "./attempt.ts";
-import { finishAt, insist, type Shards } from "./shards.ts";
+import { Attempt, type Commit, type Strategy } from "./attempt.ts";
+import { finishAt, retryStep, type Shards } from "./shards.ts";
 
 /**
  * How long participants wait for a coordinator that seems to be up; doubled after an attempt that took
@@ -34,7 +34,7 @@ export class Coordinator {
     this.#attempt(commit, { inOrder: false, patience: COORDINATOR_TIMEOUT_MS }, done);
   }
 
-  #attempt(commit: Commit, tactics: Tactics, done: ReplyCallback): void {
+  #attempt(commit: Commit, strategy: Strategy, done: ReplyCallback): void {
     const shards = commit.shards ?? this.#shards;
     const { clock } = shards;
     // The clock only keeps the stamps of different nodes close: any number above the decider's floor will do.
@@ -54,19 +54,19 @@ export class Coordinator {
       }
       this.#stamp = Math.max(this.#stamp, ending.floor);
       const { code } = ending.why;
-      const mayPass = code === "no-leader" || (code === "contended" && !tactics.inOrder);
+      const mayPass = code === "no-leader" || (code === "contended" && !strategy.inOrder);
       if (!mayPass || shards.isClosing() || clock.now() + RETRY_MS >= commit.deadline) {
         this.counters.failed++;
         done(ending.why, null);
         return;
       }
       this.counters.repeated++;
-      const wasSlow = clock.now() - began > tactics.patience;
-      const patience = Math.min(MAX_COORDINATOR_TIMEOUT_MS, tactics.patience * (wasSlow ? 2 : 1));
+      const wasSlow = clock.now() - began > strategy.patience;
+      const patience = Math.min(MAX_COORDINATOR_TIMEOUT_MS, strategy.patience * (wasSlow ? 2 : 1));
       const again = (): void => this.#attempt(commit, { inOrder: true, patience }, done);
       if (code === "contended") again();
       else clock.setTimer(RETRY_MS, again);
-    }).start(tactics);
+    }).start(strategy);
   }
 
   #forget(decider: GroupId, id: AttemptId): void {
@@ -76,7 +76,7 @@ export class Coordinator {
     this.#shards.clock.setTimer(FORGET_MS, () => {
       this.#finished.delete(decider);
       // If the decider misses this, its recovery finds out.
-      insist(this.#shards, decider, { type: "forget", ids, orphaned: false }, () => undefined);
+      retryStep(this.#shards, decider, { type: "forget", ids, orphaned: false }, () => undefined);
     });
   }
 }

@@ -7,7 +7,7 @@ import type { Millis } from "../../core/machine.ts";
 import { Failure } from "../../core/reply.ts";
 import { type AttemptId, coordinatorOf, VERDICT } from "../../data/engine/transaction-steps.ts";
 import { COORDINATOR_TIMEOUT_MS } from "./coordinator.ts";
-import { finishAt, insist, type Shards } from "./shards.ts";
+import { finishAt, retryStep, type Shards } from "./shards.ts";
 import type { NodeContext } from "../context.ts";
 import { shardStateOf } from "../shard-applier.ts";
 
@@ -83,7 +83,7 @@ export class Recovery {
       finish(false);
       return;
     }
-    insist(this.#shards, decider, { type: "inquire", id }, (outcome) => {
+    retryStep(this.#shards, decider, { type: "inquire", id }, (outcome) => {
       if (outcome instanceof Failure) done();
       else finish(outcome[0] === VERDICT.done);
     });
@@ -91,7 +91,7 @@ export class Recovery {
 
   #complete(group: GroupId, id: AttemptId, participants: readonly GroupId[], done: () => void): void {
     finishAt(this.#shards, participants, id, true, (everywhere) => {
-      if (everywhere) insist(this.#shards, group, { type: "forget", ids: [id], orphaned: true }, done);
+      if (everywhere) retryStep(this.#shards, group, { type: "forget", ids: [id], orphaned: true }, done);
       else done();
     });
   }

@@ -29,7 +29,7 @@ const partOf = ({ spec }: CommandCall, [name, key, ...rest]: Words): Words => [
 ];
 
 /** One shard's calls in a round; `replies` is filled in later. */
-export interface Hand {
+export interface Assignment {
   readonly calls: CommandCall[];
   /** For each call, which of the transaction's commands it belongs to. */
   readonly places: number[];
@@ -64,20 +64,20 @@ export class Rounds {
     });
   }
 
-  /** Commands that are not dealt out completely. */
+  /** Commands that are not assigned to shards completely. */
   get left(): readonly CommandCall[] {
     return this.#pending.map(({ call }) => call);
   }
 
-  deal(): Map<GroupId, Hand> {
-    const hands = new Map<GroupId, Hand>();
+  assign(): Map<GroupId, Assignment> {
+    const assignments = new Map<GroupId, Assignment>();
     const give = (call: CommandCall, place: number): (() => Reply) => {
       const group = this.#groupOf(keysOf(call)[0]!);
-      const hand = hands.get(group) ?? { calls: [], places: [], replies: [] };
-      hands.set(group, hand);
-      hand.places.push(place);
-      const at = hand.calls.push(call) - 1;
-      return () => hand.replies[at] ?? null;
+      const assignment = assignments.get(group) ?? { calls: [], places: [], replies: [] };
+      assignments.set(group, assignment);
+      assignment.places.push(place);
+      const at = assignment.calls.push(call) - 1;
+      return () => assignment.replies[at] ?? null;
     };
     const unsettled = new Set<string>();
     this.#pending = this.#pending.filter((pending) => {
@@ -109,7 +109,7 @@ export class Rounds {
       for (const key of keysOf(call)) unsettled.add(binaryString(key));
       return true;
     });
-    return hands;
+    return assignments;
   }
 
   #conclude(place: number, acts: Acts, replies: readonly Reply[]): Failure | undefined {

@@ -10,7 +10,7 @@ import { preparedOf, type PreparedPart } from "../../data/shard/transactions/in-
 import { type AttemptId, VERDICT } from "../../data/engine/transaction-steps.ts";
 import type { AdminResult } from "../../api/admin.ts";
 import type { KvorumNode } from "../api.ts";
-import { finishAt, insist, type Shards } from "./shards.ts";
+import { finishAt, retryStep, type Shards } from "./shards.ts";
 
 type Host = Pick<KvorumNode, "executeOn"> & { readonly shards: Shards };
 
@@ -36,7 +36,7 @@ export function settle(host: Host, group: GroupId, id: string, done: (result: Ad
 
   whilePrepared((part) => {
     if (shards.isGone(part.decider)) return finish(part.id, false);
-    return insist(shards, part.decider, { type: "inquire", id: part.id }, (outcome) => {
+    return retryStep(shards, part.decider, { type: "inquire", id: part.id }, (outcome) => {
       if (outcome instanceof Failure)
         fail(
           "timeout",

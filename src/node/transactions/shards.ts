@@ -22,15 +22,15 @@ export interface Shards {
 
 const RETRY_MS = 20;
 /** How long a step that no client waits for is retried before it is left to recovery. */
-const INSIST_MS = 5000;
+const RETRY_STEP_MS = 5000;
 
 /** Retries an idempotent step. If it gives up, the reply is the last failure. */
-export function insist(
+export function retryStep(
   shards: Shards,
   group: GroupId,
   step: Step,
   done: StepCallback,
-  deadline: Millis = shards.clock.now() + INSIST_MS,
+  deadline: Millis = shards.clock.now() + RETRY_STEP_MS,
 ): void {
   const { clock } = shards;
   shards.send(
@@ -40,7 +40,7 @@ export function insist(
     undefined,
     (answer, seen) => {
       if (answer instanceof Failure && !shards.isClosing() && clock.now() + RETRY_MS < deadline)
-        clock.setTimer(RETRY_MS, () => insist(shards, group, step, done, deadline));
+        clock.setTimer(RETRY_MS, () => retryStep(shards, group, step, done, deadline));
       else done(answer, seen);
     },
   );
@@ -59,7 +59,7 @@ export function finishAt(
   let everywhere = true;
   if (open === 0) done?.(true);
   for (const group of groups) {
-    insist(shards, group, { type: "finish", id, commit }, (answer) => {
+    retryStep(shards, group, { type: "finish", id, commit }, (answer) => {
       if (answer instanceof Failure) everywhere = false;
       if (--open === 0) done?.(everywhere);
     });

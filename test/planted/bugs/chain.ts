@@ -47,7 +47,7 @@ export const CHAIN_BUGS: readonly PlantedBug[] = [
   {
     name: "unfinished-write-overlooked",
     breaks: "A member reads a key from its state though an unfinished write changes it.",
-    file: "unfinished.ts",
+    file: "unapplied-writes.ts",
     find: `(this.#changes.get(key) ?? 0) <= applied`,
     replace: `(this.#changes.get(key) ?? 0) >= 0`,
     scenarios: ["chains"],

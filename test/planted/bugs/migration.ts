@@ -30,7 +30,7 @@ export const MIGRATION_BUGS: readonly PlantedBug[] = [
   {
     name: "era-not-logged",
     breaks: "E5: after a restart a replica takes its log for one of the era before.",
-    file: "outlet.ts",
+    file: "machine-io.ts",
     find: `if (era > 0) encoded.unshift(encodeEra(era));`,
     replace: ``,
     scenarios: ["migrating"],

@@ -22,7 +22,7 @@ export const SCRIPT_BUGS: readonly PlantedBug[] = [
     name: "undeclared-keys-are-clean",
     breaks:
       "A replica of a chain answers a read although an unfinished script writes the key without declaring it.",
-    file: "unfinished.ts",
+    file: "unapplied-writes.ts",
     find: `if (call.spec.task !== undefined) this.#anything = index;`,
     replace: ``,
     scenarios: ["scripts-in-a-chain"],

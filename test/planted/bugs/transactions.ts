@@ -63,7 +63,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     breaks: "T4: a decision is forgotten before all participants have finished.",
     file: "coordinator.ts",
     find: `if (ending.type === "committed") {`,
-    replace: `if (ending.type === "committed") { insist(shards, commit.decider, { type: "forget", ids: [id], orphaned: false }, () => undefined);`,
+    replace: `if (ending.type === "committed") { retryStep(shards, commit.decider, { type: "forget", ids: [id], orphaned: false }, () => undefined);`,
     scenarios: ["bank-with-losses"],
   },
   {

@@ -24,7 +24,7 @@ import { changesCommand } from "../../../data/shard/changes.ts";
 import { epochOf } from "../../../protocols/relay/terms.ts";
 import type { ShardRecords } from "../../../io/storage/state/records.ts";
 import type { Applier } from "../hosting/applier.ts";
-import { Outlet } from "../hosting/outlet.ts";
+import { MachineIo } from "../hosting/machine-io.ts";
 import { Stepper } from "../hosting/stepper.ts";
 import type { ReplicaDescription } from "../../../core/replica-description.ts";
 import { type Place, HostedReplica } from "../hosted.ts";
@@ -42,7 +42,7 @@ import { Reads } from "./reads.ts";
 import { ReplicaTimers } from "./replica-timers.ts";
 import { Runs } from "./runs.ts";
 import { SnapshotTransfers } from "./snapshot-transfers.ts";
-import { Unfinished } from "./unfinished.ts";
+import { UnappliedWrites } from "./unapplied-writes.ts";
 import { Writes } from "./writes.ts";
 
 export type AdminOutcome = { readonly ok: true } | { readonly ok: false; readonly error: ErrorCode };
@@ -60,7 +60,7 @@ export class OrderedReplica extends HostedReplica {
   /** The end of the log that an earlier process left. */
   readonly #recoveredUpTo: LogIndex;
 
-  readonly #outlet: Outlet;
+  readonly #io: MachineIo;
   readonly #stepper: Stepper<Input<OrderedVocabulary>, Effect<OrderedVocabulary>>;
   readonly #timers: ReplicaTimers;
 
@@ -94,7 +94,7 @@ export class OrderedReplica extends HostedReplica {
     // Where all logs are complete, each replica decides the reads that come in there.
     this.demand = new Demand(!protocol.logsAreComplete);
     this.applier = applier;
-    this.#outlet = new Outlet(group, host, protocol.codec, (upTo) => this.#onPersisted(upTo));
+    this.#io = new MachineIo(group, host, protocol.codec, (upTo) => this.#onPersisted(upTo));
     this.#stepper = new Stepper(
       this,
       machine,
@@ -109,8 +109,8 @@ export class OrderedReplica extends HostedReplica {
       this.#snapshots.storeWhatWaited();
       this.#writes.onApplied(entry, replies);
     });
-    const unfinished = protocol.logsAreComplete ? new Unfinished(machine) : null;
-    this.#reads = new Reads(this, this.#queue, runs, this.#gate, unfinished, () =>
+    const unapplied = protocol.logsAreComplete ? new UnappliedWrites(machine) : null;
+    this.#reads = new Reads(this, this.#queue, runs, this.#gate, unapplied, () =>
       this.#snapshots.storeWhatWaited(),
     );
     this.#snapshots = new SnapshotTransfers(this, snapshots, {
@@ -265,7 +265,7 @@ export class OrderedReplica extends HostedReplica {
   }
 
   onMessage(from: NodeId, bytes: Uint8Array): void {
-    const message = this.#outlet.read(from, bytes);
+    const message = this.#io.read(from, bytes);
     if (message === null) return;
     if (this.#protocol.asksToRead(message)) this.demand.question(from);
     this.step({ type: "message", from, message });
@@ -385,7 +385,7 @@ export class OrderedReplica extends HostedReplica {
   /** Rewrites the group's whole durable state, so that older log segments can be freed. */
   writeCheckpoint(): void {
     if (this.isStopped) return;
-    this.#outlet.checkpoint(this.machine.checkpoint());
+    this.#io.checkpoint(this.machine.checkpoint());
   }
 
   // Migration (src/node/migration/SPEC.md)
@@ -426,7 +426,7 @@ export class OrderedReplica extends HostedReplica {
   step(input: Input<OrderedVocabulary>): void {
     if (this.isStopped) return;
     this.#stepper.step(input);
-    this.#outlet.forget();
+    this.#io.forget();
     this.#pump();
   }
 
@@ -435,7 +435,7 @@ export class OrderedReplica extends HostedReplica {
     if (this.isStopped) return;
     switch (effect.type) {
       case "persist":
-        this.#outlet.persist(effect.id, effect.records);
+        this.#io.persist(effect.id, effect.records);
         this.schedule();
         break;
       case "send":
@@ -508,7 +508,7 @@ export class OrderedReplica extends HostedReplica {
 
   #send(to: NodeId, message: unknown): void {
     if (this.host.versionOf(to) < this.#protocol.sinceVersion(message)) return;
-    this.#outlet.send(to, message);
+    this.#io.send(to, message);
   }
 
   #onPersisted(upTo: WriteId): void {

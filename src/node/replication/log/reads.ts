@@ -13,7 +13,7 @@ import type { Request } from "../request.ts";
 import type { ApplyQueue } from "./apply-queue.ts";
 import type { LeaseGate } from "./lease-gate.ts";
 import type { Runs } from "./runs.ts";
-import type { Unfinished } from "./unfinished.ts";
+import type { UnappliedWrites } from "./unapplied-writes.ts";
 import { heldSentence, type Blocker } from "../../../data/engine/holds.ts";
 import type { AttemptId } from "../../../data/engine/transaction-steps.ts";
 import { hasWaitedEnough } from "./admission.ts";
@@ -76,7 +76,7 @@ export class Reads {
   readonly #runs: Runs;
   readonly #gate: LeaseGate;
   /** Null where only the leader knows what was acknowledged. */
-  readonly #unfinished: Unfinished | null;
+  readonly #unapplied: UnappliedWrites | null;
   readonly #onIdle: () => void;
   #batch: Request[] = [];
   /** Reads that outlasted the lease under which they ran. They run again after a read-index round. */
@@ -97,7 +97,7 @@ export class Reads {
     queue: ApplyQueue,
     runs: Runs,
     gate: LeaseGate,
-    unfinished: Unfinished | null,
+    unapplied: UnappliedWrites | null,
     onIdle: () => void,
   ) {
     this.#replica = replica;
@@ -106,7 +106,7 @@ export class Reads {
     this.#applier = replica.applier;
     this.#runs = runs;
     this.#gate = gate;
-    this.#unfinished = unfinished;
+    this.#unapplied = unapplied;
     this.#onIdle = onIdle;
   }
 
@@ -168,12 +168,12 @@ export class Reads {
   /** Returns the reads for which the machine has to find out what is committed. */
   #askForClean(reads: readonly Request[]): readonly Request[] {
     const applied = this.#queue.appliedIndex;
-    const unfinished = this.#unfinished;
-    if (unfinished === null || this.#replica.machine.lastIndex === applied) return reads;
-    unfinished.update(applied);
+    const unapplied = this.#unapplied;
+    if (unapplied === null || this.#replica.machine.lastIndex === applied) return reads;
+    unapplied.update(applied);
     const clean: Request[] = [];
     const others: Request[] = [];
-    for (const read of reads) (unfinished.leaves(read.operation, applied) ? clean : others).push(read);
+    for (const read of reads) (unapplied.isUnaffected(read.operation, applied) ? clean : others).push(read);
     if (clean.length > 0) this.#ask(clean, true, this.#replica.machine.lastIndex);
     return others;
   }
@@ -333,7 +333,7 @@ export class Reads {
   /** Other replicas may have applied the unfinished entries, and so have reached their time. */
   #now(clean: boolean): Millis {
     const now = this.#clock.wall();
-    return clean ? Math.max(now, this.#unfinished!.time) : now;
+    return clean ? Math.max(now, this.#unapplied!.time) : now;
   }
 
   /**

@@ -5,7 +5,7 @@
 import type { Clock, TimerHandle } from "../../../core/world.ts";
 import { internalCall } from "../../../data/shard/internal-call.ts";
 import type { MergingShard } from "../../../data/merging/index.ts";
-import type { Turns } from "./turns.ts";
+import type { StateAccess } from "./state-access.ts";
 
 /** Timers are not set further ahead than this (a Node timer holds 2^31 ms). */
 const MAX_DELAY_MS = 3_600_000;
@@ -13,7 +13,7 @@ const MAX_DELAY_MS = 3_600_000;
 export class Expiry {
   readonly #clock: Clock;
   readonly #state: MergingShard;
-  readonly #turns: Turns;
+  readonly #access: StateAccess;
   readonly #free: (done: () => void) => void;
   #due = Number.POSITIVE_INFINITY;
   #timer: TimerHandle | null = null;
@@ -21,10 +21,10 @@ export class Expiry {
   #stopped = false;
 
   /** `free` writes the command that removes what is due. */
-  constructor(clock: Clock, state: MergingShard, turns: Turns, free: (done: () => void) => void) {
+  constructor(clock: Clock, state: MergingShard, access: StateAccess, free: (done: () => void) => void) {
     this.#clock = clock;
     this.#state = state;
-    this.#turns = turns;
+    this.#access = access;
     this.#free = free;
   }
 
@@ -47,8 +47,8 @@ export class Expiry {
   }
 
   find(): void {
-    this.#turns.look(null, () =>
-      this.#turns.see(
+    this.#access.queueRead(null, () =>
+      this.#access.runRead(
         this.#state.read(internalCall(".next-expiry"), Math.floor(this.#clock.wall()), false),
         ({ reply }) => {
           if (typeof reply === "number" && reply >= 0) this.note(reply);

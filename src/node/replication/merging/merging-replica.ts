@@ -26,7 +26,7 @@ import { decodeBatch } from "../../../data/shard/batch-codec.ts";
 import type { MergeRun, MergingShard } from "../../../data/merging/index.ts";
 import type { ShardRecords } from "../../../io/storage/state/records.ts";
 import { MachineTimers } from "../hosting/machine-timers.ts";
-import { Outlet } from "../hosting/outlet.ts";
+import { MachineIo } from "../hosting/machine-io.ts";
 import type { ReplicaDescription } from "../../../core/replica-description.ts";
 import { type Place, HostedReplica } from "../hosted.ts";
 import type { ReplicaHost } from "../replica.ts";
@@ -35,7 +35,7 @@ import { Stepper } from "../hosting/stepper.ts";
 import type { QuarantineGuard } from "../hosting/quarantine-guard.ts";
 import { Expiry } from "./expiry.ts";
 import { Reads } from "./reads.ts";
-import { Turns } from "./turns.ts";
+import { StateAccess } from "./state-access.ts";
 import { Writes } from "./writes.ts";
 
 /** Messages that a stand-in buffers while it opens its state. */
@@ -78,9 +78,9 @@ export class MergingReplica extends HostedReplica {
   readonly #opensComplete: boolean;
   readonly #stepper: Stepper<Input, Effect>;
   readonly #timers: MachineTimers<string>;
-  readonly #outlet: Outlet;
+  readonly #io: MachineIo;
   readonly #quarantineGuard: QuarantineGuard;
-  readonly #turns: Turns;
+  readonly #access: StateAccess;
   readonly #writes: Writes;
   readonly #reads: Reads;
   readonly #expiry: Expiry;
@@ -111,19 +111,19 @@ export class MergingReplica extends HostedReplica {
     this.#quorums = quorums;
     this.#opensComplete = opensComplete;
     this.#appliedIndex = records.appliedIndex;
-    this.#outlet = new Outlet(group, host, protocol.codec, (upTo) => this.#onPersisted(upTo));
+    this.#io = new MachineIo(group, host, protocol.codec, (upTo) => this.#onPersisted(upTo));
     this.#stepper = new Stepper(this, protocol.machine, (effect) => this.#run(effect));
     this.#timers = new MachineTimers(host.clock, host.random, host.pulses, (timer) =>
       this.#step({ type: "timer", timer }),
     );
-    this.#turns = new Turns(this, {
+    this.#access = new StateAccess(this, {
       admits: (entry) => this.#admits(entry),
       apply: (entry) => this.#apply(entry),
     });
     this.#reads = new Reads({
       clock: host.clock,
       state,
-      turns: this.#turns,
+      access: this.#access,
       quarantineGuard: this.#quarantineGuard,
       r: quorums.r,
       appliedIndex: () => this.#appliedIndex,
@@ -136,7 +136,7 @@ export class MergingReplica extends HostedReplica {
       propose: (id, command, w) => this.#step({ type: "propose", id, command, w }),
       seenBy: (request) => this.#reads.seenBy(request),
     });
-    this.#expiry = new Expiry(host.clock, state, this.#turns, (done) => host.expire(this, done));
+    this.#expiry = new Expiry(host.clock, state, this.#access, (done) => host.expire(this, done));
   }
 
   // Interface to the node
@@ -250,7 +250,7 @@ export class MergingReplica extends HostedReplica {
         this.#early.push({ from, bytes: Uint8Array.from(bytes) });
       return;
     }
-    const message = this.#outlet.read(from, bytes);
+    const message = this.#io.read(from, bytes);
     if (message === null) return;
     this.#step({ type: "message", from, message });
   }
@@ -281,10 +281,10 @@ export class MergingReplica extends HostedReplica {
   }
 
   flushTurn(): void {
-    this.#outlet.forget();
+    this.#io.forget();
     if (!this.isRunning) return;
     this.#writes.endTurn();
-    this.#turns.pump();
+    this.#access.pump();
   }
 
   /** The state is durable up to `index`: the log before it may go. */
@@ -295,7 +295,7 @@ export class MergingReplica extends HostedReplica {
   /** Rewrites the replica's whole durable state, so that older log segments can be freed. */
   writeCheckpoint(): void {
     if (this.isStopped) return;
-    this.#outlet.checkpoint(this.machine.checkpoint());
+    this.#io.checkpoint(this.machine.checkpoint());
   }
 
   /** Drops the bookkeeping of requests that their deadline has already settled. */
@@ -314,23 +314,23 @@ export class MergingReplica extends HostedReplica {
       this.#wasReady = true;
       this.host.onReady(this);
     }
-    this.#turns.pump();
+    this.#access.pump();
   }
 
   #run(effect: Effect): void {
     switch (effect.type) {
       case "persist":
-        this.#outlet.persist(effect.id, effect.records);
+        this.#io.persist(effect.id, effect.records);
         this.schedule();
         break;
       case "send":
-        this.#outlet.send(effect.to, effect.message);
+        this.#io.send(effect.to, effect.message);
         break;
       case "apply":
-        this.#turns.add(effect.entries);
+        this.#access.add(effect.entries);
         break;
       case "query":
-        this.#turns.look(null, () => this.#answer(effect.id, effect.query));
+        this.#access.queueRead(null, () => this.#answer(effect.id, effect.query));
         break;
       case "read-ready":
         for (const id of effect.ids) this.#reads.onReady(id, effect.index, effect.merged);
@@ -380,7 +380,7 @@ export class MergingReplica extends HostedReplica {
           decodeBatch(entry.command, proposal?.operations ?? null),
           this.state,
         );
-        this.#turns.resume(run, ({ replies, delta }) => {
+        this.#access.runEntry(run, ({ replies, delta }) => {
           if (proposal !== undefined) {
             proposal.replies = replies;
             proposal.operations = null;
@@ -390,7 +390,7 @@ export class MergingReplica extends HostedReplica {
         break;
       }
       case "merge":
-        this.#turns.resume(this.#mergeOf(entry.delta), ({ taken }) =>
+        this.#access.runEntry(this.#mergeOf(entry.delta), ({ taken }) =>
           this.#applied(entry.index, null, taken),
         );
         break;
@@ -425,14 +425,14 @@ export class MergingReplica extends HostedReplica {
   }
 
   #answer(id: QueryId, query: StateQuery): void {
-    this.#turns.see(this.state.query(query), ({ answer }) => this.#step({ type: "answer", id, answer }));
+    this.#access.runRead(this.state.query(query), ({ answer }) => this.#step({ type: "answer", id, answer }));
   }
 
   protected stop(error: ErrorCode): void {
     this.#expiry.stop();
     this.#timers.cancelAll();
     this.#stepper.stop();
-    const requests = [...this.#writes.abandon(), ...this.#reads.abandon(), ...this.#turns.abandon()];
+    const requests = [...this.#writes.abandon(), ...this.#reads.abandon(), ...this.#access.abandon()];
     // A proposal may already be durable, here or elsewhere, so its outcome is unknown, whatever stopped this
     // replica.
     for (const request of requests) request.fail(request.exposed ? "unknown" : error);

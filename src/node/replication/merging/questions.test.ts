@@ -85,7 +85,7 @@ test("reads of different states do not share a digest", () => {
   const see = vi.fn();
   const parts = {
     state: { describe: (trace: Trace) => trace.points },
-    turns: { look: vi.fn(), see },
+    access: { queueRead: vi.fn(), see },
     appliedIndex: () => index,
     mayShare: () => true,
     newRequest: () => index,

@@ -16,11 +16,11 @@ import type { Reply } from "../../../core/reply.ts";
 import type { Seen } from "../../../core/seen.ts";
 import { type MergingShard, type Reading, Trace } from "../../../data/merging/index.ts";
 import type { Request } from "../request.ts";
-import type { Turns } from "./turns.ts";
+import type { StateAccess } from "./state-access.ts";
 
 export interface QuestionParts {
   readonly state: MergingShard;
-  readonly turns: Turns;
+  readonly access: StateAccess;
   appliedIndex(): LogIndex;
   /** The other holders refuse an answer that is too long for a frame, instead of failing on it. */
   mayShare(): boolean;
@@ -73,7 +73,7 @@ export class Questions {
     this.#readAgain = readAgain;
   }
 
-  /** Must be called within the look (turns.ts) in which the read ran. */
+  /** Must be called while the state is as the read saw it. */
   add(read: QuorumRead, r: number, trace: Trace, alone: boolean): void {
     const isShort = trace.scopes.length === 0 && trace.points.length <= MAX_ITEMS && trace.bytes <= MAX_BYTES;
     if (alone || !isShort || (this.#gathering === null && !this.#parts.mayShare())) {
@@ -143,8 +143,8 @@ export class Questions {
 
   #gather(r: number): Gathering {
     const parts = this.#parts;
-    // After the looks that wait now.
-    parts.turns.look(null, () => this.#askGathered());
+    // Ask after the reads that are queued now, so that they can join the question.
+    parts.access.queueRead(null, () => this.#askGathered());
     return { r, index: parts.appliedIndex(), trace: new Trace(), reads: [] };
   }
 
@@ -169,7 +169,7 @@ export class Questions {
     const parts = this.#parts;
     const id = parts.newRequest();
     this.#asked.set(id, reads);
-    parts.turns.see(parts.state.describe(trace), ({ what, digest, bytes }) => {
+    parts.access.runRead(parts.state.describe(trace), ({ what, digest, bytes }) => {
       if (bytes > MAX_KEPT_BYTES) for (const read of reads) read.reply = undefined;
       parts.ask(id, r, what, digest);
     });

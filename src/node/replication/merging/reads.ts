@@ -13,7 +13,7 @@ import { isSameReading, type MergingShard, type ReadRun } from "../../../data/me
 import type { QuarantineGuard } from "../hosting/quarantine-guard.ts";
 import type { Request } from "../request.ts";
 import { type QuestionParts, Questions, type QuorumRead } from "./questions.ts";
-import type { Turns } from "./turns.ts";
+import type { StateAccess } from "./state-access.ts";
 
 interface Parts extends QuestionParts {
   readonly clock: Clock;
@@ -33,7 +33,7 @@ export class Reads {
   readonly #parts: Parts;
   readonly #clock: Clock;
   readonly #state: MergingShard;
-  readonly #turns: Turns;
+  readonly #access: StateAccess;
   readonly #questions: Questions;
   /** Reads of sessions that have seen more than there is here. */
   #behind: { readonly request: Request; readonly since: Millis }[] = [];
@@ -42,20 +42,20 @@ export class Reads {
     this.#parts = parts;
     this.#clock = parts.clock;
     this.#state = parts.state;
-    this.#turns = parts.turns;
+    this.#access = parts.access;
     this.#questions = new Questions(parts, (read, anew) =>
-      this.#turns.look(read.request, () => this.#readQuorum(read.request, anew ? null : read, anew)),
+      this.#access.queueRead(read.request, () => this.#readQuorum(read.request, anew ? null : read, anew)),
     );
   }
 
   read(request: Request): void {
-    if (this.#turns.isOverloaded) {
+    if (this.#access.isOverloaded) {
       request.fail("overloaded", "Reads wait for the disk.");
       return;
     }
     const r = request.quorum ?? this.#parts.r;
-    if (r <= 1) this.#turns.look(request, () => this.#readHere(request));
-    else this.#turns.look(request, () => this.#readQuorum(request, null, false));
+    if (r <= 1) this.#access.queueRead(request, () => this.#readHere(request));
+    else this.#access.queueRead(request, () => this.#readQuorum(request, null, false));
   }
 
   onApplied(index: LogIndex): void {
@@ -101,7 +101,7 @@ export class Reads {
   #readHere(request: Request): void {
     if (request.settled || request.operation.kind !== "command" || this.#isBehind(request)) return;
     const run = this.#startRead(request, request.operation, false);
-    this.#turns.see(run, ({ reply }) => request.succeed(reply, this.seenBy(request)));
+    this.#access.runRead(run, ({ reply }) => request.succeed(reply, this.seenBy(request)));
   }
 
   /** If this replica is behind the session, the read waits briefly, then tries another replica. */
@@ -138,7 +138,7 @@ export class Reads {
   #readQuorum(request: Request, before: QuorumRead | null, alone: boolean): void {
     if (request.settled || request.operation.kind !== "command") return;
     if (before === null && this.#isBehind(request)) return;
-    this.#turns.see(this.#startRead(request, request.operation, true), ({ reply, trace }) => {
+    this.#access.runRead(this.#startRead(request, request.operation, true), ({ reply, trace }) => {
       if (request.settled) return;
       invariant(trace !== null, "a traced read without a trace");
       const seen = this.seenBy(request);

@@ -17,7 +17,7 @@ import { Paxos } from "../../../protocols/paxos/paxos.ts";
 import { DEFAULT_PAXOS_OPTIONS } from "../../../protocols/paxos/site.ts";
 import { type Place, HostedReplica } from "../hosted.ts";
 import { MachineTimers } from "../hosting/machine-timers.ts";
-import { Outlet } from "../hosting/outlet.ts";
+import { MachineIo } from "../hosting/machine-io.ts";
 import { Stepper } from "../hosting/stepper.ts";
 import type { Opening } from "../protocols.ts";
 import type { ReplicaHost } from "../replica.ts";
@@ -48,7 +48,7 @@ export class PaxosReplica extends HostedReplica {
   readonly store: SlotStore;
   readonly #stepper: Stepper<Input<Operation>, Effect<Reply>>;
   readonly #timers: MachineTimers<Timer>;
-  readonly #outlet: Outlet;
+  readonly #io: MachineIo;
   readonly #proposals = new Map<RequestId, Waiting<Reply>>();
   readonly #pages = new Map<RequestId, Waiting<Page>>();
   readonly #levellings = new Map<RequestId, (ok: boolean) => void>();
@@ -70,7 +70,7 @@ export class PaxosReplica extends HostedReplica {
       this.store,
       this.#interpreter,
     );
-    this.#outlet = new Outlet(group, host, paxosCodec, (upTo) => this.#onPersisted(upTo));
+    this.#io = new MachineIo(group, host, paxosCodec, (upTo) => this.#onPersisted(upTo));
     this.#stepper = new Stepper(this, this.machine, (effect) => this.#run(effect));
     this.#timers = new MachineTimers(host.clock, host.random, host.pulses, (timer) =>
       this.#step({ type: "timer", timer }),
@@ -150,7 +150,7 @@ export class PaxosReplica extends HostedReplica {
   }
 
   onMessage(from: NodeId, bytes: Uint8Array): void {
-    const message = this.#outlet.read(from, bytes) as Message | null;
+    const message = this.#io.read(from, bytes) as Message | null;
     if (message !== null) this.#step({ type: "message", from, message });
   }
 
@@ -168,7 +168,7 @@ export class PaxosReplica extends HostedReplica {
 
   flushTurn(): void {
     this.#stepper.step({ type: "flush", wall: this.host.clock.wall() });
-    this.#outlet.forget();
+    this.#io.forget();
   }
 
   compact(upTo: LogIndex): void {
@@ -176,7 +176,7 @@ export class PaxosReplica extends HostedReplica {
   }
 
   writeCheckpoint(): void {
-    if (!this.isStopped) this.#outlet.checkpoint(this.machine.checkpoint());
+    if (!this.isStopped) this.#io.checkpoint(this.machine.checkpoint());
   }
 
   protected stop(error: ErrorCode): void {
@@ -249,13 +249,13 @@ export class PaxosReplica extends HostedReplica {
     if (this.isStopped) return;
     switch (effect.type) {
       case "persist":
-        return this.#outlet.persist(effect.id, effect.records);
+        return this.#io.persist(effect.id, effect.records);
       case "apply":
         return this.store.apply(effect.entry);
       case "send": {
         const { to, message } = effect;
         if (to === this.host.self) return this.#step({ type: "message", from: to, message });
-        return this.#outlet.send(to, message);
+        return this.#io.send(to, message);
       }
       case "load-slots":
       case "load-due":

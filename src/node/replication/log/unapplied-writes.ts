@@ -14,7 +14,7 @@ import { sealOf } from "./seal.ts";
 /** Keys that were applied long ago are forgotten when there are so many. */
 const MAX_KEYS = 10_000;
 
-export class Unfinished {
+export class UnappliedWrites {
   readonly #machine: OrderedMachine;
   /**
    * Maps a key's hash to the last entry that changes the key. A collision only costs a read-index request.
@@ -79,7 +79,7 @@ export class Unfinished {
   }
 
   /** No entry behind `applied` changes what the operation reads. As of the last `update`. */
-  leaves(operation: Operation, applied: LogIndex): boolean {
+  isUnaffected(operation: Operation, applied: LogIndex): boolean {
     if (this.#anything > applied) return false;
     return callsOf(operation).every((call) => {
       const keys = keysOf(call);

@@ -3,7 +3,7 @@ import { LARGE_PAYLOAD_BYTES } from "../../../core/bytes.ts";
 import { groupId, nodeId, writeId } from "../../../core/ids.ts";
 import { type Bytes, joined, partsOf } from "../../../core/pieces.ts";
 import { raftCodec } from "../../../protocols/raft/codec.ts";
-import { Outlet } from "./outlet.ts";
+import { MachineIo } from "./machine-io.ts";
 import type { ReplicaHost } from "../replica.ts";
 
 test("a large command reaches the peers and the log without a copy", () => {
@@ -13,7 +13,7 @@ test("a large command reaches the peers and the log without a copy", () => {
     send: (_to: unknown, frame: Bytes) => out.push(frame),
     persister: { add: (_sink: unknown, _id: unknown, records: readonly Bytes[]) => out.push(...records) },
   };
-  const outlet = new Outlet(groupId(1), host as unknown as ReplicaHost, raftCodec, () => undefined);
+  const io = new MachineIo(groupId(1), host as unknown as ReplicaHost, raftCodec, () => undefined);
   const command = new Uint8Array(LARGE_PAYLOAD_BYTES).fill(7);
   const entries = [
     { kind: "command", term: 1, command },
@@ -21,8 +21,8 @@ test("a large command reaches the peers and the log without a copy", () => {
   ];
   const message = { type: "append", term: 1, round: 0, prevIndex: 0, prevTerm: 0, commit: 0, entries };
   const record = { type: "entries", start: 1, entries };
-  outlet.send(nodeId(2), message);
-  outlet.persist(writeId(1), [record]);
+  io.send(nodeId(2), message);
+  io.persist(writeId(1), [record]);
 
   expect(out.map((bytes) => partsOf(bytes).includes(command))).toEqual([true, true]);
   expect(raftCodec.decodeMessage(joined(out[0]!).subarray(1))).toEqual(message);

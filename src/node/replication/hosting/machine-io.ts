@@ -9,7 +9,7 @@ import type { ReplicaHost } from "../replica.ts";
 
 type AnyCodec = Pick<Codec<Vocabulary>, "encodeMessage" | "decodeMessage" | "encodeRecord">;
 
-export class Outlet {
+export class MachineIo {
   readonly #group: GroupId;
   readonly #host: ReplicaHost;
   readonly #codec: AnyCodec;

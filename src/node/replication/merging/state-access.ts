@@ -1,7 +1,6 @@
 /**
- * Schedules access to a merging replica's state between log entries and *looks* (read-only accesses). The
- * state is at rest unless one of them waits for records from disk. They take turns, so an entry never changes
- * what a look is reading.
+ * Schedules access to a merging replica's state between log entries and reads. The state is at rest unless
+ * one of them waits for records from disk. They take turns, so an entry never changes what a read is seeing.
  */
 import type { MergingEntry } from "../../../core/merging.ts";
 import type { LoadedRange } from "../../../core/records.ts";
@@ -25,35 +24,35 @@ interface Resumable<Done> {
 const isDone = <Done extends { readonly type: "done" }>(step: LoadStep | PauseStep | Done): step is Done =>
   step.type === "done";
 
-/** A read-only access that runs when the state is at rest, for a request or for the machine (null). */
-interface Look {
+/** Runs when the state is at rest, for a request or for the machine (null). */
+interface QueuedRead {
   readonly request: Request | null;
   readonly run: () => void;
 }
 
-/** Entries that are applied before the looks that wait have their turn. */
+/** Entries that are applied before the reads that wait have their turn. */
 const ENTRIES_IN_TURN = 32;
-/** Looks that may wait for the state to be at rest; beyond it a request is refused as overloaded. */
-const MAX_LOOKS = 100_000;
+/** Reads that may wait for the state to be at rest; beyond it a request is refused as overloaded. */
+const MAX_QUEUED_READS = 100_000;
 
-/** Looks that load or have paused at the same time: each may hold much memory. */
-const MAX_LOOKING = 16;
-/** After so long, further looks wait for the next turn, so that many long ones do not add up. */
-const MAX_LOOKING_MS = 20;
+/** Reads that load or have paused at the same time: each may hold much memory. */
+const MAX_LOADING_READS = 16;
+/** After so long, further reads wait for the next turn, so that many long ones do not add up. */
+const MAX_READING_MS = 20;
 
-export class Turns {
+export class StateAccess {
   readonly #clock: Clock;
   readonly #replica: MergingReplica;
   readonly #applier: EntryApplier;
   /** In the order in which they came. */
-  #looks: Look[] = [];
+  #reads: QueuedRead[] = [];
   #entries: MergingEntry[] = [];
   #head = 0;
   /** An entry waits for records from the disk. */
   #suspended = false;
-  /** Looks that wait for records from the disk. */
-  #looking = 0;
-  /** Looks have had their share of this turn. */
+  /** Reads that wait for records from the disk. */
+  #loadingReads = 0;
+  /** Reads have had their share of this turn. */
   #isYielding = false;
   #pumping = false;
   #entriesInTurn = 0;
@@ -65,17 +64,17 @@ export class Turns {
   }
 
   get isOverloaded(): boolean {
-    return this.#looks.length >= MAX_LOOKS;
+    return this.#reads.length >= MAX_QUEUED_READS;
   }
 
   add(entries: readonly MergingEntry[]): void {
     for (const entry of entries) this.#entries.push(entry);
   }
 
-  /** Returns the requests whose looks will no longer run. */
+  /** Returns the requests whose reads will no longer run. */
   abandon(): Request[] {
-    const requests = this.#looks.flatMap(({ request }) => request ?? []);
-    this.#looks = [];
+    const requests = this.#reads.flatMap(({ request }) => request ?? []);
+    this.#reads = [];
     this.#entries = [];
     this.#head = 0;
     return requests;
@@ -86,9 +85,9 @@ export class Turns {
     this.#pumping = true;
     this.#replica.guard(() => {
       while (!this.#suspended && this.#replica.isRunning) {
-        if (this.#head < this.#entries.length && !this.#isLooksTurn()) {
-          // Looks that wait for the disk finish first. No new ones start, or entries could starve.
-          if (this.#looking > 0 || !this.#applier.admits(this.#entries[this.#head]!)) break;
+        if (this.#head < this.#entries.length && !this.#isTurnOfReads()) {
+          // Reads that wait for the disk finish first. No new ones start, or entries could starve.
+          if (this.#loadingReads > 0 || !this.#applier.admits(this.#entries[this.#head]!)) break;
           this.#entriesInTurn++;
           const entry = this.#entries[this.#head++]!;
           if (this.#head >= 1024 || this.#head === this.#entries.length) {
@@ -98,25 +97,25 @@ export class Turns {
           this.#applier.apply(entry);
           continue;
         }
-        if (this.#looks.length === 0 || !this.#mayLook()) break;
+        if (this.#reads.length === 0 || !this.#mayRead()) break;
         this.#entriesInTurn = 0;
-        this.#runLooks();
+        this.#runReads();
       }
     });
     this.#pumping = false;
   }
 
-  #mayLook(): boolean {
-    return !this.#isYielding && this.#looking < MAX_LOOKING;
+  #mayRead(): boolean {
+    return !this.#isYielding && this.#loadingReads < MAX_LOADING_READS;
   }
 
-  #runLooks(): void {
-    const looks = this.#looks;
-    this.#looks = [];
-    const until = this.#clock.now() + MAX_LOOKING_MS;
+  #runReads(): void {
+    const reads = this.#reads;
+    this.#reads = [];
+    const until = this.#clock.now() + MAX_READING_MS;
     let at = 0;
-    while (at < looks.length && this.#mayLook()) {
-      looks[at++]!.run();
+    while (at < reads.length && this.#mayRead()) {
+      reads[at++]!.run();
       if (this.#clock.now() <= until) continue;
       this.#isYielding = true;
       this.#clock.defer(() => {
@@ -126,16 +125,16 @@ export class Turns {
         this.#replica.schedule();
       });
     }
-    if (at < looks.length) this.#looks = looks.slice(at).concat(this.#looks);
+    if (at < reads.length) this.#reads = reads.slice(at).concat(this.#reads);
   }
 
   /** A long queue of entries must not hold up reads either. */
-  #isLooksTurn(): boolean {
-    return this.#entriesInTurn >= ENTRIES_IN_TURN && this.#looking === 0 && this.#looks.length > 0;
+  #isTurnOfReads(): boolean {
+    return this.#entriesInTurn >= ENTRIES_IN_TURN && this.#loadingReads === 0 && this.#reads.length > 0;
   }
 
   /** Runs an entry to completion: in this turn, unless it is long or has to load records. */
-  resume<Done extends { readonly type: "done" }>(
+  runEntry<Done extends { readonly type: "done" }>(
     run: Resumable<Done>,
     done: (step: Done) => void,
     loaded?: readonly LoadedRange[],
@@ -147,7 +146,7 @@ export class Turns {
       return;
     }
     this.#suspended = true;
-    this.#prepareNext(step, (ranges) => this.resume(run, done, ranges));
+    this.#prepareNext(step, (ranges) => this.runEntry(run, done, ranges));
   }
 
   /**
@@ -170,13 +169,13 @@ export class Turns {
   }
 
   /** Calls `run` as soon as the state is at rest. */
-  look(request: Request | null, run: () => void): void {
-    this.#looks.push({ request, run });
+  queueRead(request: Request | null, run: () => void): void {
+    this.#reads.push({ request, run });
     this.#replica.schedule();
   }
 
-  /** Runs a look to its end; the state stands still until it is done. */
-  see<Done extends { readonly type: "done" }>(
+  /** Runs a read to its end; the state stands still until it is done. */
+  runRead<Done extends { readonly type: "done" }>(
     run: Resumable<Done>,
     done: (step: Done) => void,
     loaded?: readonly LoadedRange[],
@@ -186,10 +185,10 @@ export class Turns {
       done(step);
       return;
     }
-    this.#looking++;
+    this.#loadingReads++;
     this.#prepareNext(step, (ranges) => {
-      this.#looking--;
-      this.see(run, done, ranges);
+      this.#loadingReads--;
+      this.runRead(run, done, ranges);
     });
   }
 }
