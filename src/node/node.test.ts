@@ -6,7 +6,6 @@ import type { SimulatedHost } from "../sim/simulated-host.ts";
 import { plain, Story } from "../sim/stories.testkit.ts";
 import { commandCall } from "../sim/workloads/workload.ts";
 import { ShardRecords } from "../io/storage/state/records.ts";
-import { partitions } from "../io/transport/network-faults.ts";
 
 describe("founding and joining", () => {
   test("three empty nodes found a cluster together, whatever node answers", () => {
@@ -14,7 +13,7 @@ describe("founding and joining", () => {
     expect(story.do("n1", "set a 1")).toBe("OK");
     expect(story.do("n2", "get a")).toBe("1");
     expect(story.do("n3", "incr a")).toBe(2);
-    const status = story.host("n1").node!.status();
+    const status = story.statusOf("n1");
     expect(status.nodes.map((node) => [node.id, node.name])).toEqual([
       [1, "n1"],
       [2, "n2"],
@@ -50,7 +49,7 @@ describe("founding and joining", () => {
     story.host("n3").crash();
     story.host("n1").start();
     story.pass(5000);
-    const { ready, waiting } = story.host("n1").node!.status();
+    const { ready, waiting } = story.statusOf("n1");
     expect(ready).toBe(false);
     expect(waiting?.reason).toContain("n2 (n2:7412), n3 (n3:7412)");
     expect(story.do("n1", "get a")).toMatch(/^CLUSTERDOWN .*waiting for/);
@@ -62,12 +61,9 @@ describe("founding and joining", () => {
     story.host("n1").wipe();
     story.host("n1").start();
     story.ready();
-    expect(story.host("n1").node!.status().id).toBe(4);
+    expect(story.statusOf("n1").id).toBe(4);
     story.until("all shards to be held by the new node", () =>
-      story
-        .host("n1")
-        .node!.status()
-        .replicas.every((replica) => replica.voters.includes(4 as never)),
+      story.statusOf("n1").replicas.every((replica) => replica.voters.includes(4 as never)),
     );
     // Until the joint configurations are left behind, the lost directory still counts.
     story.pass(3000);
@@ -77,17 +73,17 @@ describe("founding and joining", () => {
 
   test("given a node that founded a cluster alone and lost its directory, then it goes back to those who have joined it", () => {
     const story = new Story({ nodes: 1 });
-    const { cluster } = story.host("n1").node!.status();
+    const { cluster } = story.statusOf("n1");
     story.cluster.addHost("n2").start();
     story.cluster.addHost("n3").start();
     story.ready();
-    story.admin("n1", { type: "keyspace-create", spec: { name: "kept", replicas: 3 } });
+    story.createKeyspace({ name: "kept", replicas: 3 });
     story.do("n2", "set kept:a 1");
     story.pass(3000);
     story.host("n1").wipe();
     story.host("n1").start();
     story.ready(60_000);
-    expect(story.host("n1").node!.status().cluster).toBe(cluster);
+    expect(story.statusOf("n1").cluster).toBe(cluster);
     expect(story.do("n1", "get kept:a")).toBe("1");
   });
 
@@ -108,20 +104,10 @@ describe("founding and joining", () => {
     story.ready();
     expect(story.do("n4", "get a")).toBe("1");
     expect(story.admin("n4", { type: "node-remove", node: "n2" })).toMatchObject({ ok: true });
-    story.until("n2 to be gone", () =>
-      story
-        .host("n1")
-        .node!.status()
-        .nodes.every((node) => node.name !== "n2"),
-    );
+    story.until("n2 to be gone", () => story.statusOf("n1").nodes.every((node) => node.name !== "n2"));
     story.host("n2").crash();
     expect(story.do("n4", "get a")).toBe("1");
-    expect(
-      story
-        .host("n4")
-        .node!.status()
-        .replicas.filter((replica) => replica.keyspace === "default"),
-    ).toHaveLength(8);
+    expect(story.statusOf("n4").replicas.filter((replica) => replica.keyspace === "default")).toHaveLength(8);
   });
 });
 
@@ -132,10 +118,7 @@ describe("nodes that are started at other addresses", () => {
     for (const name of names) story.host(name).start();
   };
   const told = (story: Story, by: string) =>
-    story
-      .host(by)
-      .node!.status()
-      .nodes.map(({ name, peer, resp, http }) => [name, peer, resp, http]);
+    story.statusOf(by).nodes.map(({ name, peer, resp, http }) => [name, peer, resp, http]);
 
   test("one is found by the others, who tell its new addresses", () => {
     const story = new Story();
@@ -153,8 +136,8 @@ describe("nodes that are started at other addresses", () => {
 
   test("all at once find each other, again and again, with keyspaces of every protocol", () => {
     const story = new Story();
-    story.admin("n1", { type: "keyspace-create", spec: { name: "likes", replication: "gossip" } });
-    story.admin("n1", { type: "keyspace-create", spec: { name: "carts", replication: "quorum" } });
+    story.createKeyspace({ name: "likes", replication: "gossip" });
+    story.createKeyspace({ name: "carts", replication: "quorum" });
     for (let round = 1; round <= extent({ gate: 2, soak: 4 }); round++) {
       move(story, "n1", "n2", "n3");
       story.ready();
@@ -181,13 +164,13 @@ describe("nodes that are started at other addresses", () => {
     "given an empty directory on %s, then it joins the others instead of founding anew",
     (empty) => {
       const story = new Story();
-      const { cluster } = story.host("n2").node!.status();
+      const { cluster } = story.statusOf("n2");
       story.do("n2", "set a 1");
       story.host(empty).wipe();
       move(story, "n1", "n2", "n3");
       story.ready();
       expect(story.do(empty, "get a")).toBe("1");
-      expect(story.host(empty).node!.status()).toMatchObject({ cluster, id: 4 });
+      expect(story.statusOf(empty)).toMatchObject({ cluster, id: 4 });
     },
   );
 });
@@ -199,10 +182,7 @@ test("a keyspace with one replica is spread over a node that joined, while it is
   story.cluster.addHost("n2").start();
   story.ready();
   const heldBy = (name: string) =>
-    story
-      .host(name)
-      .node!.status()
-      .replicas.filter((replica) => replica.keyspace === "default").length;
+    story.statusOf(name).replicas.filter((replica) => replica.keyspace === "default").length;
   expect([heldBy("n1"), heldBy("n2")]).toEqual([8, 0]);
   expect(story.admin("n2", { type: "keyspace-spread", name: "default" })).toMatchObject({ ok: true });
   for (const key of keys) expect(story.do("n1", `set ${key} second`)).toBe("OK");
@@ -220,7 +200,7 @@ describe("members under new ids", () => {
     const hasNewId = () => story.host("n2").node?.status().id === 6;
     story.until("n2 to be node 6", hasNewId);
     story.until("n2 to lead the system group", () => {
-      const { replicas } = story.host("n2").node!.status();
+      const { replicas } = story.statusOf("n2");
       const system = replicas.find(({ keyspace }) => keyspace === "(system)");
       if (system?.role === "leader") return true;
       story.admin("n1", { type: "transfer-leader", group: SYSTEM_GROUP, to: "n2" });
@@ -270,8 +250,7 @@ describe("a restart on the smaller side of a partition", () => {
 
   test("given a keyspace that was dropped while a node was away, then what that node took for it alone is gone with it", () => {
     const story = new Story();
-    const spec = { name: "likes", replication: "gossip", shards: 1 } as const;
-    story.admin("n1", { type: "keyspace-create", spec });
+    story.createKeyspace({ name: "likes", replication: "gossip", shards: 1 });
     story.until("every node to hold it", () =>
       story.cluster.hosts.every((host) => host.node!.status().replicas.length === 10),
     );
@@ -287,7 +266,7 @@ describe("a restart on the smaller side of a partition", () => {
     story.host("n1").start();
     story.host("n2").start();
     story.ready();
-    story.until("its replica to be deleted", () => story.host("n3").node!.status().replicas.length === 9);
+    story.until("its replica to be deleted", () => story.statusOf("n3").replicas.length === 9);
     expect(story.do("n3", "get likes:a")).toBe(null);
   });
 });
@@ -356,7 +335,7 @@ describe("keyspaces", () => {
   test("values and keys over the keyspace's limits are refused, and nothing changes", () => {
     const story = new Story();
     const limits = { maxKeyBytes: 16, maxValueBytes: 10 };
-    story.admin("n1", { type: "keyspace-create", spec: { name: "small", shards: 1, limits } });
+    story.createKeyspace({ name: "small", shards: 1, limits });
     expect(story.do("n1", "set small:1 12345678901")).toMatch(/^ERR A value has 11 bytes; 'small' allows 10/);
     expect(story.do("n1", "set small:12345678901 1")).toMatch(/^ERR A key has 17 bytes; 'small' allows 16/);
     story.do("n1", "set small:1 1234567890");
@@ -399,7 +378,7 @@ describe("expiry", () => {
     const looks = ["get lock", "exists lock", "pttl lock", "type lock", "mget lock", ".version lock"];
     const asked = names.flatMap((name) => looks.map((look) => story.ask(name, look)));
     const taken = story.ask("n2", "set lock you nx");
-    story.until("the answers", () => [...asked, taken].every(({ done }) => done));
+    story.answers([...asked, taken]);
     expect(taken.answer).toBe("OK");
     const seen = names.map((_, i) => asked.slice(i * looks.length, (i + 1) * looks.length - 1));
     for (const answers of seen)
@@ -413,7 +392,7 @@ describe("expiry", () => {
     const story = new Story({ node: { maxClockSkew: Infinity } });
     story.do("n1", "set gone x px 500");
     const former = story.leaderOf("gone");
-    const others = story.cluster.hosts.filter((host) => host !== former);
+    const others = story.othersThan(former);
     for (const { clock } of others) clock!.jumpWall(-60_000);
     story.pass(500);
     expect(story.do(former.name, "get gone")).toBe(null);
@@ -427,8 +406,7 @@ describe("expiry", () => {
     story.do("n1", "set gone x px 500");
     const other = story.cluster.hosts.find((host) => host !== story.leaderOf("gone"))!;
     story.pass(100);
-    const hosts = story.cluster.hosts.map(({ name }) => name);
-    story.cluster.network.block(partitions.isolate(hosts, other.name));
+    story.isolate(other);
     story.pass(1000);
     expect(story.do(other.name, "get gone", { consistency: "sequential", timeout: 2000 })).toBe("x");
   });
@@ -467,7 +445,7 @@ describe("limits and failures", () => {
     const given = story.ask(leader, "smembers s", { timeout: 0.01 });
     const missing = story.ask(leader, "smembers none");
     const written = story.ask(leader, "sadd s more");
-    story.until("the answers", () => [...reads, given, missing, written].every(({ done }) => done));
+    story.answers([...reads, given, missing, written]);
     const sizes = reads.map(
       ({ answer }) => (answer as { readonly members: readonly unknown[] }).members.length,
     );
@@ -494,7 +472,7 @@ describe("limits and failures", () => {
       story.ask("n1", `smembers ${set}`),
       story.ask("n1", `smembers ${set}`),
     ]);
-    story.until("the answers", () => reads.every(({ done }) => done));
+    story.answers(reads);
     spy.mockRestore();
     expect(loads.length).toBeGreaterThanOrEqual(reads.length);
     // Four, and one for each other shard.
@@ -508,7 +486,7 @@ describe("limits and failures", () => {
     const refused = asked.filter((request) => String(request.answer).startsWith("OVERLOADED"));
     expect(refused).toHaveLength(5);
     expect(refused[0]!.answer).toMatch(/It was not done/);
-    story.until("the answers", () => asked.every((request) => request.done));
+    story.answers(asked);
     expect(asked.filter((request) => request.answer === "OK")).toHaveLength(10);
   });
 
@@ -549,9 +527,9 @@ describe("limits and failures", () => {
     story.do("n1", "set before 1");
     story.host("n1").disk.failNextSync();
     const answers = Array.from({ length: 10 }, (_, i) => story.ask("n2", `set k${i} v`));
-    story.until("the failure to show", () => story.host("n1").node!.status().storage.healthy === false);
-    story.until("the answers", () => answers.every((request) => request.done));
-    const failed = story.host("n1").node!.status();
+    story.until("the failure to show", () => story.statusOf("n1").storage.healthy === false);
+    story.answers(answers);
+    const failed = story.statusOf("n1");
     expect(failed.storage.problem).toMatch(/sync/);
     expect(failed.replicas.every((replica) => replica.role === "failed")).toBe(true);
     story.pass(3000);
@@ -604,7 +582,7 @@ describe("limits and failures", () => {
     const story = new Story();
     // Followers hear of a commit with the next heartbeat, and here later than that.
     story.cluster.network.setFaults({ ...story.cluster.network.faults, delayMin: 100, delayMax: 100 });
-    expect(story.admin("n1", { type: "keyspace-create", spec: { name: "users", shards: 2 } }).ok).toBe(true);
+    story.createKeyspace({ name: "users", shards: 2 });
     const names = story.cluster.hosts.map((host) =>
       host.node!.keyspaceOfKey(new TextEncoder().encode("users:1")),
     );
@@ -629,8 +607,7 @@ describe("limits and failures", () => {
     expect(story.do(follower, "get a", stale(200))).toBe("new");
 
     // Alone, it can still vouch for what it has just heard, and for nothing later.
-    const hosts = story.cluster.hosts.map(({ name }) => name);
-    story.cluster.network.block(partitions.isolate(hosts, follower));
+    story.isolate(story.host(follower));
     story.do(leader, "set a newer");
     expect(story.do(follower, "get a", stale(1000))).toBe("new");
     story.pass(1000);
@@ -641,7 +618,7 @@ describe("limits and failures", () => {
     const limits = { compactAtBytes: 2000, compactForcedAtBytes: 6000, logRetainBytes: 128 * 1024 };
     const story = new Story({ limits });
     const host = story.host("n1");
-    story.admin("n1", { type: "keyspace-create", spec: { name: "brief", replication: "raft", shards: 2 } });
+    story.createKeyspace({ name: "brief", replication: "raft", shards: 2 });
     const held = () => host.node!.status().replicas.filter(({ keyspace }) => keyspace === "brief").length;
     story.until("the keyspace", () => held() === 2);
     story.admin("n1", { type: "keyspace-drop", name: "brief" });

@@ -37,7 +37,7 @@ test("a connection at a node that is cut off reads on, unless its own write has 
 test("a connection's overlapping reads at a lagging follower show states in the order in which they were sent", () => {
   const story = new TransactionStory();
   const leader = story.leaderOf("a:n");
-  for (const { name } of story.cluster.hosts.filter((host) => host !== leader)) {
+  for (const { name } of story.othersThan(leader)) {
     const options = { positions: new SeenPositions() };
     // Questions to the leader take longer than its entries take to arrive.
     story.cluster.network.setDelay(name, leader.name, { min: 20, max: 20 });
@@ -92,7 +92,7 @@ test("a read that waits for a lost position is answered also by the replica that
 test("a follower serves a position of a new history as soon as it has applied it", () => {
   const story = new TransactionStory();
   story.admin("n1", { type: "keyspace-drop", name: "a" });
-  story.admin("n1", { type: "keyspace-create", spec: { name: "a", shards: 1 } });
+  story.createKeyspace({ name: "a", shards: 1 });
   story.pass(1500);
   const leader = story.leaderOf("a:n");
   const { name } = story.cluster.hosts.find((host) => host !== leader)!;

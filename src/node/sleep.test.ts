@@ -1,7 +1,6 @@
 /** Groups that nobody asks fall asleep: stories of whole clusters, in virtual time. */
 import { expect, test, vi } from "vitest";
 import { PEER_VERSION } from "../core/world.ts";
-import { link } from "../io/transport/network-faults.ts";
 import { Story } from "../sim/stories.testkit.ts";
 
 const awake = (story: Story): number =>
@@ -46,8 +45,8 @@ test("given groups that sleep, when a node dies, then the others lead its shards
 test("given a leader that is cut off while its group sleeps, and connections that do not notice, when a follower is asked to write, then it is missed", () => {
   const story = asleep({ network: { silenceCloses: false } });
   const cut = story.leaderOf("a");
-  const others = story.cluster.hosts.filter((host) => host !== cut);
-  story.cluster.network.block(others.flatMap(({ name }) => [link(name, cut.name), link(cut.name, name)]));
+  const others = story.othersThan(cut);
+  story.isolate(cut);
   story.ask(others[0]!.name, "set a 1");
   // The usual time, and once more: the other follower sleeps, and lets the leader show itself first.
   story.pass(2000);
@@ -127,17 +126,11 @@ test("given a crowd whose groups are asked one after the other, and never beat t
 test("given a key with a time to live, when all sleep at its end, then its memory is freed all the same", () => {
   const story = asleep();
   story.do("n1", "set a 1 px 20000");
-  const { group } = story
-    .host("n1")
-    .node!.status()
-    .replicas.find(({ lastIndex, keyspace }) => {
-      return keyspace === "default" && lastIndex > 1;
-    })!;
+  const { group } = story.statusOf("n1").replicas.find(({ lastIndex, keyspace }) => {
+    return keyspace === "default" && lastIndex > 1;
+  })!;
   const lastIndex = (): number =>
-    story
-      .host("n1")
-      .node!.status()
-      .replicas.find((replica) => replica.group === group)!.lastIndex;
+    story.statusOf("n1").replicas.find((replica) => replica.group === group)!.lastIndex;
   story.pass(15_000);
   expect(awake(story)).toBe(0);
   const before = lastIndex();
@@ -149,8 +142,7 @@ test("given nodes of an earlier version, which know nothing of sleep, then group
   const story = new Story({ tcp: { versions: { min: 1, max: 1 } } });
   const terms = (): string =>
     story
-      .host("n1")
-      .node!.status()
+      .statusOf("n1")
       .replicas.map(({ term }) => term)
       .join();
   story.pass(10_000);

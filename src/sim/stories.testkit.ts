@@ -6,6 +6,9 @@ import type { CallOptions } from "../node/api.ts";
 import { type ClusterOptions, SimulatedCluster } from "./simulated-cluster.ts";
 import type { SimulatedHost } from "./simulated-host.ts";
 import { commandCall } from "./workloads/workload.ts";
+import type { KeyspaceDeclaration } from "../api/keyspaces.ts";
+import type { NodeStatus } from "../api/status.ts";
+import { partitions } from "../io/transport/network-faults.ts";
 
 const LIMIT_MS = 30_000;
 
@@ -35,6 +38,20 @@ export class Story {
 
   host(name: string): SimulatedHost {
     return this.cluster.host(name);
+  }
+
+  statusOf(name: string): NodeStatus {
+    return this.host(name).node!.status();
+  }
+
+  othersThan(...hosts: readonly SimulatedHost[]): SimulatedHost[] {
+    return this.cluster.hosts.filter((host) => !hosts.includes(host));
+  }
+
+  /** Blocks all links of the host, in both directions. */
+  isolate({ name }: SimulatedHost): void {
+    const names = this.cluster.hosts.map((host) => host.name);
+    this.cluster.network.block(partitions.isolate(names, name));
   }
 
   ready(limit = LIMIT_MS): void {
@@ -73,6 +90,18 @@ export class Story {
     const asked = this.ask(host, text, options);
     this.until(`the answer to ${text}`, () => asked.done);
     return asked.answer;
+  }
+
+  /** Waits for the answers of commands that `ask` has started. */
+  answers(asked: readonly Asked[]): unknown[] {
+    this.until("all answers", () => asked.every(({ done }) => done));
+    return asked.map(({ answer }) => answer);
+  }
+
+  /** Through n1. Throws if the keyspace is refused. */
+  createKeyspace(spec: KeyspaceDeclaration): void {
+    const result = this.admin("n1", { type: "keyspace-create", spec });
+    if (!result.ok) throw new Error(`${spec.name} was not created: ${result.message}`);
   }
 
   admin(host: string, request: AdminRequest): AdminResult {

@@ -32,7 +32,7 @@ test("a request counts once, where it came in; errors count by kind, and lag at 
   const story = new Story();
   story.pass(10_000);
   const leader = story.leaderOf("a");
-  const [entry, third] = story.cluster.hosts.filter((host) => host !== leader);
+  const [entry, third] = story.othersThan(leader);
   for (const { node } of story.cluster.hosts) node!.takeVitals();
   for (const text of ["set a x", "incr a", "mget a b c d"]) story.do(entry!.name, text);
   story.do(entry!.name, "get a", { quorum: 2 });

@@ -2,7 +2,7 @@ import { expect } from "vitest";
 import { isUnderWay, type Migration } from "../../core/migration.ts";
 import type { Replication } from "../../core/replications.ts";
 import { PEER_VERSION } from "../../core/world.ts";
-import { type Asked, Story } from "../../sim/stories.testkit.ts";
+import { Story } from "../../sim/stories.testkit.ts";
 import type { AdminResult } from "../../api/admin.ts";
 import type { KeyspaceDeclaration, KeyspaceInfo } from "../../api/keyspaces.ts";
 import { type GroupId, SYSTEM_GROUP } from "../../core/ids.ts";
@@ -103,11 +103,6 @@ export class MigrationStory extends Story {
       if (!isUnderWay(this.keyspace().migration)) left--;
     }
     return this.keyspace().migration!;
-  }
-
-  answers(asked: readonly Asked[]): unknown[] {
-    this.until("all answers", () => asked.every(({ done }) => done));
-    return asked.map(({ answer }) => answer);
   }
 }
 

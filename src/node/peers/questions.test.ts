@@ -5,11 +5,7 @@ import { askEach, Questions } from "./questions.ts";
 
 const [N1, N2] = [nodeId(1), nodeId(2)];
 
-function asking(): {
-  clock: VirtualClock;
-  heard: string[];
-  questions: Questions<{ readonly to: NodeId; readonly name: string }>;
-} {
+function asking() {
   const clock = new VirtualClock();
   const heard: string[] = [];
   const questions = new Questions<{ readonly to: NodeId; readonly name: string }>(clock, 7, ({ name }, why) =>

@@ -10,7 +10,7 @@ import { whyBehind, whyNeeded } from "./maintenance.ts";
 
 /** From n1, whose own status is changed as given. */
 function viewOf(story: Story, changes: Partial<NodeStatus> = {}): ClusterView {
-  const own = { ...story.host("n1").node!.status(), ...changes };
+  const own = { ...story.statusOf("n1"), ...changes };
   const nodes = own.nodes.map((info) => {
     const status = info.name === "n1" ? own : (story.host(info.name).node?.status() ?? null);
     return { info, status, problem: status === null ? "unreachable" : null };
@@ -25,13 +25,7 @@ describe("the diagnosis", () => {
     "calls a shard of %i replicas unavailable exactly when clients fail, in every protocol",
     (replicas) => {
       const story = new Story({ peerVersion: PEER_VERSION, defaultShards: 1 });
-      for (const name of REPLICATIONS)
-        expect(
-          story.admin("n1", {
-            type: "keyspace-create",
-            spec: { name, replication: name, shards: 1, replicas },
-          }).ok,
-        ).toBe(true);
+      for (const name of REPLICATIONS) story.createKeyspace({ name, replication: name, shards: 1, replicas });
       story.pass(5000);
       expect(diagnose(viewOf(story))).toMatchObject({ health: "healthy", problems: [] });
       for (const victim of ["n3", "n2"]) {
@@ -73,7 +67,7 @@ describe("the diagnosis", () => {
   test("names what is wrong with nodes that run", () => {
     const story = new Story();
     story.pass(5000);
-    const { nodes, replicas } = story.host("n1").node!.status();
+    const { nodes, replicas } = story.statusOf("n1");
     const said = (changes: Partial<NodeStatus>): string => texts(viewOf(story, changes)).join("\n");
     expect(said({ version: "9" })).toMatch(/different versions: 9 at n1; .* at n2 and n3/);
     expect(said({ loopLagMilliseconds: 900 })).toBe("The event loop of n1 runs 900 ms late.");
@@ -99,8 +93,7 @@ describe("the diagnosis", () => {
 describe("maintenance", () => {
   function storyWith(replication: (typeof REPLICATIONS)[number], replicas: number): Story {
     const story = new Story({ peerVersion: PEER_VERSION, defaultShards: 1 });
-    const spec = { name: "data", replication, shards: 3, replicas };
-    expect(story.admin("n1", { type: "keyspace-create", spec }).ok).toBe(true);
+    story.createKeyspace({ name: "data", replication, shards: 3, replicas });
     story.pass(30_000);
     return story;
   }

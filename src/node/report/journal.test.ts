@@ -50,7 +50,7 @@ describe("what happened", () => {
   test("tells of keyspaces, disks and members", () => {
     const story = new Observed({ nodes: 4, defaultShards: 1 });
     story.news();
-    story.admin("n1", { type: "keyspace-create", spec: { name: "carts", shards: 1 } });
+    story.createKeyspace({ name: "carts", shards: 1 });
     expect(story.news()).toContain("The keyspace carts was created (raft).");
     story.admin("n1", { type: "keyspace-drop", name: "carts" });
     expect(story.news()).toContain("The keyspace carts was dropped.");

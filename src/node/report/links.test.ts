@@ -11,8 +11,7 @@ import { diagnose } from "./diagnosis.ts";
 
 function storyWith(nodes: number, specs: readonly KeyspaceDeclaration[]): Story {
   const story = new Story({ nodes, peerVersion: PEER_VERSION, defaultShards: 1 });
-  for (const spec of specs)
-    expect(story.admin("n1", { type: "keyspace-create", spec: { ...spec, shards: 1 } }).ok).toBe(true);
+  for (const spec of specs) story.createKeyspace({ ...spec, shards: 1 });
   story.pass(5000);
   return story;
 }
@@ -101,7 +100,7 @@ test("a candidate that is cut off with a later term does not hide the leader tha
   // A transfer makes it a candidate at once; its requests for votes wait for its disk, and never arrive.
   story.host(leader).node!.admin({ type: "transfer-leader", group, to: candidate.name }, () => undefined);
   story.until("the candidacy", () => machine.term > termBefore);
-  story.cluster.network.block(partitions.isolate(["n1", "n2", "n3"], candidate.name));
+  story.isolate(candidate);
   story.pass(5000);
   expect(story.do(leader, "set k v")).toBe("OK");
   expect(story.host(leader).node!.running!.replicas.ordered(group)!.machine.term).toBe(termBefore);

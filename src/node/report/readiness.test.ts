@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { SYSTEM_GROUP } from "../../core/ids.ts";
 import { Story } from "../../sim/stories.testkit.ts";
 
-const obstacleOf = (story: Story, host: string) => story.host(host).node!.status().obstacle;
+const obstacleOf = (story: Story, host: string) => story.statusOf(host).obstacle;
 
 describe("a node is ready as long as it can serve", () => {
   test.each(["the node that led the system group", "another node"])(
@@ -16,7 +16,7 @@ describe("a node is ready as long as it can serve", () => {
       story.pass(3000);
       expect(obstacleOf(story, stays)).toBeNull();
       story.until("it to say so", () => obstacleOf(story, stays)?.problem === "no-leader", 10_000);
-      const { ready, waiting } = story.host(stays).node!.status();
+      const { ready, waiting } = story.statusOf(stays);
       expect(ready).toBe(false);
       expect(waiting?.reason).toContain("a majority of the nodes");
       for (const name of others) story.host(name).start();
@@ -40,7 +40,7 @@ describe("a node is ready as long as it can serve", () => {
     story.host("n2").fillDisk(0);
     for (let i = 0; i < 50; i++) story.ask("n1", `set k${i} ${"x".repeat(2000)}`);
     story.until("it to say so", () => obstacleOf(story, "n2")?.problem === "disk-full");
-    expect(story.host("n2").node!.status()).toMatchObject({ ready: false, waiting: null });
+    expect(story.statusOf("n2")).toMatchObject({ ready: false, waiting: null });
     story.host("n2").healDisk();
     story.until("it to be ready again", () => obstacleOf(story, "n2") === null);
   });

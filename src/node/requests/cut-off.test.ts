@@ -12,8 +12,7 @@ const NOTICED_MS = 6000;
 
 function storyOf(replication: Replication, nodes = 3, replicas = nodes): Story {
   const story = new Story({ nodes, peerVersion: PEER_VERSION, defaultShards: 1 });
-  const spec = { name: "c", replication, shards: 1, replicas };
-  expect(story.admin("n1", { type: "keyspace-create", spec })).toMatchObject({ ok: true });
+  story.createKeyspace({ name: "c", replication, shards: 1, replicas });
   expect(story.do("n1", "set c:a 1")).toBe("OK");
   story.pass(100);
   return story;

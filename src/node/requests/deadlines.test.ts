@@ -1,25 +1,12 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { groupId } from "../../core/ids.ts";
-import type { Clock } from "../../core/world.ts";
-import type { Operation } from "../../data/engine/batch.ts";
 import { Deadlines } from "./deadlines.ts";
-import { Request } from "../replication/request.ts";
-
-const NOTHING: Operation = { kind: "transaction", watched: [], calls: [] };
+import { Request, NO_OPERATION } from "../replication/request.ts";
+import { VirtualClock } from "../../io/world/clocks.testkit.ts";
 
 /** Deadlines on a clock that moves by hand. */
 function clockwork() {
-  let now = 0;
-  let timers: { readonly at: number; readonly fire: () => void }[] = [];
-  const clock: Clock = {
-    now: () => now,
-    wall: () => now,
-    setTimer: (delay, fire) => {
-      timers.push({ at: now + delay, fire });
-      return { cancel: () => undefined };
-    },
-    defer: () => undefined,
-  };
+  const clock = new VirtualClock();
   const expired: Request[] = [];
   const deadlines = new Deadlines(clock, (request) => {
     expired.push(request);
@@ -28,25 +15,14 @@ function clockwork() {
   deadlines.start();
   const watch = (timeout: number): Request => {
     const request = new Request(
-      { group: groupId(1), operation: NOTHING, write: true, deadline: now + timeout },
+      { group: groupId(1), operation: NO_OPERATION, write: true, deadline: clock.now() + timeout },
       null,
       () => undefined,
     );
     deadlines.watch(request, timeout);
     return request;
   };
-  const pass = (duration: number): void => {
-    const end = now + duration;
-    for (;;) {
-      const due = timers.filter(({ at }) => at <= end).sort((a, b) => a.at - b.at)[0];
-      if (due === undefined) break;
-      timers = timers.filter((timer) => timer !== due);
-      now = due.at;
-      due.fire();
-    }
-    now = end;
-  };
-  return { deadlines, expired, watch, pass, ticks: () => timers.length };
+  return { clock, deadlines, expired, watch, pass: (duration: number) => clock.run(duration) };
 }
 
 test("requests expire at their deadlines, whatever was settled before and between them", () => {
@@ -76,12 +52,13 @@ test("requests of several timeouts do not wait for each other", () => {
 });
 
 test("nothing ticks while no request waits, and it ticks again for the next one", () => {
-  const { expired, watch, pass, ticks } = clockwork();
+  const { clock, expired, watch, pass } = clockwork();
   watch(50).succeed(null, 0);
   pass(100);
-  expect(ticks()).toBe(0);
+  expect(clock.step()).toBe(false);
+  const setTimer = vi.spyOn(clock, "setTimer");
   const next = watch(50);
-  expect(ticks()).toBe(1);
+  expect(setTimer).toHaveBeenCalledOnce();
   pass(100);
   expect(expired).toEqual([next]);
 });

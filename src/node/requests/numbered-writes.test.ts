@@ -21,9 +21,6 @@ const SCRIPT = "eval return(redis.call('incr',KEYS[1])) 1";
 
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, i) => i + 1);
 
-const othersThan = ({ cluster }: Story, host: SimulatedHost): SimulatedHost[] =>
-  cluster.hosts.filter((other) => other !== host);
-
 /** Whatever its role is called in the keyspace's protocol. */
 function leaderOf(story: Story): SimulatedHost {
   const node = story.cluster.hosts.find(({ isUp }) => isUp)!.node!;
@@ -53,7 +50,7 @@ describe.each(PROTOCOLS)("$replication", (how) => {
     (fault) => {
       const story = new TransactionStory(how);
       const leader = leaderOf(story);
-      const follower = othersThan(story, leader)[0]!.name;
+      const follower = story.othersThan(leader)[0]!.name;
       const asked = pipeline(story, follower, 12, extent({ gate: 10, soak: 300 }));
       faults[fault]!(leader);
       asked.push(...pipeline(story, follower, 12, 10));
@@ -65,7 +62,7 @@ describe.each(PROTOCOLS)("$replication", (how) => {
   test("when a leader is deposed while it stands still, its own clients' writes are done once", () => {
     const story = new TransactionStory(how);
     const leader = leaderOf(story);
-    const other = othersThan(story, leader)[0]!.name;
+    const other = story.othersThan(leader)[0]!.name;
     const asked = pipeline(story, leader.name, 12, 4);
     leader.clock!.pause();
     expect(story.do(other, "set a:other 1")).toBe("OK");
@@ -78,7 +75,7 @@ describe.each(PROTOCOLS)("$replication", (how) => {
 test("when the replies to 3,000 open writes are lost with the leader, the shard remembers them all", () => {
   const story = new TransactionStory();
   const leader = leaderOf(story);
-  const [follower, third] = othersThan(story, leader) as [SimulatedHost, SimulatedHost];
+  const [follower, third] = story.othersThan(leader) as [SimulatedHost, SimulatedHost];
   story.cluster.network.block([link(leader.name, follower.name)]);
   const asked = pipeline(story, follower.name, 1, 3000);
   story.pass(50);
@@ -91,7 +88,7 @@ test("when the replies to 3,000 open writes are lost with the leader, the shard 
 test("when the leader dies amid transactions over three shards, each is done once and answered", () => {
   const story = new TransactionStory();
   const leader = leaderOf(story);
-  const follower = othersThan(story, leader)[0]!.name;
+  const follower = story.othersThan(leader)[0]!.name;
   const asked = upTo(20).map((i) => {
     story.pass(0.7);
     return story.begin(follower, `incr a:${i}; incr b:${i}; incr c:${i}`);
@@ -103,7 +100,7 @@ test("when the leader dies amid transactions over three shards, each is done onc
 test("a leader that is short of disk space takes the deletes between the writes that it refuses", () => {
   const story = new TransactionStory();
   const leader = leaderOf(story);
-  const follower = othersThan(story, leader)[0]!.name;
+  const follower = story.othersThan(leader)[0]!.name;
   for (const i of upTo(3)) story.do(follower, `set a:${i} v`);
   leader.fillDisk(4 * 1024 * 1024);
   story.until("the leader to notice", () => leader.node!.status().obstacle?.problem === "disk-full");
@@ -146,7 +143,7 @@ test("while a member runs version 4, nothing is repeated", () => {
   const story = new Story({ peerVersion: 4, defaultShards: 1 });
   story.do("n1", "set a:n 0");
   const leader = leaderOf(story);
-  const asked = story.ask(othersThan(story, leader)[0]!.name, "incr a:n");
+  const asked = story.ask(story.othersThan(leader)[0]!.name, "incr a:n");
   story.pass(0.5);
   leader.crash("process");
   story.until("the answer", () => asked.done);

@@ -31,7 +31,7 @@ describe("a redirect", () => {
   test("follows a change of the leader, and names nobody who cannot be reached", () => {
     const story = new Story();
     const before = story.leaderOf("a");
-    const others = story.cluster.hosts.filter((host) => host !== before);
+    const others = story.othersThan(before);
     before.crash();
     story.pass(50);
     for (const host of others) expect(redirectOf(host)).toBeNull();

@@ -7,10 +7,7 @@ import { groupOf, watch, Watching } from "../../sim/watching.testkit.ts";
 function places(story: Story, key: string): { readonly follower: string; readonly outsider: string } {
   const group = groupOf(story, "n1", key);
   const holds = (name: string): boolean =>
-    story
-      .host(name)
-      .node!.status()
-      .replicas.some((replica) => replica.group === group);
+    story.statusOf(name).replicas.some((replica) => replica.group === group);
   const leader = story.leaderOf(key).name;
   const others = story.cluster.hosts.map(({ name }) => name).filter((name) => name !== leader);
   return {
@@ -117,7 +114,7 @@ test("a prefix is told what lies under it; progress goes on beside it", () => {
 test("a dropped keyspace ends its watches, and one of the same name has shards of its own", () => {
   const story = new Story();
   const spec = { name: "b", shards: 1 };
-  story.admin("n1", { type: "keyspace-create", spec });
+  story.createKeyspace(spec);
   const known = () =>
     story.cluster.hosts.every(({ node }) => node!.keyspaces().some(({ name }) => name === "b"));
   story.until("the keyspace", known);
@@ -126,7 +123,7 @@ test("a dropped keyspace ends its watches, and one of the same name has shards o
   story.until("the end", () => watching.ended !== null);
   expect(watching.ended!.error).toBe("unknown-keyspace");
   const old = watching.group;
-  story.admin("n1", { type: "keyspace-create", spec });
+  story.createKeyspace(spec);
   story.until("the keyspace", known);
   expect(groupOf(story, "n1", "b:k")).not.toBe(old);
 });

@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
-import { findCommand } from "../../data/shard/command-table.ts";
 import { freesSpace } from "../../data/shard/frees-space.ts";
 import { VirtualClock } from "../../io/world/clocks.testkit.ts";
 import { DiskSpace } from "./disk-space.ts";
+import { SILENT } from "../../core/silent-logger.ts";
+import { call } from "../../data/data.testkit.ts";
 
 test("below its reserve a disk is low, until there is room again", () => {
   const clock = new VirtualClock();
   let free = 500;
   const disk = { free: (done: (error: null, bytes: number) => void) => clock.defer(() => done(null, free)) };
-  const say = (): void => undefined;
   let reliefs = 0;
   let written = 0;
   let isBlocked = false;
@@ -18,10 +18,10 @@ test("below its reserve a disk is low, until there is room again", () => {
     relieve: () => void reliefs++,
     written: () => written,
     isBlocked: () => isBlocked,
-    onNear: say,
+    onNear: () => undefined,
     ballast: { bytes: 50, keep: () => void (hasBallast = true), release: () => void (hasBallast = false) },
   };
-  const space = new DiskSpace(clock, disk, { debug: say, info: say, warn: say, error: say }, host);
+  const space = new DiskSpace(clock, disk, SILENT, host);
   const after = (bytes: number): boolean => {
     free = bytes;
     clock.run(3000);
@@ -41,9 +41,8 @@ test("below its reserve a disk is low, until there is room again", () => {
 });
 
 test("what makes room is taken on a nearly full disk, also in a transaction; what takes room is not", () => {
-  const call = (name: string) => ({ spec: findCommand(name)!, args: [] });
   const isTaken = (...names: string[]): boolean =>
-    freesSpace({ kind: "transaction", watched: [], calls: names.map(call) });
+    freesSpace({ kind: "transaction", watched: [], calls: names.map((name) => call(name)) });
   for (const name of ["del", "unlink", "hdel", "srem", "expire", ".flush", ".expire"])
     expect(isTaken(name, "get")).toBe(true);
   expect(isTaken("set")).toBe(false);

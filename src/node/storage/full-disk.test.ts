@@ -79,7 +79,7 @@ const SMALL = { defaultShards: 1, peerVersion: PEER_VERSION, disk: { capacity: 6
 function amplify(story: Story, name: string, command: (key: string) => string, prefix = ""): number {
   story.do(name, `setrange ${prefix}template ${MIB} x`);
   const asked = COPIES.map((key) => story.ask(name, command(prefix + key)));
-  story.until("the answers", () => asked.every(({ done }) => done));
+  story.answers(asked);
   const refused = asked.filter(({ answer }) => typeof answer === "string");
   for (const { answer } of refused) expect(answer).toMatch(/^DISKFULL/);
   return asked.length - refused.length;
@@ -124,7 +124,7 @@ test.each([4, PEER_VERSION])(
     story.pass(500);
     const commands = ["a", "b", "c", "d"].flatMap((value) => [`set from ${value}`, `copy from to-${value}`]);
     const asked = commands.map((command) => story.ask("n1", command));
-    story.until("the answers", () => asked.every(({ done }) => done));
+    story.answers(asked);
     expect(story.do("n1", "mget to-a to-b to-c to-d")).toEqual(["a", "b", "c", "d"]);
   },
 );
@@ -136,13 +136,10 @@ test.each([
   "given %s with %i followers on small disks, then the leader does not overfill them",
   (replication, count) => {
     const story = new Story({ ...SMALL, disk: { capacity: 200 * MIB } });
-    expect(
-      story.admin("n1", { type: "keyspace-create", spec: { name: "k", shards: 1, replication } }).ok,
-    ).toBe(true);
+    story.createKeyspace({ name: "k", shards: 1, replication });
     story.pass(5000);
     const leader = story.leaderOf("k:a");
-    for (const { disk } of story.cluster.hosts.filter((host) => host !== leader).slice(0, count))
-      disk.setCapacity(disk.used() + 70 * MIB);
+    for (const { disk } of story.othersThan(leader).slice(0, count)) disk.setCapacity(disk.used() + 70 * MIB);
     story.pass(500);
     const acknowledged = amplify(story, leader.name, (key) => `copy k:template ${key}`, "k:");
     expect(acknowledged).toBeGreaterThan(3);

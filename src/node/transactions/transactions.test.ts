@@ -80,7 +80,7 @@ test("a value that its new keyspace does not take stays where it was", () => {
 
 test("while the decider is down its keys are refused by name, others are served, and dropping it frees them", () => {
   const story = new TransactionStory();
-  story.admin("n1", { type: "keyspace-create", spec: { name: "lone", shards: 1, replicas: 1 } });
+  story.createKeyspace({ name: "lone", shards: 1, replicas: 1 });
   story.pass(1500);
   const down = story.leaderOf("lone:k");
   const { name } = story.cluster.hosts.find((host) => host !== down)!;

@@ -32,11 +32,6 @@ export class TransactionStory extends Story {
     return this.answers([this.begin(...transaction)])[0];
   }
 
-  answers(asked: readonly Asked[]): unknown[] {
-    this.until("all answers", () => asked.every(({ done }) => done));
-    return asked.map(({ answer }) => answer);
-  }
-
   watch(key: string): WatchedKey {
     return { key: binaryBytes(key), version: this.do("n1", `.version ${key}`) as number };
   }

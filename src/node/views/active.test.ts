@@ -5,7 +5,6 @@ import { type Answer, ANSWERS, type Ordering, ORDERINGS } from "../../core/repli
 import { call } from "../../data/data.testkit.ts";
 import type { SimulatedHost } from "../../sim/simulated-host.ts";
 import { type Asked, Story } from "../../sim/stories.testkit.ts";
-import { link } from "../../io/transport/network-faults.ts";
 import { TransactionStory } from "../transactions/transactions.testkit.ts";
 
 class ActiveStory extends Story {
@@ -21,19 +20,13 @@ class ActiveStory extends Story {
       defaultShards: 1,
       limits: { compactAtBytes: 2000, compactForcedAtBytes: 4000 },
     });
-    const spec = { name: "c", replication: "active", answer, order, shards: 1 } as const;
-    expect(this.admin("n1", { type: "keyspace-create", spec })).toMatchObject({ ok: true });
+    this.createKeyspace({ name: "c", replication: "active", answer, order, shards: 1 });
     expect(this.do("n1", "set c:a 0")).toBe("OK");
     this.pass(100);
     this.first = this.leaderOf("c:a");
     const others = this.cluster.hosts.filter((host) => host !== this.first && replicaAt(host) !== undefined);
     this.second = others[0]!;
     this.third = others[1]!;
-  }
-
-  cutOff(host: SimulatedHost): void {
-    const others = this.cluster.hosts.filter((other) => other !== host);
-    this.cluster.network.block(others.flatMap(({ name }) => [link(name, host.name), link(host.name, name)]));
   }
 
   untilMembers(count: number): void {
@@ -94,8 +87,7 @@ describe.each(ORDERINGS)("order %s", (order) => {
       story.pass(0.3);
       if (i === 20) story.first.crash("process");
     }
-    story.until("all answers", () => asked.every(({ done }) => done));
-    expect(asked.map(({ answer }) => answer)).toEqual(asked.map((_, at) => at + 1));
+    expect(story.answers(asked)).toEqual(asked.map((_, at) => at + 1));
   });
 
   test("a first answer survives with its replica: on one disk only, through a power failure of all", () => {
@@ -144,7 +136,7 @@ test("a first answer is lost with its replica if the others lose power, and kept
   // The write waits in memory behind the sync of this one.
   story.quickly(story.first, "set c:a 0");
   expect(story.quickly(story.first, "set c:a lost")).toBe("OK");
-  story.cutOff(story.first);
+  story.isolate(story.first);
   for (const host of others) {
     host.crash("power");
     host.healDisk();
@@ -160,7 +152,7 @@ test("a first answer is lost with its replica if the others lose power, and kept
 
 test.each(ANSWERS)("a sequencer that is cut off gives no %s answer, and reports no loss", (answer) => {
   const story = new ActiveStory(answer);
-  story.cutOff(story.first);
+  story.isolate(story.first);
   expect(story.do(story.first.name, "set c:a lost")).toMatch(/^TIMEOUT/);
   story.cluster.network.heal();
   story.untilMembers(3);

@@ -4,8 +4,7 @@ import { Story } from "../../sim/stories.testkit.ts";
 
 function withChain(): Story {
   const story = new Story({ nodes: 3 });
-  const spec = { name: "c", replication: "chain", shards: 1, replicas: 3 } as const;
-  expect(story.admin("n1", { type: "keyspace-create", spec })).toMatchObject({ ok: true });
+  story.createKeyspace({ name: "c", replication: "chain", shards: 1, replicas: 3 });
   expect(story.do("n1", "set c:a 0")).toBe("OK");
   return story;
 }

@@ -151,8 +151,7 @@ test("a write that asks for a majority is not acknowledged by one disk while it 
   second.crash("process");
   // The node repeats a write only when the others that are under way have been answered.
   const asked = [story.ask(first.name, "set c:a 1", { ack: "majority" }), story.ask(first.name, "set c:b 1")];
-  story.until("the answers", () => asked.every(({ done }) => done));
-  expect(asked.map(({ answer }) => answer)).toEqual([expect.stringMatching(/^UNKNOWN/), "OK"]);
+  expect(story.answers(asked)).toEqual([expect.stringMatching(/^UNKNOWN/), "OK"]);
 });
 
 test("the minimum is lowered and raised while replicas are down", () => {

@@ -7,6 +7,7 @@ import { type Catalog, type CatalogGroup, EMPTY_CATALOG } from "../catalog/state
 import { firstView } from "../catalog/views.ts";
 import type { LeaseMessage } from "./leases.ts";
 import { Views } from "./views.ts";
+import { SILENT } from "../../core/silent-logger.ts";
 
 const [LEADER, QUIET, OTHER] = [nodeId(1), nodeId(2), nodeId(3)];
 const MEMBERS = [QUIET, OTHER];
@@ -23,10 +24,9 @@ function leader() {
   const catalog: Catalog = { ...EMPTY_CATALOG, version: 1, groups: [group as CatalogGroup] };
   const told: [NodeId, LeaseMessage["type"]][] = [];
   const changes: { readonly command: CatalogCommand; readonly done: (ok: boolean) => void }[] = [];
-  const nothing = (): void => undefined;
   const views = new Views({
     clock,
-    logger: { debug: nothing, info: nothing, warn: nothing, error: nothing },
+    logger: SILENT,
     self: LEADER,
     catalog: () => catalog,
     systemLeader: () => LEADER,
@@ -36,7 +36,7 @@ function leader() {
     isUp: () => true,
     send: (to, { type }) => void told.push([to, type]),
     change: (command, done) => void changes.push({ command, done }),
-    onLease: nothing,
+    onLease: () => undefined,
   });
   views.follow(catalog);
   const renew = (node: NodeId, id: number): void =>

@@ -4,7 +4,6 @@ import { extent, seeds } from "../../../test/extent.ts";
 import { PEER_VERSION } from "../../core/world.ts";
 import type { SimulatedHost } from "../../sim/simulated-host.ts";
 import { Story } from "../../sim/stories.testkit.ts";
-import { partitions } from "../../io/transport/network-faults.ts";
 import { commandCall } from "../../sim/workloads/workload.ts";
 
 const PROTOCOLS = ["primary", "chain", "active"] as const;
@@ -16,8 +15,7 @@ const THINK_TIME_MS = extent({ gate: 8, soak: 1 });
 /** Three nodes, and one counter in a keyspace of the protocol. */
 function withCounter(replication: Protocol, seed = 1, nodes = 3): Story {
   const story = new Story({ nodes, seed, peerVersion: PEER_VERSION, defaultShards: 1 });
-  const spec = { name: "k", replication, shards: 1, replicas: 3 } as const;
-  expect(story.admin("n1", { type: "keyspace-create", spec })).toMatchObject({ ok: true });
+  story.createKeyspace({ name: "k", replication, shards: 1, replicas: 3 });
   expect(story.do("n1", "set k:a 0")).toBe("OK");
   return story;
 }
@@ -49,9 +47,6 @@ function longestPause(story: Story, through: SimulatedHost, trouble: () => void)
   return counted.pause;
 }
 
-const others = (story: Story, ...hosts: readonly SimulatedHost[]): readonly SimulatedHost[] =>
-  story.cluster.hosts.filter((host) => !hosts.includes(host));
-
 /** Who leads the system group, and so makes the views. */
 const viewMaker = (story: Story): SimulatedHost =>
   story.cluster.hosts.find(({ node }) =>
@@ -64,7 +59,7 @@ test.each(PROTOCOLS)(
     for (const place of [0, 1, 2]) {
       const story = withCounter(replication);
       const stopping = story.cluster.hosts[place]!;
-      const [through] = others(story, stopping);
+      const [through] = story.othersThan(stopping);
       const pause = longestPause(story, through!, () => stopping.stop(() => undefined));
       expect(pause).toBeLessThan(29);
       expect(stopping.isUp).toBe(false);
@@ -82,16 +77,16 @@ test.each(PROTOCOLS)(
   (replication) => {
     const story = withCounter(replication);
     const leader = story.leaderOf("k:a");
-    const [through, heir] = others(story, leader);
-    const group = heir!.node!.groupOfKey(new TextEncoder().encode("k:a"))!;
+    const [through, transferee] = story.othersThan(leader);
+    const group = transferee!.node!.groupOfKey(new TextEncoder().encode("k:a"))!;
     const pause = longestPause(story, through!, () =>
-      expect(story.admin("n1", { type: "transfer-leader", group, to: heir!.name })).toMatchObject({
+      expect(story.admin("n1", { type: "transfer-leader", group, to: transferee!.name })).toMatchObject({
         ok: true,
       }),
     );
     expect(pause).toBeLessThan(29);
-    expect(story.leaderOf("k:a")).toBe(heir);
-    expect(heir!.node!.status().replicas.at(-1)!.voters).toHaveLength(3);
+    expect(story.leaderOf("k:a")).toBe(transferee);
+    expect(transferee!.node!.status().replicas.at(-1)!.voters).toHaveLength(3);
   },
 );
 
@@ -118,7 +113,7 @@ test.each(PROTOCOLS)(
       lost.crash("process");
       story.pass(100);
       const lostAt = story.cluster.scheduler.now();
-      expect(story.do(others(story, lost)[0]!.name, "incr k:a")).toBe(2);
+      expect(story.do(story.othersThan(lost)[0]!.name, "incr k:a")).toBe(2);
       expect(story.cluster.scheduler.now() - lostAt).toBeLessThan(700);
     }
   },
@@ -130,9 +125,9 @@ test.each(PROTOCOLS)(
     const story = withCounter(replication);
     story.pass(6000);
     const lost = story.leaderOf("k:a");
-    story.cluster.network.block(partitions.isolate(["n1", "n2", "n3"], lost.name));
+    story.isolate(lost);
     const asked = story.cluster.scheduler.now();
-    expect(story.do(others(story, lost)[0]!.name, "get k:a")).toBe("0");
+    expect(story.do(story.othersThan(lost)[0]!.name, "get k:a")).toBe("0");
     expect(story.cluster.scheduler.now() - asked).toBeLessThan(1500);
   },
 );
@@ -143,11 +138,11 @@ test.each(PROTOCOLS)(
     for (const seed of seeds(extent({ gate: 1, soak: 3 }))) {
       const raft = withCounter("raft", seed);
       const lost = raft.leaderOf("k:a");
-      const election = longestPause(raft, others(raft, lost)[0]!, () => lost.crash("process"));
+      const election = longestPause(raft, raft.othersThan(lost)[0]!, () => lost.crash("process"));
       for (const find of [(story: Story) => story.leaderOf("k:a"), viewMaker]) {
         const story = withCounter(replication, seed);
         const gone = find(story);
-        const pause = longestPause(story, others(story, gone)[0]!, () => gone.crash("process"));
+        const pause = longestPause(story, story.othersThan(gone)[0]!, () => gone.crash("process"));
         expect(pause).toBeLessThan(2 * election);
       }
     }
@@ -159,7 +154,7 @@ test.each(PROTOCOLS)(
   (replication) => {
     const story = withCounter(replication, 1, 4);
     const leaving = story.leaderOf("k:a");
-    const [through] = others(story, leaving);
+    const [through] = story.othersThan(leaving);
     const pause = longestPause(story, through!, () => {
       expect(story.admin(through!.name, { type: "node-remove", node: leaving.name })).toMatchObject({
         ok: true,
@@ -172,11 +167,10 @@ test.each(PROTOCOLS)(
 
 test("given a stopped node whose disk alone has acknowledged writes, then it has handed them over", () => {
   const story = new Story({ nodes: 3 });
-  const spec = { name: "k", replication: "primary", ack: "primary", shards: 1, replicas: 3 } as const;
-  expect(story.admin("n1", { type: "keyspace-create", spec })).toMatchObject({ ok: true });
+  story.createKeyspace({ name: "k", replication: "primary", ack: "primary", shards: 1, replicas: 3 });
   expect(story.do("n1", "set k:a 0")).toBe("OK");
   const leader = story.leaderOf("k:a");
-  const [other] = others(story, leader);
+  const [other] = story.othersThan(leader);
   for (let i = 0; i < 20; i++) expect(story.do(leader.name, `set k:a ${i}`)).toBe("OK");
   leader.stop(() => undefined);
   story.until("it to stop", () => !leader.isUp);

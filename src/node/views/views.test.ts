@@ -6,22 +6,12 @@ import { call } from "../../data/data.testkit.ts";
 import type { ClusterOptions } from "../../sim/simulated-cluster.ts";
 import type { SimulatedHost } from "../../sim/simulated-host.ts";
 import { Story } from "../../sim/stories.testkit.ts";
-import { link } from "../../io/transport/network-faults.ts";
 
 function withPrimary(ack: Ack, nodes = 3, node: ClusterOptions["node"] = {}): Story {
   const story = new Story({ nodes, node });
-  const spec = { name: "c", replication: "primary", ack, shards: 1, replicas: 3 } as const;
-  expect(story.admin("n1", { type: "keyspace-create", spec })).toMatchObject({ ok: true });
+  story.createKeyspace({ name: "c", replication: "primary", ack, shards: 1, replicas: 3 });
   expect(story.do("n1", "set c:a 0")).toBe("OK");
   return story;
-}
-
-const othersOf = (story: Story, host: SimulatedHost): readonly SimulatedHost[] =>
-  story.cluster.hosts.filter((other) => other !== host);
-
-function cutOff(story: Story, host: SimulatedHost): void {
-  const links = othersOf(story, host).flatMap(({ name }) => [link(name, host.name), link(host.name, name)]);
-  story.cluster.network.block(links);
 }
 
 test("given a primary that dies, then another one has taken over within the time of two elections, and has everything", () => {
@@ -29,7 +19,7 @@ test("given a primary that dies, then another one has taken over within the time
   const lost = story.leaderOf("c:a");
   for (let i = 1; i <= 20; i++) expect(story.do("n1", `set c:a ${i}`)).toBe("OK");
   lost.crash("process");
-  const [other] = othersOf(story, lost);
+  const [other] = story.othersThan(lost);
   const before = story.cluster.scheduler.now();
   expect(story.do(other!.name, "get c:a")).toBe("20");
   expect(story.cluster.scheduler.now() - before).toBeLessThan(1200);
@@ -41,10 +31,10 @@ test("given a primary that dies, then another one has taken over within the time
 test("given a primary that is cut off, then it answers nobody once another one may have taken over", () => {
   const story = withPrimary("majority");
   const old = story.leaderOf("c:a");
-  cutOff(story, old);
+  story.isolate(old);
   const late = story.ask(old.name, "get c:a", { timeout: 4000 });
   story.pass(1000);
-  const [other] = othersOf(story, old);
+  const [other] = story.othersThan(old);
   expect(story.do(other!.name, "set c:a 1")).toBe("OK");
   const later = story.ask(old.name, "get c:a", { timeout: 2000 });
   story.pass(4000);
@@ -56,8 +46,8 @@ test("given a primary that is cut off, then it answers nobody once another one m
 test("given writes that only the old primary had acknowledged, when it returns, then they are kept for people, and it has what the others have", () => {
   const story = withPrimary("primary");
   const old = story.leaderOf("c:a");
-  const [other] = othersOf(story, old);
-  cutOff(story, old);
+  const [other] = story.othersThan(old);
+  story.isolate(old);
   expect(story.do(old.name, "set c:a lost")).toBe("OK");
   story.until("another primary", () => leaderAt(other!) !== leaderAt(old), 5000);
   expect(story.do(other!.name, "set c:a 2")).toBe("OK");
@@ -83,8 +73,8 @@ test("given writes that only the old primary had acknowledged, when it returns, 
 test("given a primary that acknowledges a write alone and dies, when it returns after others went on, then the write is kept for people", () => {
   const story = withPrimary("primary");
   const old = story.leaderOf("c:a");
-  const [other] = othersOf(story, old);
-  cutOff(story, old);
+  const [other] = story.othersThan(old);
+  story.isolate(old);
   expect(story.do(old.name, "set c:a lost")).toBe("OK");
   // Its state was not on disk yet, but its log was.
   old.crash("process");
@@ -101,7 +91,7 @@ test("given a primary that acknowledges a write alone and dies, when it returns 
 test("given a bound on staleness, then a backup asks its primary only where it has not done so for so long", () => {
   const story = withPrimary("primary");
   const primary = story.leaderOf("c:a");
-  const [backup, other] = othersOf(story, primary);
+  const [backup, other] = story.othersThan(primary);
   story.pass(1000);
   story.cluster.network.setFaults({ ...story.cluster.network.faults, delayMin: 30, delayMax: 30 });
   story.do(primary.name, "set c:a new");
@@ -109,7 +99,7 @@ test("given a bound on staleness, then a backup asks its primary only where it h
   expect(story.do(backup!.name, "get c:a", { consistency: "stale" })).toBe("0");
   expect(story.do(backup!.name, "get c:a", stale(200))).toBe("new");
   // Of what it has just heard it can still speak when it is alone, and of nothing later.
-  cutOff(story, backup!);
+  story.isolate(backup!);
   const before = story.cluster.scheduler.now();
   expect(story.do(backup!.name, "get c:a", stale(1000))).toBe("new");
   expect(story.cluster.scheduler.now() - before).toBeLessThan(5);
@@ -121,7 +111,7 @@ test("given a bound on staleness, then a backup asks its primary only where it h
 test("given a primary whose disk fails, while its node goes on, then another one takes over", () => {
   const story = withPrimary("majority");
   const broken = story.leaderOf("c:a");
-  const [other] = othersOf(story, broken);
+  const [other] = story.othersThan(broken);
   broken.disk.failNextSync();
   story.ask(broken.name, "set c:a 1", { timeout: 1000 });
   story.until("its replica to fail", () => (statusAt(broken)?.failed ?? null) !== null, 2000);
@@ -132,12 +122,12 @@ test("given a primary whose disk fails, while its node goes on, then another one
 
 test("what a write waits for can be changed while the keyspace is in use", () => {
   const story = withPrimary("all");
-  const [backup, other] = othersOf(story, story.leaderOf("c:a"));
+  const [backup, other] = story.othersThan(story.leaderOf("c:a"));
   expect(story.admin("n1", { type: "keyspace-alter", name: "c", limits: {}, ack: "primary" })).toMatchObject({
     ok: true,
   });
   story.pass(100);
-  cutOff(story, backup!);
+  story.isolate(backup!);
   const before = story.cluster.scheduler.now();
   expect(story.do(other!.name, "set c:a 1")).toBe("OK");
   expect(story.cluster.scheduler.now() - before).toBeLessThan(50);
@@ -146,8 +136,8 @@ test("what a write waits for can be changed while the keyspace is in use", () =>
 test("one write can wait for less than its keyspace says, or for more, also by way of another node", () => {
   const story = withPrimary("all");
   const primary = story.leaderOf("c:a");
-  const [backup, other] = othersOf(story, primary);
-  cutOff(story, backup!);
+  const [backup, other] = story.othersThan(primary);
+  story.isolate(backup!);
   const took = (ack: Ack | null): number => {
     const before = story.cluster.scheduler.now();
     expect(story.do(other!.name, "set c:a 1", ack === null ? {} : { ack })).toBe("OK");
@@ -162,7 +152,7 @@ test("one write can wait for less than its keyspace says, or for more, also by w
 test("writes that are ordered as one wait for the most that one of them asks for", () => {
   const story = withPrimary("primary");
   const primary = story.leaderOf("c:a");
-  cutOff(story, othersOf(story, primary)[0]!);
+  story.isolate(story.othersThan(primary)[0]!);
   const quick = story.ask(primary.name, "set c:a 1");
   story.pass(50);
   expect(quick.answer).toBe("OK");
@@ -181,7 +171,7 @@ test("writes that are ordered as one wait for the most that one of them asks for
 test("any node can tell how long writes are on the primary's disk alone", () => {
   const story = withPrimary("primary");
   const primary = story.leaderOf("c:a");
-  const [backup] = othersOf(story, primary);
+  const [backup] = story.othersThan(primary);
   const measured = (): number => {
     const told: TimeAlone[] = [];
     const group = backup!.node!.groupOfKey(new TextEncoder().encode("c:a"))!;
@@ -209,7 +199,7 @@ test("a session is opened on all replicas where writes may be lost: nobody else 
   const first = open();
   story.pass(50);
   expect(first.token).toBeTypeOf("number");
-  cutOff(story, primary);
+  story.isolate(primary);
   const lost = open();
   expect(story.do(primary.name, "set c:a lost")).toMatch(/TIMEOUT/);
   expect(lost.token).not.toBeTypeOf("number");
@@ -218,10 +208,10 @@ test("a session is opened on all replicas where writes may be lost: nobody else 
 test("where writes ask for all, a key that a read has shown as expired does not come back with another primary", () => {
   const story = withPrimary("primary", 3, { maxClockSkew: Infinity });
   const primary = story.leaderOf("c:a");
-  const others = othersOf(story, primary);
+  const others = story.othersThan(primary);
   for (const { clock } of others) clock!.jumpWall(-60_000);
   expect(story.do(primary.name, "set c:a brief px 50", { ack: "all" })).toBe("OK");
-  cutOff(story, primary);
+  story.isolate(primary);
   story.pass(60);
   // The next primary, whose clock is behind, still has it: so this one must not say that it is gone.
   expect(story.do(primary.name, "get c:a")).toMatch(/^(CLUSTERDOWN|TIMEOUT)/);
@@ -232,7 +222,7 @@ test("where writes wait for the primary alone, so does expiry", () => {
   const story = withPrimary("primary");
   const primary = story.leaderOf("c:a");
   story.do(primary.name, "set c:a brief px 50");
-  cutOff(story, primary);
+  story.isolate(primary);
   story.pass(60);
   expect(story.do(primary.name, "get c:a")).toBeNull();
 });
@@ -252,7 +242,7 @@ test("what a write waits for is refused where it cannot be chosen, and of a read
 test("given a node that is removed, then its replicas move, and nothing is lost", () => {
   const story = withPrimary("majority", 4);
   const leaving = story.leaderOf("c:a");
-  const [other] = othersOf(story, leaving);
+  const [other] = story.othersThan(leaving);
   expect(story.admin(other!.name, { type: "node-remove", node: leaving.name })).toMatchObject({ ok: true });
   story.until("it to have left", () => other!.node!.status().nodes.length === 3, 30_000);
   expect(story.do(other!.name, "get c:a")).toBe("0");

@@ -28,8 +28,7 @@ export class ViewStory extends Story {
   constructor(choice: Choice, nodes = 5, options: Partial<ClusterOptions> = {}) {
     const limits = { compactAtBytes: 2000, compactForcedAtBytes: 4000 };
     super({ nodes, peerVersion: PEER_VERSION, defaultShards: 1, limits, ...options });
-    const spec = { name: "c", shards: 1, ...choice };
-    expect(this.admin("n1", { type: "keyspace-create", spec })).toMatchObject({ ok: true });
+    this.createKeyspace({ name: "c", shards: 1, ...choice });
     expect(this.do("n1", "set c:a 0")).toBe("OK");
     this.holders = this.shardAt(this.host("n1")).replicas.map(
       (id) => this.cluster.hosts.find(({ node }) => node!.status().id === id)!,
@@ -63,7 +62,7 @@ export class ViewStory extends Story {
   }
 
   leadSystemGroupAt({ name }: SimulatedHost): void {
-    const { group } = this.host(name).node!.status().replicas[0]!;
+    const { group } = this.statusOf(name).replicas[0]!;
     expect(this.admin(name, { type: "transfer-leader", group, to: name })).toMatchObject({ ok: true });
     this.pass(500);
   }

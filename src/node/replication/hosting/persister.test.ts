@@ -3,10 +3,10 @@ import { groupId, writeId } from "../../../core/ids.ts";
 import { Scheduler } from "../../../sim/scheduler.ts";
 import { SimulatedClock } from "../../../sim/simulated-clock.ts";
 import { Persister } from "./persister.ts";
+import { SILENT } from "../../../core/silent-logger.ts";
 
 const MIB = 1024 * 1024;
 const SYNC_MS = 1;
-const ignore = (): void => undefined;
 
 /** Two writes of so many bytes, the second while the first is under way. `durableAt`: when the replica heard of each. */
 function twoWrites(bytes: number, lag: number, lagsUntil = Infinity) {
@@ -17,7 +17,7 @@ function twoWrites(bytes: number, lag: number, lagsUntil = Infinity) {
     { append: (_records, done) => void clock.setTimer(SYNC_MS, () => done(null)) },
     {
       clock,
-      logger: { debug: ignore, info: ignore, warn: ignore, error: ignore },
+      logger: SILENT,
       turn: (work) => {
         work();
         persister.flush();

@@ -1,13 +1,8 @@
 import { expect, test } from "vitest";
 import { BatchBuilder } from "../../../data/shard/batch-codec.ts";
 import type { Operation } from "../../../data/engine/batch.ts";
-import { commandNamed } from "../../../data/shard/command-table.ts";
 import { describeLost } from "./lost-writes.ts";
-
-const call = (name: string, ...args: readonly (string | Uint8Array)[]) => ({
-  spec: commandNamed(name),
-  args: args.map((arg) => (typeof arg === "string" ? new TextEncoder().encode(arg) : arg)),
-});
+import { call } from "../../../data/data.testkit.ts";
 
 function entry(index: number, ...operations: readonly Operation[]) {
   const batch = new BatchBuilder();

@@ -4,7 +4,6 @@ import type { Clock } from "../../../core/world.ts";
 import { OK } from "../../../core/reply.ts";
 import { decodeBatch } from "../../../data/shard/batch-codec.ts";
 import type { Operation } from "../../../data/engine/batch.ts";
-import { findCommand } from "../../../data/shard/command-table.ts";
 import { configuration } from "../../../protocols/raft/configuration.ts";
 import { DEFAULT_RAFT_OPTIONS } from "../../../protocols/raft/options.ts";
 import { hosted } from "../../../protocols/raft/hosted.ts";
@@ -16,6 +15,7 @@ import type { PersistSink } from "../hosting/persister.ts";
 import { ActiveGroupCounter } from "../hosting/active-groups.ts";
 import { sharedPulses } from "../hosting/pulse.ts";
 import { Request } from "../request.ts";
+import { call } from "../../../data/data.testkit.ts";
 
 const ONE = nodeId(1);
 const clock: Clock = {
@@ -81,8 +81,7 @@ function alone(applied: (command: Uint8Array, known: readonly Operation[] | null
 }
 
 const write = (key: string): Request => {
-  const args = [key, "x"].map((text) => new TextEncoder().encode(text));
-  const operation: Operation = { kind: "command", spec: findCommand("set")!, args };
+  const operation: Operation = { kind: "command", ...call("set", key, "x") };
   return new Request({ group: groupId(1), operation, write: true, deadline: 2000 }, null, () => undefined);
 };
 

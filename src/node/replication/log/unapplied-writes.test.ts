@@ -2,14 +2,12 @@ import { expect, test } from "vitest";
 import type { LogEntry, OrderedMachine } from "../../../core/ordered.ts";
 import { BatchBuilder } from "../../../data/shard/batch-codec.ts";
 import type { Operation } from "../../../data/engine/batch.ts";
-import { findCommand } from "../../../data/shard/command-table.ts";
 import { UnappliedWrites } from "./unapplied-writes.ts";
+import { call } from "../../../data/data.testkit.ts";
 
 function operation(text: string): Operation {
   const [name, ...args] = text.split(" ");
-  const spec = findCommand(name!);
-  if (spec === undefined) throw new Error(`no command ${name}`);
-  return { kind: "command", spec, args: args.map((arg) => new TextEncoder().encode(arg)) };
+  return { kind: "command", ...call(name!, ...args) };
 }
 
 /** A log of entries of one command each, and what a replica that has applied so many of them can read at once. */

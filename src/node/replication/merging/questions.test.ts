@@ -12,10 +12,7 @@ class Reading extends Story {
   constructor(options: Partial<QuorumOptions> = {}) {
     super({ defaultShards: 1, node: { merging: { interval: 1e8, maxInterval: 1e8, ...options } } });
     const quorum = { r: 2, w: 2, sloppy: false };
-    this.admin("n1", {
-      type: "keyspace-create",
-      spec: { name: "q", replication: "quorum", shards: 1, quorum },
-    });
+    this.createKeyspace({ name: "q", replication: "quorum", shards: 1, quorum });
     this.pass(3000);
   }
 
@@ -39,7 +36,7 @@ class Reading extends Story {
   read(commands: readonly string[], r = (_at: number) => 2): { answers: unknown[]; questions: number[] } {
     const step = vi.spyOn(this.replica.machine, "step");
     const asked = commands.map((command, at) => this.ask("n1", command, { quorum: r(at) }));
-    this.until("the answers", () => asked.every(({ done }) => done));
+    this.answers(asked);
     const questions = step.mock.calls.flatMap(([, input]) => (input.type === "read" ? input.r : []));
     step.mockRestore();
     return { answers: asked.map(({ answer }) => answer), questions };

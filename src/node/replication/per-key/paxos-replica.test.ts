@@ -13,8 +13,7 @@ const NAMES = ["n1", "n2", "n3"];
 class PaxosStory extends Story {
   constructor(nodes = 3) {
     super({ nodes, defaultShards: 1, peerVersion: PEER_VERSION });
-    const spec = { name: "p", replication: "paxos", shards: 1 } as const;
-    expect(this.admin("n1", { type: "keyspace-create", spec })).toMatchObject({ ok: true });
+    this.createKeyspace({ name: "p", replication: "paxos", shards: 1 });
     this.pass(300);
   }
 
@@ -30,8 +29,7 @@ class PaxosStory extends Story {
   /** All at once. */
   many(count: number, command: (i: number) => Parameters<Story["ask"]>): readonly unknown[] {
     const asked = Array.from({ length: count }, (_, i) => this.ask(...command(i)));
-    this.until("all answers", () => asked.every(({ done }) => done));
-    return asked.map(({ answer }) => answer);
+    return this.answers(asked);
   }
 
   /** Sets `p:k` if it has this version. */
