@@ -3,11 +3,12 @@ import type { Committed, LogIndex } from "../../../core/machine.ts";
 import type { OrderedVocabulary } from "../../../core/ordered.ts";
 import type { Reply } from "../../../core/reply.ts";
 import type { ShardRecords } from "../../../io/storage/state/records.ts";
-import type { Applier } from "../hosting/applier.ts";
-import type { Runs } from "./runs.ts";
+import type { Applier, Run } from "../hosting/applier.ts";
 import { sealOf } from "./seal.ts";
 import type { OrderedReplica } from "./ordered-replica.ts";
 import type { Proposals } from "./proposals.ts";
+import { forOneTurn, prepareNext } from "../hosting/one-turn.ts";
+import type { LoadedRange } from "../../../core/records.ts";
 
 type Entry = Committed<OrderedVocabulary>;
 export type CommandEntry = Extract<Entry, { readonly kind: "command" }>;
@@ -18,7 +19,6 @@ export class ApplyQueue {
   readonly #replica: OrderedReplica;
   readonly #applier: Applier;
   readonly #records: ShardRecords;
-  readonly #runs: Runs;
   readonly #proposals: Proposals;
   readonly #onApplied: OnApplied;
   readonly #meta = (): Uint8Array => this.#applier.meta();
@@ -33,11 +33,10 @@ export class ApplyQueue {
   /** The callback waiting for the applied index to be exactly `index`. */
   #awaited: { readonly index: LogIndex; readonly reached: (exactly: boolean) => void } | null = null;
 
-  constructor(replica: OrderedReplica, runs: Runs, proposals: Proposals, onApplied: OnApplied) {
+  constructor(replica: OrderedReplica, proposals: Proposals, onApplied: OnApplied) {
     this.#replica = replica;
     this.#applier = replica.applier;
     this.#records = replica.records;
-    this.#runs = runs;
     this.#proposals = proposals;
     this.#onApplied = onApplied;
     this.#appliedIndex = replica.records.appliedIndex;
@@ -104,10 +103,22 @@ export class ApplyQueue {
     const known = entry.request === null ? null : this.#proposals.beginApply(entry.request);
     const run = this.#applier.apply(entry.index, entry.command, known);
     this.#suspended = true;
-    this.#runs.finish(run, (replies) => {
+    this.#run(entry, run);
+  }
+
+  /** Finishes in this turn, unless the command is long or has to load records. */
+  #run(entry: CommandEntry, run: Run, loaded?: readonly LoadedRange[]): void {
+    const replica = this.#replica;
+    const step = forOneTurn(replica, run, loaded);
+    if (step.type === "done") {
       this.#suspended = false;
       this.#finish(entry.index);
-      this.#onApplied(entry, replies);
+      this.#onApplied(entry, step.replies);
+      return;
+    }
+    prepareNext(replica, step, (ranges) => {
+      replica.guard(() => this.#run(entry, run, ranges));
+      replica.onProgress();
     });
   }
 

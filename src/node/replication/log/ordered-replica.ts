@@ -40,7 +40,6 @@ import { Proposals } from "./proposals.ts";
 import { asksGroup, hasLostMajority, placeOfRead, whyCutOff } from "./read-routing.ts";
 import { Reads } from "./reads.ts";
 import { ReplicaTimers } from "./replica-timers.ts";
-import { Runs } from "./runs.ts";
 import { SnapshotTransfers } from "./snapshot-transfers.ts";
 import { UnappliedWrites } from "./unapplied-writes.ts";
 import { Writes } from "./writes.ts";
@@ -104,13 +103,12 @@ export class OrderedReplica extends HostedReplica {
     this.#timers = new ReplicaTimers(this);
     this.#gate = new LeaseGate(host.self, () => this.#mayAnswer());
     this.#writes = new Writes(this, protocol, this.#proposals, this.#gate);
-    const runs = new Runs(this);
-    this.#queue = new ApplyQueue(this, runs, this.#proposals, (entry, replies) => {
+    this.#queue = new ApplyQueue(this, this.#proposals, (entry, replies) => {
       this.#snapshots.storeWhatWaited();
       this.#writes.onApplied(entry, replies);
     });
     const unapplied = protocol.logsAreComplete ? new UnappliedWrites(machine) : null;
-    this.#reads = new Reads(this, this.#queue, runs, this.#gate, unapplied, () =>
+    this.#reads = new Reads(this, this.#queue, this.#gate, unapplied, () =>
       this.#snapshots.storeWhatWaited(),
     );
     this.#snapshots = new SnapshotTransfers(this, snapshots, {

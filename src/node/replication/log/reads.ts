@@ -8,11 +8,10 @@ import type { Reply } from "../../../core/reply.ts";
 import { indexOf } from "../../../core/seen.ts";
 import type { Clock } from "../../../core/world.ts";
 import type { Applier, EarlyStep, ReadRun, RunStep } from "../hosting/applier.ts";
-import { forOneTurn } from "../hosting/one-turn.ts";
+import { forOneTurn, prepareNext } from "../hosting/one-turn.ts";
 import type { Request } from "../request.ts";
 import type { ApplyQueue } from "./apply-queue.ts";
 import type { LeaseGate } from "./lease-gate.ts";
-import type { Runs } from "./runs.ts";
 import type { UnappliedWrites } from "./unapplied-writes.ts";
 import { heldSentence, type Blocker } from "../../../data/engine/holds.ts";
 import type { AttemptId } from "../../../data/engine/transaction-steps.ts";
@@ -73,7 +72,6 @@ export class Reads {
   readonly #clock: Clock;
   readonly #queue: ApplyQueue;
   readonly #applier: Applier;
-  readonly #runs: Runs;
   readonly #gate: LeaseGate;
   /** Null where only the leader knows what was acknowledged. */
   readonly #unapplied: UnappliedWrites | null;
@@ -95,7 +93,6 @@ export class Reads {
   constructor(
     replica: OrderedReplica,
     queue: ApplyQueue,
-    runs: Runs,
     gate: LeaseGate,
     unapplied: UnappliedWrites | null,
     onIdle: () => void,
@@ -104,7 +101,6 @@ export class Reads {
     this.#clock = replica.host.clock;
     this.#queue = queue;
     this.#applier = replica.applier;
-    this.#runs = runs;
     this.#gate = gate;
     this.#unapplied = unapplied;
     this.#onIdle = onIdle;
@@ -285,7 +281,7 @@ export class Reads {
           }
         }
         const run = this.#applier.read(request.operation, now);
-        const step = forOneTurn(this.#clock, this.#replica.records, run);
+        const step = forOneTurn(this.#replica, run);
         const mayBeLong = ++count % READS_PER_CLOCK_CHECK === 0 || !hasConstantCost(request);
         if (mayBeLong && this.#clock.now() > until) this.#yieldTurn();
         if (step.type === "early") {
@@ -351,8 +347,8 @@ export class Reads {
     const goOn = (step: RunStep | EarlyStep): void => {
       // A read that has timed out is given up, so that it holds up its shard no longer.
       if ((step.type === "load" || step.type === "pause") && !waiting.reads[0]!.settled) {
-        this.#runs.prepareNext(step, (loaded) =>
-          this.#replica.guard(() => goOn(forOneTurn(this.#clock, this.#replica.records, run, loaded))),
+        prepareNext(this.#replica, step, (loaded) =>
+          this.#replica.guard(() => goOn(forOneTurn(this.#replica, run, loaded))),
         );
         return;
       }

@@ -4,9 +4,10 @@
  */
 import type { MergingEntry } from "../../../core/merging.ts";
 import type { LoadedRange } from "../../../core/records.ts";
-import type { Clock, DiskError } from "../../../core/world.ts";
+import type { Clock } from "../../../core/world.ts";
 import type { LoadStep, PauseStep } from "../../../data/engine/work.ts";
 import { forOneTurn } from "../hosting/one-turn.ts";
+import { prepareNext } from "../hosting/one-turn.ts";
 import type { Request } from "../request.ts";
 import type { MergingReplica } from "./merging-replica.ts";
 
@@ -139,7 +140,7 @@ export class StateAccess {
     done: (step: Done) => void,
     loaded?: readonly LoadedRange[],
   ): void {
-    const step = forOneTurn(this.#clock, this.#replica.records, run, loaded);
+    const step = forOneTurn(this.#replica, run, loaded);
     if (isDone(step)) {
       this.#suspended = false;
       done(step);
@@ -149,23 +150,12 @@ export class StateAccess {
     this.#prepareNext(step, (ranges) => this.runEntry(run, done, ranges));
   }
 
-  /**
-   * Waits for what a run needs next: records from disk, or a later turn. Does not call back once the replica
-   * has stopped.
-   */
   #prepareNext(step: LoadStep | PauseStep, goOn: (loaded?: readonly LoadedRange[]) => void): void {
-    const next = (error: DiskError | null, loaded?: readonly LoadedRange[]): void => {
-      if (!this.#replica.isRunning) return;
-      if (error !== null) {
-        this.#replica.fail(error);
-        return;
-      }
+    prepareNext(this.#replica, step, (loaded) => {
       this.#replica.guard(() => goOn(loaded));
       this.pump();
       this.#replica.schedule();
-    };
-    if (step.type === "load") this.#replica.records.load(step.requests, next);
-    else this.#clock.defer(() => next(null));
+    });
   }
 
   /** Calls `run` as soon as the state is at rest. */
@@ -180,7 +170,7 @@ export class StateAccess {
     done: (step: Done) => void,
     loaded?: readonly LoadedRange[],
   ): void {
-    const step = forOneTurn(this.#clock, this.#replica.records, run, loaded);
+    const step = forOneTurn(this.#replica, run, loaded);
     if (isDone(step)) {
       done(step);
       return;
