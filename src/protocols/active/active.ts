@@ -13,12 +13,10 @@ import { onMessage as onLogMessage, reportSynchronised, retry, waitsForAnswer } 
 import { copiedUpTo } from "../primary/primary-state.ts";
 import { replicaStatus, roleOf } from "../primary/status.ts";
 import { continueTakeover } from "../primary/takeover.ts";
-import { checkpointOf } from "../relay/checkpoint.ts";
 import { spreadCommit } from "../relay/feeding.ts";
 import { takeCommon } from "../relay/inputs.ts";
 import { tendLearners } from "../relay/learners.ts";
 import { RelayMachine } from "../relay/machine.ts";
-import type { RelayRecord } from "../relay/messages.ts";
 import { checkOptions } from "../relay/options.ts";
 import type { RelayRecovered } from "../relay/recovery.ts";
 import { checkRelay } from "../relay/status.ts";
@@ -26,7 +24,7 @@ import { advanceCommit, announceProgress } from "./commit.ts";
 import { appendDelivered, isSwamped } from "./delivery.ts";
 import { markReads, onExecuted, onResult, propose, serveReads } from "./front-end.ts";
 import { Member } from "./member.ts";
-import type { ActiveInput, ActiveMessage, ActiveVocabulary } from "./messages.ts";
+import type { ActiveInput, ActiveMessage } from "./messages.ts";
 import type { ActiveOptions } from "./options.ts";
 import { enterView, joinMulticast, onRejoin } from "./terms.ts";
 
@@ -34,7 +32,7 @@ import { enterView, joinMulticast, onRejoin } from "./terms.ts";
  * One replica of a group under views (core/views.ts) whose members all take requests, execute them, and
  * answer.
  */
-export class Active extends RelayMachine<ActiveVocabulary, Member> {
+export class Active extends RelayMachine<ActiveMessage, Member> {
   constructor(options: ActiveOptions, recovered: RelayRecovered) {
     checkOptions(options);
     super(new Member(options, recovered));
@@ -89,10 +87,6 @@ export class Active extends RelayMachine<ActiveVocabulary, Member> {
       "M3: the first member's log is not the order",
     );
     invariant(present.backlogBytes <= r.options.maxInflightBytes, "M4: the backlog is over its bound");
-  }
-
-  checkpoint(): readonly RelayRecord[] {
-    return checkpointOf(this.replica);
   }
 }
 

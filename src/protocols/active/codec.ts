@@ -4,12 +4,11 @@
  */
 import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
 import { readFlag, writeFlag } from "../../core/fields.ts";
-import type { Codec } from "../../core/machine.ts";
 import { decodeBroadcastMessage, encodeBroadcastMessage } from "../broadcast/index.ts";
-import { codecOf, type Kinds } from "../ordered/codec.ts";
+import type { Kinds } from "../ordered/codec.ts";
 import { PRIMARY_MESSAGES, readPrimaryMessage, writePrimaryMessage } from "../primary/codec.ts";
-import { readRelayRecord, relayRecords, writeRelayRecord } from "../relay/codec.ts";
-import type { ActiveMessage, ActiveVocabulary, Note, Request } from "./messages.ts";
+import { relayCodec } from "../relay/codec.ts";
+import type { ActiveMessage, Note, Request } from "./messages.ts";
 
 const MESSAGES = {
   ...PRIMARY_MESSAGES,
@@ -23,14 +22,12 @@ const NOTES = { offer: 1, proposal: 2, agreed: 3, clock: 4 } as const satisfies 
 /** A record's first byte identifies its protocol: 0x30 to 0x3f belong to this one. */
 export const FIRST_ACTIVE_RECORD = 0x30;
 
-export const activeCodec: Codec<ActiveVocabulary> = codecOf({
-  messageKinds: MESSAGES,
-  recordKinds: relayRecords(FIRST_ACTIVE_RECORD),
+export const activeCodec = relayCodec<ActiveMessage>(
+  FIRST_ACTIVE_RECORD,
+  MESSAGES,
   writeMessage,
   readMessage,
-  writeRecord: writeRelayRecord,
-  readRecord: (r, kind) => readRelayRecord(r, kind, FIRST_ACTIVE_RECORD),
-});
+);
 
 function writeMessage(w: ByteWriter, m: ActiveMessage): void {
   switch (m.type) {

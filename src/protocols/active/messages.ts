@@ -3,10 +3,9 @@
  * those of the multicast.
  */
 import type { Input, LogIndex } from "../../core/machine.ts";
-import type { OrderedVocabulary } from "../../core/ordered.ts";
 import type { BroadcastMessage } from "../broadcast/index.ts";
 import type { PrimaryMessage } from "../primary/messages.ts";
-import type { RelayRecord, RelayTimer } from "../relay/messages.ts";
+import type { RelayVocabulary } from "../relay/messages.ts";
 
 /** A message of the term's group broadcast. */
 interface Cast {
@@ -64,10 +63,6 @@ export type Note =
   /** The sender proposes only higher ones from now on. */
   | { readonly type: "clock"; readonly priority: number };
 
-export interface ActiveVocabulary extends OrderedVocabulary {
-  readonly message: ActiveMessage;
-  readonly record: RelayRecord;
-  readonly timer: RelayTimer;
-}
+export type ActiveVocabulary = RelayVocabulary<ActiveMessage>;
 
 export type ActiveInput = Input<ActiveVocabulary>;

@@ -7,7 +7,6 @@
 import { invariant, unreachable } from "../../core/assert.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { PlainData } from "../../core/machine.ts";
-import { checkpointOf } from "../relay/checkpoint.ts";
 import { askTheSilent, dismissPeers, lacks, onLost, spreadCommit } from "../relay/feeding.ts";
 import { onAppend, onFollow } from "../relay/following.ts";
 import { takeCommon } from "../relay/inputs.ts";
@@ -21,13 +20,13 @@ import { epochOf } from "../relay/terms.ts";
 import { onHeld, onReceiver, workTheChain } from "./commit.ts";
 import { propose } from "./head.ts";
 import { Link } from "./link.ts";
-import type { ChainInput, ChainMessage, ChainRecord, ChainVocabulary } from "./messages.ts";
+import type { ChainInput, ChainMessage } from "./messages.ts";
 import { askAgain, onAnswer, onQuestion, onRead, serveReads } from "./reads.ts";
 import { checkLink, linkStatus, type Role, roleOf } from "./status.ts";
 import { greet, onView, waitsForSource } from "./view.ts";
 
 /** One replica of a group whose members stand in a chain, in the order of their view (core/views.ts). */
-export class Chain extends RelayMachine<ChainVocabulary, Link> {
+export class Chain extends RelayMachine<ChainMessage, Link> {
   constructor(options: RelayOptions, recovered: RelayRecovered) {
     checkOptions(options);
     super(new Link(options, recovered));
@@ -56,10 +55,6 @@ export class Chain extends RelayMachine<ChainVocabulary, Link> {
 
   check(): void {
     checkLink(this.replica);
-  }
-
-  checkpoint(): readonly ChainRecord[] {
-    return checkpointOf(this.replica);
   }
 }
 

@@ -4,8 +4,9 @@ import { tries } from "../../../test/extent.ts";
 import { CodecError } from "../../core/bytes.ts";
 import { describeCodec } from "../../core/codec.testkit.ts";
 import { joined } from "../../core/pieces.ts";
+import type { RelayRecord } from "../relay/messages.ts";
 import { chainCodec } from "./codec.ts";
-import type { ChainMessage, ChainRecord } from "./messages.ts";
+import type { ChainMessage } from "./messages.ts";
 
 const number = fc.oneof(fc.nat(300), fc.nat(), fc.constant(Number.MAX_SAFE_INTEGER));
 const type = <T extends string>(name: T): fc.Arbitrary<T> => fc.constant(name);
@@ -18,7 +19,7 @@ const message: fc.Arbitrary<ChainMessage> = fc.oneof(
   fc.record({ type: type("answer"), term: number, life: number, question: number, commit: number }),
 );
 
-const record: fc.Arbitrary<ChainRecord> = fc.oneof(
+const record: fc.Arbitrary<RelayRecord> = fc.oneof(
   fc.record({ type: type("term"), term: number }),
   fc.record({ type: type("life"), life: number }),
 );

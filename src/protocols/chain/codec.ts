@@ -1,30 +1,15 @@
 /** Messages and records as bytes, in the frame of ../ordered/codec.ts. */
 import type { ByteReader, ByteWriter } from "../../core/bytes.ts";
-import type { Codec } from "../../core/machine.ts";
-import { codecOf, type Kinds } from "../ordered/codec.ts";
-import {
-  readRelayMessage,
-  readRelayRecord,
-  RELAY_MESSAGES,
-  relayRecords,
-  writeRelayMessage,
-  writeRelayRecord,
-} from "../relay/codec.ts";
-import type { ChainMessage, ChainVocabulary } from "./messages.ts";
+import type { Kinds } from "../ordered/codec.ts";
+import { readRelayMessage, RELAY_MESSAGES, relayCodec, writeRelayMessage } from "../relay/codec.ts";
+import type { ChainMessage } from "./messages.ts";
 
 const MESSAGES = { ...RELAY_MESSAGES, held: 0x40 } as const satisfies Kinds<ChainMessage>;
 
 /** The first byte of a record says whose it is: 0x20 to 0x2f are of this protocol. */
 export const FIRST_CHAIN_RECORD = 0x20;
 
-export const chainCodec: Codec<ChainVocabulary> = codecOf({
-  messageKinds: MESSAGES,
-  recordKinds: relayRecords(FIRST_CHAIN_RECORD),
-  writeMessage,
-  readMessage,
-  writeRecord: writeRelayRecord,
-  readRecord: (r, kind) => readRelayRecord(r, kind, FIRST_CHAIN_RECORD),
-});
+export const chainCodec = relayCodec<ChainMessage>(FIRST_CHAIN_RECORD, MESSAGES, writeMessage, readMessage);
 
 function writeMessage(w: ByteWriter, m: ChainMessage): void {
   if (m.type === "held") w.varint(m.upTo);

@@ -1,17 +1,18 @@
 /** The machine on the host for tests. */
 import type { LogIndex } from "../../core/machine.ts";
 import { type HostEvents as Events, OrderedHost } from "../ordered/host.testkit.ts";
+import type { RelayRecord } from "../relay/messages.ts";
 import type { RelayOptions } from "../relay/options.ts";
 import { Chain } from "./chain.ts";
 import { chainCodec } from "./codec.ts";
-import type { ChainRecord, ChainVocabulary } from "./messages.ts";
+import type { ChainVocabulary } from "./messages.ts";
 import { recover } from "../relay/recovery.ts";
 
 export type HostEvents = Events<ChainVocabulary>;
 
 export class TestHost extends OrderedHost<ChainVocabulary> {
   constructor(options: RelayOptions, events: HostEvents, linesPerChunk = 4) {
-    const open = (records: readonly ChainRecord[], applied: LogIndex): Chain =>
+    const open = (records: readonly RelayRecord[], applied: LogIndex): Chain =>
       new Chain(options, recover(records, applied));
     super(options.id, { codec: chainCodec, open }, [], events, linesPerChunk);
   }

@@ -6,10 +6,11 @@ import type { NodeId } from "../../core/ids.ts";
 import type { Committed, LogIndex } from "../../core/machine.ts";
 import type { View } from "../../core/views.ts";
 import { entryLine, fail } from "../ordered/host.testkit.ts";
+import type { RelayRecord } from "../relay/messages.ts";
 import { LogMatching, Mirror } from "../relay/mirror.testkit.ts";
 import { epochOf } from "../relay/terms.ts";
 import type { TestHost } from "./host.testkit.ts";
-import type { ChainEffect, ChainMessage, ChainRecord, ChainVocabulary } from "./messages.ts";
+import type { ChainEffect, ChainMessage, ChainVocabulary } from "./messages.ts";
 
 interface Seen {
   readonly memory: Mirror;
@@ -37,7 +38,7 @@ export class Invariants {
     this.#seen.set(host.id, { memory, disk, commit: 0, reported: { epoch: 0, ids: new Set() } });
   }
 
-  durable(host: TestHost, records: readonly ChainRecord[]): void {
+  durable(host: TestHost, records: readonly RelayRecord[]): void {
     this.#matching.durable(this.#of(host.id).disk, records);
   }
 

@@ -1,7 +1,6 @@
 /** The messages of chain replication: the relay's, which replicate the log, and the chain's own. */
 import type { Effect, Input, LogIndex, RequestOutcome } from "../../core/machine.ts";
-import type { OrderedVocabulary } from "../../core/ordered.ts";
-import type { RelayMessage, RelayRecord, RelayTimer } from "../relay/messages.ts";
+import type { RelayMessage, RelayVocabulary } from "../relay/messages.ts";
 
 /** To the next member: the sender and all members before it have the log durably up to here. */
 interface Held {
@@ -15,13 +14,7 @@ export type ChainMessage = RelayMessage | Held;
 /** A message of one type. */
 export type MessageOf<T extends ChainMessage["type"]> = Extract<ChainMessage, { readonly type: T }>;
 
-export type ChainRecord = RelayRecord;
-
-export interface ChainVocabulary extends OrderedVocabulary {
-  readonly message: ChainMessage;
-  readonly record: ChainRecord;
-  readonly timer: RelayTimer;
-}
+export type ChainVocabulary = RelayVocabulary<ChainMessage>;
 
 export type ChainInput = Input<ChainVocabulary>;
 export type ChainEffect = Effect<ChainVocabulary>;

@@ -9,7 +9,7 @@ import type { NodeId, ReplicaId } from "../../core/ids.ts";
 import type { LogIndex, Millis, PlainData } from "../../core/machine.ts";
 import { drawSession } from "./messages.ts";
 import type { HandoverMessage } from "./messages.ts";
-import type { HandoverOptions } from "./options.ts";
+import type { MergingOptions } from "./options.ts";
 import type { Host } from "./replica.ts";
 
 /** How often a page is sent before moving on to the next holder. */
@@ -41,13 +41,9 @@ interface Given {
   notBefore: Millis;
 }
 
-export interface HandoverSettings extends HandoverOptions {
-  readonly maxMessageBytes: number;
-}
-
 export class Handover {
   readonly #host: Host<HandoverMessage, "handover">;
-  readonly #options: HandoverSettings;
+  readonly #options: MergingOptions;
   readonly #retire: () => boolean;
   #giving: Giving | null = null;
   readonly #given = new Map<NodeId, Given>();
@@ -56,7 +52,7 @@ export class Handover {
   #turn = 0;
   #done = 0;
 
-  constructor(host: Host<HandoverMessage, "handover">, options: HandoverSettings, retire: () => boolean) {
+  constructor(host: Host<HandoverMessage, "handover">, options: MergingOptions, retire: () => boolean) {
     this.#host = host;
     this.#options = options;
     this.#retire = retire;

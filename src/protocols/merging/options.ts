@@ -1,6 +1,7 @@
-/** Options of anti-entropy and handover, with their defaults and validation. */
+/** Options common to the merging protocols, with their defaults and validation. */
 
 import { invariant } from "../../core/assert.ts";
+import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 
 /** Times are milliseconds, sizes bytes. */
@@ -51,8 +52,19 @@ export const DEFAULT_HANDOVER: HandoverOptions = {
   hintTtl: 3 * 3600 * 1000,
 };
 
+export interface MergingOptions extends AntiEntropyOptions, HandoverOptions {
+  readonly id: NodeId;
+  /** The seed of this process's random generator: 32 bits drawn by the host. */
+  readonly seed: number;
+  /**
+   * Limit on the entries that wait to be applied, and on the writes of a quorum that wait for holders. Beyond
+   * it proposals are refused as `overloaded`.
+   */
+  readonly maxPendingBytes: number;
+}
+
 /** Throws `InvariantError`: user input is validated earlier, so a bad option here is a bug. */
-export function checkMergingOptions(options: AntiEntropyOptions & HandoverOptions): void {
+export function checkMergingOptions(options: MergingOptions): void {
   const { interval, maxInterval, maxFamilies, maxMessageBytes } = options;
   const times = [
     interval,

@@ -11,6 +11,7 @@ import type {
   GroupMembers,
   MergingEffect,
   MergingEntry,
+  MergingOutcome,
   OwnDelta,
   QueryId,
   StateAnswer,
@@ -19,6 +20,7 @@ import type {
 } from "../../core/merging.ts";
 import { seededChance } from "./chance.ts";
 import type { Chance } from "./chance.ts";
+import type { MergingOptions } from "./options.ts";
 import type { EntryRecord, MergingRecord, MergingRecovered } from "./records.ts";
 import { PendingMap } from "../../core/pending-map.ts";
 
@@ -33,37 +35,10 @@ export type Change =
 /** Told when an entry is part of the state: see the input `applied`. */
 export type Applied = (delta: OwnDelta | null, taken: boolean) => void;
 
-export interface ReplicaSettings {
-  readonly id: NodeId;
-  /** The seed of this process's random generator: 32 bits drawn by the host. */
-  readonly seed: number;
-  /** Entries that wait to be applied, in bytes; beyond it nothing more is accepted. */
-  readonly maxPendingBytes: number;
-}
+/** The replica as a part of its machine sees it. `M` and `T` are that part's messages and timers. */
+export type Host<M, T extends string> = Omit<MergingReplica<M, T>, "emit" | "takeEffects">;
 
-/** The interface that a machine offers its parts. `M` and `T` are a part's messages and timers. */
-export interface Host<M, T extends string> {
-  readonly id: NodeId;
-  readonly replica: ReplicaId;
-  readonly now: Millis;
-  readonly chance: Chance;
-  readonly summary: Summary;
-  readonly holders: readonly NodeId[];
-  readonly isHolder: boolean;
-  readonly isReady: boolean;
-  readonly isFull: boolean;
-  readonly lastIndex: LogIndex;
-  readonly appliedIndex: LogIndex;
-  isReachable(peer: NodeId): boolean;
-  send(to: NodeId, message: M): void;
-  setTimer(timer: T, min: Millis, max: Millis): void;
-  cancelTimer(timer: T): void;
-  query(query: StateQuery, then: (answer: StateAnswer) => void): void;
-  append(change: Change, then: Applied): LogIndex;
-  becomeReady(): void;
-}
-
-export class MergingReplica<M, T extends string> implements Host<M, T> {
+export class MergingReplica<M, T extends string> {
   readonly id: NodeId;
   readonly replica: ReplicaId;
   readonly founder: boolean;
@@ -97,13 +72,13 @@ export class MergingReplica<M, T extends string> implements Host<M, T> {
   #handedOut: MergingEntry[] = [];
   #effects: MergingEffect<M, MergingRecord, T>[] = [];
 
-  constructor(settings: ReplicaSettings, recovered: MergingRecovered, summary: Summary) {
-    this.id = settings.id;
+  constructor(options: MergingOptions, recovered: MergingRecovered, summary: Summary) {
+    this.id = options.id;
     this.replica = recovered.replica;
     this.founder = recovered.founder;
     this.summary = summary;
-    this.chance = seededChance(settings.seed);
-    this.#maxPendingBytes = settings.maxPendingBytes;
+    this.chance = seededChance(options.seed);
+    this.#maxPendingBytes = options.maxPendingBytes;
     this.#ready = recovered.ready || recovered.founder;
     this.#entries = [...recovered.entries];
     this.#lastIndex = recovered.lastIndex;
@@ -156,10 +131,6 @@ export class MergingReplica<M, T extends string> implements Host<M, T> {
     return this.#logBytes;
   }
 
-  get pendingBytes(): number {
-    return this.#pendingBytes;
-  }
-
   /** Too much waits to be applied already. */
   get isFull(): boolean {
     return this.#pendingBytes >= this.#maxPendingBytes;
@@ -188,7 +159,15 @@ export class MergingReplica<M, T extends string> implements Host<M, T> {
     this.#effects.push({ type: "cancel-timer", timer });
   }
 
-  /** Effects that only a machine itself has: replies, reads, the end. */
+  reply(id: RequestId, outcome: MergingOutcome): void {
+    this.#effects.push({ type: "reply", id, outcome });
+  }
+
+  /** `merged`: the read found something that was missing here, so it must be executed again. */
+  readReady(id: RequestId, index: LogIndex, merged: boolean): void {
+    this.#effects.push({ type: "read-ready", ids: [id], index, merged });
+  }
+
   emit(effect: MergingEffect<M, MergingRecord, T>): void {
     this.#effects.push(effect);
   }

@@ -5,9 +5,10 @@ import { CodecError } from "../../core/bytes.ts";
 import { decodedOrNull, describeCodec } from "../../core/codec.testkit.ts";
 import type { LogEntry } from "../../core/ordered.ts";
 import { joined } from "../../core/pieces.ts";
+import type { RelayRecord } from "../relay/messages.ts";
 import { primaryCodec } from "./codec.ts";
 import type { Run } from "../relay/history.ts";
-import type { PrimaryMessage, PrimaryRecord } from "./messages.ts";
+import type { PrimaryMessage } from "./messages.ts";
 
 const number = fc.oneof(fc.nat(300), fc.nat(), fc.constant(Number.MAX_SAFE_INTEGER));
 const payload = fc.uint8Array({ maxLength: 300 });
@@ -71,13 +72,13 @@ const message: fc.Arbitrary<PrimaryMessage> = fc.oneof(
   }),
 );
 
-const record: fc.Arbitrary<PrimaryRecord> = fc.oneof(
+const record: fc.Arbitrary<RelayRecord> = fc.oneof(
   fc.record({ type: type("term"), term: number }),
   fc.record({ type: type("entries"), start: fc.integer({ min: 1, max: 1e9 }), entries }),
   fc
     .tuple(runs, flag)
-    .map(([made, isVoid]): PrimaryRecord => ({ type: "log-start", index: endOf(made), runs: made, isVoid })),
-  runs.map((made): PrimaryRecord => ({ type: "installing", index: endOf(made), runs: made })),
+    .map(([made, isVoid]): RelayRecord => ({ type: "log-start", index: endOf(made), runs: made, isVoid })),
+  runs.map((made): RelayRecord => ({ type: "installing", index: endOf(made), runs: made })),
 );
 
 describeCodec("messages", message, primaryCodec.encodeMessage, primaryCodec.decodeMessage);

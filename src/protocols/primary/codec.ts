@@ -1,16 +1,8 @@
 /** Messages and records as bytes, in the frame of ../ordered/codec.ts. */
 import type { ByteReader, ByteWriter } from "../../core/bytes.ts";
-import type { Codec } from "../../core/machine.ts";
-import { codecOf, type Kinds } from "../ordered/codec.ts";
-import {
-  readRelayMessage,
-  readRelayRecord,
-  RELAY_MESSAGES,
-  relayRecords,
-  writeRelayMessage,
-  writeRelayRecord,
-} from "../relay/codec.ts";
-import type { PrimaryMessage, PrimaryVocabulary } from "./messages.ts";
+import type { Kinds } from "../ordered/codec.ts";
+import { readRelayMessage, RELAY_MESSAGES, relayCodec, writeRelayMessage } from "../relay/codec.ts";
+import type { PrimaryMessage } from "./messages.ts";
 
 export const PRIMARY_MESSAGES = {
   ...RELAY_MESSAGES,
@@ -22,14 +14,12 @@ export const PRIMARY_MESSAGES = {
 /** The first byte of a record says whose it is: 0x10 to 0x1f are of this protocol. */
 export const FIRST_PRIMARY_RECORD = 0x10;
 
-export const primaryCodec: Codec<PrimaryVocabulary> = codecOf({
-  messageKinds: PRIMARY_MESSAGES,
-  recordKinds: relayRecords(FIRST_PRIMARY_RECORD),
-  writeMessage: writePrimaryMessage,
-  readMessage: readPrimaryMessage,
-  writeRecord: writeRelayRecord,
-  readRecord: (r, kind) => readRelayRecord(r, kind, FIRST_PRIMARY_RECORD),
-});
+export const primaryCodec = relayCodec<PrimaryMessage>(
+  FIRST_PRIMARY_RECORD,
+  PRIMARY_MESSAGES,
+  writePrimaryMessage,
+  readPrimaryMessage,
+);
 
 export function writePrimaryMessage(w: ByteWriter, m: PrimaryMessage): void {
   switch (m.type) {

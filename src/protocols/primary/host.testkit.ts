@@ -2,9 +2,10 @@
 import type { NodeId } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/machine.ts";
 import { type HostEvents as Events, OrderedHost } from "../ordered/host.testkit.ts";
+import type { RelayRecord } from "../relay/messages.ts";
 import { testOptions as relayOptions } from "../relay/options.testkit.ts";
 import { primaryCodec } from "./codec.ts";
-import type { PrimaryRecord, PrimaryVocabulary } from "./messages.ts";
+import type { PrimaryVocabulary } from "./messages.ts";
 import type { PrimaryOptions } from "./options.ts";
 import { Primary } from "./primary.ts";
 import { recover } from "../relay/recovery.ts";
@@ -13,7 +14,7 @@ export type HostEvents = Events<PrimaryVocabulary>;
 
 export class TestHost extends OrderedHost<PrimaryVocabulary> {
   constructor(options: PrimaryOptions, events: HostEvents, linesPerChunk = 4) {
-    const open = (records: readonly PrimaryRecord[], applied: LogIndex): Primary =>
+    const open = (records: readonly RelayRecord[], applied: LogIndex): Primary =>
       new Primary(options, recover(records, applied));
     super(options.id, { codec: primaryCodec, open }, [], events, linesPerChunk);
   }

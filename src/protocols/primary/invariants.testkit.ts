@@ -6,9 +6,10 @@ import type { NodeId } from "../../core/ids.ts";
 import type { Ack, Committed, LogIndex } from "../../core/machine.ts";
 import type { View } from "../../core/views.ts";
 import { entryLine, fail } from "../ordered/host.testkit.ts";
+import type { RelayRecord } from "../relay/messages.ts";
 import type { TestHost } from "./host.testkit.ts";
 import { LogMatching, Mirror } from "../relay/mirror.testkit.ts";
-import type { PrimaryEffect, PrimaryMessage, PrimaryRecord, PrimaryVocabulary } from "./messages.ts";
+import type { PrimaryEffect, PrimaryMessage, PrimaryVocabulary } from "./messages.ts";
 import { epochOf } from "../relay/terms.ts";
 
 interface Seen {
@@ -61,7 +62,7 @@ export class Invariants {
     this.#seen.set(host.id, { memory, disk, term: 0, commit: 0, reigns: false, reported: new Set() });
   }
 
-  durable(host: TestHost, records: readonly PrimaryRecord[]): void {
+  durable(host: TestHost, records: readonly RelayRecord[]): void {
     this.#matching.durable(this.#of(host).disk, records);
   }
 

@@ -2,8 +2,7 @@
  * The messages of primary-backup replication: the relay's, which replicate the log, and those of a takeover.
  */
 import type { Effect, Input, LogIndex, RequestOutcome } from "../../core/machine.ts";
-import type { OrderedVocabulary } from "../../core/ordered.ts";
-import type { RelayMessage, RelayRecord, RelayTimer } from "../relay/messages.ts";
+import type { RelayMessage, RelayVocabulary } from "../relay/messages.ts";
 
 /** A new primary asks each other member for the end of its log. The member then ignores earlier terms. */
 interface Ask {
@@ -30,13 +29,7 @@ export type PrimaryMessage = RelayMessage | Ask | Tell | Fetch;
 /** A message of one type. */
 export type MessageOf<T extends PrimaryMessage["type"]> = Extract<PrimaryMessage, { readonly type: T }>;
 
-export type PrimaryRecord = RelayRecord;
-
-export interface PrimaryVocabulary extends OrderedVocabulary {
-  readonly message: PrimaryMessage;
-  readonly record: PrimaryRecord;
-  readonly timer: RelayTimer;
-}
+export type PrimaryVocabulary = RelayVocabulary<PrimaryMessage>;
 
 export type PrimaryInput = Input<PrimaryVocabulary>;
 export type PrimaryEffect = Effect<PrimaryVocabulary>;

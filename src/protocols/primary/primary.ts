@@ -14,7 +14,6 @@ import type { Ack, PlainData } from "../../core/machine.ts";
 import type { TimeAlone } from "../../core/ordered.ts";
 import type { View } from "../../core/views.ts";
 import { Outbox } from "../ordered/outbox.ts";
-import { checkpointOf } from "../relay/checkpoint.ts";
 import { askTheSilent, lacks, onHave, onLost, spreadCommit, spreadCommitSoon } from "../relay/feeding.ts";
 import { onAppend, onFollow } from "../relay/following.ts";
 import { takeCommon } from "../relay/inputs.ts";
@@ -25,7 +24,7 @@ import type { RelayRecovered } from "../relay/recovery.ts";
 import { onSnapshot } from "../relay/snapshot-receiver.ts";
 import { onSnapshotResponse } from "../relay/snapshot-sender.ts";
 import { epochOf } from "../relay/terms.ts";
-import type { PrimaryInput, PrimaryMessage, PrimaryRecord, PrimaryVocabulary } from "./messages.ts";
+import type { PrimaryInput, PrimaryMessage, PrimaryVocabulary } from "./messages.ts";
 import type { PrimaryOptions } from "./options.ts";
 import { onAnswer, onQuestion, serveReads } from "./reads.ts";
 import { advanceCommit, copiedUpTo, isSynchronised, propose } from "./primary-state.ts";
@@ -39,7 +38,7 @@ import { greet, onView, retreat, waitsForPrimary } from "./view.ts";
  * majority or by all survives as long as the views keep their rules; what only the primary had may be lost
  * with it, and then is reported (`diverged`).
  */
-export class Primary extends RelayMachine<PrimaryVocabulary, Replica<Outbox<PrimaryVocabulary>>> {
+export class Primary extends RelayMachine<PrimaryMessage, Replica<Outbox<PrimaryVocabulary>>> {
   constructor(options: PrimaryOptions, recovered: RelayRecovered) {
     checkOptions(options);
     super(new Replica(options, recovered, new Outbox()));
@@ -81,10 +80,6 @@ export class Primary extends RelayMachine<PrimaryVocabulary, Replica<Outbox<Prim
 
   check(): void {
     checkReplica(this.replica);
-  }
-
-  checkpoint(): readonly PrimaryRecord[] {
-    return checkpointOf(this.replica);
   }
 }
 

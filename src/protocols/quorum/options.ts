@@ -1,16 +1,16 @@
 /** Options of the quorum protocol, with their defaults and validation. */
 
 import { invariant } from "../../core/assert.ts";
-import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
-import { checkMergingOptions, DEFAULT_ANTI_ENTROPY, DEFAULT_HANDOVER } from "../merging/options.ts";
-import type { AntiEntropyOptions, HandoverOptions } from "../merging/options.ts";
+import {
+  checkMergingOptions,
+  DEFAULT_ANTI_ENTROPY,
+  DEFAULT_HANDOVER,
+  type MergingOptions,
+} from "../merging/options.ts";
 
 /** Times are milliseconds, sizes bytes. */
-export interface QuorumOptions extends AntiEntropyOptions, HandoverOptions {
-  readonly id: NodeId;
-  /** The seed of this process's random generator: 32 bits drawn by the host. */
-  readonly seed: number;
+export interface QuorumOptions extends MergingOptions {
   /**
    * A fallback may take a write for a holder, and counts for W. Then R + W > N no longer says that a read
    * sees it.
@@ -25,11 +25,7 @@ export interface QuorumOptions extends AntiEntropyOptions, HandoverOptions {
   readonly readTimeout: Millis;
   /** The limit on hinted data at a replica that is not a holder. Beyond it hints are refused. */
   readonly maxHintBytes: number;
-  /**
-   * Entries that wait to be applied, and writes that wait for holders; beyond either proposals are refused as
-   * `overloaded`.
-   */
-  readonly maxPendingBytes: number;
+
   /** Reads under way; beyond it they are refused as `overloaded`. */
   readonly maxPendingReads: number;
   /**

@@ -12,22 +12,17 @@
  */
 import { invariant, unreachable } from "../../core/assert.ts";
 import type { NodeId } from "../../core/ids.ts";
-import type { LogIndex, Millis, PlainData } from "../../core/machine.ts";
+import type { PlainData } from "../../core/machine.ts";
 import type {
-  GroupMembers,
-  LastExchange,
   MergingCounts,
   MergingEffect,
   MergingInput,
-  MergingMachine,
   OperationTimes,
   Summary,
 } from "../../core/merging.ts";
-import { isSharedMessage } from "../merging/codec.ts";
+import { type InputOf, ReplicaMachine } from "../merging/machine.ts";
 import type { SharedMessage, SharedTimer } from "../merging/messages.ts";
 import type { MergingRecord, MergingRecovered } from "../merging/records.ts";
-import { MergingReplica } from "../merging/replica.ts";
-import { SharedParts } from "../merging/shared.ts";
 import type { CallId, QuorumMessage as OwnMessage, QuorumTimer as OwnTimer } from "./messages.ts";
 import { checkQuorumOptions } from "./options.ts";
 import type { QuorumOptions } from "./options.ts";
@@ -51,9 +46,7 @@ const CALLS = 2 ** 26;
  * replicas. With R + W > N, without sloppy quorums and while the members stay the same, a read sees every
  * write that was acknowledged before it began.
  */
-export class Quorum implements MergingMachine<QuorumMessage, MergingRecord, QuorumTimer> {
-  readonly #replica: MergingReplica<QuorumMessage, QuorumTimer>;
-  readonly #shared: SharedParts;
+export class Quorum extends ReplicaMachine<OwnMessage, OwnTimer> {
   readonly #options: QuorumOptions;
   readonly #roundTrips = new RoundTrips();
   readonly #writes: PendingWrites;
@@ -69,62 +62,26 @@ export class Quorum implements MergingMachine<QuorumMessage, MergingRecord, Quor
   #hintsRefused = 0;
   #withoutQuorum = 0;
   #isArmed = false;
-  #isRetired = false;
 
   constructor(options: QuorumOptions, recovered: MergingRecovered, summary: Summary) {
     checkQuorumOptions(options);
+    super(options, recovered, summary);
     this.#options = options;
-    const r = new MergingReplica<QuorumMessage, QuorumTimer>(options, recovered, summary);
-    this.#replica = r;
+    const r = this.replica;
     this.#calls = Math.floor(r.chance() * CALLS) * CALLS;
     this.#hintBytes = r.logBytes;
     const peers = new Peers(r, options.spareDelay);
-    this.#writes = new PendingWrites(r, options, peers, this.#roundTrips, (id, outcome) =>
-      r.emit({ type: "reply", id, outcome }),
-    );
-    this.#reads = new PendingReads(
-      r,
-      options,
-      peers,
-      this.#roundTrips,
-      (id, index, merged) => r.emit({ type: "read-ready", ids: [id], index, merged }),
-      (id, outcome) => r.emit({ type: "reply", id, outcome }),
-    );
-    this.#shared = new SharedParts(r, options, () => this.#retire());
+    this.#writes = new PendingWrites(r, options, peers, this.#roundTrips);
+    this.#reads = new PendingReads(r, options, peers, this.#roundTrips);
   }
 
-  step(now: Millis, input: QuorumInput): readonly QuorumEffect[] {
-    const r = this.#replica;
-    invariant(now >= r.now || !r.started, () => `time goes back from ${r.now} to ${now}`);
-    r.now = now;
-    if (this.#isRetired) this.#takeRetired(input);
-    else this.#take(input);
-    this.#arm();
-    return r.takeEffects();
-  }
-
-  get isReady(): boolean {
-    return this.#replica.isReady && this.#replica.isHolder;
-  }
-
-  get logBytes(): number {
-    return this.#replica.logBytes;
-  }
-
-  get lastIndex(): LogIndex {
-    return this.#replica.lastIndex;
-  }
-
-  get counts(): MergingCounts {
+  override get counts(): MergingCounts {
     return {
-      ...this.#shared.counts,
-      hotRumors: 0,
-      deltasByRumor: 0,
+      ...super.counts,
       hintBytes: this.#heldBytes,
       hintsRefused: this.#hintsRefused,
       readRepairs: this.#reads.repairs,
       writesWithoutQuorum: this.#withoutQuorum + this.#writes.timeouts,
-      deltasRefused: this.#replica.refusedDeltas,
     };
   }
 
@@ -132,109 +89,42 @@ export class Quorum implements MergingMachine<QuorumMessage, MergingRecord, Quor
     return this.#roundTrips.times;
   }
 
-  get exchanges(): ReadonlyMap<NodeId, LastExchange> {
-    return this.#shared.exchanges;
+  protected get isBusy(): boolean {
+    return this.#writes.size + this.#reads.size > 0;
   }
 
   get #heldBytes(): number {
-    return this.#replica.isHolder ? 0 : this.#hintBytes;
+    return this.replica.isHolder ? 0 : this.#hintBytes;
   }
 
   status(): PlainData {
-    const r = this.#replica;
-    return {
-      protocol: "quorum",
-      replica: r.replica,
-      ready: this.isReady,
-      holder: r.isHolder,
-      applied: r.appliedIndex,
-      lastIndex: r.lastIndex,
-      unreachable: r.holders.filter((peer) => !r.isReachable(peer)),
+    return this.statusWith("quorum", {
       writes: this.#writes.status(),
       reads: this.#reads.status(),
       hintBytes: this.#heldBytes,
-      ...this.#shared.status(),
-    };
+    });
   }
 
   check(): void {
-    this.#replica.check();
+    this.replica.check();
     this.#writes.check();
     this.#reads.check();
-    const waits = this.#writes.size + this.#reads.size > 0;
-    invariant(this.#isArmed || !waits || this.#isRetired, "nobody looks after the requests under way");
+    invariant(this.#isArmed || !this.isBusy || this.isRetired, "nobody looks after the requests under way");
   }
 
-  checkpoint(): readonly MergingRecord[] {
-    return this.#replica.checkpoint();
+  protected onTimer(timer: OwnTimer): void {
+    if (timer === "requests") {
+      this.#isArmed = false;
+      this.#sweep();
+    } else if (timer === "late-reads") this.#reads.onLateTimer();
+    else this.#writes.onTimer(timer);
   }
 
-  #take(input: QuorumInput): void {
-    const r = this.#replica;
-    switch (input.type) {
-      case "start":
-        r.start();
-        this.#onMembers(r.members);
-        return;
-      case "members":
-        this.#onMembers(input.members);
-        return;
-      case "message":
-        if (isSharedMessage(input.message)) {
-          if (input.message.type === "compare") this.#writes.onCompares([input.from]);
-          this.#shared.onMessage(input.from, input.message);
-        } else this.#onMessage(input.from, input.message);
-        return;
-      case "propose":
-        this.#propose(input);
-        return;
-      case "read":
-        this.#reads.begin(this.#nextCall(), input.id, input.r, input.reading, input.digest);
-        return;
-      case "applied":
-        r.onApplied(input.index, input.delta, input.taken);
-        this.#shared.onWritten();
-        return;
-      case "answer":
-        r.onAnswer(input.id, input.answer);
-        return;
-      case "exchange":
-        this.#shared.exchangeWith(input.peer);
-        return;
-      case "timer":
-        if (input.timer === "requests") {
-          this.#isArmed = false;
-          this.#sweep();
-        } else if (input.timer === "spared" || input.timer === "late-writes")
-          this.#writes.onTimer(input.timer);
-        else if (input.timer === "late-reads") this.#reads.onLateTimer();
-        else this.#shared.onTimer(input.timer);
-        return;
-      case "persisted":
-        return;
-      case "unreachable":
-      case "reachable":
-        r.onReachable(input.peer, input.type === "reachable");
-        this.#shared.onReachable(input.peer, input.type === "reachable");
-        this.#lookAnew();
-        return;
-      case "compact":
-        r.compact(input.upTo);
-        return;
-      default:
-        unreachable(input);
-    }
+  protected override onCompare(peer: NodeId): void {
+    this.#writes.onCompares([peer]);
   }
 
-  #onMembers(members: GroupMembers): void {
-    this.#replica.members = members;
-    if (!this.#replica.started) return;
-    this.#shared.onMembers();
-    this.#lookAnew();
-  }
-
-  /** Reacts to a change in the set of available replicas. */
-  #lookAnew(): void {
+  protected onPeersChanged(): void {
     this.#writes.sendHeld();
     this.#sweep();
   }
@@ -244,11 +134,12 @@ export class Quorum implements MergingMachine<QuorumMessage, MergingRecord, Quor
     this.#reads.sweep();
   }
 
-  #arm(): void {
-    if (this.#isArmed || this.#isRetired || this.#writes.size + this.#reads.size === 0) return;
+  /** Arms the timer that sweeps the open requests. */
+  protected override settle(): void {
+    if (this.#isArmed || this.isRetired || !this.isBusy) return;
     this.#isArmed = true;
     const every = this.#options.hintAfter / LOOKS;
-    this.#replica.setTimer("requests", every, every);
+    this.replica.setTimer("requests", every, every);
   }
 
   #nextCall(): CallId {
@@ -258,16 +149,16 @@ export class Quorum implements MergingMachine<QuorumMessage, MergingRecord, Quor
 
   // ---- as coordinator
 
-  #propose({ id, command, w }: QuorumInput & { readonly type: "propose" }): void {
-    const r = this.#replica;
+  protected read({ id, r, reading, digest }: InputOf<"read">): void {
+    this.#reads.begin(this.#nextCall(), id, r, reading, digest);
+  }
+
+  protected propose({ id, command, w }: InputOf<"propose">): void {
+    const r = this.replica;
     const isFull = r.isFull || this.#writes.isFull || (!r.isHolder && this.#isFullOfHints);
     if (isFull || this.#writes.reachable() < w) {
       if (!isFull) this.#withoutQuorum++;
-      r.emit({
-        type: "reply",
-        id,
-        outcome: { ok: false, error: isFull ? "overloaded" : "no-quorum" },
-      });
+      r.reply(id, { ok: false, error: isFull ? "overloaded" : "no-quorum" });
       return;
     }
     if (!r.isHolder) this.#hintBytes += command.length;
@@ -275,21 +166,16 @@ export class Quorum implements MergingMachine<QuorumMessage, MergingRecord, Quor
     r.append({ type: "command", command, request: id }, (delta) => {
       this.#roundTrips.onDurable(r.now - since);
       // A write that changes nothing needs no replication.
-      if (delta === null) r.emit({ type: "reply", id, outcome: { ok: true } });
-      else
-        this.#writes.begin(
-          this.#nextCall(),
-          id,
-          w,
-          delta instanceof Uint8Array ? delta : r.summary.joined([delta]),
-        );
+      if (delta === null) return r.reply(id, { ok: true });
+      const encoded = delta instanceof Uint8Array ? delta : r.summary.joined([delta]);
+      this.#writes.begin(this.#nextCall(), id, w, encoded);
     });
   }
 
   // ---- for other coordinators
 
-  #onMessage(from: NodeId, message: OwnMessage): void {
-    const r = this.#replica;
+  protected onMessage(from: NodeId, message: OwnMessage): void {
+    const r = this.replica;
     switch (message.type) {
       case "store":
         this.#store(from, message.id, message.delta);
@@ -324,7 +210,7 @@ export class Quorum implements MergingMachine<QuorumMessage, MergingRecord, Quor
   }
 
   #store(from: NodeId, id: CallId, delta: Uint8Array): void {
-    const r = this.#replica;
+    const r = this.replica;
     // Ignore a retransmission while the first copy is being persisted; if need be, the sender retries.
     const call = `${from}:${id}`;
     if (this.#storing.has(call) || r.isFull) return;
@@ -345,30 +231,12 @@ export class Quorum implements MergingMachine<QuorumMessage, MergingRecord, Quor
     if (!this.isReady || this.#examining >= this.#options.maxPendingReads) return;
     const { id, reading, digest } = message;
     this.#examining++;
-    this.#replica.query({ type: "reading", reading, digest }, (answer) => {
+    this.replica.query({ type: "reading", reading, digest }, (answer) => {
       this.#examining--;
       if (answer.type !== "reading") return;
       if (answer.delta !== null) this.#writes.onCompares([from]);
       const fits = (answer.delta?.length ?? 0) <= this.#options.maxAnswerBytes;
-      this.#replica.send(
-        from,
-        fits ? { type: "examined", id, delta: answer.delta } : { type: "refused", id },
-      );
+      this.replica.send(from, fits ? { type: "examined", id, delta: answer.delta } : { type: "refused", id });
     });
-  }
-
-  // ---- retirement
-
-  #retire(): boolean {
-    if (this.#writes.size + this.#reads.size > 0) return false;
-    this.#isRetired = true;
-    this.#replica.emit({ type: "retire" });
-    return true;
-  }
-
-  /** Handles input after retirement: the host is deleting this replica, so clients must ask another one. */
-  #takeRetired(input: QuorumInput): void {
-    if (input.type !== "propose" && input.type !== "read") return;
-    this.#replica.emit({ type: "reply", id: input.id, outcome: { ok: false, error: "closing" } });
   }
 }

@@ -5,8 +5,7 @@
  */
 import { invariant } from "../../core/assert.ts";
 import type { NodeId, RequestId } from "../../core/ids.ts";
-import type { LogIndex, Millis } from "../../core/machine.ts";
-import type { MergingOutcome } from "../../core/merging.ts";
+import type { Millis } from "../../core/machine.ts";
 import type { Hash64 } from "../../core/hash64.ts";
 import type { Host } from "../merging/replica.ts";
 import type { CallId, QuorumMessage, QuorumTimer } from "./messages.ts";
@@ -43,8 +42,6 @@ export class PendingReads {
   readonly #options: QuorumOptions;
   readonly #peers: Peers;
   readonly #roundTrips: RoundTrips;
-  readonly #ready: (request: RequestId, index: LogIndex, merged: boolean) => void;
-  readonly #reply: (request: RequestId, outcome: MergingOutcome) => void;
   readonly #reads = new PendingMap<CallId, Read>();
   #isArmed = false;
   #counts = { merged: 0, repairs: 0, timeouts: 0, hedged: 0 };
@@ -54,15 +51,11 @@ export class PendingReads {
     options: QuorumOptions,
     peers: Peers,
     roundTrips: RoundTrips,
-    ready: (request: RequestId, index: LogIndex, merged: boolean) => void,
-    reply: (request: RequestId, outcome: MergingOutcome) => void,
   ) {
     this.#host = host;
     this.#options = options;
     this.#peers = peers;
     this.#roundTrips = roundTrips;
-    this.#ready = ready;
-    this.#reply = reply;
   }
 
   get size(): number {
@@ -79,13 +72,13 @@ export class PendingReads {
     // This replica counts towards R only if it is a holder and is ready.
     const needed = host.isHolder && host.isReady ? r - 1 : r;
     if (needed <= 0) {
-      this.#ready(request, host.appliedIndex, false);
+      this.#host.readReady(request, host.appliedIndex, false);
       return;
     }
     const others = this.#peers.readers();
     if (others.length < needed || this.#reads.size >= this.#options.maxPendingReads || host.isFull) {
       const error = others.length < needed ? "no-quorum" : "overloaded";
-      this.#reply(request, { ok: false, error });
+      this.#host.reply(request, { ok: false, error });
       return;
     }
     const read: Read = {
@@ -198,7 +191,7 @@ export class PendingReads {
     const deltas = [...read.answers.values()].filter((delta) => delta !== null);
     if (deltas.length === 0) {
       read.phase = "done";
-      this.#ready(read.request, this.#host.appliedIndex, false);
+      this.#host.readReady(read.request, this.#host.appliedIndex, false);
       return;
     }
     this.#askAll(read);
@@ -216,7 +209,7 @@ export class PendingReads {
           return;
         }
         read.phase = "done";
-        this.#ready(read.request, index, true);
+        this.#host.readReady(read.request, index, true);
         this.#repair(read, [...read.answers.keys()]);
         this.#forgetIfDone(read);
       });
@@ -254,6 +247,6 @@ export class PendingReads {
   #fail(read: Read, error: "timeout" | "no-quorum" | "overloaded" | "too-large"): void {
     this.#reads.delete(read.id);
     if (error === "timeout") this.#counts.timeouts++;
-    this.#reply(read.request, { ok: false, error });
+    this.#host.reply(read.request, { ok: false, error });
   }
 }

@@ -11,7 +11,6 @@
 import { invariant } from "../../core/assert.ts";
 import type { NodeId, RequestId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
-import type { MergingOutcome } from "../../core/merging.ts";
 import type { Host } from "../merging/replica.ts";
 import type { CallId, QuorumMessage, QuorumTimer } from "./messages.ts";
 import type { QuorumOptions } from "./options.ts";
@@ -52,14 +51,9 @@ interface Write {
   readonly refused: Set<NodeId>;
 }
 
-export interface WritesHost extends Host<QuorumMessage, QuorumTimer> {
-  readonly fallbacks: readonly NodeId[];
-}
-
 export class PendingWrites {
-  readonly #host: WritesHost;
+  readonly #host: Host<QuorumMessage, QuorumTimer>;
   readonly #options: QuorumOptions;
-  readonly #reply: (request: RequestId, outcome: MergingOutcome) => void;
   readonly #roundTrips: RoundTrips;
   readonly #peers: Peers;
   readonly #writes = new PendingMap<CallId, Write>();
@@ -73,16 +67,14 @@ export class PendingWrites {
   #counts = { hints: 0, timeouts: 0, sentAgain: 0, hedged: 0 };
 
   constructor(
-    host: WritesHost,
+    host: Host<QuorumMessage, QuorumTimer>,
     options: QuorumOptions,
     peers: Peers,
     roundTrips: RoundTrips,
-    reply: (request: RequestId, outcome: MergingOutcome) => void,
   ) {
     this.#host = host;
     this.#options = options;
     this.#roundTrips = roundTrips;
-    this.#reply = reply;
     this.#peers = peers;
   }
 
@@ -101,8 +93,7 @@ export class PendingWrites {
   /** How many replicas could take a write now, this one included. A fallback counts as one. */
   reachable(): number {
     const host = this.#host;
-    const others = host.holders.filter((peer) => peer !== host.id && host.isReachable(peer));
-    return others.length + (this.#countsItself ? 1 : 0) + this.#standIns(new Set()).length;
+    return host.reachableHolders().length + (this.#countsItself ? 1 : 0) + this.#standIns(new Set()).length;
   }
 
   get #countsItself(): boolean {
@@ -295,7 +286,7 @@ export class PendingWrites {
 
   #settle(write: Write): void {
     if (write.request !== null && write.stored.size >= write.w) {
-      this.#reply(write.request, { ok: true });
+      this.#host.reply(write.request, { ok: true });
       write.request = null;
     }
     const { holders, id } = this.#host;
@@ -310,6 +301,6 @@ export class PendingWrites {
     for (const holder of write.store.keys()) if (!write.stored.has(holder)) this.#peers.lost("store", holder);
     if (write.request === null) return;
     this.#counts.timeouts++;
-    this.#reply(write.request, { ok: false, error: "timeout" });
+    this.#host.reply(write.request, { ok: false, error: "timeout" });
   }
 }

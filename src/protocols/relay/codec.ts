@@ -2,12 +2,13 @@
 import { unreachable } from "../../core/assert.ts";
 import { type ByteReader, type ByteWriter, CodecError } from "../../core/bytes.ts";
 import { readFlag, writeFlag } from "../../core/fields.ts";
+import type { Codec } from "../../core/machine.ts";
 import type { LogEntry } from "../../core/ordered.ts";
-import type { Kinds } from "../ordered/codec.ts";
+import { codecOf, type Kinds } from "../ordered/codec.ts";
 import { readEntries, writeEntries } from "../ordered/entries.ts";
 import { readChunk, readSnapshotId, writeChunk, writeSnapshotId } from "../ordered/wire.ts";
 import type { Run } from "./history.ts";
-import type { RelayMessage, RelayRecord } from "./messages.ts";
+import type { RelayMessage, RelayRecord, RelayVocabulary } from "./messages.ts";
 
 /** 1 to 3, 0x40 and 0x43 to 0x7f are free for protocols. */
 export const RELAY_MESSAGES = {
@@ -31,14 +32,27 @@ const RECORDS = {
   life: 15,
 } as const satisfies Kinds<RelayRecord>;
 
-/** `first`: where the kinds of records of the protocol begin. */
-export const relayRecords = (first: number): Kinds<RelayRecord> => ({
-  term: first + RECORDS.term,
-  entries: first + RECORDS.entries,
-  "log-start": first + RECORDS["log-start"],
-  installing: first + RECORDS.installing,
-  life: first + RECORDS.life,
-});
+/** The codec of a protocol on relays. `first`: the byte at which the kinds of its records begin. */
+export const relayCodec = <M extends { readonly type: string; readonly term: number }>(
+  first: number,
+  messageKinds: Kinds<RelayMessage | M>,
+  writeMessage: (w: ByteWriter, message: RelayMessage | M) => void,
+  readMessage: (r: ByteReader, kind: number, term: number) => RelayMessage | M,
+): Codec<RelayVocabulary<M>> =>
+  codecOf<RelayVocabulary<M>>({
+    messageKinds,
+    recordKinds: {
+      term: first + RECORDS.term,
+      entries: first + RECORDS.entries,
+      "log-start": first + RECORDS["log-start"],
+      installing: first + RECORDS.installing,
+      life: first + RECORDS.life,
+    },
+    writeMessage,
+    readMessage,
+    writeRecord,
+    readRecord: (r, kind) => readRecord(r, kind, first),
+  });
 
 /** The minimum encoded size of a run, used to bound a count before allocating. */
 const MIN_RUN_BYTES = 2;
@@ -119,7 +133,7 @@ export function readRelayMessage(r: ByteReader, kind: number, term: number): Rel
   }
 }
 
-export function writeRelayRecord(w: ByteWriter, record: RelayRecord): void {
+function writeRecord(w: ByteWriter, record: RelayRecord): void {
   switch (record.type) {
     case "term":
       w.varint(record.term);
@@ -145,8 +159,7 @@ export function writeRelayRecord(w: ByteWriter, record: RelayRecord): void {
   }
 }
 
-/** `first` as in `relayRecords`. */
-export function readRelayRecord(r: ByteReader, kind: number, first: number): RelayRecord {
+function readRecord(r: ByteReader, kind: number, first: number): RelayRecord {
   switch (kind - first) {
     case RECORDS.term:
       return { type: "term", term: r.varint() };

@@ -1,17 +1,17 @@
 /** The base class of the primary-backup, chain and active replication machines. */
 
 import type { NodeId } from "../../core/ids.ts";
-import type { Members, OrderedVocabulary } from "../../core/ordered.ts";
+import type { Members } from "../../core/ordered.ts";
 import { LogMachine } from "../ordered/machine.ts";
 import type { Outbox } from "../ordered/outbox.ts";
+import type { RelayRecord, RelayVocabulary } from "./messages.ts";
 import type { Relay } from "./relay.ts";
-import { membersOf } from "./status.ts";
 
-/** The machine of a protocol whose replicas are relays. */
-export abstract class RelayMachine<
-  V extends OrderedVocabulary,
-  R extends Relay<Outbox<V>>,
-> extends LogMachine<V, R> {
+/** `M`: the protocol's messages. */
+export abstract class RelayMachine<M, R extends Relay<Outbox<RelayVocabulary<M>>>> extends LogMachine<
+  RelayVocabulary<M>,
+  R
+> {
   /** Always false: these protocols hold no elections. */
   readonly isReadyToCampaign = false;
 
@@ -21,7 +21,28 @@ export abstract class RelayMachine<
 
   /** The members of the latest view. */
   get configuration(): Members {
-    return membersOf(this.replica.view);
+    const { members = [], learners = [] } = this.replica.view ?? {};
+    return {
+      voters: members.toSorted((a, b) => a - b),
+      outgoing: [],
+      learners: learners.toSorted((a, b) => a - b),
+    };
+  }
+
+  /** The inverse of recovery.ts. */
+  checkpoint(): readonly RelayRecord[] {
+    const { term, log, history, isVoid, incoming, questions } = this.replica;
+    const { startIndex: index, entries } = log;
+    const records: RelayRecord[] = [
+      { type: "term", term },
+      { type: "log-start", index, runs: history.upTo(index), isVoid },
+    ];
+    if (entries.length > 0) records.push({ type: "entries", start: index + 1, entries: [...entries] });
+    if (incoming?.installing === true && !isVoid) {
+      records.push({ type: "installing", index: incoming.snapshot.index, runs: incoming.runs });
+    }
+    if (questions.life > 0) records.push({ type: "life", life: questions.life });
+    return records;
   }
 
   stalledMembers(): readonly NodeId[] {

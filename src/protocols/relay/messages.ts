@@ -123,8 +123,9 @@ export type RelayRecord =
 
 export type RelayTimer = "retry" | "commit";
 
-export interface RelayVocabulary extends OrderedVocabulary {
-  readonly message: RelayMessage;
+/** `Own`: the messages that a protocol adds. */
+export interface RelayVocabulary<Own = never> extends OrderedVocabulary {
+  readonly message: RelayMessage | Own;
   readonly record: RelayRecord;
   readonly timer: RelayTimer;
 }
