@@ -1,5 +1,6 @@
-/** Flags and lists, as the binary formats write them. Readers throw `CodecError` on malformed input. */
-import { type ByteReader, type ByteWriter, CodecError } from "./bytes.ts";
+/** Flags, counts and lists, as the binary formats write them. Readers throw `CodecError` on malformed input. */
+import { ByteReader, type ByteWriter, CodecError } from "./bytes.ts";
+import { type NodeId, nodeId } from "./ids.ts";
 
 export function writeFlag(writer: ByteWriter, flag: boolean): void {
   writer.u8(flag ? 1 : 0);
@@ -31,4 +32,25 @@ export function readList<T>(reader: ByteReader, read: (reader: ByteReader) => T)
 export function writeNumbers(writer: ByteWriter, numbers: readonly number[]): void {
   writer.varint(numbers.length);
   for (const number of numbers) writer.varint(number);
+}
+
+/** Reads a count of items that take at least `minBytes` each, and refuses one that cannot be true. */
+export function readCount(reader: ByteReader, items: string, minBytes = 1): number {
+  const count = reader.varint();
+  if (count * minBytes > reader.remaining)
+    throw new CodecError(`${count} ${items} in ${reader.remaining} bytes`);
+  return count;
+}
+
+/** Reads one value, which must take all the bytes. */
+export function readWhole<T>(bytes: Uint8Array, read: (reader: ByteReader) => T): T {
+  const reader = new ByteReader(bytes);
+  const value = read(reader);
+  reader.end();
+  return value;
+}
+
+export function checkedNodeId(value: number): NodeId {
+  if (value === 0 || value > 0xffffffff) throw new CodecError(`no node id: ${value}`);
+  return nodeId(value);
 }

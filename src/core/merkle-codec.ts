@@ -4,6 +4,7 @@
  * child. Decoding throws `CodecError` on malformed input; the caller checks that its tree has these nodes.
  */
 import { type ByteReader, type ByteWriter, CodecError } from "./bytes.ts";
+import { readCount } from "./fields.ts";
 import type { Hash64 } from "./hash64.ts";
 import type { MerkleFamily } from "./merkle-comparison.ts";
 import type { MerkleShape } from "./merkle-tree.ts";
@@ -39,8 +40,7 @@ export function writeAscending(writer: ByteWriter, numbers: readonly number[]): 
 }
 
 export function readAscending(reader: ByteReader): readonly number[] {
-  const count = reader.varint();
-  if (count > reader.remaining) throw new CodecError(`${count} numbers in ${reader.remaining} bytes`);
+  const count = readCount(reader, "numbers");
   const numbers: number[] = [];
   let last = -1;
   for (let at = 0; at < count; at++) {
@@ -64,8 +64,7 @@ export function writeFamilies(writer: ByteWriter, families: readonly MerkleFamil
 }
 
 export function readFamilies(reader: ByteReader): readonly MerkleFamily[] {
-  const count = reader.varint();
-  if (count > reader.remaining) throw new CodecError(`${count} families in ${reader.remaining} bytes`);
+  const count = readCount(reader, "families");
   const fanout = count > 0 ? reader.u8() + 1 : 0;
   const families: MerkleFamily[] = [];
   let parent = -1;

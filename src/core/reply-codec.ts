@@ -5,6 +5,7 @@
 import { invariant } from "./assert.ts";
 import { CodecError, type ByteReader, type ByteWriter } from "./bytes.ts";
 import { ERRORS, type ErrorCode } from "./errors.ts";
+import { readCount } from "./fields.ts";
 import {
   Coordinate,
   Double,
@@ -180,22 +181,12 @@ function decodeCoded(reader: ByteReader): Failure {
 
 function decodeText(reader: ByteReader): string {
   let text = "";
-  for (let left = decodeCount(reader); left > 0; left--) {
+  for (let left = readCount(reader, "items"); left > 0; left--) {
     const unit = reader.varint();
     if (unit > 0xffff) throw new CodecError(`${unit} is not a UTF-16 code unit`);
     text += String.fromCharCode(unit);
   }
   return text;
-}
-
-/**
- * Everything counted takes at least one byte: a larger count is malformed, and is refused before it costs
- * anything.
- */
-function decodeCount(reader: ByteReader): number {
-  const count = reader.varint();
-  if (count > reader.remaining) throw new CodecError(`${count} items in ${reader.remaining} bytes`);
-  return count;
 }
 
 function decodeAll(reader: ByteReader, depth: number): Reply[] {
@@ -214,7 +205,7 @@ function decodePairs(reader: ByteReader, depth: number): (readonly [Reply, Reply
 
 function decodeNested(reader: ByteReader, depth: number): number {
   if (depth <= 0) throw new CodecError(`reply nested more than ${MAX_DEPTH} levels deep`);
-  return decodeCount(reader);
+  return readCount(reader, "items");
 }
 
 /** About what a reply takes in its encoded form. */

@@ -149,6 +149,12 @@ export interface StoreEntry {
   readonly value: Uint8Array;
 }
 
+export interface StorePage {
+  readonly entries: readonly StoreEntry[];
+  /** The range goes on beyond the last entry. */
+  readonly more: boolean;
+}
+
 /** An embedded ordered key-value store; keys compare as unsigned bytes. */
 export interface Store {
   /** Synchronous, so that commands can be applied without leaving their turn. */
@@ -157,11 +163,8 @@ export interface Store {
    * All or nothing, and durable when done. Writes become visible to `get` in the order they were asked for.
    */
   write(operations: readonly StoreOperation[], done: Done): void;
-  /** In key order. `more`: the range goes on beyond the last entry. */
-  range(
-    range: StoreRange,
-    done: Done<{ readonly entries: readonly StoreEntry[]; readonly more: boolean }>,
-  ): void;
+  /** In key order. */
+  range(range: StoreRange, done: Done<StorePage>): void;
   /**
    * Deletes the first keys of [from, to), some hundreds, and answers from where to go on: null when nothing
    * is left. Not atomic; safe to repeat.
@@ -191,6 +194,9 @@ export interface Address {
   readonly host: string;
   readonly port: number;
 }
+
+export const isSameAddress = (one: Address, other: Address): boolean =>
+  one.host === other.host && one.port === other.port;
 
 /** A member of the cluster as others know it: where it listens, as far as is known. */
 export interface Peer extends Address {

@@ -7,7 +7,8 @@
  * after the operation. Deltas may be lost, duplicated, delayed and reordered; a join of deltas is a delta.
  * States are immutable.
  */
-import { ByteReader, ByteWriter } from "../bytes.ts";
+import { type ByteReader, ByteWriter } from "../bytes.ts";
+import { readWhole } from "../fields.ts";
 
 /**
  * Encodes and decodes a value. Decoding accepts exactly what encoding produces, and otherwise throws
@@ -45,8 +46,5 @@ export function toBytes<T>(codec: Codec<T>, value: T): Uint8Array {
 
 /** Throws `CodecError` unless the bytes are one value, whole, as `toBytes` writes it. */
 export function fromBytes<T>(codec: Codec<T>, bytes: Uint8Array): T {
-  const reader = new ByteReader(bytes);
-  const value = codec.decode(reader);
-  reader.end();
-  return value;
+  return readWhole(bytes, (reader) => codec.decode(reader));
 }

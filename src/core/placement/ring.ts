@@ -8,6 +8,7 @@
 import { ByteWriter } from "../bytes.ts";
 import { hash64, type Hash64 } from "../hash64.ts";
 import type { NodeId } from "../ids.ts";
+import { search } from "../search.ts";
 
 /** Positions are whole numbers below this: 52 bits, so that the sum of two is exact. */
 export const CIRCLE = 2 ** 52;
@@ -94,12 +95,6 @@ export function ringShares(ring: Ring): ReadonlyMap<NodeId, number> {
  * again.
  */
 export function firstAtOrAfter(points: readonly { readonly position: number }[], position: number): number {
-  let low = 0;
-  let high = points.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (points[middle]!.position < position) low = middle + 1;
-    else high = middle;
-  }
-  return low === points.length ? 0 : low;
+  const first = search(points.length, (at) => points[at]!.position >= position);
+  return first === points.length ? 0 : first;
 }

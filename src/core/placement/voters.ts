@@ -3,6 +3,7 @@
  * majority survives the loss of any one zone, where possible.
  */
 import type { NodeId } from "../ids.ts";
+import { majorityOf } from "../in-sync.ts";
 import { chooseReplicas, type Located } from "./zones.ts";
 
 /**
@@ -14,7 +15,7 @@ export function chooseVoters(preference: readonly Located[], most: number): read
   const zones = new Map(preference.map(({ node, zone }) => [node, zone]));
   const largest = Math.min(most, preference.length);
   for (let count = largest; count > 0; count--) {
-    const chosen = chooseReplicas(preference, count, { kind: "spread" });
+    const chosen = chooseReplicas(preference, count);
     if (survivesAnyZone(chosen.map((node) => zones.get(node)!))) return chosen;
   }
   return preference.slice(0, largest).map(({ node }) => node);
@@ -22,6 +23,6 @@ export function chooseVoters(preference: readonly Located[], most: number): read
 
 /** A majority is left without any one of the zones. */
 function survivesAnyZone(zones: readonly string[]): boolean {
-  const majority = Math.floor(zones.length / 2) + 1;
+  const majority = majorityOf(zones.length);
   return zones.every((zone) => zones.filter((other) => other !== zone).length >= majority);
 }

@@ -3,10 +3,7 @@
  * stale. The address that the peer advertised comes first, then the listed one, then others heard of. Each
  * failure advances to the next.
  */
-import type { Address, Peer } from "../../core/world.ts";
-
-export const isSameAddress = (one: Address, other: Address): boolean =>
-  one.host === other.host && one.port === other.port;
+import { type Address, isSameAddress, type Peer } from "../../core/world.ts";
 
 export class AddressCandidates {
   #listed: Peer;
@@ -49,13 +46,8 @@ export class AddressCandidates {
     const { address } = this;
     this.#places = this.#arrange();
     const fresh = this.#places.findIndex((place) => !known.some((other) => isSameAddress(place, other)));
-    this.#next =
-      fresh >= 0
-        ? fresh
-        : Math.max(
-            0,
-            this.#places.findIndex((place) => isSameAddress(place, address)),
-          );
+    const current = this.#places.findIndex((place) => isSameAddress(place, address));
+    this.#next = fresh >= 0 ? fresh : Math.max(0, current);
     return fresh >= 0;
   }
 

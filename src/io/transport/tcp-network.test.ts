@@ -7,7 +7,7 @@ import { encodeCall, encodeHello, encodeWelcome, type Hello } from "./handshake.
 import type { TcpOptions } from "./options.ts";
 import { encodeFirstPacket, encodePacket, KIND } from "../../api/socket/packet.ts";
 import { plainTcp } from "./sockets.ts";
-import { TcpWorld, type Stranger, type TcpEndpoint } from "./tcp.testkit.ts";
+import { type Stranger, type TcpEndpoint, TcpWorld } from "./tcp.testkit.ts";
 import { bytes, CLUSTER, identifyAll, N1, N2, OTHER_CLUSTER, text } from "./transport.testkit.ts";
 
 const FAST: Partial<TcpOptions> = { heartbeatInterval: 50, backoffMax: 50, closeTimeout: 200 };
@@ -610,7 +610,7 @@ describe("closing", () => {
   /** So rare that no test lasts until a silent peer is given up: only closing can end its connection. */
   const RARE_HEARTBEAT_MS = 600_000;
 
-  it("does not wait for a peer that takes nothing", async () => {
+  async function sendingToStalledPeer(): Promise<TcpEndpoint> {
     world = new TcpWorld({ ...FAST, heartbeatInterval: RARE_HEARTBEAT_MS });
     const welcome = encodeWelcome({
       version: 1,
@@ -627,28 +627,18 @@ describe("closing", () => {
     node.transport.identify({ cluster: CLUSTER, node: N1 }, new Map([[N2, address]]));
     await world.until(() => node.transport.isUp(N2));
     node.transport.send(N2, new Uint8Array(30_000_000));
+    return node;
+  }
+
+  it("does not wait for a peer that takes nothing", async () => {
+    const node = await sendingToStalledPeer();
     let isClosed = false;
     void world.kill(node).then(() => (isClosed = true));
     await expect.poll(() => isClosed).toBe(true);
   });
 
   it("of one connection does not wait for ever either, when the other side takes nothing", async () => {
-    world = new TcpWorld({ ...FAST, heartbeatInterval: RARE_HEARTBEAT_MS });
-    const welcome = encodeWelcome({
-      version: 1,
-      cluster: CLUSTER,
-      node: N2,
-      incarnation: "",
-      heartbeatInterval: RARE_HEARTBEAT_MS,
-    });
-    const address = await world.strangeServer((socket) => {
-      socket.pause();
-      socket.write(encodeFirstPacket(KIND.welcome, welcome));
-    });
-    const node = await world.listen();
-    node.transport.identify({ cluster: CLUSTER, node: N1 }, new Map([[N2, address]]));
-    await world.until(() => node.transport.isUp(N2));
-    node.transport.send(N2, new Uint8Array(30_000_000));
+    const node = await sendingToStalledPeer();
     node.transport.flush();
     const sockets = (): number =>
       process.getActiveResourcesInfo().filter((name) => name === "TCPSocketWrap").length;

@@ -13,6 +13,7 @@
  *   nothing is called.
  */
 import { invariant } from "../../core/assert.ts";
+import { hexOf } from "../../core/bytes.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import { untilNextPeriod } from "../../core/periods.ts";
@@ -110,9 +111,7 @@ export class TcpTransport
     this.options = setup.options;
     this.sockets = { ...setup.sockets, connect: (to) => this.#track(setup.sockets.connect(to)) };
     this.warnings = new RateLimitedLog(setup.log, setup.clock);
-    this.incarnation = Array.from(setup.random.bytes(8), (byte) => byte.toString(16).padStart(2, "0")).join(
-      "",
-    );
+    this.incarnation = hexOf(setup.random.bytes(8));
     this.#listener = listener;
     this.#handlers = handlers;
     this.#boundSockets();

@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { nodeId, type NodeId } from "../../core/ids.ts";
 import { Pieces } from "../../core/pieces.ts";
 import type { Address, Logger, Transport, TransportHandlers } from "../../core/world.ts";
-import { isSameAddress } from "./address-candidates.ts";
+import { isSameAddress } from "../../core/world.ts";
 
 export const CLUSTER = "00112233445566778899aabbccddeeff";
 export const OTHER_CLUSTER = "ffeeddccbbaa99887766554433221100";

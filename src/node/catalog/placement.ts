@@ -184,7 +184,7 @@ function keyOf(group: GroupId): Uint8Array {
 function chosen(nodes: readonly Located[], order: readonly NodeId[], count: number): readonly NodeId[] {
   const zones = zonesOf(nodes);
   const located = order.map((node) => ({ node, zone: zones.get(node) ?? "" }));
-  return chooseReplicas(located, count, { kind: "spread" });
+  return chooseReplicas(located, count);
 }
 
 /** Here all nodes without a zone count as one zone. */

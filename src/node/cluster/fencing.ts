@@ -5,7 +5,7 @@
  */
 import type { Address } from "../../core/world.ts";
 import { FencedError, writeFence } from "../../io/storage/fence.ts";
-import { isSameAddress } from "../../io/transport/address-candidates.ts";
+import { isSameAddress } from "../../core/world.ts";
 import type { StartupContext } from "./startup-context.ts";
 
 export interface FenceCall {

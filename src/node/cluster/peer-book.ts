@@ -6,7 +6,7 @@
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { Address, Peer } from "../../core/world.ts";
-import { isSameAddress } from "../../io/transport/address-candidates.ts";
+import { isSameAddress } from "../../core/world.ts";
 import type { CatalogNode } from "../catalog/state.ts";
 import type { EstablishedIdentity } from "./identity.ts";
 import type { Formation, KnownMembers } from "./formation.ts";

@@ -2,8 +2,8 @@
  * Binary encoding of messages and records, framed by ../ordered/codec.ts, and of notes, the broadcast's
  * payloads.
  */
-import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
-import { readFlag, writeFlag } from "../../core/fields.ts";
+import { type ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
+import { readFlag, readWhole, writeFlag } from "../../core/fields.ts";
 import { decodeBroadcastMessage, encodeBroadcastMessage } from "../broadcast/index.ts";
 import type { Kinds } from "../ordered/codec.ts";
 import { PRIMARY_MESSAGES, readPrimaryMessage, writePrimaryMessage } from "../primary/codec.ts";
@@ -72,12 +72,8 @@ export function encodeNote(note: Note): Uint8Array {
   return notes.finish();
 }
 
-export function decodeNote(bytes: Uint8Array): Note {
-  const r = new ByteReader(bytes);
-  const note = readNote(r, r.u8(), r.varint());
-  r.end();
-  return note;
-}
+export const decodeNote = (bytes: Uint8Array): Note =>
+  readWhole(bytes, (r) => readNote(r, r.u8(), r.varint()));
 
 function readNote(r: ByteReader, kind: number, priority: number): Note {
   switch (kind) {

@@ -5,6 +5,7 @@
  */
 import { unreachable } from "../../core/assert.ts";
 import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
+import { readCount } from "../../core/fields.ts";
 import { nodeId } from "../../core/ids.ts";
 import type { BroadcastMessage, Item, Lane, Member, Position, Receipt } from "./messages.ts";
 
@@ -175,7 +176,5 @@ function readLane(r: ByteReader): Lane {
 }
 
 function list<T>(r: ByteReader, minBytes: number, read: (r: ByteReader) => T): readonly T[] {
-  const count = r.varint();
-  if (count * minBytes > r.remaining) throw new CodecError(`${count} elements in ${r.remaining} bytes`);
-  return Array.from({ length: count }, () => read(r));
+  return Array.from({ length: readCount(r, "elements", minBytes) }, () => read(r));
 }

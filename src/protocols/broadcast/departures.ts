@@ -12,6 +12,9 @@ export function settleDeparted(p: Participant): void {
   if (peers.some((peer) => peer.epoch !== epoch)) return;
   const receiptsOf = (sequence: Sequence) =>
     peers.flatMap(({ receipts }) => receipts.get(sequenceKey(sequence.origin, sequence.lane)) ?? []);
+  const reportLost = ({ lane, origin }: Sequence, first: number, last: number): void => {
+    if (lane === "data") p.effects.push({ type: "lost", from: origin, first, last, reason: "departed" });
+  };
   const departed = [...p.sequences.values()].filter((it) => it.departed && it.end === null);
   const settlement =
     departed.length === 0
@@ -21,24 +24,10 @@ export function settleDeparted(p: Participant): void {
     for (const [sequence, end] of settlement.ends) {
       const { last } = sequence;
       sequence.seal(end);
-      if (sequence.lane === "data" && end < last)
-        p.effects.push({
-          type: "lost",
-          from: sequence.origin,
-          first: end + 1,
-          last,
-          reason: "departed",
-        });
+      if (end < last) reportLost(sequence, end + 1, last);
       for (const hole of settlement.holes.get(sequence) ?? []) {
         sequence.holes.add(hole);
-        if (sequence.lane === "data")
-          p.effects.push({
-            type: "lost",
-            from: sequence.origin,
-            first: hole,
-            last: hole,
-            reason: "departed",
-          });
+        reportLost(sequence, hole, hole);
       }
       if (p.options.order === "none") sequence.delivered = end;
     }

@@ -4,7 +4,7 @@
  */
 import { unreachable } from "../../core/assert.ts";
 import { type ByteReader, type ByteWriter, CodecError } from "../../core/bytes.ts";
-import { readFlag, writeFlag } from "../../core/fields.ts";
+import { readCount, readFlag, writeFlag } from "../../core/fields.ts";
 import { mergingCodec } from "../merging/codec.ts";
 import type { MergingCodec } from "../merging/codec.ts";
 import type { GossipMessage } from "./gossip.ts";
@@ -50,15 +50,11 @@ export function readRumorMessage(r: ByteReader, kind: number): RumorMessage {
   if (kind === FEEDBACK) return { type: "feedback", needed: readIds(r), unneeded: readIds(r) };
   if (kind !== RUMORS) throw new CodecError(`no kind of message: ${kind}`);
   const asks = readFlag(r);
-  const count = r.varint();
-  if (count > r.remaining / MIN_RUMOR_BYTES) throw new CodecError(`${count} rumors in ${r.remaining} bytes`);
+  const count = readCount(r, "rumors", MIN_RUMOR_BYTES);
   const rumors: ToldRumor[] = [];
   for (let at = 0; at < count; at++) rumors.push({ id: r.binary(), payload: r.bytes(), age: r.varint() });
   return { type: "rumors", rumors, asks };
 }
 
-function readIds(r: ByteReader): readonly RumorId[] {
-  const count = r.varint();
-  if (count > r.remaining) throw new CodecError(`${count} ids in ${r.remaining} bytes`);
-  return Array.from({ length: count }, () => r.binary());
-}
+const readIds = (r: ByteReader): readonly RumorId[] =>
+  Array.from({ length: readCount(r, "ids") }, () => r.binary());

@@ -1,6 +1,7 @@
 /**
  * A small seeded random generator for a machine's choices, such as peers and session ids. Not cryptographic.
  */
+import { avalanche } from "../../core/hash64.ts";
 
 /** Uniform in [0, 1), drawn anew by each call. */
 export type Chance = () => number;
@@ -10,10 +11,6 @@ export function seededChance(seed: number): Chance {
   let state = seed | 0;
   return () => {
     state = (state + 0x9e37_79b9) | 0;
-    let mixed = state ^ (state >>> 16);
-    mixed = Math.imul(mixed, 0x85eb_ca6b);
-    mixed ^= mixed >>> 13;
-    mixed = Math.imul(mixed, 0xc2b2_ae35);
-    return ((mixed ^ (mixed >>> 16)) >>> 0) / 2 ** 32;
+    return (avalanche(state) >>> 0) / 2 ** 32;
   };
 }

@@ -5,7 +5,7 @@
  */
 import { unreachable } from "../../core/assert.ts";
 import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
-import { readFlag, writeFlag, writeNumbers } from "../../core/fields.ts";
+import { readCount, readFlag, readWhole, writeFlag, writeNumbers } from "../../core/fields.ts";
 import { replicaId } from "../../core/ids.ts";
 import type { ReplicaId } from "../../core/ids.ts";
 import { FIRST_MERGING_RECORD } from "../../core/merging.ts";
@@ -149,11 +149,8 @@ export function writeSharedMessage(w: ByteWriter, m: SharedMessage): void {
 /** Null when the kind is none of these. */
 export function readSharedMessage(r: ByteReader, kind: number): SharedMessage | null {
   switch (kind) {
-    case KIND.compare: {
-      const session = r.varint();
-      const shape = readShape(r);
-      return { type: "compare", session, shape, root: readHash(r) };
-    }
+    case KIND.compare:
+      return { type: "compare", session: r.varint(), shape: readShape(r), root: readHash(r) };
     case KIND.same: {
       const session = r.varint();
       const source = readReplica(r);
@@ -180,11 +177,8 @@ export function readSharedMessage(r: ByteReader, kind: number): SharedMessage | 
     }
     case KIND.push:
       return { type: "push", session: r.varint(), delta: r.bytes() };
-    case KIND.pushed: {
-      const session = r.varint();
-      const source = readReplica(r);
-      return { type: "pushed", session, source, taken: readFlag(r) };
-    }
+    case KIND.pushed:
+      return { type: "pushed", session: r.varint(), source: readReplica(r), taken: readFlag(r) };
     case KIND.handover: {
       const session = r.varint();
       const number = r.varint();
@@ -194,12 +188,14 @@ export function readSharedMessage(r: ByteReader, kind: number): SharedMessage | 
       const to = receiver === 0 ? null : replicaId(receiver);
       return { type: "handover", session, number, to, delta, last };
     }
-    case KIND.taken: {
-      const session = r.varint();
-      const number = r.varint();
-      const source = readReplica(r);
-      return { type: "taken", session, number, source, taken: readFlag(r) };
-    }
+    case KIND.taken:
+      return {
+        type: "taken",
+        session: r.varint(),
+        number: r.varint(),
+        source: readReplica(r),
+        taken: readFlag(r),
+      };
     default:
       return null;
   }
@@ -229,12 +225,7 @@ export function encodeMergingRecord(record: MergingRecord): Uint8Array {
   return w.finish();
 }
 
-export function decodeMergingRecord(bytes: Uint8Array): MergingRecord {
-  const r = new ByteReader(bytes);
-  const record = readRecord(r);
-  r.end();
-  return record;
-}
+export const decodeMergingRecord = (bytes: Uint8Array): MergingRecord => readWhole(bytes, readRecord);
 
 function readRecord(r: ByteReader): MergingRecord {
   const kind = r.u8();
@@ -254,11 +245,5 @@ function readReplica(r: ByteReader): ReplicaId {
 }
 
 function readNumbers(r: ByteReader): readonly number[] {
-  return Array.from({ length: readCount(r) }, () => r.varint());
-}
-
-function readCount(r: ByteReader): number {
-  const count = r.varint();
-  if (count > r.remaining) throw new CodecError(`${count} numbers in ${r.remaining} bytes`);
-  return count;
+  return Array.from({ length: readCount(r, "numbers") }, () => r.varint());
 }

@@ -1,10 +1,9 @@
 /** Entries of a log as bytes. */
 import { type ByteReader, type ByteWriter, CodecError } from "../../core/bytes.ts";
-import { readFlag, writeFlag } from "../../core/fields.ts";
+import { checkedNodeId, readCount, readFlag, writeFlag, writeNumbers } from "../../core/fields.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { LogEntry, Members } from "../../core/ordered.ts";
 import { membersProblem } from "./members.ts";
-import { checkedNodeId } from "./wire.ts";
 
 /** Entry tags. Never reuse one. */
 const COMMAND = 0;
@@ -39,8 +38,7 @@ export function writeEntries(w: ByteWriter, entries: readonly LogEntry[]): void 
 
 /** Reads entries whose terms must be non-decreasing and between `fromTerm` and `toTerm`. */
 export function readEntries(r: ByteReader, fromTerm: number, toTerm: number): readonly LogEntry[] {
-  const count = r.varint();
-  if (count > r.remaining / MIN_ENTRY_BYTES) throw new CodecError(`${count} entries in ${r.remaining} bytes`);
+  const count = readCount(r, "entries", MIN_ENTRY_BYTES);
   const entries: LogEntry[] = [];
   let lastTerm = fromTerm;
   for (let i = 0; i < count; i++) {
@@ -68,10 +66,7 @@ function readEntry(r: ByteReader): LogEntry {
 }
 
 export function writeMembers(w: ByteWriter, members: Members): void {
-  for (const list of [members.voters, members.outgoing, members.learners]) {
-    w.varint(list.length);
-    for (const id of list) w.varint(id);
-  }
+  for (const list of [members.voters, members.outgoing, members.learners]) writeNumbers(w, list);
 }
 
 export function readMembers(r: ByteReader): Members {
@@ -81,10 +76,5 @@ export function readMembers(r: ByteReader): Members {
   return members;
 }
 
-function readIds(r: ByteReader): readonly NodeId[] {
-  const count = r.varint();
-  if (count > r.remaining) throw new CodecError(`${count} ids in ${r.remaining} bytes`);
-  const ids: NodeId[] = [];
-  for (let i = 0; i < count; i++) ids.push(checkedNodeId(r.varint()));
-  return ids;
-}
+const readIds = (r: ByteReader): readonly NodeId[] =>
+  Array.from({ length: readCount(r, "ids") }, () => checkedNodeId(r.varint()));

@@ -6,6 +6,7 @@
 import { invariant } from "../../core/assert.ts";
 import type { LogIndex } from "../../core/machine.ts";
 import type { LogEntry } from "../../core/ordered.ts";
+import { search } from "../../core/search.ts";
 
 /** A conservative estimate of an entry's size beyond its payload, in memory and on the wire. */
 const ENTRY_OVERHEAD_BYTES = 32;
@@ -126,19 +127,9 @@ export class Log {
     return this.#entries.slice(first, end);
   }
 
-  /**
-   * The first index whose entry has this term or a later one; `lastIndex + 1` when there is none. Binary
-   * search.
-   */
+  /** The first index whose entry has this term or a later one; `lastIndex + 1` when there is none. */
   firstIndexOf(term: number): LogIndex {
-    let low = 0;
-    let high = this.#entries.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (this.#entries[middle]!.term < term) low = middle + 1;
-      else high = middle;
-    }
-    return this.#startIndex + 1 + low;
+    return this.#startIndex + 1 + search(this.#entries.length, (at) => this.#entries[at]!.term >= term);
   }
 
   /** The last index with exactly this term, the start included; undefined when the log has none. */

@@ -1,9 +1,8 @@
 /** Messages, records and slots as bytes. Decoding throws `CodecError`, and returns views. */
 import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
-import { readFlag, readList, writeFlag, writeList } from "../../core/fields.ts";
+import { checkedNodeId, readFlag, readList, writeFlag, writeList } from "../../core/fields.ts";
 import { type NodeId, nodeId } from "../../core/ids.ts";
 import { everyAcceptor, NEVER } from "../../core/per-key.ts";
-import { checkedNodeId } from "../ordered/wire.ts";
 import type { Ballot } from "./ballot.ts";
 import type { Change, Entry, Floor, Message, Part, Slot, Standing, Value } from "./messages.ts";
 

@@ -4,9 +4,7 @@
  */
 import { unreachable } from "../../core/assert.ts";
 import { type ByteReader, type ByteWriter, CodecError } from "../../core/bytes.ts";
-import { readFlag, writeFlag } from "../../core/fields.ts";
-import { nodeId } from "../../core/ids.ts";
-import type { NodeId } from "../../core/ids.ts";
+import { checkedNodeId, readFlag, writeFlag } from "../../core/fields.ts";
 import { readHash, writeHash } from "../../core/merkle-codec.ts";
 import { mergingCodec } from "../merging/codec.ts";
 import type { MergingCodec } from "../merging/codec.ts";
@@ -64,32 +62,19 @@ function readOwn(r: ByteReader, kind: number): OwnMessage {
   switch (kind) {
     case KIND.store:
       return { type: "store", id: r.varint(), delta: r.bytes() };
-    case KIND.hint: {
-      const id = r.varint();
-      return { type: "hint", id, for: readNode(r), delta: r.bytes() };
-    }
+    case KIND.hint:
+      return { type: "hint", id: r.varint(), for: checkedNodeId(r.varint()), delta: r.bytes() };
     case KIND.stored:
       return { type: "stored", id: r.varint() };
     case KIND.refused:
       return { type: "refused", id: r.varint() };
-    case KIND.examine: {
-      const id = r.varint();
-      const reading = r.bytes();
-      return { type: "examine", id, reading, digest: readHash(r) };
-    }
-    case KIND.examined: {
-      const id = r.varint();
-      return { type: "examined", id, delta: readFlag(r) ? r.bytes() : null };
-    }
+    case KIND.examine:
+      return { type: "examine", id: r.varint(), reading: r.bytes(), digest: readHash(r) };
+    case KIND.examined:
+      return { type: "examined", id: r.varint(), delta: readFlag(r) ? r.bytes() : null };
     case KIND.repair:
       return { type: "repair", delta: r.bytes() };
     default:
       throw new CodecError(`no kind of message: ${kind}`);
   }
-}
-
-function readNode(r: ByteReader): NodeId {
-  const id = r.varint();
-  if (id === 0 || id > 0xffffffff) throw new CodecError(`no node id: ${id}`);
-  return nodeId(id);
 }

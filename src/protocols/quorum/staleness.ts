@@ -13,6 +13,7 @@
  * anti-entropy only make things better, failures of replicas worse: neither is in the model.
  */
 import type { Millis } from "../../core/machine.ts";
+import { search } from "../../core/search.ts";
 
 /**
  * Draw the time of one leg to or from one replica; writes may reach some of them, numbered from 0, later than
@@ -76,13 +77,7 @@ export class StalenessEstimate {
    * starts.
    */
   consistent(after: Millis): number {
-    let [low, high] = [0, this.#waits.length];
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (this.#waits[middle]! <= after) low = middle + 1;
-      else high = middle;
-    }
-    return low / this.#waits.length;
+    return search(this.#waits.length, (at) => this.#waits[at]! > after) / this.#waits.length;
   }
 
   /**

@@ -1,11 +1,11 @@
 /** Messages and records as bytes, in the frame of ../ordered/codec.ts. */
 import { type ByteReader, type ByteWriter, CodecError } from "../../core/bytes.ts";
 import { unreachable } from "../../core/assert.ts";
-import { readFlag, writeFlag } from "../../core/fields.ts";
+import { checkedNodeId, readFlag, writeFlag } from "../../core/fields.ts";
 import type { Codec } from "../../core/machine.ts";
 import { codecOf } from "../ordered/codec.ts";
 import { readEntries, readMembers, writeEntries, writeMembers } from "../ordered/entries.ts";
-import { checkedNodeId, readChunk, readSnapshotId, writeChunk, writeSnapshotId } from "../ordered/wire.ts";
+import { readChunk, readSnapshotId, writeChunk, writeSnapshotId } from "../ordered/snapshots.ts";
 import type { RaftMessage, RaftRecord, RaftVocabulary } from "./messages.ts";
 
 const MESSAGE_KIND = {

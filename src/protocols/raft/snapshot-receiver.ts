@@ -6,13 +6,11 @@
 import { sameBytes } from "../../core/bytes.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { LogIndex, SnapshotId } from "../../core/machine.ts";
-import { sameSnapshot } from "../ordered/snapshots.ts";
+import { sameSnapshot, START } from "../ordered/snapshots.ts";
 import type { Configuration } from "./configuration.ts";
 import type { MessageOf } from "./messages.ts";
 import type { Replica } from "./replica.ts";
 import { followLeader } from "./roles.ts";
-
-const START = new Uint8Array(0);
 
 export function onInstallSnapshot(r: Replica, from: NodeId, m: MessageOf<"snapshot">): void {
   followLeader(r, from, m.term);

@@ -9,13 +9,11 @@
 import { sameBytes } from "../../core/bytes.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { SnapshotChunk, SnapshotId } from "../../core/machine.ts";
-import { sameSnapshot } from "../ordered/snapshots.ts";
+import { sameSnapshot, START } from "../ordered/snapshots.ts";
 import type { MessageOf } from "./messages.ts";
 import { SNAPSHOT_HOLD_TIMEOUTS } from "./options.ts";
 import type { Progress } from "./progress.ts";
 import type { Replica } from "./replica.ts";
-
-const START = new Uint8Array(0);
 
 /** How many heartbeat intervals a piece may be unanswered before the leader asks. */
 const PROBE_AFTER_HEARTBEATS = 2;

@@ -1,12 +1,12 @@
 /** Binary encoding of relay messages and records. Protocols add their own kinds. */
 import { unreachable } from "../../core/assert.ts";
 import { type ByteReader, type ByteWriter, CodecError } from "../../core/bytes.ts";
-import { readFlag, writeFlag } from "../../core/fields.ts";
+import { readCount, readFlag, writeFlag } from "../../core/fields.ts";
 import type { Codec } from "../../core/machine.ts";
 import type { LogEntry } from "../../core/ordered.ts";
 import { codecOf, type Kinds } from "../ordered/codec.ts";
 import { readEntries, writeEntries } from "../ordered/entries.ts";
-import { readChunk, readSnapshotId, writeChunk, writeSnapshotId } from "../ordered/wire.ts";
+import { readChunk, readSnapshotId, writeChunk, writeSnapshotId } from "../ordered/snapshots.ts";
 import type { Run } from "./history.ts";
 import type { RelayMessage, RelayRecord, RelayVocabulary } from "./messages.ts";
 
@@ -210,8 +210,7 @@ function writeRuns(w: ByteWriter, runs: readonly Run[]): void {
 }
 
 function readRuns(r: ByteReader, upTo: number): readonly Run[] {
-  const count = r.varint();
-  if (count > r.remaining / MIN_RUN_BYTES) throw new CodecError(`${count} runs in ${r.remaining} bytes`);
+  const count = readCount(r, "runs", MIN_RUN_BYTES);
   const runs: Run[] = [];
   let before: Run = { term: 0, last: 0 };
   for (let left = count; left > 0; left--) {

@@ -7,12 +7,10 @@
 import { sameBytes } from "../../core/bytes.ts";
 import type { NodeId, WriteId } from "../../core/ids.ts";
 import type { SnapshotChunk, SnapshotId } from "../../core/machine.ts";
-import { sameSnapshot } from "../ordered/snapshots.ts";
+import { sameSnapshot, START } from "../ordered/snapshots.ts";
 import { confirm } from "./following.ts";
 import type { MessageOf } from "./messages.ts";
 import type { IncomingSnapshot, Relay } from "./relay.ts";
-
-const START = new Uint8Array(0);
 
 export function onSnapshot(r: Relay, from: NodeId, m: MessageOf<"snapshot">): void {
   if (!r.hears(from) || r.installing) return;

@@ -9,13 +9,11 @@
 import { sameBytes } from "../../core/bytes.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { SnapshotChunk, SnapshotId } from "../../core/machine.ts";
-import { sameSnapshot } from "../ordered/snapshots.ts";
+import { sameSnapshot, START } from "../ordered/snapshots.ts";
 import type { Run } from "./history.ts";
 import type { MessageOf } from "./messages.ts";
 import type { Progress } from "./progress.ts";
 import type { Relay } from "./relay.ts";
-
-const START = new Uint8Array(0);
 
 /** A snapshot on its way to a peer. */
 export interface SnapshotTransfer {

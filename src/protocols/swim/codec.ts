@@ -4,7 +4,8 @@
  * `CodecError`.
  */
 import { unreachable } from "../../core/assert.ts";
-import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
+import { type ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
+import { readCount, readWhole } from "../../core/fields.ts";
 import { nodeId } from "../../core/ids.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { Address } from "../../core/world.ts";
@@ -47,12 +48,7 @@ export function encodeSwimMessage(message: SwimMessage): Uint8Array {
 
 export function decodeSwimMessage(bytes: Uint8Array): SwimMessage {
   if (bytes.length > MAX_SWIM_MESSAGE_BYTES) throw new CodecError(`a message of ${bytes.length} bytes`);
-  const r = new ByteReader(bytes);
-  const kind = r.u8();
-  const from = flag(r) ? readRecord(r) : null;
-  const message = readBody(r, kind, from);
-  r.end();
-  return message;
+  return readWhole(bytes, (r) => readBody(r, r.u8(), flag(r) ? readRecord(r) : null));
 }
 
 /** The exact encoded size of a record. */
@@ -155,13 +151,8 @@ function writeRecords(records: readonly MemberRecord[]): void {
   for (const record of records) writeRecord(record);
 }
 
-function readRecords(r: ByteReader): readonly MemberRecord[] {
-  const count = r.varint();
-  if (count * MIN_RECORD_BYTES > r.remaining) {
-    throw new CodecError(`${count} records in ${r.remaining} bytes`);
-  }
-  return Array.from({ length: count }, () => readRecord(r));
-}
+const readRecords = (r: ByteReader): readonly MemberRecord[] =>
+  Array.from({ length: readCount(r, "records", MIN_RECORD_BYTES) }, () => readRecord(r));
 
 function writeRecord(record: MemberRecord): void {
   w.varint(record.id);

@@ -18,7 +18,7 @@
 import { invariant, unreachable } from "../../core/assert.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis, PlainData } from "../../core/machine.ts";
-import type { Address, Random } from "../../core/world.ts";
+import { type Address, isSameAddress, type Random } from "../../core/world.ts";
 import { envelopeBytes, recordBytes } from "./codec.ts";
 import { LocalHealth } from "./local-health.ts";
 import type {
@@ -101,7 +101,7 @@ export class Swim {
     this.#rounds = new Rounds(random);
     this.#health = new LocalHealth(options.localHealthMax);
     this.#self = { id, address, incarnation, status: "alive", by: null };
-    this.#seeds = options.seeds.filter((seed) => !isSame(seed, address));
+    this.#seeds = options.seeds.filter((seed) => !isSameAddress(seed, address));
     this.#joined = this.#seeds.length === 0;
     this.#sequence = Math.floor(random.next() * 2 ** 32);
     for (const record of options.known) {
@@ -331,7 +331,7 @@ export class Swim {
 
   #isActiveAddress(address: Address): boolean {
     for (const member of this.#members.values()) {
-      if (isActive(member) && isSame(member.address, address)) return true;
+      if (isActive(member) && isSameAddress(member.address, address)) return true;
     }
     return false;
   }
@@ -527,7 +527,7 @@ export class Swim {
       this.#news.add(this.#self);
       return;
     }
-    const isOwnWord = news.status === "alive" && isSame(news.address, self.address);
+    const isOwnWord = news.status === "alive" && isSameAddress(news.address, self.address);
     if (news.incarnation < self.incarnation || (isOwnWord && news.incarnation === self.incarnation)) return;
     this.#self = { ...self, incarnation: news.incarnation + 1 };
     this.#news.add(this.#self);
@@ -625,8 +625,4 @@ export class Swim {
   #below(limit: number): number {
     return Math.floor(this.#random.next() * limit);
   }
-}
-
-function isSame(a: Address, b: Address): boolean {
-  return a.host === b.host && a.port === b.port;
 }

@@ -9,7 +9,7 @@
  * file, and not a misdirected write.
  */
 import { writeU32 } from "../../../core/big-endian.ts";
-import { binaryBytes, binaryString } from "../../../core/bytes.ts";
+import { binaryBytes, binaryString, hexOf } from "../../../core/bytes.ts";
 import { groupId } from "../../../core/ids.ts";
 import type { GroupId } from "../../../core/ids.ts";
 import { type Bytes, partsOf, Pieces } from "../../../core/pieces.ts";
@@ -113,9 +113,7 @@ export function decodeSegmentHeader(segment: Uint8Array): SegmentHeader {
   return {
     type: "valid",
     number: view.getFloat64(12),
-    instance: Array.from(header.subarray(20, 20 + INSTANCE_BYTES), (byte) =>
-      byte.toString(16).padStart(2, "0"),
-    ).join(""),
+    instance: hexOf(header.subarray(20, 20 + INSTANCE_BYTES)),
     bytes: isSized ? view.getFloat64(SIZE_OFFSET) : null,
   };
 }

@@ -2,7 +2,8 @@
  * The values of the control records (see `keys.ts`): what a node has to know about its groups before it reads
  * a record.
  */
-import { ByteReader, ByteWriter } from "../../../core/bytes.ts";
+import { ByteWriter } from "../../../core/bytes.ts";
+import { readWhole } from "../../../core/fields.ts";
 import type { LogIndex } from "../../../core/machine.ts";
 
 /** The newest format of a store. One with a higher one was written by a newer Kvorum and is refused. */
@@ -40,12 +41,7 @@ export function encodeFormat(version: number): Uint8Array {
   return writer.finish();
 }
 
-export function decodeFormat(bytes: Uint8Array): number {
-  const reader = new ByteReader(bytes);
-  const version = reader.u32();
-  reader.end();
-  return version;
-}
+export const decodeFormat = (bytes: Uint8Array): number => readWhole(bytes, (reader) => reader.u32());
 
 export function encodeGenerations(value: Generations): Uint8Array {
   const writer = new ByteWriter(8);
@@ -54,12 +50,8 @@ export function encodeGenerations(value: Generations): Uint8Array {
   return writer.finish();
 }
 
-export function decodeGenerations(bytes: Uint8Array): Generations {
-  const reader = new ByteReader(bytes);
-  const value = { current: reader.u32(), next: reader.u32() };
-  reader.end();
-  return value;
-}
+export const decodeGenerations = (bytes: Uint8Array): Generations =>
+  readWhole(bytes, (reader) => ({ current: reader.u32(), next: reader.u32() }));
 
 export function encodeApplied(value: Applied): Uint8Array {
   const writer = new ByteWriter(16 + value.meta.length);
@@ -68,12 +60,8 @@ export function encodeApplied(value: Applied): Uint8Array {
   return writer.finish();
 }
 
-export function decodeApplied(bytes: Uint8Array): Applied {
-  const reader = new ByteReader(bytes);
-  const value = { index: reader.varint(), meta: reader.bytes() };
-  reader.end();
-  return value;
-}
+export const decodeApplied = (bytes: Uint8Array): Applied =>
+  readWhole(bytes, (reader) => ({ index: reader.varint(), meta: reader.bytes() }));
 
 export function encodeImport(value: ImportProgress): Uint8Array {
   const writer = new ByteWriter(64 + value.meta.length + value.cursor.length);
@@ -85,15 +73,11 @@ export function encodeImport(value: ImportProgress): Uint8Array {
   return writer.finish();
 }
 
-export function decodeImport(bytes: Uint8Array): ImportProgress {
-  const reader = new ByteReader(bytes);
-  const value = {
+export const decodeImport = (bytes: Uint8Array): ImportProgress =>
+  readWhole(bytes, (reader) => ({
     id: reader.binary(),
     index: reader.varint(),
     meta: reader.bytes(),
     generation: reader.u32(),
     cursor: reader.bytes(),
-  };
-  reader.end();
-  return value;
-}
+  }));

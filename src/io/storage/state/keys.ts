@@ -17,7 +17,7 @@
  */
 import { invariant } from "../../../core/assert.ts";
 import { readU32, writeU32 } from "../../../core/big-endian.ts";
-import { binaryBytes, binaryString, CodecError } from "../../../core/bytes.ts";
+import { binaryBytes, binaryString, CodecError, hexOf } from "../../../core/bytes.ts";
 import { Slabs } from "../../../core/slabs.ts";
 import type { GroupId } from "../../../core/ids.ts";
 
@@ -254,7 +254,5 @@ export function parseControlKey(key: Uint8Array): ControlEntry {
       }
     }
   }
-  throw new CodecError(
-    `unknown control key ${[...key].map((b) => b.toString(16).padStart(2, "0")).join("")}`,
-  );
+  throw new CodecError(`unknown control key ${hexOf(key)}`);
 }

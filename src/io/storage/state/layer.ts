@@ -2,6 +2,7 @@
  * A layer holds changes that are not in the store yet: a map from space and id to the value, or to null for a
  * deletion. One layer takes writes; another may be being flushed, and changes only if the disk rejects it.
  */
+import { search } from "../../../core/search.ts";
 
 /**
  * What a record costs in memory besides its id and value: two map slots, a string header, a view. An
@@ -81,10 +82,6 @@ export class Layer {
   bytes = 0;
   records = 0;
 
-  get empty(): boolean {
-    return this.spaces.size === 0 && this.dropped.size === 0;
-  }
-
   get(space: string, id: string): Uint8Array | null | undefined {
     return this.spaces.get(space)?.records.get(id);
   }
@@ -145,12 +142,5 @@ function mergeSorted(a: readonly string[], b: readonly string[]): string[] {
 
 /** The first position in `ids` that is not before `id`. */
 export function lowerBound(ids: readonly string[], id: string): number {
-  let low = 0;
-  let high = ids.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (ids[middle]! < id) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  return search(ids.length, (at) => ids[at]! >= id);
 }

@@ -15,7 +15,7 @@ import { type FileHandle, open } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { ClassicLevel } from "classic-level";
 import type { Snapshot } from "classic-level";
-import { DiskError } from "../../../core/world.ts";
+import { DiskError, type StorePage } from "../../../core/world.ts";
 import type {
   Done,
   Store,
@@ -263,10 +263,7 @@ class LevelStore implements Store {
     setImmediate(() => this.#startWrite());
   }
 
-  range(
-    range: StoreRange,
-    done: Done<{ readonly entries: readonly StoreEntry[]; readonly more: boolean }>,
-  ): void {
+  range(range: StoreRange, done: Done<StorePage>): void {
     void settle(this.#range(range), this.#path, done);
   }
 
@@ -386,7 +383,7 @@ class LevelStore implements Store {
     }
   }
 
-  async #range(range: StoreRange): Promise<{ entries: StoreEntry[]; more: boolean }> {
+  async #range(range: StoreRange): Promise<StorePage> {
     const found = await this.#read(range);
     // Yield, so that any file change during LevelDB's read has been reported.
     await nextTurn();
@@ -394,7 +391,7 @@ class LevelStore implements Store {
     return found;
   }
 
-  async #read(range: StoreRange): Promise<{ entries: StoreEntry[]; more: boolean }> {
+  async #read(range: StoreRange): Promise<StorePage> {
     if (this.#damage !== null) throw this.#damage;
     this.#refuseIfClosing();
     const iterator = this.#db.iterator({

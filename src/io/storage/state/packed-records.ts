@@ -11,6 +11,7 @@
  * The hash is no secret. A hash has one slot and a look-up ends with its bucket, so ids that are made to
  * collide only push each other out.
  */
+import { avalanche } from "../../../core/hash64.ts";
 import { Slabs } from "../../../core/slabs.ts";
 
 /** An entry's header, by offsets. */
@@ -234,7 +235,5 @@ function doubled(table: Int32Array): Int32Array {
 export function hashOf(space: number, id: string): number {
   let hash = Math.imul(space, 0x9e37_79b1);
   for (let i = 0; i < id.length; i++) hash = Math.imul(hash ^ id.charCodeAt(i), 0x0100_0193);
-  hash = Math.imul(hash ^ (hash >>> 16), 0x85eb_ca6b);
-  hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2_ae35);
-  return hash ^ (hash >>> 16) || 1;
+  return avalanche(hash) || 1;
 }

@@ -2,15 +2,8 @@
  * A store wrapper that rejects writes as `full` before the volume is. LevelDB handles a full disk badly: a
  * partial write leaves the end of its log unknown, and it must be reopened.
  */
-import { DiskError } from "../../../core/world.ts";
-import type {
-  Done,
-  Store,
-  StoreEntry,
-  StoreOperation,
-  StoreRange,
-  StoreSnapshot,
-} from "../../../core/world.ts";
+import { DiskError, type StorePage } from "../../../core/world.ts";
+import type { Done, Store, StoreOperation, StoreRange, StoreSnapshot } from "../../../core/world.ts";
 import { isRecordKey } from "./keys.ts";
 
 interface QueuedWrite {
@@ -61,10 +54,7 @@ export class ReservedStore implements Store {
     this.#checkNext();
   }
 
-  range(
-    range: StoreRange,
-    done: Done<{ readonly entries: readonly StoreEntry[]; readonly more: boolean }>,
-  ): void {
+  range(range: StoreRange, done: Done<StorePage>): void {
     this.#store.range(range, done);
   }
 

@@ -59,18 +59,8 @@ interface Sink {
   add(space: string, id: string, value: Uint8Array): void;
 }
 
-/** Must be called when the store is exactly at the group's `durableIndex`. */
-export function takeSnapshot(
-  store: Store,
-  clock: Clock,
-  state: GroupState,
-  id: string,
-  pages: Pacer,
-): SnapshotHandle {
-  return new StoreSnapshotHandle(store, clock, state, id, pages);
-}
-
-class StoreSnapshotHandle implements SnapshotHandle {
+/** Must be made when the store is exactly at the group's `durableIndex`. */
+export class StoreSnapshotHandle implements SnapshotHandle {
   readonly id: string;
   readonly index: LogIndex;
   readonly meta: Uint8Array;

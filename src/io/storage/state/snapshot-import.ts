@@ -16,7 +16,7 @@ import { EMPTY } from "./group-state.ts";
 import type { GroupState } from "./group-state.ts";
 import { appliedKey, generationsKey, importKey, oldGenerationKey, recordKey, recordPrefix } from "./keys.ts";
 import { readChunk } from "./snapshot-chunk.ts";
-import type { SnapshotEntry, SnapshotHeader } from "./snapshot-chunk.ts";
+import type { SnapshotHeader } from "./snapshot-chunk.ts";
 
 /** The result of importing a chunk. */
 export interface ImportResult {
@@ -140,7 +140,7 @@ export class SnapshotImport {
     let content: ReturnType<typeof readChunk>;
     try {
       content = readChunk(chunk.data);
-      checkHeader(content?.header ?? null, snapshot, expected, content !== null);
+      if (content !== null) checkHeader(content.header, snapshot, expected);
     } catch (error) {
       if (!(error instanceof CodecError)) throw error;
       done(new DiskError("corrupt", "state", `snapshot ${snapshot.id}: ${error.message}`));
@@ -166,7 +166,9 @@ export class SnapshotImport {
       this.#giveUp(snapshot, before, refuse, done);
       return;
     }
-    putEntries(operations, recordPrefix(state.group, progress.generation), content.entries);
+    const prefix = recordPrefix(state.group, progress.generation);
+    for (const { space, id, value } of content.entries)
+      operations.push({ type: "put", key: recordKey(prefix, space, id), value });
     if (chunk.next !== null) {
       const advanced: ImportProgress = { ...progress, cursor: chunk.next };
       operations.push({ type: "put", key: importKey(state.group), value: encodeImport(advanced) });
@@ -184,15 +186,8 @@ export class SnapshotImport {
   #begin(snapshot: SnapshotId, header: SnapshotHeader, operations: StoreOperation[]): ImportProgress {
     const state = this.#state;
     const generation = state.nextGeneration++;
-    operations.push({
-      type: "put",
-      key: generationsKey(state.group),
-      value: encodeGenerations({ current: state.generation, next: state.nextGeneration }),
-    });
-    if (state.import !== null) {
-      const key = oldGenerationKey(state.group, state.import.generation);
-      operations.push({ type: "put", key, value: EMPTY });
-    }
+    operations.push(putGenerations(state, state.generation));
+    if (state.import !== null) operations.push(listForPurge(state, state.import.generation));
     return { id: snapshot.id, index: snapshot.index, meta: header.meta, generation, cursor: EMPTY };
   }
 
@@ -210,7 +205,7 @@ export class SnapshotImport {
     }
     const operations: StoreOperation[] = [
       { type: "delete", key: importKey(state.group) },
-      { type: "put", key: oldGenerationKey(state.group, before.generation), value: EMPTY },
+      listForPurge(state, before.generation),
     ];
     this.#write(operations, done, () => {
       state.import = null;
@@ -230,14 +225,10 @@ export class SnapshotImport {
     const old = state.generation;
     const { generation, index, meta } = progress;
     operations.push(
-      {
-        type: "put",
-        key: generationsKey(group),
-        value: encodeGenerations({ current: generation, next: state.nextGeneration }),
-      },
+      putGenerations(state, generation),
       { type: "put", key: appliedKey(group), value: encodeApplied({ index, meta }) },
       { type: "delete", key: importKey(group) },
-      { type: "put", key: oldGenerationKey(group, old), value: EMPTY },
+      listForPurge(state, old),
     );
     state.switching = true;
     this.#write(
@@ -263,18 +254,12 @@ export class SnapshotImport {
     const staged = state.import?.generation ?? null;
     const generation = state.nextGeneration++;
     const operations: StoreOperation[] = [
-      {
-        type: "put",
-        key: generationsKey(group),
-        value: encodeGenerations({ current: generation, next: state.nextGeneration }),
-      },
+      putGenerations(state, generation),
       { type: "delete", key: appliedKey(group) },
       { type: "delete", key: importKey(group) },
-      { type: "put", key: oldGenerationKey(group, old), value: EMPTY },
+      listForPurge(state, old),
     ];
-    if (staged !== null) {
-      operations.push({ type: "put", key: oldGenerationKey(group, staged), value: EMPTY });
-    }
+    if (staged !== null) operations.push(listForPurge(state, staged));
     state.switching = true;
     this.#host.store.write(operations, (error) => {
       this.#resets--;
@@ -306,13 +291,7 @@ export class SnapshotImport {
 }
 
 /** Only the first chunk has a header that identifies the snapshot. */
-function checkHeader(
-  header: SnapshotHeader | null,
-  snapshot: SnapshotId,
-  cursor: Uint8Array,
-  intact: boolean,
-): void {
-  if (!intact) return;
+function checkHeader(header: SnapshotHeader | null, snapshot: SnapshotId, cursor: Uint8Array): void {
   if ((cursor.length === 0) !== (header !== null))
     throw new CodecError("the header is not in the first piece");
   if (header !== null && header.index !== snapshot.index) {
@@ -320,12 +299,14 @@ function checkHeader(
   }
 }
 
-function putEntries(
-  operations: StoreOperation[],
-  prefix: Uint8Array,
-  entries: readonly SnapshotEntry[],
-): void {
-  for (const { space, id, value } of entries) {
-    operations.push({ type: "put", key: recordKey(prefix, space, id), value });
-  }
-}
+const putGenerations = ({ group, nextGeneration: next }: GroupState, current: number): StoreOperation => ({
+  type: "put",
+  key: generationsKey(group),
+  value: encodeGenerations({ current, next }),
+});
+
+const listForPurge = ({ group }: GroupState, generation: number): StoreOperation => ({
+  type: "put",
+  key: oldGenerationKey(group, generation),
+  value: EMPTY,
+});

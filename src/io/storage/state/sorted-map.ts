@@ -2,6 +2,7 @@
  * An ordered map of binary strings with constant-time snapshots, for the simulated store: an array of sorted
  * chunks, copied on write. A change costs a binary search and a move within one chunk, also with 10^5 keys.
  */
+import { search } from "../../../core/search.ts";
 import type { StoreEntry } from "../../../core/world.ts";
 
 interface Entry extends StoreEntry {
@@ -114,24 +115,10 @@ export class SortedMap {
 
 /** The last chunk that starts at or before `id`, or the first one. */
 function chunkOf(chunks: readonly Chunk[], id: string): number {
-  let low = 0;
-  let high = chunks.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (chunks[middle]![0]!.id <= id) low = middle + 1;
-    else high = middle;
-  }
-  return Math.max(0, low - 1);
+  return Math.max(0, search(chunks.length, (at) => chunks[at]![0]!.id > id) - 1);
 }
 
 /** The first position whose id is `id` or follows it. */
 function lowerBound(chunk: Chunk, id: string): number {
-  let low = 0;
-  let high = chunk.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (chunk[middle]!.id < id) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  return search(chunk.length, (at) => chunk[at]!.id >= id);
 }

@@ -5,6 +5,7 @@
  */
 import { binaryBytes } from "../../../core/bytes.ts";
 import type { LoadedRange, LoadedRecord } from "../../../core/records.ts";
+import { search } from "../../../core/search.ts";
 import { Halves } from "./halves.ts";
 import type { HeapBudget } from "./halves.ts";
 import { SPACE_OVERHEAD } from "./layer.ts";
@@ -64,7 +65,7 @@ export class SpaceCache {
     this.#loads.delete(space);
     const cached = this.#cached.take(space);
     if (cached === undefined || cached.unreadWrites === MAX_UNREAD_WRITES) return;
-    const at = placeOf(cached.entries, id);
+    const at = search(cached.entries.length, (i) => cached.entries[i]!.id >= id);
     const old = cached.entries[at]?.id === id ? cached.entries[at] : undefined;
     const bytes = cached.bytes + (value ? costOf(id, value) : 0) - (old ? costOf(id, old.value) : 0);
     if (bytes > MAX_BYTES) return;
@@ -97,13 +98,3 @@ const toKeep = (id: string, value: Uint8Array): LoadedRecord => ({
 });
 
 const costOf = (id: string, value: Uint8Array): number => ENTRY_OVERHEAD + 2 * id.length + value.length;
-
-function placeOf(entries: Entries, id: string): number {
-  let low = 0;
-  for (let high = entries.length; low < high;) {
-    const middle = (low + high) >>> 1;
-    if (entries[middle]!.id < id) low = middle + 1;
-    else high = middle;
-  }
-  return low;
-}

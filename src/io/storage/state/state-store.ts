@@ -4,7 +4,7 @@
  * that recovery replays the log from exactly there. Which keys mean what: `keys.ts`.
  */
 import { invariant } from "../../../core/assert.ts";
-import { CodecError } from "../../../core/bytes.ts";
+import { CodecError, hexOf } from "../../../core/bytes.ts";
 import { groupId } from "../../../core/ids.ts";
 import type { GroupId } from "../../../core/ids.ts";
 import type { LogIndex, Millis, SnapshotChunk, SnapshotId } from "../../../core/machine.ts";
@@ -22,7 +22,7 @@ import { RecordCache } from "./record-cache.ts";
 import { RecordIndex } from "./record-index.ts";
 import { ShardRecords } from "./records.ts";
 import { ReservedStore } from "./reserved-store.ts";
-import { takeSnapshot } from "./snapshot-export.ts";
+import { StoreSnapshotHandle } from "./snapshot-export.ts";
 import type { SnapshotHandle } from "./snapshot-export.ts";
 import { SnapshotImport } from "./snapshot-import.ts";
 import type { ImportResult } from "./snapshot-import.ts";
@@ -189,9 +189,7 @@ export class StateStore {
       },
       fail,
     });
-    this.#snapshotPrefix = [...options.random.bytes(12)]
-      .map((byte) => byte.toString(16).padStart(2, "0"))
-      .join("");
+    this.#snapshotPrefix = hexOf(options.random.bytes(12));
   }
 
   /** Groups with anything in the store or opened since, in no particular order. */
@@ -273,7 +271,7 @@ export class StateStore {
         return;
       }
       const id = `${this.#snapshotPrefix}-${++this.#snapshots}`;
-      const handle = takeSnapshot(this.#store, this.#clock, state, id, this.#pages);
+      const handle = new StoreSnapshotHandle(this.#store, this.#clock, state, id, this.#pages);
       this.#clock.defer(() => done(null, handle));
     });
   }

@@ -10,7 +10,7 @@
  * the next start.
  */
 import { binaryString } from "../../../../core/bytes.ts";
-import { DiskError } from "../../../../core/world.ts";
+import { DiskError, type StorePage } from "../../../../core/world.ts";
 import type {
   Clock,
   Done,
@@ -46,7 +46,6 @@ export interface FiledStoreOptions {
 }
 
 type StorePut = Extract<StoreOperation, { type: "put" }>;
-type Page = { readonly entries: readonly StoreEntry[]; readonly more: boolean };
 
 /** Records with files that are deleted by one step of `clear`. */
 const CLEAR_FILES = 64;
@@ -159,7 +158,7 @@ export class FiledStore implements Store {
     });
   }
 
-  range(range: StoreRange, done: Done<Page>): void {
+  range(range: StoreRange, done: Done<StorePage>): void {
     if (this.#closing !== null) {
       this.#clock.defer(() => done(closedError()));
       return;
@@ -168,7 +167,7 @@ export class FiledStore implements Store {
     const moment = this.#unneeded.began(snapshot instanceof FiledSnapshot ? snapshot.moment : undefined);
     const inner = snapshot instanceof FiledSnapshot ? { ...range, snapshot: snapshot.inner } : range;
     this.#ranges++;
-    const finish: Done<Page> = (error, page) => {
+    const finish: Done<StorePage> = (error, page) => {
       this.#ranges--;
       this.#unneeded.ended(moment);
       if (error === null) done(null, page!);
@@ -311,7 +310,7 @@ export class FiledStore implements Store {
   /**
    * Replaces references by their values. The page is cut short if the values make it exceed the byte limit.
    */
-  #fill({ limitBytes }: StoreRange, page: Page, done: Done<Page>): void {
+  #fill({ limitBytes }: StoreRange, page: StorePage, done: Done<StorePage>): void {
     const { entries, more } = page;
     if (!entries.some(({ value }) => this.#references.decode(value) !== null)) {
       done(null, page);
@@ -344,7 +343,7 @@ export class FiledStore implements Store {
     go();
   }
 
-  #readInto(reference: Reference, failed: Done<Page>, then: (value: Uint8Array) => void): void {
+  #readInto(reference: Reference, failed: Done<StorePage>, then: (value: Uint8Array) => void): void {
     if (this.#closing !== null) {
       failed(closedError());
       return;

@@ -6,7 +6,7 @@ import type { Clock, Done, Random, Store, StoreOperation } from "../../../../cor
 import { decodeFormat, encodeFormat, FORMAT_VERSION } from "../control.ts";
 import { FORMAT_KEY, successor, VALUE_FILES_RANGE, VALUE_MARK_KEY } from "../keys.ts";
 import { FiledStore } from "./filed-store.ts";
-import { References } from "./reference.ts";
+import { MARK_BYTES, References } from "./reference.ts";
 import type { Reference } from "./reference.ts";
 import { ValueFolder } from "./value-folder.ts";
 import type { ValueDisk } from "./value-folder.ts";
@@ -21,7 +21,6 @@ export interface OpenOptions {
 }
 
 const PAGE = 1024;
-const MARK_BYTES = 16;
 /** Files that are read at once while all of them are verified. */
 const AT_ONCE = 3;
 

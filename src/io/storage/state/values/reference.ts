@@ -7,7 +7,7 @@
  * sees.
  */
 
-const MARK_BYTES = 16;
+export const MARK_BYTES = 16;
 export const REFERENCE_BYTES = 32;
 
 export interface Reference {
