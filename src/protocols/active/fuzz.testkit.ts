@@ -18,12 +18,6 @@ import type { ActiveInput, ActiveVocabulary } from "./messages.ts";
 
 type Node = FuzzNode<ActiveVocabulary, TestHost>;
 
-/** How often each happened. `answered`: by another replica first; `lost`: first answers; `overtaken`: by a barrier. */
-type Counts = Record<
-  "acknowledged" | "answered" | "lost" | "overtaken" | "reads" | "rejoins" | "installs",
-  number
->;
-
 interface Proposed {
   readonly node: NodeId;
   readonly barrier: boolean;
@@ -65,15 +59,8 @@ export class FuzzCluster
   >();
   /** Acknowledged, and not shown by a later read. */
   readonly #missed = new Set<Executed>();
-  readonly #counts: Counts = {
-    acknowledged: 0,
-    answered: 0,
-    lost: 0,
-    overtaken: 0,
-    reads: 0,
-    rejoins: 0,
-    installs: 0,
-  };
+  /** `answered`: by another replica first; `lost`: first answers; `overtaken`: by a barrier. */
+  readonly #counts = { answered: 0, lost: 0, overtaken: 0, reads: 0, rejoins: 0 };
 
   constructor(seed: number) {
     const mix = activeMixOf(seed);
@@ -93,10 +80,9 @@ export class FuzzCluster
     }
   }
 
-  run(): { readonly hash: number; readonly counts: Counts } {
+  run() {
     const mix = this.#mix;
-    try {
-      for (const { host } of this.nodes.values()) host.start(this.clock(host.id));
+    this.play(() => {
       this.scheduleFaults();
       this.every(2 * mix.writeEvery, () => {
         for (let burst = this.pick([1, 2, 6]); burst > 0; burst--) this.#write(this.anyNode());
@@ -113,13 +99,8 @@ export class FuzzCluster
       this.restart(member);
       this.runUntil(this.now + 500);
       this.#checkEnd([...before, ...this.#writeEverywhere()]);
-    } catch (error) {
-      throw this.explained(error);
-    }
-    return {
-      hash: this.hash,
-      counts: { ...this.#counts, installs: this.installs, acknowledged: this.#acknowledged.size },
-    };
+    });
+    return this.report({ ...this.#counts, acknowledged: this.#acknowledged.size });
   }
 
   // ---- clients

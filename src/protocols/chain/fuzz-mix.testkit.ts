@@ -1,12 +1,9 @@
 /** What goes wrong in a fuzzed history, as data. */
-import type { Millis } from "../../core/machine.ts";
 import type { ViewsMix } from "../relay/fuzz-views.testkit.ts";
 import { seededRandom } from "../../core/seeded-random.testkit.ts";
 import type { RelayOptions } from "../relay/options.ts";
 
 export interface FuzzMix extends ViewsMix {
-  /** All crash at once; mean time between, 0: never. */
-  readonly blackoutEvery: Millis;
   readonly options: Partial<RelayOptions>;
 }
 

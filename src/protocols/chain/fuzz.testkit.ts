@@ -24,23 +24,6 @@ interface Read {
   readonly floor: LogIndex;
 }
 
-export interface FuzzReport {
-  readonly seed: number;
-  readonly hash: number;
-  readonly steps: number;
-  readonly committed: number;
-  readonly acknowledged: number;
-  readonly views: number;
-  readonly installs: number;
-  /** Reads that the head served, and others. */
-  readonly reads: number;
-  readonly readsElsewhere: number;
-  /** Learners that became members. */
-  readonly joined: number;
-  /** Replicas that gave up entries. */
-  readonly truncated: number;
-}
-
 const THE_END = "the end";
 
 /** Lines change one of so many things each, and a read may be of one of them. */
@@ -55,6 +38,7 @@ export class FuzzCluster extends FuzzViews<ChainVocabulary, TestHost> implements
   readonly #reads = new Map<RequestId, Read>();
   /** Reads that wait until their replica has applied so much. */
   #ready: { readonly read: Read; readonly index: LogIndex }[] = [];
+  /** `reads`: served by the head; `truncated`: replicas that gave up entries. */
   #counts = { reads: 0, readsElsewhere: 0, truncated: 0 };
 
   constructor(seed: number, mix: FuzzMix = mixOf(seed)) {
@@ -68,44 +52,20 @@ export class FuzzCluster extends FuzzViews<ChainVocabulary, TestHost> implements
     }
   }
 
-  run(): FuzzReport {
-    try {
-      for (const node of this.nodes.values()) node.host.start(this.clock(node.host.id));
+  run() {
+    this.play(() => {
       this.#schedule();
       this.runUntil(this.mix.duration);
       this.heal();
       this.runUntil(this.mix.duration + 4000);
       this.#checkEnd();
-    } catch (error) {
-      throw this.explained(error);
-    }
-    const { seed, hash, steps, installs, invariants, service } = this;
-    return {
-      seed,
-      hash,
-      steps,
-      committed: invariants.lines.length,
-      acknowledged: this.#acknowledged.length,
-      views: service.view.epoch,
-      installs,
-      joined: this.joined,
-      ...this.#counts,
-    };
+    });
+    return this.report({ ...this.#counts, acknowledged: this.#acknowledged.length, joined: this.joined });
   }
 
   #schedule(): void {
     const { mix } = this;
-    this.every(mix.crashEvery, () => this.crash(this.target(0.3)));
-    this.every(mix.blackoutEvery, () => {
-      for (const node of this.nodes.values()) this.crash(node);
-    });
-    this.every(mix.partitionEvery, () => this.partition(() => this.first()));
-    this.every(mix.pauseEvery, () => this.pause(this.anyNode(), 500));
-    this.every(mix.aloneEvery, () => this.isolate(this.target(0.3), this.random() < 0.5));
-    this.every(mix.disturbEvery, () =>
-      this.service.disturb(this.random() < 0.4, Math.floor(this.random() * 10)),
-    );
-    this.every(mix.compactEvery, () => this.compact(this.anyNode()));
+    this.scheduleFaults({ crash: 0.3, isolate: 0.3 });
     this.every(mix.writeEvery, () => this.#write(this.target(0.9)));
     this.every(mix.readEvery, () => this.#read(this.anyNode()));
     this.makeViews();
@@ -233,10 +193,6 @@ export class FuzzCluster extends FuzzViews<ChainVocabulary, TestHost> implements
     const lines = new Set(host.state);
     for (const line of this.#acknowledged)
       if (!lines.has(line)) throw new InvariantError(`${line} was acknowledged, and is gone`);
-    this.proposals.checkAnswered((node) => this.nodes.get(node)!.life);
-    for (const { node, life } of this.#reads.values()) {
-      if (this.nodes.get(node)!.life === life)
-        throw new InvariantError(`a read was never answered at ${node}`);
-    }
+    this.checkAnswered(this.#reads.values());
   }
 }

@@ -3,7 +3,7 @@
  * pause and come back, and clocks that drift. What is asked of the group, and what must hold, is the protocol's.
  */
 import { InvariantError } from "../../core/assert.ts";
-import type { NodeId, WriteId } from "../../core/ids.ts";
+import { type NodeId, type RequestId, requestId, type WriteId } from "../../core/ids.ts";
 import type { Effect, Input, LogIndex, Millis, SnapshotChunk, SnapshotId } from "../../core/machine.ts";
 import type { OrderedVocabulary } from "../../core/ordered.ts";
 import { Agenda } from "./agenda.testkit.ts";
@@ -42,6 +42,13 @@ export interface FuzzNode<V extends OrderedVocabulary, H extends OrderedHost<V>>
   blocked: Set<NodeId>;
 }
 
+export interface FuzzReport<Counts> {
+  readonly hash: number;
+  readonly steps: number;
+  /** How often each kind of event happened. */
+  readonly counts: Counts;
+}
+
 export abstract class FuzzWorld<V extends OrderedVocabulary, H extends OrderedHost<V>> {
   readonly seed: number;
   readonly nodes = new Map<NodeId, FuzzNode<V, H>>();
@@ -53,6 +60,7 @@ export abstract class FuzzWorld<V extends OrderedVocabulary, H extends OrderedHo
   protected steps = 0;
   protected installs = 0;
   protected hash = 0;
+  #requests = 0;
   readonly #agenda = new Agenda();
   readonly #faults: WorldMix;
 
@@ -76,10 +84,23 @@ export abstract class FuzzWorld<V extends OrderedVocabulary, H extends OrderedHo
     });
   }
 
-  /** With the seed, and what happened last. */
-  protected explained(error: unknown): InvariantError {
-    const tail = this.trace.slice(-60).join("\n");
-    return new InvariantError(`seed ${this.seed} at ${this.now.toFixed(2)} ms: ${String(error)}\n${tail}`);
+  /** Starts the nodes and runs `history`. An error gets the seed and the end of the trace. */
+  protected play(history: () => void): void {
+    try {
+      for (const { host } of this.nodes.values()) host.start(this.clock(host.id));
+      history();
+    } catch (error) {
+      const tail = this.trace.slice(-60).join("\n");
+      throw new InvariantError(`seed ${this.seed} at ${this.now.toFixed(2)} ms: ${String(error)}\n${tail}`);
+    }
+  }
+
+  protected report<Counts>(counts: Counts): FuzzReport<Counts & { readonly installs: number }> {
+    return { hash: this.hash, steps: this.steps, counts: { ...counts, installs: this.installs } };
+  }
+
+  protected nextRequest(): RequestId {
+    return requestId(++this.#requests);
   }
 
   // ---- time and chance

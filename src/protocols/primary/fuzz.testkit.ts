@@ -14,25 +14,6 @@ import { Invariants } from "./invariants.testkit.ts";
 import type { PrimaryOutcome, PrimaryVocabulary } from "./messages.ts";
 import { epochOf } from "../relay/terms.ts";
 
-export interface FuzzReport {
-  readonly seed: number;
-  readonly hash: number;
-  readonly steps: number;
-  readonly committed: number;
-  readonly acknowledged: number;
-  readonly views: number;
-  readonly reigns: number;
-  readonly reads: number;
-  /** Those of them that backups answered. */
-  readonly asked: number;
-  readonly installs: number;
-  /** Learners that became members. */
-  readonly joined: number;
-  /** Replicas that gave up entries, and those of them whose state had them. */
-  readonly truncated: number;
-  readonly undone: number;
-}
-
 const THE_END = "the end";
 
 export class FuzzCluster extends FuzzViews<PrimaryVocabulary, TestHost> implements HostEvents {
@@ -46,7 +27,8 @@ export class FuzzCluster extends FuzzViews<PrimaryVocabulary, TestHost> implemen
     RequestId,
     { readonly node: NodeId; readonly life: number; readonly floor: LogIndex }
   >();
-  #counts = { reigns: 0, reads: 0, asked: 0, truncated: 0, undone: 0 };
+  /** `asked`: reads at backups; `truncated`, `undone`: replicas that gave up unapplied and applied entries. */
+  #counts = { terms: 0, reads: 0, asked: 0, truncated: 0, undone: 0 };
 
   constructor(seed: number, mix: FuzzMix = mixOf(seed)) {
     super(seed, mix);
@@ -63,31 +45,21 @@ export class FuzzCluster extends FuzzViews<PrimaryVocabulary, TestHost> implemen
     }
   }
 
-  run(): FuzzReport {
-    try {
-      for (const node of this.nodes.values()) node.host.start(this.clock(node.host.id));
+  run() {
+    this.play(() => {
       this.#schedule();
       this.runUntil(this.mix.duration);
       this.heal();
       this.runUntil(this.mix.duration + 4000);
       this.#checkEnd();
-    } catch (error) {
-      throw this.explained(error);
-    }
-    const { seed, hash, steps, installs, invariants, service } = this;
-    const { committed, acknowledged } = invariants;
-    const views = service.view.epoch;
-    return {
-      seed,
-      hash,
-      steps,
+    });
+    const { committed, acknowledged } = this.invariants;
+    return this.report({
+      ...this.#counts,
       committed,
       acknowledged: acknowledged.length,
-      views,
-      installs,
       joined: this.joined,
-      ...this.#counts,
-    };
+    });
   }
 
   #schedule(): void {
@@ -151,7 +123,7 @@ export class FuzzCluster extends FuzzViews<PrimaryVocabulary, TestHost> implemen
 
   leader(host: TestHost, leader: NodeId | null): void {
     if (leader !== host.id || !host.primary!.isReady) return;
-    this.#counts.reigns++;
+    this.#counts.terms++;
   }
 
   diverged(host: TestHost, entries: readonly Committed<PrimaryVocabulary>[], count: number): void {
@@ -219,10 +191,6 @@ export class FuzzCluster extends FuzzViews<PrimaryVocabulary, TestHost> implemen
       if (!lines.has(line) && (this.invariants.outlasts(ack) || !this.#given.has(line)))
         throw new InvariantError(`${line} was acknowledged, is gone, and nobody was told`);
     }
-    this.proposals.checkAnswered((node) => this.nodes.get(node)!.life);
-    for (const { node, life } of this.#reads.values()) {
-      if (this.nodes.get(node)!.life === life)
-        throw new InvariantError(`a read was never answered at ${node}`);
-    }
+    this.checkAnswered(this.#reads.values());
   }
 }

@@ -5,7 +5,7 @@
  */
 import { InvariantError } from "../../core/assert.ts";
 import type { NodeId, RequestId } from "../../core/ids.ts";
-import { nodeId, requestId } from "../../core/ids.ts";
+import { nodeId } from "../../core/ids.ts";
 import type { Committed, LogIndex, Millis } from "../../core/machine.ts";
 import { raftCodec } from "./codec.ts";
 import { configuration } from "./configuration.ts";
@@ -34,27 +34,9 @@ interface PendingRead {
   readonly floor: LogIndex;
 }
 
-export interface FuzzReport {
-  readonly seed: number;
-  readonly steps: number;
-  readonly committed: number;
-  readonly leaders: number;
-  readonly reads: number;
-  readonly leaseReads: number;
-  readonly installs: number;
-  readonly changes: number;
-  readonly transfers: number;
-  /** How often a leader fell asleep. */
-  readonly sleeps: number;
-  /** When somebody last asked for votes. */
-  readonly lastCampaign: Millis;
-  readonly hash: number;
-}
-
 export class FuzzCluster extends FuzzWorld<RaftVocabulary, TestHost> implements HostEvents {
   readonly mix: FuzzMix;
   readonly invariants: Invariants;
-  #nextRequest = 1;
   readonly #proposals = new Proposals();
   readonly #reads = new Map<RequestId, PendingRead>();
   readonly #admin = new Map<
@@ -67,7 +49,9 @@ export class FuzzCluster extends FuzzWorld<RaftVocabulary, TestHost> implements 
     leaseReads: 0,
     changes: 0,
     transfers: 0,
+    /** How often a leader quiesced. */
     sleeps: 0,
+    /** When a replica last asked for votes. */
     lastCampaign: 0,
   };
   #quietUntil: Millis = 0;
@@ -92,19 +76,15 @@ export class FuzzCluster extends FuzzWorld<RaftVocabulary, TestHost> implements 
     }
   }
 
-  run(): FuzzReport {
-    try {
-      for (const node of this.nodes.values()) node.host.start(this.clock(node.host.id));
+  run() {
+    this.play(() => {
       this.#scheduleFaults();
       this.runUntil(this.mix.duration);
       this.heal();
       this.runUntil(this.mix.duration + 5000);
       this.#checkLiveness();
-    } catch (error) {
-      throw this.explained(error);
-    }
-    const { seed, steps, installs, hash } = this;
-    return { seed, steps, installs, committed: this.invariants.committedIndex, hash, ...this.#counts };
+    });
+    return this.report({ ...this.#counts, committed: this.invariants.committedIndex });
   }
 
   // ---- faults and clients
@@ -156,7 +136,7 @@ export class FuzzCluster extends FuzzWorld<RaftVocabulary, TestHost> implements 
   }
 
   #request(): RequestId {
-    return requestId(this.#nextRequest++);
+    return this.nextRequest();
   }
 
   #write(): void {

@@ -1,6 +1,6 @@
 /** The world of a fuzzed history in which a service makes the views of the group: who is out of touch with it is left out, and comes back. */
 import { InvariantError } from "../../core/assert.ts";
-import { type NodeId, nodeId, type RequestId, requestId } from "../../core/ids.ts";
+import { type NodeId, nodeId } from "../../core/ids.ts";
 import { type Codec, type Effect, type Input, type Millis } from "../../core/machine.ts";
 import type { OrderedVocabulary } from "../../core/ordered.ts";
 import type { View } from "../../core/views.ts";
@@ -19,6 +19,8 @@ export interface ViewsMix extends WorldMix {
   readonly duration: Millis;
   /** Mean time between events of each kind, of the whole cluster; 0: never. */
   readonly crashEvery: Millis;
+  /** All nodes crash at once. */
+  readonly blackoutEvery?: Millis;
   readonly partitionEvery: Millis;
   /** A node loses touch with whoever makes the views, and perhaps with everybody. */
   readonly aloneEvery: Millis;
@@ -51,7 +53,6 @@ export abstract class FuzzViews<V extends OrderedVocabulary, H extends OrderedHo
   protected readonly proposals = new Proposals();
   /** Learners that became members. */
   protected joined = 0;
-  #requests = 0;
   readonly #faults: ViewsMix;
   /** Who is out of touch with the service. */
   readonly #alone = new Set<NodeId>();
@@ -66,13 +67,16 @@ export abstract class FuzzViews<V extends OrderedVocabulary, H extends OrderedHo
     this.service = new ViewService(mix.policy, this.ids.slice(0, founders), this.ids.slice(founders));
   }
 
-  /** With a liking for the first member. */
-  protected scheduleFaults(): void {
+  /** `bias`: the chances with which these faults aim at the first member. */
+  protected scheduleFaults(bias = { crash: 0.5, isolate: 0.6 }): void {
     const mix = this.#faults;
-    this.every(mix.crashEvery, () => this.crash(this.target(0.5)));
+    this.every(mix.crashEvery, () => this.crash(this.target(bias.crash)));
+    this.every(mix.blackoutEvery ?? 0, () => {
+      for (const node of this.nodes.values()) this.crash(node);
+    });
     this.every(mix.partitionEvery, () => this.partition(() => this.first()));
     this.every(mix.pauseEvery, () => this.pause(this.anyNode(), 500));
-    this.every(mix.aloneEvery, () => this.isolate(this.target(0.6), this.random() < 0.5));
+    this.every(mix.aloneEvery, () => this.isolate(this.target(bias.isolate), this.random() < 0.5));
     this.every(mix.disturbEvery, () =>
       this.service.disturb(this.random() < 0.4, Math.floor(this.random() * 10)),
     );
@@ -141,10 +145,6 @@ export abstract class FuzzViews<V extends OrderedVocabulary, H extends OrderedHo
     return (this.random() < firstChance ? this.first() : undefined) ?? this.anyNode();
   }
 
-  protected nextRequest(): RequestId {
-    return requestId(++this.#requests);
-  }
-
   protected crashed({ host }: FuzzNode<V, H>): void {
     this.service.leased.delete(host.id);
     this.invariants.crashed(host);
@@ -186,6 +186,14 @@ export abstract class FuzzViews<V extends OrderedVocabulary, H extends OrderedHo
   protected override heal(): void {
     super.heal();
     this.#alone.clear();
+  }
+
+  /** Every request has been answered, unless its process has crashed since. */
+  protected checkAnswered(openReads: Iterable<{ readonly node: NodeId; readonly life: number }>): void {
+    this.proposals.checkAnswered((node) => this.nodes.get(node)!.life);
+    for (const { node, life } of openReads)
+      if (this.nodes.get(node)!.life === life)
+        throw new InvariantError(`a read was never answered at ${node}`);
   }
 
   /** Some time after the faults have ended all are members, have the same state, and nothing to do. */
