@@ -9,7 +9,7 @@ import { parseArgs } from "node:util";
 import { connect, counter } from "../dist/client/index.js";
 import { hashSlot, shardOfSlot } from "../dist/core/placement/hash-slot.js";
 import { Cluster, sleep } from "./lib/cluster.mjs";
-import { Histogram } from "./lib/histogram.mjs";
+import { Histogram, summaryOf } from "./lib/histogram.mjs";
 import { median } from "./lib/micro.mjs";
 import { table } from "./lib/table.mjs";
 
@@ -101,7 +101,7 @@ async function measure(call, callers) {
     }
   };
   await Promise.all(Array.from({ length: callers }, loop));
-  const { p50, p99 } = latencies.summary();
+  const { p50, p99 } = summaryOf([latencies.export()]);
   const result = { "a second": (1000 * done) / (performance.now() - began), "p50 µs": p50, "p99 µs": p99 };
   await sleep(AFTERMATH_MS);
   for (const [cost, total] of Object.entries(await costsSoFar()))

@@ -2,7 +2,7 @@
 import { fork } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { atExit } from "./cleanup.mjs";
-import { Histogram } from "./histogram.mjs";
+import { summaryOf } from "./histogram.mjs";
 import { unlessSmoke } from "./smoke.mjs";
 
 const WORKER = fileURLToPath(new URL("./generator-worker.mjs", import.meta.url));
@@ -118,9 +118,7 @@ function start(options) {
 }
 
 function merged(results, tolerant) {
-  const histogram = new Histogram();
   const sum = (name) => results.reduce((total, each) => total + each[name], 0);
-  for (const each of results) histogram.add(each.histogram);
   const errors = sum("errors");
   if (errors > 0 && !tolerant) {
     const { firstError } = results.find((each) => each.errors > 0);
@@ -131,7 +129,7 @@ function merged(results, tolerant) {
     ops: sum("ops"),
     seconds,
     perSecond: sum("ops") / seconds,
-    ...histogram.summary(),
+    ...summaryOf(results.map((each) => each.histogram)),
     busy: Math.max(...results.map((each) => each.busy)),
     cpu: sum("cpu"),
   };

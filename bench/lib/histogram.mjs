@@ -1,43 +1,27 @@
-/** Counts of latencies in microseconds, within 1.1% of each: 64 buckets for every doubling. */
-const PER_DOUBLING = 64;
-const BUCKETS = 40 * PER_DOUBLING;
+/** Latencies in microseconds, in the histogram of the nodes with a scale that is exact to 1.1%. */
+import { addHistograms, bucketOf, histogramOf, quantile } from "../../dist/node/calls/histogram.js";
+
+const SCALE = { shortest: 1, perDoubling: 64, buckets: 40 * 64 };
 
 export class Histogram {
-  #counts = new Uint32Array(BUCKETS);
-  #total = 0;
+  #counts = new Uint32Array(SCALE.buckets);
   #max = 0;
 
   record(microseconds) {
-    const bucket = microseconds <= 1 ? 0 : Math.floor(Math.log2(microseconds) * PER_DOUBLING);
-    this.#counts[Math.min(bucket, BUCKETS - 1)]++;
-    this.#total++;
+    this.#counts[bucketOf(microseconds, SCALE)]++;
     if (microseconds > this.#max) this.#max = microseconds;
   }
 
-  /** What `add` of another histogram takes, also from another process. */
+  /** Plain data for `summaryOf`, which may be sent to another process. */
   export() {
-    return { counts: Array.from(this.#counts), max: this.#max };
+    return { ...histogramOf([...this.#counts]), max: this.#max };
   }
+}
 
-  add({ counts, max }) {
-    for (const [i, count] of counts.entries()) {
-      this.#counts[i] += count;
-      this.#total += count;
-    }
-    this.#max = Math.max(this.#max, max);
-  }
-
-  percentile(share) {
-    let left = Math.ceil(this.#total * share);
-    for (let i = 0; i < BUCKETS; i++) {
-      left -= this.#counts[i];
-      if (left <= 0 && this.#counts[i] > 0) return Math.min(2 ** ((i + 0.5) / PER_DOUBLING), this.#max);
-    }
-    return this.#max;
-  }
-
-  summary() {
-    const at = (share) => this.percentile(share);
-    return { p50: at(0.5), p90: at(0.9), p99: at(0.99), p999: at(0.999), max: this.#max };
-  }
+/** The percentiles of exported histograms together. */
+export function summaryOf(exported) {
+  const sum = exported.reduce(addHistograms);
+  const max = Math.max(...exported.map((each) => each.max));
+  const at = (share) => Math.min(quantile(sum, share, SCALE) ?? max, max);
+  return { p50: at(0.5), p90: at(0.9), p99: at(0.99), p999: at(0.999), max };
 }

@@ -4,9 +4,15 @@
  */
 import type { Millis } from "../../core/machine.ts";
 
-const SHORTEST: Millis = 0.004;
-const PER_DOUBLING = 8;
-export const BUCKETS = 24 * PER_DOUBLING;
+interface Scale {
+  readonly shortest: Millis;
+  readonly perDoubling: number;
+  readonly buckets: number;
+}
+
+export const BUCKETS = 24 * 8;
+/** The scale of nodes. Benchmarks bring a finer one. */
+const SCALE: Scale = { shortest: 0.004, perDoubling: 8, buckets: BUCKETS };
 
 /** The counts of the buckets from `first` on, without empty ones at either end. */
 export interface Histogram {
@@ -16,8 +22,8 @@ export interface Histogram {
 
 const EMPTY: Histogram = { first: 0, counts: [] };
 
-export const bucketOf = (latency: Millis): number =>
-  Math.min(BUCKETS - 1, Math.floor(PER_DOUBLING * Math.log2(Math.max(1, latency / SHORTEST))));
+export const bucketOf = (latency: Millis, { shortest, perDoubling, buckets } = SCALE): number =>
+  Math.min(buckets - 1, Math.floor(perDoubling * Math.log2(Math.max(1, latency / shortest))));
 
 export function histogramOf(buckets: readonly number[]): Histogram {
   const first = buckets.findIndex((count) => count > 0);
@@ -36,9 +42,9 @@ export function addHistograms(a: Histogram, b: Histogram): Histogram {
   return { first: a.first, counts };
 }
 
-/** The middle of the bucket, which is within 4.5% of the true value. Null: nothing was counted. */
-export function quantile({ first, counts }: Histogram, share: number): Millis | null {
+/** The middle of the bucket, at nodes within 4.5% of the true value. Null: nothing was counted. */
+export function quantile({ first, counts }: Histogram, share: number, scale = SCALE): Millis | null {
   let rank = Math.ceil(share * counts.reduce((sum, count) => sum + count, 0));
   const at = counts.findIndex((count) => (rank -= count) <= 0);
-  return at < 0 ? null : SHORTEST * 2 ** ((first + at + 0.5) / PER_DOUBLING);
+  return at < 0 ? null : scale.shortest * 2 ** ((first + at + 0.5) / scale.perDoubling);
 }

@@ -72,7 +72,11 @@ export class MergingReplica<M, T extends string> {
   #handedOut: MergingEntry[] = [];
   #effects: MergingEffect<M, MergingRecord, T>[] = [];
 
-  constructor(options: MergingOptions, recovered: MergingRecovered, summary: Summary) {
+  constructor(
+    options: Pick<MergingOptions, "id" | "seed" | "maxPendingBytes">,
+    recovered: MergingRecovered,
+    summary: Summary,
+  ) {
     this.id = options.id;
     this.replica = recovered.replica;
     this.founder = recovered.founder;

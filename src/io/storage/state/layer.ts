@@ -82,6 +82,10 @@ export class Layer {
   bytes = 0;
   records = 0;
 
+  get empty(): boolean {
+    return this.spaces.size === 0 && this.dropped.size === 0;
+  }
+
   get(space: string, id: string): Uint8Array | null | undefined {
     return this.spaces.get(space)?.records.get(id);
   }
