@@ -15,7 +15,7 @@ export class AnswerTime {
   mean: Millis = 0;
   #asked: { readonly at: Millis; readonly upTo: number } | null = null;
 
-  /** `upTo`: grows with what is sent, such as the index of a log. */
+  /** Starts a measurement unless one is running. `upTo` grows with what is sent, such as a log index. */
   asked(now: Millis, upTo: number): void {
     this.#asked ??= { at: now, upTo };
   }
@@ -33,9 +33,7 @@ export class AnswerTime {
     this.#asked = null;
   }
 
-  /**
-   * The lowest rank is sent to immediately. An outstanding request counts once it takes longer than usual.
-   */
+  /** Peers with the lowest ranks are not deferred. An open request counts once it takes longer than usual. */
   rank(now: Millis, isDeferred: boolean): Millis {
     const time = this.#asked === null ? this.mean : Math.max(this.mean, now - this.#asked.at);
     return isDeferred ? time : Math.max(0, time / 2 - HEAD_START_MS);

@@ -4,9 +4,7 @@
  */
 import { type Bytes, joined, Pieces } from "./pieces.ts";
 
-/**
- * Malformed bytes: where reading stopped and why. Input from a peer or a disk, never a defect of the caller.
- */
+/** Malformed bytes from a peer or a disk, never a bug of the caller. The message says where and why. */
 export class CodecError extends Error {
   override readonly name = "CodecError";
 }
@@ -188,10 +186,7 @@ function copyOf(bytes: Uint8Array, from: number, to: number): Uint8Array {
   return copy;
 }
 
-/**
- * Reads what `ByteWriter` wrote. Every read is bounds-checked; a length is checked before anything is made of
- * it.
- */
+/** Reads what `ByteWriter` wrote. Every length is checked before memory is allocated for it. */
 export class ByteReader {
   readonly #bytes: Uint8Array;
   /** Cached buffer of `#bytes`, set by the first view: V8 does not inline that getter. */

@@ -12,7 +12,7 @@ export interface Crossing {
   readonly follows?: { readonly group: GroupId; readonly revision: number };
 }
 
-/** The watch of a shard that had to stop at an arrival is opened again after this time. */
+/** A watch that stopped at an arrival, to wait for the source shard, is reopened after this time. */
 export const CROSSING_RETRY_MS = 25;
 
 /**

@@ -14,10 +14,7 @@ const C1 = 0x239b_961b;
 const C2 = 0xab0e_9789;
 const C3 = 0x38b3_4ae5;
 const C4 = 0xa1e3_8b93;
-/**
- * Bytes behind the last whole block; zeros where there are none change nothing, as in the original's
- * fall-through.
- */
+/** The bytes after the last whole block, padded with zeros, which leave the hash unchanged. */
 const TAIL = new Uint8Array(16);
 
 /** The first 64 of the 128 bits. `seed`: 32 bits. */

@@ -48,10 +48,7 @@ export interface Vocabulary {
   readonly configuration: unknown;
 }
 
-/**
- * Names a snapshot: the state after `index`, taken by `origin`. `id`, a binary string, tells two snapshots of
- * one index apart.
- */
+/** Identifies a snapshot of the state after `index`. `id` tells two snapshots of one index apart. */
 export interface SnapshotId {
   readonly id: string;
   readonly index: LogIndex;

@@ -80,9 +80,9 @@ export interface GroupMembers {
   readonly holders: readonly NodeId[];
   /** Nodes that may stand in for a holder that cannot be reached, the first choice first. */
   readonly fallbacks: readonly NodeId[];
-  /** Only where the protocol has views. */
+  /** Only for protocols under views. */
   readonly view?: View;
-  /** Only where each key is agreed on by itself. */
+  /** Only for per-key consensus (paxos). */
   readonly acceptors?: Acceptors;
   /** Only in a shard that has begun a new history: its command numbers go on above this. */
   readonly floor?: number;
@@ -116,8 +116,9 @@ export type MergingInput<Message, Timer extends string> =
    */
   | { readonly type: "propose"; readonly id: RequestId; readonly command: Uint8Array; readonly w: number }
   /**
-   * May a read be served? `reading` says what it looks at, `digest` what it saw here; `r`: how many replicas,
-   * this one included, have to be asked. Answered by `read-ready`, or a `reply` with an error.
+   * Asks whether a read may be served. `reading` names the items that it accessed, `digest` hashes their
+   * local values, and `r` is the number of replicas to ask, including this one. Answered by `read-ready`, or
+   * by a `reply` with an error.
    */
   | {
       readonly type: "read";
@@ -188,8 +189,8 @@ export interface MergingCounts {
   readonly exchangesDone: number;
   readonly exchangesFailed: number;
   /**
-   * Leaves of the Merkle tree that this replica fetched as they differed, and the bytes of items that
-   * anti-entropy brought, pushed ones included.
+   * Differing Merkle leaves that this replica fetched, and the bytes that anti-entropy fetched or pushed
+   * here.
    */
   readonly leavesReceived: number;
   readonly leafBytesReceived: number;

@@ -52,9 +52,9 @@ export class MerkleTree {
   }
 
   /**
-   * A key goes from one version to another; null: is not there. A version is any bytes that are equal on two
-   * replicas if and only if the key's content is. `before` must be what was said last of this key: otherwise
-   * this tree differs from all others although its data does not, and every comparison says so.
+   * Replaces a key's version; null means absent. Versions are bytes that are equal on two replicas exactly if
+   * the key's content is. `before` must be the version last given for this key, or this tree will differ from
+   * all others although its data does not.
    */
   update(key: Uint8Array, before: Uint8Array | null, after: Uint8Array | null): void {
     const from = before === null ? NO_ENTRY : this.#entry(key, before);
@@ -75,15 +75,12 @@ export class MerkleTree {
     }
   }
 
-  /** What is hashed for an entry: the key with its length before it, and the version. */
+  /** `entry` is the length-prefixed key followed by its version. */
   hashEntry(entry: Uint8Array): Hash64 {
     return hash64(entry, this.shape.seed);
   }
 
-  /**
-   * Gives a leaf the hash that it had in another tree of this shape: a tree is read back from its leaves
-   * alone.
-   */
+  /** Sets a leaf's hash and updates its ancestors, so that a stored tree is rebuilt from its leaves alone. */
   restore(leaf: number, hash: Hash64): void {
     invariant(leaf >= 0 && leaf < this.leaves, () => `no leaf ${leaf}`);
     const before = this.hashOf(this.firstLeaf + leaf);
@@ -118,7 +115,7 @@ export class MerkleTree {
     return Math.floor((node - 1) / this.shape.fanout);
   }
 
-  /** Its other children follow, `fanout` in all. */
+  /** A node's `fanout` children are consecutive. */
   firstChildOf(node: number): number {
     invariant(!this.isLeaf(node), () => `node ${node} is a leaf`);
     return node * this.shape.fanout + 1;

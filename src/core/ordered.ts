@@ -95,8 +95,8 @@ export interface OrderedMachine<V extends OrderedVocabulary = OrderedVocabulary>
    */
   timeAlone?(): TimeAlone | null;
   /**
-   * Only where every member proposes: the index of the last barrier, which its host has to apply first. Null:
-   * it takes no requests now.
+   * Only where every member proposes: the index of the last barrier, which the host must apply before it
+   * proposes. Null while this replica takes no requests.
    */
   readonly frontEndFrom?: LogIndex | null;
 }

@@ -31,8 +31,7 @@ export interface Content extends Legacy {
 export interface Interpreter<Command, Result> {
   isRead(command: Command): boolean;
   /**
-   * Has no side effects, since it is repeated after a conflict. Returns `content` itself if nothing has to be
-   * decided.
+   * Has no side effects, since it is repeated after a conflict. Returns `content` itself if nothing changes.
    */
   run(
     key: string,
@@ -74,7 +73,7 @@ export function aimedAt(acceptors: Acceptors, wanted: readonly NodeId[]): Accept
   return following(acceptors, members, isWanted(members) ? null : wanted);
 }
 
-/** Every key has been decided again in `epoch`. A report of another epoch changes nothing. */
+/** Completes a move once every key has been decided again in `epoch`. Ignores other epochs. */
 export const moved = (acceptors: Acceptors, epoch: number): Acceptors =>
   acceptors.epoch === epoch && acceptors.next !== null
     ? following(acceptors, acceptors.next, null)

@@ -1,6 +1,6 @@
 /**
  * How far `kvorum recover` raises the command numbers of all shards above the highest that survived. A
- * restore has to pass them.
+ * restored cluster must start above them too.
  */
 export const RECOVERY_LEAP = 1e10;
 

@@ -11,7 +11,7 @@ import type { LogIndex } from "./machine.ts";
 
 export type Seen = LogIndex | Uint8Array;
 
-/** The position in a log; a session that comes from a merging keyspace has seen nothing of it. */
+/** The log position; 0 if the session's progress is that of a merging keyspace. */
 export const indexOf = (seen: Seen): LogIndex => (typeof seen === "number" ? seen : 0);
 
 /** The events that a merging replica must have, or null if the request belongs to no session. */

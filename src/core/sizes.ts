@@ -1,6 +1,6 @@
 /**
- * Sizes that have to fit into each other. A transport frame holds at most 64 MiB, and what travels in one is
- * at most: what was gathered before (4 MiB), one operation (48 MiB and its keys), and headers.
+ * Size limits that depend on each other. A transport frame holds at most 64 MiB: what was gathered before (4
+ * MiB), one operation (48 MiB and its keys), and headers.
  */
 const MIB = 1024 * 1024;
 

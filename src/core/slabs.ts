@@ -11,7 +11,7 @@ export class Slabs {
   #used = 0;
   #left = 0;
 
-  /** An array longer than `largest` gets memory of its own: it may waste as much of a block. */
+  /** Arrays longer than `largest` are allocated separately, which bounds the waste at the end of a block. */
   constructor(blockBytes: number, largest = blockBytes / 16) {
     this.#largest = largest;
     this.#blockBytes = blockBytes;

@@ -217,10 +217,10 @@ function readCounters(reader: ByteReader): readonly number[] {
   return counters;
 }
 
-/** Sets of events under union. */
 /** For the typed client, which only joins contexts: web pages do not bundle the rest of the lattice. */
 export const contextCodec: Codec<CausalContext> = { encode: encodeContext, decode: decodeContext };
 
+/** Sets of events under union. */
 export const causalContexts: Lattice<CausalContext> = /* @__PURE__ */ lattice({
   name: "causal context",
   bottom: EMPTY_CONTEXT,

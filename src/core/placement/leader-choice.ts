@@ -72,7 +72,7 @@ export function chooseLeader(view: LeaderView, rules: ChoiceRules = CHOICE_RULES
   const nearest = nearestOf(view, costs);
   const least = nearest === null ? here : costs.get(nearest.node)!;
   if (nearest !== null && least <= here * rules.clearlyLess) {
-    // Otherwise it would move once more, from the nearest to the preferred one.
+    // Choose the preferred node if it is about as near, or leadership would move twice.
     const isAsGood = wished?.fit === true && !wished.busy;
     const wins = isAsGood && costs.get(wished.node)! <= least * rules.aboutTheSame;
     return settle(self, wins ? wished : nearest, "requests", costs);
@@ -83,7 +83,7 @@ export function chooseLeader(view: LeaderView, rules: ChoiceRules = CHOICE_RULES
     const wouldStay = costs.size === 0 || least > cost * rules.clearlyLess;
     if (cost <= here * rules.aboutTheSame && wouldStay) return settle(self, wished, "preferred", costs);
   }
-  // A preferred node that does not vote, or none: there is nothing to decide.
+  // Leadership stays: no node is clearly nearer, or there is no preferred node that votes.
   const reason = costs.size > 0 ? "near" : preferred === null ? "preferred" : "unfit";
   return { node: self, reason, ideal: reason === "unfit" ? preferred! : self, costs };
 }

@@ -54,7 +54,7 @@ export const SEAT_RULES: SeatRules = {
   retryAfter: 5000,
 };
 
-/** `lingering`: it stays for now, as requests held it here until lately. */
+/** `lingering`: leadership stays for now, because requests kept it here until recently. */
 export type SeatReason = LeaderReason | "lingering";
 
 export interface SeatDecision extends Omit<LeaderChoice, "reason"> {
@@ -83,7 +83,7 @@ export class LeaderSeat {
     this.#rules = rules;
   }
 
-  /** While this node leads, every so often. `counts`: requests through each node since the last look. */
+  /** Called periodically while this node leads. `counts`: requests through each node since the last call. */
   look(now: Millis, counts: ReadonlyMap<NodeId, number>, view: Look): SeatDecision {
     const leadership = (this.#leadership ??= new Leadership(now, view.self, this.#rules.halfLife));
     leadership.rates.add(now, counts);
@@ -132,7 +132,7 @@ export class LeaderSeat {
   #movesAt(leadership: Leadership, { costs }: Chosen, restsUntil: Millis): Millis {
     const { sustained, preferredAfter, retryAfter } = this.#rules;
     const again = leadership.triedAt === null ? -Infinity : leadership.triedAt + retryAfter;
-    // While load wanders from one node to the other there is a moment in which both are as good.
+    // With requests, wait until the choice is stable: while load shifts between two nodes, both look equal.
     return costs.size > 0
       ? Math.max(leadership.since + sustained, restsUntil, again)
       : Math.max(leadership.since + preferredAfter, again);
@@ -148,8 +148,8 @@ export class LeaderSeat {
 type Chosen = Omit<LeaderChoice, "reason"> & { readonly reason: SeatReason };
 
 /**
- * A node under load may be behind for a moment, and gets the leadership all the same; the preferred one must
- * be fit without a break.
+ * Whether the choice is unchanged. A node chosen for its requests may lag briefly without restarting the
+ * wait; the preferred node must be fit throughout.
  */
 const isSame = (one: Chosen, other: Chosen): boolean =>
   one.ideal === other.ideal && (one.node === other.node || one.costs.size > 0);

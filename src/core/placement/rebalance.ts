@@ -64,7 +64,7 @@ function bestMove(
   return best;
 }
 
-/** Preferences stay, except where one node has more than its part and another holder has less. */
+/** Keeps each preferred leader, unless it leads at least two shards more than another holder. */
 function withLeaders(shards: readonly Holders[]): readonly Holders[] {
   const led = new Map<NodeId, number>();
   for (const [first] of shards) if (first !== undefined) led.set(first, (led.get(first) ?? 0) + 1);

@@ -36,8 +36,8 @@ export function rendezvousOrder(members: readonly Weighted[], key: Uint8Array, s
 }
 
 /**
- * The one with the highest score, where there are many: the key is hashed once, and mixed with each one's own
- * 32-bit `seed`.
+ * The member with the highest score. Fast for many members: the key is hashed once and mixed with each
+ * member's 32-bit `seed`.
  */
 export function rendezvousWinner<Member extends { readonly seed: number; readonly weight: number }>(
   members: readonly Member[],

@@ -90,10 +90,7 @@ export function ringShares(ring: Ring): ReadonlyMap<NodeId, number> {
   return shares;
 }
 
-/**
- * Which of the points, in order, is the first at or after a position; after the last one it is the first
- * again.
- */
+/** The index of the first point at or after the position, wrapping around to 0. */
 export function firstAtOrAfter(points: readonly { readonly position: number }[], position: number): number {
   const first = search(points.length, (at) => points[at]!.position >= position);
   return first === points.length ? 0 : first;

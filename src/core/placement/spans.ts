@@ -46,7 +46,7 @@ export function commonUnit(keys: readonly Uint8Array[]): string | null {
   return keys.every((key, i) => i === 0 || unitOf(binaryString(key)) === unit) ? unit : null;
 }
 
-/** Here and below, `spans` are in order and do not touch. */
+/** Here and below, `spans` are sorted, and neither overlap nor touch. */
 export const without = (spans: readonly Span[], gone: Span): Span[] =>
   spans
     .flatMap((span) => [restOf(span, gone.from, true), restOf(span, gone.to, false)])

@@ -41,7 +41,7 @@ export interface LinkHost {
   readonly incarnation: Incarnation;
   linkUp(peer: NodeId): void;
   linkDown(peer: NodeId): void;
-  /** The peer talks to another process that runs as this node. */
+  /** The peer has rejected this process, because another one runs as the same node. */
   linkSupplanted(peer: NodeId): void;
   /** The link's queue is no longer empty: it wants to be flushed. */
   linkHasFrames(link: PeerLink): void;

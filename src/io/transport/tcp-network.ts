@@ -169,8 +169,7 @@ export class TcpTransport
     const impatient = this.clock.setTimer(this.options.closeTimeout, () => {
       for (const socket of this.#openSockets) socket.destroy();
     });
-    // The callback comes when the last accepted socket is gone; sockets that we dialled are awaited beside
-    // it.
+    // Wait for the listener, and for every socket that is still open, accepted or dialled.
     let waiting = 1 + this.#openSockets.size;
     const oneLess = (): void => {
       if (--waiting > 0) return;
@@ -181,7 +180,7 @@ export class TcpTransport
     this.#listener.close(oneLess);
   }
 
-  /** A connection that the server took. */
+  /** Takes a newly accepted socket. */
   accept(socket: PeerSocket): void {
     if (this.closed || this.#anonymousSockets.size >= this.options.maxAnonymous) {
       socket.destroy();

@@ -11,7 +11,7 @@
 import { reachedByMajority } from "./majority.ts";
 import type { Note, Request, Seat } from "./messages.ts";
 
-/** What is known of one member's offers and proposals. */
+/** One member's offers and proposals, as seen here. */
 class Voice {
   /** The member will only propose priorities above this. */
   clock = 0;

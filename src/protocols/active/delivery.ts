@@ -38,7 +38,7 @@ export function appendDelivered(r: Member): void {
   const { present, start } = r;
   const { backlog } = present;
   if (backlog.length === 0) return;
-  // The first member may have fed us some of them already.
+  // The first member may have replicated some of them to us already.
   const lacking = start === null ? Infinity : start + present.delivered - r.log.lastIndex;
   if (lacking > backlog.length || r.installing || (r.primaryState === null && isSwamped(r))) {
     // No one waits for this member: it gets the dropped entries from the first member's log, at its own pace.

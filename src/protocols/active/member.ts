@@ -33,7 +33,7 @@ export class TermState {
   lastBarrier = 0;
   /** The number of our own last request that has a place. */
   lastOwn = 0;
-  /** How far the others have the log, how far durably, and what we have told them. */
+  /** The other members' last and durable indexes, and our own as last announced. */
   readonly logged = new Map<NodeId, LogIndex>();
   readonly durable = new Map<NodeId, LogIndex>();
   announced: { readonly match: LogIndex; readonly last: LogIndex } = { match: 0, last: 0 };
@@ -58,7 +58,7 @@ export const isUniform = (entry: LogEntry): boolean => entry.kind !== "command" 
  */
 export class Member extends Replica<Outbox<ActiveVocabulary>> {
   declare readonly options: ActiveOptions;
-  /** An earlier process may have spoken in the multicasts of terms up to this one. */
+  /** An earlier process may have taken part in the multicasts of terms up to this one. */
   readonly forgottenTerm: number;
   readonly requests = new OpenRequests();
   present = new TermState();
@@ -93,7 +93,7 @@ export class Member extends Replica<Outbox<ActiveVocabulary>> {
 
   override enterTerm(term: number): void {
     super.enterTerm(term);
-    // A place in the order of a term that is over says nothing about what has been acknowledged since.
+    // Reads start over: their places in the old term's order miss what has been acknowledged since.
     const { marking, marked } = this.present;
     for (const id of [...marked.flatMap(({ ids }) => ids), ...marking]) this.questions.add(id);
     this.present = new TermState();

@@ -35,7 +35,7 @@ export interface MulticastHost {
 }
 
 export class Multicast {
-  /** Something is not stable yet: `round` has to be called in a while. */
+  /** Some message is not stable yet, so `round` must be called after the retry interval. */
   needsRound = false;
   readonly #members: readonly NodeId[];
   readonly #host: MulticastHost;
@@ -82,7 +82,7 @@ export class Multicast {
     return this.#unstable.bytes > this.#maxUnstableBytes;
   }
 
-  /** How many messages have come, and wait for their turn. */
+  /** The number of messages in the hold-back queues. */
   get heldBack(): number {
     return this.#broadcast.heldBack().length + (this.#agreed?.heldBack ?? 0);
   }

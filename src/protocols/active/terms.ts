@@ -26,7 +26,7 @@ export function joinMulticast(r: Member): void {
     askToRejoin(r);
     return;
   }
-  // The host encodes a message once if it is the same object for all.
+  // Reuse the wrapper: the host encodes a message only once if all receivers get the same object.
   let cast: { readonly type: "cast"; readonly term: number; readonly message: BroadcastMessage } | null =
     null;
   present.multicast = new Multicast(r.options, r.view!.members, {

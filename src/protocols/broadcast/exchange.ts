@@ -1,4 +1,4 @@
-/** Publishing, receiving and passing on: each message goes to all others before it is kept here. */
+/** Publishing, receiving and relaying. A message is sent to all others before it is stored here. */
 import { causes } from "./causality.ts";
 import type { BroadcastInput, Item } from "./messages.ts";
 import type { DataItem, Participant, Peer } from "./participant.ts";

@@ -56,7 +56,7 @@ export function onStatus(
   repair(p, peer);
 }
 
-/** Without an order: takes part in what the peer publishes from here on, if it does not yet. */
+/** Unordered delivery: starts the peer's own sequences at their current ends, unless they have started. */
 function hear(p: Participant, peer: Peer): void {
   for (const receipt of peer.receipts.values()) {
     if (!sameMember(receipt.origin, peer.member)) continue;
@@ -65,7 +65,10 @@ function hear(p: Participant, peer: Peer): void {
   }
 }
 
-/** Sends the peer what it lacks; other publishers' messages only if they do not seem to repair them. */
+/**
+ * Sends the peer the messages that it lacks: our own at once, others' once it has made no progress for a
+ * round or their publisher has left.
+ */
 function repair(p: Participant, peer: Peer): void {
   const items: Item[] = [];
   let bytes = 0;

@@ -13,7 +13,7 @@ export function currentOrderLane(p: Participant): Sequence | undefined {
     .find((it) => it.end === null || it.delivered < it.end);
 }
 
-/** The sequencer numbers what can be delivered, and follows its own numbers like everybody else. */
+/** At the sequencer: numbers the deliverable messages. It then delivers by these numbers like any member. */
 export function place(p: Participant): boolean {
   const own = p.own("order");
   if (own === undefined || currentOrderLane(p) !== own || p.unsettled()) return false;

@@ -14,9 +14,9 @@ export interface Settlement {
 }
 
 /**
- * `departed`: sequences without an end. `receiptsOf`: what the others of the view have said of one, in this
- * view. Null while something that another one has is missing here: a repair brings it. `find` finds the
- * sequence that a position is of.
+ * `departed` are the sequences without an end. `receiptsOf` gives the other members' receipts for one, in
+ * this view, and `find` the sequence of a position. Returns null while another member has a message that is
+ * missing here; a repair will bring it.
  */
 export function settle(
   departed: readonly Sequence[],
@@ -36,7 +36,7 @@ export function settle(
   return { ends, holes };
 }
 
-/** In an order, nothing behind a lost message can be delivered; without one, everything that somebody has. */
+/** With ordered delivery a sequence ends before its first lost message; otherwise at the last one known. */
 function knownOf(
   sequence: Sequence,
   receipts: readonly Receipt[],

@@ -1,4 +1,4 @@
-/** Entering a view, leaving the group, and taking part in what others have begun. */
+/** View changes: installing a view, leaving the group, and joining late. */
 import type { Lane, Member, Receipt, View } from "./messages.ts";
 import type { Participant, Peer } from "./participant.ts";
 import { sameMember, Sequence, sequenceKey } from "./sequence.ts";

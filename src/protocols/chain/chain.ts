@@ -37,7 +37,7 @@ export class Chain extends RelayMachine<ChainMessage, Link> {
     settle(this.replica);
   }
 
-  /** The head is the `leader` of its group, as everywhere else. */
+  /** The head is reported as `leader`. */
   get role(): Role {
     return roleOf(this.replica);
   }
@@ -89,7 +89,7 @@ function onMessage(r: Link, from: NodeId, m: ChainMessage): void {
   }
   if (m.term > r.term) enterLaterTerm(r, m.term);
   if (m.type === "lost") {
-    // It may not have heard of this term yet.
+    // The sender may not have heard of this term yet.
     onLost(r, from);
     return;
   }

@@ -1,7 +1,7 @@
 /**
- * How an entry becomes committed. Each member passes the log on at once, and tells the next one up to where
- * it and all before it have it durably. The tail commits what it has durably with all others, and the news
- * goes back along the chain.
+ * Commitment along the chain. Each member forwards entries at once, and tells its successor the index up to
+ * which it and all its predecessors are durable. The tail commits that index, and the commit index travels
+ * back to the head.
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/machine.ts";
@@ -14,8 +14,8 @@ import type { MessageOf } from "./messages.ts";
 /** Runs at the end of each step of the head, and of members whose log is a prefix of the head's. */
 export function workTheChain(r: Link): void {
   r.joinedAt ??= r.log.lastIndex;
-  // The next member gives up what our log lacks, and a recruit's may lack anything until it has an entry of
-  // this term.
+  // A recruit forwards nothing until it has an entry of this term: its log may lack anything, and the
+  // successor would truncate its own to match.
   if (!r.hasMet && r.view!.recruits?.includes(r.id) === true && r.log.lastTerm !== r.term) return;
   if (!r.hasMet) meetReceivers(r);
   feedAll(r);
@@ -72,7 +72,7 @@ export function onReceiver(r: Link, from: NodeId, m: MessageOf<"have">): void {
   if (m.round > 0) r.repeats = true;
 }
 
-/** At the tail: all members have the head's log, and an entry of this view behind it. */
+/** At the tail: emits `synchronised` once all members have the head's log, up to an entry of this view. */
 function reportSynchronised(r: Link): void {
   if (r.view!.established || r.reportedSynchronised) return;
   if (epochOf(r.history.termAt(r.held) ?? 0) !== r.epoch) return;

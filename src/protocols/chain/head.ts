@@ -5,8 +5,8 @@ import { nextTerm } from "../relay/terms.ts";
 import type { Link } from "./link.ts";
 
 /**
- * Our log has everything that was acknowledged, as that of every member. So it is the log of the group from
- * now on; the first entry of the term parts it from whatever else others have.
+ * Every member's log has all acknowledged entries, so the head's log becomes the group's. The term's first
+ * entry, a no-op, marks where other logs diverge from it.
  */
 export function beginTerm(r: Link): void {
   invariant(!r.isVoid, "who has no state cannot be the head");

@@ -13,7 +13,7 @@ export const hosted = (machine: Chain): OrderedProtocol => ({
   followersRead: true,
   logsAreComplete: true,
   hasViews: true,
-  // The tail is asked, whoever is the head.
+  // Members ask the tail, not the leader.
   asksToRead: () => false,
   sinceVersion: () => 0,
 });

@@ -15,7 +15,7 @@ import type { ChainVocabulary } from "./messages.ts";
 
 /** State that only the head keeps. */
 interface Headship {
-  /** The first entry of this term: with it everything is committed that was before. */
+  /** The index of this term's first entry. Committing it commits all earlier ones. */
   readonly start: LogIndex;
 }
 
@@ -30,8 +30,8 @@ export class Link extends Relay<Outbox<ChainVocabulary>> {
   committedBehind: LogIndex = 0;
   reportedCommit: LogIndex = 0;
   /**
-   * Where our log ended when it became a part of the head's in this term: whatever was committed before is in
-   * it. Null: it has not yet.
+   * Our last index when our log became a prefix of the head's in this term, which covers all earlier commits.
+   * Null until then.
    */
   joinedAt: LogIndex | null = null;
   /** A `follow` that arrived before its view did. It is handled once we know our position. */
@@ -45,7 +45,7 @@ export class Link extends Relay<Outbox<ChainVocabulary>> {
     super(options, recovered, new Outbox());
   }
 
-  /** The host has told the view of our term. */
+  /** Whether the host has given us the view of our term. */
   get isInView(): boolean {
     return this.view?.epoch === this.epoch;
   }
@@ -58,14 +58,14 @@ export class Link extends Relay<Outbox<ChainVocabulary>> {
     return this.isInView && this.view!.members.at(-1) === this.id;
   }
 
-  /** The member behind us. */
+  /** Our successor in the chain. */
   get next(): NodeId | null {
     if (!this.isMember) return null;
     const { members } = this.view!;
     return members[members.indexOf(this.id) + 1] ?? null;
   }
 
-  /** The member before us; a learner takes its log from the head, which changes least. */
+  /** Our predecessor. A learner replicates from the head, which changes least often. */
   get source(): NodeId | null {
     if (!this.isInView) return null;
     const { members, learners } = this.view!;
@@ -77,7 +77,7 @@ export class Link extends Relay<Outbox<ChainVocabulary>> {
     return from === this.source;
   }
 
-  /** Our log is a part of the head's. */
+  /** Whether our log is a prefix of the head's. */
   get isLinked(): boolean {
     return this.isInView && (this.headship !== null || this.follows);
   }
@@ -86,7 +86,7 @@ export class Link extends Relay<Outbox<ChainVocabulary>> {
     return this.headship === null ? null : this.tended;
   }
 
-  /** All members up to us have the log durably up to here, and so have learners that count. */
+  /** The index up to which we, our predecessors and the counted learners are durable. */
   get held(): LogIndex {
     let index = this.out.durableIndex;
     if (this.headship === null) return Math.min(this.heldBefore, index);
@@ -94,19 +94,19 @@ export class Link extends Relay<Outbox<ChainVocabulary>> {
     return index;
   }
 
-  /** Everything that the next member is given comes back as committed. */
+  /** Except at the tail, every entry sent to the successor must come back as committed. */
   override get dueCommit(): LogIndex {
     return this.isTail ? this.commitIndex : this.log.lastIndex;
   }
 
-  /** At the head, which then has committed all that was acknowledged before. */
+  /** Whether this is the head, and it has committed everything acknowledged before its term. */
   get ready(): boolean {
     return this.headship !== null && this.commitIndex >= this.headship.start;
   }
 
   /**
-   * What is applied here, everybody has, also where the histories do not reach back so far; unless a
-   * promotion has lost it (V9).
+   * Never truncates applied entries, which every member has even where the term histories no longer show it,
+   * unless a promotion may have lost them (V9).
    */
   override giveUpAfter(index: LogIndex): void {
     const mayBeLost = epochOf(this.log.lastTerm) < (this.view!.promotedIn ?? 0);

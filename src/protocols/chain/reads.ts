@@ -10,8 +10,8 @@ import type { Link } from "./link.ts";
 import type { MessageOf } from "./messages.ts";
 
 /**
- * `clean`: no entry up to there that was not applied yet changes what is read. If that is all of our log, our
- * state shows it as it is.
+ * `clean`: no unapplied entry up to this index changes the data read. If that covers the whole log, the read
+ * is served at once.
  */
 export function onRead(r: Link, id: RequestId, clean: LogIndex | undefined): void {
   if (clean === r.log.lastIndex && r.isMember && r.isLinked && r.view!.established)
@@ -47,7 +47,7 @@ export function onQuestion(r: Link, from: NodeId, { life, question }: MessageOf<
 export function onAnswer(r: Link, m: MessageOf<"answer">): void {
   const ids = r.questions.answered(m);
   if (ids.length === 0) return;
-  // The news would come along the chain as well, a little later.
+  // The same commit index would arrive along the chain a little later.
   r.committedBehind = Math.max(r.committedBehind, m.commit);
   r.out.emit({ type: "read-ready", ids, index: m.commit });
 }

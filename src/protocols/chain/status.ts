@@ -4,7 +4,7 @@ import type { PlainData } from "../../core/machine.ts";
 import { checkRelay } from "../relay/status.ts";
 import type { Link } from "./link.ts";
 
-/** `outsider`: the latest view that is known does not have it, or none is known. */
+/** `outsider`: not in the latest known view, or no view is known. */
 export type Role = "leader" | "middle" | "tail" | "learner" | "outsider";
 
 export function roleOf(r: Link): Role {

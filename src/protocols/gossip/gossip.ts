@@ -46,7 +46,7 @@ export interface GossipOptions extends MergingOptions {
   readonly maxRumorBytes: number;
 }
 
-/** The deltas of the entries from `first` to `last`, and the sum of their sizes. */
+/** The deltas of the entries from `first` to `last`, and their total size. */
 interface News {
   readonly first: LogIndex;
   last: LogIndex;

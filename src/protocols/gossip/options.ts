@@ -57,9 +57,7 @@ export interface RumorOptions {
   readonly maxMessageBytes: number;
 }
 
-/**
- * Push with feedback and a counter of 3: 1 of 100 sites is left to anti-entropy, with one contact a round.
- */
+/** Push with feedback and a counter of 3: with one contact per round, about 1% of sites are missed. */
 export const DEFAULT_RUMOR_OPTIONS: Omit<RumorOptions, "id"> = {
   mode: "push",
   stop: { by: "counter", k: 3, feedback: true },

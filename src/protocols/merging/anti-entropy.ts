@@ -31,7 +31,7 @@ type AntiEntropyTimer = "exchange" | "patience";
 
 /** The maximum leaves per message. The shard does nothing else while they are looked up and joined. */
 const MAX_LEAVES = 128;
-/** Questions of others that wait for the state at a time; more are not answered. */
+/** The limit on peers' fetches that wait for the state store. Further ones are dropped. */
 const MAX_ANSWERING = 16;
 /**
  * A new replica serves nothing until its first exchange: it begins soon, then waits twice as long each time.
@@ -97,7 +97,7 @@ export class AntiEntropy {
     return this.#last;
   }
 
-  /** The members have changed, or this is the start. */
+  /** Called at the start, and when the members change. */
   onMembers(): void {
     const host = this.#host;
     for (const peer of this.#last.keys()) if (!host.holders.includes(peer)) this.#last.delete(peer);

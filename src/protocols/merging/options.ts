@@ -13,8 +13,8 @@ export interface AntiEntropyOptions {
   /** While nothing differs and nothing is written the interval doubles, up to this. */
   readonly maxInterval: Millis;
   /**
-   * While something was written so recently, most of what differs is still on its way: an exchange waits
-   * until it is calm, or until the last one ended `postponed` ago.
+   * After a write within `calm`, most differences are still in flight. An exchange then waits until writes
+   * pause, but at most until `postponed` after the last exchange.
    */
   readonly calm: Millis;
   readonly postponed: Millis;
@@ -22,7 +22,7 @@ export interface AntiEntropyOptions {
   readonly patience: Millis;
   /** Families of hashes in one message. */
   readonly maxFamilies: number;
-  /** Items in one message, about. */
+  /** The approximate size limit of the items in one message. */
   readonly maxMessageBytes: number;
 }
 

@@ -32,7 +32,7 @@ export type Change =
   | { readonly type: "merge"; readonly delta: Uint8Array }
   | { readonly type: "adopt"; readonly context: Uint8Array };
 
-/** Told when an entry is part of the state: see the input `applied`. */
+/** Called once an entry is applied: see the input `applied`. */
 export type Applied = (delta: OwnDelta | null, taken: boolean) => void;
 
 /** The replica as a part of its machine sees it. `M` and `T` are that part's messages and timers. */

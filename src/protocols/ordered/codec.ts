@@ -15,7 +15,7 @@ interface FramedVocabulary extends OrderedVocabulary {
 /** The tag byte of each type. Never reuse a tag: tags are stored on disk and sent between versions. */
 export type Kinds<T extends { readonly type: string }> = Readonly<Record<T["type"], number>>;
 
-/** What comes behind the frame. */
+/** A protocol's tags, and the encoding of what follows the tag and the term. */
 interface Formats<V extends FramedVocabulary> {
   readonly messageKinds: Kinds<V["message"]>;
   readonly recordKinds: Kinds<V["record"]>;

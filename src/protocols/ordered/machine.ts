@@ -28,7 +28,7 @@ export abstract class LogMachine<
     return r.out.take();
   }
 
-  /** Takes the input, and does what has become possible by it. */
+  /** Handles the input, then does the work that it has enabled. */
   protected abstract take(input: Input<V>): void;
 
   abstract get role(): string;

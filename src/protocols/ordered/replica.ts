@@ -64,7 +64,7 @@ export abstract class LogReplica<
     invariant(log.lastTerm <= term, `log of term ${log.lastTerm}, hard state of ${term}`);
   }
 
-  /** Leads, and everything that was acknowledged before is committed. */
+  /** Whether this replica leads, and has committed everything acknowledged before its term. */
   abstract get ready(): boolean;
 
   /** The state is being replaced by a snapshot. */
@@ -99,7 +99,7 @@ export abstract class LogReplica<
     this.out.recordLog({ type: "entries", start, entries }, log.lastIndex);
   }
 
-  /** As the leader. False: too much is uncommitted, and the request is refused. */
+  /** Appends a proposal at the leader. Returns false, and refuses it, if too much is uncommitted. */
   appendProposal(id: RequestId, command: Uint8Array): boolean {
     const entry: LogEntry = { kind: "command", term: this.term, command };
     const bytes = this.uncommittedBytes;
@@ -152,10 +152,10 @@ export abstract class LogReplica<
     return committedEntry(index, entry, request);
   }
 
-  /** For protocols that wait for entries. */
+  /** A hook that is called for each entry as it is applied. */
   protected onApply(_index: LogIndex, _entry: LogEntry): void {}
 
-  /** The log has been cut, or replaced. */
+  /** Call after the log was truncated or replaced. */
   protected recountUncommitted(): void {
     this.uncommittedBytes = 0;
     for (let at = this.commitIndex + 1; at <= this.log.lastIndex; at++)
@@ -179,7 +179,7 @@ export function committedEntry(
   }
 }
 
-/** Invariants of the log and of what is known of it. */
+/** Invariants of the log and of its commit, applied and durable indexes. */
 export function checkLog(r: LogReplica): void {
   const { log, out } = r;
   invariant(log.startIndex <= r.appliedIndex, "L1: the log starts after what is applied");

@@ -59,7 +59,7 @@ interface Lane<Command, Result> {
   /** Rounds lost or yielded since its last success. */
   losses: number;
   rival: Ballot;
-  /** Reading alone has not been enough. */
+  /** A quorum read was not enough: the acceptors differed, or the value has to change. */
   mustWrite: boolean;
 }
 
@@ -161,7 +161,8 @@ export class Proposer<Command, Result> implements Refresher {
     const site = this.#site;
     const isDecided = accepted.round > this.#trustedAbove && !this.#undecided.has(key);
     if (!this.#isOwn(accepted) || !isDecided || !isSame(promised, successor(accepted))) return false;
-    // Both would be safe, but could leave the outcome unknown where a `prepare` does not.
+    // Skipping `prepare` would be safe for an empty slot or without a quorum too, but could leave the outcome
+    // unknown.
     return heapOf(value) !== "empty" && site.isQuorum(site.isUp);
   }
 
@@ -195,7 +196,7 @@ export class Proposer<Command, Result> implements Refresher {
     });
   }
 
-  /** The value of the highest ballot; that of `own` was not sent. */
+  /** The value of the highest ballot. Acceptors omit it if it equals `own`. */
   #latest(answers: readonly Holding[], own: Slot | undefined): Value {
     const latest = answers.reduce((a, b) => (compare(a.accepted, b.accepted) < 0 ? b : a));
     if (!isSame(latest.accepted, NO_BALLOT)) return latest.value ?? own!.value!;

@@ -88,7 +88,7 @@ export class Site {
     if (mail.get(to)?.push(part) === undefined) mail.set(to, [part]);
   }
 
-  /** From a store that has all changes so far. */
+  /** Runs the load once the store has all changes so far. */
   load(load: Load): void {
     this.#loads.push(load);
   }

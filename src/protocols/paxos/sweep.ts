@@ -22,7 +22,7 @@ export class Sweep {
   readonly #proposer: Refresher;
   /** The earliest due time noted since the heap was last read. */
   #due = NEVER;
-  /** At work, or resting after a failure. */
+  /** A sweep is running, or waits to be retried. */
   #isBusy = false;
 
   constructor(heap: Heap, site: Site, polls: Polls, proposer: Refresher) {

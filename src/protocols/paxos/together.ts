@@ -1,4 +1,4 @@
-/** Starts the work for all items; `done` hears whether all of it has succeeded, at once if there is none. */
+/** `Promise.all` for callbacks: `done` learns whether the work succeeded for all items. */
 export function together<T>(
   items: readonly T[],
   work: (item: T, done: (ok: boolean) => void) => void,

@@ -20,7 +20,7 @@ export class Alone {
     this.#followed = null;
   }
 
-  /** `copied`: what another member has durably. */
+  /** Call after each step. `copied` is the highest index that another member has durably. */
   look(now: Millis, committed: LogIndex, copied: LogIndex): void {
     if (this.#followed !== null && copied >= this.#followed.index) {
       this.#add(now - this.#followed.since);

@@ -13,7 +13,9 @@ export class Asked {
     else this.#runs.push({ ack, last: index });
   }
 
-  /** Up to here every entry has what it asks for; 0 if the first one does not. */
+  /**
+   * The index up to which all entries have their required acknowledgements; 0 if the first one lacks them.
+   */
   satisfied(durable: Durable): LogIndex {
     let index = 0;
     for (const { ack, last } of this.#runs) {

@@ -13,8 +13,8 @@ export class PrimaryState implements Learners {
   readonly start: LogIndex;
   readonly asked: Asked;
   /**
-   * Where the log ended when we took it over: any of it may have been acknowledged, whatever the commit
-   * index.
+   * The last index at the takeover. Any entry up to it may have been acknowledged, even if not committed
+   * here.
    */
   readonly inherited: LogIndex;
   readonly counted = new Set<NodeId>();
@@ -39,7 +39,8 @@ export function becomePrimary(r: Replica): void {
   );
   r.primaryState = primaryState;
   r.append([{ kind: "noop", term: r.term }]);
-  // Where one member is enough for the next view (V4), a majority that has something may be gone by then.
+  // Unless the keyspace's level is `majority`, the next view may keep any single member (V4), so the term's
+  // first entry must reach all.
   primaryState.asked.add(r.log.lastIndex, r.ack === "majority" ? "majority" : "all");
   r.alone.begin(r.log.lastIndex);
   feedAll(r);
@@ -89,13 +90,13 @@ function durableAt(r: Replica): Durable {
   return { primary, majority, all: matches[matches.length - 1]! };
 }
 
-/** Another member has the log durably up to here. */
+/** The highest index that another member has durably. */
 export const copiedUpTo = (r: Replica): LogIndex =>
   r.view!.members.reduce((most, id) => Math.max(most, r.peers.get(id)?.match ?? 0), 0);
 
 /**
- * All members have what was acknowledged in earlier views: what is committed, or all that there is where we
- * cannot know.
+ * Whether all members have everything acknowledged in earlier views (V3). During a takeover the commit index
+ * is unknown, so they need the whole log.
  */
 export function isSynchronised(r: Replica): boolean {
   if (r.takeover?.shares !== true && r.primaryState === null) return false;

@@ -34,9 +34,9 @@ import { askOthers, continueTakeover, onAsk, onFetch, onTell } from "./takeover.
 import { greet, onView, retreat, waitsForPrimary } from "./view.ts";
 
 /**
- * One replica of a group whose members are told who is who (core/views.ts). What was acknowledged by a
- * majority or by all survives as long as the views keep their rules; what only the primary had may be lost
- * with it, and then is reported (`diverged`).
+ * One replica of a group under views (core/views.ts). Writes acknowledged by a majority or by all survive as
+ * long as the views keep their rules. Writes that only the primary had may be lost with it, and are then
+ * reported (`diverged`).
  */
 export class Primary extends RelayMachine<PrimaryMessage, Replica<Outbox<PrimaryVocabulary>>> {
   constructor(options: PrimaryOptions, recovered: RelayRecovered) {
@@ -58,7 +58,7 @@ export class Primary extends RelayMachine<PrimaryMessage, Replica<Outbox<Primary
     this.replica.ack = ack;
   }
 
-  /** A primary is the `leader` of its group, as everywhere else. */
+  /** The primary is reported as `leader`. */
   get role(): Role {
     return roleOf(this.replica);
   }

@@ -49,7 +49,7 @@ export class Replica<Out extends Outlet<PrimaryVocabulary> = Outlet<PrimaryVocab
     const { takeover } = this;
     if (takeover === null || takeover.shares) return super.isStalled(node);
     if (node === this.id || takeover.retries <= STALLED_MEMBER_RETRIES) return false;
-    // Once the source gives us its log, it is the one that sees whether we get further.
+    // Once the source replicates to us, it is the one that detects a stall.
     return takeover.source === null ? !takeover.answers.has(node) : takeover.source === node && !this.follows;
   }
 

@@ -19,9 +19,9 @@ export interface Takeover {
   readonly answers: Map<NodeId, MessageOf<"tell">>;
   /** The member whose log we fetch. */
   source: NodeId | null;
-  /** We have everything, and give it to the others. */
+  /** Our log is complete, and is being replicated to the other members. */
   shares: boolean;
-  /** How often we have asked again. */
+  /** Retries of the current phase. */
   retries: number;
 }
 
@@ -43,7 +43,7 @@ export function askOthers(r: Replica, { answers, source, shares }: Takeover): vo
 }
 
 export function onAsk(r: Replica, from: NodeId): void {
-  // With the snapshot that is being installed we have more than without it: we answer then.
+  // Do not answer while a snapshot is being installed: it will advance our log. The sender retries.
   if (r.installing) return;
   const { lastIndex, lastTerm } = r.log;
   r.out.sendAfterLog(from, { type: "tell", term: r.term, lastIndex, lastTerm });
@@ -53,7 +53,7 @@ export function onTell(r: Replica, from: NodeId, m: MessageOf<"tell">): void {
   r.takeover?.answers.set(from, m);
 }
 
-/** The sender takes over, and our log is the most advanced. */
+/** The new primary asks for our log, which is the most advanced. */
 export function onFetch(r: Replica, from: NodeId): void {
   // A late request: the sender already has everything.
   if (r.follows) return;

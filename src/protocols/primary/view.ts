@@ -50,7 +50,7 @@ export function retreat(r: Replica, term: number): void {
   r.enterTerm(term);
 }
 
-/** The view of this term is known, another one is its primary, and we have not heard from it yet. */
+/** Whether we know this term's view, and have not heard from its primary yet. */
 export function waitsForPrimary(r: Replica): boolean {
   const { view, leader } = r;
   if (view === null || view.epoch !== r.epoch || r.follows || leader === null || leader === r.id)
@@ -58,7 +58,7 @@ export function waitsForPrimary(r: Replica): boolean {
   return view.members.includes(r.id) || view.learners.includes(r.id);
 }
 
-/** Asks the primary to say what it has: after a restart it may not know that we are there. */
+/** Asks the primary for a `follow`: after our restart it may not know that we are back. */
 export function greet(r: Replica): void {
   if (waitsForPrimary(r)) r.out.sendAfterState(r.leader as NodeId, { type: "lost", term: r.term });
 }

@@ -25,7 +25,7 @@ const LATEST_MS = 10;
  */
 const COMPARES_MS = 1000;
 
-/** What a peer is asked for. */
+/** The kind of request: a write or a read. */
 export type Question = "store" | "examine";
 
 interface Peer {
@@ -34,7 +34,7 @@ interface Peer {
   /** The kinds of request that had to go to others instead; cleared when the peer answers. */
   readonly late: Set<Question>;
   isDeferred: boolean;
-  /** Until then it may lack what was held back. */
+  /** Until this time the peer may lack writes that were held back. */
   lacksUntil: Millis;
   comparesUntil: Millis;
 }

@@ -15,19 +15,13 @@
 import type { Millis } from "../../core/machine.ts";
 import { search } from "../../core/search.ts";
 
-/**
- * Draw the time of one leg to or from one replica; writes may reach some of them, numbered from 0, later than
- * others.
- */
+/** Each function draws the latency of one leg. Replicas are numbered from 0, and may differ for writes. */
 export interface Legs {
   readonly write: (replica: number) => Millis;
   readonly acknowledgement: (replica: number) => Millis;
   readonly read: () => Millis;
   readonly response: () => Millis;
-  /**
-   * Where coordinators are replicas themselves; left out: there are none of the N among them, as in the
-   * paper.
-   */
+  /** Present if coordinators are replicas themselves. In the paper they are not. */
   readonly coordinator?: Coordinator;
 }
 

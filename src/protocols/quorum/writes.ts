@@ -45,7 +45,7 @@ interface Write {
   readonly stored: Set<NodeId>;
   /** The fallbacks already used. A second hint for this write goes to a different node. */
   readonly used: Set<NodeId>;
-  /** By the holder that is to have it: the last message for it. */
+  /** The last `store` and the last `hint` sent for each holder. */
   readonly store: Map<NodeId, Copy>;
   readonly hint: Map<NodeId, Copy>;
   readonly refused: Set<NodeId>;
@@ -60,7 +60,7 @@ export class PendingWrites {
   /** The writes held back from a deferred holder, in order. */
   #held: Write[] = [];
   #lastAt: Millis = Number.NEGATIVE_INFINITY;
-  /** How long the last ones that were held back had waited. */
+  /** How long the last batch of held-back writes had waited. */
   #lag: Millis = 0;
   #isArmed = { spared: false, "late-writes": false };
   #bytes = 0;
@@ -246,7 +246,10 @@ export class PendingWrites {
     return hint !== undefined && write.stored.has(hint.to);
   }
 
-  /** `since`: when it could have been sent first. */
+  /**
+   * Sends or resends the write to a holder, and a hint to a fallback if it is overdue. `since`: when the
+   * write could first have been sent.
+   */
   #look(write: Write, holder: NodeId, since = this.#host.now): void {
     if (this.#isCaredFor(write, holder)) return;
     const { now } = this.#host;

@@ -75,7 +75,7 @@ export function propose(r: Replica, id: RequestId, command: Uint8Array): void {
   broadcastAppends(r, lead);
 }
 
-/** A peer has answered in our term. */
+/** Records a peer's response in this term. Returns its progress, or undefined if it is no member. */
 function contact(r: Replica, lead: Leadership, from: NodeId, round: number): Progress | undefined {
   const progress = lead.progress.get(from);
   if (progress === undefined) return undefined;

@@ -142,7 +142,10 @@ function answer(r: Replica, to: NodeId, { life, read }: ReadId, index: LogIndex 
   r.out.send(to, { type: "read-index-response", term: r.term, life, read, index });
 }
 
-/** Neither knew a later term after the reads were asked, so no later leader had been elected by then. */
+/**
+ * Whether leader and asker form a quorum. Neither knew a later term after the reads arrived, so no later
+ * leader had been elected by then.
+ */
 const provesLeadership = (r: Replica, asker: NodeId): boolean =>
   r.ready && quorumValue(r.configuration, (id) => Number(id === r.id || id === asker)) > 0;
 

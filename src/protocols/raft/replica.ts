@@ -71,7 +71,7 @@ export class Replica extends LogReplica<RaftOptions, Outbox<RaftVocabulary>> {
   incoming: IncomingSnapshot | null = null;
   readonly forwarded: ForwardedReads = { lastRead: 0, waiting: [], asked: null };
   changes: PendingChange[] = [];
-  /** A transfer that was asked for here and whose outcome is open. */
+  /** A leadership transfer requested at this replica, until its outcome is known. */
   handover: { readonly id: RequestId; readonly to: NodeId; readonly term: number } | null = null;
 
   // Time.
@@ -85,7 +85,7 @@ export class Replica extends LogReplica<RaftOptions, Outbox<RaftVocabulary>> {
   stickyUntil: Millis = Number.NEGATIVE_INFINITY;
   /** The start of the election timeout: the last message from a leader, or the last vote granted. */
   quietSince: Millis = 0;
-  /** guard: runs until quietSince + min. draw: the random rest. campaign: a candidate's. */
+  /** `guard`: the fixed part of the timeout. `draw`: its random rest. `campaign`: a candidate's timeout. */
   electionPhase: "off" | "guard" | "draw" | "campaign" = "off";
 
   constructor(options: RaftOptions, recovered: RaftRecovered) {
@@ -120,7 +120,7 @@ export class Replica extends LogReplica<RaftOptions, Outbox<RaftVocabulary>> {
     return this.incoming?.installing === true;
   }
 
-  /** Leads, and has committed an entry of its own term: knows everything that is committed. */
+  /** Whether this replica leads and has committed an entry of its term, and so knows the commit index. */
   get ready(): boolean {
     return this.lead !== null && this.commitIndex >= this.lead.termStart;
   }
@@ -215,7 +215,7 @@ export class Replica extends LogReplica<RaftOptions, Outbox<RaftVocabulary>> {
     });
   }
 
-  /** As `PendingEntries`, but a joint configuration is only half the way. */
+  /** Resolves membership changes like `PendingEntries`, but only after the joint configuration is left. */
   protected override onApply(index: LogIndex, entry: Entry): void {
     if (this.changes.length === 0) return;
     this.changes = this.changes.filter((change) => {

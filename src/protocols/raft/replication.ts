@@ -15,7 +15,7 @@ import { chooseDeferred, holdsBack } from "./deferral.ts";
  */
 const ROUNDS_PER_HEARTBEAT = 4;
 
-/** More rounds are never kept open. */
+/** The limit on unconfirmed rounds that are remembered. */
 const MAX_OPEN_ROUNDS = 4096;
 
 /**
@@ -35,7 +35,7 @@ export function openRound(r: Replica, lead: Leadership): number {
   return lead.round;
 }
 
-/** How far the rounds are answered by a quorum. True if that has moved. */
+/** Advances the highest round that a quorum has answered. Returns true if it moved. */
 export function noteConfirmedRounds(r: Replica, lead: Leadership): boolean {
   const confirmed = quorumValue(r.configuration, (id) =>
     id === r.id ? lead.round : (lead.progress.get(id)?.ackedRound ?? 0),
@@ -61,7 +61,7 @@ export function sendHeartbeat(r: Replica, lead: Leadership, to: NodeId, progress
 
 /** A round of heartbeats to everybody. */
 export function broadcastHeartbeat(r: Replica, lead: Leadership): void {
-  // Not kept for longer: the log may have forgotten its entries.
+  // Drop the cached append: its entries may have been compacted.
   lead.lastAppend = null;
   openRound(r, lead);
   for (const [peer, progress] of lead.progress) sendHeartbeat(r, lead, peer, progress);
@@ -123,8 +123,7 @@ function appendFrom(
     last.prevIndex === prevIndex &&
     last.commit === commit &&
     last.round === round &&
-    // A message may end before the log does; then it would say the same, but that is rare and not worth a
-    // look.
+    // Reuse only a message that reaches the end of the log; one cut by the size limit is rare.
     prevIndex + last.entries.length === log.lastIndex
   ) {
     return last;
@@ -165,7 +164,7 @@ export function acknowledge(
   progress: Progress,
   match: LogIndex,
 ): void {
-  // Beyond our own log: not the answer of a follower of this term; it decides nothing.
+  // A match beyond our log cannot come from a follower of this term.
   if (match > r.log.lastIndex) return;
   if (match > progress.match) {
     progress.match = match;
@@ -233,7 +232,7 @@ export function noteHeartbeatResponse(
   }
 }
 
-/** Some peer does not know the commit index yet. */
+/** Whether some peer has not been sent the commit index yet. */
 export function hasCommitNews(r: Replica, lead: Leadership): boolean {
   for (const progress of lead.progress.values()) {
     if (progress.sentCommit < r.commitIndex && progress.state === "replicate") return true;

@@ -34,7 +34,7 @@ function leaveOffice(r: Replica): void {
   if (r.options.commitDelay > 0) r.cancelTimer("commit");
 }
 
-/** No longer leader: local reads are answered, followers notice by the new term. */
+/** Fails the local reads of a deposed leader. Followers fail their own when they see the new term. */
 function failLeaderReads(r: Replica, lead: Leadership): void {
   const fail = (batch: ReadBatch): void => {
     for (const id of batch.local) r.reply(id, { ok: false, error: "no-leader" });
@@ -43,7 +43,7 @@ function failLeaderReads(r: Replica, lead: Leadership): void {
   fail(lead.waiting);
 }
 
-/** The leader is gone: reads that were to be asked there can be asked again elsewhere. */
+/** Fails the reads that wait for the leader's read index, so that the host retries them. */
 export function failForwardedReads(r: Replica): void {
   const { asked, waiting } = r.forwarded;
   r.forwarded.asked = null;

@@ -79,7 +79,7 @@ export function onSnapshotStored(
   takeOver(r, snapshot.index, incoming.term, incoming.configuration);
 }
 
-/** The state is that of the snapshot, or later: the log starts there. */
+/** The state includes the snapshot, so the log restarts at its index. */
 function takeOver(r: Replica, index: LogIndex, term: number, configuration: Configuration): void {
   r.incoming = null;
   r.installSnapshot(index, term, configuration);

@@ -23,7 +23,7 @@ export const RELAY_MESSAGES = {
   answer: 0x42,
 } as const satisfies Kinds<RelayMessage>;
 
-/** Behind the first byte of the protocol. Those from 8 to 14 are free for it. */
+/** Offsets from the protocol's first record tag. 8 to 14 are free for protocols. */
 const RECORDS = {
   term: 0,
   entries: 1,
@@ -193,7 +193,7 @@ function checkEnd(runs: readonly Run[], index: number): void {
   if (end !== index) throw new CodecError(`a history up to ${end} of a log up to ${index}`);
 }
 
-/** Views say who is a member, not the log. */
+/** Rejects configuration entries: under views, membership is not in the log. */
 function readCommands(r: ByteReader, fromTerm: number, toTerm: number): readonly LogEntry[] {
   const entries = readEntries(r, fromTerm, toTerm);
   if (entries.some(({ kind }) => kind === "configuration"))

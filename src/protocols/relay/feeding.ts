@@ -13,8 +13,8 @@ import { abandonSnapshot, driveSnapshot, startSnapshot } from "./snapshot-sender
 
 /** Sends the peer our log's term history, and asks how much of the log it has. */
 export function meet(r: Relay, peer: NodeId, progress: Progress): void {
-  // If the view is never established, a learner of it may be a member of the next one, and is needed as it
-  // is.
+  // Leave learners alone until the view is established: if it never is, one of them may be a member of the
+  // next view, and its log must be intact.
   if (r.view?.epoch === r.epoch && !r.view.established && r.view.learners.includes(peer)) return;
   progress.round++;
   progress.askedAt = r.now;
@@ -91,14 +91,14 @@ function mayLack({ view, tends }: Relay, peer: NodeId, progress: Progress): bool
   return true;
 }
 
-/** The peer has answered what it has: go on from there, unless nothing is missing. */
+/** Resumes replication from the position that the peer has reported, unless nothing was lost. */
 function resume(r: Relay, peer: NodeId, progress: Progress, m: MessageOf<"have">): void {
   if (progress.state === "meet") progress.stalls = 0;
   if (progress.state === "snapshot") driveSnapshot(r, peer, progress);
   else if (m.isVoid) startSnapshot(r, peer, progress);
   else if (progress.state === "meet" || m.last < progress.sentBefore) {
     progress.state = "replicate";
-    // It may have got more since it said that.
+    // The peer may have acknowledged more since it sent this.
     progress.next = Math.max(m.last, progress.match) + 1;
     progress.inflight.clear();
   }
@@ -202,7 +202,7 @@ export const lacks = (r: Relay, progress: Progress): boolean =>
 /** Probes the peers whose responses are overdue. */
 export function askTheSilent(r: Relay): void {
   for (const [peer, progress] of r.peers) {
-    // What our own disk does not have yet is not held against a peer.
+    // Entries that are not durable here yet do not count as the peer's lag.
     const isBehind = progress.state === "meet" || progress.match < r.out.durableIndex;
     progress.stalls = isBehind ? progress.stalls + 1 : 0;
     if (!lacks(r, progress) || progress.silence++ === 0) continue;

@@ -43,7 +43,7 @@ export class History {
     return this.#runs[at]!.term;
   }
 
-  /** The log ends with an entry of this term now. */
+  /** Notes an appended entry. */
   extend(term: number, last: LogIndex): void {
     if (term === this.lastTerm) this.#runs.pop();
     this.#runs.push({ term, last });
@@ -68,8 +68,8 @@ export class History {
 }
 
 /**
- * Up to here the log of `own` equals that of `theirs`, which goes on to grow in `term`: whatever is of that
- * term is in it.
+ * The index up to which the logs of `own` and `theirs` are equal. `theirs` is still growing in `term`, so it
+ * includes all entries of that term.
  */
 export function agreement(own: readonly Run[], theirs: readonly Run[], term: number): LogIndex {
   for (let at = own.length - 1; at >= 0; at--) {

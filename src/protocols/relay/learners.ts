@@ -14,8 +14,8 @@ export interface Learners {
 }
 
 /**
- * A learner that lacks little begins to count; once it has everything that may be committed without it, it
- * can become a member.
+ * Commits start to wait for a learner once it is nearly caught up. It is reported once it has everything up
+ * to `needed`, which may have been committed without it.
  */
 export function tendLearners(r: Relay, learners: Learners, needed: LogIndex): void {
   for (const learner of r.view!.learners) {

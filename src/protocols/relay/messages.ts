@@ -38,7 +38,7 @@ interface Have {
   readonly isVoid: boolean;
 }
 
-/** The sender cannot place what it was told, or has been told nothing yet: it asks for a `follow`. */
+/** Asks for a `follow`: the sender has seen a gap, or has received none in this term. */
 interface Lost {
   readonly type: "lost";
   readonly term: number;
@@ -49,7 +49,7 @@ interface SnapshotPiece {
   readonly type: "snapshot";
   readonly term: number;
   readonly snapshot: SnapshotId;
-  /** What the log consists of up to the snapshot's index. */
+  /** The term history up to the snapshot's index. */
   readonly runs: readonly Run[];
   readonly chunk: SnapshotChunk | null;
 }
@@ -114,8 +114,7 @@ export type RelayRecord =
       readonly isVoid: boolean;
     }
   /**
-   * A snapshot of `index` is about to replace the state. If the state has that index when the records are
-   * read, it has.
+   * A snapshot of `index` is about to replace the state. On recovery, the state's index shows whether it did.
    */
   | { readonly type: "installing"; readonly index: LogIndex; readonly runs: readonly Run[] }
   /** See questions.ts. */

@@ -12,7 +12,7 @@ import type { SnapshotTransfer } from "./snapshot-sender.ts";
 
 export class Progress {
   state: "meet" | "replicate" | "snapshot" = "meet";
-  /** Known to be equal to our log, and durable there. */
+  /** The highest index known to match our log and to be durable at the peer. */
   match: LogIndex = 0;
   /** The first entry of the next message. */
   next: LogIndex = 1;
@@ -24,7 +24,7 @@ export class Progress {
   round = 0;
   answeredRound = 0;
   askedAt: Millis = 0;
-  /** What had been sent before it: if the peer lacks some of that when it answers, something got lost. */
+  /** The last index sent before that `follow`. If the answer shows less, a message was lost. */
   sentBefore: LogIndex = 0;
   /** The round in which `match` was learnt. */
   matchedIn = 0;

@@ -7,14 +7,11 @@ import type { RelayRecord } from "./messages.ts";
 
 export interface RelayRecovered {
   readonly term: number;
-  /**
-   * The last index that is no longer in the log, and what the log consists of up to there. `isVoid`: there is
-   * no state.
-   */
+  /** The last compacted index, and the term history up to it. `isVoid`: the replica has no state. */
   readonly start: { readonly index: LogIndex; readonly runs: readonly Run[]; readonly isVoid: boolean };
   /** The log after `start`. */
   readonly entries: readonly LogEntry[];
-  /** The start is that of a snapshot which has replaced the state, and no record says so yet. */
+  /** A snapshot has replaced the state, and its `log-start` record is still to be written. */
   readonly isInstalled: boolean;
   /** The host's state includes everything up to here. */
   readonly applied: LogIndex;

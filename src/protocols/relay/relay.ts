@@ -32,7 +32,7 @@ export interface IncomingSnapshot {
    * as it is.
    */
   installing: boolean;
-  /** The last piece waits until it is durable that it is coming. */
+  /** The last piece, held until the `installing` record is durable. */
   announced: { readonly write: WriteId; readonly chunk: SnapshotChunk } | null;
 }
 
@@ -52,7 +52,7 @@ export abstract class Relay<Out extends Outlet<RelayVocabulary> = Outlet<RelayVo
   follows = false;
   /** What the host's state had when this process started. */
   #stateIndex: LogIndex;
-  /** We have reported that all members of this view have what they need. */
+  /** Whether `synchronised` was emitted for this view. */
   reportedSynchronised = false;
   /** The peers to which we replicate. */
   readonly peers = new Map<NodeId, Progress>();
@@ -74,25 +74,25 @@ export abstract class Relay<Out extends Outlet<RelayVocabulary> = Outlet<RelayVo
     if (isInstalled) out.recordLog({ type: "log-start", ...start }, start.index);
   }
 
-  // ---- what the protocol says
+  // ---- defined by the protocol
 
   /** The node that replicates to us, as far as we know. */
   abstract get source(): NodeId | null;
 
-  /** Whether what `from` says about its log is for us, in this term. */
+  /** Whether we accept `from` as the source of our log in this term. */
   abstract hears(from: NodeId): boolean;
 
   /** The learners that this replica catches up; null if another replica does. */
   abstract get tends(): Learners | null;
 
-  /** Receivers of our log should know by now that so much is committed. */
+  /** The commit index that receivers should have confirmed by now. */
   get dueCommit(): LogIndex {
     return this.commitIndex;
   }
 
-  // ---- what can be asked of it
+  // ---- queries
 
-  /** Of the latest view that is known to exist. */
+  /** The epoch of the latest view known to exist. */
   override get epoch(): number {
     return epochOf(this.term);
   }
@@ -102,7 +102,7 @@ export abstract class Relay<Out extends Outlet<RelayVocabulary> = Outlet<RelayVo
     return this.incoming?.installing === true;
   }
 
-  /** The host's state shows the entries up to here. */
+  /** The last index that the host's state includes. */
   get shownIndex(): LogIndex {
     return this.isVoid ? 0 : Math.max(this.appliedIndex, this.#stateIndex);
   }
@@ -118,7 +118,7 @@ export abstract class Relay<Out extends Outlet<RelayVocabulary> = Outlet<RelayVo
     this.out.emit({ type: "set-timer", timer, min: delay, max: delay });
   }
 
-  /** Nothing of an earlier term is heard from now on. */
+  /** Messages of earlier terms are ignored from now on. */
   enterTerm(term: number): void {
     invariant(term > this.term, `the term goes back from ${this.term} to ${term}`);
     this.term = term;
@@ -152,7 +152,7 @@ export abstract class Relay<Out extends Outlet<RelayVocabulary> = Outlet<RelayVo
       this.#restart(0, []);
       return;
     }
-    // What the primary alone had may be committed, and not applied here.
+    // With `ack: primary`, even committed entries may be lost, as long as they are not applied here.
     this.commitIndex = Math.min(this.commitIndex, index);
     log.truncateFrom(index + 1);
     this.history.truncateTo(index);
@@ -176,7 +176,7 @@ export abstract class Relay<Out extends Outlet<RelayVocabulary> = Outlet<RelayVo
     this.pending.covered(index, (id) => this.reply(id, { ok: false, error: "unknown" }));
   }
 
-  /** Log and state are those at `index`, and nothing else. */
+  /** Resets the log and all indexes to `index`. */
   #restart(index: LogIndex, runs: readonly Run[]): void {
     this.history.reset(runs);
     this.log.reset(index, this.history.lastTerm);

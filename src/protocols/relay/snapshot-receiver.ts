@@ -1,8 +1,8 @@
 /**
- * The receiving side of a snapshot: one snapshot at a time, its pieces in order, each stored by the host
- * before the next is asked for. The last piece replaces the state. The log stays until that is done, as it
- * may be needed by others; so what is about to come is written down first. After a crash the state itself
- * then says whether it came.
+ * The receiving side of a snapshot transfer: one snapshot at a time, its pieces in order, each stored by the
+ * host before the next is requested. The last piece replaces the state. Until then the log is kept, since
+ * others may need it, and an `installing` record is written first: after a crash, the state's index shows
+ * whether the snapshot was installed.
  */
 import { sameBytes } from "../../core/bytes.ts";
 import type { NodeId, WriteId } from "../../core/ids.ts";
@@ -34,7 +34,7 @@ export function onSnapshot(r: Relay, from: NodeId, m: MessageOf<"snapshot">): vo
   else install(r, incoming, m.chunk);
 }
 
-/** The transfer that the piece belongs to; null: it has not begun, and does not with this piece. */
+/** The transfer that the piece continues or starts; null if it does neither. */
 function expected(r: Relay, m: MessageOf<"snapshot">): IncomingSnapshot | null {
   if (r.incoming !== null && sameSnapshot(r.incoming.snapshot, m.snapshot)) return r.incoming;
   if (m.chunk === null || m.chunk.cursor.length > 0) return null;
@@ -89,7 +89,7 @@ export function onSnapshotStored(
     return;
   }
   r.incoming = null;
-  // Otherwise the host could not install it: whoever sent it will ask, and start over.
+  // If the host could not install it, the sender will probe and start over.
   if (installed) r.installSnapshot(snapshot.index, incoming.runs);
   r.applyCommitted();
   if (installed && r.follows && r.source !== null) confirm(r, r.source);

@@ -86,7 +86,7 @@ export function onSnapshotResponse(r: Relay, from: NodeId, m: MessageOf<"snapsho
   r.out.emit({ type: "snapshot-load", peer: from, snapshot: m.snapshot, cursor: m.cursor });
 }
 
-/** The peer is there, and has been asked because it was silent: keep its transfer moving. */
+/** Restarts a stalled transfer once the peer has answered a probe. */
 export function driveSnapshot(r: Relay, peer: NodeId, progress: Progress): void {
   const transfer = progress.transfer!;
   if (transfer.phase === "idle") loadAnew(r, peer, progress);

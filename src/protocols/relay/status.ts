@@ -3,7 +3,7 @@ import { invariant } from "../../core/assert.ts";
 import { checkLog } from "../ordered/replica.ts";
 import type { Relay } from "./relay.ts";
 
-/** Invariants of the log and of what is known of it. */
+/** Invariants of the log and its term history. */
 export function checkRelay(r: Relay): void {
   checkLog(r);
   const { log, history } = r;

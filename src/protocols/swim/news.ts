@@ -8,7 +8,7 @@ import type { MemberRecord } from "./messages.ts";
  * of times, the least-sent first.
  */
 export class News {
-  /** By how often they were handed out. */
+  /** Updates, grouped by how often they have been sent. */
   readonly #byAge: Map<NodeId, MemberRecord>[] = [];
   readonly #ages = new Map<NodeId, number>();
 
@@ -30,8 +30,8 @@ export class News {
   }
 
   /**
-   * As many as fit into `bytes`, without the one about `except`. What was handed out `limit` times is
-   * dropped.
+   * Takes as many updates as fit into `bytes`, except the one about `except`. An update is dropped after it
+   * has been sent `limit` times.
    */
   take(
     bytes: number,

@@ -83,7 +83,7 @@ export class Swim {
   #self: MemberRecord;
   #sequence: number;
   #probe: Probe | null = null;
-  /** Where the list that is being fetched goes on. */
+  /** The cursor of the member list that is being fetched. */
   #pullAfter: number | null = null;
   #joined: boolean;
   #seedsAsked = 0;
@@ -403,9 +403,7 @@ export class Swim {
 
   // The list
 
-  /**
-   * While this member has not joined: asks a seed, the next one each time. Then compares lists with somebody.
-   */
+  /** Until this member has joined, asks the seeds in turn; afterwards compares lists with a random member. */
   #sync(): void {
     const { period, syncInterval } = this.#options;
     if (this.#joined) {
@@ -480,10 +478,7 @@ export class Swim {
     this.#event({ kind: "changed", member: news, before: held?.status ?? null });
   }
 
-  /**
-   * Lifeguard: another member's suspicion of the same incarnation makes it more likely, up to a number of
-   * them.
-   */
+  /** Lifeguard: each independent suspicion of the same incarnation shortens the timeout, up to a limit. */
   #confirm(news: MemberRecord, held: MemberRecord): void {
     if (news.status !== "suspect" || held.status !== "suspect" || news.by === null) return;
     if (news.incarnation !== held.incarnation) return;

@@ -21,7 +21,7 @@ export interface NodeDiskOptions {
   readonly openStore: (path: string, done: Done<Store>) => void;
 }
 
-/** `replace` writes beside the file first. Left over by a crash, it is overwritten by the next `replace`. */
+/** The suffix of the file that `replace` writes first. One left by a crash is overwritten next time. */
 const TEMPORARY = ".tmp";
 
 const measureVolume = callbackify(volumeOf);

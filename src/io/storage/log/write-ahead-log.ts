@@ -136,7 +136,7 @@ export class WriteAheadLog {
   readonly #closed: SegmentInfo[];
   #current: OpenSegment;
   #next: NextSegment = { type: "none" };
-  /** Preparing found the disk full: tried again only when a batch needs it. */
+  /** Preparing the next segment failed, so it is retried only when a batch needs it. */
   #prepareRefused = false;
   /** Groups dropped while records of them may be under way. */
   readonly #dropped = new Set<GroupId>();
@@ -144,7 +144,7 @@ export class WriteAheadLog {
   #fresh: readonly GroupId[] = [];
   #freshSegment = 0;
   #sequence: number;
-  /** Behind the last batch there is no end mark yet. */
+  /** The last batch is not followed by an end mark yet. */
   #unmarked: boolean;
   #markTimer: TimerHandle | null = null;
   #lastBatchAt: Millis = -Infinity;
@@ -272,7 +272,7 @@ export class WriteAheadLog {
     }
   }
 
-  /** One timer for many batches. */
+  /** Writes the end mark once batches pause. The timer is re-armed, not reset for each batch. */
   #markWhenQuiet(delay: Millis): void {
     const { clock } = this.#options;
     this.#markTimer = clock.setTimer(delay, () => {

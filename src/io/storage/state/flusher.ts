@@ -83,7 +83,7 @@ export class Flusher {
   #sealed: GroupState[] = [];
   #busy = false;
   #timer: TimerHandle | null = null;
-  /** Groups whose layers the disk has refused, until they are tried again. */
+  /** Groups whose layers did not fit on the disk, until the retry. */
   readonly #refused = new Set<GroupState>();
   #retry: TimerHandle | null = null;
   #retries = 0;

@@ -38,7 +38,7 @@ export interface ImportHost {
   switched(state: GroupState, old: number): void;
   /** The snapshot was not installed, so pending flushes resume. */
   notSwitched(state: GroupState): void;
-  /** A generation that nothing refers to any more, on the store's list of them. */
+  /** Purges an unused generation, which is already on the store's purge list. */
   abandoned(state: GroupState, generation: number): void;
   fail(error: DiskError): void;
 }
@@ -191,7 +191,7 @@ export class SnapshotImport {
     return { id: snapshot.id, index: snapshot.index, meta: header.meta, generation, cursor: EMPTY };
   }
 
-  /** The group applied its way past the snapshot in the meantime: what it has is kept. */
+  /** Discards a snapshot that the group's own log has overtaken. */
   #giveUp(
     snapshot: SnapshotId,
     before: ImportProgress | null,

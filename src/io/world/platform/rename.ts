@@ -5,7 +5,7 @@
 import * as fs from "node:fs";
 import { isHeldByOthers } from "./files.ts";
 
-/** 2.5 s in all. A lack of rights is reported after that. */
+/** 2.5 s in all. Missing permissions have the same error codes, and are reported after that. */
 const RETRY_DELAYS_MS = [10, 20, 40, 80, 160, 320, 640, 1_280];
 
 /** Undefined: the error is final. */

@@ -26,7 +26,7 @@ export class UnneededFiles {
   readonly #readers = new Map<Moment, number>();
   #files: Unneeded[] = [];
   #busy = false;
-  /** A full disk may need room to remove something. */
+  /** The retry after a removal failed because the disk is full. */
   #retry: TimerHandle | null = null;
   #stopped: (() => void) | null = null;
 
