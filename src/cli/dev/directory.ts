@@ -51,7 +51,7 @@ export function prepareDirectory(wanted: Wanted): Marker {
   if (found !== null && wanted.fresh) wipe(directory);
   const marker = found === null || wanted.fresh ? newMarker(wanted) : continued(found, wanted);
   mkdirSync(join(directory, "logs"), { recursive: true, mode: 0o700 });
-  closeToOthers(directory);
+  restrictDirectory(directory);
   writeMarker(directory, marker);
   return marker;
 }
@@ -89,7 +89,7 @@ function continued(found: Marker, wanted: Wanted): Marker {
 /**
  * Restricts the directory to its owner, unless it holds other files. Nodes restrict their own directories.
  */
-function closeToOthers(directory: string): void {
+function restrictDirectory(directory: string): void {
   const names = readdirSync(directory);
   if (names.every((name) => OURS.test(name) || name === MARKER || name === SOCKET))
     chmodSync(directory, 0o700);

@@ -132,7 +132,7 @@ test("load that wanders between two nodes moves the leadership ever more seldom"
   const gaps = world.moves.slice(1).map(({ at }, i) => at - world.moves[i]!.at);
   expect(Math.min(...gaps)).toBeGreaterThanOrEqual(SEAT_RULES.coolDown);
   // Each node doubles its own cool-down: after eight moves they rest for longer than the load stays.
-  expect(Math.min(...gaps.slice(10))).toBeGreaterThanOrEqual(SEAT_RULES.longestCoolDown);
+  expect(Math.min(...gaps.slice(10))).toBeGreaterThanOrEqual(SEAT_RULES.maxCoolDown);
   expect(world.moves.length).toBeLessThan(25);
 });
 

@@ -32,11 +32,11 @@ export interface SeatRules extends ChoiceRules {
   readonly lingering: Millis;
   /**
    * How long a new leader ignores requests as a reason to transfer. Doubles with each transfer, up to
-   * `longestCoolDown`.
+   * `maxCoolDown`.
    */
   readonly coolDown: Millis;
-  readonly longestCoolDown: Millis;
-  /** The cool-down is reset if the last transfer is older than this. More than twice `longestCoolDown`. */
+  readonly maxCoolDown: Millis;
+  /** The cool-down is reset if the last transfer is older than this. More than twice `maxCoolDown`. */
   readonly forgotten: Millis;
   /** The delay before a failed transfer is retried. */
   readonly retryAfter: Millis;
@@ -49,7 +49,7 @@ export const SEAT_RULES: SeatRules = {
   preferredAfter: 2000,
   lingering: 30_000,
   coolDown: 10_000,
-  longestCoolDown: 300_000,
+  maxCoolDown: 300_000,
   forgotten: 900_000,
   retryAfter: 5000,
 };
@@ -139,9 +139,9 @@ export class LeaderSeat {
   }
 
   #coolDown(now: Millis): Millis {
-    const { coolDown, longestCoolDown, forgotten } = this.#rules;
+    const { coolDown, maxCoolDown, forgotten } = this.#rules;
     if (this.#gave === null || now - this.#gave.at > forgotten) return coolDown;
-    return Math.min(longestCoolDown, 2 * this.#gave.coolDown);
+    return Math.min(maxCoolDown, 2 * this.#gave.coolDown);
   }
 }
 

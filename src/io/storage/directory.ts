@@ -9,7 +9,7 @@ import { DiskError } from "../../core/world.ts";
 import { tryLockFolder } from "../world/platform/folder-lock.ts";
 import { diskError } from "./disk/disk-errors.ts";
 import { isOpenElsewhere } from "./leveldb/in-use.ts";
-import { closeToOthers, PRIVATE_FILE, PRIVATE_FOLDER } from "./private.ts";
+import { restrictDirectory, PRIVATE_FILE, PRIVATE_FOLDER } from "./private.ts";
 
 export interface DirectoryLock {
   release(): Promise<void>;
@@ -26,7 +26,7 @@ export async function lockDirectory(path: string): Promise<DirectoryLock> {
     const held = await holdDirectory(path);
     try {
       await writeNote(note);
-      await closeToOthers(path);
+      await restrictDirectory(path);
     } catch (error) {
       await held.release();
       throw error;

@@ -18,17 +18,17 @@ const OF_THE_VOLUME = "lost+found";
  * Restricts a data directory to its owner. If it also holds foreign files, only Kvorum's files are
  * restricted.
  */
-export async function closeToOthers(directory: string): Promise<void> {
+export async function restrictDirectory(directory: string): Promise<void> {
   const names = await readdir(directory);
-  if (names.every((name) => OURS.test(name) || name === OF_THE_VOLUME)) await close(directory);
-  for (const name of names) if (OURS.test(name)) await closeAll(join(directory, name));
+  if (names.every((name) => OURS.test(name) || name === OF_THE_VOLUME)) await restrict(directory);
+  for (const name of names) if (OURS.test(name)) await restrictAll(join(directory, name));
 }
 
 /** Restricts a path recursively. */
-export async function closeAll(path: string): Promise<void> {
+export async function restrictAll(path: string): Promise<void> {
   try {
-    if (!(await close(path))) return;
-    for (const name of await readdir(path)) await closeAll(join(path, name));
+    if (!(await restrict(path))) return;
+    for (const name of await readdir(path)) await restrictAll(join(path, name));
   } catch (error) {
     // LevelDB removes files as it goes.
     if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
@@ -36,14 +36,14 @@ export async function closeAll(path: string): Promise<void> {
 }
 
 /** Restricts a folder and its files, without descending into subfolders. */
-export async function closeFolder(path: string): Promise<void> {
-  await close(path);
+export async function restrictFolder(path: string): Promise<void> {
+  await restrict(path);
   for (const entry of await readdir(path, { withFileTypes: true }))
-    if (!entry.isDirectory()) await closeAll(join(path, entry.name));
+    if (!entry.isDirectory()) await restrictAll(join(path, entry.name));
 }
 
 /** Restricts one path. Returns whether it is a folder. */
-async function close(path: string): Promise<boolean> {
+async function restrict(path: string): Promise<boolean> {
   const found = await stat(path);
   const isFolder = found.isDirectory();
   if (!HAS_FILE_MODES || (found.mode & 0o077) === 0) return isFolder;

@@ -166,14 +166,14 @@ export class TcpTransport
     this.clock.defer(() => {
       for (const call of calls) call.fail("the transport is closed");
     });
-    const impatient = this.clock.setTimer(this.options.closeTimeout, () => {
+    const deadline = this.clock.setTimer(this.options.closeTimeout, () => {
       for (const socket of this.#openSockets) socket.destroy();
     });
     // Wait for the listener, and for every socket that is still open, accepted or dialled.
     let waiting = 1 + this.#openSockets.size;
     const oneLess = (): void => {
       if (--waiting > 0) return;
-      impatient.cancel();
+      deadline.cancel();
       done();
     };
     for (const socket of this.#openSockets) socket.onClose(oneLess);

@@ -15,13 +15,13 @@ import { replicaStatus, roleOf } from "../primary/status.ts";
 import { continueTakeover } from "../primary/takeover.ts";
 import { spreadCommit } from "../relay/feeding.ts";
 import { takeCommon } from "../relay/inputs.ts";
-import { tendLearners } from "../relay/learners.ts";
+import { promoteLearners } from "../relay/learners.ts";
 import { RelayMachine } from "../relay/machine.ts";
 import { checkOptions } from "../relay/options.ts";
 import type { RelayRecovered } from "../relay/recovery.ts";
 import { checkRelay } from "../relay/status.ts";
 import { advanceCommit, announceProgress } from "./commit.ts";
-import { appendDelivered, isSwamped } from "./delivery.ts";
+import { appendDelivered, isDiskBehind } from "./delivery.ts";
 import { markReads, onExecuted, onResult, propose, serveReads } from "./front-end.ts";
 import { Member } from "./member.ts";
 import type { ActiveInput, ActiveMessage } from "./messages.ts";
@@ -122,7 +122,7 @@ function onMessage(r: Member, from: NodeId, m: ActiveMessage): void {
   switch (m.type) {
     case "cast":
       // No replica can resend what the first member drops, so it ignores the message and the sender retries.
-      if (r.primaryState !== null && isSwamped(r)) return;
+      if (r.primaryState !== null && isDiskBehind(r)) return;
       if (m.term === r.term) r.present.multicast?.receive(from, m.message);
       return;
     case "result":
@@ -159,7 +159,7 @@ function settle(r: Member): void {
   if (primaryState !== null) {
     r.alone.look(r.now, r.commitIndex, copiedUpTo(r));
     // Writes never wait for a learner: it gets the rest during the takeover of the view that it joins.
-    if (r.ready) tendLearners(r, primaryState, primaryState.start);
+    if (r.ready) promoteLearners(r, primaryState, primaryState.start);
     spreadCommit(r);
   }
   reportSynchronised(r);

@@ -12,7 +12,7 @@ import { reachedByMajority } from "./majority.ts";
 import type { Note, Request, Seat } from "./messages.ts";
 
 /** One member's offers and proposals, as seen here. */
-class Voice {
+class Proposer {
   /** The member will only propose priorities above this. */
   clock = 0;
   offers = 0;
@@ -33,7 +33,7 @@ export interface AgreedHost {
 
 export class AgreedOrder {
   readonly #seat: Seat;
-  readonly #voices: readonly Voice[];
+  readonly #proposers: readonly Proposer[];
   readonly #host: AgreedHost;
   #clock = 0;
   /** The proposals for our own open offers. */
@@ -43,12 +43,12 @@ export class AgreedOrder {
 
   constructor(seat: Seat, members: number, host: AgreedHost) {
     this.#seat = seat;
-    this.#voices = Array.from({ length: members }, () => new Voice());
+    this.#proposers = Array.from({ length: members }, () => new Proposer());
     this.#host = host;
   }
 
   get heldBack(): number {
-    return this.#voices.reduce((sum, { requests }) => sum + requests.length, 0);
+    return this.#proposers.reduce((sum, { requests }) => sum + requests.length, 0);
   }
 
   /** An offer carries its sender's own proposal. */
@@ -57,23 +57,23 @@ export class AgreedOrder {
   }
 
   hear(from: Seat, note: Note): void {
-    const voice = this.#voices[from - 1]!;
+    const proposer = this.#proposers[from - 1]!;
     const { priority } = note;
-    voice.clock = Math.max(voice.clock, priority);
+    proposer.clock = Math.max(proposer.clock, priority);
     switch (note.type) {
       case "offer":
-        voice.requests.push(note.request);
-        this.#onProposal(voice, priority, from, ++voice.offers);
+        proposer.requests.push(note.request);
+        this.#onProposal(proposer, priority, from, ++proposer.offers);
         if (from === this.#seat) break;
         this.#clock = Math.max(this.#clock + 1, priority);
-        this.#host.say({ type: "proposal", priority: this.#clock, seat: from, offer: voice.offers });
+        this.#host.say({ type: "proposal", priority: this.#clock, seat: from, offer: proposer.offers });
         break;
       case "proposal":
-        this.#onProposal(voice, priority, note.seat, note.offer);
+        this.#onProposal(proposer, priority, note.seat, note.offer);
         break;
       case "agreed":
-        voice.agreed++;
-        voice.priorities.push(priority);
+        proposer.agreed++;
+        proposer.priorities.push(priority);
         if (priority <= this.#clock) break;
         this.#clock = priority;
         this.#host.say({ type: "clock", priority });
@@ -84,13 +84,13 @@ export class AgreedOrder {
     this.#deliverStable();
   }
 
-  #onProposal(voice: Voice, priority: number, seat: Seat, offer: number): void {
-    voice.proposals.push({ priority, seat, offer });
+  #onProposal(proposer: Proposer, priority: number, seat: Seat, offer: number): void {
+    proposer.proposals.push({ priority, seat, offer });
     if (seat !== this.#seat || offer <= this.#decided) return;
     const poll = [...(this.#polls.get(offer) ?? []), priority];
     this.#polls.set(offer, poll);
     // All members propose in the order of our offers, so the offers reach their majorities in that order.
-    if (poll.length * 2 <= this.#voices.length) return;
+    if (poll.length * 2 <= this.#proposers.length) return;
     this.#polls.delete(++this.#decided);
     // Never below the previous priority, which another majority may have raised: a front end's requests must
     // keep their order.
@@ -100,9 +100,9 @@ export class AgreedOrder {
   }
 
   /** The priority up to which all of this member's proposals, past and future, have a known outcome. */
-  #closedUpTo({ proposals, clock }: Voice): number {
+  #closedUpTo({ proposals, clock }: Proposer): number {
     for (let first = proposals[0]; first !== undefined; first = proposals[0]) {
-      if (first.offer > this.#voices[first.seat - 1]!.agreed) return first.priority - 1;
+      if (first.offer > this.#proposers[first.seat - 1]!.agreed) return first.priority - 1;
       proposals.shift();
     }
     return clock;
@@ -110,15 +110,15 @@ export class AgreedOrder {
 
   /** Delivers the stable requests, ordered by priority and then by seat. */
   #deliverStable(): void {
-    const stable = reachedByMajority(this.#voices.map((voice) => this.#closedUpTo(voice)));
+    const stable = reachedByMajority(this.#proposers.map((proposer) => this.#closedUpTo(proposer)));
     for (;;) {
-      const heads = this.#voices.map(({ priorities }) => priorities[0] ?? Infinity);
+      const heads = this.#proposers.map(({ priorities }) => priorities[0] ?? Infinity);
       const lowest = Math.min(...heads);
       if (lowest > stable) return;
       const at = heads.indexOf(lowest);
-      const voice = this.#voices[at]!;
-      voice.priorities.shift();
-      this.#host.deliver(at + 1, voice.requests.shift()!);
+      const proposer = this.#proposers[at]!;
+      proposer.priorities.shift();
+      this.#host.deliver(at + 1, proposer.requests.shift()!);
     }
   }
 }

@@ -32,7 +32,7 @@ function place(r: Member, frontEnd: NodeId, { number, uniform, isBarrier, barrie
 }
 
 /** Whether the local disk is falling behind the total order. */
-export const isSwamped = (r: Member): boolean => r.present.unsynced.bytes > r.options.maxUncommittedBytes;
+export const isDiskBehind = (r: Member): boolean => r.present.unsynced.bytes > r.options.maxUncommittedBytes;
 
 export function appendDelivered(r: Member): void {
   const { present, start } = r;
@@ -40,7 +40,7 @@ export function appendDelivered(r: Member): void {
   if (backlog.length === 0) return;
   // The first member may have replicated some of them to us already.
   const lacking = start === null ? Infinity : start + present.delivered - r.log.lastIndex;
-  if (lacking > backlog.length || r.installing || (r.primaryState === null && isSwamped(r))) {
+  if (lacking > backlog.length || r.installing || (r.primaryState === null && isDiskBehind(r))) {
     // No one waits for this member: it gets the dropped entries from the first member's log, at its own pace.
     while (present.backlogBytes > r.options.maxInflightBytes)
       present.backlogBytes -= entryBytes(backlog.shift()!);

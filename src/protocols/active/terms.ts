@@ -5,7 +5,7 @@
 import type { View } from "../../core/views.ts";
 import type { BroadcastMessage } from "../broadcast/index.ts";
 import { beginTakeover } from "../primary/takeover.ts";
-import { onView, retreat } from "../primary/view.ts";
+import { onView, stepDown } from "../primary/view.ts";
 import { firstTermOf, nextTerm } from "../relay/terms.ts";
 import { deliver } from "./delivery.ts";
 import type { Member } from "./member.ts";
@@ -51,6 +51,6 @@ function askToRejoin(r: Member): void {
 
 export function onRejoin(r: Member): void {
   if (r.primaryState === null && r.takeover === null) return;
-  retreat(r, nextTerm(r.term, r.epoch));
+  stepDown(r, nextTerm(r.term, r.epoch));
   beginTakeover(r);
 }

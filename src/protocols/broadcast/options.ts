@@ -32,7 +32,7 @@ export interface BroadcastOptions {
   /** A repair carries at most so many bytes of payload, but one message at least. */
   readonly maxRepairBytes: number;
   /** Best effort: the timeout for which a message waits for its predecessors. */
-  readonly patience: Millis;
+  readonly gapTimeout: Millis;
   /** A round lasts a random time between the two. There are rounds only while something is open. */
   readonly roundMin: Millis;
   readonly roundMax: Millis;
@@ -44,7 +44,7 @@ export const DEFAULT_BROADCAST_OPTIONS: Omit<BroadcastOptions, "id" | "reliabili
   maxRemembered: 1024,
   maxPayloadBytes: 1 << 20,
   maxRepairBytes: 256 << 10,
-  patience: 500,
+  gapTimeout: 500,
   roundMin: 90,
   roundMax: 110,
 };
@@ -58,9 +58,9 @@ export function checkBroadcastOptions(options: BroadcastOptions): void {
     ),
     `broadcast with ${JSON.stringify(options)}`,
   );
-  const { patience, roundMin, roundMax } = options;
+  const { gapTimeout, roundMin, roundMax } = options;
   invariant(
-    patience >= 0 && roundMin > 0 && roundMin <= roundMax,
-    `rounds of ${roundMin} to ${roundMax} ms, patience of ${patience} ms`,
+    gapTimeout >= 0 && roundMin > 0 && roundMin <= roundMax,
+    `rounds of ${roundMin} to ${roundMax} ms, a gap timeout of ${gapTimeout} ms`,
   );
 }

@@ -10,7 +10,7 @@ import { currentOrderLane } from "./sequencer.ts";
 export function expire(p: Participant): void {
   for (;;) {
     const oldest = oldestKept(p);
-    if (oldest === null || p.now - oldest.kept.at < p.options.patience) return;
+    if (oldest === null || p.now - oldest.kept.at < p.options.gapTimeout) return;
     release(p, oldest);
   }
 }

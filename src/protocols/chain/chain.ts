@@ -7,7 +7,7 @@
 import { invariant, unreachable } from "../../core/assert.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { PlainData } from "../../core/machine.ts";
-import { askTheSilent, dismissPeers, lacks, onLost, spreadCommit } from "../relay/feeding.ts";
+import { probeSilentPeers, dismissPeers, isLagging, onLost, spreadCommit } from "../relay/feeding.ts";
 import { onAppend, onFollow } from "../relay/following.ts";
 import { takeCommon } from "../relay/inputs.ts";
 import { RelayMachine } from "../relay/machine.ts";
@@ -17,13 +17,13 @@ import type { RelayRecovered } from "../relay/recovery.ts";
 import { onSnapshot } from "../relay/snapshot-receiver.ts";
 import { onSnapshotResponse } from "../relay/snapshot-sender.ts";
 import { epochOf } from "../relay/terms.ts";
-import { onHeld, onReceiver, workTheChain } from "./commit.ts";
+import { onHeld, onReceiver, advanceChain } from "./commit.ts";
 import { propose } from "./head.ts";
 import { Link } from "./link.ts";
 import type { ChainInput, ChainMessage } from "./messages.ts";
 import { askAgain, onAnswer, onQuestion, onRead, serveReads } from "./reads.ts";
 import { checkLink, linkStatus, type Role, roleOf } from "./status.ts";
-import { greet, onView, waitsForSource } from "./view.ts";
+import { requestFollow, onView, waitsForSource } from "./view.ts";
 
 /** One replica of a group whose members stand in a chain, in the order of their view (core/views.ts). */
 export class Chain extends RelayMachine<ChainMessage, Link> {
@@ -44,8 +44,8 @@ export class Chain extends RelayMachine<ChainMessage, Link> {
 
   /** The head knows only the next member's progress; for the others it uses the commit index. */
   peersLag(): ReadonlyMap<NodeId, number> {
-    const { headship, view, log, commitIndex } = this.replica;
-    if (headship === null) return new Map();
+    const { headState, view, log, commitIndex } = this.replica;
+    if (headState === null) return new Map();
     return new Map(view!.members.slice(1).map((peer) => [peer, log.lastIndex - commitIndex]));
   }
 
@@ -130,7 +130,7 @@ function onMessage(r: Link, from: NodeId, m: ChainMessage): void {
 /** Enters a later term: the head has restarted, or the host is about to announce a later view. */
 function enterLaterTerm(r: Link, term: number): void {
   const isLaterView = epochOf(term) > r.epoch;
-  invariant(isLaterView || r.headship === null, `two heads in view ${r.epoch}`);
+  invariant(isLaterView || r.headState === null, `two heads in view ${r.epoch}`);
   dismissPeers(r);
   r.enterTerm(term);
   if (isLaterView) r.leader = null;
@@ -139,16 +139,16 @@ function enterLaterTerm(r: Link, term: number): void {
 /** Handles the retry timer: a response is overdue. */
 function retry(r: Link): void {
   r.reportedSynchronised = false;
-  greet(r);
+  requestFollow(r);
   if (!r.isLinked) return;
-  askTheSilent(r);
+  probeSilentPeers(r);
   askAgain(r);
-  if (r.headship !== null) repeatReports(r, r.tended);
+  if (r.headState !== null) repeatReports(r, r.trackedLearners);
 }
 
 /** Runs at the end of each step: does the work that it enabled, and arms the retry timer if needed. */
 function settle(r: Link): void {
-  if (r.isLinked) workTheChain(r);
+  if (r.isLinked) advanceChain(r);
   serveReads(r);
   r.announceLeader();
   if (waitsForAnswer(r)) r.setTimer("retry", r.options.retryInterval);
@@ -157,7 +157,7 @@ function settle(r: Link): void {
 function waitsForAnswer(r: Link): boolean {
   if (waitsForSource(r) || r.questions.areOpen) return true;
   if (!r.isLinked) return false;
-  if ((r.isTail && !r.view!.established) || r.tended.reported.size > 0) return true;
-  for (const progress of r.peers.values()) if (lacks(r, progress)) return true;
+  if ((r.isTail && !r.view!.established) || r.trackedLearners.reported.size > 0) return true;
+  for (const progress of r.peers.values()) if (isLagging(r, progress)) return true;
   return false;
 }

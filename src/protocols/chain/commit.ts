@@ -5,19 +5,19 @@
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/machine.ts";
-import { feedAll, meetAll, onHave, spreadCommitSoon } from "../relay/feeding.ts";
-import { tendLearners } from "../relay/learners.ts";
+import { feedAll, setReceivers, onHave, spreadCommitSoon } from "../relay/feeding.ts";
+import { promoteLearners } from "../relay/learners.ts";
 import { epochOf } from "../relay/terms.ts";
 import type { Link } from "./link.ts";
 import type { MessageOf } from "./messages.ts";
 
 /** Runs at the end of each step of the head, and of members whose log is a prefix of the head's. */
-export function workTheChain(r: Link): void {
+export function advanceChain(r: Link): void {
   r.joinedAt ??= r.log.lastIndex;
   // A recruit forwards nothing until it has an entry of this term: its log may lack anything, and the
   // successor would truncate its own to match.
-  if (!r.hasMet && r.view!.recruits?.includes(r.id) === true && r.log.lastTerm !== r.term) return;
-  if (!r.hasMet) meetReceivers(r);
+  if (!r.isForwarding && r.view!.recruits?.includes(r.id) === true && r.log.lastTerm !== r.term) return;
+  if (!r.isForwarding) startForwarding(r);
   feedAll(r);
   passHeld(r);
   r.commitTo(r.isTail ? committedByAll(r) : Math.min(r.committedBehind, r.log.lastIndex));
@@ -25,15 +25,15 @@ export function workTheChain(r: Link): void {
   reportCommit(r);
   if (r.isTail) reportSynchronised(r);
   if (r.ready) {
-    tendLearners(r, r.tended, Math.max(r.passed, r.commitIndex));
+    promoteLearners(r, r.trackedLearners, Math.max(r.passed, r.commitIndex));
     spreadCommitSoon(r);
   }
 }
 
-function meetReceivers(r: Link): void {
-  r.hasMet = true;
-  const learners = r.headship === null ? [] : r.view!.learners;
-  meetAll(r, r.next === null ? learners : [r.next, ...learners]);
+function startForwarding(r: Link): void {
+  r.isForwarding = true;
+  const learners = r.headState === null ? [] : r.view!.learners;
+  setReceivers(r, r.next === null ? learners : [r.next, ...learners]);
 }
 
 function passHeld(r: Link): void {
@@ -45,7 +45,7 @@ function passHeld(r: Link): void {
 }
 
 export function onHeld(r: Link, from: NodeId, m: MessageOf<"held">): void {
-  if (r.hears(from) && r.follows) r.heldBefore = Math.max(r.heldBefore, m.upTo);
+  if (r.acceptsSource(from) && r.follows) r.heldBefore = Math.max(r.heldBefore, m.upTo);
 }
 
 /** The tail's commit index. Nothing is committed before the view is established. */

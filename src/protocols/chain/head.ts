@@ -12,11 +12,11 @@ export function beginTerm(r: Link): void {
   invariant(!r.isVoid, "who has no state cannot be the head");
   r.enterTerm(nextTerm(r.term, r.view!.epoch));
   r.leader = r.id;
-  r.headship = { start: r.log.lastIndex + 1 };
+  r.headState = { start: r.log.lastIndex + 1 };
   r.append([{ kind: "noop", term: r.term }]);
 }
 
 export function propose(r: Link, id: RequestId, command: Uint8Array): void {
-  if (r.headship === null) r.reply(id, { ok: false, error: "not-leader", leader: r.leader });
+  if (r.headState === null) r.reply(id, { ok: false, error: "not-leader", leader: r.leader });
   else r.appendProposal(id, command);
 }

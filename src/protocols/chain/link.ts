@@ -14,13 +14,13 @@ import { epochOf } from "../relay/terms.ts";
 import type { ChainVocabulary } from "./messages.ts";
 
 /** State that only the head keeps. */
-interface Headship {
+interface HeadState {
   /** The index of this term's first entry. Committing it commits all earlier ones. */
   readonly start: LogIndex;
 }
 
 export class Link extends Relay<Outbox<ChainVocabulary>> {
-  headship: Headship | null = null;
+  headState: HeadState | null = null;
   /** All members before us have the log durably up to here. */
   heldBefore: LogIndex = 0;
   /** The durable index last sent to the successor. `repeats`: it must be sent again. */
@@ -37,9 +37,9 @@ export class Link extends Relay<Outbox<ChainVocabulary>> {
   /** A `follow` that arrived before its view did. It is handled once we know our position. */
   early: { readonly from: NodeId; readonly message: MessageOf<"follow"> } | null = null;
   /** Whether our receivers in this term have been sent `follow`. */
-  hasMet = false;
+  isForwarding = false;
   /** The learners that the head catches up. */
-  tended: Learners = { counted: new Set(), reported: new Set() };
+  trackedLearners: Learners = { counted: new Set(), reported: new Set() };
 
   constructor(options: RelayOptions, recovered: RelayRecovered) {
     super(options, recovered, new Outbox());
@@ -73,24 +73,25 @@ export class Link extends Relay<Outbox<ChainVocabulary>> {
     return members[members.indexOf(this.id) - 1] ?? null;
   }
 
-  hears(from: NodeId): boolean {
+  acceptsSource(from: NodeId): boolean {
     return from === this.source;
   }
 
   /** Whether our log is a prefix of the head's. */
   get isLinked(): boolean {
-    return this.isInView && (this.headship !== null || this.follows);
+    return this.isInView && (this.headState !== null || this.follows);
   }
 
-  get tends(): Learners | null {
-    return this.headship === null ? null : this.tended;
+  get ownLearners(): Learners | null {
+    return this.headState === null ? null : this.trackedLearners;
   }
 
   /** The index up to which we, our predecessors and the counted learners are durable. */
   get held(): LogIndex {
     let index = this.out.durableIndex;
-    if (this.headship === null) return Math.min(this.heldBefore, index);
-    for (const learner of this.tended.counted) index = Math.min(index, this.peers.get(learner)?.match ?? 0);
+    if (this.headState === null) return Math.min(this.heldBefore, index);
+    for (const learner of this.trackedLearners.counted)
+      index = Math.min(index, this.peers.get(learner)?.match ?? 0);
     return index;
   }
 
@@ -101,27 +102,27 @@ export class Link extends Relay<Outbox<ChainVocabulary>> {
 
   /** Whether this is the head, and it has committed everything acknowledged before its term. */
   get ready(): boolean {
-    return this.headship !== null && this.commitIndex >= this.headship.start;
+    return this.headState !== null && this.commitIndex >= this.headState.start;
   }
 
   /**
    * Never truncates applied entries, which every member has even where the term histories no longer show it,
    * unless a promotion may have lost them (V9).
    */
-  override giveUpAfter(index: LogIndex): void {
+  override discardAfter(index: LogIndex): void {
     const mayBeLost = epochOf(this.log.lastTerm) < (this.view!.promotedIn ?? 0);
     const common = mayBeLost ? index : Math.max(index, this.shownIndex);
-    if (common < this.log.lastIndex) super.giveUpAfter(common);
+    if (common < this.log.lastIndex) super.discardAfter(common);
   }
 
   override enterTerm(term: number): void {
     super.enterTerm(term);
-    this.headship = null;
+    this.headState = null;
     this.heldBefore = 0;
     this.passed = 0;
     this.reportedCommit = 0;
     this.joinedAt = null;
-    this.hasMet = false;
+    this.isForwarding = false;
     this.reportedSynchronised = false;
   }
 }

@@ -8,7 +8,7 @@ import type { Link } from "./link.ts";
 export type Role = "leader" | "middle" | "tail" | "learner" | "outsider";
 
 export function roleOf(r: Link): Role {
-  if (r.headship !== null) return "leader";
+  if (r.headState !== null) return "leader";
   if (r.isTail) return "tail";
   if (r.isMember) return "middle";
   return r.isInView && r.view!.learners.includes(r.id) ? "learner" : "outsider";
@@ -41,8 +41,8 @@ export function checkLink(r: Link): void {
     !r.isVoid || r.view?.promotedIn !== undefined,
     "C1: a member of a chain has applied what the group does not have",
   );
-  invariant((r.headship !== null) === (r.leader === r.id), "C2: a head knows itself, and only a head does");
-  if (r.headship === null) return;
+  invariant((r.headState !== null) === (r.leader === r.id), "C2: a head knows itself, and only a head does");
+  if (r.headState === null) return;
   invariant(r.isInView && r.view!.members[0] === r.id, "C3: only the first member is the head");
   invariant(r.log.lastTerm === r.term, "C4: the head's last entry is its own");
 }

@@ -1,6 +1,6 @@
 /** Entering a view, and finding one's place in the chain. */
 import type { View } from "../../core/views.ts";
-import { dismissPeers, meet } from "../relay/feeding.ts";
+import { dismissPeers, sendFollow } from "../relay/feeding.ts";
 import { onFollow } from "../relay/following.ts";
 import { firstTermOf } from "../relay/terms.ts";
 import { beginTerm } from "./head.ts";
@@ -11,11 +11,12 @@ export function onView(r: Link, view: View): void {
   if (view.epoch === r.view?.epoch) {
     if (!view.established || r.view.established) return;
     r.view = view;
-    if (r.headship !== null) for (const learner of view.learners) meet(r, learner, r.peers.get(learner)!);
+    if (r.headState !== null)
+      for (const learner of view.learners) sendFollow(r, learner, r.peers.get(learner)!);
     return;
   }
   r.view = view;
-  r.tended = { counted: new Set(), reported: new Set() };
+  r.trackedLearners = { counted: new Set(), reported: new Set() };
   if (view.members[0] === r.id) {
     beginTerm(r);
     return;
@@ -27,8 +28,8 @@ export function onView(r: Link, view: View): void {
   r.leader = view.members[0]!;
   const { early } = r;
   r.early = null;
-  if (early?.message.term === r.term && r.hears(early.from)) onFollow(r, early.from, early.message);
-  else greet(r);
+  if (early?.message.term === r.term && r.acceptsSource(early.from)) onFollow(r, early.from, early.message);
+  else requestFollow(r);
 }
 
 /** Whether we know our position but have not yet received our predecessor's `follow`. */
@@ -37,6 +38,6 @@ export function waitsForSource(r: Link): boolean {
   return r.isMember || r.view!.established;
 }
 
-export function greet(r: Link): void {
+export function requestFollow(r: Link): void {
   if (waitsForSource(r)) r.out.sendAfterState(r.source!, { type: "lost", term: r.term });
 }

@@ -11,9 +11,9 @@ const SMALL: Partial<GossipOptions> = {
   maxMessageBytes: 60,
   maxFamilies: 2,
   maxRumorBytes: 150,
-  patience: 400,
+  exchangeTimeout: 400,
   maxPendingBytes: 8000,
-  handoverPatience: 200,
+  handoverTimeout: 200,
 };
 
 function cluster(

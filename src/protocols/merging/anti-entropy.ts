@@ -27,7 +27,7 @@ import type { AntiEntropyMessage } from "./messages.ts";
 import type { AntiEntropyOptions } from "./options.ts";
 import type { Host } from "./replica.ts";
 
-type AntiEntropyTimer = "exchange" | "patience";
+type AntiEntropyTimer = "exchange" | "exchange-timeout";
 
 /** The maximum leaves per message. The shard does nothing else while they are looked up and joined. */
 const MAX_LEAVES = 128;
@@ -128,7 +128,7 @@ export class AntiEntropy {
   }
 
   onTimer(timer: AntiEntropyTimer): void {
-    if (timer === "patience") {
+    if (timer === "exchange-timeout") {
       if (this.#session !== null) this.#giveUp();
       return;
     }
@@ -420,12 +420,12 @@ export class AntiEntropy {
   #end(): void {
     this.#session = null;
     this.#endedAt = this.#host.now;
-    this.#host.cancelTimer("patience");
+    this.#host.cancelTimer("exchange-timeout");
     this.#arm();
   }
 
   #wait(): void {
-    this.#host.setTimer("patience", this.#options.patience, this.#options.patience);
+    this.#host.setTimer("exchange-timeout", this.#options.exchangeTimeout, this.#options.exchangeTimeout);
   }
 
   #arm(): void {

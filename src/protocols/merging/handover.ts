@@ -96,7 +96,7 @@ export class Handover {
       }
       this.#host.send(giving.to, giving.page);
     }
-    this.#arm(this.#options.handoverPatience);
+    this.#arm(this.#options.handoverTimeout);
   }
 
   onMessage(from: NodeId, message: HandoverMessage): void {
@@ -199,7 +199,7 @@ export class Handover {
         last: answer.next === null ? giving.last : null,
       };
       this.#host.send(giving.to, giving.page);
-      this.#arm(this.#options.handoverPatience);
+      this.#arm(this.#options.handoverTimeout);
     });
   }
 

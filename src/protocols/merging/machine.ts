@@ -26,7 +26,7 @@ import { MergingReplica } from "./replica.ts";
 export type InputOf<Type extends string> = Extract<MergingInput<never, never>, { readonly type: Type }>;
 
 const isSharedTimer = (timer: string): timer is SharedTimer =>
-  timer === "exchange" || timer === "patience" || timer === "handover";
+  timer === "exchange" || timer === "exchange-timeout" || timer === "handover";
 
 /** `M` and `T` are the protocol's own messages and timers. */
 export abstract class ReplicaMachine<

@@ -79,9 +79,9 @@ export type HandoverMessage =
 export type SharedMessage = AntiEntropyMessage | HandoverMessage;
 
 /**
- * `exchange` starts anti-entropy, `patience` times out an exchange, `handover` starts or retries a handover.
+ * `exchange` starts anti-entropy, and `handover` starts or retries a handover.
  */
-export type SharedTimer = "exchange" | "patience" | "handover";
+export type SharedTimer = "exchange" | "exchange-timeout" | "handover";
 
 /**
  * Draws a session id that is unique with high probability, so that an answer to an earlier incarnation's

@@ -19,7 +19,7 @@ export interface AntiEntropyOptions {
   readonly calm: Millis;
   readonly postponed: Millis;
   /** The timeout of an exchange in which nothing is heard. */
-  readonly patience: Millis;
+  readonly exchangeTimeout: Millis;
   /** Families of hashes in one message. */
   readonly maxFamilies: number;
   /** The approximate size limit of the items in one message. */
@@ -32,7 +32,7 @@ export const DEFAULT_ANTI_ENTROPY: AntiEntropyOptions = {
   maxInterval: 5000,
   calm: 200,
   postponed: 10_000,
-  patience: 5000,
+  exchangeTimeout: 5000,
   maxFamilies: 64,
   maxMessageBytes: 1 << 20,
 };
@@ -41,14 +41,14 @@ export interface HandoverOptions {
   /** How soon after a change a replica that is no holder hands over; also how often it tries. */
   readonly handoverInterval: Millis;
   /** A page that was not acknowledged is sent again after so long. */
-  readonly handoverPatience: Millis;
+  readonly handoverTimeout: Millis;
   /** A holder that cannot be reached for so long is left to anti-entropy, if another one has everything. */
   readonly hintTtl: Millis;
 }
 
 export const DEFAULT_HANDOVER: HandoverOptions = {
   handoverInterval: 250,
-  handoverPatience: 1000,
+  handoverTimeout: 1000,
   hintTtl: 3 * 3600 * 1000,
 };
 
@@ -68,11 +68,11 @@ export function checkMergingOptions(options: MergingOptions): void {
   const { interval, maxInterval, maxFamilies, maxMessageBytes } = options;
   const times = [
     interval,
-    options.patience,
+    options.exchangeTimeout,
     options.calm,
     options.postponed,
     options.handoverInterval,
-    options.handoverPatience,
+    options.handoverTimeout,
     options.hintTtl,
   ];
   invariant(

@@ -38,7 +38,7 @@ export class PaxosFuzz {
       options: {
         grace: this.#pick([10, 40]),
         pageKeys: this.#pick([1, 3]),
-        mostMarks: this.#pick([1, 16, 16]),
+        maxMarks: this.#pick([1, 16, 16]),
       },
       interpreter: wordLists(([list]) => deleted.add(list)),
       now: () => this.#now,
@@ -70,7 +70,7 @@ export class PaxosFuzz {
     invariant(this.#acceptors.next === null, "I6: a move does not end");
     const before = this.totals.acknowledged;
     // With too few marks, contention alone leaves outcomes unknown.
-    const rivals = Math.min(3, this.#around.options.mostMarks);
+    const rivals = Math.min(3, this.#around.options.maxMarks);
     for (const key of keys) for (let i = 0; i < rivals; i++) this.#ask(key, "del", 1000);
     this.#pass(CALM_MS);
     invariant(

@@ -67,7 +67,7 @@ const MAX_JOBS_PER_ROUND = 1024;
 const MAX_YIELDS = 2;
 /** In phase timeouts. */
 const MAX_YIELD_TIMEOUTS = 4;
-export const CHORE_TIMEOUT_MS = 10_000;
+export const BACKGROUND_TIMEOUT_MS = 10_000;
 /** How many abandoned proposals are remembered individually. */
 const MAX_UNDECIDED = 1024;
 const NOTHING = new Uint8Array(0);
@@ -102,7 +102,7 @@ export class Proposer<Command, Result> implements Refresher {
   }
 
   refresh(key: string, done: Refresh["done"]): void {
-    this.#laneOf(key).refreshes.add({ deadline: this.#site.now + CHORE_TIMEOUT_MS, done });
+    this.#laneOf(key).refreshes.add({ deadline: this.#site.now + BACKGROUND_TIMEOUT_MS, done });
   }
 
   /** The local acceptor has accepted a value, so the rival that we yielded to has had its turn. */
@@ -257,7 +257,7 @@ export class Proposer<Command, Result> implements Refresher {
     });
     if (jobs.length === 0) return { ...before, content };
     const marks = [...before.marks.filter(({ node }) => node !== ballot.node), ballot];
-    const dropped = marks.length > options.mostMarks ? marks.shift()! : NO_BALLOT;
+    const dropped = marks.length > options.maxMarks ? marks.shift()! : NO_BALLOT;
     return { content, marks, horizon: Math.max(before.horizon, dropped.round) };
   }
 

@@ -18,10 +18,10 @@ export interface PaxosOptions {
   /** Keys that a sweep or a walk deals with at a time. */
   readonly pageKeys: number;
   /** The maximum number of marks in a value. */
-  readonly mostMarks: number;
+  readonly maxMarks: number;
 }
 
-export const DEFAULT_PAXOS_OPTIONS = { grace: 5000, pageKeys: 512, mostMarks: 16 } as const;
+export const DEFAULT_PAXOS_OPTIONS = { grace: 5000, pageKeys: 512, maxMarks: 16 } as const;
 
 /** Counters since the machine was created. */
 export interface PaxosCounts {

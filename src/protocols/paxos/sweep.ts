@@ -6,7 +6,7 @@ import { MAX_GATHERED_BYTES } from "../../core/sizes.ts";
 import { isSame, successor } from "./ballot.ts";
 import { type Due, type Heap, heapOf, type Slot } from "./messages.ts";
 import type { Polls } from "./polls.ts";
-import { CHORE_TIMEOUT_MS, type Refresher } from "./proposer.ts";
+import { BACKGROUND_TIMEOUT_MS, type Refresher } from "./proposer.ts";
 import type { Site } from "./site.ts";
 import { together } from "./together.ts";
 
@@ -99,7 +99,7 @@ export class Sweep {
     const site = this.#site;
     const refresh = (): void => this.#proposer.refresh(key, (decided) => done(decided !== null));
     if (this.#heap === "expiring" || !isSame(promised, successor(accepted))) return refresh();
-    this.#polls.open({ type: "inspect", key }, "all", site.now + CHORE_TIMEOUT_MS, (answers) => {
+    this.#polls.open({ type: "inspect", key }, "all", site.now + BACKGROUND_TIMEOUT_MS, (answers) => {
       if (answers === null) done(false);
       else if (answers.every((answer) => isSame(answer.accepted, accepted))) {
         this.#polls.tell({ type: "forget", key, ballot: accepted });

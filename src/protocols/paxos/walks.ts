@@ -7,7 +7,7 @@ import { newcomers } from "../../core/per-key.ts";
 import { compare, isSame, NO_BALLOT } from "./ballot.ts";
 import type { Listed, Listing, Page } from "./messages.ts";
 import type { Need, Polls } from "./polls.ts";
-import { CHORE_TIMEOUT_MS, type Refresher } from "./proposer.ts";
+import { BACKGROUND_TIMEOUT_MS, type Refresher } from "./proposer.ts";
 import type { Site } from "./site.ts";
 import { together } from "./together.ts";
 
@@ -108,7 +108,7 @@ export class Walks {
     this.#isWalking = true;
     this.#isBehind = false;
     // The answers to this bring the floor of the old acceptors, and the first page takes it to the new ones.
-    this.page("", 1, "quorum", this.#site.now + CHORE_TIMEOUT_MS, (page) => {
+    this.page("", 1, "quorum", this.#site.now + BACKGROUND_TIMEOUT_MS, (page) => {
       if (page === null) return this.#ended(false);
       this.#walk("move", epoch, "", 1, (ok) => {
         if (ok) this.#movedIn = epoch;
@@ -128,7 +128,7 @@ export class Walks {
     const { journal, options, now } = this.#site;
     if (journal.acceptors.epoch !== epoch || tries > MAX_TRIES) return done(false);
     const need = purpose === "level" ? "all" : "quorum-with-self";
-    this.page(from, options.pageKeys, need, now + CHORE_TIMEOUT_MS, (page) => {
+    this.page(from, options.pageKeys, need, now + BACKGROUND_TIMEOUT_MS, (page) => {
       if (page === null) return this.#walk(purpose, epoch, from, tries + 1, done);
       together(
         page.keys.filter(({ expires }) => purpose === "move" || expires === null),
@@ -149,7 +149,7 @@ export class Walks {
   #refresh(key: string, need: Need, done: (ok: boolean) => void): void {
     this.#proposer.refresh(key, (decided) => {
       if (decided === null || need !== "all") return done(decided !== null);
-      this.#polls.open({ type: "inspect", key }, "all", this.#site.now + CHORE_TIMEOUT_MS, (answers) =>
+      this.#polls.open({ type: "inspect", key }, "all", this.#site.now + BACKGROUND_TIMEOUT_MS, (answers) =>
         done(answers?.every(({ accepted }) => compare(accepted, decided) >= 0) ?? false),
       );
     });

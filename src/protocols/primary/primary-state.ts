@@ -3,15 +3,15 @@ import { invariant } from "../../core/assert.ts";
 import type { NodeId, RequestId } from "../../core/ids.ts";
 import type { Ack, LogIndex } from "../../core/machine.ts";
 import { majorityIn } from "../../core/views.ts";
-import { feedAll, meetAll } from "../relay/feeding.ts";
+import { feedAll, setReceivers } from "../relay/feeding.ts";
 import type { Learners } from "../relay/learners.ts";
-import { Asked, type Durable } from "./asked.ts";
+import { RequiredAcks, type Durable } from "./required-acks.ts";
 import type { Replica } from "./replica.ts";
 
 export class PrimaryState implements Learners {
   /** The index of this term's first entry. Nothing is committed until that entry is. */
   readonly start: LogIndex;
-  readonly asked: Asked;
+  readonly asked: RequiredAcks;
   /**
    * The last index at the takeover. Any entry up to it may have been acknowledged, even if not committed
    * here.
@@ -20,7 +20,7 @@ export class PrimaryState implements Learners {
   readonly counted = new Set<NodeId>();
   readonly reported = new Set<NodeId>();
 
-  constructor(start: LogIndex, asked: Asked, inherited: LogIndex) {
+  constructor(start: LogIndex, asked: RequiredAcks, inherited: LogIndex) {
     this.start = start;
     this.asked = asked;
     this.inherited = inherited;
@@ -34,7 +34,7 @@ export function becomePrimary(r: Replica): void {
   // A continuing primary keeps the acknowledgement levels of its entries.
   const primaryState = new PrimaryState(
     r.log.lastIndex + 1,
-    r.primaryState?.asked ?? new Asked(),
+    r.primaryState?.asked ?? new RequiredAcks(),
     r.primaryState?.inherited ?? r.log.lastIndex,
   );
   r.primaryState = primaryState;
@@ -47,9 +47,9 @@ export function becomePrimary(r: Replica): void {
 }
 
 /** Sends our term history to all peers again. Snapshot transfers in progress continue. */
-export function meetEverybody(r: Replica): void {
+export function replicateToAll(r: Replica): void {
   const { members, learners } = r.view!;
-  meetAll(
+  setReceivers(
     r,
     [...members, ...learners].filter((peer) => peer !== r.id),
   );

@@ -14,11 +14,18 @@ import type { Ack, PlainData } from "../../core/machine.ts";
 import type { TimeAlone } from "../../core/ordered.ts";
 import type { View } from "../../core/views.ts";
 import { Outbox } from "../ordered/outbox.ts";
-import { askTheSilent, lacks, onHave, onLost, spreadCommit, spreadCommitSoon } from "../relay/feeding.ts";
+import {
+  probeSilentPeers,
+  isLagging,
+  onHave,
+  onLost,
+  spreadCommit,
+  spreadCommitSoon,
+} from "../relay/feeding.ts";
 import { onAppend, onFollow } from "../relay/following.ts";
 import { takeCommon } from "../relay/inputs.ts";
 import { RelayMachine } from "../relay/machine.ts";
-import { repeatReports, tendLearners } from "../relay/learners.ts";
+import { repeatReports, promoteLearners } from "../relay/learners.ts";
 import { checkOptions } from "../relay/options.ts";
 import type { RelayRecovered } from "../relay/recovery.ts";
 import { onSnapshot } from "../relay/snapshot-receiver.ts";
@@ -31,7 +38,7 @@ import { advanceCommit, copiedUpTo, isSynchronised, propose } from "./primary-st
 import { Replica } from "./replica.ts";
 import { checkReplica, replicaStatus, type Role, roleOf } from "./status.ts";
 import { askOthers, continueTakeover, onAsk, onFetch, onTell } from "./takeover.ts";
-import { greet, onView, retreat, waitsForPrimary } from "./view.ts";
+import { requestFollow, onView, stepDown, waitsForPrimary } from "./view.ts";
 
 /**
  * One replica of a group under views (core/views.ts). Writes acknowledged by a majority or by all survive as
@@ -112,7 +119,7 @@ export function onMessage(r: Replica, from: NodeId, m: PrimaryMessage): void {
     if (m.type !== "stale") r.out.sendAfterState(from, { type: "stale", term: r.term });
     return;
   }
-  if (epochOf(m.term) > r.epoch) retreat(r, m.term);
+  if (epochOf(m.term) > r.epoch) stepDown(r, m.term);
   switch (m.type) {
     case "stale":
       return;
@@ -152,7 +159,7 @@ function onPrimaryMessage(
   if (m.term < r.term) return;
   if (m.term > r.term) {
     invariant(r.primaryState === null, `two primaries in view ${r.epoch}: ${r.id} and ${from}`);
-    retreat(r, m.term);
+    stepDown(r, m.term);
     r.leader = from;
   }
   switch (m.type) {
@@ -183,9 +190,9 @@ export function retry(r: Replica): void {
     askOthers(r, r.takeover);
   }
   r.reportedSynchronised = false;
-  greet(r);
+  requestFollow(r);
   if (r.leader !== null) r.questions.repeat(r, r.leader);
-  askTheSilent(r);
+  probeSilentPeers(r);
   if (r.primaryState !== null) repeatReports(r, r.primaryState);
 }
 
@@ -196,7 +203,7 @@ function settle(r: Replica): void {
   if (primaryState !== null) {
     advanceCommit(r, primaryState);
     r.alone.look(r.now, r.commitIndex, copiedUpTo(r));
-    if (r.ready) tendLearners(r, primaryState, r.commitIndex);
+    if (r.ready) promoteLearners(r, primaryState, r.commitIndex);
     spreadCommitSoon(r);
   }
   reportSynchronised(r);
@@ -216,6 +223,6 @@ const isNew = (view: View | null): boolean => view !== null && !view.established
 export function waitsForAnswer(r: Replica): boolean {
   if (r.takeover !== null || waitsForPrimary(r) || r.questions.areOpen) return true;
   if (r.primaryState !== null && (isNew(r.view) || r.primaryState.reported.size > 0)) return true;
-  for (const progress of r.peers.values()) if (lacks(r, progress)) return true;
+  for (const progress of r.peers.values()) if (isLagging(r, progress)) return true;
   return false;
 }

@@ -9,7 +9,7 @@ import type { Learners } from "../relay/learners.ts";
 import { STALLED_MEMBER_RETRIES } from "../relay/options.ts";
 import type { RelayRecovered } from "../relay/recovery.ts";
 import { Relay } from "../relay/relay.ts";
-import { Alone } from "./alone.ts";
+import { ReplicationDelay } from "./replication-delay.ts";
 import type { PrimaryVocabulary } from "./messages.ts";
 import type { PrimaryOptions } from "./options.ts";
 import type { PrimaryState } from "./primary-state.ts";
@@ -25,7 +25,7 @@ export class Replica<Out extends Outlet<PrimaryVocabulary> = Outlet<PrimaryVocab
   primaryState: PrimaryState | null = null;
   /** The default acknowledgement level of proposals. */
   ack: Ack;
-  readonly alone = new Alone();
+  readonly alone = new ReplicationDelay();
 
   constructor(options: PrimaryOptions, recovered: RelayRecovered, out: Out) {
     super(options, recovered, out);
@@ -37,7 +37,7 @@ export class Replica<Out extends Outlet<PrimaryVocabulary> = Outlet<PrimaryVocab
     return this.primaryState !== null && this.commitIndex >= this.primaryState.start;
   }
 
-  get tends(): Learners | null {
+  get ownLearners(): Learners | null {
     return this.primaryState;
   }
 
@@ -53,7 +53,7 @@ export class Replica<Out extends Outlet<PrimaryVocabulary> = Outlet<PrimaryVocab
     return takeover.source === null ? !takeover.answers.has(node) : takeover.source === node && !this.follows;
   }
 
-  hears(from: NodeId): boolean {
+  acceptsSource(from: NodeId): boolean {
     // The member that we fetched from may not know yet that we are the primary.
     if (this.primaryState !== null) return false;
     if (this.takeover !== null) return this.takeover.source === from;

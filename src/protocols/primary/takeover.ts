@@ -9,10 +9,10 @@
  * established, so a view that never is has no effect.
  */
 import type { NodeId } from "../../core/ids.ts";
-import { dismissPeers, feed, meet } from "../relay/feeding.ts";
+import { dismissPeers, feed, sendFollow } from "../relay/feeding.ts";
 import { Progress } from "../relay/progress.ts";
 import type { MessageOf } from "./messages.ts";
-import { becomePrimary, meetEverybody } from "./primary-state.ts";
+import { becomePrimary, replicateToAll } from "./primary-state.ts";
 import type { Replica } from "./replica.ts";
 
 export interface Takeover {
@@ -65,7 +65,7 @@ export function onFetch(r: Replica, from: NodeId): void {
   dismissPeers(r);
   const progress = new Progress();
   r.peers.set(from, progress);
-  meet(r, from, progress);
+  sendFollow(r, from, progress);
 }
 
 /** Runs at the end of each step during a takeover and advances it if possible. */
@@ -76,7 +76,7 @@ export function continueTakeover(r: Replica, takeover: Takeover): void {
     takeover.source = null;
     takeover.shares = true;
     r.incoming = null;
-    meetEverybody(r);
+    replicateToAll(r);
   }
   if (r.view!.established) becomePrimary(r);
 }

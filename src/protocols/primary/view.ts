@@ -1,9 +1,9 @@
 /** View and term changes, and stepping down from the previous role. */
 import type { NodeId } from "../../core/ids.ts";
 import type { View } from "../../core/views.ts";
-import { dismissPeers, meet } from "../relay/feeding.ts";
+import { dismissPeers, sendFollow } from "../relay/feeding.ts";
 import { firstTermOf, nextTerm } from "../relay/terms.ts";
-import { becomePrimary, meetEverybody } from "./primary-state.ts";
+import { becomePrimary, replicateToAll } from "./primary-state.ts";
 import type { Replica } from "./replica.ts";
 import { beginTakeover } from "./takeover.ts";
 
@@ -15,7 +15,7 @@ export function onView(r: Replica, view: View): void {
     r.view = { ...known, established: true };
     for (const learner of known.learners) {
       const progress = r.peers.get(learner);
-      if (progress !== undefined) meet(r, learner, progress);
+      if (progress !== undefined) sendFollow(r, learner, progress);
     }
     return;
   }
@@ -28,21 +28,21 @@ export function onView(r: Replica, view: View): void {
     const term = nextTerm(r.term, view.epoch);
     if (goesOn) {
       r.enterTerm(term);
-      meetEverybody(r);
+      replicateToAll(r);
       becomePrimary(r);
     } else {
-      retreat(r, term);
+      stepDown(r, term);
       beginTakeover(r);
     }
     return;
   }
-  if (view.epoch > r.epoch) retreat(r, firstTermOf(view.epoch));
+  if (view.epoch > r.epoch) stepDown(r, firstTermOf(view.epoch));
   r.leader = primary;
-  greet(r);
+  requestFollow(r);
 }
 
 /** Steps down on seeing a later term. */
-export function retreat(r: Replica, term: number): void {
+export function stepDown(r: Replica, term: number): void {
   r.primaryState = null;
   r.takeover = null;
   r.leader = null;
@@ -59,6 +59,6 @@ export function waitsForPrimary(r: Replica): boolean {
 }
 
 /** Asks the primary for a `follow`: after our restart it may not know that we are back. */
-export function greet(r: Replica): void {
+export function requestFollow(r: Replica): void {
   if (waitsForPrimary(r)) r.out.sendAfterState(r.leader as NodeId, { type: "lost", term: r.term });
 }

@@ -12,11 +12,11 @@ export type QuorumCluster = Cluster<QuorumMessage, QuorumTimer>;
 export const SMALL: Partial<QuorumOptions> = {
   maxMessageBytes: 60,
   maxFamilies: 2,
-  patience: 400,
+  exchangeTimeout: 400,
   hintAfter: 60,
   writeTimeout: 700,
   readTimeout: 700,
-  handoverPatience: 200,
+  handoverTimeout: 200,
   maxPendingBytes: 20_000,
   maxPendingReads: 8,
 };

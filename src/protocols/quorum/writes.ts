@@ -240,7 +240,7 @@ export class PendingWrites {
   }
 
   /** Whether the holder has stored or refused the write, or a fallback keeps it for the holder. */
-  #isCaredFor(write: Write, holder: NodeId): boolean {
+  #isCovered(write: Write, holder: NodeId): boolean {
     if (write.stored.has(holder) || write.refused.has(holder)) return true;
     const hint = write.hint.get(holder);
     return hint !== undefined && write.stored.has(hint.to);
@@ -251,7 +251,7 @@ export class PendingWrites {
    * write could first have been sent.
    */
   #look(write: Write, holder: NodeId, since = this.#host.now): void {
-    if (this.#isCaredFor(write, holder)) return;
+    if (this.#isCovered(write, holder)) return;
     const { now } = this.#host;
     const { hintAfter, sloppy } = this.#options;
     const { id, delta } = write;
@@ -293,7 +293,7 @@ export class PendingWrites {
       write.request = null;
     }
     const { holders, id } = this.#host;
-    const isDone = holders.every((holder) => holder === id || this.#isCaredFor(write, holder));
+    const isDone = holders.every((holder) => holder === id || this.#isCovered(write, holder));
     if (isDone && write.request === null) this.#forget(write);
   }
 

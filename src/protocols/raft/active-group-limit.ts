@@ -90,7 +90,7 @@ export function skipsBeat(lead: Leadership): boolean {
   return lead.hasSkippedBeat;
 }
 
-export function dozeAfterLoneWrite(r: Replica, lead: Leadership): void {
+export function quiesceAfterLoneWrite(r: Replica, lead: Leadership): void {
   if (!lead.isLoneWrite || lead.confirming !== null || !isQuiet(r, lead)) return;
   if (lead.commitTimerSet) r.cancelTimer("commit");
   lead.commitTimerSet = false;
@@ -107,9 +107,9 @@ export function staysQuiescedForRead(r: Replica, from: NodeId): boolean {
 
 /** Opens a read confirmation round with a quiesce offer. Returns false if heartbeats are needed. */
 export function confirmByOffer(r: Replica, lead: Leadership): boolean {
-  const isDrowsy = r.asleep || lead.sleepers !== null;
+  const isQuiescing = r.asleep || lead.sleepers !== null;
   wake(r);
-  if (!lead.isOverGroupLimit || !isDrowsy || !isQuiet(r, lead)) return false;
+  if (!lead.isOverGroupLimit || !isQuiescing || !isQuiet(r, lead)) return false;
   offerInNewRound(r, lead);
   return true;
 }

@@ -3,7 +3,7 @@ import { invariant } from "../../core/assert.ts";
 import type { NodeId, RequestId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import {
-  dozeAfterLoneWrite,
+  quiesceAfterLoneWrite,
   quiesceEarly,
   scheduleLimitCheck,
   noteActiveGroups,
@@ -26,7 +26,7 @@ import {
   openRound,
   quorumHeardAt,
   sendAppends,
-  hasCommitNews,
+  hasUnsentCommit,
   spreadCommit,
   flushDeferred,
 } from "./replication.ts";
@@ -184,7 +184,7 @@ export function onPeerUnreachable(r: Replica, lead: Leadership, peer: NodeId): v
 function spreadCommitSoon(r: Replica, lead: Leadership): void {
   const { commitDelay } = r.options;
   if (commitDelay === 0) spreadCommit(r, lead);
-  else if (!lead.commitTimerSet && hasCommitNews(r, lead)) {
+  else if (!lead.commitTimerSet && hasUnsentCommit(r, lead)) {
     lead.commitTimerSet = true;
     r.setTimer("commit", commitDelay, commitDelay);
   }
@@ -210,7 +210,7 @@ export function settle(r: Replica): void {
   leaveJoint(r, lead);
   startConfirmation(r, lead);
   finishConfirmation(r, lead);
-  dozeAfterLoneWrite(r, lead);
+  quiesceAfterLoneWrite(r, lead);
   spreadCommitSoon(r, lead);
   dropLeavers(r, lead, false);
   retire(r, lead);

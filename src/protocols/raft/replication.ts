@@ -233,7 +233,7 @@ export function noteHeartbeatResponse(
 }
 
 /** Whether some peer has not been sent the commit index yet. */
-export function hasCommitNews(r: Replica, lead: Leadership): boolean {
+export function hasUnsentCommit(r: Replica, lead: Leadership): boolean {
   for (const progress of lead.progress.values()) {
     if (progress.sentCommit < r.commitIndex && progress.state === "replicate") return true;
   }

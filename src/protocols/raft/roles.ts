@@ -11,7 +11,7 @@ export function becomeFollower(r: Replica, term: number, leader: NodeId | null):
   const newTerm = term > r.term;
   const followed = r.role === "follower";
   if (newTerm) r.setHardState(term, null);
-  leaveOffice(r);
+  endLeadership(r);
   r.role = "follower";
   r.votes.clear();
   r.selfVoteWrite = null;
@@ -22,7 +22,7 @@ export function becomeFollower(r: Replica, term: number, leader: NodeId | null):
   if (!followed || r.asleep) waitForElection(r);
 }
 
-function leaveOffice(r: Replica): void {
+function endLeadership(r: Replica): void {
   const { lead } = r;
   if (lead === null) return;
   for (const [peer, progress] of lead.progress) abandonSnapshot(r, peer, progress);

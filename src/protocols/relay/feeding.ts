@@ -12,7 +12,7 @@ import type { Relay } from "./relay.ts";
 import { abandonSnapshot, driveSnapshot, startSnapshot } from "./snapshot-sender.ts";
 
 /** Sends the peer our log's term history, and asks how much of the log it has. */
-export function meet(r: Relay, peer: NodeId, progress: Progress): void {
+export function sendFollow(r: Relay, peer: NodeId, progress: Progress): void {
   // Leave learners alone until the view is established: if it never is, one of them may be a member of the
   // next view, and its log must be intact.
   if (r.view?.epoch === r.epoch && !r.view.established && r.view.learners.includes(peer)) return;
@@ -28,7 +28,7 @@ export function meet(r: Relay, peer: NodeId, progress: Progress): void {
 }
 
 /** Replicates to exactly these receivers from now on. A snapshot transfer to one of them continues. */
-export function meetAll(r: Relay, receivers: readonly NodeId[]): void {
+export function setReceivers(r: Relay, receivers: readonly NodeId[]): void {
   const before = new Map(r.peers);
   r.peers.clear();
   for (const peer of receivers) {
@@ -40,7 +40,7 @@ export function meetAll(r: Relay, receivers: readonly NodeId[]): void {
       before.delete(peer);
     }
     r.peers.set(peer, progress);
-    meet(r, peer, progress);
+    sendFollow(r, peer, progress);
   }
   for (const [peer, progress] of before) abandonSnapshot(r, peer, progress);
 }
@@ -53,7 +53,7 @@ export function onLost(r: Relay, from: NodeId): void {
   const isAsked =
     progress.answeredRound < progress.round && r.now < progress.askedAt + r.options.retryInterval;
   if (isAsked) return;
-  meet(r, from, progress);
+  sendFollow(r, from, progress);
 }
 
 export function onHave(r: Relay, from: NodeId, m: MessageOf<"have">): void {
@@ -81,11 +81,11 @@ export function onHave(r: Relay, from: NodeId, m: MessageOf<"have">): void {
 /**
  * Whether the peer may lack entries it had acknowledged. A learner may start over while it is not counted.
  */
-function mayLack({ view, tends }: Relay, peer: NodeId, progress: Progress): boolean {
+function mayLack({ view, ownLearners }: Relay, peer: NodeId, progress: Progress): boolean {
   // Only the node that began the term counts rounds across all of it: this response may be stale.
-  if (tends === null) return true;
-  if (view!.members.includes(peer) || tends.reported.has(peer)) return false;
-  tends.counted.delete(peer);
+  if (ownLearners === null) return true;
+  if (view!.members.includes(peer) || ownLearners.reported.has(peer)) return false;
+  ownLearners.counted.delete(peer);
   progress.match = 0;
   if (progress.state === "replicate") progress.state = "meet";
   return true;
@@ -161,7 +161,7 @@ export function feedAll(r: Relay): void {
 }
 
 /** Whether the peer lacks only the commit index, which no other message would carry. */
-const waitsForNews = (r: Relay, progress: Progress): boolean =>
+const lacksOnlyCommit = (r: Relay, progress: Progress): boolean =>
   progress.state === "replicate" &&
   progress.sentCommit < r.commitIndex &&
   progress.inflight.count === 0 &&
@@ -175,14 +175,14 @@ export function spreadCommitSoon(r: Relay): void {
     return;
   }
   for (const progress of r.peers.values()) {
-    if (waitsForNews(r, progress)) r.setTimer("commit", commitDelay);
+    if (lacksOnlyCommit(r, progress)) r.setTimer("commit", commitDelay);
   }
 }
 
 export function spreadCommit(r: Relay): void {
   const { lastIndex: prevIndex, lastTerm: prevTerm } = r.log;
   for (const [peer, progress] of r.peers) {
-    if (!waitsForNews(r, progress)) continue;
+    if (!lacksOnlyCommit(r, progress)) continue;
     progress.sentCommit = r.commitIndex;
     r.out.sendAfterState(peer, {
       type: "append",
@@ -196,21 +196,21 @@ export function spreadCommit(r: Relay): void {
 }
 
 /** Whether the peer is, or may be, behind. */
-export const lacks = (r: Relay, progress: Progress): boolean =>
+export const isLagging = (r: Relay, progress: Progress): boolean =>
   progress.state !== "replicate" || progress.match < r.log.lastIndex || progress.commit < r.dueCommit;
 
 /** Probes the peers whose responses are overdue. */
-export function askTheSilent(r: Relay): void {
+export function probeSilentPeers(r: Relay): void {
   for (const [peer, progress] of r.peers) {
     // Entries that are not durable here yet do not count as the peer's lag.
     const isBehind = progress.state === "meet" || progress.match < r.out.durableIndex;
     progress.stalls = isBehind ? progress.stalls + 1 : 0;
-    if (!lacks(r, progress) || progress.silence++ === 0) continue;
+    if (!isLagging(r, progress) || progress.silence++ === 0) continue;
     if (progress.silence > SNAPSHOT_HOLD_RETRIES && progress.transfer !== null) {
       abandonSnapshot(r, peer, progress);
       progress.state = "meet";
     }
-    meet(r, peer, progress);
+    sendFollow(r, peer, progress);
   }
 }
 

@@ -8,13 +8,13 @@ import type { Relay } from "./relay.ts";
 
 export function onFollow(r: Relay, from: NodeId, m: MessageOf<"follow">): void {
   // The log position is unknown while a snapshot is being installed. The sender will retry.
-  if (!r.hears(from) || r.installing) return;
+  if (!r.acceptsSource(from) || r.installing) return;
   let gaveUp = r.isVoid;
   if (!r.follows) {
     dismissPeers(r);
     const common = agreement(r.history.runs, m.runs, m.term);
     gaveUp ||= common < r.log.lastIndex;
-    if (common < r.log.lastIndex) r.giveUpAfter(common);
+    if (common < r.log.lastIndex) r.discardAfter(common);
     r.follows = true;
   }
   const { isVoid, commitIndex: commit } = r;
@@ -28,7 +28,7 @@ export function onFollow(r: Relay, from: NodeId, m: MessageOf<"follow">): void {
 }
 
 export function onAppend(r: Relay, from: NodeId, m: MessageOf<"append">): void {
-  if (!r.hears(from) || r.installing) return;
+  if (!r.acceptsSource(from) || r.installing) return;
   if (!r.follows || r.isVoid || r.history.termAt(m.prevIndex) !== m.prevTerm) {
     r.out.sendAfterState(from, { type: "lost", term: r.term });
     return;

@@ -17,7 +17,7 @@ export interface Learners {
  * Commits start to wait for a learner once it is nearly caught up. It is reported once it has everything up
  * to `needed`, which may have been committed without it.
  */
-export function tendLearners(r: Relay, learners: Learners, needed: LogIndex): void {
+export function promoteLearners(r: Relay, learners: Learners, needed: LogIndex): void {
   for (const learner of r.view!.learners) {
     const { state, match, silence, stalls } = r.peers.get(learner)!;
     if (state !== "replicate" || learners.reported.has(learner)) continue;

@@ -80,10 +80,10 @@ export abstract class Relay<Out extends Outlet<RelayVocabulary> = Outlet<RelayVo
   abstract get source(): NodeId | null;
 
   /** Whether we accept `from` as the source of our log in this term. */
-  abstract hears(from: NodeId): boolean;
+  abstract acceptsSource(from: NodeId): boolean;
 
   /** The learners that this replica catches up; null if another replica does. */
-  abstract get tends(): Learners | null;
+  abstract get ownLearners(): Learners | null;
 
   /** The commit index that receivers should have confirmed by now. */
   get dueCommit(): LogIndex {
@@ -139,7 +139,7 @@ export abstract class Relay<Out extends Outlet<RelayVocabulary> = Outlet<RelayVo
    * Truncates the log after `index`, where it diverges from the group's, and tells the host of the loss. If
    * the state already includes a truncated entry, the whole replica is discarded.
    */
-  giveUpAfter(index: LogIndex): void {
+  discardAfter(index: LogIndex): void {
     const { log } = this;
     const applied = this.shownIndex > index;
     const entries: Committed<RelayVocabulary>[] = [];

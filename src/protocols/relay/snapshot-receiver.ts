@@ -13,7 +13,7 @@ import type { MessageOf } from "./messages.ts";
 import type { IncomingSnapshot, Relay } from "./relay.ts";
 
 export function onSnapshot(r: Relay, from: NodeId, m: MessageOf<"snapshot">): void {
-  if (!r.hears(from) || r.installing) return;
+  if (!r.acceptsSource(from) || r.installing) return;
   if (!r.follows) {
     r.out.sendAfterState(from, { type: "lost", term: r.term });
     return;

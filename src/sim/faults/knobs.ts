@@ -143,7 +143,7 @@ export const KNOBS = {
           sustained: 0,
           lingering: 500,
           coolDown: 100,
-          longestCoolDown: 400,
+          maxCoolDown: 400,
           retryAfter: 300,
         },
       },

@@ -56,7 +56,7 @@ export const ACTIVE_BUGS: readonly PlantedBug[] = [
     name: "priority-of-a-minority",
     breaks: "A priority is agreed before a majority has proposed one.",
     file: "agreed.ts",
-    find: "if (poll.length * 2 <= this.#voices.length) return;",
+    find: "if (poll.length * 2 <= this.#proposers.length) return;",
     replace: "",
     scenarios,
   },

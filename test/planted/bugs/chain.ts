@@ -64,7 +64,7 @@ export const CHAIN_BUGS: readonly PlantedBug[] = [
     name: "chain-learner-not-counted",
     breaks: "After a learner was reported, entries are committed without it.",
     file: "link.ts",
-    find: `    for (const learner of this.tended.counted) index = Math.min(index, this.peers.get(learner)?.match ?? 0);
+    find: `    for (const learner of this.trackedLearners.counted) index = Math.min(index, this.peers.get(learner)?.match ?? 0);
 `,
     replace: "",
     scenarios,

@@ -73,9 +73,9 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
     breaks: "A snapshot is laid over the old state instead of taking its place: deleted keys come back.",
     file: "snapshot-import.ts",
     find: `const generation = state.nextGeneration++;
-    operations.push({`,
+    operations.push(`,
     replace: `const generation = state.generation;
-    operations.push({`,
+    operations.push(`,
     scenarios: ["snapshots"],
   },
   {

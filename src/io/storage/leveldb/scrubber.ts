@@ -7,7 +7,7 @@ import { stat } from "node:fs/promises";
 import { untilNextPeriod } from "../../../core/periods.ts";
 import { isHeldByOthers } from "../../world/platform/files.ts";
 import { lacksDescriptors } from "../descriptors.ts";
-import { closeFolder } from "../private.ts";
+import { restrictFolder } from "../private.ts";
 import { damageOfTableFile, tablesInUse } from "./verify.ts";
 import type { FileDamage } from "./verify.ts";
 
@@ -74,7 +74,7 @@ export class Scrubber {
     if (this.#listed?.at === at) return this.#listed.tables;
     const isSettled = Date.now() - at > SETTLED_MS;
     // LevelDB makes its files as the umask says.
-    await closeFolder(this.#folder);
+    await restrictFolder(this.#folder);
     const tables = await tablesInUse(this.#folder);
     this.#listed = isSettled && tables !== null ? { at, tables } : null;
     return tables ?? [];

@@ -34,7 +34,7 @@ import { Pacer } from "../pacer.ts";
 import { NodeClock } from "../../world/node-clock.ts";
 import { LEVELDB_FLUSHES_DRIVE } from "../../world/platform/files.ts";
 import { volumeOf } from "../../world/platform/volume.ts";
-import { closeFolder } from "../private.ts";
+import { restrictFolder } from "../private.ts";
 import { EMPTY } from "./group-state.ts";
 import { successor } from "./keys.ts";
 
@@ -153,7 +153,7 @@ async function openVerified(path: string, options: LevelOptions, tables: TableWa
     if (damage === null || kind === "locked") throw error;
   }
   if (damage !== null) throw errorOf(path, damage);
-  await closeFolder(path);
+  await restrictFolder(path);
   return db;
 }
 

@@ -56,10 +56,10 @@ class Block {
 
 export class PackedRecords {
   readonly #tables: Int32Array[];
-  readonly #mostTableWords: number;
+  readonly #maxTableWords: number;
   readonly #blocks: Block[] = [];
   readonly #blockBytes: number;
-  readonly #mostBlocks: number;
+  readonly #maxBlocks: number;
   readonly #largestEntry: number;
   /** The block that is being filled. */
   #head = -1;
@@ -70,10 +70,10 @@ export class PackedRecords {
     const buckets = 2 ** Math.floor(Math.log2(Math.max(1, (limitBytes * TABLE_SHARE) / BUCKET_BYTES)));
     const none = new Int32Array(0);
     this.#tables = Array.from({ length: Math.ceil(buckets / MAX_BUCKETS) }, () => none);
-    this.#mostTableWords = Math.min(buckets, MAX_BUCKETS) * BUCKET_WORDS;
+    this.#maxTableWords = Math.min(buckets, MAX_BUCKETS) * BUCKET_WORDS;
     const left = Math.max(0, limitBytes - buckets * BUCKET_BYTES);
     this.#blockBytes = Math.min(BLOCK_BYTES, Math.floor(left / 4));
-    this.#mostBlocks = Math.min(MAX_BLOCKS, Math.floor(left / Math.max(1, this.#blockBytes)));
+    this.#maxBlocks = Math.min(MAX_BLOCKS, Math.floor(left / Math.max(1, this.#blockBytes)));
     this.#largestEntry = Math.min(MAX_ENTRY_BYTES, Math.floor(this.#blockBytes / 2));
   }
 
@@ -154,7 +154,7 @@ export class PackedRecords {
     const number = this.#tableOf(hash);
     let table = this.#tables[number]!;
     let slot = slotOf(table, hash, 0);
-    while (slot < 0 && table.length < this.#mostTableWords) {
+    while (slot < 0 && table.length < this.#maxTableWords) {
       table = this.#tables[number] = doubled(table);
       slot = slotOf(table, hash, 0);
     }
@@ -166,7 +166,7 @@ export class PackedRecords {
   #blockWithRoom(size: number): Block {
     const head = this.#head < 0 ? null : this.#blocks[this.#head]!;
     if (head !== null && head.used + size <= this.#blockBytes) return head;
-    this.#head = (this.#head + 1) % this.#mostBlocks;
+    this.#head = (this.#head + 1) % this.#maxBlocks;
     if (this.#head === this.#blocks.length) this.#blocks.push(new Block(this.#blockBytes));
     else this.#sweep(this.#head);
     return this.#blocks[this.#head]!;

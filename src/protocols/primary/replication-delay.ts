@@ -8,7 +8,7 @@ import type { TimeAlone } from "../../core/ordered.ts";
 /** How many recent samples are kept. */
 const MAX_SAMPLES = 200;
 
-export class Alone {
+export class ReplicationDelay {
   #committed: LogIndex = 0;
   #followed: { readonly index: LogIndex; readonly since: Millis } | null = null;
   readonly #times: Millis[] = [];

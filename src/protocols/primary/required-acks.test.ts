@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { Asked } from "./asked.ts";
+import { RequiredAcks } from "./required-acks.ts";
 
 test("an entry is committed when it and all before it have what they ask for", () => {
-  const asked = new Asked();
+  const asked = new RequiredAcks();
   for (const [index, ack] of [
     [1, "majority"],
     [2, "majority"],

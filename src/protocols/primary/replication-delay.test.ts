@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { Alone } from "./alone.ts";
+import { ReplicationDelay } from "./replication-delay.ts";
 
 test("the time from the commit of a write until another member has it, also while that lasts", () => {
-  const alone = new Alone();
+  const alone = new ReplicationDelay();
   alone.begin(5);
   alone.look(0, 5, 5);
   expect(alone.describe(0)).toBeNull();
@@ -21,7 +21,7 @@ test("the time from the commit of a write until another member has it, also whil
 });
 
 test("what is long ago does not count", () => {
-  const alone = new Alone();
+  const alone = new ReplicationDelay();
   alone.look(0, 1, 0);
   alone.look(500, 1, 1);
   for (let index = 2; index < 300; index++) alone.look(500, index, index);

@@ -4,7 +4,7 @@ import type { Ack, LogIndex } from "../../core/machine.ts";
 /** The durable index at each acknowledgement level. */
 export type Durable = Readonly<Record<Ack, LogIndex>>;
 
-export class Asked {
+export class RequiredAcks {
   readonly #runs: { readonly ack: Ack; last: LogIndex }[] = [];
 
   add(index: LogIndex, ack: Ack): void {
