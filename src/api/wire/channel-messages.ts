@@ -8,9 +8,9 @@
  *                                            closing
  * ```
  */
-import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
+import { type ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
 import { ERRORS, type ErrorCode } from "../../core/errors.ts";
-import { writeList } from "../../core/fields.ts";
+import { readWhole, writeList } from "../../core/fields.ts";
 import { type NodeId, nodeId } from "../../core/ids.ts";
 
 /** The cluster version that introduced these messages. Older nodes close the connection on receiving one. */
@@ -149,13 +149,6 @@ function readNotice(reader: ByteReader): ChannelNotice {
     default:
       throw new CodecError("unknown kind of notice about channels");
   }
-}
-
-function readWhole<T>(bytes: Uint8Array, read: (reader: ByteReader) => T): T {
-  const reader = new ByteReader(bytes);
-  const result = read(reader);
-  reader.end();
-  return result;
 }
 
 /** Limit on the publications in one request, and on every other list. */

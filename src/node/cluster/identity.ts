@@ -1,4 +1,5 @@
 /** The identity of a data directory: which node of which cluster it belongs to. */
+import { hexOf } from "../../core/bytes.ts";
 import { DiskError, type Disk, type Done, type Random } from "../../core/world.ts";
 import { checkIdentity, readIdentity, writeIdentity } from "../../io/storage/identity.ts";
 import type { CatalogNode } from "../catalog/state.ts";
@@ -137,8 +138,7 @@ export function saveIdentity(disk: Disk, identity: Identity, done: Done): void {
 }
 
 /** 128 bits in hexadecimal: the id of a cluster, or of a data directory. */
-export const randomId = (random: Random): string =>
-  [...random.bytes(16)].map((byte) => byte.toString(16).padStart(2, "0")).join("");
+export const randomId = (random: Random): string => hexOf(random.bytes(16));
 
 /** The identity of a directory that has never been used. */
 export function emptyIdentity(name: string, random: Random): Identity {
