@@ -12,9 +12,9 @@ import {
   writeFamilies,
   writeHash,
   writeShape,
-} from "../src/core/merkle-codec.ts";
-import { familiesOf, MerkleWalk, ROOT } from "../src/core/merkle-comparison.ts";
-import { depthFor, MerkleTree } from "../src/core/merkle-tree.ts";
+} from "../src/core/merkle/codec.ts";
+import { familiesOf, MerkleWalk, ROOT } from "../src/core/merkle/comparison.ts";
+import { depthFor, MerkleTree } from "../src/core/merkle/tree.ts";
 import { merklePlot, type MeasuredComparison } from "./merkle-plot.ts";
 import { table } from "./table.ts";
 
@@ -139,7 +139,7 @@ function merklePage(
 
 <!-- Written by \`npm run experiments\`. The text is in experiments/merkle.ts. -->
 
-Two replicas compare their Merkle trees (\`src/core/merkle-tree.ts\`, \`merkle-comparison.ts\`), as bytes (\`merkle-codec.ts\`), and find the
+Two replicas compare their Merkle trees (\`src/core/merkle/tree.ts\`, \`comparison.ts\`), as bytes (\`codec.ts\`), and find the
 buckets in which they differ. Nothing is drawn: every number below is the same on every machine.
 
 ## By size and by difference

@@ -23,7 +23,7 @@ import type { ErrorCode } from "./errors.ts";
 import type { Hash64 } from "./hash64.ts";
 import type { NodeId, RequestId, WriteId } from "./ids.ts";
 import type { Ack, LogIndex, Millis, PlainData } from "./machine.ts";
-import type { MerkleTree } from "./merkle-tree.ts";
+import type { MerkleTree } from "./merkle/tree.ts";
 import type { Acceptors } from "./per-key.ts";
 import type { View } from "./views.ts";
 

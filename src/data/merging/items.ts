@@ -9,7 +9,7 @@
  */
 import { binaryBytes, ByteReader, ByteWriter, sameBytes } from "../../core/bytes.ts";
 import { hash64, type Hash64 } from "../../core/hash64.ts";
-import { MerkleTree, NO_ENTRY } from "../../core/merkle-tree.ts";
+import { MerkleTree, NO_ENTRY } from "../../core/merkle/tree.ts";
 import type { LoadedRange, RangeRequest, RecordWriter } from "../../core/records.ts";
 import { Slabs } from "../../core/slabs.ts";
 import { u32, u64 } from "../engine/header.ts";

@@ -6,7 +6,7 @@
  */
 import { ByteReader, ByteWriter, binaryBytes, CodecError } from "../../core/bytes.ts";
 import { hash64, type Hash64 } from "../../core/hash64.ts";
-import type { MerkleTree } from "../../core/merkle-tree.ts";
+import type { MerkleTree } from "../../core/merkle/tree.ts";
 import { u64 } from "../engine/header.ts";
 import { fromBytes } from "./lattices/index.ts";
 import { KINDS, MEMBER, splitAddress, STAMPED } from "./address.ts";

@@ -1,7 +1,7 @@
 /** Checks the invariants of RECORDS.md on a replica in memory. */
 import { expect } from "vitest";
 import { ByteWriter, binaryBytes, binaryString } from "../../core/bytes.ts";
-import { MerkleTree } from "../../core/merkle-tree.ts";
+import { MerkleTree } from "../../core/merkle/tree.ts";
 import { u64 } from "../engine/header.ts";
 import { fromBytes, knows, toBytes } from "./lattices/index.ts";
 import { type Kind, KINDS, MEMBER, splitAddress, STAMPED, STRING } from "./address.ts";

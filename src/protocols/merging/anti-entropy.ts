@@ -21,7 +21,7 @@ import type { Hash64 } from "../../core/hash64.ts";
 import type { NodeId, ReplicaId } from "../../core/ids.ts";
 import type { Millis, PlainData } from "../../core/machine.ts";
 import type { LastExchange, MergingCounts } from "../../core/merging.ts";
-import { familiesOf, MerkleWalk, ROOT } from "../../core/merkle-comparison.ts";
+import { familiesOf, MerkleWalk, ROOT } from "../../core/merkle/comparison.ts";
 import { drawSession } from "./messages.ts";
 import type { AntiEntropyMessage } from "./messages.ts";
 import type { AntiEntropyOptions } from "./options.ts";

@@ -18,7 +18,7 @@ import {
   writeFamilies,
   writeHash,
   writeShape,
-} from "../../core/merkle-codec.ts";
+} from "../../core/merkle/codec.ts";
 import type { SharedMessage } from "./messages.ts";
 import type { EntryKind, MergingRecord } from "./records.ts";
 

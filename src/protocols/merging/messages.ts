@@ -5,8 +5,8 @@
  */
 import type { Hash64 } from "../../core/hash64.ts";
 import type { ReplicaId } from "../../core/ids.ts";
-import type { MerkleFamily } from "../../core/merkle-comparison.ts";
-import type { MerkleShape } from "../../core/merkle-tree.ts";
+import type { MerkleFamily } from "../../core/merkle/comparison.ts";
+import type { MerkleShape } from "../../core/merkle/tree.ts";
 
 export type AntiEntropyMessage =
   | {

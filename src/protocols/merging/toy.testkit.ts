@@ -14,7 +14,7 @@ import type {
   StateQuery,
   Summary,
 } from "../../core/merging.ts";
-import { MerkleTree } from "../../core/merkle-tree.ts";
+import { MerkleTree } from "../../core/merkle/tree.ts";
 
 export type Dot = string;
 

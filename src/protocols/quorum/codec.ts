@@ -5,7 +5,7 @@
 import { unreachable } from "../../core/assert.ts";
 import { type ByteReader, type ByteWriter, CodecError } from "../../core/bytes.ts";
 import { checkedNodeId, readFlag, writeFlag } from "../../core/fields.ts";
-import { readHash, writeHash } from "../../core/merkle-codec.ts";
+import { readHash, writeHash } from "../../core/merkle/codec.ts";
 import { mergingCodec } from "../merging/codec.ts";
 import type { MergingCodec } from "../merging/codec.ts";
 import type { QuorumMessage as OwnMessage } from "./messages.ts";

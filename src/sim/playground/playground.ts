@@ -4,7 +4,7 @@
  */
 import { type GroupId, groupId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
-import type { MerkleTree } from "../../core/merkle-tree.ts";
+import type { MerkleTree } from "../../core/merkle/tree.ts";
 import { hashSlot, shardOfSlot } from "../../core/placement/hash-slot.ts";
 import { checkHistory } from "./fields.ts";
 import type { Frame, Judgement, MessageView, OperationView } from "./frame.ts";

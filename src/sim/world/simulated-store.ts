@@ -17,8 +17,8 @@ import type {
 } from "../../core/world.ts";
 import type { Millis } from "../../core/machine.ts";
 import { groupRecordsRange, type KeyRange, successor } from "../../io/storage/state/keys.ts";
-import { SortedMap } from "../../io/storage/state/sorted-map.ts";
-import type { SortedView } from "../../io/storage/state/sorted-map.ts";
+import { SortedMap } from "./sorted-map.ts";
+import type { SortedView } from "./sorted-map.ts";
 
 /** A uniform delay of every asynchronous operation. */
 export interface Latency {

@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { ByteReader, ByteWriter, CodecError } from "./bytes.ts";
+import { ByteReader, ByteWriter, CodecError } from "../bytes.ts";
 import {
   readAscending,
   readFamilies,
@@ -8,11 +8,11 @@ import {
   writeAscending,
   writeFamilies,
   writeShape,
-} from "./merkle-codec.ts";
-import { familiesOf, MerkleWalk, ROOT } from "./merkle-comparison.ts";
-import { depthFor, MerkleTree } from "./merkle-tree.ts";
+} from "./codec.ts";
+import { familiesOf, MerkleWalk, ROOT } from "./comparison.ts";
+import { depthFor, MerkleTree } from "./tree.ts";
 import { compareTrees, differingLeaves, keyBytes, treeOf, versionBytes } from "./merkle.testkit.ts";
-import { tries } from "../../test/extent.ts";
+import { tries } from "../../../test/extent.ts";
 
 const shapes = fc
   .constantFrom([2, 1], [2, 8], [3, 4], [4, 3], [16, 2], [256, 1])

@@ -3,11 +3,11 @@
  * parent's distance from the previous parent, a bit for each non-empty child, and eight bytes for each such
  * child. Decoding throws `CodecError` on malformed input; the caller checks that its tree has these nodes.
  */
-import { type ByteReader, type ByteWriter, CodecError } from "./bytes.ts";
-import { readCount } from "./fields.ts";
-import type { Hash64 } from "./hash64.ts";
-import type { MerkleFamily } from "./merkle-comparison.ts";
-import type { MerkleShape } from "./merkle-tree.ts";
+import { type ByteReader, type ByteWriter, CodecError } from "../bytes.ts";
+import { readCount } from "../fields.ts";
+import type { Hash64 } from "../hash64.ts";
+import type { MerkleFamily } from "./comparison.ts";
+import type { MerkleShape } from "./tree.ts";
 
 export function writeShape(writer: ByteWriter, { fanout, depth, seed }: MerkleShape): void {
   writer.u8(fanout - 1);
