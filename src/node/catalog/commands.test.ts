@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { groupId, nodeId } from "../../core/ids.ts";
-import { type CatalogCommand, type CatalogResult, applyCatalogCommand, holdsAnything } from "./commands.ts";
+import { type CatalogCommand, type CatalogResult, applyCatalogCommand } from "./commands.ts";
+import { holdsAnything } from "./node-commands.ts";
 import { type Catalog, EMPTY_CATALOG, decodeCatalog, encodeCatalog } from "./state.ts";
 import { addresses, founder } from "./catalog.testkit.ts";
 

@@ -1,4 +1,6 @@
-/** Numbers of one history are never taken for those of another: stories of whole clusters, in virtual time. */
+/**
+ * Numbers of one history are never taken for those of another: stories of whole clusters, in virtual time.
+ */
 import { describe, expect, test } from "vitest";
 import { HISTORY_LEAP } from "../../core/recovery-leap.ts";
 import { PEER_VERSION } from "../../core/world.ts";

@@ -1,6 +1,6 @@
 /** The ways in which a command of the catalog is refused. */
 import type { ErrorCode } from "../../core/errors.ts";
-import type { GroupId } from "../../core/ids.ts";
+import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { CatalogChange } from "./commands.ts";
 import type { Catalog } from "./state.ts";
 
@@ -10,7 +10,9 @@ export interface Refusal {
 }
 
 /** What a command does to the catalog, with the text of its answer; or why it does nothing. */
-export type Outcome = { readonly changes: Partial<Catalog>; readonly detail: string } | Refusal;
+export type Outcome =
+  | { readonly changes: Partial<Catalog>; readonly detail: string; readonly node?: NodeId }
+  | Refusal;
 
 export const badRequest = (message: string): Refusal => ({ code: "bad-request", message });
 export const contradiction = (message: string): Refusal => ({ code: "contradiction", message });

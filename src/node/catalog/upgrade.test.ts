@@ -7,7 +7,10 @@ import { commandCall } from "../../sim/workloads/workload.ts";
 const ACROSS = "mset k0 a k1 b k2 c";
 const LOCK = "lock.acquire report me 1000";
 
-/** Three old nodes. The simulated network has one version for all connections: it is raised with the last node. */
+/**
+ * Three old nodes. The simulated network has one version for all connections: it is raised with the last
+ * node.
+ */
 function oldCluster(): { story: Story; upgrade: (name: string) => void } {
   const versions = { min: 1, max: 3 };
   const story = new Story({ tcp: { versions } });

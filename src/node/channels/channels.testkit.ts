@@ -1,4 +1,7 @@
-/** Publishes and listens at the nodes of a simulated cluster, and writes down what a checker of broadcast wants to know. */
+/**
+ * Publishes and listens at the nodes of a simulated cluster, and writes down what a checker of broadcast
+ * wants to know.
+ */
 import { nodeId } from "../../core/ids.ts";
 import { Failure } from "../../core/reply.ts";
 import type { DeliveryLog, LogEvent } from "../../protocols/broadcast/checkers.testkit.ts";
@@ -103,8 +106,8 @@ export class Recorder {
   }
 
   /**
-   * The place of each message among what its member published: by when it was published, since answers come later and promise no order. Without
-   * an answer, because the process crashed, it may have been sent. Nobody may deliver what was refused: it has no number.
+   * Numbers each member's messages in the order of publishing. A message without an answer (its process
+   * crashed) may have been sent, and counts. A refused one gets no number: it must not be delivered.
    */
   #numbers(): ReadonlyMap<string, number> {
     const numbers = new Map<string, number>();

@@ -1,4 +1,4 @@
-/** What publish/subscribe gets from its node. Channels outlive a `NodeContext`, and exist before the first. */
+/** What publish/subscribe gets from its node. Channels exist also while the node does not serve. */
 import type { NodeId } from "../../core/ids.ts";
 import type { Clock, Logger, Random } from "../../core/world.ts";
 import type { ChannelCommand } from "../catalog/channels.ts";

@@ -9,7 +9,8 @@ import type { Millis } from "../../core/machine.ts";
 import type { GroupRequest } from "../../core/ordered.ts";
 import { untilNextPeriod } from "../../core/periods.ts";
 import type { TimerHandle } from "../../core/world.ts";
-import { type CatalogCommand, holdsAnything } from "../catalog/commands.ts";
+import type { CatalogCommand } from "../catalog/commands.ts";
+import { holdsAnything } from "../catalog/node-commands.ts";
 import { dueReport } from "../catalog/numbers.ts";
 import {
   type Catalog,

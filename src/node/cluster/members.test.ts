@@ -1,4 +1,7 @@
-/** Stories of membership from peer to peer as nodes keep it. What it detects, and how soon: src/sim/stories/membership.test.ts. */
+/**
+ * Stories of membership from peer to peer as nodes keep it. What it detects, and how soon:
+ * src/sim/stories/membership.test.ts.
+ */
 import { expect, test, vi } from "vitest";
 import { CodecError } from "../../core/bytes.ts";
 import { nodeId } from "../../core/ids.ts";

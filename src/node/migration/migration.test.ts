@@ -88,7 +88,9 @@ test("it waits for a node that is down, serves meanwhile, and refuses what would
   );
 });
 
-/** The log is sealed, a write waits behind the seal, and a follower's disk keeps the switch from happening. */
+/**
+ * The log is sealed, a write waits behind the seal, and a follower's disk keeps the switch from happening.
+ */
 function heldAtSeal(): [MigrationStory, Asked] {
   const story = new MigrationStory();
   const slow = story.cluster.hosts.findLast(({ node }) =>

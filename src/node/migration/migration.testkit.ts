@@ -66,7 +66,10 @@ export class MigrationStory extends Story {
     };
   }
 
-  /** Keeps the migration in a phase, by holding back the last holder's report until the returned function is called. */
+  /**
+   * Keeps the migration in a phase, by holding back the last holder's report until the returned function is
+   * called.
+   */
   holdIn(phase: "catching-up" | "sealing", replication: Replication): () => void {
     const { administration } = this.holders.at(-1)!.node!.running!;
     const change = administration.change.bind(administration);

@@ -249,7 +249,9 @@ test("it is refused without room for the shadow, or without replicas for the quo
   );
 });
 
-/** So many changes of the catalog after the start: the last ones are the switch and the report of the pause. */
+/**
+ * So many changes of the catalog after the start: the last ones are the switch and the report of the pause.
+ */
 const STEPS = extent({ gate: [9], soak: [0, 4, 7, 8, 9] });
 
 test.each(STEPS)("the copier, another holder or all lose power at step %i", (step) => {

@@ -45,7 +45,7 @@ interface Found {
 }
 
 /** Counts keys, and keeps a sentence about each of the first few. */
-class Tally {
+class KeyCount {
   count = 0;
   readonly #examples: string[] = [];
 
@@ -185,7 +185,7 @@ class Run {
     const { version: floor } = yield* this.#stopWrites();
     const target = new Target(this.#node, { keyspace, step: this.#handover.step, isNew: true, floor });
     let keys = 0;
-    const unfit = new Tally();
+    const unfit = new KeyCount();
     const onKeys = this.#onKeys;
     yield* eachPage(this.#node, this.#sources, this.#name, function* (page) {
       const stored = yield* target.store(page);
@@ -215,7 +215,7 @@ class Run {
     const spec = this.#handover.spec!;
     if (promisesOf(spec.replication).ordered && spec.limits.maxKeyBytes >= DEFAULT_LIMITS.maxKeyBytes) return;
     let keys = 0;
-    const unfit = new Tally();
+    const unfit = new KeyCount();
     yield* eachPage(this.#node, this.#sources, this.#name, (page) => {
       keys += page.keys.length;
       unfit.add(page.keys.flatMap((key) => whyUnfit(spec, key) ?? []));
@@ -230,7 +230,7 @@ class Run {
     this.#refuse(unfit, keys);
   }
 
-  #refuse(unfit: Tally, keys: number): void {
+  #refuse(unfit: KeyCount, keys: number): void {
     if (unfit.count === 0) return;
     const { replication } = this.#handover.spec!;
     throw new Stalled(
@@ -311,7 +311,7 @@ class Run {
     const discards = this.#handover.discard === true && (ordered || attempts === 1);
     const { version } = yield* this.#stopWrites();
     const target = new Target(node, { keyspace, step, isNew: false, floor: version });
-    const [inBoth, unfit] = [new Tally(), new Tally()];
+    const [inBoth, unfit] = [new KeyCount(), new KeyCount()];
     let taken = 0;
     const onKeys = this.#onKeys;
     yield* eachPage(node, this.#sources, this.#name, function* (page: Page) {

@@ -1,8 +1,8 @@
 /**
  * The catalog's part in quarantine: the cases, and the fate of a quarantined write that is already in a log.
  *
- * A *hold* stops the replicas of a shard before such a write. Each replica *pledges* not to apply it, until the
- * catalog records a *ruling*: `skip` or `run`.
+ * A *hold* stops the replicas of a shard before such a write. Each replica *pledges* not to apply it, until
+ * the catalog records a *ruling*: `skip` or `run`.
  *
  * - Q1. A replica that has pledged for a hold does not apply its entry before the ruling, even after a
  *   restart.

@@ -47,6 +47,7 @@ export class OfflineRecords {
     }
   }
 
+  /** Runs a stepped operation to its end, loading the ranges that it asks for. */
   async finish<Last extends { readonly type: "done" }>(run: Stepped<Interruption | Last>): Promise<Last> {
     let step = run.next();
     while (step.type !== "done")
@@ -54,7 +55,7 @@ export class OfflineRecords {
     return step;
   }
 
-  /** Does `work` as the next entry. */
+  /** Runs `work` as if it applied the next log entry. */
   async change<T>(work: () => Promise<T> | T, meta: () => Uint8Array): Promise<T> {
     this.records.begin();
     const result = await work();
@@ -63,7 +64,7 @@ export class OfflineRecords {
     return result;
   }
 
-  /** Makes the records those of entry `index`. */
+  /** Marks the records as applied up to `index`, with this meta. */
   stamp(index: number, meta: Uint8Array): void {
     this.records.begin();
     this.records.applied(index, meta);

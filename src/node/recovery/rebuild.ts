@@ -110,7 +110,7 @@ function firstNode({ nodes, nextNode }: Catalog, name: string, instance: string)
   };
 }
 
-/** Keyspaces keep the number of replicas that they ask for: nodes that join make up for it (`withRecoveredReplicas`). */
+/** Keyspaces keep their replica counts: joining nodes get the missing ones (`withRecoveredReplicas`). */
 function successorOf({ catalog, survivors, salvaged }: Examination, self: CatalogNode, at: number): Catalog {
   const only = [self.id];
   const alone = ({

@@ -37,7 +37,10 @@ export class Disaster extends Story {
     return examination!;
   }
 
-  /** Null: the power failed after so many `effects` on the target's disk. The survivors' disks stay as they were. */
+  /**
+   * Null: the power failed after so many `effects` on the target's disk. The survivors' disks stay as they
+   * were.
+   */
   async attempt(
     names: readonly string[],
     target: SimulatedHost,

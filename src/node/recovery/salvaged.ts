@@ -5,11 +5,13 @@ import type { QuarantineFilter } from "./quarantined.ts";
 import type { Copy } from "./survivor.ts";
 import type { OfflineRecords } from "./offline-records.ts";
 
+/** What the survivors have of one shard. */
 export interface ShardRemains {
   readonly keyspace: CatalogKeyspace;
   readonly group: CatalogGroup;
   readonly copies: readonly Copy[];
   readonly filter: QuarantineFilter;
+  /** Empty records, for a shard of which no copy is left. */
   readonly blank: OfflineRecords;
 }
 

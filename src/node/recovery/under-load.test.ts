@@ -1,4 +1,7 @@
-/** The power fails while clients write, keyspaces migrate and ranges move. With a majority of the disks, nothing acknowledged is missing. */
+/**
+ * The power fails while clients write, keyspaces migrate and ranges move. With a majority of the disks,
+ * nothing acknowledged is missing.
+ */
 import { expect, test } from "vitest";
 import { extent, seeds } from "../../../test/extent.ts";
 import { REPLICATIONS } from "../../core/replications.ts";

@@ -1,0 +1,125 @@
+/** The catalog's commands that add, change and remove nodes. */
+import { type NodeId, nodeId } from "../../core/ids.ts";
+import { withRecoveredReplicas, rehashed, substituteFor, systemVoters, currentLoads } from "./placement.ts";
+import {
+  type Catalog,
+  type CatalogNode,
+  clusterVersion,
+  committedVersion,
+  type NodeAddresses,
+  storingNodes,
+  withoutProxies,
+} from "./state.ts";
+import { type Outcome, badRequest, contradiction, noNode } from "./refusal.ts";
+
+export function foundCluster(catalog: Catalog, nodes: readonly CatalogNode[]): Outcome {
+  if (catalog.version > 0) return { changes: {}, detail: "the cluster is founded already" };
+  return {
+    changes: {
+      nodes,
+      nextNode: Math.max(0, ...nodes.map((node) => node.id)) + 1,
+      systemVoters: systemVoters(withoutProxies({ ...catalog, nodes }), []),
+    },
+    detail: `founded with ${nodes.map((node) => node.name).join(", ")}`,
+  };
+}
+
+/**
+ * A node without an identity asks for one. The same instance gets the same answer again (the first may have
+ * been lost). A known name with another instance has lost its data: it gets a new id and takes the old one's
+ * place everywhere.
+ */
+export function joinNode(
+  catalog: Catalog,
+  name: string,
+  instance: string,
+  addresses: NodeAddresses,
+): Outcome {
+  const same = catalog.nodes.find((node) => node.instance === instance);
+  if (same !== undefined) return { changes: {}, detail: `${name} is node ${same.id} already`, node: same.id };
+  if (committedVersion(addresses) < clusterVersion(catalog))
+    return contradiction(`${name} runs an older version of Kvorum than the cluster: upgrade it.`);
+  const id = nodeId(catalog.nextNode);
+  const joined: CatalogNode = { ...addresses, id, name, instance, leaving: false };
+  const old = catalog.nodes.find((node) => node.name === name);
+  if (old === undefined) {
+    const nodes = [...catalog.nodes, joined];
+    return {
+      changes: {
+        nextNode: id + 1,
+        nodes,
+        groups: rehashed({ ...catalog, nodes }, withRecoveredReplicas(catalog, joined)),
+        systemVoters: systemVoters(withoutProxies({ ...catalog, nodes }), catalog.systemVoters),
+      },
+      detail: `${name} joins as node ${id}`,
+      node: id,
+    };
+  }
+  const swap = (nodes: readonly NodeId[]): NodeId[] => nodes.map((node) => (node === old.id ? id : node));
+  return {
+    changes: {
+      nextNode: id + 1,
+      nodes: [...catalog.nodes.filter((node) => node.id !== old.id), joined],
+      groups: catalog.groups.map((group) =>
+        group.replicas.includes(old.id)
+          ? { ...group, replicas: swap(group.replicas), departed: [...group.departed, old.id] }
+          : group,
+      ),
+      systemVoters: swap(catalog.systemVoters),
+    },
+    detail: `${name} comes back without its data as node ${id}, in the place of node ${old.id}`,
+    node: id,
+  };
+}
+
+export function updateNode(catalog: Catalog, id: NodeId, addresses: NodeAddresses): Outcome {
+  if (!catalog.nodes.some((node) => node.id === id))
+    return badRequest(`Node ${id} is not a member of this cluster.`);
+  const nodes = catalog.nodes.map((node) => {
+    if (node.id !== id) return node;
+    const { zone: _zone, cluster: _cluster, ...rest } = node;
+    return { ...rest, ...addresses };
+  });
+  return { changes: { nodes }, detail: `the addresses of node ${id} are updated`, node: id };
+}
+
+export function removeNode(catalog: Catalog, name: string): Outcome {
+  const leaving = catalog.nodes.find((node) => node.name === name);
+  if (leaving === undefined) return noNode(name);
+  if (leaving.leaving) return { changes: {}, detail: `${name} is leaving already` };
+  const staying = storingNodes(catalog).filter((node) => node.id !== leaving.id);
+  if (staying.length === 0)
+    return contradiction(`"${name}" is the last node: removing it would delete the data.`);
+  const loads = currentLoads(catalog, staying);
+  const nodes = catalog.nodes.map((node) => (node.id === leaving.id ? { ...node, leaving: true } : node));
+  const groups = rehashed({ ...catalog, nodes }, catalog.groups).map((group) => {
+    if (!group.replicas.includes(leaving.id)) return group;
+    const next = substituteFor(staying, loads, group.replicas, leaving.id);
+    const load = loads.find((candidate) => candidate.node === next);
+    if (load !== undefined) load.replicas++;
+    const replicas =
+      next === null
+        ? group.replicas.filter((node) => node !== leaving.id)
+        : group.replicas.map((node) => (node === leaving.id ? next : node));
+    return { ...group, replicas, departed: [...group.departed, leaving.id] };
+  });
+  return {
+    changes: { groups, nodes, systemVoters: systemVoters(staying, catalog.systemVoters) },
+    detail: `${name} is leaving: its replicas move to other nodes`,
+  };
+}
+
+export function forgetNode(catalog: Catalog, id: NodeId): Outcome {
+  const node = catalog.nodes.find((candidate) => candidate.id === id);
+  if (node === undefined) return { changes: {}, detail: `node ${id} is forgotten already` };
+  if (!node.leaving || holdsAnything(catalog, id)) return contradiction(`Node ${id} still holds replicas.`);
+  return {
+    changes: { nodes: catalog.nodes.filter((candidate) => candidate.id !== id) },
+    detail: `${node.name} has left`,
+  };
+}
+
+/** True while some shard has a replica of this node, or may still have one. */
+export function holdsAnything(catalog: Catalog, id: NodeId): boolean {
+  return catalog.groups.some((group) => group.replicas.includes(id) || group.settled.includes(id));
+}
