@@ -6,8 +6,8 @@ export const DAMAGE_BUGS: readonly PlantedBug[] = [
     name: "heals-without-asking",
     breaks: "A damaged node gives up what it has without asking whether the others have it.",
     file: "healing.ts",
-    find: `const missing = obstacle(answers);`,
-    replace: `const missing = answers.length > 9 ? obstacle(answers) : null;`,
+    find: "const missing = whyDataIsNeeded(answers);",
+    replace: "const missing = answers.length > 9 ? whyDataIsNeeded(answers) : null;",
     scenarios: ["story: two-damaged"],
   },
   {

@@ -14,7 +14,7 @@ function entry(index: number, ...operations: readonly Operation[]) {
 test("lost writes are told in their order, one a line, also those of a transaction and bytes that are no text", () => {
   const entries = [
     { kind: "noop", index: 6 } as const,
-    entry(7, { kind: "command", ...call("set", "käse", "1\n2") }),
+    entry(7, { kind: "command", ...call("set", new TextEncoder().encode("käse"), "1\n2") }),
     entry(8, {
       kind: "transaction",
       watched: [],

@@ -79,10 +79,10 @@ test("a read asks as many replicas as it says, whatever those beside it do", () 
 
 test("reads of different states do not share a digest", () => {
   let index = 1;
-  const see = vi.fn();
+  const runRead = vi.fn();
   const parts = {
     state: { describe: (trace: Trace) => trace.points },
-    access: { queueRead: vi.fn(), see },
+    access: { queueRead: vi.fn(), runRead },
     appliedIndex: () => index,
     mayShare: () => true,
     newRequest: () => index,
@@ -94,7 +94,7 @@ test("reads of different states do not share a digest", () => {
     trace.point(address);
     questions.add({} as QuorumRead, 2, trace, false);
   }
-  expect(see.mock.calls.map(([points]) => points)).toEqual([["a", "b"]]);
+  expect(runRead.mock.calls.map(([points]) => points)).toEqual([["a", "b"]]);
 });
 
 test("reads of ranges and of long values ask alone, and a long reply is made again", () => {
