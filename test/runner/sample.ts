@@ -52,6 +52,7 @@ export const SAMPLE: readonly string[] = [
   "src/sim/stories/mesh-transport.test.ts",
   "src/sim/campaign/shrink.test.ts",
   "src/sim/seeded/ranges.test.ts",
+  "src/sim/seeded/real-link.test.ts",
   "src/sim/seeded/transactions.test.ts",
   "src/sim/seeded/workloads.test.ts",
   "test/planted/planted.test.ts",

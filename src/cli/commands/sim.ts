@@ -2,7 +2,7 @@
 import { MESHES } from "../../core/mesh.ts";
 import { ACKS, REPLICATIONS, isExternal, isReplication, promisesOf } from "../../core/replications.ts";
 import { availableParallelism } from "node:os";
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { FAULT_NAMES, FAULTS } from "../../sim/faults/table.ts";
 import {
   type Chosen,
@@ -12,6 +12,7 @@ import {
   optionsOfMoment,
   optionsOfSeed,
   runSeed,
+  withDrawnLink,
 } from "../../sim/campaign/campaign.ts";
 import { KNOBS } from "../../sim/faults/knobs.ts";
 import { MIX_NAMES, MIXES, isMixName } from "../../sim/faults/mixes.ts";
@@ -48,6 +49,7 @@ interface SimFlags extends FrontEndFlags {
   readonly ack?: string;
   readonly callAck?: string;
   readonly mesh?: string;
+  readonly link?: string;
   readonly r?: string;
   readonly w?: string;
   readonly strict?: true;
@@ -106,6 +108,8 @@ export function defineSim(sim: Command, context: CliContext): void {
     )
     .option("--shards <count>", "of that keyspace (default: drawn from the seed)")
     .option("--mesh <mesh>", "full, subset or proxy: how nodes and typed clients connect, in three zones")
+    // For the commands that replay a failure, and for work on the transport: docs/TESTING.md.
+    .addOption(new Option("--link <link>").hideHelp())
     .option("--jobs <count>", "simulations side by side (default: one for each core)")
     .option("--no-shrink", "do not look for a shorter reproduction of a failure")
     .option("--json", "print one JSON object for each seed")
@@ -149,6 +153,7 @@ function chosenFrom(flags: SimFlags): Chosen {
   const placement = oneOf("--placement", ["range"] as const, flags.placement);
   const callAck = oneOf("--call-ack", ACKS, flags.callAck);
   const mesh = oneOf("--mesh", MESHES, flags.mesh);
+  const link = oneOf("--link", ["real", "model"], flags.link);
   if (mesh === "proxy" && nodes !== undefined && nodes < 4)
     throw usage("--mesh proxy needs at least 4 nodes.", "Every fourth node is a proxy.");
   if (!isReplication(flags.replication))
@@ -166,6 +171,7 @@ function chosenFrom(flags: SimFlags): Chosen {
     ...(callAck === undefined ? {} : { callAck }),
     ...(r === undefined && w === undefined && flags.strict === undefined ? {} : { quorum }),
     ...(mesh === undefined ? {} : { mesh }),
+    ...(link === undefined ? {} : { realLink: link === "real" }),
     ...(migrate === undefined ? {} : { migrate }),
     ...(placement === undefined ? {} : { placement }),
     ...(shards === undefined ? {} : { shards }),
@@ -204,7 +210,9 @@ async function run(flags: SimFlags, context: CliContext): Promise<void> {
   const total = new Totals();
   const failed = await SimulationPool.run(jobs, {
     next: (index) =>
-      first + index <= last && Date.now() < deadline ? optionsOfSeed(first + index, chosen) : null,
+      first + index <= last && Date.now() < deadline
+        ? withDrawnLink(optionsOfSeed(first + index, chosen))
+        : null,
     done(report) {
       total.add(report);
       if (flags.json === true) context.stdout.write(`${JSON.stringify(report)}\n`);
@@ -232,7 +240,7 @@ async function runEvery(
   let moments = 0;
   let isOver = false;
   const failed = await SimulationPool.run(jobs, {
-    next: (index) => (isOver ? null : optionsOfMoment(seed, moment, index + 1, chosen)),
+    next: (index) => (isOver ? null : withDrawnLink(optionsOfMoment(seed, moment, index + 1, chosen))),
     done(report) {
       total.add(report);
       if (momentCame(report)) moments++;
@@ -252,7 +260,7 @@ async function runEvery(
 
 /** One seed, in this thread. */
 function runOne(seed: number, chosen: Chosen, flags: SimFlags, context: CliContext): void {
-  const options = optionsOfSeed(seed, chosen);
+  const options = withDrawnLink(optionsOfSeed(seed, chosen));
   const total = new Totals();
   const { report, result } = runSeed(options);
   total.add(report);

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { extent, seeds } from "../../../test/extent.ts";
-import { momentCame, optionsOfMoment, optionsOfSeed, runSeed } from "./campaign.ts";
+import { momentCame, optionsOfMoment, optionsOfSeed, runSeed, withDrawnLink } from "./campaign.ts";
 import { describeReplay } from "./replay.ts";
 import { CRASH_MOMENTS } from "../simulated-host.ts";
 
@@ -9,6 +9,14 @@ test("a seed stands for one simulation, whatever is chosen beside it", () => {
   expect(optionsOfSeed(5, {})).toEqual(drawn);
   expect(optionsOfSeed(5, { workload: "sets" })).toEqual({ ...drawn, workload: "sets" });
   expect(optionsOfSeed(6, {})).not.toEqual(drawn);
+});
+
+test("about half of the seeds run the real link, unless one is chosen", () => {
+  const real = (chosen = {}): number =>
+    seeds(200).filter((seed) => withDrawnLink(optionsOfSeed(seed, chosen)).realLink).length;
+  expect(real()).toBeGreaterThan(70);
+  expect(real()).toBeLessThan(130);
+  expect([real({ realLink: false }), real({ realLink: true })]).toEqual([0, 200]);
 });
 
 test("the command that plays it again names everything", () => {
@@ -21,9 +29,10 @@ test("the command that plays it again names everything", () => {
     shards: 2,
   });
   const command =
-    "npm run sim -- --seed 7 --nodes 3 --workload sets --mix disks --clients 2 --seconds 5.5 --replication raft --shards 2";
+    "npm run sim -- --seed 7 --nodes 3 --workload sets --mix disks --clients 2 --seconds 5.5 --replication raft --shards 2 --link model";
   expect(describeReplay(options)).toBe(command);
   expect(describeReplay({ ...options, keep: [3, 9] })).toBe(`${command} --strikes 3,9`);
+  expect(describeReplay({ ...options, realLink: true })).toBe(command.replace("model", "real"));
   expect(describeReplay({ ...options, keep: [] })).toBe(`${command} --strikes none`);
 });
 

@@ -1,37 +1,14 @@
 /** A campaign runs many simulations, one per seed. This file derives the options from a seed and runs it. */
-import type { Mesh } from "../../core/mesh.ts";
 import { NODES_OF_MESH } from "../world/meshes.ts";
-import type { Ack } from "../../core/machine.ts";
-import type { Answer, Ordering, QuorumSpec, Replication } from "../../core/replications.ts";
 import type { Strike } from "../faults/schedule.ts";
-import type { FaultName } from "../faults/table.ts";
 import type { CrashMoment } from "../simulated-host.ts";
-import { type MixName, MIX_NAMES, mixOf } from "../faults/mixes.ts";
+import { MIX_NAMES, mixOf } from "../faults/mixes.ts";
 import { type SimulationOptions, type SimulationResult, trySimulation } from "../simulate.ts";
 import { SimulatedRandom } from "../simulated-random.ts";
-import { type WorkloadName, workloadsFor } from "../workloads/workloads.ts";
+import { workloadsFor } from "../workloads/workloads.ts";
 
-export interface Chosen {
-  readonly workload?: WorkloadName;
-  readonly mix?: MixName;
-  readonly nodes?: number;
-  readonly clients?: number;
-  /** Milliseconds. */
-  readonly duration?: number;
-  readonly replication?: Replication;
-  readonly quorum?: Partial<QuorumSpec>;
-  readonly ack?: Ack;
-  readonly callAck?: Ack;
-  readonly answer?: Answer;
-  readonly order?: Ordering;
-  readonly mesh?: Mesh;
-  readonly placement?: "range";
-  readonly migrate?: readonly Replication[];
-  readonly shards?: number;
-  readonly keep?: readonly number[];
-  readonly faults?: readonly FaultName[];
-  readonly schedule?: readonly Strike[];
-}
+/** The options that a user has given; the others are drawn from the seed. */
+export type Chosen = Partial<Omit<SimulationOptions, "seed" | "cluster">>;
 
 /** Derives the simulation options from a seed; options in `chosen` take precedence. */
 export function optionsOfSeed(seed: number, chosen: Chosen): SimulationOptions {
@@ -47,6 +24,16 @@ export function optionsOfSeed(seed: number, chosen: Chosen): SimulationOptions {
   };
   const { duration = drawn.duration } = mixOf(chosen.mix ?? drawn.mix);
   return { seed, ...drawn, duration, ...(chosen.mesh && { nodes: NODES_OF_MESH[chosen.mesh] }), ...chosen };
+}
+
+/**
+ * Gives half of all runs the real peer transport, unless their link is chosen already. The draw includes more
+ * than the seed, because tests use the same few seeds for many runs.
+ */
+export function withDrawnLink(options: SimulationOptions): SimulationOptions {
+  const { seed, workload, mix, replication } = options;
+  const random = new SimulatedRandom(seed).fork(`link ${workload} ${mix} ${replication}`);
+  return { realLink: random.chance(0.5), ...options };
 }
 
 /** A schedule in which one machine loses power at the n-th such crash point and restarts shortly after. */
@@ -76,7 +63,7 @@ export function optionsOfMoment(
 export const momentCame = (report: Report): boolean => report.strikes > 1;
 
 /** The fraction of runs that are repeated to check that they produce the same history. */
-export const REPEATED = 1 / 20;
+const REPEATED = 1 / 20;
 
 export interface Report {
   readonly options: SimulationOptions;

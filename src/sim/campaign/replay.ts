@@ -14,6 +14,7 @@ export function describeReplay(options: SimulationOptions): string {
     `--seconds ${duration / 1000}`,
     `--replication ${replication}`,
     `--shards ${shards}`,
+    `--link ${options.realLink === true ? "real" : "model"}`,
   ];
   if (options.quorum !== undefined) {
     const { r, w, sloppy } = options.quorum;
@@ -31,7 +32,6 @@ export function describeReplay(options: SimulationOptions): string {
   if (options.faults !== undefined) parts.push(`--faults ${options.faults.join(",")}`);
   if (options.schedule !== undefined) parts.push(`--crash-at ${describeCrash(options.schedule)}`);
   if (keep !== undefined) parts.push(`--strikes ${keep.length === 0 ? "none" : keep.join(",")}`);
-  if (options.realLink === true) parts.push("# but with `realLink`, which has no flag: run the test again");
   return parts.join(" ");
 }
 

@@ -1,27 +1,13 @@
-/** Seeded histories of keyspaces behind front ends, under the same faults as those of `mixes.test.ts`. */
-import { expect, test } from "vitest";
+/** Seeded histories of keyspaces behind front ends, under every fault. */
+import { test } from "vitest";
 import { extent, seeds } from "../../../test/extent.ts";
 import { ORDERINGS } from "../../core/replications.ts";
-import { type SimulationOptions, simulate } from "../simulate.ts";
-import { check, testedWorkloads } from "./seeded.testkit.ts";
+import type { SimulationOptions } from "../simulate.ts";
+import { check, testedWorkloads, optionsFor, expectDeterministic } from "./seeded.testkit.ts";
 import { workloadsFor } from "../workloads/workloads.ts";
 
-const USUAL = {
-  replication: "active",
-  nodes: 3,
-  shards: 2,
-  clients: 5,
-  duration: 4000,
-  workload: "registers",
-  mix: "everything",
-} as const;
-
-const options = (seed: number, changes: Partial<SimulationOptions>): SimulationOptions => ({
-  ...USUAL,
-  seed,
-  order: ORDERINGS[seed % 2]!,
-  ...changes,
-});
+const options = (seed: number, changes: Partial<SimulationOptions>): SimulationOptions =>
+  optionsFor("active")(seed, { order: ORDERINGS[seed % 2]!, ...changes });
 
 const RUNS = workloadsFor("active")
   .filter((workload) => workload !== "idle")
@@ -53,6 +39,5 @@ test.each([
 ] as const)("mix %s", (mix, seed) => check(options(seed, { mix, nodes: 4 })));
 
 test("one seed replays one history, event for event", () => {
-  const given = options(7, { duration: 1000 });
-  expect(simulate(given).hash).toBe(simulate(given).hash);
+  expectDeterministic(options(7, { duration: 1000 }));
 });

@@ -1,8 +1,8 @@
-/** Seeded histories of keyspaces that merge, under the same faults as those of `mixes.test.ts`. */
+/** Seeded histories of keyspaces that merge, under every fault. */
 import { describe, expect, test } from "vitest";
 import { extent, seeds } from "../../../test/extent.ts";
 import { type SimulationOptions, simulate } from "../simulate.ts";
-import { check, testedWorkloads } from "./seeded.testkit.ts";
+import { check, testedWorkloads, optionsFor, expectDeterministic } from "./seeded.testkit.ts";
 
 const KINDS = {
   gossip: { replication: "gossip" },
@@ -13,17 +13,7 @@ const KINDS = {
   },
 } as const satisfies Record<string, Partial<SimulationOptions>>;
 
-const options = (seed: number, changes: Partial<SimulationOptions>): SimulationOptions => ({
-  seed,
-  nodes: 3,
-  workload: "merging-counters",
-  mix: "everything",
-  clients: 5,
-  duration: 4000,
-  replication: "gossip",
-  shards: 2,
-  ...changes,
-});
+const options = optionsFor("gossip");
 
 describe.each(Object.entries(KINDS))("%s", (_, kind) => {
   describe.each(testedWorkloads(kind.replication))("the workload %s", (workload) => {
@@ -34,16 +24,12 @@ describe.each(Object.entries(KINDS))("%s", (_, kind) => {
 });
 
 test("five nodes, of which two can stand in", () =>
-  check(options(300, { replication: "quorum", nodes: 5, mix: "partitions" })));
+  check(options(300, { replication: "quorum", workload: "merging-counters", nodes: 5, mix: "partitions" })));
 
 const REPLAYED = extent({ gate: [KINDS["a sloppy quorum"]], soak: Object.values(KINDS) });
 
 test.each(REPLAYED)("one seed replays one history, event for event: %o", (kind) => {
   const duration = extent({ gate: 1500, soak: 4000 });
   const given = options(7, { ...kind, workload: "merging-sessions", duration });
-  const once = simulate(given);
-  const again = simulate(given);
-  expect(again.hash).toBe(once.hash);
-  expect(again.events).toEqual(once.events);
-  expect(simulate({ ...given, seed: 8 }).hash).not.toBe(once.hash);
+  expect(simulate({ ...given, seed: 8 }).hash).not.toBe(expectDeterministic(given));
 });

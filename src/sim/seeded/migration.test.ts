@@ -2,8 +2,7 @@
 import { expect, test } from "vitest";
 import { extent } from "../../../test/extent.ts";
 import { type Chosen, optionsOfSeed } from "../campaign/campaign.ts";
-import { describeReplay } from "../campaign/replay.ts";
-import { simulate } from "../simulate.ts";
+import { judged } from "./seeded.testkit.ts";
 
 const HISTORIES = [
   ["registers", "partitions"],
@@ -26,12 +25,10 @@ const MIGRATING = { migrate: ["primary", "chain", "active"], shards: 2, clients:
 
 test("histories with migrations between all pairs, under faults, are right", () => {
   const chosen = HISTORIES.slice(0, extent({ gate: 7, soak: HISTORIES.length }));
-  const pairs = chosen.flatMap(([workload, mix], seed) => {
-    const options = optionsOfSeed(seed + 1, { ...MIGRATING, workload, mix });
-    const { problems, migrations = [] } = simulate(options);
-    expect(problems.map((problem) => `${problem}\n${describeReplay(options)}`)).toEqual([]);
-    return migrations;
-  });
+  const pairs = chosen.flatMap(
+    ([workload, mix], seed) =>
+      judged(optionsOfSeed(seed + 1, { ...MIGRATING, workload, mix })).migrations ?? [],
+  );
   expect(new Set(pairs).size).toBe(12);
 });
 
@@ -44,7 +41,5 @@ const OTHERS: readonly Chosen[] = [
 
 test.each(OTHERS.slice(0, extent({ gate: 1, soak: OTHERS.length })))("and so is %j", (chosen) => {
   const options = optionsOfSeed(1, { ...MIGRATING, nodes: 3, duration: 4000, ...chosen });
-  const { problems, migrations } = simulate(options);
-  expect(problems.map((problem) => `${problem}\n${describeReplay(options)}`)).toEqual([]);
-  expect(migrations).not.toHaveLength(0);
+  expect(judged(options).migrations).not.toHaveLength(0);
 });

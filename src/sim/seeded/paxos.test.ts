@@ -1,9 +1,8 @@
-/** Seeded histories of keyspaces that agree on each key by itself, under the same faults as those of `mixes.test.ts`. */
-import { describe, expect, test } from "vitest";
+/** Seeded histories of keyspaces that agree on each key by itself, under every fault. */
+import { describe, test } from "vitest";
 import { extent, seeds } from "../../../test/extent.ts";
 import { optionsOfSeed } from "../campaign/campaign.ts";
-import { simulate } from "../simulate.ts";
-import { check, testedWorkloads } from "./seeded.testkit.ts";
+import { check, testedWorkloads, expectDeterministic } from "./seeded.testkit.ts";
 
 const USUAL = { replication: "paxos", mix: "everything", clients: 5, duration: 4000, shards: 2 } as const;
 
@@ -20,6 +19,5 @@ describe.each(["lossy", "membership"] as const)("keys that are forgotten under t
 });
 
 test("one seed replays one history, event for event", () => {
-  const given = optionsOfSeed(7, { ...USUAL, workload: "counters", duration: 2000 });
-  expect(simulate(given).hash).toBe(simulate(given).hash);
+  expectDeterministic(optionsOfSeed(7, { ...USUAL, workload: "counters", duration: 2000 }));
 });

@@ -1,20 +1,9 @@
-/** Seeded histories of keyspaces with a primary, under the same faults as those of `mixes.test.ts`. */
-import { describe, expect, test } from "vitest";
+/** Seeded histories of keyspaces with a primary, under every fault. */
+import { describe, test } from "vitest";
 import { extent, seeds } from "../../../test/extent.ts";
-import { type SimulationOptions, simulate } from "../simulate.ts";
-import { check, testedWorkloads } from "./seeded.testkit.ts";
+import { check, testedWorkloads, optionsFor, expectDeterministic } from "./seeded.testkit.ts";
 
-const options = (seed: number, changes: Partial<SimulationOptions>): SimulationOptions => ({
-  seed,
-  nodes: 3,
-  workload: "registers",
-  mix: "everything",
-  clients: 5,
-  duration: 4000,
-  replication: "primary",
-  shards: 2,
-  ...changes,
-});
+const options = optionsFor("primary");
 
 describe.each(testedWorkloads("primary"))("the workload %s", (workload) => {
   test.each(seeds(extent({ gate: 1, soak: 8 }), 31))("seed %i", (seed) =>
@@ -40,7 +29,5 @@ test.each(ASKING.slice(0, extent({ gate: 1, soak: ASKING.length })))(
 );
 
 test("one seed replays one history, event for event", () => {
-  const given = options(7, { duration: extent({ gate: 1500, soak: 4000 }) });
-  const once = simulate(given);
-  expect(simulate(given).hash).toBe(once.hash);
+  expectDeterministic(options(7, { duration: extent({ gate: 1500, soak: 4000 }) }));
 });

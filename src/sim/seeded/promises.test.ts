@@ -3,14 +3,10 @@ import { describe, expect, test } from "vitest";
 import { extent, seeds } from "../../../test/extent.ts";
 import { soakTest } from "../../../test/soak.testkit.ts";
 import { isMerging, REPLICATIONS } from "../../core/replications.ts";
-import { describeReplay } from "../campaign/replay.ts";
-import { type SimulationOptions, simulate } from "../simulate.ts";
+import type { SimulationOptions } from "../simulate.ts";
+import { judged } from "./seeded.testkit.ts";
 
-function judged(options: SimulationOptions): { acknowledgements: number; outages: number } {
-  const { problems, oracle } = simulate(options);
-  expect(problems, `${describeReplay(options)}\n`).toEqual([]);
-  return oracle!;
-}
+const oracleCounts = (options: SimulationOptions) => judged(options).oracle!;
 
 describe.each(REPLICATIONS)("%s", (replication) => {
   const usual = {
@@ -24,7 +20,9 @@ describe.each(REPLICATIONS)("%s", (replication) => {
 
   test.each(SEEDS)("serves in partitions that last, seed %i", (seed) => {
     const nodes = seed % 2 === 1 ? 3 : 5;
-    expect(judged({ ...usual, seed, nodes, mix: "lasting-partitions" }).acknowledgements).toBeGreaterThan(10);
+    expect(
+      oracleCounts({ ...usual, seed, nodes, mix: "lasting-partitions" }).acknowledgements,
+    ).toBeGreaterThan(10);
   });
 
   test("stays safe, and says what it cannot serve, when replicas go down in turn and a disk is lost", () => {
@@ -33,7 +31,7 @@ describe.each(REPLICATIONS)("%s", (replication) => {
       { at: 3000, fault: "outage", target: 0, lasts: 14_000, amount: 0 },
       { at: 15_000, fault: "wipe-in-outage", target: 0.9, lasts: 500, amount: 0 },
     ] as const;
-    const { outages } = judged({
+    const { outages } = oracleCounts({
       ...usual,
       seed: 1,
       nodes: 5,
@@ -46,7 +44,9 @@ describe.each(REPLICATIONS)("%s", (replication) => {
   });
 
   soakTest("the same with drawn faults", () => {
-    const histories = seeds(4).map((seed) => judged({ ...usual, seed, nodes: 5, mix: "lasting-outages" }));
+    const histories = seeds(4).map((seed) =>
+      oracleCounts({ ...usual, seed, nodes: 5, mix: "lasting-outages" }),
+    );
     expect(histories.some(({ acknowledgements }) => acknowledgements > 10)).toBe(true);
   });
 });

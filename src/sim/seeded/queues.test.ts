@@ -1,20 +1,12 @@
 /** The workload of queues meets what it is meant to meet. Its histories under all faults are with those of the other workloads. */
 import { expect, test } from "vitest";
 import type { Audit } from "../checkers/jobs.ts";
-import { simulate } from "../simulate.ts";
+import { judged, raftOptions } from "./seeded.testkit.ts";
 
 test("jobs are done, pass through every state, and late workers are fenced", () => {
-  const { problems, operations } = simulate({
-    seed: 1,
-    nodes: 3,
-    workload: "queues",
-    mix: "calm",
-    clients: 6,
-    duration: 8000,
-    replication: "raft",
-    shards: 2,
-  });
-  expect(problems).toEqual([]);
+  const { operations } = judged(
+    raftOptions(1, { workload: "queues", mix: "calm", clients: 6, duration: 8000 }),
+  );
   const done = operations.filter(({ outcome }) => outcome === "ok");
   expect(new Set(done.map(({ f }) => f))).toEqual(
     new Set(["enqueue", "take", "renew", "fail", "release", "commit", "retry", "audit"]),

@@ -2,8 +2,7 @@
 import { expect, test } from "vitest";
 import { extent } from "../../../test/extent.ts";
 import { optionsOfSeed } from "../campaign/campaign.ts";
-import { describeReplay } from "../campaign/replay.ts";
-import { simulate } from "../simulate.ts";
+import { judged } from "./seeded.testkit.ts";
 
 const HISTORIES = [
   ["retries", "raft"],
@@ -34,9 +33,7 @@ test("histories with moves under faults are right", () => {
   let moved = 0;
   for (const [seed, [workload, replication]] of chosen.entries()) {
     const options = optionsOfSeed(seed + 1, { ...MOVING, workload, replication, mix: "crashes" });
-    const { problems, moves = 0 } = simulate(options);
-    expect(problems.map((problem) => `${problem}\n${describeReplay(options)}`)).toEqual([]);
-    moved += moves;
+    moved += judged(options).moves ?? 0;
   }
   expect(moved).toBeGreaterThan(3 * chosen.length);
 });

@@ -1,8 +1,10 @@
+/** Runs seeded histories for tests. Half of them get the real peer transport (`withDrawnLink`). */
 import { expect } from "vitest";
 import { extent } from "../../../test/extent.ts";
 import type { Replication } from "../../core/replications.ts";
+import { withDrawnLink } from "../campaign/campaign.ts";
 import { describeReplay } from "../campaign/replay.ts";
-import { type SimulationOptions, simulate } from "../simulate.ts";
+import { type SimulationOptions, type SimulationResult, simulate } from "../simulate.ts";
 import { type WorkloadName, workloadsFor } from "../workloads/workloads.ts";
 
 /** Three nodes with a Raft keyspace, under every fault. */
@@ -19,6 +21,12 @@ export function raftOptions(seed: number, changes: Partial<SimulationOptions> = 
     ...changes,
   };
 }
+
+/** Like `raftOptions` for another protocol, whose histories are as short in the soak as in the gate. */
+export const optionsFor =
+  (replication: Replication) =>
+  (seed: number, changes: Partial<SimulationOptions>): SimulationOptions =>
+    raftOptions(seed, { replication, duration: 4000, ...changes });
 
 /**
  * Which of every six workloads a protocol gets outside the soak. The ordered protocols share them out, and so do
@@ -50,14 +58,25 @@ const LENGTHENS_SPARSE_HISTORIES = extent({ gate: false, soak: true });
 
 /** The history is right, and has more than `fewest` acknowledged operations. */
 export function check(given: SimulationOptions, fewest = 20): void {
-  let acknowledged = judged(given);
+  const options = withDrawnLink(given);
+  let { acknowledged } = judged(options);
   if (LENGTHENS_SPARSE_HISTORIES && acknowledged <= fewest)
-    acknowledged = judged({ ...given, duration: 6 * given.duration });
-  expect(acknowledged, `${describeReplay(given)}\n`).toBeGreaterThan(fewest);
+    ({ acknowledged } = judged({ ...options, duration: 6 * options.duration }));
+  expect(acknowledged, `${describeReplay(options)}\n`).toBeGreaterThan(fewest);
 }
 
-function judged(given: SimulationOptions): number {
-  const { ok, problems, acknowledged } = simulate(given);
-  expect(ok ? "" : [...problems, describeReplay(given)].join("\n")).toBe("");
-  return acknowledged;
+/** Runs a history. Fails with its problems, if it has any, and the command that replays it. */
+export function judged(given: SimulationOptions): SimulationResult {
+  const options = withDrawnLink(given);
+  const result = simulate(options);
+  expect(result.ok ? "" : [...result.problems, describeReplay(options)].join("\n")).toBe("");
+  return result;
+}
+
+/** Runs a history twice, expects the same events, and returns their hash. */
+export function expectDeterministic(options: SimulationOptions): string {
+  const [once, again] = [simulate(options), simulate(options)];
+  expect(again.hash).toBe(once.hash);
+  expect(again.events).toEqual(once.events);
+  return once.hash;
 }

@@ -1,9 +1,9 @@
-/** Transactions over up to five shards, with every ordered protocol in every mix. The other `simulate` tests run them on two. */
-import { expect, test } from "vitest";
+/** Transactions over up to five shards, with every ordered protocol in every mix. The other seeded tests run them on two. */
+import { test } from "vitest";
 import { extent } from "../../../test/extent.ts";
 import { MIX_NAMES } from "../faults/mixes.ts";
-import { describeReplay } from "../campaign/replay.ts";
-import { type SimulationOptions, simulate } from "../simulate.ts";
+import type { SimulationOptions } from "../simulate.ts";
+import { check } from "./seeded.testkit.ts";
 
 const WORKLOADS = ["bank", "lists", "moves"] as const;
 const PROTOCOLS = [
@@ -25,9 +25,5 @@ const ALL = MIX_NAMES.flatMap((mix) => PROTOCOLS.map((protocol) => ({ mix, ...pr
 
 test.each(extent({ gate: ALL.filter((_, i) => i % 7 === 4).slice(0, 3), soak: ALL }))(
   "$workload with $replication in the mix $mix, seed $seed",
-  (options) => {
-    const { problems, acknowledged } = simulate(options);
-    expect(problems, `${describeReplay(options)}\n`).toEqual([]);
-    expect(acknowledged).toBeGreaterThan(10);
-  },
+  (options) => check(options, 10),
 );

@@ -1,4 +1,4 @@
-/** The workloads on a Raft keyspace, under the same faults as those of `mixes.test.ts`. */
+/** The workloads on a Raft keyspace, under every fault. */
 import { describe, test } from "vitest";
 import { extent, seeds } from "../../../test/extent.ts";
 import { check, raftOptions, testedWorkloads } from "./seeded.testkit.ts";
