@@ -6,12 +6,12 @@ import { invariant } from "../src/core/assert.ts";
 import { binaryBytes } from "../src/core/bytes.ts";
 import type { Millis } from "../src/core/machine.ts";
 import type { Consistency } from "../src/core/replications.ts";
-import { PEER_VERSION } from "../src/core/world.ts";
 import type { KeyspaceDeclaration } from "../src/api/keyspaces.ts";
 import { ClientClock } from "../src/sim/typed/client-clock.ts";
-import { type ClusterOptions, SimulatedCluster } from "../src/sim/simulated-cluster.ts";
+import type { ClusterOptions, SimulatedCluster } from "../src/sim/simulated-cluster.ts";
 import { NO_CLIENT_FAULTS } from "../src/sim/typed/client-network.ts";
 import { SimulatedClientTransport } from "../src/sim/typed/simulated-client-transport.ts";
+import { startCluster } from "./start-cluster.ts";
 
 export type Access = Consistency | "write";
 
@@ -28,14 +28,7 @@ export class ClientTrial {
   #clients = 0;
 
   constructor(options: ClusterOptions, keyspaces: readonly KeyspaceDeclaration[]) {
-    this.cluster = new SimulatedCluster({ peerVersion: PEER_VERSION, ...options });
-    this.cluster.start();
-    invariant(this.cluster.untilReady(LIMIT_MS), "the cluster starts");
-    for (const spec of keyspaces)
-      this.cluster.hosts[0]!.node!.admin({ type: "keyspace-create", spec }, (result) =>
-        invariant(result.ok, JSON.stringify(result)),
-      );
-    this.pass(2500);
+    this.cluster = startCluster(options, keyspaces, 2500);
   }
 
   pass(duration: Millis): void {

@@ -2,11 +2,10 @@
 import { invariant } from "../src/core/assert.ts";
 import type { Millis } from "../src/core/machine.ts";
 import type { Replication } from "../src/core/replications.ts";
-import { PEER_VERSION } from "../src/core/world.ts";
-import { SimulatedCluster } from "../src/sim/simulated-cluster.ts";
 import type { SimulatedHost } from "../src/sim/simulated-host.ts";
 import { commandCall } from "../src/sim/workloads/workload.ts";
 import { type Sample, sample } from "./statistics.ts";
+import { leads, startCluster } from "./start-cluster.ts";
 
 export interface Contention {
   readonly replication: Replication;
@@ -34,38 +33,22 @@ export interface ContentionResult {
 
 const WARM_UP_MS = 50;
 const NEWCOMER_MS = 10;
-const LIMIT_MS = 30_000;
-
-function clusterWith(replication: Replication, seed: number): SimulatedCluster {
-  const cluster = new SimulatedCluster({
-    seed,
-    nodes: 3,
-    defaultShards: 1,
-    peerVersion: PEER_VERSION,
-    network: { delayMin: 0.4, delayMax: 0.6 },
-    disk: { syncLatency: { min: 0.4, max: 0.6 } },
-  });
-  cluster.start();
-  invariant(cluster.untilReady(LIMIT_MS), "the cluster starts");
-  const spec = { name: "hot", replication, shards: 1 };
-  cluster.hosts[0]!.node!.admin({ type: "keyspace-create", spec }, ({ ok }) =>
-    invariant(ok, "a keyspace is made"),
-  );
-  cluster.scheduler.run(cluster.scheduler.now() + 1500);
-  return cluster;
-}
-
-const leads = ({ node }: SimulatedHost): boolean =>
-  node!.status().replicas.some(({ keyspace, role }) => keyspace === "hot" && role === "leader");
+const CLUSTER = {
+  nodes: 3,
+  defaultShards: 1,
+  network: { delayMin: 0.4, delayMax: 0.6 },
+  disk: { syncLatency: { min: 0.4, max: 0.6 } },
+};
 
 /**
  * Throws unless every acknowledged increment returned a distinct count and, if none failed, no count was
  * skipped.
  */
 export function runContentionTrial(setting: Contention, duration: Millis, seed: number): ContentionResult {
-  const { hosts, scheduler, random } = clusterWith(setting.replication, seed);
-  const dice = random.fork("keys");
-  const victim = setting.fault === undefined ? null : (hosts.find(leads) ?? hosts[0]!);
+  const keyspace = { name: "hot", replication: setting.replication, shards: 1 };
+  const { hosts, scheduler, random } = startCluster({ seed, ...CLUSTER }, [keyspace], 1500);
+  const keys = random.fork("keys");
+  const victim = setting.fault === undefined ? null : (hosts.find((host) => leads(host, "hot")) ?? hosts[0]!);
   const from = scheduler.now() + WARM_UP_MS;
   const until = from + duration;
   const counts = Array.from({ length: setting.keys }, () => new Set<number>());
@@ -73,7 +56,7 @@ export function runContentionTrial(setting: Contention, duration: Millis, seed: 
   let failed = 0;
 
   const increment = (host: SimulatedHost, again = true): void => {
-    const [key, start] = [Math.floor(dice.next() * setting.keys), scheduler.now()];
+    const [key, start] = [Math.floor(keys.next() * setting.keys), scheduler.now()];
     if (start >= until) return;
     host.node?.execute(commandCall("incr", `hot:${key}`), {}, (reply) => {
       const at = scheduler.now();

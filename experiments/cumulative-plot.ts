@@ -3,8 +3,7 @@
  * its own.
  */
 import { escape, round, stylesheet } from "../src/cli/bench/plot/plot-style.ts";
-import { quantile, shareUpTo } from "./statistics.ts";
-import type { Sample } from "./statistics.ts";
+import { quantile, shareUpTo, type Sample } from "./statistics.ts";
 
 export interface Curve {
   readonly name: string;

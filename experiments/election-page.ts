@@ -1,8 +1,8 @@
 /** Renders the election experiment's page as Markdown: tables of measurements and the text around them. */
-import { statisticOf } from "./election-runs.ts";
-import type { ElectionRuns } from "./election-runs.ts";
+import { statisticOf, type ElectionRuns } from "./election-runs.ts";
 import type { ElectionSetting, Published } from "./election-settings.ts";
 import { quantile, shareUpTo } from "./statistics.ts";
+import { labelledTable } from "./table.ts";
 
 export interface MeasuredSetting {
   readonly setting: ElectionSetting;
@@ -80,7 +80,7 @@ any further choice.
 
 It also agrees with what can be read from the thesis' own figure of the 150-155 ms trials, whose steps are rounds of timeouts:
 
-${table(
+${labelledTable(
   ["150-155 ms", "thesis' figure", "measured"],
   [
     ["fastest trial", "85 ms", milliseconds(quantile(narrow, 0))],
@@ -142,7 +142,7 @@ function comparison(settings: readonly MeasuredSetting[]): string {
       ];
     }),
   );
-  return table(["setting", "statistic", "published", "measured", "ratio", "near enough"], rows);
+  return labelledTable(["setting", "statistic", "published", "measured", "ratio", "near enough"], rows);
 }
 
 export function isMet({ value, tolerance, atLeast }: Published, measured: number): boolean {
@@ -164,7 +164,7 @@ function everything(settings: readonly MeasuredSetting[]): string {
         : `${shown(quantile(worst, 0.5))} (${shown(quantile(worst, 0))} to ${shown(quantile(worst, 1))})`,
     ];
   });
-  return table(["setting", "trials", "mean", "median", "99%", "worst of 1,000 (range)"], rows);
+  return labelledTable(["setting", "trials", "mean", "median", "99%", "worst of 1,000 (range)"], rows);
 }
 
 function variation(variants: readonly MeasuredVariant[]): string {
@@ -183,7 +183,7 @@ function variation(variants: readonly MeasuredVariant[]): string {
     cell(oneFailed, "mean"),
     cell(twoFailed, "mean"),
   ]);
-  return table(
+  return labelledTable(
     [
       "what is changed",
       "150-151: median",
@@ -203,9 +203,4 @@ function nameOf({ figure, name }: ElectionSetting): string {
 
 function milliseconds(value: number): string {
   return `${value < 100 ? value.toFixed(1) : Math.round(value)} ms`;
-}
-
-function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
-  const line = (cells: readonly string[]) => `| ${cells.join(" | ")} |`;
-  return [line(head), line(head.map((_, at) => (at === 0 ? "---" : "---:"))), ...rows.map(line)].join("\n");
 }

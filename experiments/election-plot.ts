@@ -1,8 +1,7 @@
 /**
  * Reproduces figure 16 of the Raft paper (9.4 of the thesis), with the thesis' wide-area experiment below it.
  */
-import { cumulativePlots } from "./cumulative-plot.ts";
-import type { Curve } from "./cumulative-plot.ts";
+import { cumulativePlots, type Curve } from "./cumulative-plot.ts";
 import type { MeasuredSetting } from "./election-page.ts";
 import type { ElectionSetting, Published } from "./election-settings.ts";
 import { shareUpTo } from "./statistics.ts";

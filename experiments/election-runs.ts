@@ -2,10 +2,8 @@
 import { unreachable } from "../src/core/assert.ts";
 import { SimulatedRandom } from "../src/sim/simulated-random.ts";
 import type { ElectionSetting, Statistic } from "./election-settings.ts";
-import { runElectionTrial } from "./election-trial.ts";
-import type { ElectionOptions } from "./election-trial.ts";
-import { quantile, sample } from "./statistics.ts";
-import type { Sample } from "./statistics.ts";
+import { runElectionTrial, type ElectionOptions } from "./election-trial.ts";
+import { quantile, sample, type Sample } from "./statistics.ts";
 
 /** The thesis reports the worst of this many trials. */
 const BATCH = 1000;

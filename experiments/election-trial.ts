@@ -4,8 +4,7 @@
  * without a leader until it has elected another one.
  */
 import { invariant } from "../src/core/assert.ts";
-import { nodeId, requestId } from "../src/core/ids.ts";
-import type { NodeId } from "../src/core/ids.ts";
+import { nodeId, requestId, type NodeId } from "../src/core/ids.ts";
 import type { LogIndex, Millis } from "../src/core/machine.ts";
 import { configuration } from "../src/protocols/raft/configuration.ts";
 import type { RaftInput, RaftMessage, RaftVocabulary } from "../src/protocols/raft/messages.ts";

@@ -2,13 +2,15 @@
  * Generates docs/experiments/elections.md and its plot. All figures are measured anew and determined by the
  * seed.
  */
-import { runElections } from "./election-runs.ts";
-import type { ElectionRuns } from "./election-runs.ts";
-import { electionPage, VARIANT_LIMIT_MS } from "./election-page.ts";
-import type { MeasuredSetting, MeasuredVariant } from "./election-page.ts";
+import { runElections, type ElectionRuns } from "./election-runs.ts";
+import {
+  electionPage,
+  VARIANT_LIMIT_MS,
+  type MeasuredSetting,
+  type MeasuredVariant,
+} from "./election-page.ts";
 import { electionPlot } from "./election-plot.ts";
-import { ELECTION_SETTINGS, ELECTION_VARIANTS } from "./election-settings.ts";
-import type { ElectionSetting } from "./election-settings.ts";
+import { ELECTION_SETTINGS, ELECTION_VARIANTS, type ElectionSetting } from "./election-settings.ts";
 import type { ElectionOptions } from "./election-trial.ts";
 
 const SEED = "elections";

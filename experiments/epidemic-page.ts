@@ -1,7 +1,7 @@
 /** Renders the epidemic experiment's page as Markdown: tables of measurements and the text around them. */
-import { AT_ONCE } from "./epidemic-runs.ts";
-import type { EpidemicRuns } from "./epidemic-runs.ts";
+import { AT_ONCE, type EpidemicRuns } from "./epidemic-runs.ts";
 import type { EpidemicFigures, EpidemicSetting } from "./epidemic-settings.ts";
+import { table } from "./table.ts";
 
 export interface MeasuredEpidemic {
   readonly setting: EpidemicSetting;
@@ -126,8 +126,3 @@ function digits(value: number): string {
 }
 
 const capital = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
-
-function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
-  const line = (cells: readonly string[]) => `| ${cells.join(" | ")} |`;
-  return [line(head), line(head.map(() => "---:")), ...rows.map(line)].join("\n");
-}

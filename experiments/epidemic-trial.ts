@@ -4,8 +4,14 @@
  */
 import { unreachable } from "../src/core/assert.ts";
 import { nodeId } from "../src/core/ids.ts";
-import { DEFAULT_RUMOR_OPTIONS, RumorMonger } from "../src/protocols/gossip/index.ts";
-import type { RumorId, RumorInput, RumorMessage, RumorOptions } from "../src/protocols/gossip/index.ts";
+import {
+  DEFAULT_RUMOR_OPTIONS,
+  RumorMonger,
+  type RumorId,
+  type RumorInput,
+  type RumorMessage,
+  type RumorOptions,
+} from "../src/protocols/gossip/index.ts";
 import type { SimulatedRandom } from "../src/sim/simulated-random.ts";
 
 export interface EpidemicOptions {

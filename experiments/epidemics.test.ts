@@ -3,8 +3,7 @@ import { extent } from "../test/extent.ts";
 import { SimulatedRandom } from "../src/sim/simulated-random.ts";
 import { isResidueMet, isTrafficMet } from "./epidemic-page.ts";
 import { runEpidemics } from "./epidemic-runs.ts";
-import { EPIDEMIC_SETTINGS, nameOf } from "./epidemic-settings.ts";
-import type { EpidemicSetting } from "./epidemic-settings.ts";
+import { EPIDEMIC_SETTINGS, nameOf, type EpidemicSetting } from "./epidemic-settings.ts";
 import { EpidemicSites } from "./epidemic-trial.ts";
 import { measureEpidemics } from "./epidemics.ts";
 

@@ -2,12 +2,10 @@
  * Generates docs/experiments/epidemics.md and its plot. All figures are measured anew and determined by the
  * seed.
  */
-import { epidemicPage } from "./epidemic-page.ts";
-import type { MeasuredEpidemic } from "./epidemic-page.ts";
+import { epidemicPage, type MeasuredEpidemic } from "./epidemic-page.ts";
 import { epidemicPlot } from "./epidemic-plot.ts";
 import { runEpidemics } from "./epidemic-runs.ts";
-import { EPIDEMIC_SETTINGS, nameOf } from "./epidemic-settings.ts";
-import type { EpidemicSetting } from "./epidemic-settings.ts";
+import { EPIDEMIC_SETTINGS, nameOf, type EpidemicSetting } from "./epidemic-settings.ts";
 
 const SEED = "epidemics";
 

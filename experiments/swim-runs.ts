@@ -1,7 +1,6 @@
 /** The SWIM measurements: time to first detection of a crash, false positives, and message load. */
 import { DEFAULT_SWIM_OPTIONS, PLAIN_SWIM } from "../src/protocols/swim/options.ts";
-import { sample } from "./statistics.ts";
-import type { Sample } from "./statistics.ts";
+import { sample, type Sample } from "./statistics.ts";
 import { SwimTrial } from "./swim-trial.ts";
 
 const { period } = DEFAULT_SWIM_OPTIONS;

@@ -4,8 +4,7 @@
  * no message gets in or out until it is released; then all do at once, as in the Lifeguard paper's anomalies.
  */
 import { unreachable } from "../src/core/assert.ts";
-import { nodeId } from "../src/core/ids.ts";
-import type { NodeId } from "../src/core/ids.ts";
+import { nodeId, type NodeId } from "../src/core/ids.ts";
 import type { Millis } from "../src/core/machine.ts";
 import { encodeSwimMessage } from "../src/protocols/swim/codec.ts";
 import type {
@@ -15,11 +14,9 @@ import type {
   SwimInput,
   SwimTimer,
 } from "../src/protocols/swim/messages.ts";
-import { DEFAULT_SWIM_OPTIONS } from "../src/protocols/swim/options.ts";
-import type { SwimOptions } from "../src/protocols/swim/options.ts";
+import { DEFAULT_SWIM_OPTIONS, type SwimOptions } from "../src/protocols/swim/options.ts";
 import { Swim } from "../src/protocols/swim/swim.ts";
-import { Scheduler } from "../src/sim/scheduler.ts";
-import type { ScheduledEvent } from "../src/sim/scheduler.ts";
+import { Scheduler, type ScheduledEvent } from "../src/sim/scheduler.ts";
 import { SimulatedRandom } from "../src/sim/simulated-random.ts";
 
 export interface SwimTrialOptions {
@@ -67,11 +64,6 @@ export class SwimTrial {
   /** No message gets in or out until then. */
   block(id: number, until: Millis): void {
     this.#hosts.get(id)!.blockedUntil = until;
-  }
-
-  /** One member's record of another. */
-  held(by: number, of: number): MemberRecord | undefined {
-    return this.#hosts.get(by)!.swim.member(nodeId(of));
   }
 
   send(from: number, effect: SwimEffect & { readonly type: "send" }): void {

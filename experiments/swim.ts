@@ -13,6 +13,7 @@ import {
 } from "./swim-runs.ts";
 import type { FalsePositives, Load } from "./swim-runs.ts";
 import { swimPlot, type MeasuredDetection } from "./swim-plot.ts";
+import { labelledTable } from "./table.ts";
 
 const SEED = "swim";
 /** Pairs of group size and the fraction of members that survive the crash. */
@@ -121,7 +122,7 @@ Published: 1/(1 - e^-q), q being the share of members that is well. It is the li
 once, the same reasoning gives 1/(1 - (1 - 1/(n - 1))^(n - c)), the column beside it. Members begin their periods together, as the analysis has
 it, and crash between two of them; the period of the first failing probe counts whole. Plain SWIM.
 
-${table(["members", "q", "published limit", "for this n", "measured", "ratio", "measured, 99%"], detection)}
+${labelledTable(["members", "q", "published limit", "for this n", "measured", "ratio", "measured, 99%"], detection)}
 
 The derivation takes targets at random; ours are taken in random round-robin (section 4.3 of the paper), which never picks one member twice
 while another waits. That can only shorten the wait, and shows in the smallest groups.
@@ -133,7 +134,7 @@ ${SLOW_MEMBERS} members, of which some are slow for two minutes: no message gets
 paper's interval experiment (there, from memory and not verified, 128 members; its parameters vary, these are one choice, so no number of its tables stands here). Their clocks
 run on: they see everybody else fall silent. Means of ${"5"} runs of the number of wrong declarations:
 
-${table(
+${labelledTable(
   [
     "slow members",
     "SWIM: about healthy members",
@@ -151,18 +152,13 @@ anybody, also a slow member, thought so. "All" includes declarations about the s
 
 What it costs: from a crash until the first has declared it dead, nobody being slow.
 
-${table(["", "median", "99%"], declared)}
+${labelledTable(["", "median", "99%"], declared)}
 
 ## Load
 
 What a member sends a period, all kinds of messages counted, comparisons of lists included: in calm, and as long after a crash. The paper: constant in
 the size of the group. A ping and its answer are two.
 
-${table(["members", "messages", "bytes", "messages after a crash", "bytes after a crash"], loads)}
+${labelledTable(["members", "messages", "bytes", "messages after a crash", "bytes after a crash"], loads)}
 `;
-}
-
-function table(head: readonly string[], rows: Rows): string {
-  const line = (cells: readonly string[]) => `| ${cells.join(" | ")} |`;
-  return [line(head), line(head.map((_, at) => (at === 0 ? "---" : "---:"))), ...rows.map(line)].join("\n");
 }

@@ -2,16 +2,16 @@
  * One trial of the tail latency experiment: three complete nodes, one shard, and open-loop writes at a steady
  * rate.
  */
-import { PEER_VERSION } from "../src/core/world.ts";
 import { invariant } from "../src/core/assert.ts";
 import type { Millis } from "../src/core/machine.ts";
 import { Failure } from "../src/core/reply.ts";
 import type { KeyspaceDeclaration } from "../src/api/keyspaces.ts";
 import { DEFAULT_NODE_LIMITS } from "../src/node/options.ts";
-import { SimulatedCluster } from "../src/sim/simulated-cluster.ts";
+import type { SimulatedCluster } from "../src/sim/simulated-cluster.ts";
 import type { SimulatedHost } from "../src/sim/simulated-host.ts";
 import { commandCall } from "../src/sim/workloads/workload.ts";
 import { type Sample, sample } from "./statistics.ts";
+import { leads, startCluster } from "./start-cluster.ts";
 
 export type Protocol = Pick<KeyspaceDeclaration, "replication" | "answer" | "order">;
 
@@ -34,11 +34,26 @@ export const SETTINGS = {
 const WARM_UP_MS = 300;
 const LIMIT_MS = 30_000;
 
+// With the simulator's short logs, a replica that is a few writes behind would need a snapshot.
+const { compactAtBytes, compactForcedAtBytes } = DEFAULT_NODE_LIMITS;
+const CLUSTER = {
+  seed: 1,
+  nodes: 3,
+  defaultShards: 1,
+  network: SETTINGS.oneWay,
+  disk: { syncLatency: SETTINGS.sync },
+  limits: { compactAtBytes, compactForcedAtBytes },
+  placement: { leadersFollowWrites: false },
+};
+
 /** Milliseconds from each write to its answer. */
 export function runTailTrial(protocol: Protocol, trouble: Trouble, writes: number): Sample {
-  const cluster = startCluster(protocol);
+  const cluster = startCluster(CLUSTER, [{ name: "t", shards: 1, ...protocol }], 1500);
   const { scheduler, hosts } = cluster;
-  const byRole = { leader: hosts.filter(leads), other: hosts.filter((host) => !leads(host)) };
+  const byRole = {
+    leader: hosts.filter((host) => leads(host, "t")),
+    other: hosts.filter((host) => !leads(host, "t")),
+  };
   const client = byRole[trouble.client][0]!.node!;
   const victims = byRole[trouble.at];
   const { slowSync, writeEvery } = SETTINGS;
@@ -61,30 +76,6 @@ export function runTailTrial(protocol: Protocol, trouble: Trouble, writes: numbe
     "a write got no answer",
   );
   return sample(latencies);
-}
-
-const leads = ({ node }: SimulatedHost): boolean =>
-  node!.status().replicas.some(({ keyspace, role }) => keyspace === "t" && role === "leader");
-
-function startCluster(protocol: Protocol): SimulatedCluster {
-  // With the simulator's short logs, a replica that is a few writes behind would need a snapshot.
-  const { compactAtBytes, compactForcedAtBytes } = DEFAULT_NODE_LIMITS;
-  const cluster = new SimulatedCluster({
-    seed: 1,
-    peerVersion: PEER_VERSION,
-    nodes: 3,
-    defaultShards: 1,
-    network: SETTINGS.oneWay,
-    disk: { syncLatency: SETTINGS.sync },
-    limits: { compactAtBytes, compactForcedAtBytes },
-    placement: { leadersFollowWrites: false },
-  });
-  cluster.start();
-  invariant(cluster.untilReady(LIMIT_MS), "the cluster never began");
-  const spec = { name: "t", shards: 1, ...protocol };
-  cluster.hosts[0]!.node!.admin({ type: "keyspace-create", spec }, ({ ok }) => invariant(ok, "no keyspace"));
-  cluster.scheduler.run(cluster.scheduler.now() + 1500);
-  return cluster;
 }
 
 function keepStalling(cluster: SimulatedCluster, victims: readonly SimulatedHost[]): void {

@@ -1,7 +1,7 @@
 /** Sequential reads of callers that keep no positions themselves: Redis connections and HTTP. */
 import { expect, test } from "vitest";
 import { groupId } from "../core/ids.ts";
-import { link } from "../io/transport/network-faults.ts";
+import { link } from "../sim/world/network-faults.ts";
 import type { CallOptions } from "./api.ts";
 import { TransactionStory } from "./transactions/transactions.testkit.ts";
 import { SeenPositions } from "./seen-positions.ts";

@@ -20,7 +20,6 @@ import { BoundedChecker } from "./checkers/bounded.ts";
 import { checkLiveness } from "./checkers/liveness.ts";
 import { checkWatches, checkWatchesAcrossLosses } from "./checkers/watches.ts";
 import type { AdminRequest, AdminResult } from "../api/admin.ts";
-import type { KeyspaceInfo } from "../api/keyspaces.ts";
 import { ACCEPTED, formatVerdict } from "./checkers/verdict.ts";
 import { allowanceFor } from "./faults/clock-leaps.ts";
 import { drawSchedule, type Strike } from "./faults/schedule.ts";
@@ -268,7 +267,7 @@ export function simulate(options: SimulationOptions): SimulationResult {
     problems.push(...compareReplicas(cluster));
 
   const operations = pairOperations(clients.events);
-  const lively = checkLiveness(withoutExcused(operations, nemesis), {
+  const liveness = checkLiveness(withoutExcused(operations, nemesis), {
     healedAt: recoveredAt - ANSWER_LIMIT_MS,
     within: ANSWER_LIMIT_MS,
     endedAt: Infinity,
@@ -282,7 +281,7 @@ export function simulate(options: SimulationOptions): SimulationResult {
       : losesWrites
         ? checkWatchesAcrossLosses(watchers.streams)
         : checkWatches(watchers.streams, operations, groupOfKeyIn(cluster));
-  for (const verdict of [...judged, ...(oracle?.verdicts() ?? []), lively, memory.verdict(), watched])
+  for (const verdict of [...judged, ...(oracle?.verdicts() ?? []), liveness, memory.verdict(), watched])
     if (verdict.ok !== true) problems.push(formatVerdict(verdict));
   return {
     seed,
@@ -367,8 +366,9 @@ function circumstancesOf(
   { lostDisks }: Nemesis,
   schedule: readonly Strike[],
 ): Circumstances {
-  const keyspaces = cluster.hosts.find(({ node }) => node !== null)?.node?.keyspaces() ?? [];
-  const keyspace: KeyspaceInfo | undefined = keyspaces.find(({ name }) => name === KEYSPACE);
+  const keyspace = anyNodeOf(cluster)
+    ?.keyspaces()
+    .find(({ name }) => name === KEYSPACE);
   const { r, w, sloppy } = keyspace?.quorum ?? { r: 1, w: 1, sloppy: true };
   const { early, late } = allowanceFor(schedule, cluster.hosts.length);
   return {
@@ -390,8 +390,8 @@ function clocksApart(schedule: readonly Strike[]): number {
 }
 
 /**
- * Data that a session has seen may have been lost with a disk before it was replicated, so that no node has
- * it.
+ * Leaves out the failed reads of typed clients after a disk was lost: what their session has seen may have been
+ * on that disk alone.
  */
 const withoutExcused = (operations: readonly Operation[], { lostDisks }: Nemesis): readonly Operation[] =>
   lostDisks === 0
@@ -400,14 +400,16 @@ const withoutExcused = (operations: readonly Operation[], { lostDisks }: Nemesis
         ({ node, error }) => node !== undefined || (error !== "behind" && error !== "timeout"),
       );
 
+const anyNodeOf = ({ hosts }: SimulatedCluster) => hosts.find(({ node }) => node !== null)?.node;
+
 function groupsOf(cluster: SimulatedCluster): readonly GroupId[] {
-  const shards = cluster.hosts.find(({ node }) => node !== null)?.node?.shards() ?? [];
+  const shards = anyNodeOf(cluster)?.shards() ?? [];
   return shards.filter(({ keyspace }) => keyspace === KEYSPACE).map(({ group }) => group);
 }
 
 function groupOfKeyIn(cluster: SimulatedCluster): (key: string) => GroupId {
   return (key) => {
-    const group = cluster.hosts.find(({ node }) => node !== null)?.node?.groupOfKey(binaryBytes(key));
+    const group = anyNodeOf(cluster)?.groupOfKey(binaryBytes(key));
     invariant(group !== undefined && group !== null, `a shard has ${key}`);
     return group;
   };

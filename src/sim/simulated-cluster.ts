@@ -1,13 +1,9 @@
 /**
  * A cluster in virtual time: `src/node` unchanged on simulated machines. Everything follows from the seed.
  */
-import type { RaftTimings } from "../node/replication/replica.ts";
 import type { ReachOptions } from "../client/machine/reach.ts";
-import type { Site } from "../core/mesh.ts";
 import type { Address, Logger } from "../core/world.ts";
-import type { IntegrityOptions, MembershipOptions, NodeLimits, PlacementOptions } from "../node/options.ts";
-import type { DiskFaults } from "./world/disk-faults.ts";
-import type { NetworkFaults } from "../io/transport/network-faults.ts";
+import type { NetworkFaults } from "./world/network-faults.ts";
 import type { TcpOptions } from "../io/transport/options.ts";
 import { SimulatedNetwork } from "./world/simulated-network.ts";
 import type { ReplicaEvent } from "../node/options.ts";
@@ -17,39 +13,14 @@ import { Scheduler } from "./scheduler.ts";
 import { type HostOptions, SimulatedHost } from "./simulated-host.ts";
 import { SimulatedRandom } from "./simulated-random.ts";
 import { Timeline } from "./history/timeline.ts";
-import type { QuarantineOptions } from "../node/quarantine/black-box.ts";
-import type { Killer } from "./world/simulated-box.ts";
 
-export interface ClusterOptions {
+export interface ClusterOptions extends HostOptions {
   readonly seed: number;
   readonly nodes: number;
-  /** The peer version that all hosts commit to. Default: they take no part in upgrades. */
-  readonly peerVersion?: number;
-  readonly siteOf?: (host: string) => Site;
   /** Draws how a typed client connects. */
   readonly reachOf?: (random: SimulatedRandom) => ReachOptions;
   readonly network?: Partial<NetworkFaults>;
-  readonly disk?: Partial<DiskFaults>;
-  /**
-   * A write to the log and its sync are one operation, as on Linux. Default: two, between which a host can
-   * crash.
-   */
-  readonly writesDurably?: boolean;
-  readonly limits?: Partial<NodeLimits>;
-  readonly raft?: Partial<RaftTimings>;
-  readonly membership?: Partial<MembershipOptions>;
-  readonly placement?: Partial<PlacementOptions>;
-  readonly integrity?: Partial<IntegrityOptions>;
-  /** Default: off, so that an exception in a command fails the simulation. It needs `peerVersion`. */
-  readonly quarantine?: Partial<QuarantineOptions>;
-  readonly killer?: Killer;
   readonly tcp?: Partial<TcpOptions>;
-  /** Runs the real peer transport over simulated sockets. Default: a model of it. */
-  readonly realLink?: boolean;
-  /** The number of shards of the keyspace `default`. */
-  readonly defaultShards?: number;
-  readonly node?: HostOptions["node"];
-  readonly requestTimeout?: number;
   /** The order in which a host's list names the founding members. Default: by number. */
   readonly initialOrder?: (host: string, names: readonly string[]) => readonly string[];
   /** Receives every line that the nodes log. */
@@ -77,8 +48,8 @@ export class SimulatedCluster {
     this.network = new SimulatedNetwork({
       time: this.scheduler,
       random: this.random.fork("network"),
-      ...(options.network === undefined ? {} : { faults: options.network }),
-      ...(options.tcp === undefined ? {} : { options: options.tcp }),
+      faults: options.network ?? {},
+      options: options.tcp ?? {},
     });
     const names = Array.from({ length: options.nodes }, (_, i) => `n${i + 1}`);
     for (const name of names) {
@@ -144,7 +115,7 @@ export class SimulatedCluster {
     );
   }
 
-  /** A leader reports itself again once it can serve. */
+  /** Notes each term once: a leader reports itself again when it can serve. */
   #noteLeader(host: string, group: number, term: number, time: number): void {
     const text = `leads group ${group} in term ${term}`;
     const isKnown = this.timeline.events.some((event) => event.host === host && event.text === text);
@@ -173,33 +144,19 @@ export class SimulatedCluster {
 
   #add(name: string, initial: readonly string[], join: readonly string[]): SimulatedHost {
     const host = new SimulatedHost(
-      this.scheduler,
-      this.random.fork(name),
-      this.network,
-      this.#loggerOf(name),
       {
         name,
+        scheduler: this.scheduler,
+        random: this.random.fork(name),
+        network: this.network,
+        log: this.#loggerOf(name),
         initial: () => this.#addresses(initial),
         join: () => this.#addresses(join).map(({ peer }) => peer),
-        disk: this.#options.disk ?? {},
-        limits: this.#options.limits ?? {},
-        raft: this.#options.raft ?? {},
-        membership: this.#options.membership ?? {},
-        placement: this.#options.placement ?? {},
-        integrity: this.#options.integrity ?? {},
-        quarantine: this.#options.quarantine ?? { enabled: false },
-        killer: this.#options.killer ?? (() => null),
-        realLink: this.#options.realLink ?? false,
-        defaultShards: this.#options.defaultShards ?? null,
-        node: this.#options.node ?? {},
-        requestTimeout: this.#options.requestTimeout ?? 2000,
         observe: (event) => this.#observe(name, event),
         onDurable: (bytes) => this.onDurable?.(name, bytes),
       },
+      this.#options,
     );
-    host.peerVersion = this.#options.peerVersion ?? null;
-    host.writesDurably = this.#options.writesDurably ?? false;
-    host.site = this.#options.siteOf?.(name) ?? {};
     this.hosts.push(host);
     return host;
   }

@@ -32,26 +32,45 @@ import type { SimulatedRandom } from "./simulated-random.ts";
 import { type BlackBox, DEFAULT_QUARANTINE, type QuarantineOptions } from "../node/quarantine/black-box.ts";
 import { type Killer, SimulatedBox } from "./world/simulated-box.ts";
 
-export interface HostOptions {
+/** What a cluster gives each of its machines, beside the options that all share. */
+interface HostSetup {
   readonly name: string;
+  readonly scheduler: Scheduler;
+  readonly random: SimulatedRandom;
+  readonly network: SimulatedNetwork;
+  readonly log: Logger;
   /** Called at each start, because addresses change. */
   readonly initial: () => readonly InitialMember[];
   readonly join: () => readonly Address[];
-  readonly disk: Partial<DiskFaults>;
-  readonly limits: Partial<NodeLimits>;
-  readonly raft: Partial<RaftTimings>;
-  readonly membership: Partial<MembershipOptions>;
-  readonly placement: Partial<PlacementOptions>;
-  readonly integrity: Partial<IntegrityOptions>;
-  readonly quarantine: Partial<QuarantineOptions>;
-  readonly killer: Killer;
-  readonly realLink: boolean;
-  readonly defaultShards: number | null;
-  readonly node: Pick<NodeOptions, "defaultKeyspace" | "merging" | "tracer" | "maxClockSkew">;
-  /** Milliseconds that a request may take. */
-  readonly requestTimeout: number;
   readonly observe: (event: ReplicaEvent) => void;
-  readonly onDurable?: (bytes: Uint8Array) => void;
+  readonly onDurable: (bytes: Uint8Array) => void;
+}
+
+export interface HostOptions {
+  /** The peer version that all hosts commit to. Default: they take no part in upgrades. */
+  readonly peerVersion?: number;
+  readonly siteOf?: (host: string) => Site;
+  readonly disk?: Partial<DiskFaults>;
+  /**
+   * A write to the log and its sync are one operation, as on Linux. Default: two, between which a host can
+   * crash.
+   */
+  readonly writesDurably?: boolean;
+  readonly limits?: Partial<NodeLimits>;
+  readonly raft?: Partial<RaftTimings>;
+  readonly membership?: Partial<MembershipOptions>;
+  readonly placement?: Partial<PlacementOptions>;
+  readonly integrity?: Partial<IntegrityOptions>;
+  /** Default: off, so that an exception in a command fails the simulation. It needs `peerVersion`. */
+  readonly quarantine?: Partial<QuarantineOptions>;
+  readonly killer?: Killer;
+  /** Runs the real peer transport over simulated sockets. Default: a model of it. */
+  readonly realLink?: boolean;
+  /** The number of shards of the keyspace `default`. */
+  readonly defaultShards?: number;
+  readonly node?: Pick<NodeOptions, "defaultKeyspace" | "merging" | "tracer" | "maxClockSkew">;
+  /** Milliseconds that a request may take. Default: 2000. */
+  readonly requestTimeout?: number;
 }
 
 /** Small enough that segments change, logs are compacted and snapshots are cut within a short run. */
@@ -90,11 +109,8 @@ export const CLOCK_DRIFT = 2e-3;
 
 export class SimulatedHost {
   readonly name: string;
-  readonly #scheduler: Scheduler;
-  readonly #random: SimulatedRandom;
-  readonly #network: SimulatedNetwork;
+  readonly #setup: HostSetup;
   readonly #options: HostOptions;
-  readonly #log: Logger;
   readonly box = new SimulatedBox();
   #disk: SimulatedDisk;
   #store: SimulatedStoreDisk;
@@ -109,27 +125,21 @@ export class SimulatedHost {
   /** The minimum reported event loop lag, in milliseconds. Turns take no virtual time; only pauses do. */
   loopLag = 0;
   /** The version that it announces from its next start on; null: none, like versions before 4. */
-  peerVersion: number | null = null;
+  peerVersion: number | null;
   /** From its next start on a write to the log and its sync are one operation. */
-  writesDurably = false;
+  writesDurably: boolean;
   /** Its zone and mesh from its next start on. */
-  site: Site = {};
+  site: Site;
   /** Why the last start failed. */
   refusal: string | null = null;
 
-  constructor(
-    scheduler: Scheduler,
-    random: SimulatedRandom,
-    network: SimulatedNetwork,
-    log: Logger,
-    options: HostOptions,
-  ) {
-    this.name = options.name;
-    this.#scheduler = scheduler;
-    this.#random = random;
-    this.#network = network;
-    this.#log = log;
+  constructor(setup: HostSetup, options: HostOptions) {
+    this.name = setup.name;
+    this.#setup = setup;
     this.#options = options;
+    this.peerVersion = options.peerVersion ?? null;
+    this.writesDurably = options.writesDurably ?? false;
+    this.site = options.siteOf?.(setup.name) ?? {};
     this.#store = this.#makeStore();
     this.#disk = this.#makeDisk();
   }
@@ -169,23 +179,23 @@ export class SimulatedHost {
     if (this.#clock !== null) return;
     this.#starts++;
     this.refusal = null;
-    this.#rate = 1 + (this.#random.next() - 0.5) * CLOCK_DRIFT;
-    const skew = this.#random.next() * 1e6;
-    const clock = new SimulatedClock(this.#scheduler, { skew, rate: this.#rate });
+    this.#rate = 1 + (this.#setup.random.next() - 0.5) * CLOCK_DRIFT;
+    const skew = this.#setup.random.next() * 1e6;
+    const clock = new SimulatedClock(this.#setup.scheduler, { skew, rate: this.#rate });
     clock.jumpWall(this.#leap);
     clock.onDelivery = () => this.#count("callback");
     const effect = (): boolean => {
       if (this.#clock === clock) this.#count("effect");
       return !clock.killed;
     };
-    const random = this.#random.fork(`start ${this.#starts}`);
+    const random = this.#setup.random.fork(`start ${this.#starts}`);
     const network = this.#options.realLink
-      ? this.#network.realLinkFor(this.name, clock, this.#log)
-      : this.#network.forHost(this.name, clock);
+      ? this.#setup.network.realLinkFor(this.name, clock, this.#setup.log)
+      : this.#setup.network.forHost(this.name, clock);
     const world: World = {
       clock,
       random,
-      log: this.#log,
+      log: this.#setup.log,
       disk: gateDisk(this.#disk, clock, effect, this.writesDurably),
       network: countNetwork(network, effect),
     };
@@ -195,12 +205,12 @@ export class SimulatedHost {
     };
     const box = this.box.forProcess(
       clock,
-      (operation, stage) => this.#options.killer(operation, this.name, stage),
+      (operation, stage) => this.#options.killer?.(operation, this.name, stage) ?? null,
       die,
     );
     const refuse = (error: Error): void => {
       this.refusal = error.message;
-      this.#log.error({ node: this.name, problem: error.message }, "the node refuses to start");
+      this.#setup.log.error({ node: this.name, problem: error.message }, "the node refuses to start");
       if (this.#clock === clock) this.crash();
     };
     loadIdentity(world.disk, this.name, random, (error, identity) => {
@@ -231,7 +241,7 @@ export class SimulatedHost {
   /** kill -9; with `power`, also a power failure, which may lose unsynced data. */
   crash(kind: "process" | "power" = "power"): void {
     this.#clock?.kill();
-    this.#network.crashHost(this.name);
+    this.#setup.network.crashHost(this.name);
     this.#disk.crash(kind);
     this.#store.crash();
     if (kind === "power") this.box.note = null;
@@ -344,46 +354,42 @@ export class SimulatedHost {
       version: "simulated",
       listen: address,
       addresses,
-      initial: this.#options.initial(),
-      join: this.#options.join(),
-      requestTimeout: this.#options.requestTimeout,
+      initial: this.#setup.initial(),
+      join: this.#setup.join(),
+      requestTimeout: this.#options.requestTimeout ?? 2000,
       raft: { ...DEFAULT_TIMINGS, ...this.#options.raft },
       membership: { ...DEFAULT_MEMBERSHIP, ...this.#options.membership },
       placement: { ...DEFAULT_PLACEMENT, ...this.#options.placement },
       integrity: { ...DEFAULT_INTEGRITY, ...this.#options.integrity },
-      ...(this.#options.defaultShards === null ? {} : { defaultShards: this.#options.defaultShards }),
-      quarantine: { ...DEFAULT_QUARANTINE, ...this.#options.quarantine },
+      ...(this.#options.defaultShards === undefined ? {} : { defaultShards: this.#options.defaultShards }),
+      quarantine: { ...DEFAULT_QUARANTINE, ...(this.#options.quarantine ?? { enabled: false }) },
       ...this.#options.node,
       box,
       loopLag: () => Math.max(this.loopLag, this.#clock?.stall ?? 0),
-      observe: this.#options.observe,
+      observe: this.#setup.observe,
       limits: { ...DEFAULT_NODE_LIMITS, ...SMALL_LIMITS, ...this.#options.limits },
     };
   }
 
   /** Disks run on virtual time. The process's gate decides when a paused process sees their completions. */
   #machineClock(): SimulatedClock {
-    return new SimulatedClock(this.#scheduler);
+    return new SimulatedClock(this.#setup.scheduler);
   }
 
   #makeStore(): SimulatedStoreDisk {
-    return new SimulatedStoreDisk({ clock: this.#machineClock(), random: this.#random.fork("store") });
+    return new SimulatedStoreDisk({ clock: this.#machineClock(), random: this.#setup.random.fork("store") });
   }
 
   #makeDisk(): SimulatedDisk {
-    const disk = new SimulatedDisk({
+    return new SimulatedDisk({
       clock: this.#machineClock(),
-      random: this.#random.fork("disk"),
+      random: this.#setup.random.fork("disk"),
       openStore: (_folder, done) => this.#store.open(done),
-      onDurable: (bytes) => this.#options.onDurable?.(bytes),
+      onDurable: this.#setup.onDurable,
       onFolderGone: (folder) => {
         if (folder === "state") this.#store = this.#makeStore();
       },
-      faults: {
-        ...USUAL_DISK,
-        ...this.#options.disk,
-      },
+      faults: { ...USUAL_DISK, ...this.#options.disk },
     });
-    return disk;
   }
 }

@@ -8,13 +8,13 @@ import type { SimulatedHost } from "./simulated-host.ts";
 import { commandCall } from "./workloads/workload.ts";
 import type { KeyspaceDeclaration } from "../api/keyspaces.ts";
 import type { NodeStatus } from "../api/status.ts";
-import { partitions } from "../io/transport/network-faults.ts";
+import { partitions } from "../sim/world/network-faults.ts";
 
 const LIMIT_MS = 30_000;
 
 export interface Asked {
   answer: unknown;
-  /** The answer shows everything up to there of its group's log. */
+  /** The index of the group's log that the answer reflects. */
   index: number | null;
   done: boolean;
 }

@@ -1,4 +1,4 @@
-/** Watching in a simulated cluster, and writing down what was told. */
+/** A watch in a simulated cluster that records its events, for tests. */
 import { binaryString } from "../core/bytes.ts";
 import type { GroupId } from "../core/ids.ts";
 import type { WatchEvent, WatchHandle, WatchOptions } from "../api/watch.ts";
@@ -8,7 +8,7 @@ export class Watching {
   /** `revision kind key`, for values `key=value`, one for each change. */
   readonly told: string[] = [];
   startedAt: number | null = null;
-  /** Everything up to there has been told. */
+  /** All events up to this revision have arrived. */
   upTo = 0;
   ended: { readonly error: string; readonly resumeFrom: number | null } | null = null;
   readonly handle: WatchHandle;

@@ -14,7 +14,7 @@ import { type ClusterOptions, SimulatedCluster } from "../../src/sim/simulated-c
 import type { SimulatedHost } from "../../src/sim/simulated-host.ts";
 import { readRegister, writeRegister } from "../../src/sim/workloads/registers.ts";
 import { textOf } from "../../src/sim/workloads/workload.ts";
-import { partitions } from "../../src/io/transport/network-faults.ts";
+import { partitions } from "../../src/sim/world/network-faults.ts";
 
 /** isolate: nobody hears the leader, and it hears nobody. pause: it stands still as well. */
 export type Trouble = "isolate" | "pause";

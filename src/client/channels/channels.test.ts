@@ -6,7 +6,7 @@ import { nodeId } from "../../core/ids.ts";
 import { PEER_VERSION } from "../../core/world.ts";
 import { ChannelSession } from "../../server/wire/channel-session.ts";
 import { Story } from "../../sim/stories.testkit.ts";
-import { partitions } from "../../io/transport/network-faults.ts";
+import { partitions } from "../../sim/world/network-faults.ts";
 import { passing } from "../cluster.testkit.ts";
 import {
   channel,

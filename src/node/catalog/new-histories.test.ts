@@ -7,7 +7,7 @@ import { PEER_VERSION } from "../../core/world.ts";
 import { plain, Story } from "../../sim/stories.testkit.ts";
 import { groupOf, watch } from "../../sim/watching.testkit.ts";
 import { commandCall } from "../../sim/workloads/workload.ts";
-import { link } from "../../io/transport/network-faults.ts";
+import { link } from "../../sim/world/network-faults.ts";
 import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
 
 class HistoryStory extends Story {

@@ -11,7 +11,7 @@ import {
   validity,
 } from "../../protocols/broadcast/checkers.testkit.ts";
 import { Story } from "../../sim/stories.testkit.ts";
-import { partitions } from "../../io/transport/network-faults.ts";
+import { partitions } from "../../sim/world/network-faults.ts";
 import { nodeId } from "../../core/ids.ts";
 import type { ChannelListener, NodeListeners } from "../api.ts";
 import type { ChannelCommand } from "../catalog/channels.ts";

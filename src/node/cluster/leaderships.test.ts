@@ -6,7 +6,7 @@ import type { GroupId } from "../../core/ids.ts";
 import type { LeadershipInfo } from "../../api/status.ts";
 import { type ExplainedLeader, explainLeaders } from "../report/explain-leader.ts";
 import { Story } from "../../sim/stories.testkit.ts";
-import { partitions } from "../../io/transport/network-faults.ts";
+import { partitions } from "../../sim/world/network-faults.ts";
 import { commandCall } from "../../sim/workloads/workload.ts";
 
 const SHARDS = 8;

@@ -1,7 +1,7 @@
 /** Migrations between ordered protocols: stories of whole clusters, in virtual time. */
 import { expect, test } from "vitest";
 import { type Asked, Story } from "../../sim/stories.testkit.ts";
-import { link } from "../../io/transport/network-faults.ts";
+import { link } from "../../sim/world/network-faults.ts";
 import { ShardApplier } from "../shard-applier.ts";
 import { MigrationStory, refusal } from "./migration.testkit.ts";
 

@@ -4,7 +4,7 @@ import { REPLICATIONS } from "../../core/replications.ts";
 import { PEER_VERSION } from "../../core/world.ts";
 import { healthReports } from "../../sim/oracle/health.ts";
 import { Story } from "../../sim/stories.testkit.ts";
-import { partitions } from "../../io/transport/network-faults.ts";
+import { partitions } from "../../sim/world/network-faults.ts";
 import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
 import { outagesOf } from "./availability.ts";
 import { diagnose } from "./diagnosis.ts";

@@ -4,7 +4,7 @@ import type { Replication } from "../../core/replications.ts";
 import { PEER_VERSION } from "../../core/world.ts";
 import { Story } from "../../sim/stories.testkit.ts";
 import { watch } from "../../sim/watching.testkit.ts";
-import { link } from "../../io/transport/network-faults.ts";
+import { link } from "../../sim/world/network-faults.ts";
 import { block } from "./blocked-calls.testkit.ts";
 
 /** Two seconds until silent peers are noticed, an election timeout, and three seconds of waiting for a leader. */

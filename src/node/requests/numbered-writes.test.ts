@@ -6,7 +6,7 @@ import { VirtualClock } from "../../io/world/clocks.testkit.ts";
 import type { Request } from "../replication/request.ts";
 import { type Asked, Story } from "../../sim/stories.testkit.ts";
 import type { SimulatedHost } from "../../sim/simulated-host.ts";
-import { link } from "../../io/transport/network-faults.ts";
+import { link } from "../../sim/world/network-faults.ts";
 import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
 import { TransactionStory } from "../transactions/transactions.testkit.ts";
 import { NumberedWrites } from "./numbered-writes.ts";

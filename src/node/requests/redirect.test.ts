@@ -4,7 +4,7 @@ import type { NodeId } from "../../core/ids.ts";
 import type { SimulatedHost } from "../../sim/simulated-host.ts";
 import { Story } from "../../sim/stories.testkit.ts";
 import { nextToAsk } from "./client-request.ts";
-import { partitions } from "../../io/transport/network-faults.ts";
+import { partitions } from "../../sim/world/network-faults.ts";
 
 const KEY = new TextEncoder().encode("a");
 

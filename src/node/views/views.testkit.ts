@@ -4,7 +4,7 @@ import { PEER_VERSION } from "../../core/world.ts";
 import type { ClusterOptions } from "../../sim/simulated-cluster.ts";
 import type { SimulatedHost } from "../../sim/simulated-host.ts";
 import { Story } from "../../sim/stories.testkit.ts";
-import { link } from "../../io/transport/network-faults.ts";
+import { link } from "../../sim/world/network-faults.ts";
 import type { AdminResult } from "../../api/admin.ts";
 import type { InSyncInfo, KeyspaceDeclaration } from "../../api/keyspaces.ts";
 import { assembleView } from "../report/cluster-view.ts";

@@ -4,7 +4,7 @@ import type { HistoryEvent, HistoryKey, HistoryValue, Outcome } from "../history
 import type { SimulatedCluster } from "../simulated-cluster.ts";
 import type { SimulatedRandom } from "../simulated-random.ts";
 
-export interface Stage {
+export interface ActorContext {
   readonly cluster: SimulatedCluster;
   /** The actor's private random stream. */
   readonly random: SimulatedRandom;
@@ -31,5 +31,5 @@ export interface Actor {
    */
   act(done: () => void): void;
   /** Stops the faults that the actor injects itself. */
-  heal(): void;
+  heal?(): void;
 }

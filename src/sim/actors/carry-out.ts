@@ -1,11 +1,18 @@
 /** Executes a workload's planned operation as calls on a node. */
-import { ERRORS } from "../../core/errors.ts";
 import type { Ack } from "../../core/machine.ts";
 import { Failure, NULL_ARRAY, type Reply } from "../../core/reply.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import type { WatchedKey } from "../../api/operation.ts";
 import type { CallOptions, KvorumNode } from "../../node/api.ts";
-import { commandCall, textOf, type PlannedOperation, type Watch, watchOf } from "../workloads/workload.ts";
+import {
+  textOf,
+  type PlannedOperation,
+  type Watch,
+  watchOf,
+  getCommand,
+  versionCommand,
+} from "../workloads/workload.ts";
+import { isDefinite } from "../../node/requests/own-sessions.ts";
 
 /** One reply for each call, or the one failure; null when the guard did not hold. */
 export type Outcome = readonly Reply[] | null;
@@ -56,8 +63,8 @@ export function readWatched(
       else commit(calls, watched);
       return;
     }
-    const get = commandCall("get", key);
-    ask(commandCall(".version", key), (version) =>
+    const get = getCommand(key);
+    ask(versionCommand(key), (version) =>
       ask(get, (value) => {
         watched.push({ key: get.args[0]!, version: version as number });
         texts.push(textOf(value));
@@ -69,8 +76,5 @@ export function readWatched(
 }
 
 /** Makes a failure to read the guard definite: nothing was written, whatever happened to the read. */
-function definitely(failure: Failure): Failure {
-  return failure.code === null || ERRORS[failure.code].definite
-    ? failure
-    : new Failure(failure.message, "no-leader");
-}
+const definitely = (failure: Failure): Failure =>
+  isDefinite(failure) ? failure : new Failure(failure.message, "no-leader");

@@ -3,11 +3,10 @@
  * request and the reply. An indefinite outcome is recorded as `info`, and the client continues as a new
  * process, as after a crash.
  */
-import { ERRORS } from "../../core/errors.ts";
 import type { Ack } from "../../core/machine.ts";
 import { Failure } from "../../core/reply.ts";
 import type { CallOptions } from "../../node/api.ts";
-import type { Actor, Stage } from "./actor.ts";
+import type { Actor, ActorContext } from "./actor.ts";
 import { carryOut, type Outcome } from "./carry-out.ts";
 import type { HistoryEvent, HistoryValue } from "../history/event.ts";
 import type { ScheduledEvent } from "../scheduler.ts";
@@ -15,6 +14,7 @@ import type { SimulatedCluster } from "../simulated-cluster.ts";
 import type { SimulatedRandom } from "../simulated-random.ts";
 import { TypedClient } from "../typed/typed-client.ts";
 import type { PlannedOperation, Workload } from "../workloads/workload.ts";
+import { isDefinite } from "../../node/requests/own-sessions.ts";
 
 export interface ClientOptions {
   readonly clients: number;
@@ -57,9 +57,9 @@ export class Clients {
 
   start(): void {
     this.#running = true;
-    for (let place = 0; place < this.#options.clients; place++) {
-      this.#think(place, this.#processes++);
-      const actor = this.#workload.actor?.(this.#stageOf(place));
+    for (let index = 0; index < this.#options.clients; index++) {
+      this.#pauseThenRun(index, this.#processes++);
+      const actor = this.#workload.actor?.(this.#contextOf(index));
       if (actor === undefined) continue;
       this.#actors.push(actor);
       this.#act(actor);
@@ -70,7 +70,7 @@ export class Clients {
   heal(): void {
     this.#healed = true;
     for (const client of this.#typed.values()) client.heal();
-    for (const actor of this.#actors) actor.heal();
+    for (const actor of this.#actors) actor.heal?.();
   }
 
   /** No new operations; `idle` tells when the last one has its outcome. */
@@ -111,11 +111,11 @@ export class Clients {
     });
   }
 
-  #stageOf(place: number): Stage {
+  #contextOf(index: number): ActorContext {
     const { scheduler } = this.#cluster;
     return {
       cluster: this.#cluster,
-      random: this.#random.fork(`actor ${place}`),
+      random: this.#random.fork(`actor ${index}`),
       ack: this.#options.ack,
       unique: () => ++this.#unique,
       invoke: (f, key, input, session) => {
@@ -136,30 +136,30 @@ export class Clients {
     scheduler.trace([event.type, event.process, event.f, event.key, event.value]);
   }
 
-  /** `place`: the client's index, which stays the same when its process id changes. */
-  #think(place: number, process: number): void {
+  /** `index`: the client's index, which stays the same when its process id changes. */
+  #pauseThenRun(index: number, process: number): void {
     if (!this.#running) return;
     const pause = this.#random.next() * 2 * this.#options.pause;
-    this.#cluster.scheduler.after(pause, () => this.#next(place, process));
+    this.#cluster.scheduler.after(pause, () => this.#next(index, process));
   }
 
-  #next(place: number, process: number): void {
+  #next(index: number, process: number): void {
     if (!this.#running) return;
     const { hosts } = this.#cluster;
     const host = hosts[Math.floor(this.#random.next() * hosts.length)]!;
     const operation = this.#workload.plan(this.#random, ++this.#unique);
     this.#options.onPlanned?.(operation);
-    const client = operation.repetition === undefined ? null : this.#typedClientOf(place);
-    if (host.node === null && client === null) this.#think(place, process);
+    const client = operation.repetition === undefined ? null : this.#typedClientOf(index);
+    if (host.node === null && client === null) this.#pauseThenRun(index, process);
     else
       this.#execute(process, client, host.name, operation, (alive) =>
-        this.#think(place, alive ? process : this.#processes++),
+        this.#pauseThenRun(index, alive ? process : this.#processes++),
       );
   }
 
   /** Each typed client is shared by several concurrent users. */
-  #typedClientOf(place: number): TypedClient {
-    const number = Math.floor(place / USERS_OF_A_TYPED_CLIENT);
+  #typedClientOf(index: number): TypedClient {
+    const number = Math.floor(index / USERS_OF_A_TYPED_CLIENT);
     let client = this.#typed.get(number);
     if (client === undefined) {
       const random = this.#random.fork(`typed ${number}`);
@@ -223,7 +223,7 @@ export class Clients {
         finish(true);
         return;
       }
-      const definite = failure.code === null || ERRORS[failure.code].definite;
+      const definite = isDefinite(failure);
       note(definite ? "fail" : "info", value, { error: failure.code ?? failure.message });
       finish(definite);
     };

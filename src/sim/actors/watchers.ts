@@ -20,33 +20,33 @@ const RETRY_MS = 40;
 const PAUSES = 0.2;
 
 export class Watchers {
-  readonly #followers: Follower[] = [];
+  readonly #watchers: RoamingWatcher[] = [];
 
   /** `prefixes`: one watcher for each. */
   constructor(cluster: SimulatedCluster, groups: readonly GroupId[], prefixes: readonly string[]) {
     const random = cluster.random.fork("watchers");
     for (const [i, prefix] of prefixes.entries())
       for (const group of groups)
-        this.#followers.push(
-          new Follower(cluster, random.fork(`${i}/${group}`), `watcher ${i}`, group, prefix),
+        this.#watchers.push(
+          new RoamingWatcher(cluster, random.fork(`${i}/${group}`), `watcher ${i}`, group, prefix),
         );
   }
 
   start(): void {
-    for (const follower of this.#followers) follower.go();
+    for (const watcher of this.#watchers) watcher.go();
   }
 
   /** Stops roaming: from now on each watcher stays at its node if it can. */
   settle(): void {
-    for (const follower of this.#followers) follower.settle();
+    for (const watcher of this.#watchers) watcher.settle();
   }
 
   get streams(): readonly Stream[] {
-    return this.#followers;
+    return this.#watchers;
   }
 }
 
-class Follower implements Stream {
+class RoamingWatcher implements Stream {
   readonly name: string;
   readonly group: GroupId;
   readonly prefix: string;
@@ -57,7 +57,7 @@ class Follower implements Stream {
   readonly #random: SimulatedRandom;
   /** Counts the nodes visited, so that late events from an earlier node are ignored. */
   #visit = 0;
-  #wandering = true;
+  #roaming = true;
   #leave: () => void = () => undefined;
 
   constructor(
@@ -116,19 +116,19 @@ class Follower implements Stream {
           },
         },
       );
-      if (pauses && this.#wandering) {
+      if (pauses && this.#roaming) {
         handle.pause();
         this.#cluster.scheduler.after(stay / 2, () => clock.deliver(() => handle.resume()));
       }
       this.#leave = leaving(clock, handle);
     });
-    if (this.#wandering) this.#after(stay, visit);
+    if (this.#roaming) this.#after(stay, visit);
     // A hung or dead node sends nothing, so leave it eventually even when not roaming.
     else this.#after(MAX_STAY_MS, visit);
   }
 
   settle(): void {
-    this.#wandering = false;
+    this.#roaming = false;
     this.go();
   }
 

@@ -3,10 +3,9 @@
  * (Terry and others, "Consistency-based service level agreements", 2013). Needs versions as `sessions.ts`
  * does.
  */
-import { describeOperation } from "../history/describe.ts";
 import type { Operation } from "../history/event.ts";
 import { partitionByKey } from "./models/arguments.ts";
-import { ACCEPTED, refused, undecided, worst, type Verdict } from "./verdict.ts";
+import { ACCEPTED, undecided, worst, type Verdict, refusedFor } from "./verdict.ts";
 
 /**
  * `bound`: milliseconds of the history. Reads are the operations named `f`; all others that carry a version
@@ -28,9 +27,8 @@ function checkKey(operations: readonly Operation[], f: string, bound: number): V
       if (newest === null || writes[next]!.version! > newest.version!) newest = writes[next]!;
     }
     if (newest !== null && read.version! < newest.version!) {
-      return refused(
+      return refusedFor(
         `a read shows a state from before a write that had been acknowledged more than ${bound} ms earlier`,
-        [describeOperation(newest), describeOperation(read)],
         [newest, read],
       );
     }

@@ -1,7 +1,6 @@
 /** Checks a node's guarantees to a client without its own session, such as a Redis connection. */
-import { describeOperation } from "../history/describe.ts";
 import type { Operation } from "../history/event.ts";
-import { ACCEPTED, refused, type Verdict } from "./verdict.ts";
+import { ACCEPTED, type Verdict, refusedFor } from "./verdict.ts";
 
 /** The error recorded for a write that a running node left with an unknown outcome before its deadline. */
 export const NOT_REPEATED = "not-repeated";
@@ -10,11 +9,7 @@ export const NOT_REPEATED = "not-repeated";
 export function checkWritesAreRepeated(operations: readonly Operation[]): Verdict {
   const write = operations.find(({ error }) => error === NOT_REPEATED);
   if (write === undefined) return ACCEPTED;
-  return refused(
-    "a node that stayed up left the outcome of a write unknown before its deadline",
-    [describeOperation(write)],
-    [write],
-  );
+  return refusedFor("a node that stayed up left the outcome of a write unknown before its deadline", [write]);
 }
 
 /**
@@ -30,7 +25,7 @@ export function checkPipelineOrder(operations: readonly Operation[]): Verdict {
     latest.set(id, operation);
     if (earlier === undefined || earlier.version! <= version) continue;
     const both = [earlier, operation];
-    return refused("a command overtook an earlier one of its connection", both.map(describeOperation), both);
+    return refusedFor("a command overtook an earlier one of its connection", both);
   }
   return ACCEPTED;
 }

@@ -2,9 +2,8 @@
  * Checks that transactions neither lose nor duplicate what they move: tokens between keys, money between
  * accounts.
  */
-import { describeOperation } from "../history/describe.ts";
 import type { Operation } from "../history/event.ts";
-import { ACCEPTED, refused, undecided, type Verdict, worst } from "./verdict.ts";
+import { ACCEPTED, undecided, type Verdict, worst, refusedFor } from "./verdict.ts";
 
 export type Transfer = readonly [id: number, from: number, to: number, amount: number];
 
@@ -12,7 +11,7 @@ export type Transfer = readonly [id: number, from: number, to: number, amount: n
 export type Audit = readonly [balances: readonly number[], journals: readonly number[] | null];
 
 const violation = (what: string, ...operations: Operation[]): Verdict =>
-  refused(`not conserved: ${what}`, operations.map(describeOperation), operations);
+  refusedFor(`not conserved: ${what}`, operations);
 
 function checkAudits(operations: readonly Operation[], check: (audit: Operation) => Verdict): Verdict {
   const audits = operations.filter(({ f, outcome }) => f === "audit" && outcome === "ok");

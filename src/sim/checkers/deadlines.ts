@@ -1,8 +1,7 @@
 /** Checks expiry: a value with a TTL expires within a bound of true time, neither much later nor earlier. */
 import type { Millis } from "../../core/machine.ts";
-import { describeOperation } from "../history/describe.ts";
 import type { Operation } from "../history/event.ts";
-import { ACCEPTED, refused, type Verdict } from "./verdict.ts";
+import { ACCEPTED, type Verdict, refusedFor } from "./verdict.ts";
 
 /** Clocks show whole milliseconds. */
 const ROUNDING_MS = 1;
@@ -31,7 +30,7 @@ export function checkNothingOutlived(
   );
   return late.length === 0
     ? ACCEPTED
-    : refused("values that expired before they were read are shown", late.map(describeOperation), late);
+    : refusedFor("values that expired before they were read are shown", late);
 }
 
 /**
@@ -56,7 +55,5 @@ export function checkNothingEndedEarly(
     );
   };
   const early = operations.filter((read) => isRead(read) && read.output === null && isEarly(read));
-  return early.length === 0
-    ? ACCEPTED
-    : refused("values are gone before their time", early.map(describeOperation), early);
+  return early.length === 0 ? ACCEPTED : refusedFor("values are gone before their time", early);
 }

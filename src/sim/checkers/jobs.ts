@@ -80,17 +80,17 @@ function refusal(
 
 /** Every order is either in the queue or has had its effect, once. */
 function unbalanced([orders, effects, open]: Audit): Fault | null {
-  const books = new Map<string, string[]>();
+  const statesOf = new Map<string, string[]>();
   for (const job of orders) {
-    if (books.has(job)) return [job, "was ordered twice"];
-    books.set(job, []);
+    if (statesOf.has(job)) return [job, "was ordered twice"];
+    statesOf.set(job, []);
   }
   for (const [job, state] of [...effects.map((effect) => [jobOf(effect), "done"] as const), ...open]) {
-    const states = books.get(job);
+    const states = statesOf.get(job);
     if (states === undefined) return [job, `is ${state} without its order`];
     if (states.push(state) > 1) return [job, `is there twice: ${states.join(" and ")}`];
   }
-  const lost = orders.find((job) => books.get(job)!.length === 0);
+  const lost = orders.find((job) => statesOf.get(job)!.length === 0);
   return lost === undefined ? null : [lost, "is lost: it is not in the queue, and has had no effect"];
 }
 

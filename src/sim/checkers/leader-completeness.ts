@@ -20,14 +20,11 @@ interface Group {
   readonly elected: Elected[];
 }
 
-export interface LeaderCompletenessOptions {
-  /** How many elections per group are kept to check late commit reports against. Default 64. */
-  readonly elections?: number;
-}
+/** How many elections per group are kept, to check late reports of commits against. */
+const KEPT_ELECTIONS = 64;
 
 /** Skips leaders whose log was never reported. */
-export function leaderCompleteness(options: LeaderCompletenessOptions = {}): Observer {
-  const { elections = 64 } = options;
+export function leaderCompleteness(): Observer {
   const groups = new Map<number, Group>();
   const groupOf = (number: number): Group => {
     let group = groups.get(number);
@@ -47,7 +44,7 @@ export function leaderCompleteness(options: LeaderCompletenessOptions = {}): Obs
         if (log === undefined) return undefined;
         const leader: Elected = { event, log };
         group.elected.push(leader);
-        if (group.elected.length > elections) group.elected.shift();
+        if (group.elected.length > KEPT_ELECTIONS) group.elected.shift();
         return firstOf(group.committed.values(), (entry) => compare(leader, entry));
       }
       case "committed": {

@@ -11,11 +11,10 @@
  * | `read` | | the list |
  */
 import type { Millis } from "../../core/machine.ts";
-import { describeOperation } from "../history/describe.ts";
 import type { Operation } from "../history/event.ts";
 import { partitionByKey } from "./models/arguments.ts";
 import { firstBehind, type Tokened } from "./mutual-exclusion.ts";
-import { ACCEPTED, refused, undecided, type Verdict, worst } from "./verdict.ts";
+import { ACCEPTED, undecided, type Verdict, worst, refusedFor } from "./verdict.ts";
 
 /** The minimum lease duration in any history. */
 export const MIN_TTL_MS = 500;
@@ -50,7 +49,7 @@ export function checkLeases(operations: readonly Operation[], clocksApart: (at: 
       checkPlaces(of, clocksApart);
     if (finding === null) return ACCEPTED;
     const [problem, ...evidence] = finding;
-    return refused(`leases: ${part.label}: ${problem}`, evidence.map(describeOperation), evidence);
+    return refusedFor(`leases: ${part.label}: ${problem}`, evidence);
   });
   return worst(verdicts);
 }

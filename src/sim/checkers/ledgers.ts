@@ -17,10 +17,9 @@ import {
   type RawEntry,
   verifyConsistency,
 } from "../../api/types/ledger/verify.ts";
-import { describeOperation } from "../history/describe.ts";
 import type { Operation } from "../history/event.ts";
 import { partitionByKey } from "./models/arguments.ts";
-import { ACCEPTED, refused, undecided, type Verdict, worst } from "./verdict.ts";
+import { ACCEPTED, undecided, type Verdict, worst, refusedFor } from "./verdict.ts";
 
 export type SeenEntry = readonly [index: number, time: number, previous: string, hash: string, data: string];
 type Proven = readonly [size: number, root: string, proof: readonly string[], entries: readonly SeenEntry[]];
@@ -41,7 +40,7 @@ const raw = ([index, time, previous, hash, data]: SeenEntry): RawEntry => ({
 });
 
 const wrong = (problem: string, ...evidence: Operation[]): Verdict =>
-  refused(`ledgers: ${problem}`, evidence.map(describeOperation), evidence);
+  refusedFor(`ledgers: ${problem}`, evidence);
 
 export const checkLedgers = (history: readonly Operation[]): Verdict =>
   worst(partitionByKey(history).map(({ label, operations }) => checkLedger(label, operations)));

@@ -5,7 +5,7 @@
 import { describeOperation } from "../history/describe.ts";
 import type { Operation } from "../history/event.ts";
 import { partitionByKey } from "./models/arguments.ts";
-import { ACCEPTED, refused, undecided, type Verdict } from "./verdict.ts";
+import { ACCEPTED, refused, undecided, type Verdict, refusedFor } from "./verdict.ts";
 
 export interface LivenessOptions {
   /** When the last fault ended, in the history's milliseconds. */
@@ -48,9 +48,8 @@ export function checkLiveness(operations: readonly Operation[], options: Livenes
     if (tried.length === 0 || endedAt < bound) continue;
     judged++;
     if (!tried.some((operation) => operation.outcome === "ok" && operation.completed <= bound)) {
-      return refused(
+      return refusedFor(
         `${part.label}: nothing succeeded within ${2 * within} ms after all faults had ended`,
-        tried.slice(0, 5).map(describeOperation),
         tried.slice(0, 5),
       );
     }

@@ -6,11 +6,10 @@
  * `release` and `use` (the guarded work) carry the token in their invocation, and end `ok` only if it was
  * accepted: a result of false counts as refused.
  */
-import { describeOperation } from "../history/describe.ts";
 import { HistoryError, type Operation } from "../history/event.ts";
 import type { Part } from "./model.ts";
 import { badInput, badOutput, partitionByKey } from "./models/arguments.ts";
-import { ACCEPTED, refused, undecided, worst, type Verdict } from "./verdict.ts";
+import { ACCEPTED, undecided, worst, type Verdict, refusedFor } from "./verdict.ts";
 
 export interface Tokened {
   readonly operation: Operation;
@@ -103,9 +102,5 @@ function tokenOf(operation: Operation): number | null {
 }
 
 function broken(part: Part, problem: string, first: Tokened, second: Tokened): Verdict {
-  return refused(
-    `${part.label}: ${problem}`,
-    [describeOperation(first.operation), describeOperation(second.operation)],
-    [first.operation, second.operation],
-  );
+  return refusedFor(`${part.label}: ${problem}`, [first.operation, second.operation]);
 }

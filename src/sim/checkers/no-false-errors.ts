@@ -1,7 +1,6 @@
 /** Detects errors that misreport the cluster's state. For histories whose one keyspace exists throughout. */
-import { describeOperation } from "../history/describe.ts";
 import type { Operation } from "../history/event.ts";
-import { ACCEPTED, refused, type Verdict } from "./verdict.ts";
+import { ACCEPTED, type Verdict, refusedFor } from "./verdict.ts";
 
 const FALSE: ReadonlySet<string> = new Set(["unknown-keyspace", "wrong-shard"]);
 
@@ -9,5 +8,5 @@ const FALSE: ReadonlySet<string> = new Set(["unknown-keyspace", "wrong-shard"]);
 export function checkNoFalseErrors(operations: readonly Operation[]): Verdict {
   const told = operations.find(({ error }) => error !== undefined && FALSE.has(error));
   if (told === undefined) return ACCEPTED;
-  return refused(`a client was told ${told.error}, which was not so`, [describeOperation(told)], [told]);
+  return refusedFor(`a client was told ${told.error}, which was not so`, [told]);
 }

@@ -11,7 +11,7 @@ import type { Part } from "./model.ts";
 import { badOutput, partitionByKey, token } from "./models/arguments.ts";
 import { compileCounterOp } from "./models/counter.ts";
 import { compileRegisterOp } from "./models/register.ts";
-import { ACCEPTED, refused, undecided, worst, type Verdict } from "./verdict.ts";
+import { ACCEPTED, refused, undecided, worst, type Verdict, refusedFor } from "./verdict.ts";
 
 export type LossyKind = "register" | "counter" | "set" | "list";
 
@@ -109,18 +109,12 @@ function checkElements(part: Part, last: Operation, f: "add" | "append"): Verdic
   for (const [element, times] of found) {
     const possible = written.get(element)?.possible ?? 0;
     if (possible === 0) {
-      return refused(
-        `${part.label} holds ${element}, which was never written or whose write had failed`,
-        [describeOperation(last)],
-        [last],
-      );
+      return refusedFor(`${part.label} holds ${element}, which was never written or whose write had failed`, [
+        last,
+      ]);
     }
     if (times > (f === "append" ? possible : 1)) {
-      return refused(
-        `${part.label} holds ${element} ${times} times, written ${possible} times`,
-        [describeOperation(last)],
-        [last],
-      );
+      return refusedFor(`${part.label} holds ${element} ${times} times, written ${possible} times`, [last]);
     }
   }
   return ACCEPTED;
@@ -146,7 +140,7 @@ function checkRegister(part: Part, last: Operation): Verdict {
   const sources = writes.filter(({ gives }) => gives === value);
   if (sources.some(({ operation }) => latest === null || operation.return >= latest.call)) return ACCEPTED;
   if (latest === null || (sources.length === 0 && !wasNeverWritten)) {
-    return refused(`${part.label} holds a value that nobody wrote`, [describeOperation(last)], [last]);
+    return refusedFor(`${part.label} holds a value that nobody wrote`, [last]);
   }
   return refused(
     `${part.label} lost an acknowledged write`,

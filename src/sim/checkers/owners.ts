@@ -10,12 +10,11 @@
  * | `write`, `read` | as for leases | |
  */
 import type { Millis } from "../../core/machine.ts";
-import { describeOperation } from "../history/describe.ts";
 import type { Operation } from "../history/event.ts";
 import { checkBeliefs, checkWrites, type Finding } from "./leases.ts";
 import { partitionByKey } from "./models/arguments.ts";
 import { firstBehind, type Tokened } from "./mutual-exclusion.ts";
-import { ACCEPTED, refused, undecided, type Verdict, worst } from "./verdict.ts";
+import { ACCEPTED, undecided, type Verdict, worst, refusedFor } from "./verdict.ts";
 
 type Told = readonly [token: number, shared: boolean, lease: number, stateOf?: number | null];
 
@@ -61,7 +60,7 @@ export function checkOwners(operations: readonly Operation[], clocksApart: (at: 
       checkStates(acquired, done("acts"));
     if (finding === null) return ACCEPTED;
     const [problem, ...evidence] = finding;
-    return refused(`owners: ${part.label}: ${problem}`, evidence.map(describeOperation), evidence);
+    return refusedFor(`owners: ${part.label}: ${problem}`, evidence);
   });
   return worst(verdicts);
 }

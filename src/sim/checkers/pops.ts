@@ -7,15 +7,14 @@
  * | `pop`, `wait` | the keys | the element, or null |
  * | `read` | | the elements |
  */
-import { describeOperation } from "../history/describe.ts";
 import type { Operation } from "../history/event.ts";
 import { partitionByKey } from "./models/arguments.ts";
-import { ACCEPTED, refused, undecided, type Verdict, worst } from "./verdict.ts";
+import { ACCEPTED, undecided, type Verdict, worst, refusedFor } from "./verdict.ts";
 
 export type PopOrder = "arrival" | "score";
 
 const wrong = (problem: string, ...evidence: Operation[]): Verdict =>
-  refused(`pops: ${problem}`, evidence.map(describeOperation), evidence);
+  refusedFor(`pops: ${problem}`, evidence);
 
 export function checkPops(history: readonly Operation[], order: PopOrder): Verdict {
   const operations = history.filter(({ outcome }) => outcome !== "fail");

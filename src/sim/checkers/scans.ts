@@ -2,9 +2,8 @@
  * Checks scans and counts where keys are only added: each includes every key acknowledged before it began,
  * and none first requested after it ended.
  */
-import { describeOperation } from "../history/describe.ts";
 import type { Operation } from "../history/event.ts";
-import { ACCEPTED, refused, type Verdict } from "./verdict.ts";
+import { ACCEPTED, type Verdict, refusedFor } from "./verdict.ts";
 
 export function checkScans(operations: readonly Operation[]): Verdict {
   const inserts = operations.filter(({ f, outcome }) => f === "insert" && outcome !== "fail");
@@ -15,7 +14,7 @@ export function checkScans(operations: readonly Operation[]): Verdict {
     const certain = keysOf((insert) => insert.return < read.call);
     const possible = keysOf(({ call }) => call < read.return);
     const problem = (read.f === "count" ? problemOfCount : problemOfScan)(read, certain, possible);
-    if (problem !== null) return refused(problem, [describeOperation(read)], [read]);
+    if (problem !== null) return refusedFor(problem, [read]);
   }
   return ACCEPTED;
 }

@@ -19,12 +19,12 @@
  *   (Elsewhere they can be moved behind the next operation, or left out.)
  * - S4. A configuration is given up when an open operation is hopeless, or a value that is still needed can
  *   no longer be produced.
+ * - S5. A configuration that was visited before with the same or fewer optional operations used is not
+ *   visited again.
  * - S6. Before an operation that overwrites whatever is there, those that overwrite too are placed, and the
  *   open reads of their values, if nobody else can ever see these values. Otherwise they are tried only at
  *   their own return. (In a linearization they can be moved in front of the next overwriting operation, where
  *   they leave no trace.)
- * - S5. A configuration that was visited before with the same or fewer optional operations used is not
- *   visited again.
  *
  * Order of trial: the operation that returns first if it is legal, then those that make it legal, then those
  * that come closer to that, then the others by their return. It only matters for speed.

@@ -2,10 +2,9 @@
  * Checks session guarantees on grow-only counters in a merging keyspace. Such a keyspace has no versions, and
  * a replica shows whatever it has received, so the counter's value serves as the version.
  */
-import { describeOperation } from "../history/describe.ts";
 import type { HistoryKey, Operation } from "../history/event.ts";
 import { token } from "./models/arguments.ts";
-import { ACCEPTED, refused, type Verdict, worst } from "./verdict.ts";
+import { ACCEPTED, type Verdict, worst, refusedFor } from "./verdict.ts";
 
 /**
  * **Read your writes**: a read returns at least the sum of its session's increments acknowledged before the
@@ -39,17 +38,12 @@ function checkSession(name: string, operations: readonly Operation[]): Verdict {
     if (operation.f !== "read") continue;
     const shown = Number(operation.output);
     if (shown < added)
-      return refused(
+      return refusedFor(
         `${name}: a session does not read its own writes: it has added ${added}, and reads ${shown}`,
-        [describeOperation(operation)],
         [operation],
       );
     if (highest !== null && shown < Number(highest.output))
-      return refused(
-        `${name}: a session reads less than it has seen before`,
-        [describeOperation(highest), describeOperation(operation)],
-        [highest, operation],
-      );
+      return refusedFor(`${name}: a session reads less than it has seen before`, [highest, operation]);
   }
   return ACCEPTED;
 }

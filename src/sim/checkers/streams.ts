@@ -10,15 +10,14 @@
  * | `ack` | an entry | |
  * | `read` | | all entries, each with the consumer for which it is pending, or null |
  */
-import { describeOperation } from "../history/describe.ts";
 import type { Operation } from "../history/event.ts";
 import { partitionByKey } from "./models/arguments.ts";
-import { ACCEPTED, refused, undecided, type Verdict, worst } from "./verdict.ts";
+import { ACCEPTED, undecided, type Verdict, worst, refusedFor } from "./verdict.ts";
 
 type Stored = readonly (readonly [entry: number, consumer: number | null])[];
 
 const wrong = (problem: string, ...evidence: Operation[]): Verdict =>
-  refused(`streams: ${problem}`, evidence.map(describeOperation), evidence);
+  refusedFor(`streams: ${problem}`, evidence);
 
 const byInput = (operations: readonly Operation[], name: string): ReadonlyMap<unknown, Operation> =>
   new Map(operations.filter(({ f }) => f === name).map((operation) => [operation.input, operation]));

@@ -1,5 +1,6 @@
 /** A checker's verdict: accepted, refused or unknown. An undecided check is never reported as `ok`. */
 import type { Operation } from "../history/event.ts";
+import { describeOperation } from "../history/describe.ts";
 
 export type Verdict = Accepted | Refused | Undecided;
 
@@ -35,6 +36,10 @@ export function refused(
 ): Refused {
   return { ok: false, problem, evidence: { lines, operations } };
 }
+
+/** A refusal that lists the operations that show the problem. */
+export const refusedFor = (problem: string, operations: readonly Operation[]): Refused =>
+  refused(problem, operations.map(describeOperation), operations);
 
 export function undecided(why: string): Undecided {
   return { ok: "unknown", why };

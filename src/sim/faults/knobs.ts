@@ -7,19 +7,7 @@ import { DEFAULT_PLACEMENT } from "../../node/options.ts";
 import type { ClusterOptions } from "../simulated-cluster.ts";
 import type { SimulatedRandom } from "../simulated-random.ts";
 
-type Turned = Pick<
-  ClusterOptions,
-  | "network"
-  | "disk"
-  | "limits"
-  | "raft"
-  | "tcp"
-  | "membership"
-  | "placement"
-  | "requestTimeout"
-  | "peerVersion"
-  | "writesDurably"
->;
+type Turned = Partial<Omit<ClusterOptions, "seed" | "nodes">>;
 
 interface Knob {
   readonly meaning: string;

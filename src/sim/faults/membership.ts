@@ -5,7 +5,7 @@ import type { NodeId } from "../../core/ids.ts";
 import type { AdminRequest, AdminResult } from "../../api/admin.ts";
 import type { SimulatedCluster } from "../simulated-cluster.ts";
 import type { SimulatedHost } from "../simulated-host.ts";
-import { commandCall } from "../workloads/workload.ts";
+import { setCommand } from "../workloads/workload.ts";
 
 const MIN_NODES = 3;
 const MAX_NODES = 6;
@@ -64,7 +64,7 @@ export class MembershipFaults {
     this.#administer({ type: "keyspace-create", spec: { name, shards } }, null, (result) => {
       if (result?.ok !== true) return;
       for (let i = 0; i < 20; i++)
-        through.node?.execute(commandCall("set", `${name}:k${i}`, "x".repeat(200)), {}, () => undefined);
+        through.node?.execute(setCommand(`${name}:k${i}`, "x".repeat(200)), {}, () => undefined);
       this.#dropping++;
       this.#cluster.scheduler.after(lasts, () => this.#drop(name));
     });

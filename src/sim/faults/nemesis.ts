@@ -8,7 +8,7 @@ import { promisesOf } from "../../core/replications.ts";
 import { describeStrike, type Strike } from "./schedule.ts";
 import { leapOf } from "./clock-leaps.ts";
 import { MembershipFaults } from "./membership.ts";
-import { NetworkFaultsInTime } from "./network.ts";
+import { NetworkFaultInjector } from "./network.ts";
 import { shardHolders } from "./shard-holders.ts";
 import type { SimulatedCluster } from "../simulated-cluster.ts";
 import type { SimulatedHost } from "../simulated-host.ts";
@@ -40,9 +40,9 @@ export class Nemesis {
   readonly #cluster: SimulatedCluster;
   readonly #schedule: readonly (Strike & { readonly number: number })[];
   readonly #random: SimulatedRandom;
-  readonly #network: NetworkFaultsInTime;
+  readonly #network: NetworkFaultInjector;
   readonly #membership: MembershipFaults;
-  readonly #hurt = new Set<SimulatedHost>();
+  readonly #faulty = new Set<SimulatedHost>();
   #lastingPartitions = 0;
   #outages = 0;
   #lostDisks = 0;
@@ -58,7 +58,7 @@ export class Nemesis {
       .map((strike, index) => ({ ...strike, number: index + 1 }))
       .filter(({ number }) => keep === undefined || keep.includes(number));
     this.#random = cluster.random.fork("nemesis");
-    this.#network = new NetworkFaultsInTime(cluster);
+    this.#network = new NetworkFaultInjector(cluster);
     this.#membership = new MembershipFaults(cluster);
   }
 
@@ -85,15 +85,15 @@ export class Nemesis {
       else if (this.#erring.has(host)) this.#awaitError(host, 50);
       this.#restart(host);
     }
-    this.#hurt.clear();
+    this.#faulty.clear();
   }
 
   /** A disk operation that was set to fail before healing reports its error only on completion. */
-  #awaitError(host: SimulatedHost, looks: number): void {
+  #awaitError(host: SimulatedHost, polls: number): void {
     if (host.node?.status().storage.healthy === false) {
       host.crash("process");
       this.#restart(host);
-    } else if (looks > 0) this.#cluster.scheduler.after(10, () => this.#awaitError(host, looks - 1));
+    } else if (polls > 0) this.#cluster.scheduler.after(10, () => this.#awaitError(host, polls - 1));
   }
 
   /** Whether all nodes that were told to leave have left. */
@@ -110,8 +110,8 @@ export class Nemesis {
     return this.#network.isPoor;
   }
 
-  isHurt(host: SimulatedHost): boolean {
-    return this.#hurt.has(host);
+  isFaulty(host: SimulatedHost): boolean {
+    return this.#faulty.has(host);
   }
 
   #strike(strike: Strike & { readonly number: number }): void {
@@ -126,44 +126,45 @@ export class Nemesis {
       this.#cluster.timeline.note({ time: scheduler.now(), host: null, text });
     };
     /** Marks the machine faulty for a while, then calls `end` to repair it. */
-    const hurt = (end: () => void = () => this.#restart(host)): void => {
+    const fail = (end: () => void = () => this.#restart(host)): void => {
       note(host.name);
-      this.#hurtFor(host, lasts, end);
+      this.#failFor(host, lasts, end);
     };
-    const mayHurt = host.isUp && !this.#hurt.has(host) && this.#hurt.size < Math.ceil(hosts.length / 2) - 1;
+    const mayFail =
+      host.isUp && !this.#faulty.has(host) && this.#faulty.size < Math.ceil(hosts.length / 2) - 1;
 
     switch (fault) {
       case "crash":
       case "power-off":
-        if (!mayHurt) return;
+        if (!mayFail) return;
         host.crash(fault === "crash" ? "process" : "power");
-        hurt();
+        fail();
         return;
       case "stop":
-        if (!mayHurt || host.node === null) return;
+        if (!mayFail || host.node === null) return;
         note(host.name);
-        this.#hurt.add(host);
+        this.#faulty.add(host);
         host.stop(() => {
           // The faults may be over by now.
-          if (this.#running) this.#hurtFor(host, lasts, () => this.#restart(host));
+          if (this.#running) this.#failFor(host, lasts, () => this.#restart(host));
           else this.#restart(host);
         });
         return;
       case "move":
-        if (!mayHurt) return;
+        if (!mayFail) return;
         host.crash("process");
         host.move();
-        hurt();
+        fail();
         return;
       case "crash-at-effect":
       case "crash-at-callback":
       case "crash-at-boundary": {
-        if (!mayHurt) return;
+        if (!mayFail) return;
         note(host.name);
-        this.#hurt.add(host);
+        this.#faulty.add(host);
         const end = (): void => {
           note(`${host.name} dies`);
-          this.#hurtFor(host, lasts, () => this.#restart(host));
+          this.#failFor(host, lasts, () => this.#restart(host));
         };
         host.crashAt(fault.slice("crash-at-".length) as "effect" | "callback" | "boundary", amount, end);
         scheduler.after(MOMENT_LIMIT_MS, () => {
@@ -175,78 +176,78 @@ export class Nemesis {
       }
       case "blackout":
       case "move-all":
-        if (this.#hurt.size > 0) return;
+        if (this.#faulty.size > 0) return;
         note("");
         for (const each of hosts) {
           each.crash(fault === "blackout" ? "power" : "process");
           if (fault === "move-all") each.move();
-          this.#hurtFor(each, lasts * (0.5 + random.next() / 2), () => this.#restart(each));
+          this.#failFor(each, lasts * (0.5 + random.next() / 2), () => this.#restart(each));
         }
         return;
       case "pause":
-        if (!mayHurt) return;
+        if (!mayFail) return;
         host.clock?.pause();
-        hurt(() => host.clock?.resume());
+        fail(() => host.clock?.resume());
         return;
       case "wipe":
-        if (!mayHurt || !this.#mayLoseDisk()) return;
+        if (!mayFail || !this.#mayLoseDisk()) return;
         host.wipe();
-        hurt();
+        fail();
         return;
       case "bit-flip":
-        if (!mayHurt || !this.#mayLoseDisk()) return;
+        if (!mayFail || !this.#mayLoseDisk()) return;
         host.crash("power");
         note(`${host.name}, ${host.flipBit(amount, random) ?? "but its disk is empty"}`);
-        this.#hurtFor(host, lasts, () => this.#restart(host));
+        this.#failFor(host, lasts, () => this.#restart(host));
         return;
       case "state-damage":
-        if (!mayHurt || !this.#mayLoseDisk()) return;
+        if (!mayFail || !this.#mayLoseDisk()) return;
         host.store.damage();
         // The nemesis does not repair this machine.
-        hurt(() => undefined);
+        fail(() => undefined);
         return;
       case "misdirect":
-        if (!mayHurt || !this.#mayLoseDisk()) return;
+        if (!mayFail || !this.#mayLoseDisk()) return;
         host.disk.misdirectNextWrite();
         note(host.name);
-        this.#hurtFor(host, amount, () => {
+        this.#failFor(host, amount, () => {
           host.crash("power");
-          this.#hurtFor(host, lasts, () => this.#restart(host));
+          this.#failFor(host, lasts, () => this.#restart(host));
         });
         return;
       case "disk-full":
-        if (!mayHurt) return;
+        if (!mayFail) return;
         host.fillDisk(Math.floor(amount));
-        hurt(() => host.healDisk());
+        fail(() => host.healDisk());
         return;
       case "sync-error":
       case "write-error":
       case "store-error":
-        if (!mayHurt) return;
+        if (!mayFail) return;
         if (fault === "sync-error") host.disk.failNextSync();
         else if (fault === "write-error") host.disk.failNextWrite();
         else host.store.failNextWrite();
         this.#erring.add(host);
-        hurt(() => {
+        fail(() => {
           this.#erring.delete(host);
           host.crash("process");
           this.#restart(host);
         });
         return;
       case "read-error":
-        if (!mayHurt) return;
+        if (!mayFail) return;
         host.disk.setFaults({ readErrorProbability: amount });
         host.crash("process");
         host.start();
-        hurt(() => {
+        fail(() => {
           host.healDisk();
           this.#restart(host);
         });
         return;
       case "stall":
-        if (!mayHurt) return;
+        if (!mayFail) return;
         host.disk.setFaults({ stall: { probability: 0.3, min: 0, max: amount } });
-        hurt(() => host.healDisk());
+        fail(() => host.healDisk());
         return;
       case "isolate":
       case "halves":
@@ -271,13 +272,13 @@ export class Nemesis {
         return;
       case "outage": {
         const { holders } = shardHolders(this.#cluster);
-        const working = holders.filter((each) => each.isUp && !this.#hurt.has(each));
+        const working = holders.filter((each) => each.isUp && !this.#faulty.has(each));
         if (holders.length - working.length >= majorityOf(holders.length) || working.length === 0) return;
         const victim = working[Math.floor(strike.target * working.length)]!;
         victim.crash("power");
         note(victim.name);
         this.#outages++;
-        this.#hurtFor(victim, lasts, () => {
+        this.#failFor(victim, lasts, () => {
           this.#outages--;
           this.#restart(victim);
         });
@@ -291,7 +292,7 @@ export class Nemesis {
         this.#lastDiskLoss = scheduler.now();
         victim.wipe();
         note(victim.name);
-        if (!this.#hurt.has(victim)) this.#hurtFor(victim, lasts, () => this.#restart(victim));
+        if (!this.#faulty.has(victim)) this.#failFor(victim, lasts, () => this.#restart(victim));
         return;
       }
       case "clock-jump":
@@ -314,12 +315,12 @@ export class Nemesis {
         if (this.#membership.moveLeaders(host)) note(`to ${host.name}`);
         return;
       case "add-node": {
-        const added = this.#isWell() ? this.#membership.add() : null;
+        const added = this.#isHealthy() ? this.#membership.add() : null;
         if (added !== null) note(added);
         return;
       }
       case "remove-node":
-        if (!mayHurt || !this.#mayLoseDisk() || !this.#membership.remove(host)) return;
+        if (!mayFail || !this.#mayLoseDisk() || !this.#membership.remove(host)) return;
         note(host.name);
         return;
       case "keyspace-churn":
@@ -331,12 +332,12 @@ export class Nemesis {
     }
   }
 
-  #hurtFor(host: SimulatedHost, milliseconds: number, end: () => void): void {
-    this.#hurt.add(host);
+  #failFor(host: SimulatedHost, milliseconds: number, end: () => void): void {
+    this.#faulty.add(host);
     this.#cluster.scheduler.after(milliseconds, () => {
       // `heal` has already repaired every machine.
       if (!this.#running) return;
-      this.#hurt.delete(host);
+      this.#faulty.delete(host);
       end();
     });
   }
@@ -346,7 +347,7 @@ export class Nemesis {
     if (!this.#cluster.hosts.includes(host)) return;
     host.start();
     this.#cluster.scheduler.after(RESTART_RETRY_MS, () => {
-      if (host.isUp || this.#hurt.has(host) || host.refusal === null) return;
+      if (host.isUp || this.#faulty.has(host) || host.refusal === null) return;
       this.#restart(host);
     });
   }
@@ -356,9 +357,9 @@ export class Nemesis {
     return this.#lostDisks;
   }
 
-  #isWell(): boolean {
+  #isHealthy(): boolean {
     return (
-      this.#hurt.size === 0 &&
+      this.#faulty.size === 0 &&
       this.#membership.settled &&
       this.#cluster.hosts.every((host) => host.node?.ready === true)
     );
@@ -368,7 +369,7 @@ export class Nemesis {
    * Where the catalog decides membership, one member may hold the only copy of some data until the others
    * catch up.
    */
-  #isWhole(): boolean {
+  #hasNoLearners(): boolean {
     return this.#cluster.hosts.every(({ node }) => {
       const { keyspaces, replicas } = node!.status();
       const viewed = keyspaces.filter(
@@ -381,7 +382,8 @@ export class Nemesis {
 
   #mayLoseDisk(): boolean {
     const now = this.#cluster.scheduler.now();
-    if (!this.#isWell() || !this.#isWhole() || now - this.#lastDiskLoss < DISK_LOSS_INTERVAL_MS) return false;
+    if (!this.#isHealthy() || !this.#hasNoLearners() || now - this.#lastDiskLoss < DISK_LOSS_INTERVAL_MS)
+      return false;
     this.#lastDiskLoss = now;
     this.#lostDisks++;
     return true;

@@ -1,34 +1,15 @@
 /** Temporary network faults: partitions, which may overlap, and periods of delay or loss. */
-import { unreachable } from "../../core/assert.ts";
 import {
   type DirectedLink,
   NO_NETWORK_FAULTS,
   type NetworkFaults,
   partitions,
-} from "../../io/transport/network-faults.ts";
+} from "../world/network-faults.ts";
 import type { SimulatedCluster } from "../simulated-cluster.ts";
 import type { SimulatedRandom } from "../simulated-random.ts";
 import type { Strike } from "./schedule.ts";
-import type { FaultName } from "./table.ts";
 
-type NetworkFault = Extract<
-  FaultName,
-  | "isolate"
-  | "halves"
-  | "one-way"
-  | "bridge"
-  | "ring"
-  | "flapping"
-  | "slow"
-  | "lossy"
-  | "broken-link"
-  | "one-way-link"
-  | "lasting-bridge"
-  | "lasting-one-way"
-  | "lasting-isolation"
->;
-
-export class NetworkFaultsInTime {
+export class NetworkFaultInjector {
   readonly #cluster: SimulatedCluster;
   /** The network's baseline faults. */
   readonly #usual: NetworkFaults;
@@ -51,10 +32,8 @@ export class NetworkFaultsInTime {
   }
 
   /** Applies the strike and returns its description. */
-  strike(strike: Strike, host: string, random: SimulatedRandom): string {
+  strike({ fault, lasts, amount }: Strike, host: string, random: SimulatedRandom): string {
     const names = this.#cluster.hosts.map(({ name }) => name);
-    const { lasts, amount } = strike;
-    const fault = strike.fault as NetworkFault;
     switch (fault) {
       case "isolate":
       case "lasting-isolation":
@@ -105,7 +84,7 @@ export class NetworkFaultsInTime {
         );
         return "";
       default:
-        return unreachable(fault);
+        throw new Error(`${fault} is no fault of the network`);
     }
   }
 

@@ -36,7 +36,7 @@ export function drawSchedule(random: SimulatedRandom, options: ScheduleOptions):
   }
 }
 
-/** `#4 at 5120 ms: pause for 1300 ms`, as a person reads it. */
+/** Such as `5.120 s: pause for 1300 ms`. */
 export function describeStrike(strike: Strike): string {
   const { fault, lasts, amount, at } = strike;
   const { unit } = FAULTS[fault].amount;

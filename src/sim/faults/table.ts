@@ -1,7 +1,7 @@
 /**
  * The table of faults that can strike a simulated cluster: one row per fault, with the ranges that a
- * simulation draws from. Constant low-level faults are in `io/transport/network-faults.ts` and
- * `sim/world/disk-faults.ts`.
+ * simulation draws from. Constant low-level faults are in `world/network-faults.ts` and
+ * `world/disk-faults.ts`.
  */
 
 /** Uniform in [from, to]. */

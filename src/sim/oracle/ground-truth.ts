@@ -8,7 +8,7 @@ import { majorityOf } from "../../core/in-sync.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Catalog } from "../../node/catalog/state.ts";
 import type { Running } from "../../node/running/running.ts";
-import { type DirectedLink, link } from "../../io/transport/network-faults.ts";
+import { type DirectedLink, link } from "../world/network-faults.ts";
 import type { Nemesis } from "../faults/nemesis.ts";
 import type { SimulatedCluster } from "../simulated-cluster.ts";
 import type { SimulatedHost } from "../simulated-host.ts";
@@ -23,7 +23,7 @@ export class GroundTruth {
   readonly #systemVoters: readonly NodeId[];
   /** Each node's process at the last sample; a different one reveals a restart. */
   readonly #processes = new Map<NodeId, Running | null>();
-  readonly #lastUnwell = new Map<NodeId, Millis>();
+  readonly #lastFaulty = new Map<NodeId, Millis>();
   readonly #lastBlocked = new Map<DirectedLink, Millis>();
   #lastPoorNetwork = -Infinity;
   #faults = "";
@@ -45,9 +45,9 @@ export class GroundTruth {
     for (const [id, host] of this.#hosts) {
       const running = host.node?.running ?? null;
       if (running !== this.#processes.get(id)) this.changedAt = now;
-      else if (running?.identity.node === id && !this.#nemesis.isHurt(host)) continue;
+      else if (running?.identity.node === id && !this.#nemesis.isFaulty(host)) continue;
       this.#processes.set(id, running);
-      this.#lastUnwell.set(id, now);
+      this.#lastFaulty.set(id, now);
       faults.push(host.name);
     }
     for (const blocked of this.#cluster.network.blockedLinks) {
@@ -74,14 +74,14 @@ export class GroundTruth {
 
   /** The machines and links that have worked without a break after `since`. */
   connectivity(since: Millis): Connectivity {
-    const isWell = (id: NodeId): boolean =>
-      Math.max(this.#lastUnwell.get(id) ?? -Infinity, this.#lastPoorNetwork) < since;
-    const up = [...this.#hosts.keys()].filter(isWell);
+    const isHealthy = (id: NodeId): boolean =>
+      Math.max(this.#lastFaulty.get(id) ?? -Infinity, this.#lastPoorNetwork) < since;
+    const up = [...this.#hosts.keys()].filter(isHealthy);
     const hears = (from: NodeId, to: NodeId): boolean =>
       (this.#lastBlocked.get(link(this.#hosts.get(from)!.name, this.#hosts.get(to)!.name)) ?? -Infinity) <
       since;
     const linked = (a: NodeId, b: NodeId): boolean => hears(a, b) && hears(b, a);
-    const voters = this.#systemVoters.filter(isWell);
+    const voters = this.#systemVoters.filter(isHealthy);
     const canElect = hasLinkedSet(voters, majorityOf(this.#systemVoters.length), { linked });
     const leader = canElect ? this.#systemLeader() : null;
     const reachesSystemLeader = (id: NodeId): boolean =>

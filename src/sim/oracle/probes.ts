@@ -8,7 +8,7 @@ import { Failure } from "../../core/reply.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import type { Node } from "../../node/node.ts";
 import type { SimulatedCluster } from "../simulated-cluster.ts";
-import { commandCall } from "../workloads/workload.ts";
+import { deleteCommand, getCommand, setCommand } from "../workloads/workload.ts";
 
 /** Longer than a group takes to quiesce, so that faults also hit quiesced groups. */
 const QUIET_MS = 2500;
@@ -99,7 +99,7 @@ export function shardProbes(
   // A log replicates every command, so there the probe need not leave anything that watchers or scans would
   // see.
   const write = (): CommandCall =>
-    promisesOf(replication).ordered ? commandCall("del", key) : commandCall("set", key, String(++number));
+    promisesOf(replication).ordered ? deleteCommand(key) : setCommand(key, String(++number));
   const asked = ack !== null && promisesOf(replication).acks === true && { ack };
   const probe = (access: Access, call: () => CommandCall): Probe =>
     new Probe(cluster, group, access, (through, served) =>
@@ -107,5 +107,5 @@ export function shardProbes(
         if (!(reply instanceof Failure)) served();
       }),
     );
-  return [probe("read", () => commandCall("get", key)), probe("write", write)];
+  return [probe("read", () => getCommand(key)), probe("write", write)];
 }

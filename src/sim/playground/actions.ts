@@ -5,7 +5,7 @@ import type { SimulatedHost } from "../simulated-host.ts";
 import { isNodeName } from "./clients.ts";
 import type { MessageView } from "./frame.ts";
 import { type Action, type InterceptAction, LIMITS, type LinkTarget, PlaygroundError } from "./history.ts";
-import { SOUND, type Traffic } from "./traffic.ts";
+import { INTACT, type Traffic } from "./traffic.ts";
 import { replicasAt, type World } from "./world.ts";
 
 type Fault = Exclude<Action, { readonly type: "request" | "retry" }>;
@@ -41,7 +41,7 @@ export function perform(action: Fault, world: World, traffic: Traffic): string {
     case "cut":
       return `${change(action, { cut: true })} is cut.`;
     case "mend":
-      return `${change(action, SOUND)} works again.`;
+      return `${change(action, INTACT)} works again.`;
     case "slow":
       return `${change(action, { delay: action.delay })} takes ${action.delay} ms longer.`;
     case "degrade":

@@ -2,7 +2,7 @@
 import type { Millis } from "../../core/machine.ts";
 import type { ScheduledEvent } from "../scheduler.ts";
 import type { SimulatedRandom } from "../simulated-random.ts";
-import { link } from "../../io/transport/network-faults.ts";
+import { link } from "../world/network-faults.ts";
 import { isBackground, type LinkView, type MessageView } from "./frame.ts";
 import { type InterceptAction, type LinkTarget, PlaygroundError } from "./history.ts";
 import { describeFrame, type Wording } from "./messages.ts";
@@ -15,7 +15,7 @@ interface Flight {
   readonly arrive: () => boolean;
 }
 
-export const SOUND = { cut: false, delay: 0, loss: 0 } as const;
+export const INTACT = { cut: false, delay: 0, loss: 0 } as const;
 
 export class Traffic {
   /** Every message so far, in the order of their ids. */
@@ -43,7 +43,7 @@ export class Traffic {
 
   send(from: string, to: string, wording: Wording, arrive: () => boolean): void {
     const { now, latency, jitter } = this.#world;
-    const { cut, delay, loss } = this.#link(from, to) ?? SOUND;
+    const { cut, delay, loss } = this.#link(from, to) ?? INTACT;
     // Jitter keeps the order of a connection; only the visitor's delays change it.
     const due = Math.max(
       now + latency + this.#random.integer(0, jitter),
@@ -73,7 +73,7 @@ export class Traffic {
   setLink({ from, to, oneWay }: LinkTarget, faults: Partial<Omit<LinkView, "from" | "to">>): void {
     if (oneWay !== true) this.setLink({ from: to, to: from, oneWay: true }, faults);
     const before = this.#link(from, to);
-    const after = { from, to, ...SOUND, ...before, ...faults };
+    const after = { from, to, ...INTACT, ...before, ...faults };
     this.links = [...this.links, after].filter(
       (it) => it !== before && (it.cut || it.delay > 0 || it.loss > 0),
     );

@@ -1,4 +1,4 @@
-/** Stories of nodes whose stored data are wrong, with any seed: nothing may be lost, and nobody may answer from what is wrong. */
+/** Stories of nodes with damaged data, for any seed: nothing may be lost, and no damaged replica may answer. */
 import type { GroupId } from "../../core/ids.ts";
 import type { AdminResult } from "../../api/admin.ts";
 import { Story } from "../stories.testkit.ts";
@@ -68,7 +68,7 @@ function tellStillNeeded(story: Story): readonly string[] {
   );
 }
 
-/** While n2 is off, its store loses a record of the group, which no checksum tells. */
+/** While n2 is off, its store loses a record of the group, which no checksum detects. */
 function loseRecord(story: Story, group: GroupId, where: number): void {
   story.pass(3000);
   const host = story.host("n2");

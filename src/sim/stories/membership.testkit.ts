@@ -1,10 +1,10 @@
 /**
- * Trials of membership from peer to peer in simulated clusters of five, each with one trouble: what every node holds of every
- * other is looked at four times a second. The bounds follow from SWIM's arithmetic; with five members a pass is four periods.
+ * Trials of SWIM in simulated clusters of five, each with one fault. Every node's view of the others is sampled
+ * four times a second. The bounds follow from SWIM's arithmetic: with five members, a pass is four periods.
  */
 import type { MemberInfo } from "../../api/status.ts";
 import { DEFAULT_MEMBERSHIP } from "../../node/options.ts";
-import { link } from "../../io/transport/network-faults.ts";
+import { link } from "../world/network-faults.ts";
 import { SimulatedCluster } from "../simulated-cluster.ts";
 import type { SimulatedHost } from "../simulated-host.ts";
 
@@ -14,11 +14,11 @@ const PASS = (NODES - 1) * PERIOD;
 const LOOK_EVERY = 250;
 
 /**
- * A crash is noticed by every other node within two passes, and the period in which its probe fails; as each of them confirms
- * the suspicion then, it ends after its least time. What is said reaches all within a few periods.
+ * Every node probes a crashed one within two passes and one period. All then confirm the suspicion, so it ends
+ * after its minimum time, and the news spreads within a few periods.
  */
 const DETECTED_WITHIN = 2 * PASS + (1 + SUSPICION + 3) * PERIOD;
-/** A suspicion is told to the suspected by the next message to it, and its answer to all within a few periods. */
+/** A suspect learns of the suspicion within a pass, and its refutation spreads within a few periods. */
 const REFUTED_WITHIN = PASS + 3 * PERIOD;
 /** Long enough to be suspected by all who happen to probe it, shorter than any suspicion. */
 const PAUSE = (SUSPICION - 1) * PERIOD;
@@ -89,7 +89,7 @@ class Trial {
     return null;
   }
 
-  /** What all running nodes hold, of one host or of all. */
+  /** Every running node's record of one member, or of all. */
   views(of?: string): (MemberInfo & { readonly by: string })[] {
     return this.cluster.hosts.flatMap(({ name: by, node }) =>
       (node?.members().members ?? [])
@@ -98,7 +98,7 @@ class Trial {
     );
   }
 
-  /** That nobody holds anybody else dead at this moment. */
+  /** Notes a problem if any node now considers another one dead. */
   noDeath(): void {
     for (const { by, name, state } of this.views()) {
       const problem = `${by} held ${name} dead, who lived`;

@@ -1,6 +1,6 @@
 /**
- * Stories of keyspaces that merge, in simulated clusters of real nodes: what a partition, a long absence, a lost disk, a move or a clock makes of what was
- * written. Each can be told with any seed, and for gossip as well as for quorums unless it is about one of them.
+ * Stories of merging keyspaces in simulated clusters: partitions, long absences, lost disks, moves and clock
+ * jumps. Each runs with any seed, and for both gossip and quorums unless it is about one of them.
  */
 import { invariant } from "../../core/assert.ts";
 import { MapReply, SetReply } from "../../core/reply.ts";
@@ -8,7 +8,7 @@ import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
 import type { ReplicaStatus } from "../../api/status.ts";
 import { DEFAULT_GOSSIP_OPTIONS } from "../../protocols/gossip/index.ts";
 import { DEFAULT_QUORUM_OPTIONS } from "../../protocols/quorum/index.ts";
-import { partitions } from "../../io/transport/network-faults.ts";
+import { partitions } from "../world/network-faults.ts";
 import type { Seen } from "../../core/seen.ts";
 import type { SimulatedHost } from "../simulated-host.ts";
 import type { ClusterOptions } from "../simulated-cluster.ts";
@@ -123,7 +123,7 @@ class MergingCluster extends Story {
     });
   }
 
-  /** Who is not asks others when it is asked: what is read through it says nothing of what it has. */
+  /** A holder that is not ready forwards reads, so its answers would say nothing about its own data. */
   expectHoldersReady(): void {
     for (const host of this.holders()) {
       const detail = this.replica(host)!.detail as { readonly ready?: boolean };
@@ -131,7 +131,7 @@ class MergingCluster extends Story {
     }
   }
 
-  /** Who has a replica and should not hold the shard. */
+  /** The hosts that have a replica without being one of the shard's holders. */
   standIns(): readonly string[] {
     const holders = new Set(this.holders());
     return this.cluster.hosts
@@ -139,7 +139,7 @@ class MergingCluster extends Story {
       .map(({ name }) => name);
   }
 
-  /** That every running node answers each command with this. */
+  /** Expects these answers from every running node. */
   expectEverywhere(answers: Readonly<Record<string, unknown>>): void {
     for (const { name, node } of this.cluster.hosts) {
       if (node === null) continue;
@@ -164,12 +164,12 @@ class MergingCluster extends Story {
     }
   }
 
-  /** Until a write succeeds here: it takes a while to notice who cannot be reached. */
+  /** Until a write succeeds here: a node takes a while to notice unreachable peers. */
   untilWritable(host: string): void {
     this.until(`a write at ${host}`, () => this.do(host, "set m:probe 1") === "OK");
   }
 
-  /** Parts that do not hear each other, until `heal`. */
+  /** Partitions these hosts from the others, until `heal`. */
   split(one: readonly string[]): void {
     const others = this.cluster.hosts.map(({ name }) => name).filter((name) => !one.includes(name));
     this.cluster.network.partition(partitions.halves(one, others));
@@ -182,7 +182,7 @@ class MergingCluster extends Story {
   }
 }
 
-/** What a set or hash is made of comes in no order. */
+/** Sorts the members of a set or hash, which come in any order. */
 function ordered(answer: unknown): unknown {
   if (answer instanceof SetReply) return answer.members.map((member) => String(plain(member))).sort();
   if (answer instanceof MapReply)
@@ -232,15 +232,15 @@ function tellPartition(seed: number, kind: Kind): void {
   }
 }
 
-/** So slow that hours pass in a moment; nothing here is about leaders or about being found dead. */
-const PATIENT = {
+/** Long timeouts and no SWIM, so that hours of virtual time take few events. */
+const SLOW_TIMERS = {
   raft: { electionTimeoutMin: 8000, electionTimeoutMax: 16_000, heartbeatInterval: 6000 },
   membership: { enabled: false },
 } as const satisfies Partial<ClusterOptions>;
 const LONGER_THAN_HINTS_MS = DEFAULT_QUORUM_OPTIONS.hintTtl + 600_000;
 
 function tellAbsence(seed: number, kind: Kind): void {
-  const story = new MergingCluster(declared(kind), { seed, ...PATIENT });
+  const story = new MergingCluster(declared(kind), { seed, ...SLOW_TIMERS });
   const before = ["set m:text old", "incrby m:count 7", "sadd m:set a b c", "hset m:hash f 1 g 2"];
   story.all("n3", ...before);
   story.pass(SETTLE_MS);
@@ -293,7 +293,7 @@ function tellLostDisk(seed: number, kind: Kind): void {
   });
 }
 
-/** Two of five, that hold nothing. */
+/** The two hosts of five that have no replica. */
 function othersOf(story: MergingCluster): readonly [string, string] {
   const holders = new Set(story.holders());
   const others = story.cluster.hosts.filter((host) => !holders.has(host)).map(({ name }) => name);
@@ -335,7 +335,7 @@ function tellStrict(seed: number, kind: Kind): void {
   );
   const [one, other] = othersOf(story);
   story.split([one, other]);
-  // Until it is known who cannot be reached, a request may have been on its way there.
+  // Until the node notices the partition it still sends requests, whose outcome is then unknown.
   story.until("a definite refusal", () => DEFINITE.test(String(story.do(one, "set m:early 1"))));
   const refused = String(story.do(one, "set m:text 1"));
   if (!DEFINITE.test(refused)) throw new Error(`a write that nobody may take was answered with ${refused}`);

@@ -4,7 +4,7 @@ import { extent, seeds } from "../../../test/extent.ts";
 import { type NodeId, nodeId } from "../../core/ids.ts";
 import { Pieces } from "../../core/pieces.ts";
 import { encodeAdminFrame } from "../../node/peers/frames.ts";
-import { link } from "../../io/transport/network-faults.ts";
+import { link } from "../world/network-faults.ts";
 import { MeshTrial } from "../../../experiments/mesh-trial.ts";
 
 const NODES = 30;

@@ -4,7 +4,7 @@
  */
 import { ClientDriver } from "../../client/driver.ts";
 import type { CommandName } from "../../api/command-ids.ts";
-import type { Stage } from "../actors/actor.ts";
+import type { ActorContext } from "../actors/actor.ts";
 import type { PlannedOperation } from "../workloads/workload.ts";
 import { ClientClock } from "./client-clock.ts";
 import { drawClientNetwork, NO_CLIENT_FAULTS } from "./client-network.ts";
@@ -20,12 +20,12 @@ export class ClientProcess {
   readonly clock: ClientClock;
   readonly transport: SimulatedClientTransport;
   readonly driver: ClientDriver;
-  readonly #stage: Stage;
+  readonly #context: ActorContext;
 
-  constructor(stage: Stage, healed: boolean) {
-    this.#stage = stage;
-    const { cluster } = this.#stage;
-    const random = this.#stage.random.fork(this.#stage.unique());
+  constructor(context: ActorContext, healed: boolean) {
+    this.#context = context;
+    const { cluster } = this.#context;
+    const random = this.#context.random.fork(this.#context.unique());
     const faults = healed
       ? NO_CLIENT_FAULTS
       : random.pick([NO_CLIENT_FAULTS, FAR, drawClientNetwork(random)]);
@@ -50,7 +50,7 @@ export class ClientProcess {
 
   /** A fenced write, as `{ fence }` makes it. */
   write({ f, key, value, calls }: PlannedOperation, done: () => void): void {
-    const ended = this.#stage.invoke(f, key, value);
+    const ended = this.#context.invoke(f, key, value);
     const keys = calls.map(({ args }) => ({ keyspace: null, key: args[0]! }));
     const commands = calls.map(({ spec, args }) => ({ name: spec.name as CommandName, args }));
     this.driver.submit(
@@ -63,7 +63,7 @@ export class ClientProcess {
         idempotency: null,
         maxStaleness: null,
         quorum: null,
-        ack: this.#stage.ack,
+        ack: this.#context.ack,
         hedgeAfter: null,
         deadline: this.clock.now() + REQUEST_TIMEOUT_MS,
       },

@@ -9,7 +9,7 @@ import type { Millis } from "../../core/machine.ts";
 import { LeaseKeeper } from "../../client/locks/lease-keeper.ts";
 import { MAX_HOLDERS } from "../../api/types/lock/limits.ts";
 import * as lockCalls from "../../api/types/lock/calls.ts";
-import type { Actor, Stage } from "../actors/actor.ts";
+import type { Actor, ActorContext } from "../actors/actor.ts";
 import { MIN_TTL_MS } from "../checkers/leases.ts";
 import { commandCall, commandOf, type PlannedOperation } from "../workloads/workload.ts";
 import { ClientProcess } from "./client-process.ts";
@@ -39,22 +39,22 @@ interface Round {
   readonly owner: string;
   readonly permits: number;
   readonly ttl: Millis;
-  readonly acquired: ReturnType<Stage["invoke"]>;
+  readonly acquired: ReturnType<ActorContext["invoke"]>;
   /** Further calls are ignored. */
   readonly done: () => void;
 }
 
 export class Contender implements Actor {
-  readonly #stage: Stage;
+  readonly #context: ActorContext;
   readonly #keys: readonly string[];
   #process: ClientProcess;
   #round: Round | null = null;
   #healed = false;
 
-  constructor(stage: Stage, keys: readonly string[]) {
-    this.#stage = stage;
+  constructor(context: ActorContext, keys: readonly string[]) {
+    this.#context = context;
     this.#keys = keys;
-    this.#process = new ClientProcess(this.#stage, this.#healed);
+    this.#process = new ClientProcess(this.#context, this.#healed);
   }
 
   heal(): void {
@@ -63,14 +63,18 @@ export class Contender implements Actor {
   }
 
   act(done: () => void): void {
-    const { random } = this.#stage;
-    const [key, permits, owner] = [random.pick(this.#keys), random.pick(PERMITS), `o${this.#stage.unique()}`];
+    const { random } = this.#context;
+    const [key, permits, owner] = [
+      random.pick(this.#keys),
+      random.pick(PERMITS),
+      `o${this.#context.unique()}`,
+    ];
     const round: Round = {
       key,
       owner,
       permits,
       ttl: random.integer(MIN_TTL_MS, 3 * MIN_TTL_MS),
-      acquired: this.#stage.invoke("acquire", key, [owner, permits]),
+      acquired: this.#context.invoke("acquire", key, [owner, permits]),
       done: () => {
         if (this.#round !== round) return;
         this.#round = null;
@@ -88,7 +92,7 @@ export class Contender implements Actor {
    * client.
    */
   #strike(round: Round): void {
-    const { random, cluster } = this.#stage;
+    const { random, cluster } = this.#context;
     cluster.scheduler.after(random.between(0, 100), () => {
       if (this.#healed || this.#round !== round) return;
       const clock = this.#process.clock;
@@ -104,14 +108,14 @@ export class Contender implements Actor {
       cluster.scheduler.after(fate === "cut off" ? lasts : 0, () => {
         if (clock.killed) return;
         this.#process.kill();
-        this.#process = new ClientProcess(this.#stage, this.#healed);
+        this.#process = new ClientProcess(this.#context, this.#healed);
         this.#round?.done();
       });
     });
   }
 
   #keep(round: Round): void {
-    const { random } = this.#stage;
+    const { random } = this.#context;
     const { key, owner, permits, ttl } = round;
     let granted = false;
     const terms = {
@@ -125,7 +129,7 @@ export class Contender implements Actor {
       timeout: random.chance(0.7) ? Infinity : random.between(0, 2000),
     };
     const keeper = new LeaseKeeper(this.#process.driver, terms, {
-      onQueued: (token) => this.#stage.invoke("queued", key, [owner, token])("ok"),
+      onQueued: (token) => this.#context.invoke("queued", key, [owner, token])("ok"),
       onGranted: (token) => {
         granted = true;
         round.acquired("ok", token);
@@ -143,11 +147,11 @@ export class Contender implements Actor {
   }
 
   #hold(round: Round, keeper: LeaseKeeper, token: number): void {
-    const { random } = this.#stage;
+    const { random } = this.#context;
     const clock = this.#process.clock;
     const look = (): void => {
       if (!keeper.isHeld()) return;
-      this.#stage.invoke("holds", round.key, token)("ok");
+      this.#context.invoke("holds", round.key, token)("ok");
       clock.setTimer(LOOK_EVERY_MS, look);
     };
     look();
@@ -158,7 +162,7 @@ export class Contender implements Actor {
 
   /** Acquires the lock like a Redis client that never renews or releases. */
   #block(round: Round): void {
-    const { random, cluster } = this.#stage;
+    const { random, cluster } = this.#context;
     const { key, owner, permits } = round;
     const { node, clock } = random.pick(cluster.hosts);
     const call = lockCalls.acquire(owner, MIN_TTL_MS, { permits, wait: random.integer(1, 3000) });
@@ -179,9 +183,9 @@ export class Contender implements Actor {
   /** Keeps writing up to `until`, and once more afterwards. */
   #work(key: string, token: number, until: Millis, done: () => void): void {
     const clock = this.#process.clock;
-    clock.setTimer(this.#stage.random.between(0, 60), () => {
+    clock.setTimer(this.#context.random.between(0, 60), () => {
       const isLast = clock.now() >= until;
-      this.#process.write(fencedWrite(key, token, this.#stage.unique()), () => {
+      this.#process.write(fencedWrite(key, token, this.#context.unique()), () => {
         if (isLast) done();
         else this.#work(key, token, until, done);
       });

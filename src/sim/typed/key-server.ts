@@ -8,7 +8,7 @@ import { Member, type MemberListener } from "../../client/directory/member.ts";
 import { Remote } from "../../client/directory/remote.ts";
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { Millis } from "../../core/machine.ts";
-import type { Actor, Stage } from "../actors/actor.ts";
+import type { Actor, ActorContext } from "../actors/actor.ts";
 import { MIN_TTL_MS } from "../checkers/leases.ts";
 import { ClientProcess } from "./client-process.ts";
 import { fencedWrite } from "./contender.ts";
@@ -20,14 +20,14 @@ const LOOK_EVERY_MS = 20;
 const REQUEST_TIMEOUT_MS = 2000;
 
 export class KeyServer implements Actor {
-  readonly #stage: Stage;
+  readonly #context: ActorContext;
   readonly #directory: string;
   readonly #keys: readonly string[];
   #process: ClientProcess | null = null;
   #healed = false;
 
-  constructor(stage: Stage, directory: string, keys: readonly string[]) {
-    this.#stage = stage;
+  constructor(context: ActorContext, directory: string, keys: readonly string[]) {
+    this.#context = context;
     this.#directory = directory;
     this.#keys = keys;
   }
@@ -38,8 +38,8 @@ export class KeyServer implements Actor {
   }
 
   act(done: () => void): void {
-    const { random, cluster } = this.#stage;
-    const process = (this.#process = new ClientProcess(this.#stage, this.#healed));
+    const { random, cluster } = this.#context;
+    const process = (this.#process = new ClientProcess(this.#context, this.#healed));
     const { clock, driver, transport } = process;
     const end = (): void => {
       if (clock.killed) return;
@@ -49,7 +49,7 @@ export class KeyServer implements Actor {
     const ttl = random.integer(MIN_TTL_MS, 3 * MIN_TTL_MS);
     const terms = {
       url: random.pick(SERVER_NAMES),
-      instance: String(this.#stage.unique()),
+      instance: String(this.#context.unique()),
       ttl,
       margin: ttl / 10,
       handover: random.integer(200, 1000),
@@ -84,13 +84,13 @@ export class KeyServer implements Actor {
 
   /** The state of a key is the token of the owner that handed it over. */
   #handlers({ clock }: ClientProcess, end: () => void): MemberListener {
-    const { random } = this.#stage;
+    const { random } = this.#context;
     const later = (task: () => void): void =>
       void clock.setTimer(random.between(0, random.chance(0.05) ? 1500 : 20), task);
     return {
       acquire: ({ key, token, owners, lease, state }, done) => {
         const stateOf = state === undefined ? null : Number(binaryString(state));
-        this.#stage.invoke("acquired", key, [token, owners > 1, lease.id, stateOf])("ok");
+        this.#context.invoke("acquired", key, [token, owners > 1, lease.id, stateOf])("ok");
         later(() => done(random.chance(0.97)));
       },
       release: ({ token }, done) => later(() => done(binaryBytes(String(token)))),
@@ -103,8 +103,8 @@ export class KeyServer implements Actor {
   }
 
   #serve(process: ClientProcess, member: Member): void {
-    const { random } = this.#stage;
-    const acts = ({ key, token }: Holding): void => this.#stage.invoke("acts", key, token)("ok");
+    const { random } = this.#context;
+    const acts = ({ key, token }: Holding): void => this.#context.invoke("acts", key, token)("ok");
     for (const holding of this.#keys.flatMap((key) => member.use(key) ?? [])) {
       acts(holding);
       if (random.chance(0.002)) member.holdings.end(holding, "forgotten");
@@ -112,10 +112,13 @@ export class KeyServer implements Actor {
       holding.running++;
       // A request that takes a while, and then writes without another look at its ownership.
       process.clock.setTimer(random.between(0, 100), () => {
-        process.write(fencedWrite(holding.key, holding.token, this.#stage.unique(), this.#directory), () => {
-          if (holding.lease.isHeld() && !holding.stopped) acts(holding);
-          member.holdings.endRequest(holding);
-        });
+        process.write(
+          fencedWrite(holding.key, holding.token, this.#context.unique(), this.#directory),
+          () => {
+            if (holding.lease.isHeld() && !holding.stopped) acts(holding);
+            member.holdings.endRequest(holding);
+          },
+        );
       });
     }
     process.clock.setTimer(LOOK_EVERY_MS, () => this.#serve(process, member));

@@ -14,20 +14,17 @@ import type { ClientOperation } from "../../api/transport.ts";
 import type { WatchedKey } from "../../api/operation.ts";
 import type { CommandName } from "../../api/command-ids.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
-import { readWatched } from "../actors/carry-out.ts";
+import { type Outcome as Replies, readWatched } from "../actors/carry-out.ts";
 import type { SimulatedCluster } from "../simulated-cluster.ts";
 import type { SimulatedRandom } from "../simulated-random.ts";
 import { type PlannedOperation, watchOf } from "../workloads/workload.ts";
 import { drawClientNetwork } from "./client-network.ts";
 import { SimulatedClientTransport } from "./simulated-client-transport.ts";
 
-/** One reply for each call, or the one failure; null when the guard did not hold. */
-type Replies = readonly Reply[] | null;
-
 const MIN_TIMEOUT_MS = 50;
 const MAX_TIMEOUT_MS = 10_000;
 const ABORTED = 0.03;
-const STARTED_ANEW = 0.01;
+const RESTARTED = 0.01;
 const HEDGED = 0.3;
 /** The fraction of exactly-once writes that use an idempotency key instead of the client's session. */
 const KEYED = 0.2;
@@ -82,7 +79,7 @@ export class TypedClient {
     const watch = watchOf(operation);
     const settled = (replies: Replies): void => {
       done(replies);
-      this.#startAnewPerhaps();
+      this.#restartPerhaps();
     };
     if (watch === null) this.#submit(operation, [], settled);
     else
@@ -121,8 +118,8 @@ export class TypedClient {
    * Sometimes restarts the client. Its other users' pending calls settle with what is known and are never
    * retried.
    */
-  #startAnewPerhaps(): void {
-    if (this.#healed || !this.#random.chance(STARTED_ANEW)) return;
+  #restartPerhaps(): void {
+    if (this.#healed || !this.#random.chance(RESTARTED)) return;
     this.#driver.close();
     this.#start();
   }

@@ -12,6 +12,8 @@ import {
   textOf,
   type MakeWorkload,
   type PlannedOperation,
+  getCommand,
+  operationOf,
 } from "./workload.ts";
 
 /** All entries have one length, so that the string's length tells the list's. */
@@ -20,21 +22,13 @@ const ENTRY_LENGTH = DIGITS + 1;
 
 export const entriesOf = (text: string | null): number[] => (text ?? "").split(",").slice(0, -1).map(Number);
 
-export const readList = (key: HistoryKey): PlannedOperation => ({
-  f: "read",
-  key,
-  value: null,
-  calls: [commandCall("get", String(key))],
-  output: (replies) => entriesOf(textOf(replies?.[0])),
-});
+export const readList = (key: HistoryKey): PlannedOperation =>
+  operationOf("read", key, null, getCommand(key), (reply) => entriesOf(textOf(reply)));
 
-export const append = (key: string, entry: number): PlannedOperation => ({
-  f: "append",
-  key,
-  value: entry,
-  calls: [commandCall("append", key, `${String(entry).padStart(DIGITS, "0")},`)],
-  output: (replies) => (replies?.[0] as number) / ENTRY_LENGTH,
-});
+export function append(key: string, entry: number): PlannedOperation {
+  const call = commandCall("append", key, `${String(entry).padStart(DIGITS, "0")},`);
+  return operationOf("append", key, entry, call, (length) => (length as number) / ENTRY_LENGTH);
+}
 
 export const appends: MakeWorkload = (prefix) => {
   const keys = numberedKeys(prefix, 3);
@@ -43,9 +37,9 @@ export const appends: MakeWorkload = (prefix) => {
     model: "list",
     keys,
     pause: 25,
-    plan(dice, unique) {
-      const key = pick(dice, keys);
-      return dice.next() < 0.2 ? readList(key) : append(key, unique);
+    plan(random, unique) {
+      const key = pick(random, keys);
+      return random.next() < 0.2 ? readList(key) : append(key, unique);
     },
     lastRead: readList,
     verdicts: (operations) => [

@@ -11,6 +11,7 @@ import {
   pickSeveral,
   type PlannedOperation,
   textOf,
+  getCommand,
 } from "./workload.ts";
 
 /** With eight shards, each shard has one of these tags. */
@@ -46,7 +47,7 @@ export const bank: MakeWorkload = (prefix) => {
     key: null,
     value: null,
     calls: [...ACCOUNTS.map(balanceOf), ...(withJournals ? ACCOUNTS.map(journalOf) : [])].map((key) =>
-      commandCall("get", key),
+      getCommand(key),
     ),
     output(replies): Audit {
       const balances = replies!.map(textOf);
@@ -60,12 +61,12 @@ export const bank: MakeWorkload = (prefix) => {
     model: null,
     keys: [null],
     pause: 25,
-    plan(dice, unique) {
-      const [from, to] = pickSeveral(dice, ACCOUNTS, 2);
-      const chance = dice.next();
+    plan(random, unique) {
+      const [from, to] = pickSeveral(random, ACCOUNTS, 2);
+      const chance = random.next();
       const operation =
         chance < 0.15 ? audit(false) : transfer([unique, from!, to!, 1 + (unique % 97)], chance < 0.6);
-      return byEitherClient(dice, operation, balanceOf(to!));
+      return byEitherClient(random, operation, balanceOf(to!));
     },
     lastRead: () => audit(true),
     verdicts: (operations) => [checkBank(operations)],

@@ -1,9 +1,9 @@
 /** A Redis client that blocks, at any node. If its node dies, it never learns the outcome. */
-import { ERRORS } from "../../core/errors.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
-import type { Actor, Stage } from "../actors/actor.ts";
+import type { Actor, ActorContext } from "../actors/actor.ts";
 import type { HistoryValue } from "../history/event.ts";
+import { isDefinite } from "../../node/requests/own-sessions.ts";
 
 export interface BlockingStep {
   readonly f: string;
@@ -13,10 +13,9 @@ export interface BlockingStep {
   readonly output: (reply: Reply) => HistoryValue;
 }
 
-export function blockingClient(stage: Stage, next: () => BlockingStep): Actor {
-  const { cluster, random, ack } = stage;
+export function blockingClient(context: ActorContext, next: () => BlockingStep): Actor {
+  const { cluster, random, ack } = context;
   return {
-    heal: () => undefined,
     act(done) {
       const { node, clock } = random.pick(cluster.hosts);
       let answered = false;
@@ -27,13 +26,12 @@ export function blockingClient(stage: Stage, next: () => BlockingStep): Actor {
       cluster.scheduler.after(20, look);
       if (node === null) return;
       const { f, key, value, call, output } = next();
-      const end = stage.invoke(f, key, value);
+      const end = context.invoke(f, key, value);
       clock?.deliver(() =>
         node.block(call, ack === null ? {} : { ack }, (reply) => {
           if (clock.killed) return;
           answered = true;
-          if (reply instanceof Failure)
-            end(reply.code === null || ERRORS[reply.code].definite ? "fail" : "info");
+          if (reply instanceof Failure) end(isDefinite(reply) ? "fail" : "info");
           else end("ok", output(reply));
         }),
       );

@@ -7,14 +7,14 @@ import type { Clock } from "../../core/world.ts";
 import type { CallOptions, KvorumNode } from "../../node/api.ts";
 import { isDefinite } from "../../node/requests/own-sessions.ts";
 import { SeenPositions } from "../../node/seen-positions.ts";
-import type { Actor, Stage } from "../actors/actor.ts";
+import type { Actor, ActorContext } from "../actors/actor.ts";
 import { checkPipelineOrder, checkWritesAreRepeated, NOT_REPEATED } from "../checkers/connections.ts";
 import { checkLinearizability } from "../checkers/linearizability.ts";
 import { MODELS } from "../checkers/models.ts";
 import { checkSessionGuarantees } from "../checkers/sessions.ts";
 import type { Operation } from "../history/event.ts";
 import { increment, numberOf, readCounter } from "./counters.ts";
-import { commandCall, type MakeWorkload, numberedKeys, pick, pickSeveral } from "./workload.ts";
+import { commandCall, type MakeWorkload, numberedKeys, pick, pickSeveral, getCommand } from "./workload.ts";
 
 const TIMEOUT_MS = 4000;
 /** Retries pause in between, so a node may give a write up this long before its deadline. */
@@ -28,24 +28,24 @@ class Connection {
   readonly node: KvorumNode;
   /** Commands without a reply. */
   open = 0;
-  readonly #stage: Stage;
+  readonly #context: ActorContext;
   readonly #session: string;
   readonly #reading: CallOptions;
   readonly #writing: CallOptions;
 
-  constructor(stage: Stage, node: KvorumNode) {
+  constructor(context: ActorContext, node: KvorumNode) {
     this.node = node;
-    this.#stage = stage;
-    this.#session = `connection ${stage.unique()}`;
+    this.#context = context;
+    this.#session = `connection ${context.unique()}`;
     const options = { timeout: TIMEOUT_MS, positions: new SeenPositions() };
     this.#reading = { ...options, consistency: "sequential" };
-    this.#writing = stage.ack === null ? options : { ...options, ack: stage.ack };
+    this.#writing = context.ack === null ? options : { ...options, ack: context.ack };
   }
 
   read(key: string): void {
-    const end = this.#stage.invoke("read", key, null, this.#session);
+    const end = this.#context.invoke("read", key, null, this.#session);
     this.open++;
-    this.node.execute(commandCall("get", key), this.#reading, (reply) => {
+    this.node.execute(getCommand(key), this.#reading, (reply) => {
       this.open--;
       if (reply instanceof Failure) end("fail");
       else end("ok", numberOf(reply), { version: numberOf(reply) });
@@ -77,9 +77,9 @@ class Connection {
   }
 
   #beginWrite(key: string): (reply: Reply) => void {
-    const { scheduler, hosts } = this.#stage.cluster;
+    const { scheduler, hosts } = this.#context.cluster;
     const isNumbered = hosts.every(({ peerVersion }) => peerVersion !== null && peerVersion >= 5);
-    const end = this.#stage.invoke("increment", key, 1, this.#session);
+    const end = this.#context.invoke("increment", key, 1, this.#session);
     const dueAt = scheduler.now() + TIMEOUT_MS - DEADLINE_MARGIN_MS;
     this.open++;
     return (reply) => {
@@ -94,8 +94,8 @@ class Connection {
   }
 }
 
-function connectionActor(stage: Stage, keys: readonly string[]): Actor {
-  const { cluster, random } = stage;
+function connectionActor(context: ActorContext, keys: readonly string[]): Actor {
+  const { cluster, random } = context;
   let host = random.pick(cluster.hosts);
   let connection: Connection | null = null;
 
@@ -110,11 +110,10 @@ function connectionActor(stage: Stage, keys: readonly string[]): Actor {
   };
 
   return {
-    heal: () => undefined,
     act(done) {
       if (connection?.node !== host.node) {
         host = random.pick(cluster.hosts);
-        connection = host.node && new Connection(stage, host.node);
+        connection = host.node && new Connection(context, host.node);
       }
       const [current, { clock }] = [connection, host];
       let isSent = false;
@@ -139,13 +138,13 @@ export const connections: MakeWorkload = (prefix) => {
     model: null,
     keys,
     pause: 15,
-    plan(dice) {
-      const key = pick(dice, keys);
-      return dice.next() < 0.6
+    plan(random) {
+      const key = pick(random, keys);
+      return random.next() < 0.6
         ? { ...readCounter(key), version: (replies) => numberOf(replies[0]) }
         : { ...increment(key, 1), version: (replies) => replies[0] as number };
     },
-    actor: (stage) => connectionActor(stage, keys),
+    actor: (context) => connectionActor(context, keys),
     lastRead: readCounter,
     verdicts: (operations) => {
       const isLinearizable = ({ f, node }: Operation): boolean => f !== "read" || node !== undefined;

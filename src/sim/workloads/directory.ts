@@ -3,8 +3,6 @@
  * that never renew, and write with long-expired tokens. In a simulation, servers with the typed client's real
  * logic join them.
  */
-import { commandNamed } from "../../data/shard/command-table.ts";
-import { binaryBytes } from "../../core/bytes.ts";
 import * as directoryCalls from "../../api/types/directory/calls.ts";
 import type { DirectoryCall } from "../../api/types/directory/calls.ts";
 import { MIN_TTL_MS } from "../checkers/leases.ts";
@@ -13,7 +11,14 @@ import type { HistoryValue } from "../history/event.ts";
 import { fencedWrite } from "../typed/contender.ts";
 import { KeyServer, SERVER_NAMES } from "../typed/key-server.ts";
 import { readList } from "./leases.ts";
-import { type MakeWorkload, numberedKeys, pick, type PlannedOperation } from "./workload.ts";
+import {
+  type MakeWorkload,
+  numberedKeys,
+  pick,
+  type PlannedOperation,
+  commandOf,
+  operationOf,
+} from "./workload.ts";
 
 export const directory: MakeWorkload = (prefix) => {
   const name = `${prefix}rooms`;
@@ -25,13 +30,10 @@ export const directory: MakeWorkload = (prefix) => {
     key: string,
     call: DirectoryCall<R>,
     output: (reply: R) => HistoryValue = () => null,
-  ): PlannedOperation => ({
-    f: call.name.split(".")[1]!,
-    key,
-    value: null,
-    calls: [{ spec: commandNamed(call.name), args: [binaryBytes(name), ...call.rest] }],
-    output: (replies) => output(call.decode(replies![0]!)),
-  });
+  ): PlannedOperation =>
+    operationOf(call.name.split(".")[1]!, key, null, commandOf(name, call), (reply) =>
+      output(call.decode(reply)),
+    );
 
   const lookup = (key: string): PlannedOperation =>
     planned(key, directoryCalls.lookup([key]), (found) => {
@@ -46,18 +48,18 @@ export const directory: MakeWorkload = (prefix) => {
     model: null,
     keys,
     pause: 120,
-    plan(dice, unique) {
-      const [key, server, roll] = [pick(dice, keys), pick(dice, SERVER_NAMES), dice.next()];
+    plan(random, unique) {
+      const [key, server, roll] = [pick(random, keys), pick(random, SERVER_NAMES), random.next()];
       const recent = tokens.get(key)!.slice(-4);
       if (roll < (vacant ? 0.2 : 0.01))
         return planned(key, directoryCalls.join({ url: `mute${unique}`, ttl: MIN_TTL_MS, shares: true }));
       if (roll < 0.5 || recent.length === 0) return lookup(key);
-      if (roll < 0.7) return fencedWrite(key, pick(dice, recent), unique, name);
+      if (roll < 0.7) return fencedWrite(key, pick(random, recent), unique, name);
       // The first key is shared and never moved, which would be refused.
       if (roll < 0.88)
         return planned(
           key,
-          key === keys[0] ? directoryCalls.share(key, pick(dice, [1, 1, 2, 3])) : directoryCalls.move(key),
+          key === keys[0] ? directoryCalls.share(key, pick(random, [1, 1, 2, 3])) : directoryCalls.move(key),
         );
       if (roll < 0.92)
         return planned(key, directoryCalls.report(server, `c${unique}`, { zone: `z${unique}` }));
@@ -65,7 +67,7 @@ export const directory: MakeWorkload = (prefix) => {
         return planned(key, roll < 0.94 ? directoryCalls.drain(server) : directoryCalls.resume(server));
       return planned(key, directoryCalls.rebalance());
     },
-    actor: (stage) => new KeyServer(stage, name, keys),
+    actor: (context) => new KeyServer(context, name, keys),
     lastRead: readList,
     verdicts: (operations, { clocksApart }) => [checkOwners(operations, clocksApart)],
   };

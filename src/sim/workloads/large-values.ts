@@ -4,12 +4,14 @@
  */
 import type { HistoryKey } from "../history/event.ts";
 import {
-  commandCall,
   numberedKeys,
   pick,
   textOf,
   type MakeWorkload,
   type PlannedOperation,
+  getCommand,
+  operationOf,
+  setCommand,
 } from "./workload.ts";
 
 const MAX_VALUE_BYTES = 200_000;
@@ -27,13 +29,8 @@ function nameOf(value: string | null): string | null {
   return valueOf(name) === value ? name : `damaged value of ${value.length} bytes: ${value.slice(0, 40)}`;
 }
 
-const read = (key: HistoryKey): PlannedOperation => ({
-  f: "read",
-  key,
-  value: null,
-  calls: [commandCall("get", String(key))],
-  output: (replies) => nameOf(textOf(replies?.[0])),
-});
+const read = (key: HistoryKey): PlannedOperation =>
+  operationOf("read", key, null, getCommand(key), (reply) => nameOf(textOf(reply)));
 
 export const largeValues: MakeWorkload = (prefix) => {
   const keys = numberedKeys(prefix, 3);
@@ -43,18 +40,12 @@ export const largeValues: MakeWorkload = (prefix) => {
     keys,
     pause: 150,
     valueBytes: MAX_VALUE_BYTES,
-    plan(dice, unique) {
-      const key = pick(dice, keys);
-      if (dice.next() < 0.4) return read(key);
+    plan(random, unique) {
+      const key = pick(random, keys);
+      if (random.next() < 0.4) return read(key);
       // Cubing makes most values moderate while covering all sizes.
-      const name = `v${unique}:${100 + Math.floor(dice.next() ** 3 * MAX_VALUE_BYTES)}`;
-      return {
-        f: "write",
-        key,
-        value: name,
-        calls: [commandCall("set", key, valueOf(name))],
-        output: () => null,
-      };
+      const name = `v${unique}:${100 + Math.floor(random.next() ** 3 * MAX_VALUE_BYTES)}`;
+      return operationOf("write", key, name, setCommand(key, valueOf(name)));
     },
     lastRead: read,
   };

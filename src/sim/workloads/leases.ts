@@ -8,57 +8,56 @@ import { checkLeases, MIN_TTL_MS } from "../checkers/leases.ts";
 import type { HistoryKey } from "../history/event.ts";
 import { Contender, fencedWrite, listOf, PERMITS } from "../typed/contender.ts";
 import {
-  commandCall,
   commandOf,
   type MakeWorkload,
   numberedKeys,
   pick,
   type PlannedOperation,
   textOf,
+  getCommand,
+  operationOf,
 } from "./workload.ts";
 
-export const readList = (key: HistoryKey): PlannedOperation => ({
-  f: "read",
-  key,
-  value: null,
-  calls: [commandCall("get", listOf(String(key)))],
-  output: (replies) => (textOf(replies?.[0]) ?? "").split(" ").slice(0, -1),
-});
+export const readList = (key: HistoryKey): PlannedOperation =>
+  operationOf("read", key, null, getCommand(listOf(String(key))), (reply) =>
+    (textOf(reply) ?? "").split(" ").slice(0, -1),
+  );
 
 export const leases: MakeWorkload = (prefix) => {
   const keys = numberedKeys(prefix, 3);
   const granted = new Map<string, number[]>(keys.map((key) => [key, []]));
 
-  const acquire = (key: string, owner: string, permits: number): PlannedOperation => ({
-    f: "acquire",
-    key,
-    value: [owner, permits],
-    calls: [commandOf(key, lockCalls.acquire(owner, MIN_TTL_MS, { permits }))],
-    output(replies) {
-      const token = replies![0] as number;
-      granted.get(key)!.push(token);
-      return token;
-    },
-  });
+  function acquire(key: string, owner: string, permits: number): PlannedOperation {
+    const call = commandOf(key, lockCalls.acquire(owner, MIN_TTL_MS, { permits }));
+    return operationOf("acquire", key, [owner, permits], call, (token) => {
+      granted.get(key)!.push(token as number);
+      return token as number;
+    });
+  }
 
   return {
     name: "leases",
     model: null,
     keys,
     pause: 80,
-    plan(dice, unique) {
-      const key = pick(dice, keys);
+    plan(random, unique) {
+      const key = pick(random, keys);
       const recent = granted.get(key)!.slice(-3);
-      const roll = dice.next();
+      const roll = random.next();
       if (roll < 0.2) return readList(key);
-      if (roll < 0.5 || recent.length === 0) return acquire(key, `o${unique}`, pick(dice, PERMITS));
-      const token = pick(dice, recent);
+      if (roll < 0.5 || recent.length === 0) return acquire(key, `o${unique}`, pick(random, PERMITS));
+      const token = pick(random, recent);
       if (roll < 0.9) return fencedWrite(key, token, unique);
-      const calls = [commandOf(key, lockCalls.release(token))];
-      return { f: "release", key, value: token, calls, output: (replies) => replies![0] === 1 };
+      return operationOf(
+        "release",
+        key,
+        token,
+        commandOf(key, lockCalls.release(token)),
+        (reply) => reply === 1,
+      );
     },
     // Reserve one lock for the clients that do not wait, which would otherwise hardly ever get one.
-    actor: (stage) => new Contender(stage, keys.slice(1)),
+    actor: (context) => new Contender(context, keys.slice(1)),
     lastRead: readList,
     verdicts: (operations, { clocksApart }) => [checkLeases(operations, clocksApart)],
   };

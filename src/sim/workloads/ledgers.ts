@@ -2,27 +2,25 @@
  * Unique entries are appended to ledgers, alone, several at once, at a given size and in transactions, while
  * others ask for proofs.
  */
-import type { Reply } from "../../core/reply.ts";
-import {
-  appendedOf,
-  checkStepOf,
-  entriesOf,
-  extensionOf,
-  inclusionOf,
-} from "../../api/types/ledger/replies.ts";
+import type { Call } from "../../api/types/call.ts";
+import * as ledgerCalls from "../../api/types/ledger/calls.ts";
+import { checkStepOf } from "../../api/types/ledger/replies.ts";
 import type { RawEntry } from "../../api/types/ledger/verify.ts";
 import { checkLedgers, type SeenEntry } from "../checkers/ledgers.ts";
 import type { HistoryValue } from "../history/event.ts";
 import {
   byEitherClient,
   commandCall,
-  type Dice,
+  type RandomSource,
   Generations,
   type MakeWorkload,
   numberedKeys,
   pick,
   type PlannedOperation,
   textOf,
+  commandOf,
+  operationOf,
+  setCommand,
 } from "./workload.ts";
 
 const seen = ({ index, time, previous, hash, data }: RawEntry): SeenEntry => [
@@ -33,21 +31,14 @@ const seen = ({ index, time, previous, hash, data }: RawEntry): SeenEntry => [
   textOf(data)!,
 ];
 
-function asking(
+const asking = <R>(
   f: string,
   key: string,
   value: HistoryValue,
-  [verb, ...words]: readonly (string | number)[],
-  output: (reply: Reply) => HistoryValue,
-): PlannedOperation {
-  return {
-    f,
-    key,
-    value,
-    calls: [commandCall(`ledger.${verb}`, key, ...words.map(String))],
-    output: (replies) => output(replies![0]!),
-  };
-}
+  call: Call<R>,
+  output: (result: R) => HistoryValue,
+): PlannedOperation =>
+  operationOf(f, key, value, commandOf(key, call), (reply) => output(call.decode(reply)));
 
 export const ledgers: MakeWorkload = (prefix) => {
   // Generations keep each ledger within one page, which the last read needs.
@@ -55,42 +46,46 @@ export const ledgers: MakeWorkload = (prefix) => {
   /** Each ledger's last acknowledged size. */
   const sizes = new Map<string, number>();
 
-  function append(dice: Dice, key: string, unique: number): PlannedOperation {
-    const values = Array.from({ length: pick(dice, [1, 1, 1, 3]) }, (_, i) =>
-      `${unique}.${i}`.padEnd(dice.next() < 0.02 ? 1100 : 0),
+  function append(random: RandomSource, key: string, unique: number): PlannedOperation {
+    const values = Array.from({ length: pick(random, [1, 1, 1, 3]) }, (_, i) =>
+      `${unique}.${i}`.padEnd(random.next() < 0.02 ? 1100 : 0),
     );
-    const ifSize = dice.next() < 0.3 ? (sizes.get(key) ?? 0) : null;
-    const words = [
-      values[0]!,
-      ...(ifSize === null ? [] : ["ifsize", ifSize]),
-      ...(values.length > 1 ? ["more", ...values.slice(1)] : []),
-    ];
-    const operation = asking("append", key, [values, ifSize], ["append", ...words], (reply) => {
-      const { index, hash } = appendedOf(reply);
+    const ifSize = random.next() < 0.3 ? (sizes.get(key) ?? 0) : null;
+    const call = ledgerCalls.append(values, ifSize ?? undefined);
+    const operation = asking("append", key, [values, ifSize], call, ({ index, hash }) => {
       sizes.set(key, index + 1);
       return [index, hash];
     });
-    if (ifSize !== null || dice.next() < 0.8) return operation;
+    if (ifSize !== null || random.next() < 0.8) return operation;
     return {
       ...operation,
-      calls: [...operation.calls, commandCall("set", `${prefix}beside${unique % 7}`, "x")],
+      calls: [...operation.calls, setCommand(`${prefix}beside${unique % 7}`, "x")],
     };
   }
 
-  function plan(dice: Dice, key: string, unique: number): PlannedOperation {
-    const kind = dice.next();
+  function plan(random: RandomSource, key: string, unique: number): PlannedOperation {
+    const kind = random.next();
     const size = sizes.get(key) ?? 0;
-    const from = Math.floor(dice.next() * size);
-    if (size === 0 || kind < 0.55) return append(dice, key, unique);
-    if (kind < 0.6) return asking("verify", key, null, ["verify"], (reply) => checkStepOf(reply).problem);
-    if (kind < 0.8) {
-      return asking("extend", key, from, ["prove", "from", from], (reply) => {
-        const { head, proof } = extensionOf(reply);
-        return [head.size, head.root, proof, []];
-      });
-    }
-    return asking("include", key, from, ["prove", from, "count", pick(dice, [1, 3])], (reply) => {
-      const { head, proof, entries } = inclusionOf(reply);
+    const from = Math.floor(random.next() * size);
+    if (size === 0 || kind < 0.55) return append(random, key, unique);
+    if (kind < 0.6)
+      return operationOf(
+        "verify",
+        key,
+        null,
+        commandCall("ledger.verify", key),
+        (reply) => checkStepOf(reply).problem,
+      );
+    if (kind < 0.8)
+      return asking("extend", key, from, ledgerCalls.extension(from), ({ head, proof }) => [
+        head.size,
+        head.root,
+        proof,
+        [],
+      ]);
+    const call = ledgerCalls.inclusion(from, { count: pick(random, [1, 3]) });
+    return asking("include", key, from, call, (found) => {
+      const { head, proof, entries } = found!;
       return [head.size, head.root, proof, entries.map(seen)];
     });
   }
@@ -103,13 +98,12 @@ export const ledgers: MakeWorkload = (prefix) => {
     },
     pause: 60,
     comparesReplicas: true,
-    sendQueueBytes: 1024 * 1024,
-    plan(dice, unique) {
-      const key = pick(dice, numberedKeys(generations.prefixOf(unique), 2));
-      return byEitherClient(dice, plan(dice, key, unique), key);
+    plan(random, unique) {
+      const key = pick(random, numberedKeys(generations.prefixOf(unique), 2));
+      return byEitherClient(random, plan(random, key, unique), key);
     },
     lastRead: (key) =>
-      asking("read", String(key), null, ["range", 0, -1], (reply) => entriesOf(reply).map(seen)),
+      asking("read", String(key), null, ledgerCalls.range(0, -1), (entries) => entries.map(seen)),
     verdicts: (operations) => [checkLedgers(operations)],
   };
 };

@@ -5,13 +5,13 @@ import { checkSerializability, type ListStep } from "../checkers/serializability
 import { append, entriesOf } from "./appends.ts";
 import {
   byEitherClient,
-  commandCall,
   Generations,
   type MakeWorkload,
   numberedKeys,
   pick,
   type PlannedOperation,
   textOf,
+  getCommand,
 } from "./workload.ts";
 
 const LISTS = 6;
@@ -22,9 +22,7 @@ const read = (key: string): ListStep => ["r", key, null];
 /** `watched` are read before the others are sent, and must not change in between. */
 function transaction(steps: readonly ListStep[], watched: readonly string[] = []): PlannedOperation {
   const value = [...watched.map(read), ...steps];
-  const calls = steps.flatMap(([f, key, entry]) =>
-    f === "r" ? commandCall("get", key) : append(key, entry).calls,
-  );
+  const calls = steps.flatMap(([f, key, entry]) => (f === "r" ? getCommand(key) : append(key, entry).calls));
   let before: readonly (string | null)[] = [];
   const note = (texts: typeof before): typeof calls => {
     before = texts;
@@ -51,15 +49,15 @@ export const lists: MakeWorkload = (prefix) => {
     model: null,
     keys: generations.prefixes,
     pause: 20,
-    plan(dice, unique) {
+    plan(random, unique) {
       const keys = numberedKeys(generations.prefixOf(unique), LISTS);
-      const length = pick(dice, [1, 1, 1, 2, 2, 3, MAX_STEPS]);
+      const length = pick(random, [1, 1, 1, 2, 2, 3, MAX_STEPS]);
       const steps = Array.from({ length }, (_, i): ListStep => {
-        const key = pick(dice, keys);
-        return dice.next() < 0.5 ? read(key) : ["a", key, unique * MAX_STEPS + i];
+        const key = pick(random, keys);
+        return random.next() < 0.5 ? read(key) : ["a", key, unique * MAX_STEPS + i];
       });
-      const watched = dice.next() < 0.2 ? [pick(dice, keys)] : [];
-      return byEitherClient(dice, transaction(steps, watched), steps[0]![1]);
+      const watched = random.next() < 0.2 ? [pick(random, keys)] : [];
+      return byEitherClient(random, transaction(steps, watched), steps[0]![1]);
     },
     lastRead: (generation) => transaction(numberedKeys(String(generation), LISTS).map(read)),
     verdicts: (operations) => [checkSerializability(operations)],

@@ -9,9 +9,12 @@ import {
   commandCall,
   pick,
   textOf,
-  type Dice,
+  type RandomSource,
   type MakeWorkload,
   type PlannedOperation,
+  getCommand,
+  operationOf,
+  setCommand,
 } from "./workload.ts";
 
 const LOCK_TTL_MS = 400;
@@ -29,10 +32,7 @@ export const locks: MakeWorkload = (prefix) => {
     f: "acquire",
     key,
     value: null,
-    calls: [
-      commandCall("set", lockKey(key), holder, "PX", String(LOCK_TTL_MS)),
-      commandCall("incr", tokenKey(key)),
-    ],
+    calls: [setCommand(lockKey(key), holder, { px: LOCK_TTL_MS }), commandCall("incr", tokenKey(key))],
     guard: { key: lockKey(key), expected: null },
     output: (replies) => {
       if (replies === null) return null;
@@ -53,7 +53,7 @@ export const locks: MakeWorkload = (prefix) => {
       f: "use",
       key,
       value: token,
-      calls: [commandCall("set", resourceKey(key), String(token)), commandCall("get", resourceKey(key))],
+      calls: [setCommand(resourceKey(key), String(token)), getCommand(resourceKey(key))],
       guard: { key: resourceKey(key), expected },
       output: (replies) => {
         if (replies === null) return false;
@@ -63,24 +63,18 @@ export const locks: MakeWorkload = (prefix) => {
     };
   };
 
-  const look = (key: HistoryKey): PlannedOperation => ({
-    f: "look",
-    key,
-    value: null,
-    calls: [commandCall("get", resourceKey(String(key)))],
-    output: (replies) => {
-      const value = textOf(replies?.[0]);
-      seen.set(String(key), value);
-      return value;
-    },
-  });
+  const look = (key: HistoryKey): PlannedOperation =>
+    operationOf("look", key, null, getCommand(resourceKey(String(key))), (reply) => {
+      seen.set(String(key), textOf(reply));
+      return textOf(reply);
+    });
 
-  const workOf = (dice: Dice, key: string): PlannedOperation => {
+  const workOf = (random: RandomSource, key: string): PlannedOperation => {
     const tokens = held.get(key)!;
-    const token = dice.next() < 0.7 ? tokens.at(-1)! : pick(dice, tokens);
+    const token = random.next() < 0.7 ? tokens.at(-1)! : pick(random, tokens);
     const greatest = Number(seen.get(key) ?? 0);
     // A resource that has seen a greater token refuses by itself.
-    return token < greatest || dice.next() < 0.3 ? look(key) : use(key, token);
+    return token < greatest || random.next() < 0.3 ? look(key) : use(key, token);
   };
 
   return {
@@ -88,11 +82,11 @@ export const locks: MakeWorkload = (prefix) => {
     model: null,
     keys,
     pause: 40,
-    plan(dice, unique) {
-      const key = pick(dice, keys);
-      return dice.next() < 0.4 || held.get(key)!.length === 0
+    plan(random, unique) {
+      const key = pick(random, keys);
+      return random.next() < 0.4 || held.get(key)!.length === 0
         ? acquire(key, `h${unique}`)
-        : workOf(dice, key);
+        : workOf(random, key);
     },
     lastRead: look,
     verdicts: (operations) => [checkMutualExclusion(operations.filter(({ f }) => f !== "look"))],

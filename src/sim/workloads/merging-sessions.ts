@@ -13,11 +13,11 @@ export const mergingSessions: MakeWorkload = (prefix) => {
   return {
     ...counters,
     name: "merging-sessions",
-    plan(dice) {
-      const key = pick(dice, keys);
-      return dice.next() < 0.6
+    plan(random) {
+      const key = pick(random, keys);
+      return random.next() < 0.6
         ? { ...readCounter(key), repetition: "read", consistency: "sequential" }
-        : { ...increment(key, 1 + Math.floor(dice.next() * 5)), repetition: "at-most-once" };
+        : { ...increment(key, 1 + Math.floor(random.next() * 5)), repetition: "at-most-once" };
     },
     lastOfSession: (key) => ({ ...readCounter(key), repetition: "read", consistency: "sequential" }),
     verdicts: (operations, circumstances) => [

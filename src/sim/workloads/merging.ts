@@ -9,8 +9,8 @@ import {
   checkMaxima,
   checkReplaced,
 } from "../checkers/merging.ts";
-import type { HistoryKey } from "../history/event.ts";
 import { increment, readCounter } from "./counters.ts";
+import { readRegister } from "./registers.ts";
 import { onElement, readSet } from "./sets.ts";
 import {
   commandCall,
@@ -20,6 +20,9 @@ import {
   pick,
   type PlannedOperation,
   textOf,
+  deleteCommand,
+  operationOf,
+  setCommand,
 } from "./workload.ts";
 
 /**
@@ -35,9 +38,9 @@ export const mergingCounters: MakeWorkload = (prefix) => {
     keys,
     pause: 20,
     settle: MERGING_SETTLE_MS,
-    plan(dice) {
-      const key = pick(dice, keys);
-      return dice.next() < 0.3 ? readCounter(key) : increment(key, 1 + Math.floor(dice.next() * 5));
+    plan(random) {
+      const key = pick(random, keys);
+      return random.next() < 0.3 ? readCounter(key) : increment(key, 1 + Math.floor(random.next() * 5));
     },
     lastRead: readCounter,
     verdicts: (operations, { damage, fresh }) => [
@@ -48,30 +51,30 @@ export const mergingCounters: MakeWorkload = (prefix) => {
 };
 
 /** Removals pick among this many recent elements, some of which have not reached all nodes yet. */
-const LATELY = 12;
+const RECENT = 12;
 
 export const mergingSets: MakeWorkload = (prefix) => {
   const keys = numberedKeys(prefix, 3);
-  const lately: { readonly key: string; readonly element: string }[] = [];
+  const recent: { readonly key: string; readonly element: string }[] = [];
   return {
     name: "merging-sets",
     model: null,
     keys,
     pause: 20,
     settle: MERGING_SETTLE_MS,
-    plan(dice, unique) {
-      const chance = dice.next();
+    plan(random, unique) {
+      const chance = random.next();
       if (chance < 0.45) {
-        const added = { key: pick(dice, keys), element: `e${unique}` };
-        lately.push(added);
-        if (lately.length > LATELY) lately.shift();
+        const added = { key: pick(random, keys), element: `e${unique}` };
+        recent.push(added);
+        if (recent.length > RECENT) recent.shift();
         return onElement("add", added.key, added.element);
       }
-      if (chance < 0.85 && lately.length > 0) {
-        const { key, element } = pick(dice, lately);
+      if (chance < 0.85 && recent.length > 0) {
+        const { key, element } = pick(random, recent);
         return onElement("remove", key, element);
       }
-      return readSet(pick(dice, keys));
+      return readSet(pick(random, keys));
     },
     lastRead: readSet,
     verdicts: (operations, { damage }) => [
@@ -81,13 +84,8 @@ export const mergingSets: MakeWorkload = (prefix) => {
   };
 };
 
-const readRegister = (key: HistoryKey): PlannedOperation => ({
-  f: "read",
-  key,
-  value: null,
-  calls: [commandCall("get", String(key))],
-  output: (replies) => textOf(replies?.[0]),
-});
+const write = (key: string, value: string): PlannedOperation =>
+  operationOf("write", key, value, setCommand(key, value), () => value);
 
 export const mergingRegisters: MakeWorkload = (prefix) => {
   const keys = numberedKeys(prefix, 4);
@@ -97,14 +95,11 @@ export const mergingRegisters: MakeWorkload = (prefix) => {
     keys,
     pause: 20,
     settle: MERGING_SETTLE_MS,
-    plan(dice, unique) {
-      const key = pick(dice, keys);
-      const chance = dice.next();
+    plan(random, unique) {
+      const key = pick(random, keys);
+      const chance = random.next();
       if (chance < 0.3) return readRegister(key);
-      if (chance < 0.4)
-        return { f: "delete", key, value: null, calls: [commandCall("del", key)], output: () => null };
-      const value = `v${unique}`;
-      return { f: "write", key, value, calls: [commandCall("set", key, value)], output: () => value };
+      return chance < 0.4 ? operationOf("delete", key, null, deleteCommand(key)) : write(key, `v${unique}`);
     },
     lastRead: readRegister,
     verdicts: (operations, { damage }) => [
@@ -121,12 +116,11 @@ export const mergingMaxima: MakeWorkload = (prefix) => {
     ...registers,
     name: "merging-maxima",
     conflicts: "max",
-    plan(dice, unique) {
-      const key = String(pick(dice, keys));
-      if (dice.next() < 0.4) return readRegister(key);
+    plan(random, unique) {
+      const key = String(pick(random, keys));
+      if (random.next() < 0.4) return readRegister(key);
       // Values drift upwards, so that some writes win and some lose throughout the run.
-      const value = String(unique + Math.floor(dice.next() * 100));
-      return { f: "write", key, value, calls: [commandCall("set", key, value)], output: () => value };
+      return write(key, String(unique + Math.floor(random.next() * 100)));
     },
     verdicts: (operations, { damage, fresh }) => [
       checkConvergence(operations, keys),
@@ -158,7 +152,7 @@ export const mergingSortedSets: MakeWorkload = (prefix) => {
     ...sets,
     name: "merging-sorted-sets",
     keys: [...sets.keys, ...counters.keys],
-    plan: (dice, unique) => translated(pick(dice, [sets, counters]).plan(dice, unique)),
+    plan: (random, unique) => translated(pick(random, [sets, counters]).plan(random, unique)),
     lastRead: (key) => translated(readSet(key)),
     verdicts: (...history) => [sets, counters].flatMap((part) => part.verdicts!(...history)),
   };

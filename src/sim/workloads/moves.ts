@@ -1,6 +1,7 @@
 /**
  * Multi-key commands across shards create tokens and move them: strings between slots, members between sets.
  */
+import * as setCalls from "../../api/types/set/calls.ts";
 import type { Reply } from "../../core/reply.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import { checkTokens } from "../checkers/conservation.ts";
@@ -13,6 +14,8 @@ import {
   pickSeveral,
   type PlannedOperation,
   textOf,
+  commandOf,
+  operationOf,
 } from "./workload.ts";
 
 type Words = readonly [name: string, ...args: string[]];
@@ -20,13 +23,8 @@ type Words = readonly [name: string, ...args: string[]];
 const slotsOf = (generation: string): readonly string[] => numberedKeys(`${generation}slot.`, 7);
 const setsOf = (generation: string): readonly string[] => numberedKeys(`${generation}set.`, 3);
 
-const mint = (key: string, tokens: readonly number[], call: CommandCall): PlannedOperation => ({
-  f: "mint",
-  key,
-  value: tokens,
-  calls: [call],
-  output: (replies) => replies?.[0] === 1,
-});
+const mint = (key: string, tokens: readonly number[], call: CommandCall): PlannedOperation =>
+  operationOf("mint", key, tokens, call, (reply) => reply === 1);
 
 /** A move conserves all tokens, whatever its reply and even if a source is missing. */
 const move = (key: string, ...commands: readonly Words[]): PlannedOperation => ({
@@ -57,21 +55,21 @@ export const moves: MakeWorkload = (prefix) => {
     model: null,
     keys: generations.prefixes,
     pause: 20,
-    plan(dice, unique) {
+    plan(random, unique) {
       const key = generations.prefixOf(unique);
-      const [x, y] = pickSeveral(dice, slotsOf(key), 2) as [string, string];
-      const [a, b, c] = pickSeveral(dice, setsOf(key), 3) as [string, string, string];
+      const [x, y] = pickSeveral(random, slotsOf(key), 2) as [string, string];
+      const [a, b, c] = pickSeveral(random, setsOf(key), 3) as [string, string, string];
       const spare = `${key}spare`;
       const swap = (one: string, other: string): PlannedOperation =>
         move(key, ["rename", one, spare], ["rename", other, one], ["rename", spare, other]);
-      return pick(dice, [
+      return pick(random, [
         () => mint(key, [unique, -unique], commandCall("msetnx", x, String(unique), y, String(-unique))),
-        () => mint(key, [unique], commandCall("sadd", a, (member = String(unique)))),
+        () => mint(key, [unique], commandOf(a, setCalls.add([(member = String(unique))]))),
         () => move(key, ["renamenx", x, y]),
         () => move(key, ["smove", a, b, member]),
         () => move(key, ["smove", a, b, member], ["smove", b, c, member]),
         () => move(key, ["sunionstore", a, a, b], ["del", b]),
-        () => (dice.next() < 0.5 ? swap(x, y) : swap(a, b)),
+        () => (random.next() < 0.5 ? swap(x, y) : swap(a, b)),
         () => audit(key),
       ])();
     },

@@ -5,7 +5,7 @@
 import type { Reply } from "../../core/reply.ts";
 import * as listCalls from "../../api/types/list/calls.ts";
 import * as sortedSetCalls from "../../api/types/sorted-set/calls.ts";
-import type { Actor, Stage } from "../actors/actor.ts";
+import type { Actor, ActorContext } from "../actors/actor.ts";
 import { checkPops } from "../checkers/pops.ts";
 import {
   byEitherClient,
@@ -16,6 +16,7 @@ import {
   pick,
   pickSeveral,
   textOf,
+  operationOf,
 } from "./workload.ts";
 import { blockingClient } from "./blocking-client.ts";
 
@@ -32,9 +33,9 @@ function elementIn(reply: Reply | undefined, at: number): number | null {
   return text === null ? null : Number(text);
 }
 
-const waiter = (stage: Stage, command: string, keys: readonly string[]): Actor =>
-  blockingClient(stage, () => {
-    const { random } = stage;
+const waiter = (context: ActorContext, command: string, keys: readonly string[]): Actor =>
+  blockingClient(context, () => {
+    const { random } = context;
     const wanted = pickSeveral(random, keys, random.chance(0.3) ? 2 : 1);
     const call = commandCall(command, ...wanted, random.between(0.01, 3).toFixed(3));
     return { f: "wait", key: wanted[0]!, value: wanted, call, output: (reply) => elementIn(reply, 1) };
@@ -53,35 +54,26 @@ export const pops =
       keys,
       pause: 60,
       comparesReplicas: true,
-      plan(dice, unique) {
-        const key = pick(dice, keys);
-        if (dice.next() < (awaited.includes(key) ? 0.1 : 0.45)) {
-          const output = (replies: readonly Reply[] | null): number | null => elementIn(replies![0], 0);
-          return byEitherClient(
-            dice,
-            { f: "pop", key, value: [key], calls: [commandCall(pop, key)], output },
-            key,
+      plan(random, unique) {
+        const key = pick(random, keys);
+        if (random.next() < (awaited.includes(key) ? 0.1 : 0.45)) {
+          const popping = operationOf("pop", key, [key], commandCall(pop, key), (reply) =>
+            elementIn(reply, 0),
           );
+          return byEitherClient(random, popping, key);
         }
-        const value = Math.floor(dice.next() * 100) * 1e9 + unique;
+        const value = Math.floor(random.next() * 100) * 1e9 + unique;
         const call =
           order === "score"
             ? sortedSetCalls.add([{ member: elementText(value), score: value }])
             : listCalls.push("tail", [elementText(value)]);
-        return byEitherClient(
-          dice,
-          { f: "push", key, value, calls: [commandOf(key, call)], output: () => null },
-          key,
-        );
+        return byEitherClient(random, operationOf("push", key, value, commandOf(key, call)), key);
       },
-      actor: (stage) => waiter(stage, `b${pop}`, awaited),
-      lastRead: (key) => ({
-        f: "read",
-        key,
-        value: null,
-        calls: [commandCall(read, String(key), "0", "-1")],
-        output: (replies) => (replies![0] as readonly Reply[]).map((element) => elementIn(element, 0)),
-      }),
+      actor: (context) => waiter(context, `b${pop}`, awaited),
+      lastRead: (key) =>
+        operationOf("read", key, null, commandCall(read, String(key), "0", "-1"), (reply) =>
+          (reply as readonly Reply[]).map((element) => elementIn(element, 0)),
+        ),
       verdicts: (operations) => [checkPops(operations, order)],
     };
   };

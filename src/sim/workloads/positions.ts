@@ -7,12 +7,14 @@ import type { Reply } from "../../core/reply.ts";
 import { checkVersions } from "../checkers/versions.ts";
 import type { HistoryKey } from "../history/event.ts";
 import {
-  commandCall,
   type MakeWorkload,
   numberedKeys,
   pick,
   type PlannedOperation,
   textOf,
+  getCommand,
+  setCommand,
+  versionCommand,
 } from "./workload.ts";
 
 const version = (replies: readonly Reply[]): number => replies[1] as number;
@@ -21,7 +23,7 @@ const read = (key: HistoryKey): PlannedOperation => ({
   f: "read",
   key,
   value: null,
-  calls: [commandCall("get", String(key)), commandCall(".version", String(key))],
+  calls: [getCommand(key), versionCommand(key)],
   output: (replies) => textOf(replies?.[0]),
   version,
 });
@@ -30,7 +32,7 @@ const write = (key: string, value: string): PlannedOperation => ({
   f: "write",
   key,
   value,
-  calls: [commandCall("set", key, value), commandCall(".version", key)],
+  calls: [setCommand(key, value), versionCommand(key)],
   output: () => null,
   version,
 });
@@ -44,9 +46,9 @@ export const positions: MakeWorkload = (prefix) => {
     pause: 25,
     watched: ["", ""],
     toleratesLoss: true,
-    plan(dice, unique) {
-      const key = pick(dice, keys);
-      return dice.next() < 0.2 ? read(key) : write(key, `v${unique}`);
+    plan(random, unique) {
+      const key = pick(random, keys);
+      return random.next() < 0.2 ? read(key) : write(key, `v${unique}`);
     },
     lastRead: read,
     verdicts: (operations) => [checkVersions(operations)],

@@ -4,7 +4,7 @@ import type { AdminRequest, AdminResult } from "../../api/admin.ts";
 import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
 import * as hashCalls from "../../api/types/hash/calls.ts";
 import { clusterVersion } from "../../node/catalog/state.ts";
-import type { Actor, Stage } from "../actors/actor.ts";
+import type { Actor, ActorContext } from "../actors/actor.ts";
 import { checkLinearizability } from "../checkers/linearizability.ts";
 import { MODELS } from "../checkers/models.ts";
 import { checkNoLostWrites } from "../checkers/no-lost-writes.ts";
@@ -59,8 +59,8 @@ class Prefixes {
 const isDefinite = (result: AdminResult | null): boolean =>
   result !== null && (result.ok || ERRORS[result.code as ErrorCode].definite);
 
-function operator(stage: Stage, prefixes: Prefixes): Actor {
-  const { cluster, random } = stage;
+function operator(context: ActorContext, prefixes: Prefixes): Actor {
+  const { cluster, random } = context;
   /** Null: no answer. */
   const ask = (request: AdminRequest, done: (result: AdminResult | null) => void): void => {
     const { node, clock } = random.pick(cluster.hosts);
@@ -78,7 +78,7 @@ function operator(stage: Stage, prefixes: Prefixes): Actor {
     clock?.deliver(() => node?.admin(request, (result) => void (clock.killed || end(result))));
   };
   const drop = (name: string, done: () => void): void => {
-    const deletions = keysOf(name).map((key) => stage.invoke("delete", key, null));
+    const deletions = keysOf(name).map((key) => context.invoke("delete", key, null));
     ask({ type: "keyspace-drop", name }, (result) => {
       if (!isDefinite(result) || (result!.ok && result!.detail.includes("could not be told")))
         prefixes.unsealed.add(name);
@@ -101,7 +101,6 @@ function operator(stage: Stage, prefixes: Prefixes): Actor {
         });
       });
     },
-    heal: () => undefined,
   };
 }
 
@@ -112,10 +111,10 @@ export const prefixes: MakeWorkload = (prefix) => {
     model: null,
     keys: used.keys,
     pause: 20,
-    actor: (stage) => operator(stage, used),
-    plan(dice, unique) {
-      const key = pick(dice, keysOf(used.current));
-      const chance = dice.next();
+    actor: (context) => operator(context, used),
+    plan(random, unique) {
+      const key = pick(random, keysOf(used.current));
+      const chance = random.next();
       if (chance < 0.45) return read(key);
       if (chance > 0.9) return deleteRegister(key);
       const value = `v${unique}`;

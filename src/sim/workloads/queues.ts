@@ -5,8 +5,6 @@
  */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { MapReply, type Reply } from "../../core/reply.ts";
-import type { CommandCall } from "../../data/engine/contract.ts";
-import { internalCall } from "../../data/shard/internal-call.ts";
 import type { Call } from "../../api/types/call.ts";
 import * as queueCalls from "../../api/types/queue/calls.ts";
 import { JOB_STATES, MAX_JOBS_PER_COMMAND, MAX_COUNT } from "../../api/types/queue/limits.ts";
@@ -15,11 +13,13 @@ import { MAX_LEAD_MS } from "../../data/engine/rewinds.ts";
 import { type Audit, checkJobs, type Lease, type OpenJob } from "../checkers/jobs.ts";
 import {
   commandCall,
-  type Dice,
+  type RandomSource,
   type MakeWorkload,
   pick,
   type PlannedOperation,
   textOf,
+  commandOf,
+  getCommand,
 } from "./workload.ts";
 
 const OPEN_STATES = JOB_STATES.filter((state) => state !== "completed");
@@ -40,27 +40,27 @@ interface Worker {
 export const queues: MakeWorkload = (prefix) => {
   // With two shards or more, {a} and {b} are in different ones.
   const all = [
-    new Business(`${prefix}{a}jobs`, `${prefix}{b}`),
-    new Business(`${prefix}{b}jobs`, `${prefix}{a}`),
+    new JobQueue(`${prefix}{a}jobs`, `${prefix}{b}`),
+    new JobQueue(`${prefix}{b}jobs`, `${prefix}{a}`),
   ];
   return {
     name: "queues",
     model: null,
     keys: all.map(({ key }) => key),
     pause: 15,
-    plan(dice, unique) {
-      const business = pick(dice, all);
-      const operation = business.plan(dice, unique);
-      if (operation.f === "audit" || dice.next() < 0.6) return operation;
-      return { ...operation, repetition: "exactly-once", decider: business.key };
+    plan(random, unique) {
+      const queue = pick(random, all);
+      const operation = queue.plan(random, unique);
+      if (operation.f === "audit" || random.next() < 0.6) return operation;
+      return { ...operation, repetition: "exactly-once", decider: queue.key };
     },
-    lastRead: (key) => all.find((business) => business.key === key)!.audit(),
+    lastRead: (key) => all.find((queue) => queue.key === key)!.audit(),
     verdicts: (operations, { clocksApart }) => [checkJobs(operations, clocksApart(0) > MAX_LEAD_MS)],
   };
 };
 
-/** One queue with its ledgers and workers. */
-class Business {
+/** One queue with its workers, and the strings that list its orders and effects. */
+class JobQueue {
   readonly key: string;
   readonly #orders: string;
   readonly #effects: string;
@@ -69,30 +69,30 @@ class Business {
   /** Jobs at the last audit, and those enqueued since. */
   #open = 0;
 
-  constructor(key: string, ledgerPrefix: string) {
+  constructor(key: string, listPrefix: string) {
     this.key = key;
-    this.#orders = `${ledgerPrefix}orders`;
-    this.#effects = `${ledgerPrefix}effects`;
+    this.#orders = `${listPrefix}orders`;
+    this.#effects = `${listPrefix}effects`;
   }
 
-  plan(dice: Dice, unique: number): PlannedOperation {
-    const choice = dice.next();
+  plan(random: RandomSource, unique: number): PlannedOperation {
+    const choice = random.next();
     if (choice < 0.02) return this.audit();
     if (choice < 0.04) return this.#step("retry", null, queueCalls.retry());
-    if (choice < 0.27 && this.#open < MAX_OPEN_JOBS) return this.#enqueue(dice, unique);
-    const worker = choice < 0.4 ? undefined : this.#nextWorker(dice);
-    return worker === undefined ? this.#take(dice) : this.#work(dice, worker, unique);
+    if (choice < 0.27 && this.#open < MAX_OPEN_JOBS) return this.#enqueue(random, unique);
+    const worker = choice < 0.4 ? undefined : this.#nextWorker(random);
+    return worker === undefined ? this.#take(random) : this.#work(random, worker, unique);
   }
 
   audit(): PlannedOperation {
     const lists = OPEN_STATES.map((state) =>
-      this.#call(queueCalls.list(state, { count: MAX_JOBS_PER_COMMAND })),
+      commandOf(this.key, queueCalls.list(state, { count: MAX_JOBS_PER_COMMAND })),
     );
     return {
       f: "audit",
       key: this.key,
       value: null,
-      calls: [commandCall("get", this.#orders), commandCall("get", this.#effects), ...lists],
+      calls: [getCommand(this.#orders), getCommand(this.#effects), ...lists],
       output: (replies): Audit => {
         const [orders, effects, ...pages] = replies!;
         const open = pages.flatMap((page) => pageOf(openJobOf)(page).jobs);
@@ -102,27 +102,27 @@ class Business {
     };
   }
 
-  #enqueue(dice: Dice, unique: number): PlannedOperation {
+  #enqueue(random: RandomSource, unique: number): PlannedOperation {
     this.#open++;
-    const group = pick(dice, GROUPS);
+    const group = pick(random, GROUPS);
     const job = `${group}.${unique}`;
     const add = queueCalls.add([
       {
         data: binaryBytes(job),
         // A dead letter would lose its place in a group.
         ...(group === "" ? { attempts: 2 } : { group, attempts: MAX_COUNT }),
-        priority: pick(dice, [0, 0, 5]),
-        delay: pick(dice, [0, 0, 0, 100]),
+        priority: pick(random, [0, 0, 5]),
+        delay: pick(random, [0, 0, 0, 100]),
         backoff: 10,
         maxBackoff: 80,
-        keep: pick(dice, [0, 300]),
+        keep: pick(random, [0, 300]),
       },
     ]);
     return this.#step("enqueue", job, add, this.#orders);
   }
 
-  #take(dice: Dice): PlannedOperation {
-    const take = queueCalls.take({ count: pick(dice, [1, 1, 3]), lease: pick(dice, LEASES_MS) });
+  #take(random: RandomSource): PlannedOperation {
+    const take = queueCalls.take({ count: pick(random, [1, 1, 3]), lease: pick(random, LEASES_MS) });
     return {
       ...this.#step("take", null, take),
       output: (replies) =>
@@ -134,40 +134,36 @@ class Business {
     };
   }
 
-  #nextWorker(dice: Dice): Worker | undefined {
-    if (dice.next() < STALLS)
-      return this.#stalled.splice(Math.floor(dice.next() * this.#stalled.length), 1)[0];
+  #nextWorker(random: RandomSource): Worker | undefined {
+    if (random.next() < STALLS)
+      return this.#stalled.splice(Math.floor(random.next() * this.#stalled.length), 1)[0];
     const worker = this.#running.pop();
-    const fate = dice.next();
+    const fate = random.next();
     if (worker === undefined || fate > DIES + STALLS) return worker;
     if (fate > DIES) this.#stalled.push(worker);
     return undefined;
   }
 
-  #work(dice: Dice, worker: Worker, unique: number): PlannedOperation {
+  #work(random: RandomSource, worker: Worker, unique: number): PlannedOperation {
     const { job, token, receipt } = worker;
     const name = `${job}/${token}/${unique}`;
-    const choice = dice.next();
+    const choice = random.next();
     // Some workers continue after settling their job, as they would after a lost reply.
-    if (choice < 0.1 || dice.next() < 0.15) this.#running.unshift(worker);
-    if (choice < 0.1) return this.#step("renew", name, queueCalls.renew(pick(dice, LEASES_MS), [receipt]));
+    if (choice < 0.1 || random.next() < 0.15) this.#running.unshift(worker);
+    if (choice < 0.1) return this.#step("renew", name, queueCalls.renew(pick(random, LEASES_MS), [receipt]));
     if (choice < 0.2) return this.#step("fail", name, queueCalls.fail(receipt, "no luck"));
     if (choice < 0.27) return this.#step("release", name, queueCalls.release(receipt));
     return this.#step("commit", name, queueCalls.ack({ receipt }), this.#effects);
   }
 
-  /** With a `ledger`, a transaction that also appends the value to that. */
-  #step(f: string, value: string | null, call: Call<unknown>, ledger?: string): PlannedOperation {
-    const entries = ledger === undefined ? [] : [commandCall("append", ledger, `${value},`)];
-    return { f, key: this.key, value, calls: [...entries, this.#call(call)], output: () => null };
-  }
-
-  #call({ name, rest }: Call<unknown>): CommandCall {
-    return internalCall(name, binaryBytes(this.key), ...rest);
+  /** With a `list`, a transaction that also appends the value to that. */
+  #step(f: string, value: string | null, call: Call<unknown>, list?: string): PlannedOperation {
+    const entries = list === undefined ? [] : [commandCall("append", list, `${value},`)];
+    return { f, key: this.key, value, calls: [...entries, commandOf(this.key, call)], output: () => null };
   }
 }
 
-const entriesOf = (ledger: Reply | undefined): string[] => (textOf(ledger) ?? "").split(",").slice(0, -1);
+const entriesOf = (list: Reply | undefined): string[] => (textOf(list) ?? "").split(",").slice(0, -1);
 
 function openJobOf(reply: Reply): OpenJob {
   const { data, state, addedAt, dueAt, leaseEndsAt } = jobOf(Array.isArray(reply) ? paired(reply) : reply);

@@ -1,58 +1,48 @@
 /** Registers: reads, writes of unique values, deletes and compare-and-set, over a few hot keys. */
 import type { HistoryKey } from "../history/event.ts";
-import { commandCall, numberedKeys, pick, textOf, type PlannedOperation, type Workload } from "./workload.ts";
+import {
+  commandCall,
+  numberedKeys,
+  pick,
+  textOf,
+  type PlannedOperation,
+  type Workload,
+  deleteCommand,
+  getCommand,
+  operationOf,
+  setCommand,
+} from "./workload.ts";
 
-export function readRegister(key: HistoryKey): PlannedOperation {
-  return {
-    f: "read",
-    key,
-    value: null,
-    calls: [commandCall("get", String(key))],
-    output: (replies) => textOf(replies?.[0]),
-  };
-}
+export const readRegister = (key: HistoryKey): PlannedOperation =>
+  operationOf("read", key, null, getCommand(key), textOf);
 
-export function writeRegister(key: string, value: string): PlannedOperation {
-  return { f: "write", key, value, calls: [commandCall("set", key, value)], output: () => null };
-}
+export const writeRegister = (key: string, value: string): PlannedOperation =>
+  operationOf("write", key, value, setCommand(key, value));
 
-export function deleteRegister(key: string): PlannedOperation {
-  return {
-    f: "delete",
-    key,
-    value: null,
-    calls: [commandCall("del", key)],
-    output: (replies) => replies?.[0] === 1,
-  };
-}
+export const deleteRegister = (key: string): PlannedOperation =>
+  operationOf("delete", key, null, deleteCommand(key), (reply) => reply === 1);
 
 /** By SETNX when it expects nothing there, else by WATCH, GET, MULTI, SET, EXEC. */
 export function compareAndSet(key: string, expected: string | null, value: string): PlannedOperation {
-  return expected === null
-    ? {
-        f: "cas",
-        key,
-        value: [expected, value],
-        calls: [commandCall("setnx", key, value)],
-        output: (replies) => replies?.[0] === 1,
-      }
-    : {
-        f: "cas",
-        key,
-        value: [expected, value],
-        calls: [commandCall("set", key, value)],
-        guard: { key, expected },
-        output: (replies) => replies !== null,
-      };
+  if (expected === null)
+    return operationOf(
+      "cas",
+      key,
+      [expected, value],
+      commandCall("setnx", key, value),
+      (reply) => reply === 1,
+    );
+  return {
+    f: "cas",
+    key,
+    value: [expected, value],
+    calls: [setCommand(key, value)],
+    guard: { key, expected },
+    output: (replies) => replies !== null,
+  };
 }
 
-export interface RegisterOptions {
-  readonly keys: number;
-  readonly pause: number;
-}
-
-export function registers(prefix: string, options: Partial<RegisterOptions> = {}): Workload {
-  const { keys: count = 4, pause = 20 } = options;
+export function registers(prefix: string, { keys: count = 4, pause = 20 } = {}): Workload {
   const keys = numberedKeys(prefix, count);
   /** The last value read or written per key: a likely match for a compare-and-set. */
   const last = new Map<HistoryKey, string | null>();
@@ -61,20 +51,14 @@ export function registers(prefix: string, options: Partial<RegisterOptions> = {}
     model: "register",
     keys,
     pause,
-    plan(dice, unique) {
-      const key = pick(dice, keys);
-      const chance = dice.next();
-      if (chance < 0.42) {
-        const read = readRegister(key);
-        return {
-          ...read,
-          output: (replies) => {
-            const value = textOf(replies?.[0]);
-            last.set(key, value);
-            return value;
-          },
-        };
-      }
+    plan(random, unique) {
+      const key = pick(random, keys);
+      const chance = random.next();
+      if (chance < 0.42)
+        return operationOf("read", key, null, getCommand(key), (reply) => {
+          last.set(key, textOf(reply));
+          return textOf(reply);
+        });
       if (chance > 0.94) return deleteRegister(key);
       const value = `v${unique}`;
       const expected = last.get(key) ?? null;

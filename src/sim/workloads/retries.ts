@@ -55,10 +55,10 @@ export const retries: MakeWorkload = (prefix) => {
     model: null,
     keys,
     pause: 20,
-    plan(dice, unique) {
-      const part = pick(dice, parts);
-      const key = pick(dice, part.keys);
-      if (dice.next() >= 0.25) return by(part.delivery, write(part, key, unique));
+    plan(random, unique) {
+      const part = pick(random, parts);
+      const key = pick(random, part.keys);
+      if (random.next() >= 0.25) return by(part.delivery, write(part, key, unique));
       const reading = by("read", read(key));
       if (part !== registers) return reading;
       return {

@@ -3,12 +3,13 @@ import { binaryString } from "../../core/bytes.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import { internalCall } from "../../data/shard/internal-call.ts";
+import * as setCalls from "../../api/types/set/calls.ts";
 import { scanArgs, type ScanPage } from "../../api/scan-call.ts";
 import { restOf, type Span } from "../../core/placement/spans.ts";
-import type { Actor, Stage } from "../actors/actor.ts";
+import type { Actor, ActorContext } from "../actors/actor.ts";
 import { checkScans } from "../checkers/scans.ts";
 import { readCounter } from "./counters.ts";
-import { commandCall, type MakeWorkload } from "./workload.ts";
+import { type MakeWorkload, commandOf, operationOf, setCommand } from "./workload.ts";
 
 /** After this time, assume that the node died with the request. */
 const ABANDON_AFTER_MS = 6000;
@@ -20,18 +21,18 @@ export const scans: MakeWorkload = (prefix) => ({
   comparesReplicas: true,
   keys: [prefix],
   pause: 80,
-  plan(dice, unique) {
-    const key = `${prefix}${Math.floor(dice.next() * 100)}.${unique}`;
-    const call = commandCall(dice.next() < 0.8 ? "set" : "sadd", key, "1");
-    return { f: "insert", key: prefix, value: key, calls: [call], output: () => null };
+  plan(random, unique) {
+    const key = `${prefix}${Math.floor(random.next() * 100)}.${unique}`;
+    const call = random.next() < 0.8 ? setCommand(key, "1") : commandOf(key, setCalls.add(["1"]));
+    return operationOf("insert", prefix, key, call);
   },
-  actor: (stage) => reader(stage, prefix),
+  actor: (context) => reader(context, prefix),
   lastRead: readCounter,
   verdicts: (operations) => [checkScans(operations)],
 });
 
-function reader(stage: Stage, prefix: string): Actor {
-  const { cluster, random } = stage;
+function reader(context: ActorContext, prefix: string): Actor {
+  const { cluster, random } = context;
   /** Sends the call to any node. The reply is null on failure. */
   function ask(call: CommandCall, done: (reply: Reply) => void): void {
     const { node, clock } = random.pick(cluster.hosts);
@@ -62,11 +63,10 @@ function reader(stage: Stage, prefix: string): Actor {
   }
 
   return {
-    heal: () => undefined,
     act(done) {
       const span = { from: `${prefix}${random.integer(0, 4)}`, to: `${prefix}${random.integer(5, 9)}z` };
       const f = random.pick(["scan", "scan-back", "count"]);
-      const note = stage.invoke(f, prefix, [span.from, span.to]);
+      const note = context.invoke(f, prefix, [span.from, span.to]);
       const end = (result: string[] | number | null): void => {
         note(result === null ? "fail" : "ok", result);
         done();

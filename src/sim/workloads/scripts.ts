@@ -27,13 +27,13 @@ export const scripts: MakeWorkload = (prefix) => {
     name: "scripts",
     keys,
     comparesReplicas: true,
-    plan(dice) {
-      const key = pick(dice, keys);
-      if (dice.next() < 0.4) return readCounter(key);
-      const by = 1 + Math.floor(dice.next() * 5);
-      const args = ["1", `${key}set`, key, String(by), dice.next() < 0.05 ? "endless" : ""];
+    plan(random) {
+      const key = pick(random, keys);
+      if (random.next() < 0.4) return readCounter(key);
+      const by = 1 + Math.floor(random.next() * 5);
+      const args = ["1", `${key}set`, key, String(by), random.next() < 0.05 ? "endless" : ""];
       const call =
-        dice.next() < 0.1 ? commandCall("eval", SCRIPT, ...args) : commandCall("evalsha", sha, ...args);
+        random.next() < 0.1 ? commandCall("eval", SCRIPT, ...args) : commandCall("evalsha", sha, ...args);
       return { ...increment(key, by), calls: [call] };
     },
   };

@@ -4,7 +4,15 @@
  */
 import { checkSessionGuarantees } from "../checkers/sessions.ts";
 import type { HistoryKey } from "../history/event.ts";
-import { commandCall, pick, textOf, type MakeWorkload, type PlannedOperation } from "./workload.ts";
+import {
+  commandCall,
+  pick,
+  textOf,
+  type MakeWorkload,
+  type PlannedOperation,
+  getCommand,
+  setCommand,
+} from "./workload.ts";
 
 const versionKey = (key: HistoryKey): string => `${String(key)}.version`;
 
@@ -12,7 +20,7 @@ const read = (key: HistoryKey): PlannedOperation => ({
   f: "read",
   key,
   value: null,
-  calls: [commandCall("get", String(key)), commandCall("get", versionKey(key))],
+  calls: [getCommand(key), getCommand(versionKey(key))],
   output: (replies) => textOf(replies?.[0]),
   version: (replies) => Number(textOf(replies[1]) ?? 0),
 });
@@ -21,7 +29,7 @@ const write = (key: string, value: string): PlannedOperation => ({
   f: "write",
   key,
   value,
-  calls: [commandCall("set", key, value), commandCall("incr", versionKey(key))],
+  calls: [setCommand(key, value), commandCall("incr", versionKey(key))],
   output: () => null,
   version: (replies) => replies[1] as number,
 });
@@ -33,9 +41,9 @@ export const sessions: MakeWorkload = (prefix) => {
     model: "register",
     keys,
     pause: 20,
-    plan(dice, unique) {
-      const key = pick(dice, keys);
-      return dice.next() < 0.6 ? read(key) : write(key, `v${unique}`);
+    plan(random, unique) {
+      const key = pick(random, keys);
+      return random.next() < 0.6 ? read(key) : write(key, `v${unique}`);
     },
     lastRead: read,
     verdicts: (operations) => [checkSessionGuarantees(operations)],

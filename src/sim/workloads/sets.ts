@@ -9,21 +9,16 @@ import {
   textOf,
   type MakeWorkload,
   type PlannedOperation,
+  operationOf,
 } from "./workload.ts";
 
 /** Few enough that elements come and go often. */
 const REMOVABLE = ["a", "b", "c"];
 
-export const readSet = (key: HistoryKey): PlannedOperation => ({
-  f: "read",
-  key,
-  value: null,
-  calls: [commandOf(String(key), setCalls.all())],
-  output: (replies) => {
-    const reply = replies?.[0];
-    return reply instanceof SetReply ? reply.members.map(textOf) : [];
-  },
-});
+export const readSet = (key: HistoryKey): PlannedOperation =>
+  operationOf("read", key, null, commandOf(String(key), setCalls.all()), (reply) =>
+    reply instanceof SetReply ? reply.members.map(textOf) : [],
+  );
 
 const CALLS = {
   add: (element: string) => setCalls.add([element]),
@@ -31,13 +26,8 @@ const CALLS = {
   contains: setCalls.has,
 };
 
-export const onElement = (f: keyof typeof CALLS, key: string, element: string): PlannedOperation => ({
-  f,
-  key,
-  value: element,
-  calls: [commandOf(key, CALLS[f](element))],
-  output: (replies) => replies?.[0] === 1,
-});
+export const onElement = (f: keyof typeof CALLS, key: string, element: string): PlannedOperation =>
+  operationOf(f, key, element, commandOf(key, CALLS[f](element)), (reply) => reply === 1);
 
 export const sets: MakeWorkload = (prefix) => {
   const keys = numberedKeys(prefix, 3);
@@ -46,13 +36,13 @@ export const sets: MakeWorkload = (prefix) => {
     model: "set",
     keys,
     pause: 20,
-    plan(dice, unique) {
-      const key = pick(dice, keys);
-      const chance = dice.next();
+    plan(random, unique) {
+      const key = pick(random, keys);
+      const chance = random.next();
       if (chance < 0.2) return onElement("add", key, `e${unique}`);
-      if (chance < 0.4) return onElement("add", key, pick(dice, REMOVABLE));
-      if (chance < 0.6) return onElement("remove", key, pick(dice, REMOVABLE));
-      if (chance < 0.85) return onElement("contains", key, pick(dice, REMOVABLE));
+      if (chance < 0.4) return onElement("add", key, pick(random, REMOVABLE));
+      if (chance < 0.6) return onElement("remove", key, pick(random, REMOVABLE));
+      if (chance < 0.85) return onElement("contains", key, pick(random, REMOVABLE));
       return readSet(key);
     },
     lastRead: readSet,

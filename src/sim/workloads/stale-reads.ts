@@ -24,9 +24,9 @@ export const staleReads: MakeWorkload = (prefix) => {
     model: null,
     keys,
     pause: 15,
-    plan(dice) {
-      const key = pick(dice, keys);
-      const kind = dice.next();
+    plan(random) {
+      const key = pick(random, keys);
+      const kind = random.next();
       const read = {
         ...readCounter(key),
         repetition: "read",

@@ -5,7 +5,7 @@
 import { NestedMap, type Reply } from "../../core/reply.ts";
 import * as streamCalls from "../../api/types/stream/calls.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
-import type { Actor, Stage } from "../actors/actor.ts";
+import type { Actor, ActorContext } from "../actors/actor.ts";
 import { checkStreams } from "../checkers/streams.ts";
 import { blockingClient, type BlockingStep } from "./blocking-client.ts";
 import {
@@ -16,6 +16,7 @@ import {
   numberedKeys,
   pick,
   textOf,
+  operationOf,
 } from "./workload.ts";
 
 const CREATE_AND_ADD = `
@@ -49,11 +50,11 @@ const valuesIn = (reply: Reply): number[] => entriesIn(reply).map(({ value }) =>
 const take = (key: string, consumer: number, wait?: string): CommandCall =>
   commandOf(key, streamCalls.take(key, { group: "g", consumer }, 3, wait));
 
-function reader(stage: Stage, keys: readonly string[]): Actor {
-  const { random } = stage;
+function reader(context: ActorContext, keys: readonly string[]): Actor {
+  const { random } = context;
   const seen = new Map<string, Entry>();
   let toAck: Entry | undefined;
-  return blockingClient(stage, (): BlockingStep => {
+  return blockingClient(context, (): BlockingStep => {
     if (toAck !== undefined) {
       const { key, id, value } = toAck;
       toAck = undefined;
@@ -72,7 +73,7 @@ function reader(stage: Stage, keys: readonly string[]): Actor {
           return valuesIn(reply);
         },
       };
-    const consumer = stage.unique();
+    const consumer = context.unique();
     return {
       f: "take",
       key,
@@ -94,34 +95,26 @@ export const streams: MakeWorkload = (prefix) => {
     keys,
     pause: 100,
     comparesReplicas: true,
-    sendQueueBytes: 1024 * 1024,
-    plan(dice, value) {
-      const key = pick(dice, keys);
-      const choice = dice.next();
+    plan(random, value) {
+      const key = pick(random, keys);
+      const choice = random.next();
       if (choice < 0.15)
-        return byEitherClient(
-          dice,
-          { f: "take", key, value, calls: [take(key, value)], output: (replies) => valuesIn(replies![0]!) },
-          key,
-        );
-      const add = { f: "add", key, value, output: () => null };
+        return byEitherClient(random, operationOf("take", key, value, take(key, value), valuesIn), key);
+      const add = (call: CommandCall) => operationOf("add", key, value, call);
       // Padded, so that a few of them fill a page of the tree.
       const text = String(value).padEnd(100);
-      if (choice < 0.3) return { ...add, calls: [commandCall("eval", CREATE_AND_ADD, "1", key, text)] };
-      return byEitherClient(
-        dice,
-        { ...add, calls: [commandOf(key, streamCalls.append([["n", text]]))] },
-        key,
-      );
+      if (choice < 0.3) return add(commandCall("eval", CREATE_AND_ADD, "1", key, text));
+      return byEitherClient(random, add(commandOf(key, streamCalls.append([["n", text]]))), key);
     },
-    actor: (stage) => reader(stage, keys),
-    lastRead: (key) => ({
-      f: "read",
-      key,
-      value: null,
-      calls: [commandCall("eval", READ_ALL, "1", String(key))],
-      output: (replies) => replies![0] as readonly (readonly (number | null)[])[],
-    }),
+    actor: (context) => reader(context, keys),
+    lastRead: (key) =>
+      operationOf(
+        "read",
+        key,
+        null,
+        commandCall("eval", READ_ALL, "1", String(key)),
+        (reply) => reply as readonly (readonly (number | null)[])[],
+      ),
     verdicts: (operations) => [checkStreams(operations)],
   };
 };

@@ -1,6 +1,14 @@
 /** Transactions within a shard: several reads and writes of keys with one {tag} that take effect as one. */
 import type { HistoryKey, HistoryValue } from "../history/event.ts";
-import { commandCall, pick, textOf, type MakeWorkload, type PlannedOperation } from "./workload.ts";
+import {
+  pick,
+  textOf,
+  type MakeWorkload,
+  type PlannedOperation,
+  deleteCommand,
+  getCommand,
+  setCommand,
+} from "./workload.ts";
 
 type Step = readonly ["r", string, null] | readonly ["w", string, string] | readonly ["d", string];
 
@@ -10,8 +18,8 @@ function transaction(steps: readonly Step[]): PlannedOperation {
     key: null,
     value: steps as readonly HistoryValue[],
     calls: steps.map((step) => {
-      if (step[0] === "r") return commandCall("get", step[1]);
-      return step[0] === "w" ? commandCall("set", step[1], step[2]) : commandCall("del", step[1]);
+      if (step[0] === "r") return getCommand(step[1]);
+      return step[0] === "w" ? setCommand(step[1], step[2]) : deleteCommand(step[1]);
     }),
     output: (replies) =>
       steps.map((step, i) => (step[0] === "r" ? [step[0], step[1], textOf(replies?.[i])] : step)),
@@ -29,11 +37,11 @@ export const transactions: MakeWorkload = (prefix) => {
     model: "kv",
     keys: TAGS,
     pause: 25,
-    plan(dice, unique) {
-      const keys = keysOf(pick(dice, TAGS));
-      const steps = Array.from({ length: 1 + Math.floor(dice.next() * 4) }, (_, i): Step => {
-        const key = pick(dice, keys);
-        const chance = dice.next();
+    plan(random, unique) {
+      const keys = keysOf(pick(random, TAGS));
+      const steps = Array.from({ length: 1 + Math.floor(random.next() * 4) }, (_, i): Step => {
+        const key = pick(random, keys);
+        const chance = random.next();
         if (chance < 0.5) return ["r", key, null];
         return chance < 0.92 ? ["w", key, `v${unique}.${i}`] : ["d", key];
       });

@@ -16,13 +16,13 @@ export const vanishing: MakeWorkload = (prefix) => {
     keys,
     pause: 100,
     comparesReplicas: true,
-    plan(dice, unique) {
+    plan(random, unique) {
       const step = planned % OPERATIONS_PER_VISIT;
       const at = Math.floor(planned++ / OPERATIONS_PER_VISIT) % keys.length;
       const key = keys[at]!;
       // Keep every third key: idle data must survive membership changes.
       if (step === OPERATIONS_PER_VISIT - 1 && at % 3 !== 0) return deleteRegister(key);
-      return step < 2 || dice.next() < 0.4 ? readRegister(key) : writeRegister(key, `v${unique}`);
+      return step < 2 || random.next() < 0.4 ? readRegister(key) : writeRegister(key, `v${unique}`);
     },
     lastRead: readRegister,
   };

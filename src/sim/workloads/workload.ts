@@ -3,6 +3,8 @@
  * clusters share the workloads.
  */
 import type { Call, KeyedCall } from "../../api/types/call.ts";
+import * as keyCalls from "../../api/types/key/calls.ts";
+import * as stringCalls from "../../api/types/string/calls.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Conflicts, Consistency } from "../../core/replications.ts";
 import { invariant } from "../../core/assert.ts";
@@ -11,7 +13,7 @@ import type { Reply } from "../../core/reply.ts";
 import type { Repetition } from "../../client/machine/outcome.ts";
 import { findCommand } from "../../data/shard/command-table.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
-import type { Actor, Stage } from "../actors/actor.ts";
+import type { Actor, ActorContext } from "../actors/actor.ts";
 import type { ModelName } from "../checkers/models.ts";
 import type { Damage } from "../checkers/merging.ts";
 import type { Verdict } from "../checkers/verdict.ts";
@@ -59,7 +61,7 @@ export interface PlannedOperation {
 }
 
 /** A workload's random source. */
-export interface Dice {
+export interface RandomSource {
   /** Uniform in [0, 1). */
   next(): number;
 }
@@ -95,9 +97,9 @@ export interface Workload {
   /** Milliseconds between two operations of one client, on average. */
   readonly pause: number;
   /** `unique` is a number that no other operation of the run gets. */
-  plan(dice: Dice, unique: number): PlannedOperation;
+  plan(random: RandomSource, unique: number): PlannedOperation;
   /** In a simulation, each client has one such actor beside it. */
-  actor?(stage: Stage): Actor;
+  actor?(context: ActorContext): Actor;
   /**
    * Reads all there is to know of a key; done for every key through every node once everything has healed.
    */
@@ -128,19 +130,38 @@ const ASCII = /^[ -~]*$/;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
+/** For commands that have no call in `api/types`, because only Redis clients send them. */
 export function commandCall(name: string, ...args: readonly string[]): CommandCall {
   const spec = findCommand(name);
   invariant(spec !== undefined, `there is a command ${name}`);
   return { spec, args: args.map(bytesOf) };
 }
 
-/** A shared call, on a key. */
+/** The command of a call from `api/types`, on a key. */
 export function commandOf(key: string, call: Call<unknown> | KeyedCall<unknown>): CommandCall {
   return {
     spec: commandCall(call.name).spec,
     args: "args" in call ? call.args : [bytesOf(key), ...call.rest],
   };
 }
+
+export const getCommand = (key: HistoryKey): CommandCall => commandOf(String(key), stringCalls.get());
+
+export const setCommand = (key: string, text: string, options?: stringCalls.SetOptions): CommandCall =>
+  commandOf(key, stringCalls.set(bytesOf(text), options));
+
+export const deleteCommand = (key: string): CommandCall => commandOf(key, keyCalls.remove());
+
+export const versionCommand = (key: HistoryKey): CommandCall => commandOf(String(key), keyCalls.version());
+
+/** An operation of one command. `output` converts its reply for the history; default: to null. */
+export const operationOf = (
+  f: string,
+  key: HistoryKey,
+  value: HistoryValue,
+  call: CommandCall,
+  output: (reply: Reply) => HistoryValue = () => null,
+): PlannedOperation => ({ f, key, value, calls: [call], output: (replies) => output(replies![0]!) });
 
 /** The encoder allocates outside of V8's heap, which costs a short text ten times as much as copying it. */
 const bytesOf = (text: string): Uint8Array =>
@@ -154,14 +175,14 @@ export const textOf = (reply: Reply | undefined): string | null =>
 export const numberedKeys = (prefix: string, count: number): readonly string[] =>
   Array.from({ length: count }, (_, i) => `${prefix}k${i}`);
 
-export function pick<T>(dice: Dice, items: readonly T[]): T {
-  return items[Math.floor(dice.next() * items.length)]!;
+export function pick<T>(random: RandomSource, items: readonly T[]): T {
+  return items[Math.floor(random.next() * items.length)]!;
 }
 
 /** Picks `count` distinct items. */
-export function pickSeveral<T>(dice: Dice, items: readonly T[], count: number): T[] {
+export function pickSeveral<T>(random: RandomSource, items: readonly T[], count: number): T[] {
   const left = [...items];
-  return Array.from({ length: count }, () => left.splice(Math.floor(dice.next() * left.length), 1)[0]!);
+  return Array.from({ length: count }, () => left.splice(Math.floor(random.next() * left.length), 1)[0]!);
 }
 
 /** Null if the operation reads nothing before its calls. */
@@ -171,8 +192,12 @@ export function watchOf({ watch, guard, calls }: PlannedOperation): Watch | null
 }
 
 /** Sent to some node once, or by the typed client until it has an answer. */
-export function byEitherClient(dice: Dice, operation: PlannedOperation, decider: string): PlannedOperation {
-  if (dice.next() < 0.6) return operation;
+export function byEitherClient(
+  random: RandomSource,
+  operation: PlannedOperation,
+  decider: string,
+): PlannedOperation {
+  if (random.next() < 0.6) return operation;
   const { calls, watch } = operation;
   const isRead = watch === undefined && calls.length === 1 && calls[0]!.spec.access === "read";
   return { ...operation, repetition: isRead ? "read" : "exactly-once", decider };

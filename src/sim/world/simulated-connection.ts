@@ -1,6 +1,6 @@
 // Simulated TCP connections: a pair of ordered pipes in virtual time.
 import type { Millis } from "../../core/machine.ts";
-import type { NetworkFaults } from "../../io/transport/network-faults.ts";
+import type { NetworkFaults } from "./network-faults.ts";
 import type { Receiver } from "../scheduler.ts";
 
 /** Virtual time, as the simulated network needs it; the simulator's `Scheduler` is one. */

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { nodeId } from "../../core/ids.ts";
 import { Scheduler } from "../scheduler.ts";
-import { NETWORK_FAULTS, NO_NETWORK_FAULTS, partitions } from "../../io/transport/network-faults.ts";
+import { NO_NETWORK_FAULTS, partitions } from "./network-faults.ts";
 import { SimulatedConnection, type EndOwner, type Wire } from "./simulated-connection.ts";
 import { SimulatedWorld, type SimulatedEndpoint } from "./simulated-network.testkit.ts";
 import { bytes, CLUSTER, identifyAll, N1, N2, N3 } from "../../io/transport/transport.testkit.ts";
@@ -460,13 +460,6 @@ describe("faults beyond what TCP does", () => {
     stream(world, a, N2, 10);
     world.run(10);
     expect(numbers(b)).toHaveLength(10);
-  });
-
-  it("have a range that simulations draw from", () => {
-    for (const row of Object.values(NETWORK_FAULTS)) {
-      expect(row.from).toBeLessThanOrEqual(row.to);
-      expect(row.to).toBeLessThanOrEqual(row.unit === "probability" ? 1 : 10_000);
-    }
   });
 });
 

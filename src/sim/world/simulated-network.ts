@@ -13,7 +13,7 @@ import {
   type DirectedLink,
   type LinkDelay,
   type NetworkFaults,
-} from "../../io/transport/network-faults.ts";
+} from "./network-faults.ts";
 import { DEFAULT_TCP_OPTIONS } from "../../io/transport/options.ts";
 import { createTcpNetwork } from "../../io/transport/tcp-network.ts";
 import type {

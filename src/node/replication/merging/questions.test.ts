@@ -3,7 +3,7 @@ import { expect, test, vi } from "vitest";
 import { Trace } from "../../../data/merging/index.ts";
 import { DEFAULT_QUORUM_OPTIONS, type QuorumOptions } from "../../../protocols/quorum/index.ts";
 import { Story } from "../../../sim/stories.testkit.ts";
-import { partitions } from "../../../io/transport/network-faults.ts";
+import { partitions } from "../../../sim/world/network-faults.ts";
 import type { MergingReplica } from "./merging-replica.ts";
 import { type QuestionParts, Questions, type QuorumRead } from "./questions.ts";
 

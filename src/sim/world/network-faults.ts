@@ -1,84 +1,23 @@
 /** What a simulated network can do to frames, as data. */
 import type { Millis } from "../../core/machine.ts";
 
-interface FaultRow {
-  readonly default: number;
-  /** The range that a simulation draws from. */
-  readonly from: number;
-  readonly to: number;
-  readonly unit: "milliseconds" | "probability";
-  readonly meaning: string;
-}
-
-/**
- * Numeric faults. With the defaults the network is a quiet local one and keeps everything `Transport`
- * promises.
- */
-export const NETWORK_FAULTS = {
-  delayMin: { default: 0.2, from: 0.1, to: 5, unit: "milliseconds", meaning: "shortest way of a frame" },
-  delayMax: { default: 0.5, from: 1, to: 50, unit: "milliseconds", meaning: "longest way of most frames" },
-  slowProbability: {
-    default: 0,
-    from: 0,
-    to: 0.05,
-    unit: "probability",
-    meaning: "a flush that takes much longer",
-  },
-  slowMax: {
-    default: 0,
-    from: 50,
-    to: 1000,
-    unit: "milliseconds",
-    meaning: "how long such a flush takes at most",
-  },
-  dropProbability: {
-    default: 0,
-    from: 0,
-    to: 0.05,
-    unit: "probability",
-    meaning: "a frame is lost although the connection stands (more than TCP does to us)",
-  },
-  duplicateProbability: {
-    default: 0,
-    from: 0,
-    to: 0.05,
-    unit: "probability",
-    meaning: "a frame comes a second time, later (more than TCP does to us)",
-  },
-  reorderProbability: {
-    default: 0,
-    from: 0,
-    to: 0.1,
-    unit: "probability",
-    meaning: "a frame is overtaken by those after it (more than TCP does to us)",
-  },
-  reorderMax: {
-    default: 20,
-    from: 1,
-    to: 200,
-    unit: "milliseconds",
-    meaning: "by how much it is late at most",
-  },
-  resetProbability: {
-    default: 0,
-    from: 0,
-    to: 0.001,
-    unit: "probability",
-    meaning: "a flush that breaks its connection; what is under way on it is lost",
-  },
-  silenceMin: {
-    default: 2000,
-    from: 500,
-    to: 2000,
-    unit: "milliseconds",
-    meaning: "soonest that an end gives up a connection on which it hears nothing",
-  },
-  silenceMax: { default: 2250, from: 2000, to: 5000, unit: "milliseconds", meaning: "latest that it does" },
-} as const satisfies Record<string, FaultRow>;
-
-export type NumericFaults = { readonly [K in keyof typeof NETWORK_FAULTS]: number };
-
-export interface NetworkFaults extends NumericFaults {
+export interface NetworkFaults {
+  /** The range of the one-way latency. */
+  readonly delayMin: Millis;
+  readonly delayMax: Millis;
+  /** The chance that a flush takes up to `slowMax` longer. */
+  readonly slowProbability: number;
+  readonly slowMax: Millis;
+  /** Chances for each frame, of faults that TCP would hide. A repeated or overtaken one is up to `reorderMax` late. */
+  readonly dropProbability: number;
+  readonly duplicateProbability: number;
+  readonly reorderProbability: number;
+  readonly reorderMax: Millis;
+  /** The chance that a flush breaks its connection, which loses what is under way. */
+  readonly resetProbability: number;
+  /** The range of the time after which one end gives up a silent connection. */
+  readonly silenceMin: Millis;
+  readonly silenceMax: Millis;
   /**
    * What a blocked link does to frames while the connection stands. `stall`: they wait for the link to come
    * back, as TCP repeats them, and are lost only with the connection. `lose`: they are lost, as datagrams
@@ -93,10 +32,19 @@ export interface NetworkFaults extends NumericFaults {
   readonly silenceCloses: boolean;
 }
 
+/** A quiet local network, which keeps everything that `Transport` promises. */
 export const NO_NETWORK_FAULTS: NetworkFaults = {
-  ...(Object.fromEntries(
-    Object.entries(NETWORK_FAULTS).map(([name, row]) => [name, row.default]),
-  ) as unknown as NumericFaults),
+  delayMin: 0.2,
+  delayMax: 0.5,
+  slowProbability: 0,
+  slowMax: 0,
+  dropProbability: 0,
+  duplicateProbability: 0,
+  reorderProbability: 0,
+  reorderMax: 20,
+  resetProbability: 0,
+  silenceMin: 2000,
+  silenceMax: 2250,
   blocked: "stall",
   silenceCloses: true,
 };
