@@ -118,12 +118,12 @@ const SCENARIOS = {
   },
   "real-link": {
     ...USUAL,
-    meaning: "the real peer transport; partitions that outlast its connections, crashes",
-    clients: 3,
+    meaning: "the real peer transport; partitions that outlast its connections",
+    clients: 2,
     shards: 1,
     duration: 7000,
-    faults: ["lasting-isolation", "crash"],
-    interval: 1500,
+    // No crashes: a restarted node dials anew, which hides a link that has given up.
+    faults: ["lasting-isolation"],
     lasts: 1,
     cluster: { realLink: true },
   },
