@@ -39,26 +39,6 @@ export const texts: Codec<string> = {
   decode: (reader) => binaryString(reader.raw(counts.decode(reader))),
 };
 
-export const booleans: Codec<boolean> = {
-  encode: (writer, value) => writer.u8(value ? 1 : 0),
-  decode(reader) {
-    const byte = reader.u8();
-    if (byte > 1) throw new CodecError(`${byte} is neither true nor false`);
-    return byte === 1;
-  },
-};
-
-/** A value, or null: one byte more. */
-export function nullable<T>(codec: Codec<T>): Codec<T | null> {
-  return {
-    encode(writer, value) {
-      booleans.encode(writer, value !== null);
-      if (value !== null) codec.encode(writer, value);
-    },
-    decode: (reader) => (booleans.decode(reader) ? codec.decode(reader) : null),
-  };
-}
-
 /** `compareKeys` orders binary strings by their bytes, and ids as numbers. */
 export function compareKeys<K extends string | number>(left: K, right: K): number {
   return left < right ? -1 : left > right ? 1 : 0;

@@ -8,8 +8,6 @@ import { splitAddress } from "./address.ts";
 import { decodeDelta, type Store, storesOf } from "./delta.ts";
 import { causal, dotMap } from "./lattices/causal.testkit.ts";
 import { knows } from "./lattices/index.ts";
-import { lwwAdd, lwwElements, lwwElementSets, lwwRemove } from "./lattices/lww-element-set.testkit.ts";
-import { maxRegisters, minRegisters } from "./lattices/monotonic-register.testkit.ts";
 import { type Replica, threeReplicas } from "./merging.testkit.ts";
 import { checkRecords } from "./records.testkit.ts";
 import { TOMBSTONE_MS } from "./stamped.ts";
@@ -308,25 +306,27 @@ test("a log repeated from any state that was stored gives the same bytes and rep
 });
 
 test.each([
-  ["max", maxRegisters],
-  ["min", minRegisters],
+  ["max", Math.max],
+  ["min", Math.min],
 ] as const)(
   "a %s register never goes back at any replica, and ends as the join of all writes",
-  (conflicts, model) => {
+  (conflicts, best) => {
+    const join = (a: number | null, b: number | null): number | null =>
+      a === null || b === null ? (a ?? b) : best(a, b);
     fc.assert(
       fc.property(steps, fc.infiniteStream(fc.integer({ min: -30, max: 30 })), (script, numbers) => {
         const story = new Story(conflicts);
         const shown = (): (number | null)[] =>
           story.replicas.map((one) => JSON.parse(one.run("GET", "a") as string) as number | null);
-        let all = model.bottom;
+        let all: number | null = null;
         for (const step of script) {
           const before = shown();
           if (step.do === "write") {
             const value = Number(numbers.next().value) / 2;
             story.replicas[step.at]!.run("SET", "a", value);
-            all = model.join(all, value);
+            all = join(all, value);
           } else story.take(step);
-          expect(shown().map((now, at) => model.join(before[at]!, now))).toEqual(shown());
+          expect(shown().map((now, at) => join(before[at]!, now))).toEqual(shown());
         }
         story.heal();
         expect(shown()).toEqual([all, all, all]);
@@ -340,7 +340,8 @@ test("a set decided by timestamps ends as its model does, and stays so once its 
   fc.assert(
     fc.property(steps, fc.infiniteStream(fc.tuple(fc.boolean(), parts)), (script, changes) => {
       const story = new Story("timestamps");
-      let model = lwwElementSets.bottom;
+      // Each write has a later stamp than all before it, so the model is a plain set.
+      const model = new Set<string>();
       let wall = story.replicas[0]!.time;
       for (const step of script) {
         if (step.do === "write") {
@@ -348,13 +349,11 @@ test("a set decided by timestamps ends as its model does, and stays so once its 
           const one = story.replicas[step.at]!;
           one.time = ++wall;
           one.run(adds ? "SADD" : "SREM", "a", member);
-          model = lwwElementSets.join(
-            model,
-            (adds ? lwwAdd : lwwRemove)({ wall, logical: 0, node: one.shard.replica }, member),
-          );
+          if (adds) model.add(member);
+          else model.delete(member);
         } else story.take(step);
       }
-      const members = lwwElements(model).sort();
+      const members = [...model].sort();
       for (const later of [0, TOMBSTONE_MS]) {
         story.replicas[0]!.time += later;
         story.heal();

@@ -2,7 +2,7 @@
 import { type ByteReader, type ByteWriter, CodecError } from "../../../core/bytes.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { Codec, Lattice } from "../../../core/lattices/lattice.ts";
-import { chain } from "./pointwise.ts";
+import { chain } from "./primitives.ts";
 
 /**
  * An integer of any size: a `number` if and only if that is safe. V8 converts between the two outside of

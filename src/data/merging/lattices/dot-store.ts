@@ -8,7 +8,7 @@ import { CodecError } from "../../../core/bytes.ts";
 import { type CausalContext, compareDots, type Dot, knows } from "../../../core/lattices/causal-context.ts";
 import { counts, readPositive, replicas } from "../../../core/lattices/encoding.ts";
 import type { Codec, Lattice } from "../../../core/lattices/lattice.ts";
-import { unit } from "./pointwise.ts";
+import { unit } from "./primitives.ts";
 
 /** A kind of store; every operation on two stores sees the contexts that they stand in. */
 export interface DotStore<Store> extends Codec<Store> {

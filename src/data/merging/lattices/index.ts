@@ -8,5 +8,5 @@ export * from "./dot-store.ts";
 export * from "../../../core/lattices/encoding.ts";
 export * from "./hybrid-logical-clock.ts";
 export * from "../../../core/lattices/lattice.ts";
-export * from "./pointwise.ts";
+export * from "./primitives.ts";
 export * from "./resettable-counter.ts";

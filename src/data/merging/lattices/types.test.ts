@@ -14,30 +14,6 @@ import {
   toBytes,
 } from "./index.ts";
 import { A, adding, B, C, check, joinAll, runs, type Subject, unseen } from "./laws.testkit.ts";
-import { lwwAdd, lwwElements, lwwElementSets, lwwRemove } from "./lww-element-set.testkit.ts";
-import { extremumWrite, maxRegisters, minRegisters } from "./monotonic-register.testkit.ts";
-
-const stamp = (wall: number, node = A) => ({ wall, logical: 0, node });
-
-test("a monotonic register keeps the greatest, or the least, and refuses what has no order", () => {
-  const writes = [3, -0, 7, -2].map(extremumWrite);
-  expect(joinAll(maxRegisters, writes)).toBe(7);
-  expect(joinAll(minRegisters, writes)).toBe(-2);
-  expect(minRegisters.join(null, 4)).toBe(4);
-  expect(extremumWrite(-0)).toBe(0);
-  expect(() => extremumWrite(Number.NaN)).toThrow("numbers");
-});
-
-test("likes that are given and taken back, repeated and in any order, end as the timestamps say", () => {
-  const f = lwwAdd(stamp(1), "tahir");
-  const g = lwwRemove(stamp(2), "tahir");
-  const again = lwwAdd(stamp(3), "tahir");
-  expect(lwwElements(joinAll(lwwElementSets, [g, f, f]))).toEqual([]);
-  expect(lwwElements(joinAll(lwwElementSets, [again, g, f, g]))).toEqual(["tahir"]);
-  const tie = [lwwRemove(stamp(4), "tahir"), lwwAdd(stamp(4), "tahir")];
-  expect(lwwElements(joinAll(lwwElementSets, tie))).toEqual(["tahir"]);
-  expect(lwwElements(joinAll(lwwElementSets, tie.toReversed()))).toEqual(["tahir"]);
-});
 
 describe("sets of what has dots", () => {
   type Elements = Keyed<DotFun<null>>;
