@@ -1,17 +1,17 @@
 import { describe, expect, test } from "vitest";
 import { extent } from "../../../test/extent.ts";
 import { Failure, type Reply, SetReply } from "../../core/reply.ts";
+import { bytes, call, MapRecords, Shard, type Word } from "../data.testkit.ts";
 import { admitsArguments } from "../engine/arguments.ts";
 import type { Operation } from "../engine/batch.ts";
-import { allCommands } from "../shard/command-table.ts";
 import type { CommandCall, CommandSpec } from "../engine/contract.ts";
 import { hasSmallReply, MAX_REPLY_BYTES, maxBytesWritten } from "../engine/cost.ts";
-import { argumentsFor, fixture, type Measured, measure, times, VALUE_BYTES } from "./cost.testkit.ts";
-import { bytes, call, MapRecords, Shard, type Word } from "../data.testkit.ts";
 import { sizeOfReply, withoutPause } from "../engine/meter.ts";
 import { SeededRandom } from "../engine/random.ts";
 import { encodeScope } from "../engine/scope.ts";
 import { PIECE_WORK, stepsOfBytes } from "../engine/work.ts";
+import { allCommands } from "../shard/command-table.ts";
+import { argumentsFor, fixture, measure, type Measured, times, VALUE_BYTES } from "./cost.testkit.ts";
 
 const data = fixture();
 const { shard } = data;
@@ -72,6 +72,12 @@ test("every command stays within the cost that it states, in short pieces", () =
   // A command that was always refused has shown nothing. Scripts run as `.script`, further down.
   const unseen = results.filter(({ spec, done }) => done === 0 && spec.doc !== undefined && !spec.script);
   expect(unseen.map(({ spec }) => spec.name)).toEqual([]);
+});
+
+test("DUMP and RESTORE cost what they do in released versions, which apply the same log", () => {
+  const payload = shard.run("dump", "number") as string;
+  const calls = [call("dump", "number"), call("restore", "new", 1, payload, "absttl")];
+  expect(calls.map((asked) => measure(shard, [alone(asked)]).work)).toEqual([3, 3]);
 });
 
 describe("a short command that asks for much", () => {

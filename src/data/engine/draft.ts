@@ -4,7 +4,7 @@
  */
 import { invariant } from "../../core/assert.ts";
 import type { RecordReader, RecordWriter } from "../../core/records.ts";
-import { endsPiece, PIECE } from "./work.ts";
+import { endsPiece, PIECE, type Work } from "./work.ts";
 
 /** A record that may change several times in a command and is encoded once. */
 interface Encodable {
@@ -64,7 +64,7 @@ export class Draft {
     this.#changes.forEach((value, id) => this.#write(records, id, value));
   }
 
-  *writeInPieces(records: RecordWriter): Generator<void, void, unknown> {
+  *writeInPieces(records: RecordWriter): Work<void> {
     if (this.#changes.size <= PIECE) return this.writeTo(records);
     let written = 0;
     for (const [id, value] of this.#changes) {

@@ -5,7 +5,7 @@
 import { decodeEnvelope, encodeEnvelope, type Envelope } from "../../api/envelope.ts";
 import { unreachable } from "../../core/assert.ts";
 import { type ByteReader, type ByteWriter, CodecError } from "../../core/bytes.ts";
-import { readList, writeNumbers } from "../../core/fields.ts";
+import { readList, writeList, writeNumbers } from "../../core/fields.ts";
 import { type GroupId, groupId, type NodeId, nodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import { decodeReply, encodeReply } from "../../core/reply-codec.ts";
@@ -171,10 +171,8 @@ export const readClaim = (reader: ByteReader): Claim => ({
   writes: readList(reader, () => reader.binary()),
 });
 
-export function writeNames(writer: ByteWriter, names: readonly string[]): void {
-  writer.varint(names.length);
-  for (const name of names) writer.binary(name);
-}
+export const writeNames = (writer: ByteWriter, names: readonly string[]): void =>
+  writeList(writer, names, (_, name) => writer.binary(name));
 
 export const readIds = (reader: ByteReader): AttemptId[] =>
   readList(reader, () => reader.binary() as AttemptId);

@@ -3,8 +3,8 @@
  * other requests. Until such a command finishes, nothing else is applied to its shard and no write is visible
  * there, so it is still atomic.
  */
-import type { Reply } from "../../core/reply.ts";
 import type { LoadedRange, RangeRequest } from "../../core/records.ts";
+import type { Reply } from "../../core/reply.ts";
 
 /** Asks the host to load these ranges from the current records and resume with the results, in order. */
 export interface LoadStep {
@@ -25,7 +25,7 @@ export type Work<T = Reply> = Generator<void, T, unknown>;
 export type Task<T> = Generator<LoadStep | PauseStep, T, readonly LoadedRange[] | undefined>;
 
 /** Runs work to completion without pausing; for work known to be small. */
-export function atOnce<T>(work: Generator<void, T, unknown>): T {
+export function atOnce<T>(work: Work<T>): T {
   for (;;) {
     const { done, value } = work.next();
     if (done === true) return value;
@@ -83,17 +83,14 @@ export const expectWork = (steps: number): void => running.account?.expect(steps
 /** Announces a part of the reply, and refuses the command now if that gets too large. */
 export const expectReply = (bytes: number): void => running.account?.expectReply(bytes);
 
-export function* inPieces<T>(
-  items: readonly T[],
-  use: (item: T, at: number) => void,
-): Generator<void, void, unknown> {
+export function* inPieces<T>(items: readonly T[], use: (item: T, at: number) => void): Work<void> {
   for (let at = 0; at < items.length; at++) {
     if (at > 0 && endsPiece(at)) yield;
     use(items[at]!, at);
   }
 }
 
-export function* mapped<T, U>(items: readonly T[], map: (item: T) => U): Generator<void, U[], unknown> {
+export function* mapped<T, U>(items: readonly T[], map: (item: T) => U): Work<U[]> {
   const results: U[] = [];
   for (let at = 0; at < items.length; at++) {
     if (at > 0 && endsPiece(at)) yield;
@@ -102,7 +99,7 @@ export function* mapped<T, U>(items: readonly T[], map: (item: T) => U): Generat
   return results;
 }
 
-export function* filtered<T>(items: readonly T[], keep: (item: T) => boolean): Generator<void, T[], unknown> {
+export function* filtered<T>(items: readonly T[], keep: (item: T) => boolean): Work<T[]> {
   const results: T[] = [];
   yield* inPieces(items, (item) => {
     if (keep(item)) results.push(item);

@@ -331,13 +331,13 @@ export class MergingWriter extends MergingReader {
   }
 
   /** Writes pending changes to the records, before ranges are loaded. */
-  commit(): Generator<void, void, unknown> {
+  commit(): Work<void> {
     this.#last = null;
     return this.items.commit();
   }
 
   /** Ends the batch: adds its events to the context, and returns them as a delta for other replicas. */
-  *finish(): Generator<void, OwnDelta | null, unknown> {
+  *finish(): Work<OwnDelta | null> {
     const delta = this.#edits.length === 0 ? null : yield* deltaOf(this.#edits, this.#written);
     this.#edits = [];
     yield* this.commit();

@@ -2,6 +2,7 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { tries } from "../../../test/extent.ts";
 import { call, type Plain, plain, Shard } from "../data.testkit.ts";
+import { admitsArguments } from "../engine/arguments.ts";
 import { allCommands, findCommand } from "../shard/command-table.ts";
 import { refusalOf } from "./commands.ts";
 import { Replica, threeReplicas } from "./merging.testkit.ts";
@@ -16,10 +17,7 @@ const word = fc.constantFrom(
 );
 const anything = fc
   .tuple(fc.constantFrom(...allCommands.map(({ name }) => name)), fc.array(word, { maxLength: 6 }))
-  .filter(([name, args]) => {
-    const { arity } = findCommand(name)!;
-    return arity < 0 ? args.length + 1 >= -arity : args.length + 1 === arity;
-  })
+  .filter(([name, args]) => admitsArguments(findCommand(name)!.arity, args.length))
   .filter(([name, args]) => refusalOf(call(name, ...args)) === null);
 
 function says(reply: Plain, what: string): boolean {

@@ -14,7 +14,7 @@
 import { binaryString, ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
 import type { ReplicaId } from "../../core/ids.ts";
 import { concat } from "../../core/pieces.ts";
-import { PIECE } from "../engine/work.ts";
+import { PIECE, type Work } from "../engine/work.ts";
 import { type Kind, MEMBER, type Span, splitAddress } from "./address.ts";
 import { type Cell, cells } from "./cells.ts";
 import {
@@ -72,7 +72,7 @@ export const byAddress = (a: Item, b: Item): number =>
   a.address < b.address ? -1 : a.address === b.address ? 0 : 1;
 
 /** `items` must be in ascending order. */
-export function* encodeDelta({ context, scopes, items }: Delta): Generator<void, Uint8Array, unknown> {
+export function* encodeDelta({ context, scopes, items }: Delta): Work<Uint8Array> {
   writer.u8(scopes === null ? EVENT : SCOPED);
   causalContexts.encode(writer, context);
   if (scopes !== null) encodeScopes(writer, scopes);
@@ -93,7 +93,7 @@ export function* encodeDelta({ context, scopes, items }: Delta): Generator<void,
 }
 
 /** Throws `CodecError` unless it is a delta, whole, with every dot in its context and at one place. */
-export function* decodeDelta(bytes: Uint8Array): Generator<void, Delta, unknown> {
+export function* decodeDelta(bytes: Uint8Array): Work<Delta> {
   const reader = new ByteReader(bytes);
   const form = reader.u8();
   if (form !== EVENT && form !== SCOPED) throw new CodecError(`a delta of form ${form}`);

@@ -4,10 +4,10 @@
  */
 import { ByteWriter } from "../../core/bytes.ts";
 import { MAX_SHORT_DELTA_BYTES, type OwnDelta, type ShortDelta } from "../../core/merging.ts";
-import { causalContexts, changed, contextOf, type Dot, type DotFun } from "./lattices/index.ts";
-import { atOnce, PIECE } from "../engine/work.ts";
+import { atOnce, PIECE, type Work } from "../engine/work.ts";
 import { type Cell, changedCell, SMALL_BYTES } from "./cells.ts";
 import { byAddress, encodeDelta, type Item, type Store } from "./delta.ts";
+import { causalContexts, changed, contextOf, type Dot, type DotFun } from "./lattices/index.ts";
 
 /** One change of one item. Its `store` has only what the change wrote. */
 export interface Edit extends Item {
@@ -23,10 +23,7 @@ interface Edits extends ShortDelta {
 /** About what an edit takes in a delta besides its address and values. */
 const EDIT_BYTES = 24;
 
-export function* deltaOf(
-  edits: readonly Edit[],
-  written: readonly Dot[],
-): Generator<void, OwnDelta, unknown> {
+export function* deltaOf(edits: readonly Edit[], written: readonly Dot[]): Work<OwnDelta> {
   let size = 0;
   for (const { address, store } of edits) {
     size += EDIT_BYTES + address.length;
@@ -49,7 +46,7 @@ export function joinedDeltas(deltas: readonly ShortDelta[]): Uint8Array {
 }
 
 /** Emptied items are listed too, because the receiver examines only listed items. */
-function* encodeEdits(edits: readonly Edit[], written: readonly Dot[]): Generator<void, Uint8Array, unknown> {
+function* encodeEdits(edits: readonly Edit[], written: readonly Dot[]): Work<Uint8Array> {
   const replaced: Dot[] = [];
   for (const edit of edits) for (const dot of edit.replaced) replaced.push(dot);
   const context = causalContexts.join(contextOf(written), contextOf(replaced));

@@ -32,11 +32,7 @@ function field(reader: MergingReader, key: string, name: string): Uint8Array | n
 }
 
 /** How many fields are new, or why nothing was stored. */
-function* setFields(
-  writer: MergingWriter,
-  args: Args,
-  name: string,
-): Generator<void, number | Failure, unknown> {
+function* setFields(writer: MergingWriter, args: Args, name: string): Work<number | Failure> {
   if (args.length % 2 === 0) return wrongArity(name);
   const key = keyArg(args, 0);
   const size = writer.size(key, FIELD);

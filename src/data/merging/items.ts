@@ -14,7 +14,7 @@ import type { LoadedRange, RangeRequest, RecordWriter } from "../../core/records
 import { Slabs } from "../../core/slabs.ts";
 import { u32, u64 } from "../engine/header.ts";
 import { EMPTY } from "../engine/keys.ts";
-import { charge, inPieces, PIECE, stepsOfBytes, stepsOfName } from "../engine/work.ts";
+import { charge, inPieces, PIECE, stepsOfBytes, stepsOfName, type Work } from "../engine/work.ts";
 import { type Kind, MEMBER, type Span, STAMPED, STRING } from "./address.ts";
 import { type Cell, expiryOf, SMALL_BYTES } from "./cells.ts";
 import { decodeStore, type Store, storesOf } from "./delta.ts";
@@ -200,7 +200,7 @@ export class Items {
   }
 
   /** Writes the records of what has changed. */
-  *commit(): Generator<void, void, unknown> {
+  *commit(): Work<void> {
     const changed = this.#changed;
     this.#changed = [];
     for (let at = 0; at < changed.length; at++) {

@@ -1,4 +1,9 @@
 /** Joins another replica's delta: loads the local items in its scopes, then applies all changes at once. */
+import { inPieces, type Work } from "../engine/work.ts";
+import { splitAddress } from "./address.ts";
+import type { MergeDone } from "./contract.ts";
+import { type Delta, type Item, type Scope, storesOf } from "./delta.ts";
+import { type Items, leavesOfSpan } from "./items.ts";
 import {
   type CausalContext,
   causalContexts,
@@ -8,11 +13,6 @@ import {
   includesDot,
   knows,
 } from "./lattices/index.ts";
-import { inPieces } from "../engine/work.ts";
-import { splitAddress } from "./address.ts";
-import type { MergeDone } from "./contract.ts";
-import { type Delta, type Item, type Scope, storesOf } from "./delta.ts";
-import { type Items, leavesOfSpan } from "./items.ts";
 import type { Meta } from "./meta.ts";
 import type { Steps } from "./steps.ts";
 import { Walk } from "./walk.ts";
@@ -49,7 +49,7 @@ export class DeltaMerge {
     return { type: "done", taken: yield* this.#join() };
   }
 
-  *#join(): Generator<void, boolean, unknown> {
+  *#join(): Work<boolean> {
     const { context, scopes, items } = this.#delta;
     const own = this.#meta.context;
     const learned = scopes === null ? context : contextOf(this.#dots());

@@ -3,7 +3,7 @@ import { ByteWriter } from "../../core/bytes.ts";
 import { hash64, type Hash64 } from "../../core/hash64.ts";
 import type { StateQuery } from "../../core/merging.ts";
 import { EMPTY } from "../engine/keys.ts";
-import { atOnce, inPieces, mapped, PIECE } from "../engine/work.ts";
+import { atOnce, inPieces, mapped, PIECE, type Work } from "../engine/work.ts";
 import { splitAddress } from "./address.ts";
 import type { Description, QueryDone } from "./contract.ts";
 import { byAddress, encodeDelta, type Item, type Scope } from "./delta.ts";
@@ -25,7 +25,7 @@ function* addressesOf({ points, scopes }: Reading): Steps<readonly string[]> {
 function* contentOf(
   addresses: readonly string[],
   recordAt: (address: string) => Uint8Array | undefined,
-): Generator<void, Uint8Array, unknown> {
+): Work<Uint8Array> {
   // Read all records first: a disk error must leave nothing in the shared writer, which others also use
   // during a pause.
   const records = yield* mapped(addresses, (address) => recordAt(address) ?? EMPTY);

@@ -1,14 +1,14 @@
 /** Checks the invariants of RECORDS.md on a replica in memory. */
 import { expect } from "vitest";
-import { ByteWriter, binaryBytes, binaryString } from "../../core/bytes.ts";
+import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { MerkleTree } from "../../core/merkle/tree.ts";
-import { u64 } from "../engine/header.ts";
-import { fromBytes, knows, toBytes } from "./lattices/index.ts";
+import { u32, u64 } from "../engine/header.ts";
 import { type Kind, KINDS, MEMBER, splitAddress, STAMPED, STRING } from "./address.ts";
 import { type Cell, expiryOf } from "./cells.ts";
 import { storesOf } from "./delta.ts";
 import { countOf, Header } from "./headers.ts";
 import { indexId } from "./items.ts";
+import { fromBytes, knows, toBytes } from "./lattices/index.ts";
 import type { Replica } from "./merging.testkit.ts";
 import { Meta } from "./meta.ts";
 import { RecordCheck } from "./record-check.ts";
@@ -68,7 +68,7 @@ export function checkRecords(replica: Replica): void {
     const { high, low } = tree.hashOf(tree.firstLeaf + leaf);
     if (!shard.summary.tree.has(tree.firstLeaf + leaf, high, low))
       expect.fail(`leaf ${leaf} is not up to date`);
-    if (high !== 0 || low !== 0) expected.set(word(leaf), word(high) + word(low));
+    if (high !== 0 || low !== 0) expected.set(u32(leaf), u32(high) + u32(low));
   }
   expect(stored).toEqual(expected);
   expect(shard.summary.tree.root).toEqual(tree.root);
@@ -84,10 +84,4 @@ function decodeCounts(bytes: Uint8Array): ReadonlyMap<Kind, number> {
   return new Map(
     KINDS.map((kind) => [kind, countOf(header, kind)] as const).filter(([, count]) => count > 0),
   );
-}
-
-function word(value: number): string {
-  const writer = new ByteWriter(4);
-  writer.u32(value);
-  return binaryString(writer.finish());
 }

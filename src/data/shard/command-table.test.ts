@@ -1,9 +1,10 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { allCommands, findCommand } from "./command-table.ts";
-import { call, plain, Shard } from "../data.testkit.ts";
 import { tries } from "../../../test/extent.ts";
+import { call, plain, Shard } from "../data.testkit.ts";
+import { admitsArguments } from "../engine/arguments.ts";
 import { NOT_HERE } from "../engine/ownership.ts";
+import { allCommands, findCommand } from "./command-table.ts";
 
 describe("the table of commands", () => {
   test("keys are where Redis has them", () => {
@@ -23,40 +24,12 @@ describe("the table of commands", () => {
 
 describe("every command", () => {
   const word = fc.oneof(
-    fc.constantFrom(
-      "a",
-      "b",
-      "c",
-      "0",
-      "1",
-      "-1",
-      "2",
-      "nx",
-      "ex",
-      "limit",
-      "withvalues",
-      "bit",
-      "idx",
-      "inf",
-      "",
-    ),
-    fc.constantFrom(
-      "9223372036854775807",
-      "-9223372036854775808",
-      "1e400",
-      "\xff\0",
-      "replace",
-      "db",
-      "get",
-      "gt",
-    ),
+    fc.constantFrom(..."a b c 0 1 -1 2 nx ex limit withvalues bit idx inf".split(" "), ""),
+    fc.constantFrom(..."9223372036854775807 -9223372036854775808 1e400 \xff\0 replace db get gt".split(" ")),
   );
   const anything = fc
     .tuple(fc.constantFrom(...allCommands.map(({ name }) => name)), fc.array(word, { maxLength: 7 }))
-    .filter(([name, args]) => {
-      const { arity } = findCommand(name)!;
-      return arity < 0 ? args.length + 1 >= -arity : args.length + 1 === arity;
-    });
+    .filter(([name, args]) => admitsArguments(findCommand(name)!.arity, args.length));
 
   test("is total, and answers what `validate` refuses with the same words when it is run nevertheless", () => {
     fc.assert(

@@ -8,7 +8,7 @@
 import { invariant } from "../../../core/assert.ts";
 import type { Draft } from "../draft.ts";
 import { EMPTY } from "../keys.ts";
-import { PIECE } from "../work.ts";
+import { PIECE, type Work } from "../work.ts";
 import { Cursor } from "./cursor.ts";
 import { NUMBER_BYTES, type Page, PAGE_BYTES, writeU48 } from "./page.ts";
 import { Pages } from "./pages.ts";
@@ -109,7 +109,7 @@ export class Tree {
     }
   }
 
-  *removeInPieces(rank: number, count: number): Generator<void, void, unknown> {
+  *removeInPieces(rank: number, count: number): Work<void> {
     for (let left = count; left > 0; left -= PIECE) {
       if (left < count) yield;
       this.removeAt(rank, Math.min(left, PIECE));

@@ -1,4 +1,5 @@
 /** Internal commands that hand a key prefix over to another keyspace (SPEC.md). */
+import { ALL_TYPES } from "../../../api/types/table.ts";
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import { includes, restOf, spanOfKeyspace } from "../../../core/placement/spans.ts";
 import type { LoadedRecord, RangeRequest, RecordReader, RecordWriter } from "../../../core/records.ts";
@@ -189,9 +190,12 @@ const elements = readCommand({
 });
 
 /** What copying a key into a keyspace that merges has to read. */
-const PEEKED: ReadonlySet<string> = new Set(
-  ".entry strlen pexpiretime .hscan .sscan .zscan hmget smismember zmscore".split(" "),
-);
+const PEEKED: ReadonlySet<string> = new Set([
+  ".entry",
+  "strlen",
+  "pexpiretime",
+  ...ALL_TYPES.flatMap(({ merging }) => (merging === undefined ? [] : [merging.scan, merging.find])),
+]);
 
 /** `command argument ...` reads a key that the shard does not serve. */
 function peek(find: FindCommand): CommandSpec {

@@ -55,7 +55,7 @@ function* setFields(
   args: Args,
   context: ShardContext,
   name: string,
-): Generator<void, number | Failure, unknown> {
+): Work<number | Failure> {
   if (args.length % 2 === 0) return wrongArity(name);
   const key = keyArg(args, 0);
   const hash = findCollectionToWrite(records, context, key, HASH);

@@ -10,7 +10,7 @@ import type { Header } from "../../engine/header.ts";
 import { findKeyToWrite, storeCollection } from "../../engine/keys.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { Tree } from "../../engine/tree/tree.ts";
-import { endsPiece } from "../../engine/work.ts";
+import { endsPiece, type Work } from "../../engine/work.ts";
 
 export const LIST = TYPES.list.code;
 
@@ -42,7 +42,7 @@ export class List {
   }
 
   /** Removes elements from an end, and returns them outermost first. */
-  *pop(end: End, wanted: number): Generator<void, Uint8Array[] | Failure, unknown> {
+  *pop(end: End, wanted: number): Work<Uint8Array[] | Failure> {
     const count = Math.min(wanted, this.size);
     const from = end === "left" ? 0 : this.size - count;
     const taken = yield* this.slice(from, count);
@@ -51,7 +51,7 @@ export class List {
     return end === "left" ? taken : taken.reverse();
   }
 
-  *slice(from: number, count: number): Generator<void, Uint8Array[] | Failure, unknown> {
+  *slice(from: number, count: number): Work<Uint8Array[] | Failure> {
     if (count > MAX_ELEMENTS) return COUNT_TOO_LARGE;
     const found: Uint8Array[] = [];
     let bytes = 0;
@@ -65,7 +65,7 @@ export class List {
   }
 
   /** The indexes of the first `most` elements that are equal, among the `within` nearest to that end. */
-  *find(element: Uint8Array, end: End, most: number, within = Infinity): Generator<void, number[], unknown> {
+  *find(element: Uint8Array, end: End, most: number, within = Infinity): Work<number[]> {
     const [first, step] = end === "left" ? ([0, 1] as const) : ([this.size - 1, -1] as const);
     const place = this.elements.at(first);
     const found: number[] = [];
@@ -77,7 +77,7 @@ export class List {
     return found;
   }
 
-  *save(records: RecordWriter, context: ShardContext): Generator<void, void, unknown> {
+  *save(records: RecordWriter, context: ShardContext): Work<void> {
     if (!this.#draft.changed) return;
     // A key that is due may still be there.
     const old = this.#header ?? findKeyToWrite(records, context, this.#key);

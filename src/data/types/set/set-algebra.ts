@@ -34,7 +34,7 @@ import { hasMember, SET } from "./sets.ts";
 
 type Operands = readonly (Header | undefined)[];
 
-type Members = Generator<void, readonly string[], unknown>;
+type Members = Work<readonly string[]>;
 
 interface Operation {
   /** The operands that have to be loaded. */
@@ -156,7 +156,7 @@ function* evaluate(
   records: RecordReader,
   context: ShardContext,
   keys: Args,
-): Generator<void, readonly string[] | Failure, unknown> {
+): Work<readonly string[] | Failure> {
   const sets = findOperands(records, context, keys);
   if (sets instanceof Failure) return sets;
   if (totalSize(operation.needs(sets)) > MAX_ELEMENTS || isCutShort(context)) return COLLECTION_TOO_LARGE;

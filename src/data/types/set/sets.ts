@@ -54,7 +54,7 @@ export function* removeMembers(
   key: string,
   set: Header,
   members: readonly string[],
-): Generator<void, number, unknown> {
+): Work<number> {
   const space = elementSpace(set);
   let removed = 0;
   yield* inPieces(members, (member) => {

@@ -29,7 +29,7 @@ import {
 import { setAll, setAllIfAbsent } from "../../engine/plans.ts";
 import { CHECKS_ITSELF } from "../../engine/protected-keys.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
-import { inPieces, valuesOf } from "../../engine/work.ts";
+import { inPieces, valuesOf, type Work } from "../../engine/work.ts";
 import { parseStringOptions } from "./string-options.ts";
 
 /** What GET answers for this header. */
@@ -171,11 +171,7 @@ function refusePairs(args: Args, context: ShardContext, name: "mset" | "msetnx")
   return null;
 }
 
-function storePairs(
-  records: RecordWriter,
-  args: Args,
-  context: ShardContext,
-): Generator<void, void, unknown> {
+function storePairs(records: RecordWriter, args: Args, context: ShardContext): Work<void> {
   return inPieces(args, (arg, i) => {
     if (i % 2 === 1) return;
     const key = binaryString(arg);
