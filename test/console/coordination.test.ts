@@ -187,7 +187,7 @@ test("a transaction whose coordinator hangs is listed with its keys, and settlin
   const [group, decider] = ["shop:tea", "k"].map((key) => node.server.node.groupOfKey(Buffer.from(key))!);
   const id = attemptId((Date.now() - 5_000) * 1000, node.server.node.leaderOf(group!)!, 1);
   const later = { reads: ["shop:price"], writes: [] };
-  const step = { type: "prepare", id, waits: false, decider: decider!, patience: HOUR_MS, later } as const;
+  const step = { type: "prepare", id, waits: false, decider: decider!, timeoutMs: HOUR_MS, later } as const;
   const part = { kind: "transaction", watched: [], calls: [commandCall("incr", "shop:tea")], step } as const;
   await new Promise((done) => shards.send(group!, part, shards.clock.now() + WAIT_LIMIT_MS, undefined, done));
   await visit("transactions");

@@ -192,7 +192,7 @@ describe("commands add up", () => {
       id: "t",
       waits: false,
       decider: 1,
-      patience: 1000,
+      timeoutMs: 1000,
       later: { reads: [], writes: [] },
     };
     const atomic = measure(shard, [{ kind: "transaction", watched: [], calls, mode: "atomic" }]);

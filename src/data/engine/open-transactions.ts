@@ -24,7 +24,7 @@ const COMMITTED = "c";
 
 export interface Prepared {
   readonly decider: GroupId;
-  readonly patience: Millis;
+  readonly timeoutMs: Millis;
   readonly claim: Claim;
   /** The writes to apply on commit, as `data/shard/transactions/participant.ts` encoded them. */
   readonly intent: Uint8Array;
@@ -65,7 +65,7 @@ export class OpenTransactions {
   prepare(records: RecordWriter, id: AttemptId, prepared: Prepared): void {
     const writer = new ByteWriter(64 + prepared.intent.length);
     writer.varint(prepared.decider);
-    writer.varint(prepared.patience);
+    writer.varint(prepared.timeoutMs);
     writeClaim(writer, prepared.claim);
     writer.bytes(prepared.intent);
     records.put(PREPARED, id, writer.finish());
@@ -116,7 +116,7 @@ export class OpenTransactions {
       const decider = groupId(record.varint());
       this.#hold(id, {
         decider,
-        patience: record.varint(),
+        timeoutMs: record.varint(),
         claim: readClaim(record),
         intent: record.bytes(),
       });

@@ -42,14 +42,14 @@ export interface Receipt {
 export type Step =
   /**
    * Tries the calls, and holds their keys and those of `later`. The coordinator is presumed dead after the
-   * timeout `patience`.
+   * timeout `timeoutMs`.
    */
   | {
       readonly type: "prepare";
       readonly id: AttemptId;
       readonly waits: boolean;
       readonly decider: GroupId;
-      readonly patience: Millis;
+      readonly timeoutMs: Millis;
       readonly later: Claim;
     }
   /** Adds calls on keys that are held already. */
@@ -96,7 +96,7 @@ export function encodeStep(writer: ByteWriter, step: Step): void {
     case "prepare":
       writer.u8(Number(step.waits));
       writer.varint(step.decider);
-      writer.varint(step.patience);
+      writer.varint(step.timeoutMs);
       writeClaim(writer, step.later);
       break;
     case "decide":
@@ -144,7 +144,7 @@ export function decodeStep(reader: ByteReader): Step {
       receipt: flag() ? readReceipt(reader) : null,
     };
   const decider = groupId(reader.varint());
-  return { type, id, waits, decider, patience: reader.varint(), later: readClaim(reader) };
+  return { type, id, waits, decider, timeoutMs: reader.varint(), later: readClaim(reader) };
 }
 
 function writeReceipt(writer: ByteWriter, { envelope, digest, reply, places }: Receipt): void {

@@ -47,7 +47,7 @@ export interface Commit {
 export interface Strategy {
   /** Prepares one shard after the other, and waits at each for its keys. */
   readonly inOrder: boolean;
-  readonly patience: Millis;
+  readonly timeoutMs: Millis;
 }
 
 export type Ending =
@@ -109,7 +109,7 @@ export class Attempt {
     for (const watched of transaction.watched) this.#parts.get(groupOf(watched.key))!.watched.push(watched);
   }
 
-  start({ inOrder, patience }: Strategy): void {
+  start({ inOrder, timeoutMs }: Strategy): void {
     const { transaction, groups, groupOf, decider } = this.#commit;
     const assignments = this.#rounds.assign();
     for (const call of this.#rounds.left) {
@@ -130,7 +130,7 @@ export class Attempt {
         id: this.#id,
         waits,
         decider,
-        patience,
+        timeoutMs,
         later: this.#parts.get(group)!.later,
       };
     };

@@ -31,7 +31,7 @@ export class Coordinator {
   }
 
   commit(commit: Commit, done: ReplyCallback): void {
-    this.#attempt(commit, { inOrder: false, patience: COORDINATOR_TIMEOUT_MS }, done);
+    this.#attempt(commit, { inOrder: false, timeoutMs: COORDINATOR_TIMEOUT_MS }, done);
   }
 
   #attempt(commit: Commit, strategy: Strategy, done: ReplyCallback): void {
@@ -61,9 +61,9 @@ export class Coordinator {
         return;
       }
       this.counters.repeated++;
-      const wasSlow = clock.now() - began > strategy.patience;
-      const patience = Math.min(MAX_COORDINATOR_TIMEOUT_MS, strategy.patience * (wasSlow ? 2 : 1));
-      const again = (): void => this.#attempt(commit, { inOrder: true, patience }, done);
+      const wasSlow = clock.now() - began > strategy.timeoutMs;
+      const timeoutMs = Math.min(MAX_COORDINATOR_TIMEOUT_MS, strategy.timeoutMs * (wasSlow ? 2 : 1));
+      const again = (): void => this.#attempt(commit, { inOrder: true, timeoutMs }, done);
       if (code === "contended") again();
       else clock.setTimer(RETRY_MS, again);
     }).start(strategy);

@@ -53,8 +53,8 @@ export class Recovery {
       if (open === undefined || open.size === 0) continue;
       this.watch(group);
       for (const [id, prepared] of open.prepared) {
-        const patience = this.#node.isUp(coordinatorOf(id)) ? prepared.patience : 0;
-        this.#tend(prepared, patience, (done) => this.#resolve(group, id, prepared.decider, done));
+        const timeoutMs = this.#node.isUp(coordinatorOf(id)) ? prepared.timeoutMs : 0;
+        this.#tend(prepared, timeoutMs, (done) => this.#resolve(group, id, prepared.decider, done));
       }
       for (const [id, committed] of open.committed)
         this.#tend(committed, KEEP_DECISION_MS, (done) =>

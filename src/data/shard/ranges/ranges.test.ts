@@ -96,7 +96,7 @@ test("a slice is not copied while a transaction holds one of its keys, and nothi
     id,
     waits: false,
     decider: groupId(9),
-    patience: 1,
+    timeoutMs: 1,
     later: NO_CLAIM,
   } as const;
   order(prepare, call("get", "n"));

@@ -29,12 +29,12 @@ interface Intent {
 export function* prepare(
   site: TransactionContext,
   part: Transaction,
-  { id, decider, patience }: StepOf<"prepare">,
+  { id, decider, timeoutMs }: StepOf<"prepare">,
 ): Task<Verdict> {
   const changed = refuseChanged(site, part);
   if (changed !== null) return [VERDICT.answered, changed];
   const nothing = { conditions: site.conditions, writes: [] };
-  return yield* add(site, part, id, { decider, patience, claim: claimOf(part) }, nothing);
+  return yield* add(site, part, id, { decider, timeoutMs, claim: claimOf(part) }, nothing);
 }
 
 export function* extend(
@@ -51,7 +51,7 @@ function* add(
   site: TransactionContext,
   part: Transaction,
   id: AttemptId,
-  { decider, patience, claim }: Omit<Prepared, "intent">,
+  { decider, timeoutMs, claim }: Omit<Prepared, "intent">,
   { conditions, writes }: Intent,
 ): Task<Verdict> {
   const calls = [...writes, ...numbered(site, part.calls)];
@@ -62,7 +62,7 @@ function* add(
   });
   if (replies instanceof Failure) return [VERDICT.answered, replies];
   const intent = encodeIntent({ conditions, writes: calls.filter(({ spec }) => spec.access === "write") });
-  site.context.shard.transactions.prepare(site.records, id, { decider, patience, claim, intent });
+  site.context.shard.transactions.prepare(site.records, id, { decider, timeoutMs, claim, intent });
   return [VERDICT.done, replies.slice(writes.length)];
 }
 

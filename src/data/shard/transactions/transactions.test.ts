@@ -19,7 +19,7 @@ const prepare = (stamp: number): Step => ({
   id: idOf(stamp),
   waits: false,
   decider: groupId(2),
-  patience: 1,
+  timeoutMs: 1,
   later: NO_CLAIM,
 });
 const finish = (stamp: number, commit: boolean): Step => ({ type: "finish", id: idOf(stamp), commit });
