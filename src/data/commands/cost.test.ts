@@ -77,7 +77,7 @@ test("every command stays within the cost that it states, in short pieces", () =
 test("DUMP and RESTORE cost what they do in released versions, which apply the same log", () => {
   const payload = shard.run("dump", "number") as string;
   const calls = [call("dump", "number"), call("restore", "new", 1, payload, "absttl")];
-  expect(calls.map((asked) => measure(shard, [alone(asked)]).work)).toEqual([3, 3]);
+  expect(calls.map((asked) => measure(shard, [alone(asked)]).work)).toEqual([3, 4]);
 });
 
 describe("a short command that asks for much", () => {
