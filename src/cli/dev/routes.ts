@@ -38,21 +38,19 @@ export type DevProcess = z.infer<typeof processesSchema>[number];
 export type Lane = z.infer<typeof laneSchema>;
 export type ProbeReport = z.infer<typeof probesSchema>;
 
-const route = (name: string, summary: string, body: RouteInfo["body"], schema: z.ZodType): RouteInfo => ({
-  method: body === "none" ? "GET" : "POST",
+const route = (name: string, summary: string, body: z.ZodType | null, schema: z.ZodType): RouteInfo => ({
+  method: body === null ? "GET" : "POST",
   path: `/v1/dev/${name.toLowerCase()}`,
   id: `dev${name}`,
   group: "Cluster",
   summary,
   description: "Only on the port of `kvorum dev`, for administrators.",
-  query: z.strictObject({}),
-  headers: [],
-  body,
+  ...(body && { body }),
   answers: { 200: { description: summary, schema } },
 });
 
 export const DEV_ROUTES: readonly RouteInfo[] = [
-  route("Processes", "List the processes of the nodes", "none", processesSchema),
+  route("Processes", "List the processes of the nodes", null, processesSchema),
   route("Faults", "Break a node, or bring it back", faultSchema, processesSchema),
   route(
     "Probes",

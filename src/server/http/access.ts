@@ -5,6 +5,7 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { refusal } from "./errors.ts";
 import { hostAllowed, originAllowed } from "./guard.ts";
+import { sendError } from "./problems.ts";
 
 export interface AccessOptions {
   /** The host that the endpoint listens on, which is always allowed. */
@@ -51,7 +52,11 @@ export function guardAccess(app: FastifyInstance, options: AccessOptions): void 
     const route = request.routeOptions.url;
     if (route !== undefined && route !== "/" && !route.startsWith("/v1")) return undefined;
     const { host, origin } = request.headers;
-    if (!guard.knowsHost(host)) return refuseHost(reply, host);
+    if (!guard.knowsHost(host))
+      return sendError(
+        reply,
+        refusal("forbidden-host", { message: `This node is not known as "${host ?? ""}".` }),
+      );
     const path = route ?? request.url;
     const data = DATA.test(path);
     if (data && invites) void reply.header("vary", "origin");
@@ -60,8 +65,9 @@ export function guardAccess(app: FastifyInstance, options: AccessOptions): void 
       void reply.header("access-control-expose-headers", RESPONSE_HEADERS);
       return isPreflight(request) ? answerPreflight(reply) : undefined;
     }
-    if (request.method !== "GET" && !guard.isOwn(origin, host)) return refuseOrigin(reply, origin);
-    return undefined;
+    if (request.method === "GET" || guard.isOwn(origin, host)) return undefined;
+    const message = `Web pages of ${origin} may not use this node.`;
+    return sendError(reply, refusal("forbidden-origin", { message }));
   });
 }
 
@@ -76,18 +82,4 @@ function answerPreflight(reply: FastifyReply): FastifyReply {
     .header("access-control-allow-headers", REQUEST_HEADERS)
     .header("access-control-max-age", PREFLIGHT_SECONDS)
     .send();
-}
-
-function refuseHost(reply: FastifyReply, host: string | undefined): FastifyReply {
-  const { status, body } = refusal("forbidden-host", {
-    message: `This node is not known as "${host ?? ""}".`,
-  });
-  return reply.code(status).send(body);
-}
-
-function refuseOrigin(reply: FastifyReply, origin: string | undefined): FastifyReply {
-  const { status, body } = refusal("forbidden-origin", {
-    message: `Web pages of ${origin} may not use this node.`,
-  });
-  return reply.code(status).send(body);
 }

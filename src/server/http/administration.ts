@@ -1,6 +1,5 @@
 /** HTTP routes for the status and administration of a node and its cluster. */
-import type { FastifyInstance, FastifyReply } from "fastify";
-import type { AdminResult } from "../../api/admin.ts";
+import type { FastifyInstance } from "fastify";
 import type { KvorumNode } from "../../node/api.ts";
 import type { TlsIdentity } from "../../io/transport/tls-sockets.ts";
 import type { LoopDelays } from "../../io/world/loop-lag.ts";
@@ -11,7 +10,6 @@ import type { Security } from "../security/security.ts";
 import { visibleChannels, visibleKeyspaces, visibleStatus } from "../security/visible.ts";
 import { parseAdminRequest } from "./admin-schema.ts";
 import type { Authentication } from "./authentication.ts";
-import { errorAnswer } from "./errors.ts";
 import { HTML_TYPE, PAGE_POLICY } from "./html.ts";
 import { serveLostWrites } from "./lost-writes.ts";
 import { metricsPage } from "./metrics.ts";
@@ -19,6 +17,7 @@ import { servePrefixes } from "./prefixes.ts";
 import { serveRestart } from "./restart.ts";
 import { statusPage } from "./status-page.ts";
 import { NO_QUARANTINE } from "../../node/quarantine/describe.ts";
+import { problem } from "./problems.ts";
 
 export interface AdministrationOptions {
   /** The process's event loop delays, for /metrics. Default: not reported. */
@@ -67,23 +66,17 @@ export function serveAdministration(
     visibleKeyspaces(node.keyspaces(), authentication.accessOf(request)),
   );
   app.get("/v1/users", async () => node.users().map(({ name, grants }) => ({ name, grants })));
-  serveLostWrites(app, node, security, authentication);
+  serveLostWrites(app, node, authentication);
   servePrefixes(app, node);
-  serveRestart(app, node, security, authentication, restarter);
-  app.post("/v1/admin", async (request, reply) => {
-    if (request.body === undefined)
-      return answer(reply, { ok: false, code: "bad-request", message: "The body is empty." });
+  serveRestart(app, node, authentication, restarter);
+  app.post("/v1/admin", async (request) => {
+    if (request.body === undefined) throw problem("bad-request", "The body is empty.");
     const parsed = parseAdminRequest(request.body);
-    if ("problem" in parsed)
-      return answer(reply, { ok: false, code: "bad-request", message: parsed.problem });
+    if ("problem" in parsed) throw problem("bad-request", parsed.problem);
     const access = authentication.accessOf(request);
     const address = request.socket.remoteAddress ?? "?";
-    return answer(reply, await administer(node, security, { access, address, door: "http" }, parsed));
+    const result = await administer(node, security, { access, address, door: "http" }, parsed);
+    if (!result.ok) throw problem(result.code, result.message);
+    return result;
   });
-}
-
-function answer(reply: FastifyReply, result: AdminResult): FastifyReply {
-  if (result.ok) return reply.send(result);
-  const { status, body } = errorAnswer(result.code, result.message);
-  return reply.code(status).send(body);
 }

@@ -15,7 +15,7 @@ import { UNDECIDED_ACCESS, USERS_LOADING } from "../security/starting.ts";
 import { parseToken } from "../security/token.ts";
 import { type ConsoleSessions, consoleToken } from "./console/sessions.ts";
 import { errorAnswer } from "./errors.ts";
-import { type HttpProblem, httpProblem, problem } from "./problems.ts";
+import { type HttpProblem, httpProblem, problem, sendError } from "./problems.ts";
 
 /**
  * What a route requires. A role applies to every keyspace. `data`: read or write access, by method, to the
@@ -93,6 +93,8 @@ export interface Authentication {
   identify(request: FastifyRequest): Promise<Access | null>;
   /** For acting in the caller's name at another endpoint, which knows nothing of a console's lock. */
   callerOf(request: FastifyRequest): Pick<Caller, "principal" | "address">;
+  /** Writes an administrative change by the caller to the audit log. */
+  auditChange(request: FastifyRequest, change: object): void;
   /** Throws an `HttpProblem` if the request is from a console that may not write. */
   demandUnlocked(request: FastifyRequest): void;
   /**
@@ -192,6 +194,10 @@ export function authenticate(
       return security.access(outcome?.ok ? outcome.principal : null, address);
     },
     callerOf,
+    auditChange(request, change) {
+      const address = request.socket.remoteAddress ?? "?";
+      security.audit.changed(callerOf(request).access.user, address, "http", change, "ok");
+    },
     demandUnlocked,
     demand(request, keyspace, role) {
       const { access, address } = callerOf(request);
@@ -302,17 +308,14 @@ export function refuseLogin(
   reply: FastifyReply,
   { reason, retryAfterMs }: LoginOutcome & { ok: false },
 ): FastifyReply {
+  if (reason === "wrong") return refuse(reply, "unauthenticated", "Wrong user name, password or token.");
+  void reply.header("retry-after", Math.ceil(retryAfterMs / 1000));
   switch (reason) {
-    case "wrong":
-      return refuse(reply, "unauthenticated", "Wrong user name, password or token.");
     case "loading":
-      void reply.header("retry-after", Math.ceil(retryAfterMs / 1000));
       return refuse(reply, "no-leader", USERS_LOADING);
     case "wait":
-      void reply.header("retry-after", Math.ceil(retryAfterMs / 1000));
       return refuse(reply, "throttled", "Too many failed logins.");
     case "busy":
-      void reply.header("retry-after", Math.ceil(retryAfterMs / 1000));
       return refuse(reply, "overloaded", "Too many logins at a time.");
   }
 }
@@ -325,6 +328,5 @@ function refuse(
   // The challenge would open the browser's own login dialog over the console's.
   if (code === "unauthenticated" && consoleToken(reply.request) === undefined)
     void reply.header("www-authenticate", 'Basic realm="Kvorum", charset="UTF-8"');
-  const { status, body } = errorAnswer(code, message);
-  return reply.code(status).send(body);
+  return sendError(reply, errorAnswer(code, message));
 }

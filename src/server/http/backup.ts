@@ -17,7 +17,6 @@ import { CodecError } from "../../core/bytes.ts";
 import { Backups } from "../backup/cluster/backups.ts";
 import type { Holder } from "../backup/cluster/holder.ts";
 import { Restores } from "../backup/cluster/restores.ts";
-import type { Security } from "../security/security.ts";
 import type { Authentication } from "./authentication.ts";
 import { parseJson, readBody } from "./body.ts";
 import type { RouteInfo } from "./data/route.ts";
@@ -54,7 +53,6 @@ function post<Input>(name: string, definition: Definition<Input>): Route {
     group: "Backups",
     summary,
     query: takesChunk && input instanceof z.ZodObject ? input : NOTHING,
-    headers: [],
     body: takesChunk ? "bytes" : input,
     answers: { [answer === null ? 204 : 200]: { description: "Done.", schema: answer } },
     async handle(parts, { query, body = Buffer.alloc(0), headers }) {
@@ -151,12 +149,7 @@ function throwProblem(error: unknown): never {
   throw error instanceof CodecError ? problem("bad-request", `Malformed data: ${error.message}`) : error;
 }
 
-export function serveBackups(
-  app: FastifyInstance,
-  holder: Holder,
-  security: Security,
-  authentication: Authentication,
-): void {
+export function serveBackups(app: FastifyInstance, holder: Holder, authentication: Authentication): void {
   const parts = { backups: new Backups(holder), restores: new Restores(holder.node) };
   void app.register(async (scope) => {
     scope.removeAllContentTypeParsers();
@@ -165,9 +158,7 @@ export function serveBackups(
     );
     for (const route of BACKUP_ROUTES)
       scope.post(route.path, async (request, reply) => {
-        const { user } = authentication.accessOf(request);
-        const audit = (change: object): void =>
-          security.audit.changed(user, request.socket.remoteAddress ?? "?", "http", { change }, "ok");
+        const audit = (change: object): void => authentication.auditChange(request, { change });
         const answer = await route.handle({ ...parts, audit }, request).catch(throwProblem);
         return reply.code(answer === undefined ? 204 : 200).send(answer);
       });

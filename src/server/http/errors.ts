@@ -9,7 +9,7 @@ import {
   splitHint,
 } from "../../core/errors.ts";
 
-interface ErrorAnswer {
+export interface ErrorAnswer {
   readonly status: number;
   readonly body: ErrorBody;
 }

@@ -58,8 +58,6 @@ export const historyRoute: RouteInfo = {
   group: "Cluster",
   summary: "Throughput, latency, errors, lag and resources during the last hours",
   query,
-  headers: [],
-  body: "none",
   answers: { 200: { description: "One value a step; null where it is unknown.", schema: history } },
 };
 

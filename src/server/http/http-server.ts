@@ -127,7 +127,7 @@ export function buildApp(
   serveHistory(app, node);
   serveLive(app, { ...liveTopics(node), ...serveCluster(app, node, authentication) }, authentication, log);
   serveAdministration(app, node, security, authentication, options);
-  serveBackups(app, options.holder ?? new Holder(node), security, authentication);
+  serveBackups(app, options.holder ?? new Holder(node), authentication);
   serveDocuments(app, () => node.status().version);
   serveData(app, node, authentication);
   serveChannels(app, node, authentication);

@@ -2,7 +2,6 @@
 import type { FastifyInstance } from "fastify";
 import type { Done } from "../../core/world.ts";
 import type { KvorumNode } from "../../node/api.ts";
-import type { Security } from "../security/security.ts";
 import type { Authentication } from "./authentication.ts";
 import { LINES_TYPE } from "./lines.ts";
 import { httpProblem, problem } from "./problems.ts";
@@ -22,7 +21,6 @@ interface OneFile {
 export function serveLostWrites(
   app: FastifyInstance,
   node: KvorumNode,
-  security: Security,
   authentication: Authentication,
 ): void {
   app.get("/v1/lost", async (): Promise<readonly ListedLostFile[]> => {
@@ -40,9 +38,7 @@ export function serveLostWrites(
   app.delete<OneFile>("/v1/lost/:file", async (request, reply) => {
     const { file } = request.params;
     await asked<void>((done) => node.lost.settle(file, done));
-    const { user } = authentication.accessOf(request);
-    const change = { change: { type: "lost-settle", file } };
-    security.audit.changed(user, request.socket.remoteAddress ?? "?", "http", change, "ok");
+    authentication.auditChange(request, { change: { type: "lost-settle", file } });
     return reply.code(204).send();
   });
 }

@@ -252,9 +252,6 @@ const OTHER_ROUTES: readonly RouteInfo[] = [
     id: "settleLostWrites",
     group: "Cluster",
     summary: "Say that these lost writes are dealt with: the node moves the file to `lost/done`",
-    query: z.strictObject({}),
-    headers: [],
-    body: "none",
     answers: {
       204: { description: "Done.", schema: null },
       404: { description: "There is no such file.", schema: null },
@@ -272,8 +269,6 @@ const OTHER_ROUTES: readonly RouteInfo[] = [
     group: "Cluster",
     summary:
       "Create, alter and drop keyspaces; remove nodes; move leaders; set and delete users; settle transactions; release quarantined requests",
-    query: z.strictObject({}),
-    headers: [],
     body: adminSchema,
     answers: {
       200: { description: "Done.", schema: z.looseObject({ ok: z.literal(true), detail: z.string() }) },
@@ -284,8 +279,7 @@ const OTHER_ROUTES: readonly RouteInfo[] = [
 
 function get(path: string, id: string, summary: string, schema: z.ZodType, type?: string): RouteInfo {
   const answer = { description: summary, schema, ...(type === undefined ? {} : { type }) };
-  const fixed = { method: "GET", group: "Cluster", headers: [], body: "none" } as const;
-  return { ...fixed, path, id, summary, query: z.strictObject({}), answers: { 200: answer } };
+  return { method: "GET", path, id, group: "Cluster", summary, answers: { 200: answer } };
 }
 
 /** The document of a node of this version. */
@@ -356,7 +350,7 @@ function operationOf(route: RouteInfo): Operation {
     summary,
     ...(description === undefined ? {} : { description }),
     parameters: parametersOf(route),
-    ...(body === "none"
+    ...(body === undefined
       ? {}
       : {
           requestBody: {
@@ -379,7 +373,7 @@ function contentOf(schema: z.ZodType | "bytes", io: "input" | "output", type = "
   return schema === "bytes" ? { "*/*": {} } : { [type]: { schema: schemaOf(schema, io) } };
 }
 
-function parametersOf({ path, query, headers }: RouteInfo): readonly Json[] {
+function parametersOf({ path, query = z.strictObject({}), headers = [] }: RouteInfo): readonly Json[] {
   const inPath = [...path.matchAll(/\{(\w+)\}/g)].map(([, name]) => ({
     name: name!,
     in: "path",

@@ -5,7 +5,7 @@ import type { FastifyError, FastifyInstance, FastifyReply, FastifyRequest } from
 import type { z } from "zod";
 import type { ErrorCode } from "../../core/errors.ts";
 import type { Logger } from "../../core/world.ts";
-import { type ErrorBody, errorAnswer, refusal } from "./errors.ts";
+import { errorAnswer, type ErrorAnswer, type ErrorBody, refusal } from "./errors.ts";
 
 /** Thrown by a handler: the request ends with this answer. */
 export class HttpProblem extends Error {
@@ -13,24 +13,23 @@ export class HttpProblem extends Error {
   readonly status: number;
   readonly body: ErrorBody;
 
-  constructor(status: number, body: ErrorBody) {
+  constructor({ status, body }: ErrorAnswer) {
     super(body.error.message);
     this.status = status;
     this.body = body;
   }
 }
 
-/** A row of the error table, with a sentence of its own. */
-export function problem(code: ErrorCode, message: string, hint?: string): HttpProblem {
-  const { status, body } = errorAnswer(code, message, hint);
-  return new HttpProblem(status, body);
-}
+/** An error of the table in `core/errors.ts`, with a message of its own. */
+export const problem = (code: ErrorCode, message: string, hint?: string): HttpProblem =>
+  new HttpProblem(errorAnswer(code, message, hint));
 
 /** An error of HTTP itself. */
-export function httpProblem(...given: Parameters<typeof refusal>): HttpProblem {
-  const { status, body } = refusal(...given);
-  return new HttpProblem(status, body);
-}
+export const httpProblem = (...given: Parameters<typeof refusal>): HttpProblem =>
+  new HttpProblem(refusal(...given));
+
+export const sendError = (reply: FastifyReply, { status, body }: ErrorAnswer): FastifyReply =>
+  reply.code(status).send(body);
 
 const MAX_ISSUES = 20;
 
@@ -67,14 +66,14 @@ export function answerProblems(app: FastifyInstance, log: Logger): void {
     return payload;
   });
   app.setErrorHandler((error: { statusCode?: number; code?: string; message?: string }, request, reply) => {
-    if (error instanceof HttpProblem) return reply.code(error.status).send(error.body);
+    if (error instanceof HttpProblem) return sendError(reply, error);
     const status = error.statusCode ?? 500;
     if (status >= 500) {
       log.error({ error, method: request.method, route: request.routeOptions.url }, "HTTP request failed");
       const { body } = errorAnswer("internal", "The node failed to answer; its log has the reason.");
       return reply.code(500).send(body);
     }
-    return reply.code(status).send(badInput(error.message ?? ""));
+    return reply.code(status).send(refusal("bad-request", { message: error.message ?? "" }).body);
   });
 }
 
@@ -87,8 +86,7 @@ const hintFor = (path: string): string =>
 export function answerUnreadable(_error: FastifyError, request: FastifyRequest, reply: FastifyReply): void {
   const message = `The path ${request.url.split("?", 1)[0]!.slice(0, 200)} is not percent-encoded UTF-8.`;
   const hint = "Encode a percent sign as %25, and bytes that are not UTF-8 with keyEncoding=base64url.";
-  const { status, body } = refusal("bad-request", { message, hint });
-  void reply.code(status).send(body);
+  void sendError(reply, refusal("bad-request", { message, hint }));
 }
 
 /** An `Expect` header with anything but `100-continue`: Node asks before there is a route. */
@@ -116,7 +114,7 @@ export function answerClientError(error: { readonly code?: string | undefined },
   socket.end(`${head.join("\r\n")}\r\n\r\n${text}`);
 }
 
-function clientProblem(code: string | undefined): ReturnType<typeof refusal> {
+function clientProblem(code: string | undefined): ErrorAnswer {
   switch (code) {
     case "ERR_HTTP_REQUEST_TIMEOUT":
       return refusal("request-timeout");
@@ -135,20 +133,11 @@ function notFound(routes: readonly Route[], request: FastifyRequest, reply: Fast
   const others = [
     ...new Set(routes.filter((route) => route.path.test(path)).map(({ method }) => method)),
   ].sort();
-  if (others.length === 0) {
-    const { status, body } = refusal("not-found", {
-      message: `There is no ${path}.`,
-      hint: hintFor(path),
-    });
-    return reply.code(status).send(body);
-  }
+  if (others.length === 0)
+    return sendError(reply, refusal("not-found", { message: `There is no ${path}.`, hint: hintFor(path) }));
   const allowed = others.join(", ");
-  if (request.method === "OPTIONS") return reply.code(204).header("allow", allowed).send();
-  const { status, body } = refusal("method-not-allowed", {
-    message: `${path} does not support ${request.method}.`,
-    hint: `Use ${allowed}.`,
-  });
-  return reply.code(status).header("allow", allowed).send(body);
+  void reply.header("allow", allowed);
+  if (request.method === "OPTIONS") return reply.code(204).send();
+  const message = `${path} does not support ${request.method}.`;
+  return sendError(reply, refusal("method-not-allowed", { message, hint: `Use ${allowed}.` }));
 }
-
-const badInput = (message: string): ErrorBody => refusal("bad-request", { message }).body;

@@ -7,7 +7,6 @@ import type { NodeStatus } from "../../api/status.ts";
 import { assembleView, type NodeView } from "../../node/report/cluster-view.ts";
 import { whyNeeded } from "../../node/report/maintenance.ts";
 import type { Restarter } from "../processes/restart.ts";
-import type { Security } from "../security/security.ts";
 import type { Authentication } from "./authentication.ts";
 import type { RouteInfo } from "./data/route.ts";
 import { httpProblem, issuesOf, problem } from "./problems.ts";
@@ -26,7 +25,7 @@ const runSchema = z.strictObject({
 
 export type NodeRun = z.infer<typeof runSchema>;
 
-const COMMON = { path: PATH, group: "Cluster", query: z.strictObject({}), headers: [] } as const;
+const COMMON = { path: PATH, group: "Cluster" } as const;
 
 export const RESTART_ROUTES: readonly RouteInfo[] = [
   {
@@ -34,7 +33,6 @@ export const RESTART_ROUTES: readonly RouteInfo[] = [
     method: "GET",
     id: "lastRestart",
     summary: "Tell whether this node has restarted",
-    body: "none",
     answers: { 200: { description: "The present run.", schema: runSchema } },
   },
   {
@@ -53,7 +51,6 @@ export const RESTART_ROUTES: readonly RouteInfo[] = [
 export function serveRestart(
   app: FastifyInstance,
   node: KvorumNode,
-  security: Security,
   authentication: Authentication,
   restarter: Restarter | undefined,
 ): void {
@@ -81,9 +78,7 @@ export function serveRestart(
       isClaimed = false;
       throw httpProblem("node-needed", { message: reason });
     }
-    const { user } = authentication.accessOf(request);
-    const change = { change: { type: "node-restart", ...parsed.data } };
-    security.audit.changed(user, request.socket.remoteAddress ?? "?", "http", change, "ok");
+    authentication.auditChange(request, { change: { type: "node-restart", ...parsed.data } });
     restarter.restart();
     return reply.code(202).header("connection", "close").send(run);
   });

@@ -19,10 +19,10 @@ const MAX_STREAMS = 256;
 /** The largest message fits in base64. */
 const MESSAGE_BODY = { bytes: 2 << 20, of: "a message" };
 
-const SHARED = { group: "Channels", headers: [], body: "none" } as const;
+const group = "Channels";
 
 const list = {
-  ...SHARED,
+  group,
   method: "GET",
   path: "/v1/channels/subscriptions",
   id: "listSubscriptions",
@@ -33,18 +33,17 @@ const list = {
 } satisfies RouteInfo;
 
 const publish = {
-  ...SHARED,
+  group,
   method: "POST",
   path: "/v1/channels/publish",
   id: "publish",
   summary: "Publish a message",
-  query: z.strictObject({}),
   body: z.strictObject({ channel: bytes, message: bytes }),
   answers: { 200: { description: "It is on its way.", schema: z.strictObject({ receivers: z.int() }) } },
 } satisfies RouteInfo;
 
 const listen = {
-  ...SHARED,
+  group,
   method: "GET",
   path: "/v1/channels/listen",
   id: "listen",

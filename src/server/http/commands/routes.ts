@@ -33,9 +33,6 @@ export const COMMAND_ROUTES: readonly RouteInfo[] = [
     id: "listCommands",
     group: "Browsing",
     summary: "The Redis commands, with their syntax",
-    query: z.strictObject({}),
-    headers: [],
-    body: "none",
     answers: { 200: { description: "By name.", schema: z.array(manualEntry) } },
   },
   {
@@ -48,7 +45,6 @@ export const COMMAND_ROUTES: readonly RouteInfo[] = [
       "As on a new connection of the caller to the Redis port. It may take 10s unless `timeout` says otherwise; the reply is " +
       "cut after 2,000 elements or 256 KiB.",
     query,
-    headers: [],
     body,
     answers: {
       200: {

@@ -36,11 +36,11 @@ const withToken = {
     schema: z.looseObject({ token: z.string() }),
   },
 };
-const common = { group: "Console", query: z.strictObject({}), headers: [], body: "none" } as const;
+const group = "Console";
 
 export const SESSION_ROUTES: readonly RouteInfo[] = [
   {
-    ...common,
+    group,
     method: "GET",
     path: "/v1/console",
     id: "consoleState",
@@ -48,7 +48,7 @@ export const SESSION_ROUTES: readonly RouteInfo[] = [
     answers: { 200: { description: "Also without a login.", schema: state } },
   },
   {
-    ...common,
+    group,
     method: "POST",
     path: "/v1/console/login",
     id: "consoleLogin",
@@ -57,7 +57,7 @@ export const SESSION_ROUTES: readonly RouteInfo[] = [
     answers: withToken,
   },
   {
-    ...common,
+    group,
     method: "PUT",
     path: "/v1/console/writes",
     id: "consoleWrites",
@@ -66,7 +66,7 @@ export const SESSION_ROUTES: readonly RouteInfo[] = [
     answers: withToken,
   },
   {
-    ...common,
+    group,
     method: "POST",
     path: "/v1/console/logout",
     id: "consoleLogout",
@@ -124,9 +124,7 @@ export function serveSessions(
   app.put("/v1/console/writes", async (request) => {
     const { allow } = parse(writes, request.body);
     if (settings.mode !== "on") throw readOnlyProblem("never");
-    const { user } = authentication.accessOf(request);
-    const change = { type: allow ? "console-unlock" : "console-lock" };
-    security.audit.changed(user, request.socket.remoteAddress ?? "?", "http", change, "ok");
+    authentication.auditChange(request, { type: allow ? "console-unlock" : "console-lock" });
     return { token: await sessions.allowWrites(consoleToken(request), allow) };
   });
   app.post("/v1/console/logout", async (request, reply) => {

@@ -6,7 +6,7 @@ import { bytesListOf } from "../../../api/types/replies.ts";
 import { type Combination, combine, weightingWords } from "../../../api/types/set/combining.ts";
 import { ask, malformed, read, write } from "./calls.ts";
 import { bounded, bytes, bytesOut, decimal, jsonOf, READING, WRITING } from "./inputs.ts";
-import { type Checked, type DataRoute, decodeName, route } from "./route.ts";
+import { answering, type Checked, type DataRoute, decodeName, route } from "./route.ts";
 import { ENTRIES } from "./sorted-sets.ts";
 
 const MAX_SOURCES = 1000;
@@ -32,17 +32,12 @@ const QUERY = {
 };
 const BODY = { how, sources: bounded(MAX_SOURCES, z.array(bytes).min(1)) };
 
-const READ = {
-  method: "GET",
-  body: "none",
-  summary: "Read the union, intersection or difference with other keys",
-} as const;
+const READ_SUMMARY = "Read the union, intersection or difference with other keys";
 const STORE = {
-  method: "POST",
   summary: "Replace the key by the union, intersection or difference of others",
   query: WRITING,
   headers: ["idempotency-key", "kvorum-fence"],
-  answers: { 200: { description: "The size of the result.", schema: z.strictObject({ size: z.int() }) } },
+  answers: answering("The size of the result.", { size: z.int() }),
 } as const;
 
 const sourcesOf = ({
@@ -70,65 +65,57 @@ function weighted(sources: readonly Uint8Array[], given: Weighting): Word[] {
 }
 
 export const algebraRoutes: readonly DataRoute[] = [
-  route(
-    {
-      ...READ,
-      path: "/sets/{key}/combine",
-      id: "combineSets",
-      group: "Sets",
-      query: QUERY,
-      answers: {
-        200: { description: "The whole result.", schema: z.strictObject({ members: z.array(bytesOut) }) },
-      },
-    },
-    async (request) => {
+  route("GET /sets/{key}/combine", {
+    id: "combineSets",
+    group: "Sets",
+    summary: READ_SUMMARY,
+    query: QUERY,
+    answers: answering("The whole result.", { members: z.array(bytesOut) }),
+    async run(request) {
       const reply = await ask(read, request, combine("s", request.query.how, sourcesOf(request)));
       return { body: { members: bytesListOf(reply).map(jsonOf) } };
     },
-  ),
-  route(
-    { ...STORE, path: "/sets/{key}/store", id: "storeSet", group: "Sets", body: z.strictObject(BODY) },
-    async (request) => {
+  }),
+  route("POST /sets/{key}/store", {
+    ...STORE,
+    id: "storeSet",
+    group: "Sets",
+    body: z.strictObject(BODY),
+    async run(request) {
       const { key, keyOf, body } = request;
       const call = combine("s", body.how, body.sources.map(keyOf), { destination: key });
       return { body: { size: await ask(write, request, call) } };
     },
-  ),
-  route(
-    {
-      ...READ,
-      path: "/sorted-sets/{key}/combine",
-      id: "combineSortedSets",
-      group: "Sorted sets",
-      query: {
-        ...QUERY,
-        weights: repeated(decimal)
-          .optional()
-          .meta({ description: "Once for each key: a factor for its scores." }),
-        aggregate,
-      },
-      answers: { 200: { description: "The whole result, the lowest score first.", schema: ENTRIES.gives } },
+  }),
+  route("GET /sorted-sets/{key}/combine", {
+    id: "combineSortedSets",
+    group: "Sorted sets",
+    summary: READ_SUMMARY,
+    query: {
+      ...QUERY,
+      weights: repeated(decimal)
+        .optional()
+        .meta({ description: "Once for each key: a factor for its scores." }),
+      aggregate,
     },
-    async (request) => {
+    answers: { 200: { description: "The whole result, the lowest score first.", schema: ENTRIES.gives } },
+    async run(request) {
       const { query } = request;
       const sources = sourcesOf(request);
       const call = combine("z", query.how, sources, { words: [...weighted(sources, query), "withscores"] });
       return { body: ENTRIES.result(entriesOf(await ask(read, request, call))) };
     },
-  ),
-  route(
-    {
-      ...STORE,
-      path: "/sorted-sets/{key}/store",
-      id: "storeSortedSet",
-      group: "Sorted sets",
-      body: z.strictObject({ ...BODY, weights: z.array(z.number()).optional(), aggregate }),
-    },
-    async (request) => {
+  }),
+  route("POST /sorted-sets/{key}/store", {
+    ...STORE,
+    id: "storeSortedSet",
+    group: "Sorted sets",
+    body: z.strictObject({ ...BODY, weights: z.array(z.number()).optional(), aggregate }),
+    async run(request) {
       const { key, keyOf, body } = request;
       const sources = body.sources.map(keyOf);
       const call = combine("z", body.how, sources, { destination: key, words: weighted(sources, body) });
       return { body: { size: await ask(write, request, call) } };
     },
-  ),
+  }),
 ];

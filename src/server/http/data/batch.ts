@@ -30,30 +30,26 @@ const error = z.strictObject({
 });
 const results = z.array(z.union([...RESULTS, z.strictObject({ error })]));
 
-const batch = route(
-  {
-    method: "POST",
-    path: "/batch",
-    id: "batch",
-    group: "Batches",
-    summary: "Several operations as one atomic step",
-    description:
-      "All keys must be in one shard: give them a common `{tag}`. The operations become visible together. One that is refused " +
-      "because of its key's type has `{ error }` as its result; the others are done. With `if`, " +
-      "nothing is done unless every key there still has its version.",
-    query: WRITING,
-    headers: ["idempotency-key", "kvorum-fence"],
-    body,
-    answers: {
-      200: {
-        description: "One result for each operation, in order.",
-        schema: z.strictObject({ results }),
-      },
-      409: { description: "The keys are in different shards.", schema: null },
-      412: { description: "A key has another version; nothing was changed.", schema: null },
+const batch = route("POST /batch", {
+  id: "batch",
+  group: "Batches",
+  summary: "Several operations as one atomic step",
+  description:
+    "All keys must be in one shard: give them a common `{tag}`. The operations become visible together. One that is refused " +
+    "because of its key's type has `{ error }` as its result; the others are done. With `if`, " +
+    "nothing is done unless every key there still has its version.",
+  query: WRITING,
+  headers: ["idempotency-key", "kvorum-fence"],
+  body,
+  answers: {
+    200: {
+      description: "One result for each operation, in order.",
+      schema: z.strictObject({ results }),
     },
+    409: { description: "The keys are in different shards.", schema: null },
+    412: { description: "A key has another version; nothing was changed.", schema: null },
   },
-  async (request) => {
+  async run(request) {
     const prepared = request.body.operations.map((each) => prepare(each, request.keyOf(each.key)));
     const calls = prepared.map(({ command }) => command);
     const watched = await watchedKeys(request);
@@ -65,7 +61,7 @@ const batch = route(
     );
     return { body: { results: each } };
   },
-);
+});
 
 export const batchRoutes: readonly DataRoute[] = [batch];
 

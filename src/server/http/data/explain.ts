@@ -50,30 +50,25 @@ const explanation = z.looseObject({
     .nullable(),
 });
 
-const explain = route(
-  {
-    method: "GET",
-    path: "/explain",
-    id: "explainKeyspace",
-    group: "Cluster",
-    summary: "Explain the guarantees of a keyspace",
-    description:
-      "When a write is acknowledged, what a read sees, which failures it survives, what a failover costs, what is refused and why: in " +
-      "sentences, with the numbers beside them. Times are in milliseconds. The staleness of a quorum is estimated from this " +
-      "node's recent measurements as a coordinator. `leaders` gives the reason for each shard's leader; it is null in keyspaces that " +
-      "merge, which have none.",
-    query: COMMON,
-    body: "none",
-    answers: { 200: { description: "The explanation.", schema: explanation } },
-  },
-  async ({ incoming: { node, keyspace } }) => ({
+const explain = route("GET /explain", {
+  id: "explainKeyspace",
+  group: "Cluster",
+  summary: "Explain the guarantees of a keyspace",
+  description:
+    "When a write is acknowledged, what a read sees, which failures it survives, what a failover costs, what is refused and why: in " +
+    "sentences, with the numbers beside them. Times are in milliseconds. The staleness of a quorum is estimated from this " +
+    "node's recent measurements as a coordinator. `leaders` gives the reason for each shard's leader; it is null in keyspaces that " +
+    "merge, which have none.",
+  query: COMMON,
+  answers: { 200: { description: "The explanation.", schema: explanation } },
+  run: async ({ incoming: { node, keyspace } }) => ({
     body: {
       ...explainKeyspace(keyspace, node.measuredLegs(keyspace.name)),
       risk: explainRisk(keyspace, await timesOf(node, keyspace)),
       leaders: promisesOf(keyspace.replication).leader ? await leadersOf(node, keyspace) : null,
     },
   }),
-);
+});
 
 const timesOf = (node: KvorumNode, { ack, answer, shardList }: KeyspaceInfo): Promise<readonly TimeAlone[]> =>
   ack === "primary" || answer === "first"

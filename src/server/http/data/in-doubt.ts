@@ -6,7 +6,7 @@ import { type AttemptId, coordinatorOf, stampOf } from "../../../data/engine/tra
 import { HttpProblem } from "../problems.ts";
 import { readShard } from "./calls.ts";
 import { bytesOut, COMMON, cursorOut, duration, jsonOf, PAGING } from "./inputs.ts";
-import { route } from "./route.ts";
+import { answering, route } from "./route.ts";
 
 const SHARD_TIMEOUT_MS = 2000;
 
@@ -52,35 +52,25 @@ function transactionsOf(parts: readonly PlacedPart[], now: number): InDoubt[] {
   return [...found.keys()].sort().map((id) => found.get(id)!);
 }
 
-export const inDoubtRoute = route(
-  {
-    method: "GET",
-    path: "/transactions",
-    id: "listTransactionsInDoubt",
-    group: "Batches",
-    summary: "List the transactions in doubt that hold keys of a keyspace",
-    description:
-      "The oldest first. It reads any replica of each shard, so it needs no majority. `POST /v1/admin` with " +
-      "`transaction-settle` ends a part as its decider says.",
-    query: {
-      ...COMMON,
-      limit: PAGING.limit,
-      cursor: transactionId.optional().describe("The id to begin with."),
-      olderThan: duration.optional().describe("Such as 1s: leaves out those that are merely under way."),
-    },
-    body: "none",
-    answers: {
-      200: {
-        description: "A page of transactions.",
-        schema: z.strictObject({
-          transactions: z.array(transaction),
-          unreachable: z.array(z.int()).describe("Shards that did not answer, and may have more."),
-          cursor: cursorOut,
-        }),
-      },
-    },
+export const inDoubtRoute = route("GET /transactions", {
+  id: "listTransactionsInDoubt",
+  group: "Batches",
+  summary: "List the transactions in doubt that hold keys of a keyspace",
+  description:
+    "The oldest first. It reads any replica of each shard, so it needs no majority. `POST /v1/admin` with " +
+    "`transaction-settle` ends a part as its decider says.",
+  query: {
+    ...COMMON,
+    limit: PAGING.limit,
+    cursor: transactionId.optional().describe("The id to begin with."),
+    olderThan: duration.optional().describe("Such as 1s: leaves out those that are merely under way."),
   },
-  async (request) => {
+  answers: answering("A page of transactions.", {
+    transactions: z.array(transaction),
+    unreachable: z.array(z.int()).describe("Shards that did not answer, and may have more."),
+    cursor: cursorOut,
+  }),
+  async run(request) {
     const { limit, cursor = "", olderThan = 0, timeout = SHARD_TIMEOUT_MS } = request.query;
     const { replication, shardList } = request.incoming.keyspace;
     const stale = { ...request, query: { timeout, consistency: "stale" as const } };
@@ -101,4 +91,4 @@ export const inDoubtRoute = route(
     unreachable.sort((a, b) => a - b);
     return { body: { transactions: all.slice(0, limit), unreachable, cursor: all[limit]?.id ?? null } };
   },
-);
+});

@@ -7,7 +7,7 @@ import type { KeyspaceInfo } from "../../../api/keyspaces.ts";
 import { readShard } from "./calls.ts";
 import { bytesOut, cursorOut, type JsonBytes, jsonOf, PAGING, READING } from "./inputs.ts";
 import { notACursor } from "./pages.ts";
-import { type Checked, route } from "./route.ts";
+import { answering, type Checked, route } from "./route.ts";
 import { ALL_TYPES, type TypeName, typeNamed } from "../../../api/types/table.ts";
 
 const BY_HTTP_NAME = new Map(ALL_TYPES.map(({ name, httpName = name }) => [httpName, name]));
@@ -27,37 +27,27 @@ export const LISTING = {
   prefix: z.string().default("").meta({ description: "Only keys with this prefix." }),
 };
 
-const list = route(
-  {
-    method: "GET",
-    path: "/keys",
-    id: "listKeys",
-    group: "Values",
-    summary: "List keys of all types",
-    description:
-      "Keys that exist from the first page to the last are listed exactly once, in order within a shard. Pages can be " +
-      "shorter than the limit, or empty: only a null cursor marks the end.",
-    query: {
-      ...LISTING,
-      type: z
-        .enum([...BY_HTTP_NAME.keys()])
-        .optional()
-        .meta({ description: "Only keys of this type." }),
-    },
-    body: "none",
-    answers: {
-      200: {
-        description: "A page of keys.",
-        schema: z.strictObject({ keys: z.array(bytesOut), cursor: cursorOut }),
-      },
-    },
+const list = route("GET /keys", {
+  id: "listKeys",
+  group: "Values",
+  summary: "List keys of all types",
+  description:
+    "Keys that exist from the first page to the last are listed exactly once, in order within a shard. Pages can be " +
+    "shorter than the limit, or empty: only a null cursor marks the end.",
+  query: {
+    ...LISTING,
+    type: z
+      .enum([...BY_HTTP_NAME.keys()])
+      .optional()
+      .meta({ description: "Only keys of this type." }),
   },
-  async (request) => {
+  answers: answering("A page of keys.", { keys: z.array(bytesOut), cursor: cursorOut }),
+  async run(request) {
     const { type } = request.query;
     const { keys, cursor } = await keyPage(request, type === undefined ? "" : BY_HTTP_NAME.get(type)!);
     return { body: { keys: keys.map(jsonOf), cursor } };
   },
-);
+});
 
 export const keyRoutes = [list];
 

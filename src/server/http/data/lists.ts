@@ -5,10 +5,10 @@ import * as listCalls from "../../../api/types/list/calls.ts";
 import { ask, block, malformed, read, write, type WriteRequest } from "./calls.ts";
 import { bytes, bytesOut, jsonOf, PAGING, READING, wait, WRITING } from "./inputs.ts";
 import { operationKind, type OperationKind, operationRoutes, REMOVED } from "./operation-kind.ts";
-import { type DataRoute, route } from "./route.ts";
+import { answering, type DataRoute, route } from "./route.ts";
 import type { CommandCall } from "../../../data/engine/contract.ts";
 
-const GROUP = "Lists";
+const group = "Lists";
 
 const end = z.enum(["head", "tail"]);
 const index = z.int().meta({ description: "0 is the head, -1 the tail." });
@@ -55,96 +55,76 @@ export const listOperations = {
   }),
 } satisfies Record<string, OperationKind>;
 
-const change = operationRoutes(GROUP, "/lists", listOperations);
-const READ = { method: "GET", group: GROUP, body: "none" } as const;
+const change = operationRoutes(group, "/lists", listOperations);
 
-const range = route(
-  {
-    ...READ,
-    path: "/lists/{key}",
-    id: "listElements",
-    summary: "List elements in their order",
-    query: {
-      ...READING,
-      limit: PAGING.limit,
-      first: z
-        .string()
-        .regex(/^-?\d{1,15}$/, "expected a whole number")
-        .transform(Number)
-        .default(0)
-        .meta({ description: "The index to begin at; a negative one counts from the tail." }),
-    },
-    answers: { 200: { description: "None if the key does not exist.", schema: ELEMENTS.gives } },
+const range = route("GET /lists/{key}", {
+  id: "listElements",
+  group,
+  summary: "List elements in their order",
+  query: {
+    ...READING,
+    limit: PAGING.limit,
+    first: z
+      .string()
+      .regex(/^-?\d{1,15}$/, "expected a whole number")
+      .transform(Number)
+      .default(0)
+      .meta({ description: "The index to begin at; a negative one counts from the tail." }),
   },
-  async (request) => {
+  answers: { 200: { description: "None if the key does not exist.", schema: ELEMENTS.gives } },
+  async run(request) {
     const { first, limit } = request.query;
     const last = Math.min(first + limit - 1, first < 0 ? -1 : Infinity);
     return { body: ELEMENTS.result(await ask(read, request, listCalls.range(first, last))) };
   },
-);
+});
 
-const size = route(
-  {
-    ...READ,
-    path: "/lists/{key}/size",
-    id: "countElements",
-    summary: "Count elements",
-    query: READING,
-    answers: { 200: { description: "0 if the key does not exist.", schema: SIZE.gives } },
-  },
-  async (request) => ({ body: SIZE.result(await ask(read, request, listCalls.size())) }),
-);
+const size = route("GET /lists/{key}/size", {
+  id: "countElements",
+  group,
+  summary: "Count elements",
+  query: READING,
+  answers: { 200: { description: "0 if the key does not exist.", schema: SIZE.gives } },
+  run: async (request) => ({ body: SIZE.result(await ask(read, request, listCalls.size())) }),
+});
 
 function waitInLine(request: WriteRequest, call: CommandCall): Promise<Reply> {
   if (request.incoming.headers["kvorum-fence"] === undefined) return block(request, call);
   throw malformed("Kvorum-Fence", "a request that waits cannot have one");
 }
 
-const pop = route(
-  {
-    method: "POST",
-    path: "/lists/{key}/pop",
-    id: "popElements",
-    group: GROUP,
-    summary: "Take elements from an end, or wait for some",
-    query: { ...WRITING, wait: wait.optional() },
-    headers: ["idempotency-key", "kvorum-fence"],
-    body: z.strictObject(POP),
-    answers: { 200: { description: "What was taken, if anything.", schema: ELEMENTS.gives } },
-  },
-  async (request) => {
+const pop = route("POST /lists/{key}/pop", {
+  id: "popElements",
+  group,
+  summary: "Take elements from an end, or wait for some",
+  query: { ...WRITING, wait: wait.optional() },
+  headers: ["idempotency-key", "kvorum-fence"],
+  body: z.strictObject(POP),
+  answers: { 200: { description: "What was taken, if anything.", schema: ELEMENTS.gives } },
+  async run(request) {
     const { key, body, query } = request;
     const elements = query.wait
       ? await ask(waitInLine, request, listCalls.waitAndPop(key, body.at, body.count, query.wait))
       : await ask(write, request, listCalls.popMany(body.at, body.count));
     return { body: ELEMENTS.result(elements) };
   },
-);
+});
 
-const move = route(
-  {
-    method: "POST",
-    path: "/lists/{key}/move",
-    id: "moveElement",
-    group: GROUP,
-    summary: "Move an element to another list in one step, or wait for one",
-    query: { ...WRITING, wait: wait.optional() },
-    headers: ["idempotency-key", "kvorum-fence"],
-    body: z.strictObject({ destination: bytes, from: end.default("head"), to: end.default("tail") }),
-    answers: {
-      200: {
-        description: "Null if there was none.",
-        schema: z.strictObject({ element: bytesOut.nullable() }),
-      },
-    },
-  },
-  async (request) => {
+const move = route("POST /lists/{key}/move", {
+  id: "moveElement",
+  group,
+  summary: "Move an element to another list in one step, or wait for one",
+  query: { ...WRITING, wait: wait.optional() },
+  headers: ["idempotency-key", "kvorum-fence"],
+  body: z.strictObject({ destination: bytes, from: end.default("head"), to: end.default("tail") }),
+  answers: answering("Null if there was none.", { element: bytesOut.nullable() }),
+  async run(request) {
     const { key, body, query } = request;
     const call = listCalls.move(key, request.keyOf(body.destination), body.from, body.to, query.wait);
     const element = await ask(query.wait ? waitInLine : write, request, call);
     return { body: { element: element && jsonOf(element) } };
   },
-);
+});
 
 export const listRoutes: readonly DataRoute[] = [
   range,

@@ -6,7 +6,7 @@ import * as lockCalls from "../../../api/types/lock/calls.ts";
 import { ask, block, malformed, read, write } from "./calls.ts";
 import { bytes, bytesOut, COMMON, cursorOut, jsonDuration, jsonOf, wait } from "./inputs.ts";
 import { describedPage, LISTING } from "./keys.ts";
-import { type DataRoute, route } from "./route.ts";
+import { answering, type DataRoute, route } from "./route.ts";
 
 const group = "Locks";
 
@@ -16,96 +16,75 @@ const value = bytes
   .optional()
   .meta({ description: "For observers, such as a leader's address. At most 8 KiB." });
 
-const acquire = route(
-  {
-    method: "POST",
-    path: "/locks/{key}/acquire",
-    id: "acquireLock",
-    group,
-    summary: "Take a lock",
-    description:
-      "Fails with `locked`, which names the holder. With `wait`, the request waits in line for so long. It can be repeated: " +
-      "an owner who holds the lock gets the same token and a fresh lease.",
-    query: { ...COMMON, wait: wait.optional() },
-    body: z.strictObject({
-      owner: z.string().meta({ description: "A name that no other contender uses." }),
-      ttl,
-      shared: z.boolean().default(false).meta({ description: "A read lock." }),
-      permits: z.int().min(1).max(MAX_HOLDERS).optional().meta({ description: "A semaphore for so many." }),
-      value,
-    }),
-    answers: {
-      200: {
-        description: "The fence: the lock's key with the prefix of its keyspace, and the token.",
-        schema: z.strictObject({ key: bytesOut, token }),
-      },
-    },
-  },
-  async (request) => {
+const acquire = route("POST /locks/{key}/acquire", {
+  id: "acquireLock",
+  group,
+  summary: "Take a lock",
+  description:
+    "Fails with `locked`, which names the holder. With `wait`, the request waits in line for so long. It can be repeated: " +
+    "an owner who holds the lock gets the same token and a fresh lease.",
+  query: { ...COMMON, wait: wait.optional() },
+  body: z.strictObject({
+    owner: z.string().meta({ description: "A name that no other contender uses." }),
+    ttl,
+    shared: z.boolean().default(false).meta({ description: "A read lock." }),
+    permits: z.int().min(1).max(MAX_HOLDERS).optional().meta({ description: "A semaphore for so many." }),
+    value,
+  }),
+  answers: answering("The fence: the lock's key with the prefix of its keyspace, and the token.", {
+    key: bytesOut,
+    token,
+  }),
+  async run(request) {
     const { key, body, query } = request;
     if (body.shared && body.permits !== undefined) throw malformed("permits", "a shared lock has none");
     const call = lockCalls.acquire(Buffer.from(body.owner), body.ttl, { ...body, wait: query.wait });
     const granted = await ask(block, request, call);
     return { body: { key: jsonOf(key), token: granted } };
   },
-);
+});
 
-const renew = route(
-  {
-    method: "POST",
-    path: "/locks/{key}/renew",
-    id: "renewLock",
-    group,
-    summary: "Start the lease of a lock anew",
-    description: "Fails with `fenced` when the lease has ended.",
-    query: COMMON,
-    body: z.strictObject({ token, ttl, value }),
-    answers: { 204: { description: "Renewed.", schema: null } },
-  },
-  async (request) => {
+const renew = route("POST /locks/{key}/renew", {
+  id: "renewLock",
+  group,
+  summary: "Start the lease of a lock anew",
+  description: "Fails with `fenced` when the lease has ended.",
+  query: COMMON,
+  body: z.strictObject({ token, ttl, value }),
+  answers: { 204: { description: "Renewed.", schema: null } },
+  async run(request) {
     const { body } = request;
     await ask(write, request, lockCalls.renew(body.token, body.ttl, body.value));
     return { status: 204 };
   },
-);
+});
 
-const release = route(
-  {
-    method: "POST",
-    path: "/locks/{key}/release",
-    id: "releaseLock",
-    group,
-    summary: "Give a lock up",
-    query: COMMON,
-    headers: ["idempotency-key"],
-    body: z.strictObject({ token }),
-    answers: {
-      200: { description: "Whether the token held it.", schema: z.strictObject({ released: z.boolean() }) },
-    },
-  },
-  async (request) => {
+const release = route("POST /locks/{key}/release", {
+  id: "releaseLock",
+  group,
+  summary: "Give a lock up",
+  query: COMMON,
+  headers: ["idempotency-key"],
+  body: z.strictObject({ token }),
+  answers: answering("Whether the token held it.", { released: z.boolean() }),
+  async run(request) {
     const released = await ask(write, request, lockCalls.release(request.body.token));
     return { body: { released } };
   },
-);
+});
 
-const check = route(
-  {
-    method: "GET",
-    path: "/locks/{key}/check",
-    id: "checkLock",
-    group,
-    summary: "Ask whether a token holds its lock",
-    description: "Fails with `fenced` if it does not. To make a write depend on it, use a transaction.",
-    query: { ...COMMON, token: z.string().meta({ description: "The fencing token." }) },
-    body: "none",
-    answers: { 204: { description: "It holds the lock.", schema: null } },
-  },
-  async (request) => {
+const check = route("GET /locks/{key}/check", {
+  id: "checkLock",
+  group,
+  summary: "Ask whether a token holds its lock",
+  description: "Fails with `fenced` if it does not. To make a write depend on it, use a transaction.",
+  query: { ...COMMON, token: z.string().meta({ description: "The fencing token." }) },
+  answers: { 204: { description: "It holds the lock.", schema: null } },
+  async run(request) {
     await ask(read, request, lockCalls.check(request.query.token));
     return { status: 204 };
   },
-);
+});
 
 const holder = z.strictObject({
   owner: bytesOut,
@@ -122,25 +101,15 @@ const listed = z.strictObject({
   waiting: z.int(),
 });
 
-const list = route(
-  {
-    method: "GET",
-    path: "/locks",
-    id: "listLocks",
-    group,
-    summary: "List the locks that are held or waited for",
-    description:
-      "Other keys add nothing to its cost. Pages can be short or empty: only a null cursor marks the end.",
-    query: LISTING,
-    body: "none",
-    answers: {
-      200: {
-        description: "A page of locks.",
-        schema: z.strictObject({ locks: z.array(listed), cursor: cursorOut }),
-      },
-    },
-  },
-  async (request) => {
+const list = route("GET /locks", {
+  id: "listLocks",
+  group,
+  summary: "List the locks that are held or waited for",
+  description:
+    "Other keys add nothing to its cost. Pages can be short or empty: only a null cursor marks the end.",
+  query: LISTING,
+  answers: answering("A page of locks.", { locks: z.array(listed), cursor: cursorOut }),
+  async run(request) {
     const { described, cursor } = await describedPage(request, "lock", async (key) => {
       const { holders, waiting } = await ask(read, { ...request, key }, lockCalls.info());
       const [first] = holders;
@@ -154,31 +123,24 @@ const list = route(
     });
     return { body: { locks: described, cursor } };
   },
-);
+});
 
-const inspect = route(
-  {
-    method: "GET",
-    path: "/locks/{key}",
-    id: "getLock",
-    group,
-    summary: "Read or observe the holders of a lock",
-    description:
-      "With `after` and `wait`, it answers when the state is another one, or when the time is over.",
-    query: {
-      ...COMMON,
-      after: z.string().optional().meta({ description: "The `state` of the previous answer." }),
-      wait: wait.optional(),
-    },
-    body: "none",
-    answers: {
-      200: {
-        description: "The holders, the oldest first; none if the lock is free.",
-        schema: z.strictObject({ state: z.string(), holders: z.array(holder), waiting: z.int() }),
-      },
-    },
+const inspect = route("GET /locks/{key}", {
+  id: "getLock",
+  group,
+  summary: "Read or observe the holders of a lock",
+  description: "With `after` and `wait`, it answers when the state is another one, or when the time is over.",
+  query: {
+    ...COMMON,
+    after: z.string().optional().meta({ description: "The `state` of the previous answer." }),
+    wait: wait.optional(),
   },
-  async (request) => {
+  answers: answering("The holders, the oldest first; none if the lock is free.", {
+    state: z.string(),
+    holders: z.array(holder),
+    waiting: z.int(),
+  }),
+  async run(request) {
     const { query } = request;
     if ((query.after === undefined) !== (query.wait === undefined))
       throw malformed("the query", "after and wait go together");
@@ -190,6 +152,6 @@ const inspect = route(
     }));
     return { body: { ...info, state: binaryString(info.state), holders } };
   },
-);
+});
 
 export const lockRoutes: readonly DataRoute[] = [list, acquire, renew, release, check, inspect];

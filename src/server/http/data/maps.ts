@@ -17,31 +17,21 @@ import {
 } from "./inputs.ts";
 import { ADDED, operationKind, operationRoutes, REMOVED } from "./operation-kind.ts";
 import { cursorOf, fromCursor } from "./pages.ts";
-import { type DataRoute, route } from "./route.ts";
+import { answering, type DataRoute, route } from "./route.ts";
 
 const FIELD = "/maps/{key}/fields/{field}";
 
-const list = route(
-  {
-    method: "GET",
-    path: "/maps/{key}",
-    id: "listFields",
-    group: "Maps",
-    summary: "List the fields of a map",
-    description: "A map that does not exist has no fields. A null cursor marks the end.",
-    query: { ...READING, ...PAGING },
-    body: "none",
-    answers: {
-      200: {
-        description: "A page of fields.",
-        schema: z.strictObject({
-          fields: z.array(z.strictObject({ name: bytesOut, value: bytesOut })),
-          cursor: cursorOut,
-        }),
-      },
-    },
-  },
-  async (request) => {
+const list = route("GET /maps/{key}", {
+  id: "listFields",
+  group: "Maps",
+  summary: "List the fields of a map",
+  description: "A map that does not exist has no fields. A null cursor marks the end.",
+  query: { ...READING, ...PAGING },
+  answers: answering("A page of fields.", {
+    fields: z.array(z.strictObject({ name: bytesOut, value: bytesOut })),
+    cursor: cursorOut,
+  }),
+  async run(request) {
     const { cursor, limit } = request.query;
     const page = await ask(read, request, scanElements(".hscan", fromCursor(cursor), limit));
     const { elements } = page;
@@ -50,7 +40,7 @@ const list = route(
     );
     return { body: { fields, cursor: cursorOf(page.next) } };
   },
-);
+});
 
 const change = operationRoutes("Maps", "/maps", {
   setFields: operationKind({
@@ -67,62 +57,49 @@ const change = operationRoutes("Maps", "/maps", {
 const set = change("set", "setFields", "Set fields atomically", "How many were new.");
 const remove = change("remove", "removeFields", "Remove fields", "How many existed.");
 
-const getField = route(
-  {
-    method: "GET",
-    path: FIELD,
-    id: "getField",
-    group: "Maps",
-    summary: "Read one field",
-    query: READING,
-    body: "none",
-    answers: {
-      200: { description: "The field's value.", schema: "bytes" },
-      404: { description: "The map or the field does not exist.", schema: null },
-    },
+const getField = route(`GET ${FIELD}`, {
+  id: "getField",
+  group: "Maps",
+  summary: "Read one field",
+  query: READING,
+  answers: {
+    200: { description: "The field's value.", schema: "bytes" },
+    404: { description: "The map or the field does not exist.", schema: null },
   },
-  async (request) => {
+  async run(request) {
     const value = await ask(read, request, hashCalls.get(request.element("field")));
     if (value === null) throw noSuchKey();
     return { headers: { "content-type": "application/octet-stream" }, body: value };
   },
-);
+});
 
-const putField = route(
-  {
-    method: "PUT",
-    path: FIELD,
-    id: "putField",
-    group: "Maps",
-    summary: "Set one field to the body's bytes",
-    query: WRITING,
-    headers: ["idempotency-key", "kvorum-fence"],
-    body: "bytes",
-    answers: { 204: { description: "Done.", schema: null } },
-  },
-  async (request) => {
+const putField = route(`PUT ${FIELD}`, {
+  id: "putField",
+  group: "Maps",
+  summary: "Set one field to the body's bytes",
+  query: WRITING,
+  headers: ["idempotency-key", "kvorum-fence"],
+  body: "bytes",
+  answers: { 204: { description: "Done.", schema: null } },
+  async run(request) {
     const value = request.body ?? new Uint8Array(0);
     await ask(write, request, hashCalls.set([[request.element("field"), value]]));
     return { status: 204 };
   },
-);
+});
 
-const increment = route(
-  {
-    method: "POST",
-    path: `${FIELD}/increment`,
-    id: "incrementField",
-    group: "Maps",
-    summary: "Add to a field that holds an integer",
-    query: WRITING,
-    headers: ["idempotency-key", "kvorum-fence"],
-    body: z.strictObject({ by: integer.default("1") }).default({ by: "1" }),
-    answers: { 200: { description: "The field.", schema: z.strictObject({ value: integerOut }) } },
-  },
-  async (request) => {
+const increment = route(`POST ${FIELD}/increment`, {
+  id: "incrementField",
+  group: "Maps",
+  summary: "Add to a field that holds an integer",
+  query: WRITING,
+  headers: ["idempotency-key", "kvorum-fence"],
+  body: z.strictObject({ by: integer.default("1") }).default({ by: "1" }),
+  answers: answering("The field.", { value: integerOut }),
+  async run(request) {
     const call = hashCalls.increment(request.element("field"), request.body.by);
     return { body: { value: integerOf(await ask(write, request, call)) } };
   },
-);
+});
 
 export const mapRoutes: readonly DataRoute[] = [list, set, remove, getField, putField, increment];

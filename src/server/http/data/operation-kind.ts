@@ -39,22 +39,18 @@ export const operationRoutes =
   ) => {
     const kind: OperationKind = kinds[id];
     const schema: Kinds[Id]["gives"] = kinds[id].gives;
-    return route(
-      {
-        method: "POST",
-        path: `${base}/{key}/${verb}` as const,
-        id,
-        group,
-        summary,
-        query: WRITING,
-        headers: ["idempotency-key", "kvorum-fence"],
-        body: z.strictObject(kind.takes),
-        answers: { 200: { description, schema } },
-      },
-      async (request) => ({
+    return route(`POST ${base}/{key}/${verb}`, {
+      id,
+      group,
+      summary,
+      query: WRITING,
+      headers: ["idempotency-key", "kvorum-fence"],
+      body: z.strictObject(kind.takes),
+      answers: { 200: { description, schema } },
+      run: async (request) => ({
         body: kind.result(await ask(write, request, kind.call(request.body, request.key))),
       }),
-    );
+    });
   };
 
 export const REMOVED = {

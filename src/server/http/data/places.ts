@@ -4,10 +4,9 @@ import * as sortedSetCalls from "../../../api/types/sorted-set/calls.ts";
 import { ask, malformed, read } from "./calls.ts";
 import { bytes, bytesOut, decimal, jsonOf, PAGING, READING } from "./inputs.ts";
 import { operationKind, type OperationKind, operationRoutes } from "./operation-kind.ts";
-import { type DataRoute, decodeName, route } from "./route.ts";
+import { answering, type DataRoute, decodeName, route } from "./route.ts";
 
-const GROUP = "Sorted sets";
-const READ = { method: "GET", group: GROUP, body: "none" } as const;
+const group = "Sorted sets";
 
 const place = z.strictObject({ longitude: z.number(), latitude: z.number() });
 const degrees = decimal.meta({ description: "Of the centre, in degrees." });
@@ -22,29 +21,23 @@ export const placeOperations = {
   }),
 } satisfies Record<string, OperationKind>;
 
-const nearby = route(
-  {
-    ...READ,
-    path: "/sorted-sets/{key}/places",
-    id: "listNearby",
-    summary: "Find the members within a circle or a box",
-    query: {
-      ...READING,
-      longitude: degrees,
-      latitude: degrees,
-      radius: metres,
-      width: metres,
-      height: metres,
-      limit: PAGING.limit,
-    },
-    answers: {
-      200: {
-        description: "The nearest first, with distances in metres.",
-        schema: z.strictObject({ places: z.array(place.extend({ member: bytesOut, distance: z.number() })) }),
-      },
-    },
+const nearby = route("GET /sorted-sets/{key}/places", {
+  id: "listNearby",
+  group,
+  summary: "Find the members within a circle or a box",
+  query: {
+    ...READING,
+    longitude: degrees,
+    latitude: degrees,
+    radius: metres,
+    width: metres,
+    height: metres,
+    limit: PAGING.limit,
   },
-  async (request) => {
+  answers: answering("The nearest first, with distances in metres.", {
+    places: z.array(place.extend({ member: bytesOut, distance: z.number() })),
+  }),
+  async run(request) {
     const { longitude, latitude, radius, width, height, limit } = request.query;
     const sides = [width, height].filter((side) => side !== undefined);
     if (sides.length !== (radius === undefined ? 2 : 0))
@@ -54,49 +47,36 @@ const nearby = route(
     const places = found.map((one) => ({ ...one, member: jsonOf(one.member) }));
     return { body: { places } };
   },
-);
+});
 
-const placeOfMember = route(
-  {
-    ...READ,
-    path: "/sorted-sets/{key}/members/{member}/place",
-    id: "getPlace",
-    summary: "Read a member's place",
-    query: READING,
-    answers: {
-      200: { description: "Null if it is no member.", schema: z.strictObject({ place: place.nullable() }) },
-    },
-  },
-  async (request) => ({
+const placeOfMember = route("GET /sorted-sets/{key}/members/{member}/place", {
+  id: "getPlace",
+  group,
+  summary: "Read a member's place",
+  query: READING,
+  answers: answering("Null if it is no member.", { place: place.nullable() }),
+  run: async (request) => ({
     body: { place: await ask(read, request, sortedSetCalls.place(request.element("member"))) },
   }),
-);
+});
 
-const distance = route(
-  {
-    ...READ,
-    path: "/sorted-sets/{key}/members/{member}/distance",
-    id: "getDistance",
-    summary: "Measure the distance between two members",
-    query: {
-      ...READING,
-      to: z.string().min(1).meta({ description: "The other member, encoded like the first." }),
-    },
-    answers: {
-      200: {
-        description: "In metres; null unless both are members.",
-        schema: z.strictObject({ distance: z.number().nullable() }),
-      },
-    },
+const distance = route("GET /sorted-sets/{key}/members/{member}/distance", {
+  id: "getDistance",
+  group,
+  summary: "Measure the distance between two members",
+  query: {
+    ...READING,
+    to: z.string().min(1).meta({ description: "The other member, encoded like the first." }),
   },
-  async (request) => {
+  answers: answering("In metres; null unless both are members.", { distance: z.number().nullable() }),
+  async run(request) {
     const other = decodeName(request.query.to, "to", request.query.keyEncoding);
     const call = sortedSetCalls.distance([request.element("member"), other]);
     return { body: { distance: await ask(read, request, call) } };
   },
-);
+});
 
-const change = operationRoutes(GROUP, "/sorted-sets", placeOperations);
+const change = operationRoutes(group, "/sorted-sets", placeOperations);
 
 export const placeRoutes: readonly DataRoute[] = [
   change("places", "addPlaces", "Give members their places", "How many are new or have moved."),

@@ -26,27 +26,22 @@ const scanned = z.strictObject({
 
 export type ScannedPage = z.infer<typeof scanned>;
 
-const scan = route(
-  {
-    method: "GET",
-    path: "/scan",
-    id: "scanKeys",
-    group: "Values",
-    summary: "Read keys in their order",
-    description:
-      "In keyspaces with placement `range`. Keys that exist from the first page to the last come exactly once, in byte order, also " +
-      "while ranges move. Pages can be shorter than the limit: only a null cursor marks the end. `keyEncoding` holds for `from`, `to` and `prefix`.",
-    query: {
-      ...LISTING,
-      from: z.string().default("").meta({ description: "The lowest key." }),
-      to: z.string().optional().meta({ description: "Only keys below it." }),
-      reverse: flag("From the highest key downwards; `from` and `to` mean the same."),
-      values: flag("With the values; null for collections."),
-    },
-    body: "none",
-    answers: { 200: { description: "A page of keys.", schema: scanned } },
+const scan = route("GET /scan", {
+  id: "scanKeys",
+  group: "Values",
+  summary: "Read keys in their order",
+  description:
+    "In keyspaces with placement `range`. Keys that exist from the first page to the last come exactly once, in byte order, also " +
+    "while ranges move. Pages can be shorter than the limit: only a null cursor marks the end. `keyEncoding` holds for `from`, `to` and `prefix`.",
+  query: {
+    ...LISTING,
+    from: z.string().default("").meta({ description: "The lowest key." }),
+    to: z.string().optional().meta({ description: "Only keys below it." }),
+    reverse: flag("From the highest key downwards; `from` and `to` mean the same."),
+    values: flag("With the values; null for collections."),
   },
-  async (request) => {
+  answers: { 200: { description: "A page of keys.", schema: scanned } },
+  async run(request) {
     const { incoming, query } = request;
     const { limit, reverse, values, cursor, keyEncoding } = query;
     layoutOf(incoming);
@@ -74,7 +69,7 @@ const scan = route(
     }));
     return { body: { entries, cursor: cursorOf(next) } satisfies ScannedPage };
   },
-);
+});
 
 const measured = z.int().nullable().meta({ description: "As last measured; null until then." });
 const end = bytesOut.nullable().meta({ description: "Null: the end of the keyspace." });
@@ -96,21 +91,16 @@ const listed = z.strictObject({
 
 export type ListedRanges = z.infer<typeof listed>;
 
-const list = route(
-  {
-    method: "GET",
-    path: "/ranges",
-    id: "listRanges",
-    group: "Cluster",
-    summary: "List the ranges of a keyspace",
-    description:
-      "`load` is in requests a second. Of a range that is `moving`, the keys from `reached` on have arrived. " +
-      "`range-split`, `range-merge` and `range-move` of /v1/admin change them.",
-    query: COMMON,
-    body: "none",
-    answers: { 200: { description: "All ranges, in order.", schema: listed } },
-  },
-  async ({ incoming }) => {
+const list = route("GET /ranges", {
+  id: "listRanges",
+  group: "Cluster",
+  summary: "List the ranges of a keyspace",
+  description:
+    "`load` is in requests a second. Of a range that is `moving`, the keys from `reached` on have arrived. " +
+    "`range-split`, `range-merge` and `range-move` of /v1/admin change them.",
+  query: COMMON,
+  answers: { 200: { description: "All ranges, in order.", schema: listed } },
+  async run({ incoming }) {
     const { name } = incoming.keyspace;
     const layout = layoutOf(incoming);
     const { move } = layout;
@@ -126,6 +116,6 @@ const list = route(
     }));
     return { body: { ranges } satisfies ListedRanges };
   },
-);
+});
 
 export const rangeRoutes = [scan, list];

@@ -22,34 +22,29 @@ import {
 import { accepts, names } from "./accept.ts";
 import { duration, formatDuration, jsonDuration, READING, WRITING } from "./inputs.ts";
 import { etagOf, isKnown, type Precondition, preconditionOf } from "./preconditions.ts";
-import { type Answer, type DataRoute, route } from "./route.ts";
+import { type Answer, answering, type DataRoute, route } from "./route.ts";
 
 const BYTES = "application/octet-stream";
 
 const flag = z.enum(["true", "false"]).default("false");
 
-const get = route(
-  {
-    method: "GET",
-    path: "/keys/{key}",
-    id: "getValue",
-    group: "Values",
-    summary: "Read a value",
-    description:
-      "Returns the bytes as they were stored. `ETag` is the key's version, `Kvorum-Ttl` the milliseconds until it " +
-      "expires, `Kvorum-Expires-In` the same with its unit. With `Accept: application/json` the content type is JSON if the " +
-      "value is; if it is not and nothing else is accepted, the answer is 406.",
-    query: READING,
-    headers: ["if-none-match"],
-    body: "none",
-    answers: {
-      200: { description: "The value.", schema: "bytes" },
-      304: { description: "The client already has this version.", schema: null },
-      404: { description: "The key does not exist.", schema: null },
-      409: { description: "The key holds a set or a map.", schema: null },
-    },
+const get = route("GET /keys/{key}", {
+  id: "getValue",
+  group: "Values",
+  summary: "Read a value",
+  description:
+    "Returns the bytes as they were stored. `ETag` is the key's version, `Kvorum-Ttl` the milliseconds until it " +
+    "expires, `Kvorum-Expires-In` the same with its unit. With `Accept: application/json` the content type is JSON if the " +
+    "value is; if it is not and nothing else is accepted, the answer is 406.",
+  query: READING,
+  headers: ["if-none-match"],
+  answers: {
+    200: { description: "The value.", schema: "bytes" },
+    304: { description: "The client already has this version.", schema: null },
+    404: { description: "The key does not exist.", schema: null },
+    409: { description: "The key holds a set or a map.", schema: null },
   },
-  async (request) => {
+  async run(request) {
     const entry = await ask(read, request, keyCalls.entry());
     if (entry === null) throw noSuchKey();
     const headers: Record<string, string> = { etag: etagOf(entry.version) };
@@ -66,38 +61,34 @@ const get = route(
     headers["content-type"] = type;
     return { headers, body: entry.value };
   },
-);
+});
 
-const put = route(
-  {
-    method: "PUT",
-    path: "/keys/{key}",
-    id: "putValue",
-    group: "Values",
-    summary: "Write a value",
-    description:
-      "The body is stored as it is; its content type is not kept. A body of `application/json` has to be JSON. With " +
-      '`If-Match: "version"` it is a compare-and-set; `If-None-Match: *` only creates, `If-Match: *` only replaces.',
-    query: {
-      ...WRITING,
-      ttl: duration.optional().meta({
-        description:
-          "The key expires after this time: `30s`, `5m`, `500ms`; without a unit, milliseconds. The answer's " +
-          "`Kvorum-Expires-In` says what was understood.",
-      }),
-      keepTtl: flag.meta({ description: "The key keeps its expiry." }),
-    },
-    headers: ["if-match", "if-none-match", "idempotency-key", "kvorum-fence"],
-    body: "bytes",
-    answers: {
-      204: {
-        description: "Done; `ETag` is the new version, except in keyspaces that merge.",
-        schema: null,
-      },
-      412: { description: "The precondition does not hold; nothing was changed.", schema: null },
-    },
+const put = route("PUT /keys/{key}", {
+  id: "putValue",
+  group: "Values",
+  summary: "Write a value",
+  description:
+    "The body is stored as it is; its content type is not kept. A body of `application/json` has to be JSON. With " +
+    '`If-Match: "version"` it is a compare-and-set; `If-None-Match: *` only creates, `If-Match: *` only replaces.',
+  query: {
+    ...WRITING,
+    ttl: duration.optional().meta({
+      description:
+        "The key expires after this time: `30s`, `5m`, `500ms`; without a unit, milliseconds. The answer's " +
+        "`Kvorum-Expires-In` says what was understood.",
+    }),
+    keepTtl: flag.meta({ description: "The key keeps its expiry." }),
   },
-  async (request) => {
+  headers: ["if-match", "if-none-match", "idempotency-key", "kvorum-fence"],
+  body: "bytes",
+  answers: {
+    204: {
+      description: "Done; `ETag` is the new version, except in keyspaces that merge.",
+      schema: null,
+    },
+    412: { description: "The precondition does not hold; nothing was changed.", schema: null },
+  },
+  async run(request) {
     const { key, query, body, incoming } = request;
     const value = body ?? new Uint8Array(0);
     if (typeOf(incoming.headers) === JSON_TYPE) refuseOtherThanJson(value);
@@ -117,27 +108,22 @@ const put = route(
     const etag = etagOf(Number(succeeded(replies[1])));
     return { status: 204, headers: { etag, ...expiresIn(query.ttl) } };
   },
-);
+});
 
-const remove = route(
-  {
-    method: "DELETE",
-    path: "/keys/{key}",
-    id: "deleteKey",
-    group: "Values",
-    summary: "Delete a key of any type",
-    query: WRITING,
-    headers: ["if-match", "idempotency-key", "kvorum-fence"],
-    body: "none",
-    answers: {
-      200: {
-        description: "Whether the key existed.",
-        schema: z.strictObject({ deleted: z.boolean() }),
-      },
-      412: { description: "The precondition does not hold; nothing was changed.", schema: null },
+const remove = route("DELETE /keys/{key}", {
+  id: "deleteKey",
+  group: "Values",
+  summary: "Delete a key of any type",
+  query: WRITING,
+  headers: ["if-match", "idempotency-key", "kvorum-fence"],
+  answers: {
+    200: {
+      description: "Whether the key existed.",
+      schema: z.strictObject({ deleted: z.boolean() }),
     },
+    412: { description: "The precondition does not hold; nothing was changed.", schema: null },
   },
-  async (request): Promise<Answer> => {
+  async run(request): Promise<Answer> {
     const precondition = preconditionOf(request);
     if (precondition.kind === "absent") throw malformed("If-None-Match", "a DELETE takes If-Match only");
     const del = commandOf(request.key, keyCalls.remove());
@@ -148,34 +134,28 @@ const remove = route(
     if (!deleted && precondition.kind === "exists") throw notMet(precondition);
     return { body: { deleted } };
   },
-);
+});
 
-const expire = route(
-  {
-    method: "POST",
-    path: "/keys/{key}/expire",
-    id: "expireKey",
-    group: "Values",
-    summary: "Set or remove the expiry of a key of any type",
-    query: WRITING,
-    headers: ["idempotency-key", "kvorum-fence"],
-    body: z.strictObject({
-      ttl: jsonDuration.nullable().meta({ description: "Time to live; null removes the expiry." }),
-    }),
-    answers: {
-      200: {
-        description: "Whether anything changed: false if the key does not exist, or had no expiry to remove.",
-        schema: z.strictObject({ changed: z.boolean() }),
-      },
-    },
-  },
-  async (request) => {
+const expire = route("POST /keys/{key}/expire", {
+  id: "expireKey",
+  group: "Values",
+  summary: "Set or remove the expiry of a key of any type",
+  query: WRITING,
+  headers: ["idempotency-key", "kvorum-fence"],
+  body: z.strictObject({
+    ttl: jsonDuration.nullable().meta({ description: "Time to live; null removes the expiry." }),
+  }),
+  answers: answering(
+    "Whether anything changed: false if the key does not exist, or had no expiry to remove.",
+    { changed: z.boolean() },
+  ),
+  async run(request) {
     const { ttl } = request.body;
     const call = ttl === null ? keyCalls.persist() : keyCalls.expire(ttl);
     const changed = await ask(write, request, call);
     return { headers: changed ? expiresIn(ttl) : {}, body: { changed } };
   },
-);
+});
 
 export const registerRoutes: readonly DataRoute[] = [get, put, remove, expire];
 

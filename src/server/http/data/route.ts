@@ -12,7 +12,7 @@ import { type HttpProblem, issuesOf, problem } from "../problems.ts";
 import type { Addressing } from "./address.ts";
 import type { COMMON } from "./inputs.ts";
 
-/** Headers that a route heeds, besides those of every request. */
+/** Request headers that only some routes take. */
 export type HeaderName = "if-match" | "if-none-match" | "idempotency-key" | "kvorum-fence" | "last-event-id";
 
 export interface Answer {
@@ -61,19 +61,22 @@ export interface RouteInfo {
   readonly group: string;
   readonly summary: string;
   readonly description?: string;
-  readonly query: z.ZodObject;
-  readonly headers: readonly HeaderName[];
-  readonly body: "none" | "bytes" | z.ZodType;
+  /** Default: it takes no parameters. */
+  readonly query?: z.ZodObject;
+  readonly headers?: readonly HeaderName[];
+  /** Default: it takes no body. */
+  readonly body?: "bytes" | z.ZodType;
   readonly answers: Answers;
 }
 
+type RouteName = `${Method} ${string}`;
+
 export interface DataRoute<
-  M extends Method = Method,
-  P extends string = string,
+  Name extends RouteName = RouteName,
   A extends Answers = Answers,
 > extends RouteInfo {
-  readonly method: M;
-  readonly path: P;
+  /** Method and path, such as "GET /queues/{key}". */
+  readonly name: Name;
   readonly answers: A;
   handle(incoming: Incoming): Promise<Answer>;
 }
@@ -82,12 +85,15 @@ type BodyIn<A> = A extends { readonly 200: { readonly schema: infer S extends z.
   ? z.infer<S>
   : never;
 
-/** The body with which each of these routes answers 200, under keys such as "GET /queues/{key}". */
-export type AnswersOf<Route extends DataRoute> = {
-  [R in Route as `${R["method"]} ${R["path"]}`]: BodyIn<R["answers"]>;
-};
+/** The body with which each of these routes answers 200, by its name. */
+export type AnswersOf<Route extends DataRoute> = { [R in Route as R["name"]]: BodyIn<R["answers"]> };
 
-/** What a handler sees: everything checked, keys as the shards know them. */
+/** The `answers` of a route whose only documented response is a JSON object. */
+export const answering = <Shape extends z.ZodRawShape>(description: string, shape: Shape) => ({
+  200: { description, schema: z.strictObject(shape) },
+});
+
+/** The validated input of a handler. Keys are in their internal form (`address.ts`). */
 export interface Checked<Q, B> {
   readonly incoming: Incoming;
   readonly query: Q;
@@ -96,43 +102,38 @@ export interface Checked<Q, B> {
   readonly key: Uint8Array;
   /** Another parameter of the path, as bytes. */
   readonly element: (name: string) => Uint8Array;
-  /** A key from a body. */
+  /** Converts a key from a body or a query to its internal form. */
   readonly keyOf: (key: Uint8Array) => Uint8Array;
-}
-
-interface Definition<Q extends z.ZodRawShape, B, M, P, A> {
-  readonly method: M;
-  readonly path: P;
-  readonly id: string;
-  readonly group: string;
-  readonly summary: string;
-  readonly description?: string;
-  /** Default: what every request takes. */
-  readonly query: Q;
-  readonly headers?: readonly HeaderName[];
-  readonly body: B;
-  readonly answers: A;
 }
 
 type BodyOf<B> = B extends z.ZodType ? z.infer<B> : B extends "bytes" ? Uint8Array : undefined;
 
-/** Makes a route of its description; `run` is called with what has passed the schemas. */
+interface Definition<Q extends z.ZodRawShape, B, A> extends Pick<
+  RouteInfo,
+  "id" | "group" | "summary" | "description" | "headers"
+> {
+  readonly query: Q;
+  readonly body?: B;
+  readonly answers: A;
+  /** Called with the input once it has passed the schemas. */
+  readonly run: (checked: Checked<z.infer<z.ZodObject<Q>>, BodyOf<B>>) => Promise<Answer>;
+}
+
 export function route<
+  Name extends RouteName,
   Q extends typeof COMMON & z.ZodRawShape,
-  B extends "none" | "bytes" | z.ZodType,
-  M extends Method,
-  P extends string,
   A extends Answers,
->(
-  definition: Definition<Q, B, M, P, A>,
-  run: (checked: Checked<z.infer<z.ZodObject<Q>>, BodyOf<B>>) => Promise<Answer>,
-): DataRoute<M, P, A> {
+  B extends "bytes" | z.ZodType = never,
+>(name: Name, { run, ...definition }: Definition<Q, B, A>): DataRoute<Name, A> {
+  const [method, path] = name.split(" ") as [Method, string];
   const query = z.strictObject(definition.query);
-  const { body, method, headers = [] } = definition;
+  const { body, headers = [] } = definition;
   const refusesFence = method !== "GET" && !headers.includes("kvorum-fence");
   return {
     ...definition,
-    headers,
+    name,
+    method,
+    path,
     query,
     async handle(incoming) {
       const { params, addressing } = incoming;
@@ -141,7 +142,7 @@ export function route<
         throw problem("bad-request", "Malformed: Kvorum-Fence: this route takes none.");
       const checkedQuery = check(query, incoming.query, "the query");
       const encoding = (checkedQuery as { keyEncoding: "utf8" | "base64url" }).keyEncoding;
-      const checkedBody = typeof body === "string" ? incoming.body : check(body, incoming.body, "the body");
+      const checkedBody = typeof body === "object" ? check(body, incoming.body, "the body") : incoming.body;
       const element = (name: string): Uint8Array => decodeName(params[name]!, name, encoding);
       const keyOf = (key: Uint8Array): Uint8Array => insideOrRefuse(addressing, key);
       return run({

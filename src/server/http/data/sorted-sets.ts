@@ -4,11 +4,11 @@ import { parseDouble } from "../../../data/types/sorted-set/scores.ts";
 import { ask, read } from "./calls.ts";
 import { bytes, bytesOut, jsonOf, PAGING, READING } from "./inputs.ts";
 import { operationKind, type OperationKind, operationRoutes, REMOVED } from "./operation-kind.ts";
-import { type DataRoute, route } from "./route.ts";
+import { answering, type DataRoute, route } from "./route.ts";
 import { lexBounds } from "../../../core/lex-bounds.ts";
 import * as sortedSetCalls from "../../../api/types/sorted-set/calls.ts";
 
-const GROUP = "Sorted sets";
+const group = "Sorted sets";
 
 const score = z.union([z.number(), z.enum(["inf", "-inf"])], 'expected a number, "inf" or "-inf"');
 const scoreOut = (value: number): z.infer<typeof score> =>
@@ -103,116 +103,85 @@ export const sortedSetOperations = {
   }),
 } satisfies Record<string, OperationKind>;
 
-const change = operationRoutes(GROUP, "/sorted-sets", sortedSetOperations);
+const change = operationRoutes(group, "/sorted-sets", sortedSetOperations);
 
-const READ = { method: "GET", group: GROUP, body: "none" } as const;
-
-const range = route(
-  {
-    ...READ,
-    path: "/sorted-sets/{key}",
-    id: "listScores",
-    summary: "List members in the order of their scores",
-    query: {
-      ...READING,
-      ...BOUNDS,
-      ...PAGE,
-    },
-    answers: { 200: { description: "None if the key does not exist.", schema: ENTRIES.gives } },
+const range = route("GET /sorted-sets/{key}", {
+  id: "listScores",
+  group,
+  summary: "List members in the order of their scores",
+  query: {
+    ...READING,
+    ...BOUNDS,
+    ...PAGE,
   },
-  async (request) => {
+  answers: { 200: { description: "None if the key does not exist.", schema: ENTRIES.gives } },
+  async run(request) {
     const { query } = request;
     const call = sortedSetCalls.zrangeByScore([query.min, query.max], pageOf(query));
     return { body: ENTRIES.result(await ask(read, request, call)) };
   },
-);
+});
 
-const count = route(
-  {
-    ...READ,
-    path: "/sorted-sets/{key}/count",
-    id: "countScores",
-    summary: "Count members",
-    query: { ...READING, ...BOUNDS },
-    answers: {
-      200: { description: "How many lie within the bounds.", schema: z.strictObject({ count: z.int() }) },
-    },
-  },
-  async (request) => {
+const count = route("GET /sorted-sets/{key}/count", {
+  id: "countScores",
+  group,
+  summary: "Count members",
+  query: { ...READING, ...BOUNDS },
+  answers: answering("How many lie within the bounds.", { count: z.int() }),
+  async run(request) {
     const { min, max } = request.query;
     return { body: { count: await ask(read, request, sortedSetCalls.countByScore([min, max])) } };
   },
-);
+});
 
-const textRange = route(
-  {
-    ...READ,
-    path: "/sorted-sets/{key}/by-text",
-    id: "listByText",
-    summary: "List members that all have the same score, in the order of their bytes",
-    query: { ...READING, ...TEXT_BOUNDS, ...PAGE },
-    answers: {
-      200: {
-        description: "Those within all bounds.",
-        schema: z.strictObject({ members: z.array(bytesOut) }),
-      },
-    },
-  },
-  async (request) => {
+const textRange = route("GET /sorted-sets/{key}/by-text", {
+  id: "listByText",
+  group,
+  summary: "List members that all have the same score, in the order of their bytes",
+  query: { ...READING, ...TEXT_BOUNDS, ...PAGE },
+  answers: answering("Those within all bounds.", { members: z.array(bytesOut) }),
+  async run(request) {
     const call = sortedSetCalls.zrangeByText(lexBounds(request.query, utf8), pageOf(request.query));
     return { body: { members: (await ask(read, request, call)).map(jsonOf) } };
   },
-);
+});
 
-const textCount = route(
-  {
-    ...READ,
-    path: "/sorted-sets/{key}/by-text/count",
-    id: "countByText",
-    summary: "Count members that all have the same score, by their bytes",
-    query: { ...READING, ...TEXT_BOUNDS },
-    answers: count.answers,
-  },
-  async (request) => ({
+const textCount = route("GET /sorted-sets/{key}/by-text/count", {
+  id: "countByText",
+  group,
+  summary: "Count members that all have the same score, by their bytes",
+  query: { ...READING, ...TEXT_BOUNDS },
+  answers: count.answers,
+  run: async (request) => ({
     body: {
       count: await ask(read, request, sortedSetCalls.countByText(lexBounds(request.query, utf8))),
     },
   }),
-);
+});
 
-const scoreOfMember = route(
-  {
-    ...READ,
-    path: "/sorted-sets/{key}/members/{member}",
-    id: "getScore",
-    summary: "Read a member's score",
-    query: READING,
-    answers: {
-      200: { description: "Null if it is no member.", schema: z.strictObject({ score: score.nullable() }) },
-    },
-  },
-  async (request) => {
+const scoreOfMember = route("GET /sorted-sets/{key}/members/{member}", {
+  id: "getScore",
+  group,
+  summary: "Read a member's score",
+  query: READING,
+  answers: answering("Null if it is no member.", { score: score.nullable() }),
+  async run(request) {
     const found = await ask(read, request, sortedSetCalls.score(request.element("member")));
     return { body: { score: found === null ? null : scoreOut(found) } };
   },
-);
+});
 
-const rank = route(
-  {
-    ...READ,
-    path: "/sorted-sets/{key}/members/{member}/rank",
-    id: "getRank",
-    summary: "Count the members before this one",
-    query: { ...READING, order },
-    answers: {
-      200: { description: "Null if it is no member.", schema: z.strictObject({ rank: z.int().nullable() }) },
-    },
-  },
-  async (request) => {
+const rank = route("GET /sorted-sets/{key}/members/{member}/rank", {
+  id: "getRank",
+  group,
+  summary: "Count the members before this one",
+  query: { ...READING, order },
+  answers: answering("Null if it is no member.", { rank: z.int().nullable() }),
+  async run(request) {
     const call = sortedSetCalls.rank(request.element("member"), request.query.order === "desc");
     return { body: { rank: await ask(read, request, call) } };
   },
-);
+});
 
 export const sortedSetRoutes: readonly DataRoute[] = [
   range,

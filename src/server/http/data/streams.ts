@@ -17,9 +17,9 @@ import {
   WRITING,
 } from "./inputs.ts";
 import { operationKind, type OperationKind, operationRoutes, REMOVED } from "./operation-kind.ts";
-import { type DataRoute, route } from "./route.ts";
+import { answering, type DataRoute, route } from "./route.ts";
 
-const GROUP = "Streams";
+const group = "Streams";
 
 const id = z.string().regex(/^\d{1,20}(-\d{1,20})?$/, "expected an id such as 1700000000000-0");
 const excluded = id.meta({ description: "An id, which is excluded." });
@@ -82,7 +82,7 @@ export const streamOperations = {
   }),
 } satisfies Record<string, OperationKind>;
 
-const change = operationRoutes(GROUP, "/streams", {
+const change = operationRoutes(group, "/streams", {
   ...streamOperations,
   createStreamGroup: operationKind({
     takes: { group: bytes, after: start },
@@ -103,28 +103,23 @@ const change = operationRoutes(GROUP, "/streams", {
   }),
 });
 
-const READ = { method: "GET", group: GROUP, body: "none" } as const;
-
-const list = route(
-  {
-    ...READ,
-    path: "/streams/{key}",
-    id: "listEntries",
-    summary: "Read the entries after an id, or wait for some",
-    query: {
-      ...READING,
-      after: start,
-      before: excluded.optional(),
-      order: z
-        .enum(["asc", "desc"])
-        .default("asc")
-        .meta({ description: "`desc` begins with the newest entry." }),
-      limit: PAGING.limit,
-      wait: wait.optional(),
-    },
-    answers: ENTRIES,
+const list = route("GET /streams/{key}", {
+  id: "listEntries",
+  group,
+  summary: "Read the entries after an id, or wait for some",
+  query: {
+    ...READING,
+    after: start,
+    before: excluded.optional(),
+    order: z
+      .enum(["asc", "desc"])
+      .default("asc")
+      .meta({ description: "`desc` begins with the newest entry." }),
+    limit: PAGING.limit,
+    wait: wait.optional(),
   },
-  async (request) => {
+  answers: ENTRIES,
+  async run(request) {
     const { key, query } = request;
     const { after, before, order, limit } = query;
     if (query.wait !== undefined) {
@@ -137,21 +132,16 @@ const list = route(
     const call = streamCalls.range(streamCalls.idBounds(query), limit, order === "desc");
     return { body: { entries: entriesOut(await ask(read, request, call)) } };
   },
-);
+});
 
-const count = route(
-  {
-    ...READ,
-    path: "/streams/{key}/count",
-    id: "countEntries",
-    summary: "Count entries",
-    query: READING,
-    answers: {
-      200: { description: "0 if the key does not exist.", schema: z.strictObject({ count: z.int() }) },
-    },
-  },
-  async (request) => ({ body: { count: await ask(read, request, streamCalls.size()) } }),
-);
+const count = route("GET /streams/{key}/count", {
+  id: "countEntries",
+  group,
+  summary: "Count entries",
+  query: READING,
+  answers: answering("0 if the key does not exist.", { count: z.int() }),
+  run: async (request) => ({ body: { count: await ask(read, request, streamCalls.size()) } }),
+});
 
 const groupOut = z.strictObject({
   name: bytesOut,
@@ -161,42 +151,28 @@ const groupOut = z.strictObject({
   lag: z.int().nullable(),
 });
 
-const groups = route(
-  {
-    ...READ,
-    path: "/streams/{key}/groups",
-    id: "listStreamGroups",
-    summary: "List the groups, and how far they have read",
-    query: READING,
-    answers: {
-      200: {
-        description: "`lag` counts what is still to be delivered; null if unknown.",
-        schema: z.strictObject({ groups: z.array(groupOut) }),
-      },
-    },
-  },
-  async (request) => ({
+const groups = route("GET /streams/{key}/groups", {
+  id: "listStreamGroups",
+  group,
+  summary: "List the groups, and how far they have read",
+  query: READING,
+  answers: answering("`lag` counts what is still to be delivered; null if unknown.", {
+    groups: z.array(groupOut),
+  }),
+  run: async (request) => ({
     body: { groups: await ask(read, request, streamCalls.groups(request.key, jsonOf)) },
   }),
-);
+});
 
 const pendingOut = z.strictObject({ id: z.string(), consumer: bytesOut, idle: z.int(), deliveries: z.int() });
 
-const pending = route(
-  {
-    ...READ,
-    path: "/streams/{key}/groups/{group}/pending",
-    id: "listPendingEntries",
-    summary: "List what a group has not acknowledged",
-    query: { ...READING, after: excluded.default("0"), limit: PAGING.limit },
-    answers: {
-      200: {
-        description: "`idle` is in milliseconds.",
-        schema: z.strictObject({ pending: z.array(pendingOut) }),
-      },
-    },
-  },
-  async (request) => {
+const pending = route("GET /streams/{key}/groups/{group}/pending", {
+  id: "listPendingEntries",
+  group,
+  summary: "List what a group has not acknowledged",
+  query: { ...READING, after: excluded.default("0"), limit: PAGING.limit },
+  answers: answering("`idle` is in milliseconds.", { pending: z.array(pendingOut) }),
+  async run(request) {
     const { after, limit } = request.query;
     const call = streamCalls.pending(
       request.element("group"),
@@ -206,25 +182,21 @@ const pending = route(
     );
     return { body: { pending: await ask(read, request, call) } };
   },
-);
+});
 
-const take = route(
-  {
-    method: "POST",
-    path: "/streams/{key}/take",
-    id: "takeEntries",
-    group: GROUP,
-    summary: "Deliver new entries to a consumer of a group",
-    query: { ...WRITING, wait: wait.optional() },
-    headers: ["idempotency-key"],
-    body: z.strictObject(MEMBER),
-    answers: ENTRIES,
-  },
-  async (request) => {
+const take = route("POST /streams/{key}/take", {
+  id: "takeEntries",
+  group,
+  summary: "Deliver new entries to a consumer of a group",
+  query: { ...WRITING, wait: wait.optional() },
+  headers: ["idempotency-key"],
+  body: z.strictObject(MEMBER),
+  answers: ENTRIES,
+  async run(request) {
     const call = streamCalls.take(request.key, request.body, request.body.limit, request.query.wait);
     return { body: { entries: entriesOut(await ask(block, request, call)) } };
   },
-);
+});
 
 export const streamRoutes: readonly DataRoute[] = [
   list,

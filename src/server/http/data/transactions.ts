@@ -23,41 +23,37 @@ const version = expectedVersion.refine(
   "no key ever has this version: expected the number in an ETag, or null",
 );
 
-export const transactionRoute: DataRoute = route(
-  {
-    method: "POST",
-    path: "/v1/transactions",
-    id: "transaction",
-    group: "Batches",
-    summary: "Operations on several keyspaces and shards, all or none",
-    description:
-      "Strictly serializable over any keyspaces that do not merge. Each operation sees those before it. If one is refused, " +
-      "its error is the answer and nothing is done. Needs the role `write` where it writes, and `read` where it only reads.",
-    query: WRITING,
-    headers: ["idempotency-key", "kvorum-fence"],
-    body: z.strictObject({
-      operations: bounded(MAX_OPERATIONS, z.array(operationAt(place)).min(1)),
-      if: bounded(MAX_OPERATIONS, z.array(z.strictObject({ ...place, version })))
-        .default([])
-        .meta({ description: "Keys and the versions that they must still have." }),
-      fence: fence.optional(),
-    }),
-    answers: {
-      200: {
-        description: "One result for each operation, in order.",
-        schema: z.strictObject({ results: z.array(z.union(RESULTS)) }),
-      },
-      409: {
-        description: "A key has another type, the fence is stale, or a keyspace merges; nothing was changed.",
-        schema: null,
-      },
-      412: {
-        description: "The key that the message names has another version; nothing was changed.",
-        schema: null,
-      },
+export const transactionRoute: DataRoute = route("POST /v1/transactions", {
+  id: "transaction",
+  group: "Batches",
+  summary: "Operations on several keyspaces and shards, all or none",
+  description:
+    "Strictly serializable over any keyspaces that do not merge. Each operation sees those before it. If one is refused, " +
+    "its error is the answer and nothing is done. Needs the role `write` where it writes, and `read` where it only reads.",
+  query: WRITING,
+  headers: ["idempotency-key", "kvorum-fence"],
+  body: z.strictObject({
+    operations: bounded(MAX_OPERATIONS, z.array(operationAt(place)).min(1)),
+    if: bounded(MAX_OPERATIONS, z.array(z.strictObject({ ...place, version })))
+      .default([])
+      .meta({ description: "Keys and the versions that they must still have." }),
+    fence: fence.optional(),
+  }),
+  answers: {
+    200: {
+      description: "One result for each operation, in order.",
+      schema: z.strictObject({ results: z.array(z.union(RESULTS)) }),
+    },
+    409: {
+      description: "A key has another type, the fence is stale, or a keyspace merges; nothing was changed.",
+      schema: null,
+    },
+    412: {
+      description: "The key that the message names has another version; nothing was changed.",
+      schema: null,
     },
   },
-  async (request) => {
+  async run(request) {
     const { incoming, body } = request;
     const prepared = body.operations.map((each) => {
       const one = prepare(each, keyIn(incoming, each));
@@ -72,4 +68,4 @@ export const transactionRoute: DataRoute = route(
     invariant(replies !== null, "an atomic transaction names the key that has changed");
     return { body: { results: prepared.map(({ resultOf }, i) => resultOf(replies[i]!)) } };
   },
-);
+});

@@ -65,7 +65,6 @@ export const watchRoute: RouteInfo = {
     "names, and comments.",
   query,
   headers: ["last-event-id"],
-  body: "none",
   answers: {
     200: {
       description: "The stream; the data of its `change` events.",

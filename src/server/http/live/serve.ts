@@ -24,8 +24,6 @@ export const liveRoute: RouteInfo = {
     "Server-sent events, named after their topics. Each is a whole snapshot, sent at the start and when it has changed. " +
     "`failed`: a topic cannot be read at present. `end`: why the stream ends.",
   query,
-  headers: [],
-  body: "none",
   answers: { 200: { description: "The stream.", schema: z.string(), type: EVENT_STREAM } },
 };
 

@@ -23,27 +23,23 @@ const step = z.strictObject({
   cursor: cursorOut,
 });
 
-export const deleteMatchingRoute: DataRoute = route(
-  {
-    method: "POST",
-    path: "/delete-matching",
-    id: "deleteMatchingKeys",
-    group: "Browsing",
-    summary: "Delete the keys that fit a pattern",
-    description:
-      "One step of at most 1,000 keys, in byte order; go on until the cursor is null. Each key is deleted by itself, " +
-      "as by DEL. Keys that are written meanwhile may or may not be deleted.",
-    query: WRITING,
-    body: z.strictObject({
-      match: z.string().min(1).max(1024).meta({
-        description: "A pattern as in SCAN, such as `user:*`; encoded as `keyEncoding` says.",
-      }),
-      type: SEARCH.type,
-      cursor: PAGING.cursor,
+export const deleteMatchingRoute: DataRoute = route("POST /delete-matching", {
+  id: "deleteMatchingKeys",
+  group: "Browsing",
+  summary: "Delete the keys that fit a pattern",
+  description:
+    "One step of at most 1,000 keys, in byte order; go on until the cursor is null. Each key is deleted by itself, " +
+    "as by DEL. Keys that are written meanwhile may or may not be deleted.",
+  query: WRITING,
+  body: z.strictObject({
+    match: z.string().min(1).max(1024).meta({
+      description: "A pattern as in SCAN, such as `user:*`; encoded as `keyEncoding` says.",
     }),
-    answers: { 200: { description: "What this step did.", schema: step } },
-  },
-  async (request) => {
+    type: SEARCH.type,
+    cursor: PAGING.cursor,
+  }),
+  answers: { 200: { description: "What this step did.", schema: step } },
+  async run(request) {
     const query = { ...request.query, ...request.body };
     // Shards take an empty pattern for "everything", which has to be asked for with `*`.
     if (patternOf(query).length === 0) throw malformed("match", "it is empty");
@@ -77,4 +73,4 @@ export const deleteMatchingRoute: DataRoute = route(
     }
     return { body: { ...body, cursor: next < keys.length ? cursorAt(keys[next]!) : stretch.cursor } };
   },
-);
+});

@@ -220,27 +220,23 @@ async function editMerging(request: Request, ask: Ask, plan: Plan): Promise<void
   if (ttl >= 0 && !(await hasSiblings())) await write(request, commandOf(key, keyCalls.expire(ttl)));
 }
 
-export const editRoute: DataRoute = route(
-  {
-    method: "POST",
-    path: "/keys/{key}/edit",
-    id: "editKey",
-    group: "Browsing",
-    summary: "Change a key or one of its elements, unless somebody else has",
-    description:
-      "The key keeps its expiry. Check and change are one atomic step, except in keyspaces that merge.",
-    query: WRITING,
-    body,
-    answers: {
-      204: { description: "Done.", schema: null },
-      404: { description: "There is no such key.", schema: null },
-      412: { description: "It has changed, or the name is taken; nothing was done.", schema: null },
-    },
+export const editRoute: DataRoute = route("POST /keys/{key}/edit", {
+  id: "editKey",
+  group: "Browsing",
+  summary: "Change a key or one of its elements, unless somebody else has",
+  description:
+    "The key keeps its expiry. Check and change are one atomic step, except in keyspaces that merge.",
+  query: WRITING,
+  body,
+  answers: {
+    204: { description: "Done.", schema: null },
+    404: { description: "There is no such key.", schema: null },
+    412: { description: "It has changed, or the name is taken; nothing was done.", schema: null },
   },
-  async (request) => {
+  async run(request) {
     const ask = asking(request, request.key);
     const edit = isMerging(request.incoming.keyspace.replication) ? editMerging : editAtomically;
     await edit(request, ask, planOf(request, ask));
     return { status: 204 };
   },
-);
+});

@@ -4,37 +4,32 @@ import { promisesOf } from "../../../../core/replications.ts";
 import { noSuchKey } from "../calls.ts";
 import { COMMON, cursorOut, PAGING, READING } from "../inputs.ts";
 import { problem } from "../../problems.ts";
-import { type DataRoute, route } from "../route.ts";
+import { answering, type DataRoute, route } from "../route.ts";
 import { element, elementPage } from "./elements.ts";
 import { asking, show, shown, SHOWN_BYTES, siblings, siblingsOf, summary, summaryOf } from "./shown.ts";
 import { match, patternOf } from "./walk.ts";
 
-const inspect = route(
-  {
-    method: "GET",
-    path: "/keys/{key}/contents",
-    id: "inspectKey",
-    group: "Browsing",
-    summary: "A key of any type, with its value or a page of its elements",
-    description:
-      "Values are cut at 256 KiB, and a page ends after 1 MiB. Sorted sets come by score, streams the latest first. " +
-      "`match` selects fields and members; lists and streams ignore it. A page is made of several reads, so it is no snapshot.",
-    query: { ...READING, ...PAGING, match },
-    body: "none",
-    answers: {
-      200: {
-        description: "The key.",
-        schema: summary.extend({
-          value: shown.optional(),
-          siblings,
-          elements: z.array(element),
-          cursor: cursorOut,
-        }),
-      },
-      404: { description: "There is no such key.", schema: null },
+const inspect = route("GET /keys/{key}/contents", {
+  id: "inspectKey",
+  group: "Browsing",
+  summary: "A key of any type, with its value or a page of its elements",
+  description:
+    "Values are cut at 256 KiB, and a page ends after 1 MiB. Sorted sets come by score, streams the latest first. " +
+    "`match` selects fields and members; lists and streams ignore it. A page is made of several reads, so it is no snapshot.",
+  query: { ...READING, ...PAGING, match },
+  answers: {
+    200: {
+      description: "The key.",
+      schema: summary.extend({
+        value: shown.optional(),
+        siblings,
+        elements: z.array(element),
+        cursor: cursorOut,
+      }),
     },
+    404: { description: "There is no such key.", schema: null },
   },
-  async (request) => {
+  async run(request) {
     const { query, incoming, key } = request;
     const ask = asking(request, key);
     const found = await summaryOf(ask);
@@ -48,33 +43,23 @@ const inspect = route(
     const value = show(head, head.length > SHOWN_BYTES ? { size: found.size ?? head.length } : {});
     return { body: { ...body, value, siblings: withSiblings ? await siblingsOf(ask) : undefined } };
   },
-);
+});
 
-const locate = route(
-  {
-    method: "GET",
-    path: "/keys/{key}/location",
-    id: "locateKey",
-    group: "Browsing",
-    summary: "The shard of a key, its replicas and its leader",
-    description:
-      "As this node knows them: it answers also while the shard does not, and for keys that do not exist.",
-    query: COMMON,
-    body: "none",
-    answers: {
-      200: {
-        description: "Nodes by their names.",
-        schema: z.strictObject({
-          shard: z.int(),
-          group: z.int(),
-          leaderless: z.boolean().meta({ description: "Its protocol needs no leader." }),
-          leader: z.string().nullable(),
-          replicas: z.array(z.strictObject({ node: z.string(), up: z.boolean() })),
-        }),
-      },
-    },
-  },
-  async ({ incoming: { node, keyspace }, key }) => {
+const locate = route("GET /keys/{key}/location", {
+  id: "locateKey",
+  group: "Browsing",
+  summary: "The shard of a key, its replicas and its leader",
+  description:
+    "As this node knows them: it answers also while the shard does not, and for keys that do not exist.",
+  query: COMMON,
+  answers: answering("Nodes by their names.", {
+    shard: z.int(),
+    group: z.int(),
+    leaderless: z.boolean().meta({ description: "Its protocol needs no leader." }),
+    leader: z.string().nullable(),
+    replicas: z.array(z.strictObject({ node: z.string(), up: z.boolean() })),
+  }),
+  async run({ incoming: { node, keyspace }, key }) {
     const group = node.groupOfKey(key);
     const found = keyspace.shardList.find((each) => each.group === group);
     if (found === undefined) throw problem("unknown-keyspace", `There is no keyspace "${keyspace.name}".`);
@@ -84,6 +69,6 @@ const locate = route(
     const replicas = holders.map(({ name, up }) => ({ node: name, up }));
     return { body: { shard: found.shard, group, leaderless, leader: leader?.name ?? null, replicas } };
   },
-);
+});
 
 export const inspectRoutes: readonly DataRoute[] = [inspect, locate];

@@ -3,7 +3,7 @@ import { z } from "zod";
 import { binaryBytes } from "../../../../core/bytes.ts";
 import { readShard } from "../calls.ts";
 import { bytesOut, cursorOut, jsonOf, PAGING, READING } from "../inputs.ts";
-import { type Checked, type DataRoute, route } from "../route.ts";
+import { answering, type Checked, type DataRoute, route } from "../route.ts";
 import { asking, summary, summaryOf } from "./shown.ts";
 import { cursorAt, folderOf, literalPrefix, patternOf, type Search, SEARCH, walk } from "./walk.ts";
 
@@ -13,51 +13,35 @@ const KEYS_AT_ONCE = 25;
 
 const foundKeys = z.array(summary.extend({ key: bytesOut }));
 
-const search = route(
-  {
-    method: "GET",
-    path: "/search",
-    id: "searchKeys",
-    group: "Browsing",
-    summary: "Keys that fit a pattern, in byte order, with type, size and expiry",
-    description:
-      "Only keys that begin as the pattern does are looked at, about 40,000 for one request. So pages can be short, or " +
-      "empty: only a null cursor marks the end.",
-    query: { ...SEARCH, limit: PAGING.limit },
-    body: "none",
-    answers: {
-      200: {
-        description: "A page of keys.",
-        schema: z.strictObject({ keys: foundKeys, cursor: cursorOut }),
-      },
-    },
-  },
-  async (request) => {
+const search = route("GET /search", {
+  id: "searchKeys",
+  group: "Browsing",
+  summary: "Keys that fit a pattern, in byte order, with type, size and expiry",
+  description:
+    "Only keys that begin as the pattern does are looked at, about 40,000 for one request. So pages can be short, or " +
+    "empty: only a null cursor marks the end.",
+  query: { ...SEARCH, limit: PAGING.limit },
+  answers: answering("A page of keys.", { keys: foundKeys, cursor: cursorOut }),
+  async run(request) {
     const { names, cursor } = await firstNames(request, { folds: false });
     return { body: { keys: await described(request, names), cursor } };
   },
-);
+});
 
-const tree = route(
-  {
-    method: "GET",
-    path: "/tree",
-    id: "listKeyTree",
-    group: "Browsing",
-    summary: "One level of the tree of keys: folders up to the next colon, and the keys beside them",
-    description:
-      "As the search, but matches with a colon after the pattern's plain beginning are given as their folder. " +
-      "A folder is skipped at its first match, so its size adds nothing to the cost.",
-    query: { ...SEARCH, limit: PAGING.limit },
-    body: "none",
-    answers: {
-      200: {
-        description: "A page of folders and keys, each in byte order.",
-        schema: z.strictObject({ folders: z.array(bytesOut), keys: foundKeys, cursor: cursorOut }),
-      },
-    },
-  },
-  async (request) => {
+const tree = route("GET /tree", {
+  id: "listKeyTree",
+  group: "Browsing",
+  summary: "One level of the tree of keys: folders up to the next colon, and the keys beside them",
+  description:
+    "As the search, but matches with a colon after the pattern's plain beginning are given as their folder. " +
+    "A folder is skipped at its first match, so its size adds nothing to the cost.",
+  query: { ...SEARCH, limit: PAGING.limit },
+  answers: answering("A page of folders and keys, each in byte order.", {
+    folders: z.array(bytesOut),
+    keys: foundKeys,
+    cursor: cursorOut,
+  }),
+  async run(request) {
     const { names, cursor } = await firstNames(request, { folds: true });
     const common = literalPrefix(patternOf(request.query)).length;
     const isFolder = (name: string): boolean => folderOf(name, common) !== "";
@@ -68,7 +52,7 @@ const tree = route(
     );
     return { body: { folders, keys, cursor } };
   },
-);
+});
 
 type PageRequest = Checked<Search & { readonly limit: number }, unknown>;
 
@@ -96,30 +80,20 @@ async function described(request: PageRequest, names: readonly string[]): Promis
   return keys;
 }
 
-const prefixes = route(
-  {
-    method: "GET",
-    path: "/prefixes",
-    id: "countPrefixes",
-    group: "Browsing",
-    summary: "Count the keys that fit a pattern, grouped up to their next colon",
-    description:
-      "One step of about 40,000 keys; add up the steps until the cursor is null. A step names its 100 largest groups, and " +
-      "its first and last, which other steps may continue: so the sums of the 100 largest of all are exact.",
-    query: SEARCH,
-    body: "none",
-    answers: {
-      200: {
-        description: "The counts of this step.",
-        schema: z.strictObject({
-          keys: z.int(),
-          groups: z.array(z.strictObject({ prefix: bytesOut, keys: z.int() })),
-          cursor: cursorOut,
-        }),
-      },
-    },
-  },
-  async (request) => {
+const prefixes = route("GET /prefixes", {
+  id: "countPrefixes",
+  group: "Browsing",
+  summary: "Count the keys that fit a pattern, grouped up to their next colon",
+  description:
+    "One step of about 40,000 keys; add up the steps until the cursor is null. A step names its 100 largest groups, and " +
+    "its first and last, which other steps may continue: so the sums of the 100 largest of all are exact.",
+  query: SEARCH,
+  answers: answering("The counts of this step.", {
+    keys: z.int(),
+    groups: z.array(z.strictObject({ prefix: bytesOut, keys: z.int() })),
+    cursor: cursorOut,
+  }),
+  async run(request) {
     const { keys, cursor } = await walk(request);
     const groups = groupsOf(keys, literalPrefix(patternOf(request.query)).length).map(([prefix, count]) => ({
       prefix: jsonOf(binaryBytes(prefix)),
@@ -127,7 +101,7 @@ const prefixes = route(
     }));
     return { body: { keys: keys.length, groups, cursor } };
   },
-);
+});
 
 function groupsOf(keys: readonly string[], common: number): readonly (readonly [string, number])[] {
   const counts = new Map<string, number>();
@@ -145,22 +119,17 @@ function groupsOf(keys: readonly string[], common: number): readonly (readonly [
     .filter(([prefix], rank) => rank < LARGEST_GROUPS || prefix === first || prefix === last);
 }
 
-const size = route(
-  {
-    method: "GET",
-    path: "/size",
-    id: "countKeys",
-    group: "Browsing",
-    summary: "How many keys there are, without a scan",
-    query: READING,
-    body: "none",
-    answers: { 200: { description: "The sum of all shards.", schema: z.strictObject({ keys: z.int() }) } },
-  },
-  async (request) => {
+const size = route("GET /size", {
+  id: "countKeys",
+  group: "Browsing",
+  summary: "How many keys there are, without a scan",
+  query: READING,
+  answers: answering("The sum of all shards.", { keys: z.int() }),
+  async run(request) {
     const { shardList } = request.incoming.keyspace;
     const counts = await Promise.all(shardList.map(({ group }) => readShard(request, group, ".dbsize", [])));
     return { body: { keys: counts.map(Number).reduce((sum, count) => sum + count, 0) } };
   },
-);
+});
 
 export const searchRoutes: readonly DataRoute[] = [search, tree, prefixes, size];

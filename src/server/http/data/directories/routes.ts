@@ -5,63 +5,48 @@ import { BATCH } from "../../../../api/types/directory/limits.ts";
 import { ask, block, read } from "../calls.ts";
 import { bounded, bytesOut, cursorOut, jsonDuration, PAGING, READING } from "../inputs.ts";
 import { describedPage, LISTING } from "../keys.ts";
-import { optionalBody } from "../queues/define.ts";
 import { text } from "../queues/schemas.ts";
-import { route } from "../route.ts";
+import { answering, route } from "../route.ts";
+import { optionalBody } from "../actions.ts";
 import { action, FOLLOWING, group } from "./define.ts";
 import { dueIn, info, placement, placements, serial, server, serverInfo, settings } from "./schemas.ts";
 
-const GET = { method: "GET", group, body: "none" } as const;
-
 const reads = [
-  route(
-    {
-      ...GET,
-      path: "/directories",
-      id: "listDirectories",
-      summary: "List directories with their servers",
-      description: "Pages can be short or empty: only a null cursor marks the end.",
-      query: LISTING,
-      answers: {
-        200: {
-          description: "A page of directories.",
-          schema: z.strictObject({ directories: z.array(info.extend({ key: bytesOut })), cursor: cursorOut }),
-        },
-      },
-    },
-    async (request) => {
+  route("GET /directories", {
+    id: "listDirectories",
+    group,
+    summary: "List directories with their servers",
+    description: "Pages can be short or empty: only a null cursor marks the end.",
+    query: LISTING,
+    answers: answering("A page of directories.", {
+      directories: z.array(info.extend({ key: bytesOut })),
+      cursor: cursorOut,
+    }),
+    async run(request) {
       const { described, cursor } = await describedPage(request, "directory", (key) =>
         ask(read, { ...request, key }, directoryCalls.info()),
       );
       return { body: { directories: described, cursor } };
     },
-  ),
-  route(
-    {
-      ...GET,
-      path: "/directories/{key}",
-      id: "getDirectory",
-      summary: "Get the servers, counts and settings of a directory",
-      query: READING,
-      answers: { 200: { description: "One that does not exist is empty.", schema: info } },
-    },
-    async (request) => ({ body: await ask(read, request, directoryCalls.info()) }),
-  ),
-  route(
-    {
-      ...GET,
-      path: "/directories/{key}/keys",
-      id: "listDirectoryKeys",
-      summary: "List keys with their owners",
-      query: { ...READING, ...PAGING, server: text.optional().describe("Only the keys of this one.") },
-      answers: {
-        200: {
-          description: `Up to ${BATCH} keys, server by server.`,
-          schema: z.strictObject({ keys: z.array(placement), cursor: cursorOut }),
-        },
-      },
-    },
-    async (request) => {
+  }),
+  route("GET /directories/{key}", {
+    id: "getDirectory",
+    group,
+    summary: "Get the servers, counts and settings of a directory",
+    query: READING,
+    answers: { 200: { description: "One that does not exist is empty.", schema: info } },
+    run: async (request) => ({ body: await ask(read, request, directoryCalls.info()) }),
+  }),
+  route("GET /directories/{key}/keys", {
+    id: "listDirectoryKeys",
+    group,
+    summary: "List keys with their owners",
+    query: { ...READING, ...PAGING, server: text.optional().describe("Only the keys of this one.") },
+    answers: answering(`Up to ${BATCH} keys, server by server.`, {
+      keys: z.array(placement),
+      cursor: cursorOut,
+    }),
+    async run(request) {
       const { query } = request;
       const call = directoryCalls.keys({
         server: query.server,
@@ -70,44 +55,38 @@ const reads = [
       });
       return { body: await ask(read, request, call) };
     },
-  ),
-  route(
-    {
-      ...GET,
-      path: "/directories/{key}/owners",
-      id: "getDirectoryOwners",
-      summary: "Get the owners of a key without assigning one",
-      query: { ...READING, of: text.describe("The key.") },
-      answers: { 200: { description: "`owners` may be empty.", schema: placement } },
-    },
-    async (request) => ({
+  }),
+  route("GET /directories/{key}/owners", {
+    id: "getDirectoryOwners",
+    group,
+    summary: "Get the owners of a key without assigning one",
+    query: { ...READING, of: text.describe("The key.") },
+    answers: { 200: { description: "`owners` may be empty.", schema: placement } },
+    run: async (request) => ({
       body: (await ask(read, request, directoryCalls.owners([request.query.of]))).keys[0],
     }),
-  ),
-  route(
-    {
-      ...GET,
-      path: "/directories/{key}/changes",
-      id: "getDirectoryChanges",
-      summary: "Get, or wait for, what keeps a cache of look-ups current",
-      description: "Begin with the `version` of a look-up as the cursor.",
-      query: FOLLOWING,
-      answers: {
-        200: {
-          description: "The keys whose owners have changed, as they are at `version`.",
-          schema: placements.extend({
-            cursor: serial,
-            reset: z.boolean().describe("The cursor is too old: drop what is older than `version`."),
-            servers: z.array(server).nullable().describe("All of them, if they have changed."),
-            dueIn,
-          }),
-        },
+  }),
+  route("GET /directories/{key}/changes", {
+    id: "getDirectoryChanges",
+    group,
+    summary: "Get, or wait for, what keeps a cache of look-ups current",
+    description: "Begin with the `version` of a look-up as the cursor.",
+    query: FOLLOWING,
+    answers: {
+      200: {
+        description: "The keys whose owners have changed, as they are at `version`.",
+        schema: placements.extend({
+          cursor: serial,
+          reset: z.boolean().describe("The cursor is too old: drop what is older than `version`."),
+          servers: z.array(server).nullable().describe("All of them, if they have changed."),
+          dueIn,
+        }),
       },
     },
-    async (request) => ({
+    run: async (request) => ({
       body: await ask(block, request, directoryCalls.changes(request.query.cursor, request.query.wait)),
     }),
-  ),
+  }),
 ];
 
 const switching = <Verb extends "drain" | "resume">(
@@ -145,7 +124,7 @@ export const directoryRoutes = [
     }),
     call: (body) => directoryCalls.report(body.server, body.reporter, body),
     answer: ["Null if the server has left.", z.strictObject({ server: serverInfo.nullable() })],
-    wrap: (reported) => ({ server: reported }),
+    result: (reported) => ({ server: reported }),
   }),
   action("move", {
     id: "moveDirectoryKey",
@@ -171,7 +150,7 @@ export const directoryRoutes = [
     }),
     call: ({ budget }) => directoryCalls.rebalance(budget),
     answer: ["How many keys are to move: none while others are moving.", z.strictObject({ moves: z.int() })],
-    wrap: (moves) => ({ moves }),
+    result: (moves) => ({ moves }),
   }),
   action("configure", {
     id: "configureDirectory",

@@ -5,7 +5,7 @@ import { BATCH, MAX_BACKLOG, MAX_HOT_KEYS } from "../../../../api/types/director
 import { ask, block } from "../calls.ts";
 import { bounded, bytes, bytesOut, jsonDuration, jsonOf } from "../inputs.ts";
 import { text } from "../queues/schemas.ts";
-import { type DataRoute, route } from "../route.ts";
+import { answering, type DataRoute, route } from "../route.ts";
 import { action, FOLLOWING, group, serialInQuery } from "./define.ts";
 import { dueIn, lease, serial, status } from "./schemas.ts";
 
@@ -21,24 +21,14 @@ const order = z.strictObject({
   state: bytesOut.nullable(),
 });
 
-const orders = route(
-  {
-    method: "GET",
-    path: "/directories/{key}/orders",
-    id: "getDirectoryOrders",
-    group,
-    summary: "Get, or wait for, the keys that a server is to acquire and release",
-    description: `Before using a state, confirm the cursor by a renewal. While the status is not \`up\`, release every key. ${FENCED}`,
-    query: { ...FOLLOWING, lease: serialInQuery.describe("From the join.") },
-    body: "none",
-    answers: {
-      200: {
-        description: `Up to ${BATCH} orders.`,
-        schema: z.strictObject({ cursor: serial, status, orders: z.array(order), dueIn }),
-      },
-    },
-  },
-  async (request) => {
+const orders = route("GET /directories/{key}/orders", {
+  id: "getDirectoryOrders",
+  group,
+  summary: "Get, or wait for, the keys that a server is to acquire and release",
+  description: `Before using a state, confirm the cursor by a renewal. While the status is not \`up\`, release every key. ${FENCED}`,
+  query: { ...FOLLOWING, lease: serialInQuery.describe("From the join.") },
+  answers: answering(`Up to ${BATCH} orders.`, { cursor: serial, status, orders: z.array(order), dueIn }),
+  async run(request) {
     const { query } = request;
     const reply = await ask(block, request, directoryCalls.orders(query.lease, query.cursor, query.wait));
     return {
@@ -48,7 +38,7 @@ const orders = route(
       },
     };
   },
-);
+});
 
 const release = z.strictObject({
   token: serial,
@@ -116,6 +106,6 @@ export const directoryServerRoutes: readonly DataRoute[] = [
     body: z.strictObject({ lease: serial }),
     call: (body) => directoryCalls.leave(body.lease),
     answer: ["False if it had ended already.", z.strictObject({ left: z.boolean() })],
-    wrap: (left) => ({ left }),
+    result: (left) => ({ left }),
   }),
 ];

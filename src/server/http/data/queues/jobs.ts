@@ -6,7 +6,7 @@ import { problem } from "../../problems.ts";
 import { ask, block, read, write } from "../calls.ts";
 import { bounded, bytesOut, COMMON, cursorOut, PAGING, READING, wait, WRITING } from "../inputs.ts";
 import { operationKind } from "../operation-kind.ts";
-import { route } from "../route.ts";
+import { answering, route } from "../route.ts";
 import { action, group, idInPath } from "./define.ts";
 import { jobOut, jsonJob, jsonOrNull, NEW_JOB, state } from "./schemas.ts";
 
@@ -25,7 +25,8 @@ const enqueue = action("jobs", {
   description: "The first job creates the queue.",
   body: z.strictObject(NEW_JOB),
   call: (job) => queueCalls.add([job]),
-  answer: { description: "Its id.", schema: enqueued, of: ([job]) => job! },
+  answer: ["Its id.", enqueued],
+  result: ([job]) => job!,
 });
 
 const enqueueMany = action("bulk", {
@@ -33,30 +34,22 @@ const enqueueMany = action("bulk", {
   summary: "Add several jobs, all or none",
   body: z.strictObject({ jobs: bounded(MAX_ADDED_JOBS, z.array(z.strictObject(NEW_JOB)).min(1)) }),
   call: ({ jobs }) => queueCalls.add(jobs),
-  answer: {
-    description: "Their ids, in order.",
-    schema: z.strictObject({ jobs: z.array(enqueued) }),
-    of: (jobs) => ({ jobs }),
-  },
+  answer: ["Their ids, in order.", z.strictObject({ jobs: z.array(enqueued) })],
+  result: (jobs) => ({ jobs }),
 });
 
 const pageOf = <Job extends z.ZodType>(job: Job) => ({
   200: { description: "A page of them.", schema: z.strictObject({ jobs: z.array(job), cursor: cursorOut }) },
 });
 
-const list = route(
-  {
-    method: "GET",
-    path: "/queues/{key}/jobs",
-    id: "listJobs",
-    group,
-    summary: "List the jobs in a state",
-    description: "Waiting jobs come in the order in which they will start. A page ends after about 1 MiB.",
-    query: { ...READING, ...PAGING, state: state.default("waiting").describe("Which jobs.") },
-    body: "none",
-    answers: pageOf(jobOut),
-  },
-  async (request) => {
+const list = route("GET /queues/{key}/jobs", {
+  id: "listJobs",
+  group,
+  summary: "List the jobs in a state",
+  description: "Waiting jobs come in the order in which they will start. A page ends after about 1 MiB.",
+  query: { ...READING, ...PAGING, state: state.default("waiting").describe("Which jobs.") },
+  answers: pageOf(jobOut),
+  async run(request) {
     const { query } = request;
     const { jobs, cursor } = await ask(
       read,
@@ -65,51 +58,41 @@ const list = route(
     );
     return { body: { jobs: jobs.map(jsonJob), cursor } };
   },
-);
+});
 
-const get = route(
-  {
-    method: "GET",
-    path: "/queues/{key}/jobs/{id}",
-    id: "getJob",
-    group,
-    summary: "Read a job, or wait for its result",
-    description:
-      "With `wait`, it answers when the job is completed or dead, or the time is over: look at `state`.",
-    query: { ...COMMON, wait: wait.optional() },
-    body: "none",
-    answers: {
-      200: { description: "The job.", schema: jobOut },
-      404: { description: "There is no such job, or its `keep` is over.", schema: null },
-    },
+const get = route("GET /queues/{key}/jobs/{id}", {
+  id: "getJob",
+  group,
+  summary: "Read a job, or wait for its result",
+  description:
+    "With `wait`, it answers when the job is completed or dead, or the time is over: look at `state`.",
+  query: { ...COMMON, wait: wait.optional() },
+  answers: {
+    200: { description: "The job.", schema: jobOut },
+    404: { description: "There is no such job, or its `keep` is over.", schema: null },
   },
-  async (request) => {
+  async run(request) {
     const id = idInPath(request);
     const job = await ask(block, request, queueCalls.job(id, request.query.wait));
     if (job === null) throw problem("unknown-job", `The queue has no job ${JSON.stringify(id)}.`);
     return { body: jsonJob(job) };
   },
-);
+});
 
-const children = route(
-  {
-    method: "GET",
-    path: "/queues/{key}/jobs/{id}/children",
-    id: "listChildren",
-    group,
-    summary: "List the children of a job, with their results",
-    query: { ...READING, cursor: PAGING.cursor },
-    body: "none",
-    answers: pageOf(
-      z.strictObject({
-        id: z.string(),
-        state: z.enum(CHILD_STATES),
-        result: bytesOut.nullable(),
-        error: z.string().nullable(),
-      }),
-    ),
-  },
-  async (request) => {
+const children = route("GET /queues/{key}/jobs/{id}/children", {
+  id: "listChildren",
+  group,
+  summary: "List the children of a job, with their results",
+  query: { ...READING, cursor: PAGING.cursor },
+  answers: pageOf(
+    z.strictObject({
+      id: z.string(),
+      state: z.enum(CHILD_STATES),
+      result: bytesOut.nullable(),
+      error: z.string().nullable(),
+    }),
+  ),
+  async run(request) {
     const { jobs, cursor } = await ask(
       read,
       request,
@@ -117,25 +100,18 @@ const children = route(
     );
     return { body: { jobs: jobs.map((job) => ({ ...job, result: jsonOrNull(job.result) })), cursor } };
   },
-);
+});
 
-const remove = route(
-  {
-    method: "DELETE",
-    path: "/queues/{key}/jobs/{id}",
-    id: "removeJob",
-    group,
-    summary: "Remove a job, whatever its state",
-    query: WRITING,
-    headers: ["idempotency-key", "kvorum-fence"],
-    body: "none",
-    answers: {
-      200: { description: "Whether it was there.", schema: z.strictObject({ deleted: z.boolean() }) },
-    },
-  },
-  async (request) => ({
+const remove = route("DELETE /queues/{key}/jobs/{id}", {
+  id: "removeJob",
+  group,
+  summary: "Remove a job, whatever its state",
+  query: WRITING,
+  headers: ["idempotency-key", "kvorum-fence"],
+  answers: answering("Whether it was there.", { deleted: z.boolean() }),
+  run: async (request) => ({
     body: { deleted: (await ask(write, request, queueCalls.remove([idInPath(request)]))) === 1 },
   }),
-);
+});
 
 export const jobRoutes = [enqueue, enqueueMany, list, get, children, remove];

@@ -6,52 +6,38 @@ import { MAX_JOBS_PER_COMMAND } from "../../../../api/types/queue/limits.ts";
 import { ask, read } from "../calls.ts";
 import { bounded, bytesOut, cursorOut, READING } from "../inputs.ts";
 import { describedPage, LISTING } from "../keys.ts";
-import { route } from "../route.ts";
-import { action, group, optionalBody } from "./define.ts";
+import { answering, route } from "../route.ts";
+import { optionalBody } from "../actions.ts";
+import { action, group } from "./define.ts";
 import { LIMITS, state, STATS, text } from "./schemas.ts";
 
-const list = route(
-  {
-    method: "GET",
-    path: "/queues",
-    id: "listQueues",
-    group,
-    summary: "List queues with their counts",
-    description:
-      "Other keys add nothing to its cost. Pages can be short or empty: only a null cursor marks the end.",
-    query: LISTING,
-    body: "none",
-    answers: {
-      200: {
-        description: "A page of queues.",
-        schema: z.strictObject({
-          queues: z.array(z.strictObject({ key: bytesOut, ...STATS })),
-          cursor: cursorOut,
-        }),
-      },
-    },
-  },
-  async (request) => {
+const list = route("GET /queues", {
+  id: "listQueues",
+  group,
+  summary: "List queues with their counts",
+  description:
+    "Other keys add nothing to its cost. Pages can be short or empty: only a null cursor marks the end.",
+  query: LISTING,
+  answers: answering("A page of queues.", {
+    queues: z.array(z.strictObject({ key: bytesOut, ...STATS })),
+    cursor: cursorOut,
+  }),
+  async run(request) {
     const { described, cursor } = await describedPage(request, "queue", (key) =>
       ask(read, { ...request, key }, queueCalls.stats()),
     );
     return { body: { queues: described, cursor } };
   },
-);
+});
 
-const stats = route(
-  {
-    method: "GET",
-    path: "/queues/{key}",
-    id: "getQueue",
-    group,
-    summary: "Count the jobs of a queue",
-    query: READING,
-    body: "none",
-    answers: { 200: { description: "A queue that does not exist is empty.", schema: z.strictObject(STATS) } },
-  },
-  async (request) => ({ body: await ask(read, request, queueCalls.stats()) }),
-);
+const stats = route("GET /queues/{key}", {
+  id: "getQueue",
+  group,
+  summary: "Count the jobs of a queue",
+  query: READING,
+  answers: answering("A queue that does not exist is empty.", STATS),
+  run: async (request) => ({ body: await ask(read, request, queueCalls.stats()) }),
+});
 
 const round = z.strictObject({ done: z.int(), left: z.int() });
 
@@ -61,11 +47,8 @@ const switching = <Verb extends "pause" | "resume">(verb: Verb, call: () => Call
     summary,
     body: optionalBody({}),
     call,
-    answer: {
-      description: "False if it was so already.",
-      schema: z.strictObject({ changed: z.boolean() }),
-      of: (changed) => ({ changed }),
-    },
+    answer: ["False if it was so already.", z.strictObject({ changed: z.boolean() })],
+    result: (changed) => ({ changed }),
   });
 
 // To the commands an empty list means "all", which a caller who has computed one does not mean.
@@ -81,11 +64,7 @@ export const queueRoutes = [
         .describe("Default: the oldest thousand."),
     }),
     call: ({ ids }) => queueCalls.retry(ids),
-    answer: {
-      description: "How many were retried, and how many dead letters are left.",
-      schema: round,
-      of: (counts) => counts,
-    },
+    answer: ["How many were retried, and how many dead letters are left.", round],
   }),
   action("drain", {
     id: "drainQueue",
@@ -96,11 +75,7 @@ export const queueRoutes = [
         .describe("Default: waiting, delayed and blocked."),
     }),
     call: ({ states }) => queueCalls.drain(states),
-    answer: {
-      description: "How many were removed, and how many are left in these states.",
-      schema: round,
-      of: (counts) => counts,
-    },
+    answer: ["How many were removed, and how many are left in these states.", round],
   }),
   switching("pause", queueCalls.pause, "Stop handing out jobs"),
   switching("resume", queueCalls.resume, "Hand out jobs again"),

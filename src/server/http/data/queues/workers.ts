@@ -5,8 +5,9 @@ import { DEFAULT_LEASE_MS, MAX_JOBS_PER_COMMAND } from "../../../../api/types/qu
 import { ask, block } from "../calls.ts";
 import { bounded, bytes, bytesOut, COMMON, jsonDuration, jsonOf, wait } from "../inputs.ts";
 import { operationKind } from "../operation-kind.ts";
-import { type DataRoute, route } from "../route.ts";
-import { action, group, optionalBody } from "./define.ts";
+import { answering, type DataRoute, route } from "../route.ts";
+import { optionalBody } from "../actions.ts";
+import { action, group } from "./define.ts";
 import { JOB_OUT, span, state, text } from "./schemas.ts";
 
 const FENCED = "Fails with 409 `fenced` once the lease has ended.";
@@ -21,26 +22,19 @@ const lease = jsonDuration
   .default(DEFAULT_LEASE_MS)
   .describe("From 100ms to 1d. Default 30s.");
 
-const take = route(
-  {
-    method: "POST",
-    path: "/queues/{key}/take",
-    id: "takeJobs",
-    group,
-    summary: "Lease the next jobs",
-    description:
-      "With `wait` it answers as soon as there is a job, and takes no `Idempotency-Key`. The jobs of a lost answer return when their lease ends.",
-    query: { ...COMMON, wait: wait.optional() },
-    headers: ["idempotency-key"],
-    body: optionalBody({ count: z.int().min(1).max(MAX_JOBS_PER_COMMAND).default(1), lease }),
-    answers: {
-      200: {
-        description: "Up to `count` jobs and 64 KiB, or one larger job, or none.",
-        schema: z.strictObject({ jobs: z.array(z.strictObject({ ...JOB_OUT, receipt, data: bytesOut })) }),
-      },
-    },
-  },
-  async (request) => {
+const take = route("POST /queues/{key}/take", {
+  id: "takeJobs",
+  group,
+  summary: "Lease the next jobs",
+  description:
+    "With `wait` it answers as soon as there is a job, and takes no `Idempotency-Key`. The jobs of a lost answer return when their lease ends.",
+  query: { ...COMMON, wait: wait.optional() },
+  headers: ["idempotency-key"],
+  body: optionalBody({ count: z.int().min(1).max(MAX_JOBS_PER_COMMAND).default(1), lease }),
+  answers: answering("Up to `count` jobs and 64 KiB, or one larger job, or none.", {
+    jobs: z.array(z.strictObject({ ...JOB_OUT, receipt, data: bytesOut })),
+  }),
+  async run(request) {
     const { jobs } = await ask(
       block,
       request,
@@ -48,7 +42,7 @@ const take = route(
     );
     return { body: { jobs: jobs.map((job) => ({ ...job, data: jsonOf(job.data) })) } };
   },
-);
+});
 
 const ACK = { receipt, result: bytes.optional() };
 
@@ -66,11 +60,11 @@ export const workerRoutes: readonly DataRoute[] = [
     summary: "Extend leases",
     body: z.strictObject({ receipts: bounded(MAX_JOBS_PER_COMMAND, z.array(receipt).min(1)), lease }),
     call: (body) => queueCalls.renew(body.lease, body.receipts),
-    answer: {
-      description: "For each receipt, whether its lease still held. Stop working on the others.",
-      schema: z.strictObject({ renewed: z.array(z.boolean()) }),
-      of: (renewed) => ({ renewed }),
-    },
+    answer: [
+      "For each receipt, whether its lease still held. Stop working on the others.",
+      z.strictObject({ renewed: z.array(z.boolean()) }),
+    ],
+    result: (renewed) => ({ renewed }),
   }),
   action("progress", {
     id: "reportProgress",
@@ -99,11 +93,8 @@ export const workerRoutes: readonly DataRoute[] = [
       })
       .refine(({ delay, dead }) => !dead || delay === undefined, "delay and dead exclude each other"),
     call: (body) => queueCalls.fail(body.receipt, body.error, body),
-    answer: {
-      description: "The job's new state.",
-      schema: z.strictObject({ state }),
-      of: (now) => ({ state: now }),
-    },
+    answer: ["The job's new state.", z.strictObject({ state })],
+    result: (now) => ({ state: now }),
   }),
   action("release", {
     id: "releaseJob",
