@@ -1,30 +1,22 @@
 /** The part of `/metrics` that is about ranges. It comes from the catalog, so all nodes report the same. */
-import { Counter, Gauge, type Registry } from "prom-client";
+import type { Registry } from "prom-client";
 import type { KeyspaceInfo } from "../../api/keyspaces.ts";
+import { metricFamily } from "./metric-family.ts";
 
 /** Registers them, and returns the function that sets them. */
 export function rangeMetrics(registry: Registry): (keyspaces: readonly KeyspaceInfo[]) => void {
-  const described = (name: string, help: string, ...labels: string[]) => ({
-    name: `kvorum_${name}`,
-    help,
-    labelNames: ["keyspace", ...labels],
-    registers: [registry],
-  });
-  const count = new Gauge(described("ranges", "Ranges that are assigned to the shard.", "shard"));
-  const bytes = new Gauge(described("range_bytes", "Their size, as last measured.", "shard"));
-  const load = new Gauge(described("range_load", "Their requests a second, as last measured.", "shard"));
-  const moving = new Gauge(
-    described(
-      "range_moving",
-      "1 while a range moves. Alert if kvorum_range_steps_total stands still meanwhile: a shard is down.",
-    ),
+  const { gauge, counter, reset } = metricFamily(registry, "kvorum_", ["keyspace"]);
+  const count = gauge("ranges", "Ranges that are assigned to the shard.", "shard");
+  const bytes = gauge("range_bytes", "Their size, as last measured.", "shard");
+  const load = gauge("range_load", "Their requests a second, as last measured.", "shard");
+  const moving = gauge(
+    "range_moving",
+    "1 while a range moves. Alert if kvorum_range_steps_total stands still meanwhile: a shard is down.",
   );
-  const steps = new Counter(described("range_steps_total", "Slices that were moved, and flushes."));
-  const changes = new Counter(
-    described("range_changes_total", "Completed splits, merges and moves.", "kind"),
-  );
+  const steps = counter("range_steps_total", "Slices that were moved, and flushes.");
+  const changes = counter("range_changes_total", "Completed splits, merges and moves.", "kind");
   return (keyspaces) => {
-    for (const metric of [count, bytes, load, moving, steps, changes]) metric.reset();
+    reset();
     for (const { name: keyspace, layout } of keyspaces) {
       if (layout === undefined) continue;
       for (const { shard, figures } of layout.ranges) {
