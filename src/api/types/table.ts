@@ -2,6 +2,7 @@
  * The data types, by the names that TYPE replies. This table has their plain facts; their behaviour is in
  * data/types/table.ts, which does not compile without a descriptor for each entry here.
  */
+import type { CommandName } from "../command-ids.ts";
 
 interface TypeFacts {
   /** Stored in the low four bits of a key's header. Never changed or reused. */
@@ -9,7 +10,7 @@ interface TypeFacts {
   /** What `GET /keys?type=` calls the type, if not by its name. */
   readonly httpName?: string;
   /** The command that returns a key's size. Exactly the types that Redis has too have one. */
-  readonly size?: string;
+  readonly size?: CommandName;
   /** The ids of its element records say everything, so a whole collection is loaded without values. */
   readonly valueless?: true;
   /** Set if its keys are listed without a scan: the stored letter of the index space, and the command. */

@@ -2,8 +2,9 @@
 import { z } from "zod";
 import { Failure } from "../../../core/reply.ts";
 import type { WatchedKey } from "../../../api/operation.ts";
+import * as keyCalls from "../../../api/types/key/calls.ts";
 import { problem } from "../problems.ts";
-import { commandCall, preconditionFailed, problemOf, read, transact, type WriteRequest } from "./calls.ts";
+import { ask, preconditionFailed, problemOf, read, transact, type WriteRequest } from "./calls.ts";
 import { bytes, WRITING } from "./inputs.ts";
 import { expectedVersion, operationAt, prepare, RESULTS } from "./operations.ts";
 import { type DataRoute, route } from "./route.ts";
@@ -82,7 +83,7 @@ async function watchedKeys(request: Request): Promise<readonly WatchedKey[]> {
       const inside = request.keyOf(outside);
       if (version !== null) return { key: inside, version };
       const query = { ...request.query, consistency: "linearizable" } as const;
-      const present = Number(await read({ ...request, query }, commandCall(".version", inside)));
+      const present = await ask(read, { ...request, query, key: inside }, keyCalls.version());
       if (present % 2 === 0) throw preconditionFailed("A key that `if` expects to be absent exists.");
       return { key: inside, version: present };
     }),

@@ -1,8 +1,9 @@
 /** Deleting the keys that fit a pattern, a bounded step at a time. */
 import { z } from "zod";
 import { binaryBytes } from "../../../../core/bytes.ts";
+import * as keyCalls from "../../../../api/types/key/calls.ts";
 import { HttpProblem } from "../../problems.ts";
-import { commandCall, malformed, write } from "../calls.ts";
+import { commandOf, malformed, write } from "../calls.ts";
 import { bytesOut, cursorOut, jsonOf, PAGING, WRITING } from "../inputs.ts";
 import { type DataRoute, route } from "../route.ts";
 import { cursorAt, patternOf, SEARCH, walk } from "./walk.ts";
@@ -53,10 +54,13 @@ export const deleteMatchingRoute: DataRoute = route("POST /delete-matching", {
     const stretch = await walk({ ...request, query }, STEP_KEYS);
     const keys = stretch.keys.toSorted();
     const remove = (key: string): Promise<number | HttpProblem> =>
-      write(writing, commandCall("del", request.keyOf(binaryBytes(key)))).then(Number, (error: unknown) => {
-        if (error instanceof HttpProblem) return error;
-        throw error;
-      });
+      write(writing, commandOf(request.keyOf(binaryBytes(key)), keyCalls.remove())).then(
+        Number,
+        (error: unknown) => {
+          if (error instanceof HttpProblem) return error;
+          throw error;
+        },
+      );
     const body: z.infer<typeof step> = { deleted: 0, kept: [], error: null, cursor: null };
     let next = 0;
     while (next < Math.min(keys.length, STEP_KEYS) && body.error === null) {

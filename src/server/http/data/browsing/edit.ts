@@ -3,7 +3,7 @@
  * version; otherwise nobody could edit one field of a hash while another is being incremented.
  */
 import { z } from "zod";
-import type { Call } from "../../../../api/types/call.ts";
+import { type Call, call } from "../../../../api/types/call.ts";
 import { randomUUID } from "node:crypto";
 import { unreachable } from "../../../../core/assert.ts";
 import { isMerging } from "../../../../core/replications.ts";
@@ -15,13 +15,13 @@ import * as setCalls from "../../../../api/types/set/calls.ts";
 import * as sortedSetCalls from "../../../../api/types/sorted-set/calls.ts";
 import * as streamCalls from "../../../../api/types/stream/calls.ts";
 import * as stringCalls from "../../../../api/types/string/calls.ts";
-import type { CommandCall } from "../../../../data/engine/contract.ts";
+import { nothing, orNull } from "../../../../api/types/replies.ts";
 import { HttpProblem, httpProblem, problem } from "../../problems.ts";
-import { commandCall, commandOf, noSuchKey, transact, write, type WriteRequest } from "../calls.ts";
+import { commandOf, noSuchKey, transact, write, type WriteRequest } from "../calls.ts";
 import { bounded, bytes, integer, jsonDuration, WRITING } from "../inputs.ts";
 import { type DataRoute, route } from "../route.ts";
 import { scoreText } from "./elements.ts";
-import { type Ask, asking, digestOf, siblingsOf, summaryOf } from "./shown.ts";
+import { type Ask, asking, digestOf, siblingsCall, siblingsOf, summaryOf } from "./shown.ts";
 
 /** Attempts for a key that changes between the check and the write. */
 const ATTEMPTS = 20;
@@ -67,63 +67,62 @@ const body = z.strictObject({
 type Request = WriteRequest<z.infer<typeof body>>;
 
 interface Plan {
-  readonly calls: readonly CommandCall[];
-  /** Reads what `was` is compared with. */
-  readonly present?: () => Promise<Reply>;
+  readonly calls: readonly Call<unknown>[];
+  /** Reads the value that `was` is compared with. */
+  readonly present?: Call<Uint8Array | null>;
 }
 
-function planOf({ key, keyOf, body: { change: edit } }: Request, ask: Ask): Plan {
-  const on = (...calls: Call<unknown>[]): CommandCall[] => calls.map((call) => commandOf(key, call));
-  const score = (member: Uint8Array) => async (): Promise<Reply> => {
-    const reply = await ask("zscore", member);
-    return reply === null ? null : scoreText(reply);
-  };
+const scoreOf = (member: Uint8Array) => call("zscore", [member], orNull(scoreText));
+
+function planOf({ keyOf, body: { change: edit } }: Request): Plan {
   switch (edit.op) {
     case "setValue":
-      return { calls: [commandCall("set", key, edit.value, "KEEPTTL")], present: () => ask("get") };
+      return { calls: [call("set", [edit.value, "KEEPTTL"], nothing)], present: stringCalls.get() };
     case "increment":
-      return { calls: on(stringCalls.increment(edit.by)) };
+      return { calls: [stringCalls.increment(edit.by)] };
     case "setField":
-      return { calls: on(hashCalls.set([[edit.field, edit.value]])), present: () => ask("hget", edit.field) };
+      return { calls: [hashCalls.set([[edit.field, edit.value]])], present: hashCalls.get(edit.field) };
     case "removeField":
-      return { calls: on(hashCalls.remove([edit.field])), present: () => ask("hget", edit.field) };
+      return { calls: [hashCalls.remove([edit.field])], present: hashCalls.get(edit.field) };
     case "addMember": {
       const { member, replaces = member } = edit;
       // Add before removing, so that the set never becomes empty and loses its expiry.
       const removal = member.equals(replaces) ? [] : [setCalls.remove([replaces])];
-      return { calls: on(setCalls.add([member]), ...removal) };
+      return { calls: [setCalls.add([member]), ...removal] };
     }
     case "removeMember":
-      return { calls: on(setCalls.remove([edit.member])) };
+      return { calls: [setCalls.remove([edit.member])] };
     case "setScore":
       return {
-        calls: on(sortedSetCalls.add([{ member: edit.member, score: Buffer.from(edit.score) }])),
-        present: score(edit.member),
+        calls: [sortedSetCalls.add([{ member: edit.member, score: Buffer.from(edit.score) }])],
+        present: scoreOf(edit.member),
       };
     case "removeScore":
-      return { calls: on(sortedSetCalls.remove([edit.member])), present: score(edit.member) };
+      return { calls: [sortedSetCalls.remove([edit.member])], present: scoreOf(edit.member) };
     case "pushElement":
-      return { calls: on(listCalls.push(edit.at, [edit.value])) };
+      return { calls: [listCalls.push(edit.at, [edit.value])] };
     case "setElement":
-      return { calls: on(listCalls.set(edit.index, edit.value)), present: () => ask("lindex", edit.index) };
+      return { calls: [listCalls.set(edit.index, edit.value)], present: listCalls.get(edit.index) };
     case "removeElement": {
       // No command removes by index.
       const mark = randomUUID();
       return {
-        calls: on(listCalls.set(edit.index, mark), listCalls.remove(mark, 1)),
-        present: () => ask("lindex", edit.index),
+        calls: [listCalls.set(edit.index, mark), listCalls.remove(mark, 1)],
+        present: listCalls.get(edit.index),
       };
     }
     case "appendEntry":
-      return { calls: on(streamCalls.append(edit.fields.map(({ field, value }) => [field, value]))) };
+      return { calls: [streamCalls.append(edit.fields.map(({ field, value }) => [field, value]))] };
     case "removeEntry":
-      return { calls: on(streamCalls.remove([Buffer.from(edit.id)])) };
+      return { calls: [streamCalls.remove([Buffer.from(edit.id)])] };
     case "resolve":
-      return { calls: [commandCall(".resolve", key, edit.token, edit.value, edit.field ?? [])] };
+      return {
+        calls: [call(".resolve", [edit.token, edit.value, ...(edit.field ? [edit.field] : [])], nothing)],
+      };
     case "expire":
-      return { calls: on(edit.ttl === null ? keyCalls.persist() : keyCalls.expire(edit.ttl)) };
+      return { calls: [edit.ttl === null ? keyCalls.persist() : keyCalls.expire(edit.ttl)] };
     case "rename":
-      return { calls: [commandCall("renamenx", key, keyOf(edit.to))] };
+      return { calls: [call("renamenx", [keyOf(edit.to)], nothing)] };
     default:
       return unreachable(edit);
   }
@@ -150,13 +149,13 @@ async function verify(
   const expected = "was" in edit && create === undefined ? edit.was : undefined;
   const replaced = edit.op === "addMember" ? edit.replaces : undefined;
   const [exists, now, isMember] = await Promise.all([
-    ask("exists"),
-    expected === undefined ? null : present?.(),
-    replaced && ask("sismember", replaced),
+    ask(keyCalls.exists()),
+    expected === undefined ? null : present && ask(present),
+    replaced && ask(setCalls.has(replaced)),
   ]);
-  if (create !== undefined && exists === 1) throw taken();
-  if (create === undefined && exists === 0) throw noSuchKey();
-  if (isMember === 0) throw changed();
+  if (create !== undefined && exists) throw taken();
+  if (create === undefined && !exists) throw noSuchKey();
+  if (isMember === false) throw changed();
   if ((now instanceof Uint8Array ? digestOf(now) : null) !== (expected ?? null))
     throw expected === null ? taken() : changed();
 }
@@ -167,13 +166,14 @@ async function editAtomically(request: Request, ask: Ask, plan: Plan): Promise<v
     body: { change: edit, create },
   } = request;
   const isConditional = create !== undefined || "was" in edit || "replaces" in edit;
-  const expiry = create?.ttl === undefined ? [] : [commandOf(key, keyCalls.expire(create.ttl))];
+  const expiry = create?.ttl === undefined ? [] : [keyCalls.expire(create.ttl)];
+  const commands = [...plan.calls, ...expiry].map((each) => commandOf(key, each));
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
-    const watched = isConditional ? [{ key, version: Number(await ask(".version")) }] : [];
+    const watched = isConditional ? [{ key, version: await ask(keyCalls.version()) }] : [];
     await verify(request, ask, plan);
     let replies: readonly Reply[] | null;
     try {
-      replies = await transact(request, [...plan.calls, ...expiry], watched, { mode: "atomic" });
+      replies = await transact(request, commands, watched, { mode: "atomic" });
     } catch (error) {
       if (error instanceof HttpProblem && error.body.error.code === "precondition-failed") continue;
       throw error;
@@ -198,13 +198,13 @@ async function editMerging(request: Request, ask: Ask, plan: Plan): Promise<void
   await verify(request, ask, plan);
   if (edit.op === "resolve") {
     // A manual resolution should leave one value, not add a sibling.
-    const [token] = (await ask(".siblings", ...(edit.field ? [edit.field] : []))) as [Uint8Array];
+    const [token] = await ask(siblingsCall(edit.field));
     if (!edit.token.equals(token)) throw changed();
   }
   // Any other write of a register, also of its expiry, would replace all siblings.
   const hasSiblings = async (): Promise<boolean> =>
     request.incoming.keyspace.conflicts === "siblings" &&
-    (await siblingsOf(ask, ...(edit.op === "setField" ? [edit.field] : []))) !== undefined;
+    (await siblingsOf(ask, edit.op === "setField" ? edit.field : undefined)) !== undefined;
   const rewrites =
     edit.op === "expire"
       ? (await summaryOf(ask))?.type === "string"
@@ -215,8 +215,8 @@ async function editMerging(request: Request, ask: Ask, plan: Plan): Promise<void
       hint: "Resolve them first.",
     });
   // Resolving writes a value without an expiry.
-  const ttl = edit.op === "resolve" ? Number(await ask("pttl")) : (create?.ttl ?? -1);
-  for (const call of plan.calls) await write(request, call);
+  const ttl = edit.op === "resolve" ? Number(await ask(keyCalls.ttl())) : (create?.ttl ?? -1);
+  for (const each of plan.calls) await write(request, commandOf(key, each));
   if (ttl >= 0 && !(await hasSiblings())) await write(request, commandOf(key, keyCalls.expire(ttl)));
 }
 
@@ -236,7 +236,7 @@ export const editRoute: DataRoute = route("POST /keys/{key}/edit", {
   async run(request) {
     const ask = asking(request, request.key);
     const edit = isMerging(request.incoming.keyspace.replication) ? editMerging : editAtomically;
-    await edit(request, ask, planOf(request, ask));
+    await edit(request, ask, planOf(request));
     return { status: 204 };
   },
 });

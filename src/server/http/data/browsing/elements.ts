@@ -1,8 +1,12 @@
 /** A page of any collection, bounded in elements, bytes and reads. */
 import { z } from "zod";
-import { pageOf } from "../../../../api/types/key/calls.ts";
+import { type ElementScan, pageOf } from "../../../../api/types/key/calls.ts";
 import { binaryBytes, binaryString } from "../../../../core/bytes.ts";
 import { Double, flattened, type Reply } from "../../../../core/reply.ts";
+import { call } from "../../../../api/types/call.ts";
+import { arrayOf, bytesOf } from "../../../../api/types/replies.ts";
+import * as listCalls from "../../../../api/types/list/calls.ts";
+import * as streamCalls from "../../../../api/types/stream/calls.ts";
 import { cursorOf, fromCursor, notACursor } from "../pages.ts";
 import { type Ask, show, shown, siblings, siblingsOf } from "./shown.ts";
 import { literalPrefix } from "./walk.ts";
@@ -25,11 +29,11 @@ export const element = z.strictObject({
 });
 
 interface Row {
-  /** From where a read finds it first. */
+  /** The position from which a read returns this row first. */
   readonly at: Uint8Array;
   readonly name: Uint8Array;
   readonly value?: Uint8Array;
-  readonly fields?: readonly Uint8Array[];
+  readonly fields?: readonly (readonly [Uint8Array, Uint8Array])[];
 }
 
 interface Rows {
@@ -42,17 +46,17 @@ type Reader = (from: Uint8Array, count: number) => Promise<Rows>;
 const pairsOf = <T>(flat: readonly T[]): (readonly [T, T])[] =>
   Array.from({ length: flat.length / 2 }, (_, i) => [flat[2 * i]!, flat[2 * i + 1]!]);
 
-/** The shortest text that means this score, whichever command answered it. */
+/** Formats a score canonically: some commands return a double, others text. */
 export function scoreText(score: Reply): Uint8Array {
   const text = score instanceof Double ? String(score.value) : binaryString(score as Uint8Array);
   return binaryBytes(String(Number(text.replace(/inf$/, "Infinity"))).replace("Infinity", "inf"));
 }
 
-function byName(ask: Ask, command: ".hscan" | ".sscan" | ".zscan", pattern: Uint8Array): Reader {
+function byName(ask: Ask, command: ElementScan, pattern: Uint8Array): Reader {
   const prefix = literalPrefix(pattern);
   return async (from, count) => {
     const start = binaryString(from) < prefix ? binaryBytes(prefix) : from;
-    const { next, elements } = pageOf(await ask(command, start, count, pattern));
+    const { next, elements } = await ask(call(command, [start, count, pattern], pageOf));
     const rows =
       command === ".sscan"
         ? elements.map((name) => ({ at: name, name }))
@@ -65,7 +69,7 @@ function byName(ask: Ask, command: ".hscan" | ".sscan" | ".zscan", pattern: Uint
   };
 }
 
-/** Of a read that asked for one more than `count`. */
+/** Makes a page from a read that asked for one row more than `count`. */
 const lookingAhead = (rows: readonly Row[], count: number): Rows => ({
   rows: rows.slice(0, count),
   next: rows[count]?.at ?? null,
@@ -77,16 +81,16 @@ function byRank(ask: Ask, type: "list" | "zset"): Reader {
     const first = Number(binaryString(from));
     const rank = (i: number): Uint8Array => binaryBytes(String(first + i));
     if (type === "list") {
-      const values = (await ask("lrange", first, first + count)) as Uint8Array[];
+      const values = await ask(listCalls.range(first, first + count));
       return lookingAhead(
         values.map((value, i) => ({ at: rank(i), name: rank(i), value })),
         count,
       );
     }
-    const flat = flattened(await ask("zrange", first, first + count, "WITHSCORES")) as Reply[];
+    const flat = arrayOf(await ask(call("zrange", [first, first + count, "WITHSCORES"], flattened)));
     const rows = pairsOf(flat).map(([name, score], i) => ({
       at: rank(i),
-      name: name as Uint8Array,
+      name: bytesOf(name),
       value: scoreText(score),
     }));
     return lookingAhead(rows, count);
@@ -95,12 +99,8 @@ function byRank(ask: Ask, type: "list" | "zset"): Reader {
 
 function latestFirst(ask: Ask): Reader {
   return async (from, count) => {
-    const entries = await ask("xrevrange", from.length === 0 ? "+" : from, "-", "COUNT", count + 1);
-    const rows = (entries as [Uint8Array, Uint8Array[]][]).map(([id, fields]) => ({
-      at: id,
-      name: id,
-      fields,
-    }));
+    const entries = await ask(streamCalls.range(["-", from.length === 0 ? "+" : from], count + 1, true));
+    const rows = entries.map(({ id, fields }) => ({ at: binaryBytes(id), name: binaryBytes(id), fields }));
     return lookingAhead(rows, count);
   };
 }
@@ -118,11 +118,11 @@ function elementOf({ name, value, fields }: Row): z.infer<typeof element> {
   const short = { most: ENTRY_FIELD_BYTES };
   return {
     name: show(name),
-    fields: pairsOf(fields.slice(0, 2 * ENTRY_FIELDS)).map((pair) => ({
+    fields: fields.slice(0, ENTRY_FIELDS).map((pair) => ({
       field: show(pair[0], short),
       value: show(pair[1], short),
     })),
-    fieldCount: fields.length / 2,
+    fieldCount: fields.length,
   };
 }
 

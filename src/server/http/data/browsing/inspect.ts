@@ -1,6 +1,8 @@
 /** One key of any type: what it holds, and where. */
 import { z } from "zod";
 import { promisesOf } from "../../../../core/replications.ts";
+import { call } from "../../../../api/types/call.ts";
+import { bytesOf } from "../../../../api/types/replies.ts";
 import { noSuchKey } from "../calls.ts";
 import { COMMON, cursorOut, PAGING, READING } from "../inputs.ts";
 import { problem } from "../../problems.ts";
@@ -39,7 +41,7 @@ const inspect = route("GET /keys/{key}/contents", {
     const body = { ...found, ...(await elementPage(ask, found.type, wanted)) };
     if (found.type !== "string") return { body };
     // One byte more than is shown tells whether that is all.
-    const head = (await ask("getrange", 0, SHOWN_BYTES)) as Uint8Array;
+    const head = await ask(call("getrange", [0, SHOWN_BYTES], bytesOf));
     const value = show(head, head.length > SHOWN_BYTES ? { size: found.size ?? head.length } : {});
     return { body: { ...body, value, siblings: withSiblings ? await siblingsOf(ask) : undefined } };
   },

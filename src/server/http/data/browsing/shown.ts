@@ -1,9 +1,12 @@
 /** Summaries of keys, and truncation of values that are too large to show. */
 import { createHash } from "node:crypto";
 import { z } from "zod";
-import type { Reply, Status } from "../../../../core/reply.ts";
+import type { Status } from "../../../../core/reply.ts";
+import { type Call, call } from "../../../../api/types/call.ts";
+import { countOf } from "../../../../api/types/replies.ts";
+import * as keyCalls from "../../../../api/types/key/calls.ts";
 import { HttpProblem } from "../../problems.ts";
-import { commandCall, read } from "../calls.ts";
+import { commandOf, read } from "../calls.ts";
 import { bytesOut, jsonOf } from "../inputs.ts";
 import { TYPE_NAMES, type TypeName, typeNamed } from "../../../../api/types/table.ts";
 
@@ -39,13 +42,15 @@ export function show(
   return { data: jsonOf(cutAt(value, most)), size, cut: value.length > most, digest: digestOf(value, size) };
 }
 
-/** Reads one key. */
-export type Ask = (command: string, ...args: readonly (Uint8Array | string | number)[]) => Promise<Reply>;
+/** Sends a read to one key. */
+export type Ask = <R>(call: Call<R>) => Promise<R>;
 
 export const asking =
   (request: Parameters<typeof read>[0], key: Uint8Array): Ask =>
-  (command, ...args) =>
-    read(request, commandCall(command, key, ...args));
+  async (sent) =>
+    sent.decode(await read(request, commandOf(key, sent)));
+
+const TYPE = call("type", [], (status) => (status as Status).text as TypeName | "none");
 
 export const summary = z.strictObject({
   type: keyType,
@@ -55,13 +60,12 @@ export const summary = z.strictObject({
 
 /** Null: there is no such key. */
 export async function summaryOf(ask: Ask): Promise<z.infer<typeof summary> | null> {
-  const [status, left] = await Promise.all([ask("type"), ask("pttl")]);
-  const type = (status as Status).text as TypeName | "none";
+  const [type, left] = await Promise.all([ask(TYPE), ask(keyCalls.ttl())]);
   if (type === "none") return null;
-  const ttl = Number(left) < 0 ? null : Number(left);
+  const ttl = left < 0n ? null : Number(left);
   const command = typeNamed(type)?.size;
   try {
-    return { type, ttl, size: command === undefined ? null : Number(await ask(command)) };
+    return { type, ttl, size: command === undefined ? null : await ask(call(command, [], countOf)) };
   } catch (error) {
     // A key that was replaced just now must not fail a whole page.
     if (error instanceof HttpProblem && error.body.error.code === "wrong-type")
@@ -75,8 +79,12 @@ export const siblings = z
   .optional()
   .meta({ description: "Concurrent values, the latest first, if there are several." });
 
-export async function siblingsOf(ask: Ask, ...field: Uint8Array[]): Promise<z.infer<typeof siblings>> {
-  const [token, all] = (await ask(".siblings", ...field)) as [Uint8Array, (Uint8Array | null)[]];
+/** The token and the concurrent values of a key or of one of its fields. Null stands for a deletion. */
+export const siblingsCall = (field?: Uint8Array) =>
+  call(".siblings", field ? [field] : [], (reply) => reply as [token: Uint8Array, (Uint8Array | null)[]]);
+
+export async function siblingsOf(ask: Ask, field?: Uint8Array): Promise<z.infer<typeof siblings>> {
+  const [token, all] = await ask(siblingsCall(field));
   const values = all.filter((value) => value !== null);
   return values.length < 2 ? undefined : { token: jsonOf(token), values: values.map((value) => show(value)) };
 }
