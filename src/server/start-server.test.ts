@@ -10,7 +10,7 @@ import { memoryLog, TestClient } from "./resp/client.testkit.ts";
 import { METRIC_HELP } from "./http/metric-help.ts";
 import { startServer } from "./start-server.ts";
 
-test("a node that stops closes all doors at once, and answers what is under way", async () => {
+test("a node that stops closes all endpoints at once, and answers what is under way", async () => {
   const directory = mkdtempSync(join(tmpdir(), "kvorum-stop-"));
   const ports = { respPort: 0, httpPort: 0, peerPort: 0 };
   const server = await startServer(defaultOptions({ ...ports, dataDir: directory }), memoryLog().log, "test");
@@ -21,7 +21,7 @@ test("a node that stops closes all doors at once, and answers what is under way"
   client.on("error", () => undefined);
   client.write(`*3\r\n$3\r\nSET\r\n$3\r\nbig\r\n$${size}\r\n${"x".repeat(size)}\r\n`);
   await once(client, "data");
-  // More than the sockets hold: the door waits for a client that does not read.
+  // More than the sockets hold: the endpoint waits for a client that does not read.
   client.pause();
   client.write("GET big\r\n".repeat(3));
   await expect.poll(() => server.node.metrics().counters["commands_total"]).toBeGreaterThanOrEqual(4);

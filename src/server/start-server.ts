@@ -27,7 +27,7 @@ import { memoryBounds, memoryShare } from "./options/memory.ts";
 import { type ConnectionBudget, processBudget } from "./listeners/connection-budget.ts";
 import { canonicalFlags } from "./resp/notifications/flags.ts";
 import type { RespOptions } from "./resp/options.ts";
-import { type RespServer, createRespServer } from "./resp/server.ts";
+import { RespServer } from "./resp/server.ts";
 import { Shared } from "./resp/shared.ts";
 import { makeFirstAdministrator, readAdminPassword } from "./security/first-administrator.ts";
 import { Security } from "./security/security.ts";
@@ -387,7 +387,7 @@ async function openResp(
   port: number,
   clusterKeyspace?: string,
 ): Promise<RespServer> {
-  const server = createRespServer({
+  const server = new RespServer({
     ...behind,
     ...(clusterKeyspace === undefined ? {} : { clusterKeyspace }),
     host,

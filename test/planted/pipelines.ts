@@ -1,5 +1,5 @@
 /**
- * Histories of clients that pipeline through the RESP door of simulated nodes, its connections unchanged:
+ * Histories of clients that pipeline through the RESP endpoint of simulated nodes, its connections unchanged:
  * several requests at once on one connection, and as many replies, which belong to the requests by their
  * order alone.
  */
@@ -66,7 +66,7 @@ const COMMANDS = new CommandTable(["get", "set"].map(dataCommand));
 function connectionHostOf(node: KvorumNode, defer: (work: () => void) => void): ConnectionHost {
   return {
     node,
-    door: { keyspace: null, encrypted: false },
+    endpoint: { keyspace: null, encrypted: false },
     log: SILENT,
     options: DEFAULT_OPTIONS,
     shared: new Shared(node, SILENT),

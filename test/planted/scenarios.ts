@@ -631,7 +631,7 @@ export function describeScenario(name: ScenarioName): string {
   if (name === "members")
     return "five nodes without clients, while one dies, a link is cut one way, and one stands still";
   if (name === "pipelines")
-    return "clients that pipeline through the RESP door of simulated nodes, on uneven links";
+    return "clients that pipeline through the RESP endpoint of simulated nodes, on uneven links";
   const story = storyOf(name);
   if (story !== null) return (isDamage(story) ? DAMAGE_STORIES[story] : MERGING_STORIES[story]).meaning;
   return isTwoLeaders(name) ? TWO_LEADERS[name].meaning : scenarioOf(name).meaning;

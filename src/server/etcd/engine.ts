@@ -62,7 +62,7 @@ export class EtcdEngine implements ExternalEngine {
     this.#settings = settings;
     this.#log = log;
     this.#store = new Store(new Gateway(settings), new Paths(settings.prefix), () => host.wall());
-    void this.#tend();
+    void this.#maintain();
   }
 
   take(request: Request): void {
@@ -134,7 +134,7 @@ export class EtcdEngine implements ExternalEngine {
   }
 
   /** Removes expired rows, which also detects when etcd becomes unavailable or recovers. */
-  async #tend(): Promise<void> {
+  async #maintain(): Promise<void> {
     for (let isBehind = false; ;) {
       if (!isBehind) await sleep(TEND_MS, undefined, { ref: false });
       if (this.#isClosed) return;

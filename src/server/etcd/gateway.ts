@@ -166,8 +166,8 @@ export class Gateway {
   }
 
   /** Also renews a token that has expired. */
-  async #greet(stranger: Member): Promise<Member> {
-    const member = await this.#logIn(stranger);
+  async #greet(anonymous: Member): Promise<Member> {
+    const member = await this.#logIn(anonymous);
     await this.#txn(member, { success: [get(only(this.#settings.prefix))] });
     return member;
   }

@@ -29,7 +29,7 @@ export interface Guard {
   /** A program, or a page that this node or its proxy has served. */
   isOwn(origin: string | undefined, host: string | undefined): boolean;
   /** A page that `corsOrigins` names. */
-  isInvited(origin: string | undefined): boolean;
+  isAllowedOrigin(origin: string | undefined): boolean;
 }
 
 export function guardOf(options: AccessOptions): Guard {
@@ -38,7 +38,7 @@ export function guardOf(options: AccessOptions): Guard {
   return {
     knowsHost: (host) => hostAllowed(host, hosts),
     isOwn: originAllowed,
-    isInvited: (origin) => origin !== undefined && origins.has(origin),
+    isAllowedOrigin: (origin) => origin !== undefined && origins.has(origin),
   };
 }
 
@@ -60,7 +60,7 @@ export function guardAccess(app: FastifyInstance, options: AccessOptions): void 
     const path = route ?? request.url;
     const data = DATA.test(path);
     if (data && invites) void reply.header("vary", "origin");
-    if (data && guard.isInvited(origin)) {
+    if (data && guard.isAllowedOrigin(origin)) {
       void reply.header("access-control-allow-origin", origin);
       void reply.header("access-control-expose-headers", RESPONSE_HEADERS);
       return isPreflight(request) ? answerPreflight(reply) : undefined;

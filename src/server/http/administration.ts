@@ -17,7 +17,8 @@ import { servePrefixes } from "./prefixes.ts";
 import { serveRestart } from "./restart.ts";
 import { statusPage } from "./status-page.ts";
 import { NO_QUARANTINE } from "../../node/quarantine/describe.ts";
-import { problem } from "./problems.ts";
+import { HttpProblem, problem } from "./problems.ts";
+import { errorAnswer } from "./errors.ts";
 
 export interface AdministrationOptions {
   /** The process's event loop delays, for /metrics. Default: not reported. */
@@ -75,8 +76,8 @@ export function serveAdministration(
     if ("problem" in parsed) throw problem("bad-request", parsed.problem);
     const access = authentication.accessOf(request);
     const address = request.socket.remoteAddress ?? "?";
-    const result = await administer(node, security, { access, address, door: "http" }, parsed);
-    if (!result.ok) throw problem(result.code, result.message);
+    const result = await administer(node, security, { access, address, endpoint: "http" }, parsed);
+    if (!result.ok) throw new HttpProblem(errorAnswer(result.code, result.message));
     return result;
   });
 }

@@ -1,4 +1,4 @@
-/** A node that answers what a test tells it to: for the doors and the command line, which need no cluster to be tested. */
+/** A node that answers what a test tells it to: for the endpoints and the command line, which need no cluster to be tested. */
 import { groupId, nodeId } from "../../core/ids.ts";
 import { OK } from "../../core/reply.ts";
 import type { AdminRequest, AdminResult } from "../../api/admin.ts";

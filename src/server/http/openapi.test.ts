@@ -9,11 +9,11 @@ function ignore(): void {
   /* nobody reads it */
 }
 
-let door: TestEndpoint;
+let endpoint: TestEndpoint;
 beforeAll(async () => {
-  door = await TestEndpoint.open();
+  endpoint = await TestEndpoint.open();
 });
-afterAll(() => door.close());
+afterAll(() => endpoint.close());
 
 type Json = Readonly<Record<string, unknown>>;
 
@@ -22,7 +22,7 @@ const operations = (document: OpenApi) =>
     Object.entries(methods).map(([method, operation]) => ({ method, path, operation })),
   );
 
-test("every route of the door is in the document, and the other way round", async () => {
+test("every route of the endpoint is in the document, and the other way round", async () => {
   const served = new Set<string>();
   const options = { host: "127.0.0.1", port: 0, allowedHosts: [], corsOrigins: [] };
   const app = buildApp(new FakeNode(), options, quiet, (method, url) => {
@@ -90,9 +90,9 @@ describe("the document", () => {
 });
 
 test("it is served, and as a page that loads nothing and runs nothing", async () => {
-  const served = (await (await fetch(`${door.url}/v1/openapi.json`)).json()) as OpenApi;
+  const served = (await (await fetch(`${endpoint.url}/v1/openapi.json`)).json()) as OpenApi;
   expect(served).toEqual(JSON.parse(JSON.stringify(openApi("0.1.0-test"))));
-  const response = await fetch(`${door.url}/v1/docs`);
+  const response = await fetch(`${endpoint.url}/v1/docs`);
   expect(response.headers.get("content-type")).toBe("text/html; charset=utf-8");
   expect(response.headers.get("content-security-policy")).toMatch(/^default-src 'none'/);
   const page = await response.text();
@@ -107,7 +107,7 @@ test("it is served, and as a page that loads nothing and runs nothing", async ()
 test("a page of an invited origin passes the preflight for every route of the data, and for none of the others", async () => {
   const headers = { origin: "https://app.example", "access-control-request-headers": "idempotency-key" };
   for (const { method, path } of operations(openApi("1"))) {
-    const url = `${door.url}${path.replace("{keyspace}", "default").replace(/\{\w+\}/g, "x")}`;
+    const url = `${endpoint.url}${path.replace("{keyspace}", "default").replace(/\{\w+\}/g, "x")}`;
     const asked = { ...headers, "access-control-request-method": method.toUpperCase() };
     const response = await fetch(url, { method: "OPTIONS", headers: asked });
     const isData = path.startsWith("/v1/keyspaces") || path === "/v1/transactions";

@@ -67,7 +67,7 @@ export function serveWebClients(
     if (!guard.knowsHost(name)) {
       throw new Refusal("forbidden", `This node is not known as "${name ?? ""}": see allowedHosts.`);
     }
-    if (!guard.isOwn(origin, name) && !guard.isInvited(origin)) {
+    if (!guard.isOwn(origin, name) && !guard.isAllowedOrigin(origin)) {
       throw new Refusal("forbidden", `Web pages of ${origin} may not use this node: see corsOrigins.`);
     }
     if (options.budget?.admits(request.socket, "http") === false)

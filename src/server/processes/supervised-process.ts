@@ -112,10 +112,10 @@ export class SupervisedProcess implements Taker {
   }
 
   /**
-   * Asks the process to stop, and kills it after `patience` milliseconds. Returns true if it stopped
+   * Asks the process to stop, and kills it after `grace` milliseconds. Returns true if it stopped
    * gracefully.
    */
-  async stop(patience: Millis): Promise<boolean> {
+  async stop(grace: Millis): Promise<boolean> {
     this.#stopping = true;
     if (this.#restart !== null) clearTimeout(this.#restart);
     const child = this.#child;
@@ -123,15 +123,15 @@ export class SupervisedProcess implements Taker {
     // A process that has not yet installed its signal handlers just exits, and has nothing to clean up.
     const young = this.#state === "starting";
     askToStop(child);
-    const impatient = setTimeout(() => {
+    const killTimer = setTimeout(() => {
       this.#settings.log.error(
-        { process: this.name, patience },
+        { process: this.name, patience: grace },
         "a process did not stop in time: killing it",
       );
       child.kill("SIGKILL");
-    }, patience);
+    }, grace);
     const exit = await this.#exited;
-    clearTimeout(impatient);
+    clearTimeout(killTimer);
     return exit.code === 0 || exit.code === RESTART_EXIT_CODE || (young && exit.signal === "SIGTERM");
   }
 

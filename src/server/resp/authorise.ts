@@ -31,7 +31,7 @@ export function refusalOf(
   access: Access | null,
   node: KvorumNode,
 ): Failure | null {
-  if (access === null) return isForStrangers(command) ? null : NOAUTH;
+  if (access === null) return needsNoLogin(command) ? null : NOAUTH;
   if (access.everywhere("admin")) return null;
   const refusal = roleRefusal(command, args, access, node);
   const mustWait =
@@ -97,7 +97,7 @@ export function operationRefusal(
   return keysRefusal("watch", "read", watched.keys(), watched, access, node);
 }
 
-const isForStrangers = (command: Command): boolean =>
+const needsNoLogin = (command: Command): boolean =>
   command.kind !== "data" && command.flags.includes("no_auth");
 
 /** A command that writes needs that role in the keyspaces of all its keys. */

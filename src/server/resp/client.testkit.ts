@@ -1,7 +1,7 @@
 /** A client that sees the wire: sends text or commands, and reads replies as plain data. */
 import { connect, type Socket } from "node:net";
 import type { Logger } from "../../core/world.ts";
-import { createRespServer, type RespServer, type RespServerSettings } from "./server.ts";
+import { RespServer, type RespServerSettings } from "./server.ts";
 
 /**
  * A reply as JSON: bulk strings as strings (one char per byte), statuses as "+OK", errors as "-ERR …", doubles as ",1.5",
@@ -190,7 +190,7 @@ export async function startServer(
   settings: Pick<RespServerSettings, "node"> & Partial<RespServerSettings>,
 ): Promise<RunningServer> {
   const { log, lines } = memoryLog();
-  const server = createRespServer({ host: "127.0.0.1", port: 0, log, ...settings });
+  const server = new RespServer({ host: "127.0.0.1", port: 0, log, ...settings });
   await new Promise<void>((resolve, reject) =>
     server.listen((error) => (error === null ? resolve() : reject(error))),
   );

@@ -16,13 +16,14 @@ import type { Consistency } from "../../core/replications.ts";
 import type { Socket } from "node:net";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { Args } from "../../data/engine/contract.ts";
+import { admitsArguments } from "../../data/engine/arguments.ts";
 import type { Access as Rights } from "../security/access.ts";
 import type { Principal } from "../security/security.ts";
 import { mayListen, refusalOf } from "./authorise.ts";
 import { crossSlotOfCommand } from "./cluster/cross-slot.ts";
 import { redirection } from "./cluster/redirect.ts";
 import type { CommandTable } from "./command-table.ts";
-import { unknownCommand, wrongArity } from "./failures.ts";
+import { unknownCommand } from "./failures.ts";
 import { KeptLocks } from "./kept-locks.ts";
 import { Multi, type MultiClient } from "./multi.ts";
 import {
@@ -47,7 +48,6 @@ import {
   type SubscriptionCommand,
 } from "./session.ts";
 import { notForSubscribers, Subscriber } from "./subscriber.ts";
-import { subcommandOf } from "./session/subcommands.ts";
 import { Answer, LaterSlot, Marker, type Slot } from "./slots.ts";
 import type { Tracker } from "./tracking/tracker.ts";
 import { Window } from "./window.ts";
@@ -66,7 +66,8 @@ import { DirectWriter } from "../../api/socket/direct-writer.ts";
 import { ClientLimits } from "./client-limits.ts";
 import { optionsByConsistency } from "./session/call-options.ts";
 import { SeenPositions } from "../../node/seen-positions.ts";
-import { failureReply } from "../../data/engine/failures.ts";
+import { failureReply, wrongArity } from "../../data/engine/failures.ts";
+import { deferredSubcommand } from "./values.ts";
 
 /** What a connection needs from its server beyond what commands may see. */
 export interface ConnectionHost extends ServerContext {
@@ -163,7 +164,7 @@ export class Connection implements MultiClient {
   constructor(id: number, socket: Socket, server: ConnectionHost, writer = server.writer) {
     this.id = id;
     this.server = server;
-    this.cluster = server.door.keyspace;
+    this.cluster = server.endpoint.keyspace;
     this.#socket = socket;
     this.#output = new DirectWriter(socket);
     this.#limits = new ClientLimits(server.options);
@@ -232,7 +233,7 @@ export class Connection implements MultiClient {
     this.quorum = null;
     this.ack = null;
     this.replyMode = "on";
-    this.cluster = this.server.door.keyspace;
+    this.cluster = this.server.endpoint.keyspace;
     this.principal = null;
   }
 
@@ -270,8 +271,8 @@ export class Connection implements MultiClient {
       this.#take(unknownCommand(source.subarray(nameStart, nameEnd), args), args, bytes);
       return;
     }
-    const subcommand = subcommandOf(command, args);
-    if (subcommand === null) this.#take(command, args, bytes);
+    const subcommand = deferredSubcommand(command, args);
+    if (subcommand === undefined) this.#take(command, args, bytes);
     else this.#take(subcommand, args.slice(1), bytes);
   }
 
@@ -297,8 +298,7 @@ export class Connection implements MultiClient {
       this.#multi.refuse(command);
       return;
     }
-    const { arity } = command;
-    if (arity >= 0 ? args.length + 1 !== arity : args.length + 1 < -arity) {
+    if (!admitsArguments(command.arity, args.length)) {
       this.server.shared.monitoring.rejected(command.name);
       this.#multi.refuse(wrongArity(command.name));
       return;

@@ -9,12 +9,6 @@ const ECHOED_BYTES = 128;
 export const textOf = (bytes: Uint8Array): string =>
   Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("utf8");
 
-export const wrongArity = (name: string): Failure =>
-  new Failure(`ERR wrong number of arguments for '${name}' command`);
-
-export const SYNTAX_ERROR = new Failure("ERR syntax error");
-export const NOT_AN_INTEGER = new Failure("ERR value is not an integer or out of range");
-
 /** As C prints it: up to the first NUL, and no more than `limit` bytes. */
 export function printable(bytes: Uint8Array, limit: number): string {
   const end = bytes.indexOf(0);

@@ -89,7 +89,7 @@ export class FakeNode implements KvorumNode {
   self = REPLICAS[0]!;
   /** Members other than this one. */
   others: readonly NodeInfo[] = [];
-  /** Where this node's doors are, as the catalog would say. */
+  /** Where this node's endpoints are, as the catalog would say. */
   addresses: Pick<NodeInfo, "resp" | "http" | "peer" | "cluster"> = { resp: "", http: "", peer: "" };
   /** Set to hold all answers back; `release` gives them. */
   held: (() => void)[] | null = null;

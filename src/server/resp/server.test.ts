@@ -2,12 +2,12 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { encodeCommand, memoryLog, startServer, TestClient } from "./client.testkit.ts";
 import { FakeNode } from "./fake-node.testkit.ts";
-import { createRespServer } from "./server.ts";
+import { RespServer } from "./server.ts";
 
 describe("the server", () => {
   test("a port that is taken is a clear error", async () => {
     const running = await startServer({ node: new FakeNode() });
-    const second = createRespServer({
+    const second = new RespServer({
       node: new FakeNode(),
       host: "127.0.0.1",
       port: running.port,
@@ -21,7 +21,7 @@ describe("the server", () => {
   });
 
   test("an address that is not ours is a clear error", async () => {
-    const server = createRespServer({
+    const server = new RespServer({
       node: new FakeNode(),
       host: "192.0.2.1",
       port: 0,

@@ -10,8 +10,7 @@
  */
 import { createServer, type AddressInfo, type Server, type ServerOpts, type Socket } from "node:net";
 import { createServer as createTlsServer } from "node:tls";
-import { findCommand, publicCommands } from "../../data/shard/command-table.ts";
-import { invariant } from "../../core/assert.ts";
+import { commandNamed, publicCommands } from "../../data/shard/command-table.ts";
 import type { Reply } from "../../core/reply.ts";
 import { failureReply } from "../../data/engine/failures.ts";
 import type { Logger } from "../../core/world.ts";
@@ -57,20 +56,6 @@ export interface RespServerSettings {
   readonly clusterKeyspace?: string;
 }
 
-export interface RespServer {
-  /** If the address cannot be bound, `done` gets an error that says what to do. */
-  listen(done: (error: Error | null) => void): void;
-  /** Adopts a connection accepted elsewhere, from which nothing has been read. */
-  take(socket: Socket): void;
-  /** One command of a caller who has logged in elsewhere. */
-  run(command: SingleCommand): Promise<Reply>;
-  /** Stops accepting clients and commands, answers in-flight ones for at most `closeTimeout`, then closes. */
-  close(done: () => void): void;
-  /** Where it listens, as host:port; null while it does not. */
-  readonly address: string | null;
-  readonly stats: Readonly<RespStats>;
-}
-
 const TOO_MANY = "-ERR max number of clients reached\r\n";
 const REFUSAL_WARNING_MS = 60_000;
 const RATE_SAMPLES = 4;
@@ -78,21 +63,15 @@ const RATE_INTERVAL_MS = 1000;
 const IDLE_SWEEPS = 4;
 const SUBSCRIBERS_SWEEP_MS = 1000;
 
-export function createRespServer(settings: RespServerSettings): RespServer {
-  return new RespEndpoint(settings);
-}
-
 /** One table for all servers of a process: commands are immutable. */
 let table: { readonly commands: CommandTable; readonly probe: DataCommand } | null = null;
 
 export function commandTable(): { readonly commands: CommandTable; readonly probe: DataCommand } {
   if (table === null) {
-    const spec = findCommand(".version");
-    invariant(spec !== undefined, "src/data has a command .version");
     const data: Command[] = publicCommands.map(dataCommand);
     table = {
       commands: new CommandTable([...data, ...SESSION_COMMANDS]),
-      probe: dataCommand(spec),
+      probe: dataCommand(commandNamed(".version")),
     };
   }
   return table;
@@ -110,9 +89,9 @@ function dataCommand(spec: CommandSpec): DataCommand {
   };
 }
 
-class RespEndpoint implements RespServer, ConnectionHost {
+export class RespServer implements ConnectionHost {
   readonly node: KvorumNode;
-  readonly door: EndpointInfo;
+  readonly endpoint: EndpointInfo;
   readonly log: Logger;
   readonly options: RespOptions;
   readonly stats: RespStats = newStats();
@@ -145,7 +124,7 @@ class RespEndpoint implements RespServer, ConnectionHost {
     const { node, host, port, log, options, security, tls, clusterKeyspace = null } = settings;
     const { shared = new Shared(node, log, options) } = settings;
     this.node = node;
-    this.door = { keyspace: clusterKeyspace, encrypted: tls !== undefined };
+    this.endpoint = { keyspace: clusterKeyspace, encrypted: tls !== undefined };
     this.log = log;
     this.shared = shared;
     this.options = shared.options;
@@ -166,6 +145,7 @@ class RespEndpoint implements RespServer, ConnectionHost {
         : this.#encrypted(tls, common, accept);
   }
 
+  /** Where it listens, as host:port; null while it does not. */
   get address(): string | null {
     const address = this.#server.address() as AddressInfo | null;
     if (address === null) return null;
@@ -184,6 +164,7 @@ class RespEndpoint implements RespServer, ConnectionHost {
     return Math.round(((this.#samples[spans]! - this.#samples[0]!) * 1000) / (spans * RATE_INTERVAL_MS));
   }
 
+  /** If the address cannot be bound, `done` gets an error that says what to do. */
   listen(done: (error: Error | null) => void): void {
     const refused = (error: NodeJS.ErrnoException): void => done(this.#explain(error));
     this.#server.once("error", refused);
@@ -192,7 +173,7 @@ class RespEndpoint implements RespServer, ConnectionHost {
       this.#server.on("error", (error) => this.log.error({ error: error.message }, "the RESP port failed"));
       this.#every(RATE_INTERVAL_MS, () => this.#sample());
       const { loginTimeout } = this.options;
-      this.#every(Math.max(10, loginTimeout / IDLE_SWEEPS), () => this.#sweepStrangers());
+      this.#every(Math.max(10, loginTimeout / IDLE_SWEEPS), () => this.#sweepLoggedOut());
       this.#every(SUBSCRIBERS_SWEEP_MS, () => {
         this.#sweepSubscribers();
         this.#followTimeout();
@@ -205,6 +186,7 @@ class RespEndpoint implements RespServer, ConnectionHost {
     });
   }
 
+  /** Adopts a connection accepted elsewhere, from which nothing has been read. */
   take(socket: Socket): void {
     // Apply the settings that the server gives to sockets it accepts itself.
     socket.allowHalfOpen = true;
@@ -212,6 +194,7 @@ class RespEndpoint implements RespServer, ConnectionHost {
     this.#server.emit("connection", socket);
   }
 
+  /** Runs one command for a caller who has logged in elsewhere. */
   async run(command: SingleCommand): Promise<Reply> {
     if (this.#onEmpty !== null) return failureReply("closing");
     if (this.stats.connections >= this.options.maxConnections)
@@ -219,6 +202,7 @@ class RespEndpoint implements RespServer, ConnectionHost {
     return runSingle(command, (socket, writer) => this.#connect(socket, writer));
   }
 
+  /** Stops accepting clients and commands, answers in-flight ones for at most `closeTimeout`, then closes. */
   close(done: () => void): void {
     for (const timer of this.#timers) timer.stop();
     this.#timers = [];
@@ -390,12 +374,12 @@ class RespEndpoint implements RespServer, ConnectionHost {
     }
   }
 
-  #sweepStrangers(): void {
+  #sweepLoggedOut(): void {
     const since = Date.now() - this.options.loginTimeout;
     for (const client of this.clients.values()) {
       if (client.access !== null) continue;
-      const strangerSince = client.principal === null ? client.connectedAt : client.lastActiveAt;
-      if (strangerSince < since) client.kill(`not logged in after ${this.options.loginTimeout} ms`);
+      const loggedOutAt = client.principal === null ? client.connectedAt : client.lastActiveAt;
+      if (loggedOutAt < since) client.kill(`not logged in after ${this.options.loginTimeout} ms`);
     }
   }
 

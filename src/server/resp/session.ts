@@ -114,7 +114,7 @@ export interface EndpointInfo {
 
 export interface ServerContext {
   readonly node: KvorumNode;
-  readonly door: EndpointInfo;
+  readonly endpoint: EndpointInfo;
   readonly log: Logger;
   readonly options: RespOptions;
   readonly stats: RespStats;
@@ -157,6 +157,8 @@ interface SessionCommandBase extends CommandManual {
 export interface ImmediateCommand extends SessionCommandBase {
   readonly kind: "immediate";
   readonly multi: "queue" | "now" | "refuse";
+  /** Its subcommands that cannot reply at once. The connection dispatches them instead of `run`. */
+  readonly deferred?: ReadonlyMap<string, Command>;
   run(session: Session, args: Args): Reply;
 }
 
@@ -236,6 +238,14 @@ export function fullName(command: Command, args: Args): string {
 }
 
 const MAX_SUBCOMMAND_LENGTH = 32;
+
+/** The positions in `args` of a command's keys. */
+export function keyPositions(command: Command, args: Args): readonly number[] {
+  if (command.kind === "data") return command.spec.keys(args);
+  if (command.name === "watch") return [...args.keys()];
+  if (command.kind !== "ordered") return [];
+  return command.key === undefined ? (command.keysRead?.(args) ?? []) : [command.key];
+}
 
 export interface CommandCatalog {
   /** By name in any case; undefined when there is none. */

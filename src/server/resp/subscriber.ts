@@ -7,7 +7,7 @@ import type { Command } from "./session.ts";
 import { bulk } from "./values.ts";
 import { Pushes } from "./writer.ts";
 
-interface Ear {
+interface Client {
   push(message: Pushes): void;
   /** Disconnects at once. */
   kill(reason: string): void;
@@ -20,7 +20,9 @@ const SHARD_MESSAGE = bulk("smessage");
 /** Names processed per event loop turn, so that a client with many does not block others. */
 const NAMES_PER_TURN = 1000;
 
-/** What a client can listen to: channels by their names, or patterns. */
+type KindName = "channel" | "pattern" | "shard";
+
+/** A client's subscriptions of one kind. */
 interface Kind {
   readonly names: Set<string>;
   readonly began: Uint8Array;
@@ -30,23 +32,21 @@ interface Kind {
 }
 
 export class Subscriber implements ChannelListener {
-  readonly #ear: Ear;
-  readonly #named: Kind;
-  readonly #patterned: Kind;
-  readonly #sharded: Kind;
+  readonly #client: Client;
+  readonly #kinds: Readonly<Record<KindName, Kind>>;
   #count = 0;
   #closed = false;
 
-  constructor(channels: Channels, ear: Ear) {
-    this.#ear = ear;
-    this.#named = {
+  constructor(channels: Channels, client: Client) {
+    this.#client = client;
+    const named: Kind = {
       names: new Set(),
       began: bulk("subscribe"),
       ended: bulk("unsubscribe"),
       begin: (name) => channels.subscribe(name, this),
       end: (name) => channels.unsubscribe(name, this),
     };
-    this.#patterned = {
+    const patterned: Kind = {
       names: new Set(),
       began: bulk("psubscribe"),
       ended: bulk("punsubscribe"),
@@ -55,16 +55,17 @@ export class Subscriber implements ChannelListener {
     };
     const shardListener: ChannelListener = {
       onMessage: (channel, message) =>
-        ear.push(new Pushes([[SHARD_MESSAGE, shardChannelName(channel), message]])),
+        client.push(new Pushes([[SHARD_MESSAGE, shardChannelName(channel), message]])),
       onInterrupted: (guarantee) => this.onInterrupted(guarantee),
     };
-    this.#sharded = {
+    const sharded: Kind = {
       names: new Set(),
       began: bulk("ssubscribe"),
       ended: bulk("sunsubscribe"),
       begin: (name) => channels.subscribe(shardChannel(name), shardListener),
       end: (name) => channels.unsubscribe(shardChannel(name), shardListener),
     };
+    this.#kinds = { channel: named, pattern: patterned, shard: sharded };
   }
 
   /** The client is gone. */
@@ -78,46 +79,51 @@ export class Subscriber implements ChannelListener {
   }
 
   get channelCount(): number {
-    return this.#named.names.size;
+    return this.#kinds.channel.names.size;
   }
 
   get patternCount(): number {
-    return this.#patterned.names.size;
+    return this.#kinds.pattern.names.size;
   }
 
   get shardedCount(): number {
-    return this.#sharded.names.size;
+    return this.#kinds.shard.names.size;
   }
 
-  /** In this turn, unless there are many; not called back once the client is gone. */
-  subscribe(names: readonly Uint8Array[], done: (confirmed: Pushes) => void): void {
-    this.#begin(this.#named, names, done);
+  /** Finishes in this turn unless there are many names. `done` is not called once the client is gone. */
+  subscribe(kindName: KindName, names: readonly Uint8Array[], done: (confirmed: Pushes) => void): void {
+    const kind = this.#kinds[kindName];
+    this.#confirm(names, done, (name) => {
+      const key = binaryString(name);
+      if (!kind.names.has(key)) {
+        kind.names.add(key);
+        this.#count++;
+        kind.begin(name);
+      }
+      return [kind.began, name, this.#countWith(kind)];
+    });
   }
 
-  subscribePatterns(patterns: readonly Uint8Array[], done: (confirmed: Pushes) => void): void {
-    this.#begin(this.#patterned, patterns, done);
-  }
-
-  subscribeSharded(names: readonly Uint8Array[], done: (confirmed: Pushes) => void): void {
-    this.#begin(this.#sharded, names, done);
-  }
-
-  /** With no names, unsubscribes from all. */
-  unsubscribe(names: readonly Uint8Array[], done: (confirmed: Pushes) => void): void {
-    this.#end(this.#named, names, done);
-  }
-
-  unsubscribePatterns(patterns: readonly Uint8Array[], done: (confirmed: Pushes) => void): void {
-    this.#end(this.#patterned, patterns, done);
-  }
-
-  unsubscribeSharded(names: readonly Uint8Array[], done: (confirmed: Pushes) => void): void {
-    this.#end(this.#sharded, names, done);
+  /** With no names, unsubscribes from all of this kind. */
+  unsubscribe(kindName: KindName, names: readonly Uint8Array[], done: (confirmed: Pushes) => void): void {
+    const kind = this.#kinds[kindName];
+    const wanted = names.length > 0 ? names : [...kind.names].map(binaryBytes);
+    if (wanted.length === 0) {
+      done(new Pushes([[kind.ended, null, this.#countWith(kind)]]));
+      return;
+    }
+    this.#confirm(wanted, done, (name) => {
+      if (kind.names.delete(binaryString(name))) {
+        this.#count--;
+        kind.end(name);
+      }
+      return [kind.ended, name, this.#countWith(kind)];
+    });
   }
 
   clear(): void {
     this.#count = 0;
-    for (const { names, end } of [this.#named, this.#patterned, this.#sharded]) {
+    for (const { names, end } of Object.values(this.#kinds)) {
       const left = [...names];
       names.clear();
       inTurns(
@@ -136,44 +142,17 @@ export class Subscriber implements ChannelListener {
   onMessage(channel: Uint8Array, message: Uint8Array, pattern: Uint8Array | null): void {
     const heard =
       pattern === null ? [MESSAGE, channel, message] : [PATTERN_MESSAGE, pattern, channel, message];
-    this.#ear.push(new Pushes([heard]));
+    this.#client.push(new Pushes([heard]));
   }
 
   /** RESP cannot signal an interruption, so disconnect: clients know how to recover from that. */
   onInterrupted(guarantee: string): void {
-    this.#ear.kill(`it may have missed messages of ${guarantee} channels, as this node was cut off`);
-  }
-
-  #begin(kind: Kind, names: readonly Uint8Array[], done: (confirmed: Pushes) => void): void {
-    this.#confirm(names, done, (name) => {
-      const key = binaryString(name);
-      if (!kind.names.has(key)) {
-        kind.names.add(key);
-        this.#count++;
-        kind.begin(name);
-      }
-      return [kind.began, name, this.#countWith(kind)];
-    });
-  }
-
-  #end(kind: Kind, names: readonly Uint8Array[], done: (confirmed: Pushes) => void): void {
-    const wanted = names.length > 0 ? names : [...kind.names].map(binaryBytes);
-    if (wanted.length === 0) {
-      done(new Pushes([[kind.ended, null, this.#countWith(kind)]]));
-      return;
-    }
-    this.#confirm(wanted, done, (name) => {
-      if (kind.names.delete(binaryString(name))) {
-        this.#count--;
-        kind.end(name);
-      }
-      return [kind.ended, name, this.#countWith(kind)];
-    });
+    this.#client.kill(`it may have missed messages of ${guarantee} channels, as this node was cut off`);
   }
 
   /** Redis counts shard channels apart from the others. */
   #countWith(kind: Kind): number {
-    return kind === this.#sharded ? this.shardedCount : this.channelCount + this.patternCount;
+    return kind === this.#kinds.shard ? this.shardedCount : this.channelCount + this.patternCount;
   }
 
   #confirm(

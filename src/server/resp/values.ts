@@ -1,9 +1,10 @@
 /** Small helpers to read arguments and to make replies. */
-import { InvariantError } from "../../core/assert.ts";
-import { Failure, Status, type Reply } from "../../core/reply.ts";
-import type { Args, SubcommandFacts } from "../../data/engine/contract.ts";
-import { printable, textOf, unknownSubcommand, wrongArity } from "./failures.ts";
-import type { ImmediateCommand, Session } from "./session.ts";
+import { Failure, MapReply, type Reply, Status } from "../../core/reply.ts";
+import type { Args, CommandSpec, SubcommandFacts } from "../../data/engine/contract.ts";
+import { admitsArguments } from "../../data/engine/arguments.ts";
+import { wrongArity } from "../../data/engine/failures.ts";
+import { printable, textOf, unknownSubcommand } from "./failures.ts";
+import type { Command, ImmediateCommand, OrderedCommand, Session } from "./session.ts";
 import { HELP, helpHeading } from "../../data/engine/subcommands.ts";
 
 /** A bulk string. */
@@ -26,30 +27,35 @@ export function integer(arg: Uint8Array | undefined): number | undefined {
   return Number.isSafeInteger(value) ? value : undefined;
 }
 
-export interface Subcommand {
+/** A map reply whose keys are texts. */
+export const mapReply = (fields: Readonly<Record<string, Reply>>): MapReply =>
+  new MapReply(Object.entries(fields).map(([name, value]) => [bulk(name), value]));
+
+interface Described {
   /** Counts the container's name and the subcommand's; negative means "at least". */
   readonly arity: number;
   /** How it is called, for HELP; then what it does. */
   readonly help: readonly [usage: string, effect: string];
+}
+
+/** Replies at once. `args` are those after the subcommand's name, here and below. */
+interface ImmediateSubcommand extends Described {
   /** For administrators of the cluster only. */
   readonly admin?: true;
-  /** `args` without the subcommand's name. */
   run(session: Session, args: Args): Reply;
 }
 
-/**
- * Describes a subcommand of `session/subcommands.ts`. The connection dispatches it before it reaches the
- * container, so this is only metadata.
- */
-export function later(arity: number, help: Subcommand["help"]): Subcommand {
-  return {
-    arity,
-    help,
-    run() {
-      throw new InvariantError("a subcommand that answers later was run by its container");
-    },
-  };
+/** Asks shards or other nodes. It is dispatched as an `OrderedCommand`. */
+interface OrderedSubcommand extends Described, Pick<OrderedCommand, "everywhere"> {
+  readonly start: OrderedCommand["run"];
 }
+
+/** Runs where its key lives, with the roles and the ordering of any data command. */
+interface DataSubcommand extends Described {
+  readonly spec: CommandSpec;
+}
+
+export type Subcommand = ImmediateSubcommand | OrderedSubcommand | DataSubcommand;
 
 type ContainerFacts = Pick<ImmediateCommand, "name" | "group" | "since" | "summary">;
 
@@ -59,8 +65,15 @@ export function container(
   subcommands: Readonly<Record<string, Subcommand>>,
 ): ImmediateCommand {
   const all: ReadonlyMap<string, Subcommand> = new Map(Object.entries(subcommands));
+  const immediate = new Map<string, ImmediateSubcommand>();
+  const deferred = new Map<string, Command>();
+  for (const [name, subcommand] of all) {
+    if ("run" in subcommand) immediate.set(name, subcommand);
+    else deferred.set(name, asCommand({ ...facts, name: `${facts.name}|${name}` }, subcommand));
+  }
   return {
     ...facts,
+    deferred,
     kind: "immediate",
     arity: -2,
     flags: ["noscript", "loading", "stale"],
@@ -72,19 +85,38 @@ export function container(
       ),
       ["help", HELP],
     ]),
-    admin: new Set([...all].flatMap(([name, { admin }]) => (admin === true ? [name] : []))),
+    admin: new Set([...immediate].flatMap(([name, { admin }]) => (admin === true ? [name] : []))),
     run(session, args) {
       const name = word(args[0]).toLowerCase();
       if (name === "help") return help(facts.name, all);
-      const subcommand = all.get(name);
+      const subcommand = immediate.get(name);
       if (subcommand === undefined) return unknownSubcommand(facts.name, args[0]!);
-      const count = args.length + 1;
-      const { arity } = subcommand;
-      if (arity >= 0 ? count !== arity : count < -arity) return wrongArity(`${facts.name}|${name}`);
+      if (!admitsArguments(subcommand.arity, args.length)) return wrongArity(`${facts.name}|${name}`);
       return subcommand.run(session, args.slice(1));
     },
   };
 }
+
+function asCommand(facts: ContainerFacts, subcommand: OrderedSubcommand | DataSubcommand): Command {
+  if ("spec" in subcommand) {
+    const { spec } = subcommand;
+    return { kind: "data", name: facts.name, arity: spec.arity, spec, pairs: false };
+  }
+  const { arity, everywhere, start: run } = subcommand;
+  // As a command of its own, it does not count the container's name.
+  return {
+    ...facts,
+    kind: "ordered",
+    arity: arity - Math.sign(arity),
+    flags: [],
+    run,
+    ...(everywhere && { everywhere }),
+  };
+}
+
+/** Returns the asynchronous subcommand that the first argument names, if any. */
+export const deferredSubcommand = (command: Command, args: Args): Command | undefined =>
+  command.kind === "immediate" ? command.deferred?.get(word(args[0]).toLowerCase()) : undefined;
 
 function help(name: string, subcommands: ReadonlyMap<string, Subcommand>): Reply {
   const lines = [helpHeading(name)];

@@ -26,25 +26,25 @@ export interface AskedBy {
   /** What the caller may do now; null: its login is no longer valid. */
   readonly access: Access | null;
   readonly address: string;
-  readonly door: EndpointKind;
+  readonly endpoint: EndpointKind;
 }
 
 export async function administer(
   node: KvorumNode,
   security: Security,
-  { access, address, door }: AskedBy,
+  { access, address, endpoint }: AskedBy,
   input: AdminInput,
 ): Promise<AdminResult> {
   if (access === null) return { ok: false, code: "unauthenticated", message: "Nobody is logged in." };
   if (access === UNDECIDED_ACCESS) return { ok: false, code: "no-leader", message: whyUndecided(node) };
   if (!access.allows(needOf(input))) {
-    if (access.user !== null) security.audit.refused(access.user, address, door, input.type);
+    if (access.user !== null) security.audit.refused(access.user, address, endpoint, input.type);
     return { ok: false, code: "forbidden", message: `This needs the role admin: ${input.type}.` };
   }
   const request = await withVerifier(input, security);
   if (request === null) return { ok: false, code: "overloaded", message: "Too many logins at a time." };
   const result = await new Promise<AdminResult>((resolve) => node.admin(request, resolve));
-  security.audit.changed(access.user, address, door, describe(input), result.ok ? "ok" : result.code);
+  security.audit.changed(access.user, address, endpoint, describe(input), result.ok ? "ok" : result.code);
   return result;
 }
 

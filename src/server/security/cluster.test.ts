@@ -30,14 +30,14 @@ test("they become one cluster with one administrator, and trust nobody meanwhile
     const path = (kind: string): string => join(directory, `${name}.${kind}`);
     for (const kind of ["cert", "key", "ca"] as const) writeFileSync(path(kind), material[kind]);
     const tls = { cert: path("cert"), key: path("key"), ca: path("ca") };
-    const doors = { respPort: 0, httpPort: 0, peerPort: ports[i]! };
+    const endpoints = { respPort: 0, httpPort: 0, peerPort: ports[i]! };
     const options = defaultOptions({
       name,
       dataDir: path("data"),
       initial,
       adminPasswordFile,
       tls,
-      ...doors,
+      ...endpoints,
     });
     servers.push(await startServer(options, log, "0.0.0-test"));
   }

@@ -67,7 +67,7 @@ interface Login {
   readonly password: Uint8Array;
   readonly fingerprint: string;
   readonly address: string;
-  readonly door: EndpointKind;
+  readonly endpoint: EndpointKind;
 }
 
 interface Known {
@@ -148,24 +148,24 @@ export class Security {
     name: string,
     password: Uint8Array,
     address: string,
-    door: EndpointKind,
+    endpoint: EndpointKind,
   ): Promise<LoginOutcome> {
     const hadUsers = this.#directory().size > 0;
     if (!hadUsers) await this.awaitUsers();
-    if (!this.isLoading) return this.#check(name, password, address, door);
+    if (!this.isLoading) return this.#check(name, password, address, endpoint);
     if (this.#directory().size === 0) return LOADING;
     // The stored users count, or nobody could log in without a majority.
-    const outcome = await this.#check(name, password, address, door);
+    const outcome = await this.#check(name, password, address, endpoint);
     if (outcome.ok || outcome.reason !== "wrong") return outcome;
     if (hadUsers) await this.awaitUsers();
-    return this.isLoading ? LOADING : this.#check(name, password, address, door);
+    return this.isLoading ? LOADING : this.#check(name, password, address, endpoint);
   }
 
   async #check(
     name: string,
     password: Uint8Array,
     address: string,
-    door: EndpointKind,
+    endpoint: EndpointKind,
   ): Promise<LoginOutcome> {
     const user = this.#directory().get(name)?.user ?? null;
     const fingerprint = this.#fingerprint(name, password, user);
@@ -174,9 +174,9 @@ export class Security {
       // A program's connections log in concurrently. Check the password once, and do not count them as
       // guesses.
       await same;
-      return this.#check(name, password, address, door);
+      return this.#check(name, password, address, endpoint);
     }
-    const login = this.#logIn(user, { name, password, fingerprint, address, door });
+    const login = this.#logIn(user, { name, password, fingerprint, address, endpoint });
     this.#underWay.set(
       fingerprint,
       login.catch(() => undefined),
@@ -190,11 +190,11 @@ export class Security {
 
   async #logIn(
     user: CatalogUser | null,
-    { name, password, fingerprint, address, door }: Login,
+    { name, password, fingerprint, address, endpoint }: Login,
   ): Promise<LoginOutcome> {
     const attempt = this.#attempts.begin(name, address, fingerprint);
     if (typeof attempt === "number") {
-      this.audit.loginHeldUp(user?.name ?? null, address, door);
+      this.audit.loginHeldUp(user?.name ?? null, address, endpoint);
       return { ok: false, reason: "wait", retryAfterMs: attempt };
     }
     if (user !== null && this.#remembered.get(fingerprint) === true) {
@@ -206,7 +206,7 @@ export class Security {
       const right = await this.passwords.check(tooLong ? NOTHING : password, user?.verifier ?? null);
       if (!right || tooLong || user === null) {
         attempt.failed();
-        this.audit.loginFailed(user?.name ?? null, address, door);
+        this.audit.loginFailed(user?.name ?? null, address, endpoint);
         return { ok: false, reason: "wrong", retryAfterMs: 0 };
       }
     } catch (error) {
@@ -216,7 +216,7 @@ export class Security {
     }
     attempt.succeeded();
     this.#remembered.set(fingerprint, true);
-    this.audit.loggedIn(user.name, address, door);
+    this.audit.loggedIn(user.name, address, endpoint);
     return success(user);
   }
 

@@ -28,7 +28,7 @@ export interface ExportSettings {
   readonly resource: Attributes;
 }
 
-interface Setback {
+interface FailedAttempt {
   readonly problem: string;
   /** Null: another attempt would fare no better. */
   readonly retryAfter: Millis | null;
@@ -99,7 +99,7 @@ export class Exporter {
     }
   }
 
-  async #attempt(batch: readonly Span[]): Promise<Setback | null> {
+  async #attempt(batch: readonly Span[]): Promise<FailedAttempt | null> {
     const { protocol, resource, gzip: compresses, timeout } = this.#settings;
     const signal = AbortSignal.timeout(Math.ceil(timeout));
     try {

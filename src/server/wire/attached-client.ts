@@ -238,7 +238,7 @@ export class AttachedClient implements FrameStreamOwner {
       this.#closeWhenDone();
     };
     const { node, security, log } = this.#host;
-    const askedBy = { access: this.#who.access(), address: this.#who.address, door: "resp" } as const;
+    const askedBy = { access: this.#who.access(), address: this.#who.address, endpoint: "resp" } as const;
     administer(node, security, askedBy, request).then(finish, (error: unknown) => {
       log.error({ error }, "internal error in an administrative request");
       finish({ ok: false, code: "internal", message: "The node's log says why." });

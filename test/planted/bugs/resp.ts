@@ -1,4 +1,4 @@
-/** Bugs of the RESP door. */
+/** Bugs of the RESP endpoint. */
 import type { PlantedBug } from "../bug.ts";
 
 export const RESP_BUGS: readonly PlantedBug[] = [

@@ -3,19 +3,20 @@ import { FakeNode } from "../../resp/fake-node.testkit.ts";
 import { TestEndpoint } from "../data/endpoint.testkit.ts";
 
 let node: FakeNode;
-let door: TestEndpoint;
+let endpoint: TestEndpoint;
 beforeEach(async () => {
   node = new FakeNode();
-  door = await TestEndpoint.open(node);
+  endpoint = await TestEndpoint.open(node);
 });
-afterEach(() => door.close());
+afterEach(() => endpoint.close());
 
-const ask = (method: string, path: string, body?: object) => door.ask(method, `/../channels/${path}`, body);
-const listen = (query: string) => fetch(`${door.url}/v1/channels/listen?${query}`);
+const ask = (method: string, path: string, body?: object) =>
+  endpoint.ask(method, `/../channels/${path}`, body);
+const listen = (query: string) => fetch(`${endpoint.url}/v1/channels/listen?${query}`);
 
 /** Ends the stream by closing the endpoint. */
 async function heard(stream: Response): Promise<[string, unknown][]> {
-  const [text] = await Promise.all([stream.text(), door.close()]);
+  const [text] = await Promise.all([stream.text(), endpoint.close()]);
   return [...text.matchAll(/event: (\w+)\ndata: (.*)/g)].map(([, name, data]) => [name!, JSON.parse(data!)]);
 }
 

@@ -77,7 +77,7 @@ export const SESSION_ROUTES: readonly RouteInfo[] = [
 
 type Self = Pick<NodeStatus, "id" | "name" | "version" | "cluster">;
 
-interface Behind {
+interface Dependencies {
   readonly node: Pick<KvorumNode, "nodes"> & { status(): Self };
   readonly security: Security;
   readonly authentication: Authentication;
@@ -86,7 +86,7 @@ interface Behind {
 
 export function serveSessions(
   app: FastifyInstance,
-  { node, security, authentication, sessions }: Behind,
+  { node, security, authentication, sessions }: Dependencies,
   settings: ConsoleSettings,
 ): void {
   // Cached, since a status describes every replica and these fields are fixed once the node has joined a

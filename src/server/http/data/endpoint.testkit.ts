@@ -1,4 +1,4 @@
-/** An HTTP door in front of a node in memory, with the real commands behind it. */
+/** An HTTP endpoint in front of a node in memory, with the real commands behind it. */
 import { SILENT } from "../../../core/silent-logger.ts";
 import type { KvorumNode } from "../../../node/api.ts";
 import { FakeNode } from "../../resp/fake-node.testkit.ts";

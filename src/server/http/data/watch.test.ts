@@ -245,7 +245,7 @@ test("a browser comes back after what passes: any status but 200 would end its E
   expect((await endpoint.ask("GET", "/nowhere/watch", undefined, browser)).status).toBe(404);
 });
 
-test("a door that closes ends its streams with the reason", async () => {
+test("an endpoint that closes ends its streams with the reason", async () => {
   const reader = await openStarted("/default/watch");
   const closing = endpoint.close();
   expect(await reader.next()).toMatchObject({ event: "end", data: { code: "closing", definite: true } });

@@ -9,15 +9,18 @@ import type { ClusterNode } from "./slot-map.ts";
  * The address of another node's endpoint of the same kind, or null. Clients of the cluster port are sent only
  * to cluster ports, and clients that requested redirects on a plain port only to plain ports.
  */
-export const addressFor = ({ resp, cluster = "" }: NodeInfo, door: EndpointInfo): Address | null =>
-  parseAddress(door.keyspace === null ? resp : cluster);
+export const addressFor = ({ resp, cluster = "" }: NodeInfo, endpoint: EndpointInfo): Address | null =>
+  parseAddress(endpoint.keyspace === null ? resp : cluster);
 
 /** The nodes that can be reported to this endpoint's clients. */
-export function clusterNodes({ node, door }: Pick<ServerContext, "node" | "door">): readonly ClusterNode[] {
+export function clusterNodes({
+  node,
+  endpoint,
+}: Pick<ServerContext, "node" | "endpoint">): readonly ClusterNode[] {
   const self = node.status().id;
   return node.nodes().flatMap((info) => {
     const { id, peer, up } = info;
-    const address = addressFor(info, door);
+    const address = addressFor(info, endpoint);
     if (address === null) return [];
     return [{ id, ...address, peerPort: parseAddress(peer)?.port ?? 0, up, self: id === self }];
   });

@@ -3,7 +3,7 @@ import type { GroupId } from "../../../core/ids.ts";
 import { Failure } from "../../../core/reply.ts";
 import type { Args } from "../../../data/engine/contract.ts";
 import { hashSlot } from "../../../core/placement/hash-slot.ts";
-import type { Command, Session } from "../session.ts";
+import { type Command, keyPositions, type Session } from "../session.ts";
 import { addressFor } from "./nodes.ts";
 
 type Client = Pick<Session, "cluster" | "consistency" | "server">;
@@ -20,7 +20,7 @@ export function redirection(client: Client, command: Command, args: Args, queued
   const { server } = client;
   let group: GroupId | null = null;
   let first: Uint8Array | null = null;
-  for (const position of keysOf(command, args)) {
+  for (const position of keyPositions(command, args)) {
     const key = args[position];
     if (key === undefined || server.node.keyspaceOfKey(key) !== client.cluster) return null;
     const other = server.node.groupOfKey(key);
@@ -34,7 +34,7 @@ export function redirection(client: Client, command: Command, args: Args, queued
   const target = server.node.redirect(group);
   if (target === null) return null;
   const info = server.node.nodes().find(({ id }) => id === target);
-  const address = info === undefined ? null : addressFor(info, server.door);
+  const address = info === undefined ? null : addressFor(info, server.endpoint);
   if (address === null) return null;
   server.stats.redirects++;
   return new Failure(`MOVED ${hashSlot(first)} ${address.host}:${address.port}`);
@@ -43,18 +43,3 @@ export function redirection(client: Client, command: Command, args: Args, queued
 /** WATCH reads linearizably, whatever the connection's consistency level. */
 const onlyReads = (command: Command): boolean =>
   command.kind === "data" ? command.spec.access === "read" : command.kind === "ordered";
-
-function keysOf(command: Command, args: Args): Iterable<number> {
-  switch (command.kind) {
-    case "data":
-      return command.spec.keys(args);
-    case "ordered":
-      return command.key === undefined ? (command.keysRead?.(args) ?? []) : [command.key];
-    case "transaction":
-      return command.name === "watch" ? args.keys() : [];
-    case "immediate":
-    case "login":
-    case "subscription":
-      return [];
-  }
-}

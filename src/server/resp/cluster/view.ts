@@ -31,7 +31,7 @@ export function clusterView(
   if (keyspaces.length === 0 || cluster === null) return NO_SHARDS;
   if (keyspace === undefined) return new Failure(`CLUSTERDOWN there is no keyspace '${chosen}'`);
   const nodes = clusterNodes(server);
-  const { encrypted } = server.door;
+  const { encrypted } = server.endpoint;
   const shardList = keyspace.shardList.map((shard) => ({
     ...shard,
     leader: leaders.get(shard.group) ?? shard.leader,

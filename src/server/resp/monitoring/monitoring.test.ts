@@ -73,15 +73,15 @@ describe("SLOWLOG", () => {
     ]);
   });
 
-  test("is the same at all doors of a node", async () => {
+  test("is the same at all endpoints of a node", async () => {
     const node = new FakeNode();
     const shared = new Shared(node, memoryLog().log);
-    const doors = await Promise.all([startServer({ node, shared }), startServer({ node, shared })]);
-    const [one, other] = await Promise.all(doors.map((door) => door.connect()));
+    const endpoints = await Promise.all([startServer({ node, shared }), startServer({ node, shared })]);
+    const [one, other] = await Promise.all(endpoints.map((endpoint) => endpoint.connect()));
     await one!.call("CONFIG", "SET", "slowlog-log-slower-than", 0);
     await other!.call("PING");
     expect(await one!.call("SLOWLOG", "LEN")).toBe(2);
-    for (const door of doors) await door.close();
+    for (const endpoint of endpoints) await endpoint.close();
   });
 });
 

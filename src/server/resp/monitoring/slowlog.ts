@@ -16,7 +16,6 @@ export interface SlowCommand {
 
 const MAX_WORDS = 32;
 const MAX_BYTES = 128;
-const MAX_ENTRIES = 10_000;
 /** On a busy node every command is slow, so old entries are evicted in batches of this size. */
 const MAX_EXTRA_ENTRIES = 128;
 const REDACTED = Buffer.from("(redacted)");
@@ -50,9 +49,6 @@ export class Slowlog {
   get limit(): number {
     return this.#limit;
   }
-
-  /** The maximum length of the log, which bounds its memory. */
-  static readonly MAX_ENTRIES = MAX_ENTRIES;
 
   set limit(limit: number) {
     this.#copy();

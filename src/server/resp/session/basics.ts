@@ -3,7 +3,7 @@ import { majorityOf, promisedDisks } from "../../../core/in-sync.ts";
 import { promisesOf } from "../../../core/replications.ts";
 import { Failure, OK, Status, type Reply } from "../../../core/reply.ts";
 import type { Args } from "../../../data/engine/contract.ts";
-import { NOT_AN_INTEGER, wrongArity } from "../failures.ts";
+import { NOT_AN_INTEGER, wrongArity } from "../../../data/engine/failures.ts";
 import type { ImmediateCommand, Session, SessionCommand } from "../session.ts";
 import { bulk, bulks, integer } from "../values.ts";
 import { chooseConsistency } from "./call-options.ts";

@@ -1,7 +1,8 @@
 /** CLIENT: setting and inspecting the properties of connections. */
 import { Failure, NULL_ARRAY, OK, type Reply } from "../../../core/reply.ts";
 import type { Args } from "../../../data/engine/contract.ts";
-import { NOT_AN_INTEGER, SYNTAX_ERROR, textOf } from "../failures.ts";
+import { NOT_AN_INTEGER, SYNTAX_ERROR } from "../../../data/engine/failures.ts";
+import { textOf } from "../failures.ts";
 import type { Session } from "../session.ts";
 import { redirectOf, TRACKING_SUBCOMMANDS } from "../tracking/commands.ts";
 import { bulk, container, integer, unrecognized, word } from "../values.ts";

@@ -3,11 +3,12 @@
  */
 import { Failure, MapReply, type Reply } from "../../../core/reply.ts";
 import { hashSlot, SLOTS, shardOfSlot } from "../../../core/placement/hash-slot.ts";
+import { NOT_AN_INTEGER } from "../../../data/engine/failures.ts";
 import type { ClusterNode, SlotRange } from "../cluster/slot-map.ts";
 import { type ClusterView, clusterView, DISABLED, fullClusterView, NO_SHARDS } from "../cluster/view.ts";
-import { NOT_AN_INTEGER } from "../failures.ts";
 import type { OrderedCommand, Session } from "../session.ts";
-import { bulk, container, integer, later } from "../values.ts";
+import { bulk, container, integer, mapReply } from "../values.ts";
+import { NO_KEY } from "../authorise.ts";
 import { callOptionsOf } from "./call-options.ts";
 import { eachPage } from "./pages.ts";
 
@@ -23,7 +24,11 @@ const CLUSTER_FACTS = {
 } as const;
 
 export const CLUSTER = container(CLUSTER_FACTS, {
-  info: later(2, ["INFO", "Counts nodes and slots, and says whether all slots are served."]),
+  info: {
+    arity: 2,
+    help: ["INFO", "Counts nodes and slots, and says whether all slots are served."],
+    start: fromView(describeCluster),
+  },
   keyslot: {
     arity: 3,
     help: ["KEYSLOT <key>", "Computes which of the 16,384 slots a key falls into."],
@@ -39,45 +44,41 @@ export const CLUSTER = container(CLUSTER_FACTS, {
       return self === undefined ? NO_SHARDS : bulk(nodeName(view.cluster, self));
     },
   },
-  nodes: later(2, ["NODES", "Answers the nodes of the cluster, and their slots."]),
-  shards: later(2, ["SHARDS", "Answers the nodes, and the slots that each of them leads."]),
-  slots: later(2, ["SLOTS", "Answers slot ranges, each with the node that leads it."]),
-  countkeysinslot: later(3, [
-    "COUNTKEYSINSLOT <slot>",
-    "Counts a slot's keys in this connection's keyspace. Looks at all keys of a shard.",
-  ]),
-  getkeysinslot: later(4, [
-    "GETKEYSINSLOT <slot> <count>",
-    "Answers at most <count> keys of <slot>, in this connection's keyspace. Looks at all keys of a shard.",
-  ]),
-});
-
-/** Those subcommands that have to look at keys, or to ask who leads what. */
-export const CLUSTER_LATER: readonly OrderedCommand[] = [
-  told("info", describeCluster),
-  told("nodes", listNodes),
-  told("shards", listShards),
-  told("slots", listSlots),
-  {
-    ...CLUSTER_FACTS,
-    kind: "ordered",
-    name: "cluster|countkeysinslot",
+  nodes: {
     arity: 2,
-    flags: ["stale"],
-    run(session, args, done) {
+    help: ["NODES", "Answers the nodes of the cluster, and their slots."],
+    start: fromView(listNodes),
+  },
+  shards: {
+    arity: 2,
+    help: ["SHARDS", "Answers the nodes, and the slots that each of them leads."],
+    start: fromView(listShards),
+  },
+  slots: {
+    arity: 2,
+    help: ["SLOTS", "Answers slot ranges, each with the node that leads it."],
+    start: fromView(listSlots),
+  },
+  countkeysinslot: {
+    arity: 3,
+    help: [
+      "COUNTKEYSINSLOT <slot>",
+      "Counts a slot's keys in this connection's keyspace. Looks at all keys of a shard.",
+    ],
+    start(session, args, done) {
       const slot = integer(args[0]);
       let keys = 0;
       const count = (): boolean => (keys++, true);
       visitSlot(session, slot, INVALID_SLOT, count, (failure) => done(failure ?? keys));
     },
   },
-  {
-    ...CLUSTER_FACTS,
-    kind: "ordered",
-    name: "cluster|getkeysinslot",
-    arity: 3,
-    flags: ["stale"],
-    run(session, args, done) {
+  getkeysinslot: {
+    arity: 4,
+    help: [
+      "GETKEYSINSLOT <slot> <count>",
+      "Answers at most <count> keys of <slot>, in this connection's keyspace. Looks at all keys of a shard.",
+    ],
+    start(session, args, done) {
       const [slot, wanted] = args.map(integer);
       const most = Math.min(wanted ?? 0, session.server.options.maxListedKeys);
       const keys: Uint8Array[] = [];
@@ -86,18 +87,11 @@ export const CLUSTER_LATER: readonly OrderedCommand[] = [
       visitSlot(session, within, INVALID_COUNT, take, (failure) => done(failure ?? keys));
     },
   },
-];
+});
 
-function told(subcommand: string, tell: (view: ClusterView) => Reply): OrderedCommand {
-  return {
-    ...CLUSTER_FACTS,
-    kind: "ordered",
-    name: `cluster|${subcommand}`,
-    arity: 1,
-    flags: ["loading", "stale"],
-    run: (session, _args, done) =>
-      fullClusterView(session, (view) => done(view instanceof Failure ? view : tell(view))),
-  };
+function fromView(describe: (view: ClusterView) => Reply): OrderedCommand["run"] {
+  return (session, _args, done) =>
+    fullClusterView(session, (view) => done(view instanceof Failure ? view : describe(view)));
 }
 
 /**
@@ -164,10 +158,10 @@ function listShards(view: ClusterView): Reply {
       [bulk("replication-offset"), 0],
       [bulk("health"), bulk(node.up ? "online" : "fail")],
     ]);
-    return new MapReply([
-      [bulk("slots"), rangesOf(view, node).flatMap(({ first, last }) => [first, last])],
-      [bulk("nodes"), [member]],
-    ]);
+    return mapReply({
+      slots: rangesOf(view, node).flatMap(({ first, last }) => [first, last]),
+      nodes: [member],
+    });
   });
 }
 
@@ -193,12 +187,7 @@ function visitSlot(
   }
   const { name, shards, shardList, layout } = view.keyspace;
   if (session.access?.in(name, "read") !== true) {
-    done(
-      new Failure(
-        "NOPERM this user has no permissions to access one of the keys used as arguments",
-        "forbidden",
-      ),
-    );
+    done(NO_KEY);
     return;
   }
   const number = layout === undefined ? shardOfSlot(slot, shards) : 0;

@@ -2,9 +2,11 @@
 import { Failure, MapReply, SetReply, Status, type Reply } from "../../../core/reply.ts";
 import type { Args, CommandSpec, KeyFlags } from "../../../data/engine/contract.ts";
 import { compileGlob, refuseGlobs } from "../../../data/engine/glob.ts";
-import { SYNTAX_ERROR, textOf } from "../failures.ts";
-import type { Command, CommandCatalog, CommandManual } from "../session.ts";
-import { bulk, bulks, container } from "../values.ts";
+import { admitsArguments } from "../../../data/engine/arguments.ts";
+import { SYNTAX_ERROR } from "../../../data/engine/failures.ts";
+import { textOf } from "../failures.ts";
+import { type Command, type CommandCatalog, type CommandManual, keyPositions } from "../session.ts";
+import { bulk, bulks, container, mapReply } from "../values.ts";
 import { argumentsOf } from "./syntax.ts";
 
 export const COMMAND = container(
@@ -197,30 +199,11 @@ function rangeOf(command: Command): KeyRange {
 
 function keySpecification({ keyFlags, range }: Entry): Reply {
   const lastkey = range.last < 0 ? range.last : range.last - range.first;
-  return new MapReply([
-    [bulk("flags"), flagsReply(keyFlags, 0)],
-    [
-      bulk("begin_search"),
-      new MapReply([
-        [bulk("type"), bulk("index")],
-        [bulk("spec"), new MapReply([[bulk("index"), range.first]])],
-      ]),
-    ],
-    [
-      bulk("find_keys"),
-      new MapReply([
-        [bulk("type"), bulk("range")],
-        [
-          bulk("spec"),
-          new MapReply([
-            [bulk("lastkey"), lastkey],
-            [bulk("keystep"), range.step],
-            [bulk("limit"), 0],
-          ]),
-        ],
-      ]),
-    ],
-  ]);
+  return mapReply({
+    flags: flagsReply(keyFlags, 0),
+    begin_search: mapReply({ type: bulk("index"), spec: mapReply({ index: range.first }) }),
+    find_keys: mapReply({ type: bulk("range"), spec: mapReply({ lastkey, keystep: range.step, limit: 0 }) }),
+  });
 }
 
 const flagsReply = (all: readonly KeyFlags[], key: number): Reply =>
@@ -263,13 +246,6 @@ function list(commands: CommandCatalog, args: Args): Reply {
   }
 }
 
-function keysOf(command: Command, args: Args): readonly number[] {
-  if (command.kind === "data") return command.spec.keys(args);
-  if (command.name === "watch") return [...args.keys()];
-  if (command.kind !== "ordered") return [];
-  return command.key === undefined ? (command.keysRead?.(args) ?? []) : [command.key];
-}
-
 /** `show`: a key, which one of the command's it is, and the command. */
 function getKeys(
   commands: CommandCatalog,
@@ -281,11 +257,10 @@ function getKeys(
   const subcommand = command?.subcommands?.get(textOf(rest[0] ?? new Uint8Array(0)).toLowerCase());
   if (command === undefined || (command.subcommands !== undefined && subcommand === undefined))
     return new Failure("ERR Invalid command specified");
-  const { arity } = subcommand ?? command;
-  if (arity >= 0 ? args.length !== arity : args.length < -arity) {
+  if (!admitsArguments((subcommand ?? command).arity, rest.length)) {
     return new Failure("ERR Invalid number of arguments specified for command");
   }
-  const keys = keysOf(command, rest);
+  const keys = keyPositions(command, rest);
   const isScript = command.kind === "data" && command.spec.script !== undefined;
   if (keys.length === 0 && !isScript) return new Failure("ERR The command has no key arguments");
   return keys.map((position, index) => show(rest[position]!, index, command));

@@ -2,7 +2,8 @@
 import { Failure, MapReply, OK, type Reply } from "../../../core/reply.ts";
 import type { Args } from "../../../data/engine/contract.ts";
 import { compileGlob, refuseGlobs } from "../../../data/engine/glob.ts";
-import { SYNTAX_ERROR, textOf } from "../failures.ts";
+import { SYNTAX_ERROR } from "../../../data/engine/failures.ts";
+import { textOf } from "../failures.ts";
 import type { RespStats } from "../options.ts";
 import type { Session } from "../session.ts";
 import { bulk, container } from "../values.ts";

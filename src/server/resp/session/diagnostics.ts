@@ -7,7 +7,7 @@ import type { Args } from "../../../data/engine/contract.ts";
 import { textOf } from "../failures.ts";
 import type { Monitoring } from "../monitoring/monitoring.ts";
 import type { Session, SessionCommand } from "../session.ts";
-import { bulk, bulks, container, integer } from "../values.ts";
+import { bulk, bulks, container, integer, mapReply } from "../values.ts";
 import { DEFAULT_USER, userOf } from "./client.ts";
 
 export const DIAGNOSTIC_COMMANDS: readonly SessionCommand[] = [
@@ -167,10 +167,7 @@ function latencies({ commands }: Monitoring, names: readonly string[]): Reply {
       const stats = commands.get(name);
       if (stats === undefined || stats.latency.total === 0) return [];
       const histogram = new MapReply(stats.latency.powersOfTwo());
-      const facts = new MapReply([
-        [bulk("calls"), stats.latency.total],
-        [bulk("histogram_usec"), histogram],
-      ]);
+      const facts = mapReply({ calls: stats.latency.total, histogram_usec: histogram });
       return [[bulk(name), facts] as const];
     }),
   );

@@ -2,12 +2,13 @@
  * HELLO and AUTH: protocol version and authentication. While there are no users, `default` accepts any
  * password.
  */
-import { Failure, MapReply, OK, type Reply } from "../../../core/reply.ts";
+import { Failure, OK, type Reply } from "../../../core/reply.ts";
+import { SYNTAX_ERROR } from "../../../data/engine/failures.ts";
 import type { LoginOutcome } from "../../security/security.ts";
 import { USERS_LOADING } from "../../security/starting.ts";
-import { SYNTAX_ERROR, textOf } from "../failures.ts";
+import { textOf } from "../failures.ts";
 import type { LoginCommand, Session } from "../session.ts";
-import { bulk, integer, unrecognized, word } from "../values.ts";
+import { bulk, integer, mapReply, unrecognized, word } from "../values.ts";
 import { DEFAULT_USER, invalidClientName, isClientName } from "./client.ts";
 import { REDIS_VERSION } from "./version.ts";
 
@@ -147,13 +148,13 @@ function hello(session: Session, args: readonly Uint8Array[], done: (reply: Repl
 }
 
 const describeServer = (session: Session): Reply =>
-  new MapReply([
-    [bulk("server"), bulk("redis")],
-    [bulk("version"), bulk(REDIS_VERSION)],
-    [bulk("proto"), session.version],
-    [bulk("id"), session.id],
-    [bulk("mode"), bulk(session.cluster === null ? "standalone" : "cluster")],
-    [bulk("role"), bulk("master")],
-    [bulk("modules"), []],
-    [bulk("kvorum_version"), bulk(session.server.node.status().version)],
-  ]);
+  mapReply({
+    server: bulk("redis"),
+    version: bulk(REDIS_VERSION),
+    proto: session.version,
+    id: session.id,
+    mode: bulk(session.cluster === null ? "standalone" : "cluster"),
+    role: bulk("master"),
+    modules: [],
+    kvorum_version: bulk(session.server.node.status().version),
+  });

@@ -1,8 +1,8 @@
 /** Commands over all shards: counting, listing, choosing and removing keys. */
 import { randomInt } from "node:crypto";
 import { Failure, OK, type Reply } from "../../../core/reply.ts";
+import { SYNTAX_ERROR } from "../../../data/engine/failures.ts";
 import type { OrderedCommand, Session } from "../session.ts";
-import { SYNTAX_ERROR } from "../failures.ts";
 import { word } from "../values.ts";
 import { callOptionsOf } from "./call-options.ts";
 import { withCurrentKeyspaces } from "./current-keyspaces.ts";

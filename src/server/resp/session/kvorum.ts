@@ -1,6 +1,5 @@
 /** KVORUM: subcommands for features that Redis has no command for. */
 import { ACKS, promisesOf } from "../../../core/replications.ts";
-import { InvariantError } from "../../../core/assert.ts";
 import { Failure, MapReply, OK, type Reply } from "../../../core/reply.ts";
 import type { Args } from "../../../data/engine/contract.ts";
 import type { NodeId } from "../../../core/ids.ts";
@@ -9,14 +8,17 @@ import { DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
 import { hiddenKeysAt } from "../../../node/prefixes/hidden.ts";
 import { explainLeaders } from "../../../node/report/explain-leader.ts";
 import { hashSlot } from "../../../core/placement/hash-slot.ts";
-import { SYNTAX_ERROR, textOf } from "../failures.ts";
+import { commandNamed } from "../../../data/shard/command-table.ts";
+import { SYNTAX_ERROR } from "../../../data/engine/failures.ts";
+import { textOf } from "../failures.ts";
 import { NO_ACCESS } from "../../security/access.ts";
 import { visibleChannels, visibleStatus } from "../../security/visible.ts";
 import { NO_KEY } from "../authorise.ts";
-import type { OrderedCommand, Session } from "../session.ts";
+import type { Session } from "../session.ts";
 import { WIRE_VERSION } from "../../../api/wire/messages.ts";
-import { bulk, container, integer, word } from "../values.ts";
+import { bulk, container, integer, mapReply, word } from "../values.ts";
 import { shardOfKey } from "../../../core/placement/layout.ts";
+import { NO_SHARDS } from "../cluster/view.ts";
 import { chooseConsistency } from "./call-options.ts";
 
 export const KVORUM = container(
@@ -82,7 +84,7 @@ export const KVORUM = container(
         "SIBLINGS <key> [<field>]",
         "Answers a token and the concurrent values of a key, latest first. For keyspaces created with conflicts: siblings.",
       ],
-      run: misplaced,
+      spec: commandNamed(".siblings"),
     },
     resolve: {
       arity: -5,
@@ -90,7 +92,7 @@ export const KVORUM = container(
         "RESOLVE <key> <token> <value> [<field>]",
         "Replace the values that came with the token. Values written since remain beside the new one.",
       ],
-      run: misplaced,
+      spec: commandNamed(".resolve"),
     },
     attach: {
       arity: 3,
@@ -118,7 +120,7 @@ export const KVORUM = container(
         "EXPLAIN <key>",
         "Answers a key's keyspace, shard, group, replicas and leader, and why that node leads.",
       ],
-      run: misplaced,
+      start: (session, args, done) => explain(session, args[0]!, done),
     },
     hidden: {
       arity: 3,
@@ -126,14 +128,19 @@ export const KVORUM = container(
         "HIDDEN <pattern>",
         "Answers for each keyspace how many keys it hides in 'default'. Earlier versions and restores leave such keys.",
       ],
-      run: misplaced,
+      start({ server, access }, [pattern], done) {
+        if (access?.in(DEFAULT_KEYSPACE, "read") !== true) return done(new MapReply([]));
+        return hiddenKeysAt(server.node, {}, pattern!, (found) =>
+          done(
+            found instanceof Failure
+              ? found
+              : new MapReply(found.map(({ keyspace, keys }) => [bulk(keyspace), keys])),
+          ),
+        );
+      },
     },
   },
 );
-
-function misplaced(): never {
-  throw new InvariantError("a subcommand that takes its time was run at once");
-}
 
 function chooseQuorum(session: Session, args: Args): Reply {
   if (args.length === 0)
@@ -157,7 +164,7 @@ function chooseQuorum(session: Session, args: Args): Reply {
 }
 
 function chooseCluster(session: Session, args: Args): Reply {
-  const { door, node } = session.server;
+  const { endpoint, node } = session.server;
   const [mode, name] = [word(args[0]), args[1]];
   if (args.length === 0) return session.cluster === null ? bulk("off") : [bulk("on"), bulk(session.cluster)];
   if (mode === "OFF" && args.length === 1) {
@@ -165,7 +172,7 @@ function chooseCluster(session: Session, args: Args): Reply {
     return OK;
   }
   if (mode !== "ON" || args.length > 2) return SYNTAX_ERROR;
-  const chosen = name === undefined ? (door.keyspace ?? "default") : textOf(name);
+  const chosen = name === undefined ? (endpoint.keyspace ?? "default") : textOf(name);
   if (!node.keyspaces().some((keyspace) => keyspace.name === chosen))
     return new Failure(`ERR there is no keyspace '${chosen}'`);
   session.cluster = chosen;
@@ -173,41 +180,10 @@ function chooseCluster(session: Session, args: Args): Reply {
 }
 
 /** Asks the leader, which may take a second. */
-export const EXPLAIN: OrderedCommand = {
-  kind: "ordered",
-  name: "kvorum|explain",
-  group: "kvorum",
-  since: "0.1.0",
-  summary: "Answers where a key is stored, and why its leader leads",
-  arity: 2,
-  flags: ["noscript", "loading", "stale"],
-  run: (session, args, done) => explain(session, args[0]!, done),
-};
-
-export const HIDDEN: OrderedCommand = {
-  kind: "ordered",
-  name: "kvorum|hidden",
-  group: "kvorum",
-  since: "0.1.0",
-  summary: "Counts the keys of the default keyspace that other keyspaces hide",
-  arity: 2,
-  flags: ["noscript"],
-  run({ server, access }, [pattern], done) {
-    if (access?.in(DEFAULT_KEYSPACE, "read") !== true) return done(new MapReply([]));
-    return hiddenKeysAt(server.node, {}, pattern!, (found) =>
-      done(
-        found instanceof Failure
-          ? found
-          : new MapReply(found.map(({ keyspace, keys }) => [bulk(keyspace), keys])),
-      ),
-    );
-  },
-};
-
 function explain({ server, access }: Session, key: Uint8Array, done: (reply: Reply) => void): void {
   const keyspace = keyspaceOf(server.node.keyspaces(), key);
   if (keyspace === undefined) {
-    done(new Failure("CLUSTERDOWN the cluster has no keyspaces yet: it is still starting"));
+    done(NO_SHARDS);
     return;
   }
   if (access?.sees(keyspace.name) !== true) {
@@ -223,28 +199,22 @@ function explain({ server, access }: Session, key: Uint8Array, done: (reply: Rep
   }
   const { nodes } = server.node.status();
   const nameOf = (id: NodeId): string => nodes.find((node) => node.id === id)?.name ?? `node ${id}`;
-  const where: readonly (readonly [Reply, Reply])[] = [
-    [bulk("keyspace"), bulk(keyspace.name)],
-    [bulk("replication"), bulk(keyspace.replication)],
-    [bulk("slot"), slot],
-    [bulk("shard"), number],
-    [bulk("group"), shard.group],
-    [bulk("replicas"), shard.replicas.map((id) => bulk(nameOf(id)))],
-  ];
+  const where = {
+    keyspace: bulk(keyspace.name),
+    replication: bulk(keyspace.replication),
+    slot,
+    shard: number,
+    group: shard.group,
+    replicas: shard.replicas.map((id) => bulk(nameOf(id))),
+  };
   if (!promisesOf(keyspace.replication).leader) {
-    done(new MapReply([...where, [bulk("leader"), null]]));
+    done(mapReply({ ...where, leader: null }));
     return;
   }
   server.node.leaderships([shard.group], (leaderships) => {
     const [found] = explainLeaders({ ...keyspace, shardList: [shard] }, leaderships, nameOf);
     const { leader, text } = found!;
-    done(
-      new MapReply([
-        ...where,
-        [bulk("leader"), leader === null ? null : bulk(leader)],
-        [bulk("why"), bulk(text)],
-      ]),
-    );
+    done(mapReply({ ...where, leader: leader === null ? null : bulk(leader), why: bulk(text) }));
   });
 }
 

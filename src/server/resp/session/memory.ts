@@ -1,12 +1,13 @@
 /** MEMORY: an estimate of what a key takes, from its elements or a sample of them. */
 import { Failure, OK, Status, type Reply } from "../../../core/reply.ts";
 import type { Args, SubcommandFacts } from "../../../data/engine/contract.ts";
-import { NOT_AN_INTEGER, SYNTAX_ERROR, unknownSubcommand, wrongArity } from "../failures.ts";
+import { commandNamed } from "../../../data/shard/command-table.ts";
+import { NOT_AN_INTEGER, SYNTAX_ERROR, wrongArity } from "../../../data/engine/failures.ts";
+import { unknownSubcommand } from "../failures.ts";
 import type { OrderedCommand, Session } from "../session.ts";
 import { bulk, integer, word } from "../values.ts";
 import { pageOf } from "./pages.ts";
 import { callOptionsOf } from "./call-options.ts";
-import { internalCommand } from "./shards.ts";
 
 type Done = (reply: Reply) => void;
 
@@ -92,7 +93,7 @@ function bytesPerElement(reply: Reply, parts: number): number {
 
 /** A read of the node; a failure is the answer to the whole command. */
 function ask(session: Session, name: string, args: Args, done: Done, next: Done): void {
-  const call = { spec: internalCommand(name), args };
+  const call = { spec: commandNamed(name), args };
   session.server.node.execute(call, callOptionsOf(session), (reply) => {
     if (reply instanceof Failure) done(reply);
     else next(reply);

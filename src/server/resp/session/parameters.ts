@@ -13,7 +13,7 @@ export interface Parameter {
   apply(value: string, session: Session): void;
 }
 
-const MOST = Number.MAX_SAFE_INTEGER;
+const UNLIMITED = Number.MAX_SAFE_INTEGER;
 const MIB = 1024 * 1024;
 const UNITS: Readonly<Record<string, number>> = {
   "": 1,
@@ -52,7 +52,7 @@ function number(
           : "argument couldn't be parsed into an integer";
       }
       return parsed < least || parsed > most
-        ? `argument must be between ${least} and ${most === MOST ? "9223372036854775807" : most} inclusive`
+        ? `argument must be between ${least} and ${most === UNLIMITED ? "9223372036854775807" : most} inclusive`
         : null;
     },
     apply: (value, session) => write(session, parse(value)!),
@@ -104,7 +104,7 @@ const KNOWN: Readonly<Record<string, Parameter>> = {
       `normal ${options.maxOutputBytes} 0 0 slave 0 0 0 pubsub ${options.maxSubscriberBytes} 0 0`,
     "it is set when a node starts: see kvorum serve --help",
   ),
-  "client-query-buffer-limit": option("maxCommandBytes", [MIB, MOST], 1, parseBytes),
+  "client-query-buffer-limit": option("maxCommandBytes", [MIB, UNLIMITED], 1, parseBytes),
   "cluster-enabled": fixed(({ cluster }) => (cluster === null ? "no" : "yes")),
   daemonize: fixed("no"),
   databases: fixed("1"),
@@ -124,13 +124,13 @@ const KNOWN: Readonly<Record<string, Parameter>> = {
     apply: (value, { server }) => void (server.shared.notifications.flags = canonicalFlags(value)!),
   },
   port: fixed(({ server }) => String(server.port)),
-  "proto-max-bulk-len": option("maxBulkBytes", [MIB, MOST], 1, parseBytes),
+  "proto-max-bulk-len": option("maxBulkBytes", [MIB, UNLIMITED], 1, parseBytes),
   replicaof: fixed(""),
   requirepass: fixed("", USERS),
   save: fixed("", DURABLE),
   slaveof: fixed(""),
   "slowlog-log-slower-than": number(
-    [-1, MOST],
+    [-1, UNLIMITED],
     ({ server }) => server.shared.monitoring.slowlog.threshold,
     ({ server }, value) => (server.shared.monitoring.slowlog.threshold = value),
   ),
@@ -142,7 +142,7 @@ const KNOWN: Readonly<Record<string, Parameter>> = {
   "tcp-keepalive": option("keepAlive", [0, 2_147_483], 1000),
   timeout: option("idleTimeout", [0, 2_147_483], 1000),
   "tracking-table-max-keys": number(
-    [0, MOST],
+    [0, UNLIMITED],
     ({ server }) => server.shared.tracking.maxKeys,
     ({ server }, value) => (server.shared.tracking.maxKeys = value),
   ),

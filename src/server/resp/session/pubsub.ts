@@ -8,7 +8,7 @@ import { isShardChannel, shardChannel, shardChannelName } from "../../../data/co
 import { clusterView } from "../cluster/view.ts";
 import type { Output } from "../writer.ts";
 import type { OrderedCommand, Session, SessionCommand } from "../session.ts";
-import { container, later } from "../values.ts";
+import { container } from "../values.ts";
 
 const facts = { group: "pubsub", since: "2.0.0", flags: ["pubsub", "noscript", "loading", "stale"] } as const;
 
@@ -49,7 +49,8 @@ export const PUBSUB_COMMANDS: readonly SessionCommand[] = [
     name: "subscribe",
     arity: -2,
     summary: "Joins channels by name",
-    run: (session, args, done) => listen(session, args, done, () => session.subscriber.subscribe(args, done)),
+    run: (session, args, done) =>
+      listen(session, args, done, () => session.subscriber.subscribe("channel", args, done)),
   },
   {
     ...facts,
@@ -60,7 +61,7 @@ export const PUBSUB_COMMANDS: readonly SessionCommand[] = [
     run(session, args, done) {
       const refusal = refuseGlobs(args);
       if (refusal !== null) done(refusal);
-      else listen(session, args, done, () => session.subscriber.subscribePatterns(args, done));
+      else listen(session, args, done, () => session.subscriber.subscribe("pattern", args, done));
     },
   },
   {
@@ -69,7 +70,7 @@ export const PUBSUB_COMMANDS: readonly SessionCommand[] = [
     name: "unsubscribe",
     arity: -1,
     summary: "Takes back a SUBSCRIBE",
-    run: (session, args, done) => session.subscriber.unsubscribe(args, done),
+    run: (session, args, done) => session.subscriber.unsubscribe("channel", args, done),
   },
   {
     ...facts,
@@ -77,7 +78,7 @@ export const PUBSUB_COMMANDS: readonly SessionCommand[] = [
     name: "punsubscribe",
     arity: -1,
     summary: "Takes back a PSUBSCRIBE",
-    run: (session, args, done) => session.subscriber.unsubscribePatterns(args, done),
+    run: (session, args, done) => session.subscriber.unsubscribe("pattern", args, done),
   },
   {
     ...facts,
@@ -87,7 +88,7 @@ export const PUBSUB_COMMANDS: readonly SessionCommand[] = [
     arity: -2,
     summary: "Joins shard channels",
     run: (session, args, done) =>
-      listen(session, args, done, () => session.subscriber.subscribeSharded(args, done)),
+      listen(session, args, done, () => session.subscriber.subscribe("shard", args, done)),
   },
   {
     ...facts,
@@ -96,17 +97,37 @@ export const PUBSUB_COMMANDS: readonly SessionCommand[] = [
     since: "7.0.0",
     arity: -1,
     summary: "Takes back an SSUBSCRIBE",
-    run: (session, args, done) => session.subscriber.unsubscribeSharded(args, done),
+    run: (session, args, done) => session.subscriber.unsubscribe("shard", args, done),
   },
   container(PUBSUB_FACTS, {
-    channels: later(-2, ["CHANNELS [<pattern>]", "Answers the channels with subscribers at any node."]),
-    numsub: later(-2, [
-      "NUMSUB [<channel> ...]",
-      "Counts the subscribers of each channel at all nodes, without patterns.",
-    ]),
-    shardchannels: later(-2, ["SHARDCHANNELS [<pattern>]", "CHANNELS for shard channels."]),
-    shardnumsub: later(-2, ["SHARDNUMSUB [<channel> ...]", "NUMSUB for shard channels."]),
-    numpat: later(2, ["NUMPAT", "Counts the patterns with subscribers at any node."]),
+    channels: {
+      arity: -2,
+      help: ["CHANNELS [<pattern>]", "Answers the channels with subscribers at any node."],
+      ...fromListeners(activeChannels),
+    },
+    numsub: {
+      arity: -2,
+      help: [
+        "NUMSUB [<channel> ...]",
+        "Counts the subscribers of each channel at all nodes, without patterns.",
+      ],
+      ...fromListeners(subscriberCounts),
+    },
+    shardchannels: {
+      arity: -2,
+      help: ["SHARDCHANNELS [<pattern>]", "CHANNELS for shard channels."],
+      ...fromListeners((nodes, args) => activeChannels(nodes, args, true)),
+    },
+    shardnumsub: {
+      arity: -2,
+      help: ["SHARDNUMSUB [<channel> ...]", "NUMSUB for shard channels."],
+      ...fromListeners((nodes, args) => subscriberCounts(nodes, args, true)),
+    },
+    numpat: {
+      arity: 2,
+      help: ["NUMPAT", "Counts the patterns with subscribers at any node."],
+      ...fromListeners((nodes) => new Set(nodes.flatMap(({ patterns }) => [...patterns])).size),
+    },
   }),
 ];
 
@@ -128,15 +149,6 @@ function listen(session: Session, names: Args, done: (reply: Output) => void, be
   for (const name of names) session.server.node.channels.join(name, joined, names.length);
 }
 
-/** Subcommands that query other nodes. Only users who may subscribe see channel names. */
-export const PUBSUB_LATER: readonly OrderedCommand[] = [
-  told("channels", -1, activeChannels),
-  told("shardchannels", -1, (nodes, args) => activeChannels(nodes, args, true)),
-  told("numsub", -1, subscriberCounts),
-  told("shardnumsub", -1, (nodes, args) => subscriberCounts(nodes, args, true)),
-  told("numpat", 1, (nodes) => new Set(nodes.flatMap(({ patterns }) => [...patterns])).size),
-];
-
 function activeChannels(nodes: readonly NodeListeners[], [pattern]: Args, sharded = false): Reply {
   const refusal = refuseGlobs(pattern === undefined ? [] : [pattern]);
   if (refusal !== null) return refusal;
@@ -155,21 +167,11 @@ function subscriberCounts(nodes: readonly NodeListeners[], channels: Args, shard
   });
 }
 
-function told(
-  subcommand: string,
-  arity: number,
-  tell: (nodes: readonly NodeListeners[], args: Args) => Reply,
-): OrderedCommand {
-  return {
-    ...PUBSUB_FACTS,
-    kind: "ordered",
-    name: `pubsub|${subcommand}`,
-    arity,
-    flags: ["pubsub", "loading", "stale"],
-    everywhere: "read",
-    run: (session, args, done) =>
-      session.server.node.channels.listeners((nodes) => done(tell(countedBy(session, nodes), args))),
-  };
+/** A subcommand that asks all nodes for their subscribers. Only users who may subscribe see channel names. */
+function fromListeners(describe: (nodes: readonly NodeListeners[], args: Args) => Reply) {
+  const start: OrderedCommand["run"] = (session, args, done) =>
+    session.server.node.channels.listeners((nodes) => done(describe(countedBy(session, nodes), args)));
+  return { everywhere: "read", start } as const;
 }
 
 /**

@@ -7,6 +7,7 @@ import { binaryString } from "../../../core/bytes.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import type { Args } from "../../../data/engine/contract.ts";
 import { parseScanOptions } from "../../../data/engine/scan-options.ts";
+import { commandNamed } from "../../../data/shard/command-table.ts";
 import { NO_SHARDS, ownSlots } from "../cluster/view.ts";
 import type { ScanPosition } from "../cursors.ts";
 import type { OrderedCommand, Session, TranslatedRead } from "../session.ts";
@@ -15,7 +16,6 @@ import { onlyMatching, pageOf, patternOf, readPage, type Page } from "./pages.ts
 import { callOptionsOf } from "./call-options.ts";
 import { withCurrentKeyspaces } from "./current-keyspaces.ts";
 import { keysIn, portionsWithin } from "./portions.ts";
-import { internalCommand } from "./shards.ts";
 
 type Done = (reply: Reply) => void;
 
@@ -135,7 +135,7 @@ function elementStep(name: string, { server: { cursors } }: Session, args: Args)
   if (position === undefined) return unknownCursor(cursor);
   return {
     call: {
-      spec: internalCommand(`.${name}`),
+      spec: commandNamed(`.${name}`),
       args: [key, position.from, bulk(String(options.count)), patternOf(options.match)],
     },
     answer(reply) {

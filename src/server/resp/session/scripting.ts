@@ -12,12 +12,11 @@ import { noCommand, scriptHomeOf } from "../authorise.ts";
 import { NO_SHARDS } from "../cluster/view.ts";
 import { printable } from "../failures.ts";
 import type { ImmediateCommand, OrderedCommand, Session } from "../session.ts";
-import { bulk, container, later, type Subcommand, word } from "../values.ts";
+import { bulk, container, type Subcommand, word } from "../values.ts";
 import { firstFailure, onShard } from "./shards.ts";
 
 type Done = (reply: Reply) => void;
 type Run = OrderedCommand["run"];
-type AskingShards = Pick<Subcommand, "arity" | "help"> & Pick<OrderedCommand, "everywhere" | "run">;
 
 const atHome =
   (name: string): Run =>
@@ -40,56 +39,56 @@ const FUNCTION = {
   summary: "Manages libraries of functions",
 };
 
-const OF_SCRIPT: Readonly<Record<string, AskingShards>> = {
+const OF_SCRIPT: Readonly<Record<string, Subcommand>> = {
   load: {
     arity: 3,
     help: ["LOAD <script>", "Stores a script and answers its SHA-1."],
-    run: loadScript,
+    start: loadScript,
   },
   exists: {
     arity: -3,
     help: ["EXISTS <sha1> [<sha1> ...]", "Tells which of these are known."],
-    run: scriptsExist,
+    start: scriptsExist,
   },
   flush: {
     arity: -2,
     help: ["FLUSH [ASYNC|SYNC]", "Forgets all scripts."],
     everywhere: "write",
-    run: flushScripts,
+    start: flushScripts,
   },
 };
 
 /** A function runs with the roles of its caller, so only administrators may change one. */
-const OF_FUNCTION: Readonly<Record<string, AskingShards>> = {
+const OF_FUNCTION: Readonly<Record<string, Subcommand>> = {
   load: {
     arity: -3,
     help: ["LOAD [REPLACE] <code>", "Stores a library and answers its name."],
     everywhere: "admin",
-    run: loadLibrary,
+    start: loadLibrary,
   },
   delete: {
     arity: 3,
     help: ["DELETE <library>", "Removes a library."],
     everywhere: "admin",
-    run: atHome(".function-delete"),
+    start: atHome(".function-delete"),
   },
   flush: {
     arity: -2,
     help: ["FLUSH [ASYNC|SYNC]", "Removes all libraries."],
     everywhere: "admin",
-    run: flushLibraries,
+    start: flushLibraries,
   },
   list: {
     arity: -2,
     help: ["LIST [LIBRARYNAME <pattern>] [WITHCODE]", "Describes libraries and their functions."],
     everywhere: "read",
-    run: atHome(".function-list"),
+    start: atHome(".function-list"),
   },
   dump: {
     arity: 2,
     help: ["DUMP", "Answers all libraries as one payload."],
     everywhere: "read",
-    run: atHome(".function-dump"),
+    start: atHome(".function-dump"),
   },
   restore: {
     arity: -3,
@@ -98,9 +97,9 @@ const OF_FUNCTION: Readonly<Record<string, AskingShards>> = {
       "Loads the libraries of a dump, also of one from Redis.",
     ],
     everywhere: "admin",
-    run: restoreLibraries,
+    start: restoreLibraries,
   },
-  stats: { arity: 2, help: ["STATS", "Counts libraries and functions."], run: atHome(".function-stats") },
+  stats: { arity: 2, help: ["STATS", "Counts libraries and functions."], start: atHome(".function-stats") },
 };
 
 const kill: Subcommand = {
@@ -115,29 +114,9 @@ const debug: Subcommand = {
   run: (_session, [mode]) => (word(mode) === "NO" ? OK : new Failure("ERR Kvorum has no script debugger")),
 };
 
-const described = (subcommands: typeof OF_SCRIPT): Record<string, Subcommand> =>
-  Object.fromEntries(
-    Object.entries(subcommands).map(([name, { arity, help }]) => [name, later(arity, help)]),
-  );
-
-const ordered = (facts: typeof SCRIPT, subcommands: typeof OF_SCRIPT): OrderedCommand[] =>
-  Object.entries(subcommands).map(([name, subcommand]) => ({
-    ...facts,
-    ...subcommand,
-    kind: "ordered",
-    name: `${facts.name}|${name}`,
-    arity: subcommand.arity - Math.sign(subcommand.arity),
-    flags: ["noscript"],
-  }));
-
 export const SCRIPTING_COMMANDS: readonly ImmediateCommand[] = [
-  container(SCRIPT, { ...described(OF_SCRIPT), kill, debug }),
-  container(FUNCTION, { ...described(OF_FUNCTION), kill }),
-];
-
-export const SCRIPTING_LATER: readonly OrderedCommand[] = [
-  ...ordered(SCRIPT, OF_SCRIPT),
-  ...ordered(FUNCTION, OF_FUNCTION),
+  container(SCRIPT, { ...OF_SCRIPT, kill, debug }),
+  container(FUNCTION, { ...OF_FUNCTION, kill }),
 ];
 
 const isFlushMode = (args: Args): boolean =>

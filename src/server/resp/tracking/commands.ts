@@ -1,11 +1,11 @@
 /** The subcommands of CLIENT for client-side caching. */
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
-import { Failure, MapReply, OK, type Reply, SetReply } from "../../../core/reply.ts";
+import { Failure, OK, type Reply, SetReply } from "../../../core/reply.ts";
 import { offsetArg, optionName } from "../../../data/engine/arguments.ts";
 import type { Args } from "../../../data/engine/contract.ts";
 import { quoted, SYNTAX_ERROR } from "../../../data/engine/failures.ts";
 import type { Session } from "../session.ts";
-import { bulk, bulks, type Subcommand, word } from "../values.ts";
+import { bulks, mapReply, type Subcommand, word } from "../values.ts";
 import { isSameUser, Tracker, type TrackingSettings } from "./tracker.ts";
 
 const MODES = ["bcast", "optin", "optout"];
@@ -131,10 +131,10 @@ export const TRACKING_SUBCOMMANDS: Readonly<Record<string, Subcommand>> = {
     arity: 2,
     help: ["TRACKINGINFO", "Answers how this connection tracks keys."],
     run: (session) =>
-      new MapReply([
-        [bulk("flags"), new SetReply(bulks(session.tracker === null ? ["off"] : flagsOf(session.tracker)))],
-        [bulk("redirect"), redirectOf(session)],
-        [bulk("prefixes"), session.tracker?.settings.prefixes.map(binaryBytes) ?? []],
-      ]),
+      mapReply({
+        flags: new SetReply(bulks(session.tracker === null ? ["off"] : flagsOf(session.tracker))),
+        redirect: redirectOf(session),
+        prefixes: session.tracker?.settings.prefixes.map(binaryBytes) ?? [],
+      }),
   },
 };
