@@ -9,7 +9,7 @@ import { type HeaderName, route } from "./route.ts";
 export const optionalBody = <Shape extends z.ZodRawShape>(shape: Shape) =>
   z.preprocess((given) => given ?? {}, z.strictObject(shape));
 
-interface Action<Body extends z.ZodType, R, Gives extends z.ZodType> {
+export interface Action<Body extends z.ZodType, R, Gives extends z.ZodType> {
   readonly id: string;
   readonly summary: string;
   readonly description?: string;
