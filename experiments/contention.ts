@@ -90,7 +90,7 @@ const page = (costs: string, gaps: string): string => `# What contention costs w
 
 <!-- Written by \`npm run experiments contention\`. The text is in experiments/contention.ts. -->
 
-In a [\`paxos\` keyspace](../PAXOS.md) every replica proposes, and proposers of one key rob each other of their ballots. Here three whole nodes run in
+In a [\`paxos\` keyspace](../concepts/paxos-registers.md) every replica proposes, and proposers of one key rob each other of their ballots. Here three whole nodes run in
 virtual time, and each client sends its next \`INCR\` when it has the last answer. A message takes 0.4 to 0.6 ms, and so does a sync. Processors take no
 time, so the figures show waiting, not capacity. Each run lasts ${DURATION_MS / 1000} virtual second, and checks that every increment has counted once.
 
@@ -106,7 +106,7 @@ ${costs}
 ## When a node fails
 
 The longest time without an acknowledged increment of one hot key through the other two nodes, in milliseconds: the median of ${KILLS} runs, and the worst.
-With \`raft\` the leader fails. A new increment arrives at each node every 10 ms, whatever became of the earlier ones. [PERFORMANCE.md](../PERFORMANCE.md) has real processes.
+With \`raft\` the leader fails. A new increment arrives at each node every 10 ms, whatever became of the earlier ones. [performance.md](../reference/performance.md) has real processes.
 
 ${gaps}
 `;

@@ -79,7 +79,7 @@ function page(rows: readonly (readonly string[])[], refused: number): string {
 <!-- Written by \`npm run experiments quarantine\`. The text is in experiments/quarantine.ts. -->
 
 ${NODES} simulated nodes hold a Raft keyspace with three replicas a shard. One typed client makes one call with a planted killer, and retries it for ${OUTBREAK_SECONDS} s. A dead node is restarted after ${RESTART_SECONDS} s.
-The client connects to any node (\`full\`), to ${SUBSET_SIZE} of them (\`subset\`), or to ${SUBSET_SIZE} of the ${NODES / PROXY_EVERY} that are proxies and hold no data (\`proxy\`). [Quarantine](../QUARANTINE.md) is off or on.
+The client connects to any node (\`full\`), to ${SUBSET_SIZE} of them (\`subset\`), or to ${SUBSET_SIZE} of the ${NODES / PROXY_EVERY} that are proxies and hold no data (\`proxy\`). [Quarantine](../operating/quarantine.md) is off or on.
 
 The killer strikes in the *check* of its arguments, at the node that the client asks, or where it runs as a *read* (stale, so any replica takes it) or a *write*.
 

@@ -86,14 +86,14 @@ function page(measured: readonly Measured[]): string {
 
 \`npm run experiments tails\` regenerates this page. \`node bench/tails.mjs\` measures the same on real processes.
 
-Milliseconds for a write, p50 / p99 / p99.9, with \`raft\` and with each \`--answer\` and \`--order\` of [active replication](../ACTIVE.md). The *leader* of an active shard is the first member of its view, which is the sequencer if there is one.
+Milliseconds for a write, p50 / p99 / p99.9, with \`raft\` and with each \`--answer\` and \`--order\` of [active replication](../concepts/active-replication.md). The *leader* of an active shard is the first member of its view, which is the sequencer if there is one.
 The client is at the leader's node, unless the row says otherwise.
 
 ${table(["", ...Object.keys(PROTOCOLS)], rows)}
 
 ![Latency of writes while one replica stalls](tails.svg)
 
-- **Another replica stalls.** Active replication has sent the write to all, and takes what comes first. Raft [spares a follower](../ARCHITECTURE.md#spared-followers), and has to turn to it first.
+- **Another replica stalls.** Active replication has sent the write to all, and takes what comes first. Raft [spares a follower](../internals/architecture.md#spared-followers), and has to turn to it first.
 - **The leader stalls.** A sequencer holds up every write, just as Raft's leader does. Agreed priorities need only a majority, whichever it is.
 - **The leader has a slow disk.** Raft's leader answers what it has applied, and applies what it has on disk. A sequencer orders in memory, and another replica's answer comes first.
 - **The client's own node stalls.** No protocol helps. With agreed priorities, its open requests hold up those of other front ends too.

@@ -8,9 +8,9 @@ ensureInstalled();
 
 for (const [file, source, make] of [
   ["src/api/command-ids.ts", "commands", "clientTable"],
-  ["docs/COMMANDS.md", "commands", "commandPage"],
-  ["docs/ERRORS.md", "errors", "errorPage"],
-  ["docs/CONFIGURATION.md", "configuration", "configurationPage"],
+  ["docs/reference/commands.md", "commands", "commandPage"],
+  ["docs/reference/errors.md", "errors", "errorPage"],
+  ["docs/reference/configuration.md", "configuration", "configurationPage"],
   ["src/server/embedded/settings.ts", "settings", "settingsSource"],
 ]) {
   writeFileSync(join(ROOT, file), (await loadSource(`scripts/pages/${source}.ts`))[make]());

@@ -1,5 +1,5 @@
 /**
- * Runs checks and tests (docs/TESTING.md). Every step runs, also after one that failed.
+ * Runs checks and tests (docs/internals/testing.md). Every step runs, also after one that failed.
  *
  *   npm test                      the gate: the checks, all unit tests, and a sample of each other kind
  *   npm test -- src/io/storage    with any argument for vitest: the checks, and all files that match

@@ -1,4 +1,4 @@
-# Three nodes on one machine, with TLS and a login. Make the certificates and the password first: docs/DEPLOY.md.
+# Three nodes on one machine, with TLS and a login. Make the certificates and the password first: docs/operating/deploying.md.
 name: kvorum
 
 x-node: &node

@@ -1,4 +1,4 @@
-# Three nodes with TLS and a login. Create the Secret `kvorum` first: docs/DEPLOY.md.
+# Three nodes with TLS and a login. Create the Secret `kvorum` first: docs/operating/deploying.md.
 
 # For clients: the pods that are ready.
 apiVersion: v1
@@ -38,7 +38,7 @@ spec:
   replicas: 3
   # No pod becomes ready alone.
   podManagementPolicy: Parallel
-  # A rolling update ignores the disruption budget, and takes a pod while another is down. docs/DEPLOY.md has the safe way.
+  # A rolling update ignores the disruption budget, and takes a pod while another is down. docs/operating/deploying.md has the safe way.
   updateStrategy: { type: OnDelete }
   selector:
     matchLabels: { app.kubernetes.io/name: kvorum }

@@ -1,4 +1,4 @@
-# Alerts for Kvorum: docs/MONITORING.md. Critical: requests fail or data is at risk, now or within hours.
+# Alerts for Kvorum: docs/operating/monitoring.md. Critical: requests fail or data is at risk, now or within hours.
 groups:
   - name: kvorum-availability
     rules:
@@ -28,7 +28,7 @@ groups:
           summary: Half or more of the nodes of {{ $labels.cluster }} cannot be scraped.
           description: >-
             Run `kvorum doctor`, and bring the nodes back with their data directories. If these are lost,
-            see docs/RECOVERY.md.
+            see docs/operating/recovery.md.
 
       - alert: KvorumNodeNotReady
         expr: kvorum_ready == 0
@@ -190,7 +190,7 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of the requests at {{ $labels.instance }} fail."
           description: >-
-            Run `kvorum doctor`. The dashboard shows the error codes, and docs/ERRORS.md explains them.
+            Run `kvorum doctor`. The dashboard shows the error codes, and docs/reference/errors.md explains them.
 
       - alert: KvorumRequestsSlow
         expr: histogram_quantile(0.99, rate(kvorum_request_duration_seconds_bucket[5m])) > 0.5
@@ -219,7 +219,7 @@ groups:
         annotations:
           summary: The event loop of {{ $labels.instance }} runs {{ $value | humanizeDuration }} late.
           description: >-
-            Check the machine's CPU, the container's CPU limit and `SLOWLOG GET`. docs/CORES.md shows how to
+            Check the machine's CPU, the container's CPU limit and `SLOWLOG GET`. docs/operating/processes.md shows how to
             use more cores.
 
       - alert: KvorumClockSkew

@@ -1,4 +1,4 @@
-# Scrapes a cluster with TLS and users: docs/MONITORING.md. Paths are relative to this file.
+# Scrapes a cluster with TLS and users: docs/operating/monitoring.md. Paths are relative to this file.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s

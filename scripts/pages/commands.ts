@@ -42,7 +42,7 @@ export const COMMAND_IDS: Readonly<Record<CommandName, number>> = { ...READS, ..
 `;
 }
 
-/** `docs/COMMANDS.md`. */
+/** `docs/reference/commands.md`. */
 export function commandPage(): string {
   const groups = new Set(publicCommands.map(({ doc }) => doc?.[0]));
   const sections = [...groups].map((group) =>
@@ -62,7 +62,7 @@ const mib = (bytes: number): string => `${bytes / 2 ** 20} MiB`;
 
 const INTRODUCTION = `# Commands
 
-The commands that read and write keys. [REDIS.md](REDIS.md) has those of connections, scans and the server, and how Kvorum differs from Redis.
+The commands that read and write keys. [redis.md](../guides/redis.md) has those of connections, scans and the server, and how Kvorum differs from Redis.
 \`npm run errors\` writes this page from the descriptors in \`src/data\`.
 
 | flag | meaning |
@@ -84,7 +84,7 @@ the node serves all others. A command that would exceed a limit is refused (\`to
 | | page | as many records as its type allows in one call |
 | | linear | grows with a value or a collection, of any size |
 | | operands | grows with all its keys together, or with their product |
-| | script | has [limits of its own](SCRIPTS.md#limits), towards which its commands' work counts |
+| | script | has [limits of its own](../guides/scripts.md#limits), towards which its commands' work counts |
 | writes | nothing, arguments | at most about its arguments |
 | | value, collection | up to a whole value or collection, however short the command is |
 | reply | small, value, values | numbers and names; one stored value; many |

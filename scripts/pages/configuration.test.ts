@@ -6,8 +6,8 @@ import { OPTION_LEAVES } from "../../src/server/options/table.ts";
 import { loadOptions } from "../../src/cli/options/load.ts";
 import { configurationPage } from "./configuration.ts";
 
-test("docs/CONFIGURATION.md is what the table of options says: `npm run errors` writes it anew", () => {
-  const page = readFileSync(new URL("../../docs/CONFIGURATION.md", import.meta.url), "utf8");
+test("docs/reference/configuration.md is what the table of options says: `npm run errors` writes it anew", () => {
+  const page = readFileSync(new URL("../../docs/reference/configuration.md", import.meta.url), "utf8");
   expect(page).toBe(configurationPage());
 });
 

@@ -1,4 +1,4 @@
-/** `docs/CONFIGURATION.md`: how options are written, and a table of all of them. */
+/** `docs/reference/configuration.md`: how options are written, and a table of all of them. */
 import { OPTION_LEAVES, type OptionLeaf } from "../../src/server/options/table.ts";
 import { showOption } from "../../src/cli/options/explain.ts";
 import { pathOf } from "../../src/cli/options/names.ts";

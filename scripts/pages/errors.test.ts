@@ -3,8 +3,8 @@ import { expect, test } from "vitest";
 import { errorPage } from "./errors.ts";
 import { ERRORS, HTTP_ERRORS } from "../../src/core/errors.ts";
 
-test("docs/ERRORS.md is what the table says: `npm run errors` writes it anew", () => {
-  const page = readFileSync(new URL("../../docs/ERRORS.md", import.meta.url), "utf8");
+test("docs/reference/errors.md is what the table says: `npm run errors` writes it anew", () => {
+  const page = readFileSync(new URL("../../docs/reference/errors.md", import.meta.url), "utf8");
   expect(page).toBe(errorPage());
 });
 

@@ -1,4 +1,4 @@
-/** Generates `docs/ERRORS.md` from the error tables. */
+/** Generates `docs/reference/errors.md` from the error tables. */
 import { ERRORS, HTTP_ERRORS } from "../../src/core/errors.ts";
 
 const INTRODUCTION = `# Errors

@@ -1,4 +1,4 @@
-/** What nodes, proxies and operators say about requests that harm processes (docs/QUARANTINE.md). */
+/** What nodes, proxies and operators say about requests that harm processes (docs/operating/quarantine.md). */
 import type { GroupId } from "../core/ids.ts";
 import type { LogIndex, Millis } from "../core/machine.ts";
 

@@ -1,4 +1,4 @@
-/** Users, and the roles that they have in keyspaces (docs/SECURITY.md). */
+/** Users, and the roles that they have in keyspaces (docs/operating/security.md). */
 
 /**
  * Each includes those before it. `admin` of every keyspace (`*`) is admin of the cluster: nodes, users,

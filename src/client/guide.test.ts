@@ -1,5 +1,5 @@
 /**
- * The code of docs/CLIENT.md, compiled and run: each of its blocks stands here, line by line. (Whole programs, which import something, are run
+ * The code of docs/guides/client.md, compiled and run: each of its blocks stands here, line by line. (Whole programs, which import something, are run
  * by `test/scripts/readme.test.ts`.)
  */
 import { readFileSync } from "node:fs";
@@ -49,7 +49,7 @@ type Connect = <const K extends Keyspaces>(
 ) => Promise<Database<K>>;
 
 test("every block of the guide that is no whole program stands in this file", () => {
-  const page = readFileSync(new URL("../../docs/CLIENT.md", import.meta.url), "utf8");
+  const page = readFileSync(new URL("../../docs/guides/client.md", import.meta.url), "utf8");
   const blocks = [...page.matchAll(/^```ts\n([^]*?)^```/gm)].map(([, block]) => block!);
   expect(blocks.length).toBeGreaterThan(10);
   const here = plain(source);

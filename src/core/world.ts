@@ -224,7 +224,7 @@ export interface TransportHandlers {
 
 /**
  * The version of the peer protocol. 2 added quiesced groups, 3 keyspaces with a primary, and 4 cross-shard
- * transactions, locks and queues. docs/UPGRADES.md lists what requires 5.
+ * transactions, locks and queues. docs/operating/upgrades.md lists what requires 5.
  */
 export const PEER_VERSION = 5;
 

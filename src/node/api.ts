@@ -179,7 +179,7 @@ export interface ChannelsInfo {
   }[];
 }
 
-/** Publish/subscribe. The channel's name chooses the guarantee: docs/CHANNELS.md. */
+/** Publish/subscribe. The channel's name chooses the guarantee: docs/guides/channels.md. */
 export interface Channels {
   /**
    * Calls back once the message is on its way to all nodes, possibly in this turn. The bytes must stay

@@ -1,4 +1,4 @@
-/** The commands of docs/BACKUP.md and their refusals, on single nodes in this process. */
+/** The commands of docs/operating/backups.md and their refusals, on single nodes in this process. */
 import {
   cpSync,
   mkdtempSync,
@@ -27,7 +27,7 @@ import { SET } from "../../src/data/types/set/sets.ts";
 import { createNode } from "../../src/create-node.ts";
 import { Restores } from "../../src/server/backup/cluster/restores.ts";
 
-const page = readFileSync(new URL("../../docs/BACKUP.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../../docs/operating/backups.md", import.meta.url), "utf8");
 const [taking, restoring, streaming, scheduling, inUse, following] = [
   ...page.matchAll(/```sh\n([^`]*)\n```/g),
 ].map(([, block]) => block!.split("\n"));

@@ -1,11 +1,11 @@
-/** The commands of docs/MIGRATION.md, on a real process. */
+/** The commands of docs/operating/migration.md, on a real process. */
 import { readFileSync } from "node:fs";
 import { expect, onTestFinished, test } from "vitest";
 import { fakeProcess } from "../../src/cli/context.testkit.ts";
 import { connect, counter } from "../../src/client/index.ts";
 import { TestCluster } from "./cluster.testkit.ts";
 
-const page = readFileSync(new URL("../../docs/MIGRATION.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../../docs/operating/migration.md", import.meta.url), "utf8");
 
 test("the page's commands, and what becomes of typed clients", async () => {
   const cluster = await TestCluster.create(1, { shards: 1 });

@@ -1,4 +1,4 @@
-/** What docs/KEYSPACES.md says of existing and hidden keys, on a real process. */
+/** What docs/operating/keyspaces.md says of existing and hidden keys, on a real process. */
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

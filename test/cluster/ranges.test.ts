@@ -1,4 +1,4 @@
-/** Range placement on real processes, with the examples of docs/RANGES.md. */
+/** Range placement on real processes, with the examples of docs/guides/ranges.md. */
 import { readFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { fakeProcess } from "../../src/cli/context.testkit.ts";
@@ -8,7 +8,7 @@ import { extent } from "../extent.ts";
 import { WAIT_LIMIT_MS } from "../timeout.ts";
 import { sleep, TestCluster, until } from "./cluster.testkit.ts";
 
-const page = readFileSync(new URL("../../docs/RANGES.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../../docs/guides/ranges.md", import.meta.url), "utf8");
 const blockOf = (language: string): string => page.split(`\`\`\`${language}\n`)[1]!.split("\n```")[0]!;
 
 let cluster: TestCluster;

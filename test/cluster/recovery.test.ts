@@ -1,4 +1,4 @@
-/** The commands of docs/RECOVERY.md on real processes, with TLS and users. */
+/** The commands of docs/operating/recovery.md on real processes, with TLS and users. */
 import { execSync } from "node:child_process";
 import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -8,7 +8,7 @@ import { fakeProcess } from "../../src/cli/context.testkit.ts";
 import { soakTest } from "../soak.testkit.ts";
 import { TestCluster, type TestNode, until } from "./cluster.testkit.ts";
 
-const manual = readFileSync(new URL("../../docs/RECOVERY.md", import.meta.url), "utf8");
+const manual = readFileSync(new URL("../../docs/operating/recovery.md", import.meta.url), "utf8");
 const [examine, preview, recover, swap, check] = [...manual.matchAll(/```sh\n([^]*?)\n```/g)].flatMap(
   ([, lines]) => lines!.split("\n"),
 );

@@ -39,7 +39,7 @@ const library = (result: number): string =>
 
 test("the manual's example", async () => {
   const script = /```lua\n(.*?)```/s.exec(
-    readFileSync(new URL("../../docs/SCRIPTS.md", import.meta.url), "utf8"),
+    readFileSync(new URL("../../docs/guides/scripts.md", import.meta.url), "utf8"),
   )![1]!;
   const client = await at(0);
   expect(await Promise.all([1, 2, 3].map(() => client.eval(script, 1, "visits:ada", 2, 600)))).toEqual([

@@ -1,4 +1,4 @@
-/** What docs/UPGRADES.md promises, with processes of the last release beside today's, while clients write. */
+/** What docs/operating/upgrades.md promises, with processes of the last release beside today's, while clients write. */
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-/** The code of docs/DIRECTORY.md, on a real node. */
+/** The code of docs/guides/directories.md, on a real node. */
 import { readFileSync } from "node:fs";
 import { expect, onTestFinished, test } from "vitest";
 import {
@@ -11,7 +11,7 @@ import {
 
 test("every block of the page stands in this file", () => {
   const plain = (code: string): string => code.replace(/\s+/g, " ");
-  const page = readFileSync(new URL("../../docs/DIRECTORY.md", import.meta.url), "utf8");
+  const page = readFileSync(new URL("../../docs/guides/directories.md", import.meta.url), "utf8");
   const here = plain(readFileSync(new URL(import.meta.url), "utf8"));
   const blocks = [...page.matchAll(/^```ts\n([^]*?)^```/gm)].map(([, block]) => plain(block!));
   expect(blocks.length).toBeGreaterThan(5);

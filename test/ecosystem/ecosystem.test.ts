@@ -1,5 +1,5 @@
 /**
- * Packages from npm, unchanged, on Redis and on three nodes of Kvorum. Each has a file in `uses/`, and a row in docs/PACKAGES.md
+ * Packages from npm, unchanged, on Redis and on three nodes of Kvorum. Each has a file in `uses/`, and a row in docs/reference/packages.md
  * that must say what happened here. UPDATE_PACKAGES=1 writes the rows instead; their remarks are kept.
  */
 import { execFile, fork } from "node:child_process";
@@ -14,7 +14,7 @@ import { kvorumStore, redisStore, type Store } from "./stores.testkit.ts";
 import { lacks } from "../requirements.ts";
 
 const here = (path: string): string => join(import.meta.dirname, path);
-const PAGE = here("../../docs/PACKAGES.md");
+const PAGE = here("../../docs/reference/packages.md");
 const page = (): string => readFileSync(PAGE, "utf8");
 const ALL = [...page().matchAll(/^\| `(.+?)` \|/gm)].map(([, name]) => name!);
 

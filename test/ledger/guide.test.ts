@@ -1,4 +1,4 @@
-/** What docs/LEDGER.md says of the typed client, Redis clients, HTTP and the command line, on a whole node. */
+/** What docs/guides/ledgers.md says of the typed client, Redis clients, HTTP and the command line, on a whole node. */
 import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { Redis } from "ioredis";
@@ -18,7 +18,7 @@ interface Payment {
   readonly amount: number;
 }
 
-const page = readFileSync("docs/LEDGER.md", "utf8");
+const page = readFileSync("docs/guides/ledgers.md", "utf8");
 const block = (language: string): string => page.split(`\`\`\`${language}\n`)[1]!.split("```")[0]!;
 const { ask, cli, addresses, path } = served("ledger");
 const urlOf = (scheme: string): string =>

@@ -1,4 +1,4 @@
-/** The export in docs/LEDGER.md, whose hashes Python's hashlib computed, as people save it and as somebody changes it. */
+/** The export in docs/guides/ledgers.md, whose hashes Python's hashlib computed, as people save it and as somebody changes it. */
 import { readFileSync } from "node:fs";
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
@@ -7,7 +7,7 @@ import { expect, test } from "vitest";
 import { fakeProcess } from "../../src/cli/context.testkit.ts";
 import { textPieces } from "../../src/cli/input/text-stream.ts";
 
-const EXPORT = /```jsonl\n([^]*?)```/.exec(readFileSync("docs/LEDGER.md", "utf8"))![1]!;
+const EXPORT = /```jsonl\n([^]*?)```/.exec(readFileSync("docs/guides/ledgers.md", "utf8"))![1]!;
 const LINES = EXPORT.trim().split("\n");
 const OBJECTS = LINES.map((line) => JSON.parse(line) as { root: string; hash: string });
 

@@ -114,7 +114,7 @@ function scenario([name, ...inputs]: (typeof CASES)[number], fires: boolean): ob
 
 test("every alert has a case, advice, and a place in the manual", () => {
   expect([...new Set(CASES.map(([name]) => `Kvorum${name}`))]).toEqual(RULES.map(({ alert }) => alert));
-  const page = readFileSync(join(ROOT, "docs/MONITORING.md"), "utf8");
+  const page = readFileSync(join(ROOT, "docs/operating/monitoring.md"), "utf8");
   for (const { alert, annotations } of RULES) {
     expect(page).toContain(`\`${alert}\``);
     expect(annotations.description).toMatch(/\.$/);

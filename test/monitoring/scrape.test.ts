@@ -19,7 +19,7 @@ import { copyOfFiles, DASHBOARD, found, promtool, RULES, shipped } from "./files
 import { lacks } from "../requirements.ts";
 
 const host = "127.0.0.1";
-const [setUp] = blocksOf(readFileSync(join(ROOT, "docs/MONITORING.md"), "utf8"));
+const [setUp] = blocksOf(readFileSync(join(ROOT, "docs/operating/monitoring.md"), "utf8"));
 
 let folder: string;
 let address: string;

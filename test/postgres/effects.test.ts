@@ -1,4 +1,4 @@
-/** Effects in PostgreSQL: the inbox, the fences, processes that are killed on the way there, and the code of docs/POSTGRES.md. */
+/** Effects in PostgreSQL: the inbox, the fences, processes that are killed on the way there, and the code of docs/guides/postgres.md. */
 import { fork } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
@@ -10,7 +10,7 @@ import { Fences, Inbox, Outbox } from "../../src/client/postgres/index.ts";
 import { extent } from "../extent.ts";
 import { lacksPostgres, range, useStores } from "./stores.testkit.ts";
 
-const page = readFileSync(new URL("../../docs/POSTGRES.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../../docs/guides/postgres.md", import.meta.url), "utf8");
 const blocksOf = (language: string): string[] =>
   [...page.matchAll(new RegExp(`^\`\`\`${language}\n([^]*?)^\`\`\``, "gm"))].map(([, block]) => block!);
 

@@ -13,7 +13,7 @@ const { node, directory, pair, proxy, service, launch } = stage();
 
 const LONG = { ttl: 170_000, handover: 170_000 };
 const post = (body = "hello"): RequestInit => ({ method: "POST", body });
-const PAGE = readFileSync("docs/PROXY.md", "utf8");
+const PAGE = readFileSync("docs/guides/proxy.md", "utf8");
 
 async function twoBackends(handle: (name: string) => RequestListener = echo, more = "") {
   const [a, b] = [await service(handle("a")), await service(handle("b"))];

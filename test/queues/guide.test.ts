@@ -1,4 +1,4 @@
-/** The code and the commands of docs/QUEUES.md, on a real node. */
+/** The code and the commands of docs/guides/queues.md, on a real node. */
 import { readFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { connect, counter, queue } from "../../src/client/index.ts";
@@ -9,7 +9,7 @@ interface Order {
   readonly count: number;
 }
 
-const page = readFileSync(new URL("../../docs/QUEUES.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../../docs/guides/queues.md", import.meta.url), "utf8");
 
 let cluster: TestCluster;
 beforeAll(async () => {

@@ -1,5 +1,5 @@
 /**
- * Real nodes, from the commands of docs/DEPLOY.md and the arguments, environment and probes in deploy/. A container is a process with a
+ * Real nodes, from the commands of docs/operating/deploying.md and the arguments, environment and probes in deploy/. A container is a process with a
  * loopback address of its own, which only Linux has at hand.
  */
 import { type ChildProcess, execFile, spawn } from "node:child_process";
@@ -24,7 +24,7 @@ import {
 import { missing } from "../requirements.ts";
 import { MAIN } from "../runner/bundle.ts";
 
-const BLOCKS = blocksOf(readFileSync(join(ROOT, "docs/DEPLOY.md"), "utf8"));
+const BLOCKS = blocksOf(readFileSync(join(ROOT, "docs/operating/deploying.md"), "utf8"));
 const PRELOAD = ["--import", new URL("hosts.testkit.mjs", import.meta.url).href];
 
 let folder: string;

@@ -13,7 +13,7 @@ const PAGES = [
 ];
 
 /** What developers read in a clone. The others are read in the npm package as well, which has no sources and no experiments. */
-const FOR_DEVELOPERS = /ARCHITECTURE|HACKING|MERGING|TESTING|experiments/;
+const FOR_DEVELOPERS = /internals|merging|experiments/;
 
 const textOf = (path: string): string => readFileSync(join(ROOT, path), "utf8");
 
@@ -48,7 +48,7 @@ describe.each(PAGES)("%s", (page) => {
 
   if (FOR_DEVELOPERS.test(page)) return;
   test("links to nothing that the package lacks", () => {
-    const packed = /^(deploy\/.+|docs\/[^/]+\.md|README\.md|CHANGELOG\.md|LICENSE)$/;
+    const packed = /^(deploy\/.+|docs\/(?!experiments).+|README\.md|CHANGELOG\.md|LICENSE)$/;
     const outside = links.filter((link) => {
       const [path] = link.split("#");
       return path !== "" && !packed.test(relative(ROOT, join(ROOT, dirname(page), path!)));

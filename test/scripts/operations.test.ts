@@ -1,4 +1,4 @@
-/** docs/DEPLOY.md founds a cluster of three machines: here they are three directories, with ports of their own on loopback. */
+/** docs/operating/deploying.md founds a cluster of three machines: here they are three directories, with ports of their own on loopback. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -8,7 +8,7 @@ import { freePorts } from "../../src/cli/launch/free-ports.ts";
 import { blocksOf, commandsOf, ROOT, run } from "./readme.testkit.ts";
 import { MAIN } from "../runner/bundle.ts";
 
-const PAGE = readFileSync(join(ROOT, "docs/DEPLOY.md"), "utf8");
+const PAGE = readFileSync(join(ROOT, "docs/operating/deploying.md"), "utf8");
 const blocks = blocksOf(PAGE);
 const [prepare, start, use] = blocks.filter(({ language }) => language === "sh");
 const yaml = blocks.find(({ language }) => language === "yaml")!.code;

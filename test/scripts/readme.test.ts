@@ -1,6 +1,6 @@
 /**
  * README.md and the pages for users do what they say: their commands are typed into a cluster as `npm start` runs it, their TypeScript is
- * compiled and run. (What is no whole program in docs/CLIENT.md, and docs/HTTP.md, have tests of their own: `guide.test.ts` beside the client and the
+ * compiled and run. (What is no whole program in docs/guides/client.md, and docs/guides/http.md, have tests of their own: `guide.test.ts` beside the client and the
  * HTTP endpoint.)
  */
 import { type ChildProcess, spawn } from "node:child_process";
@@ -26,12 +26,12 @@ import { MAIN } from "../runner/bundle.ts";
 
 const PAGES = [
   "README.md",
-  "docs/CHOOSING.md",
-  "docs/ACTIVE.md",
-  "docs/PAXOS.md",
-  "docs/REDIS.md",
-  "docs/CHANNELS.md",
-  "docs/TRANSACTIONS.md",
+  "docs/concepts/choosing-a-protocol.md",
+  "docs/concepts/active-replication.md",
+  "docs/concepts/paxos-registers.md",
+  "docs/guides/redis.md",
+  "docs/guides/channels.md",
+  "docs/guides/transactions.md",
 ].map((name) => ({
   name,
   page: readFileSync(join(ROOT, name), "utf8"),
@@ -150,28 +150,28 @@ describe.each(PAGES)("$name", ({ name, page }) => {
   });
 
   test("its TypeScript compiles and runs", () => {
-    expect(() => runTypeScript(inCluster(page), emptyFolder(name.replace("/", "-")))).not.toThrow();
+    expect(() => runTypeScript(inCluster(page), emptyFolder(name.replaceAll("/", "-")))).not.toThrow();
   });
 });
 
-test("the whole programs in docs/CLIENT.md compile and run", () => {
-  const programs = inCluster(readFileSync(join(ROOT, "docs/CLIENT.md"), "utf8")).filter(({ code }) =>
+test("the whole programs in docs/guides/client.md compile and run", () => {
+  const programs = inCluster(readFileSync(join(ROOT, "docs/guides/client.md"), "utf8")).filter(({ code }) =>
     code.startsWith("import "),
   );
   expect(programs).toHaveLength(3);
   expect(() => runTypeScript(programs, emptyFolder("client"))).not.toThrow();
 });
 
-test("the programs in docs/LOCKS.md compile and run", () => {
-  const programs = inCluster(readFileSync(join(ROOT, "docs/LOCKS.md"), "utf8"));
+test("the programs in docs/guides/locks.md compile and run", () => {
+  const programs = inCluster(readFileSync(join(ROOT, "docs/guides/locks.md"), "utf8"));
   expect(programs).toHaveLength(3);
   expect(() => runTypeScript(programs, emptyFolder("locks"))).not.toThrow();
 });
 
-test("docs/REDIS.md and docs/COMMANDS.md list every command", async () => {
-  const page = readFileSync(join(ROOT, "docs/REDIS.md"), "utf8");
+test("docs/guides/redis.md and docs/reference/commands.md list every command", async () => {
+  const page = readFileSync(join(ROOT, "docs/guides/redis.md"), "utf8");
   const table = /^## Commands\n.*?\n(\|.*?)\n\n/ms.exec(page)![1]!;
-  const rows = readFileSync(join(ROOT, "docs/COMMANDS.md"), "utf8").matchAll(/^\| `([A-Z.-]+) /gm);
+  const rows = readFileSync(join(ROOT, "docs/reference/commands.md"), "utf8").matchAll(/^\| `([A-Z.-]+) /gm);
   const listed = [...new Set([...table.matchAll(/`([A-Z.]+)`/g), ...rows].map(([, name]) => name))];
   const answer = (await type(`redis-cli -p ${base} COMMAND LIST`))!;
   // Subcommands have a bar, and DEBUG is always refused.

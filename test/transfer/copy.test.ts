@@ -220,7 +220,10 @@ describe.skipIf(lacks("redis-server"))("import and export", () => {
     ["packed", (text) => gzipSync(text.trim())],
   ])("the manual's lines, %s", async (_, save) => {
     const { kvorum } = stage;
-    await stage.ok("import -", save(/```jsonl\n([^`]*)/.exec(readFileSync("docs/IMPORT.md", "utf8"))![1]!));
+    await stage.ok(
+      "import -",
+      save(/```jsonl\n([^`]*)/.exec(readFileSync("docs/operating/import-export.md", "utf8"))![1]!),
+    );
     expect(await kvorum.mget("greeting", "visits")).toEqual(["grüß dich", "9007199254740993"]);
     expect(await kvorum.hget("user:1", "balance")).toBe("1.10");
     expect(await kvorum.lrange("todo", 0, -1)).toEqual(["wash", "dry", "fold"]);

@@ -16,7 +16,7 @@ interface Problem {
   readonly definite: boolean;
 }
 
-/** An error of docs/ERRORS.md, or `unreachable`. */
+/** An error of docs/reference/errors.md, or `unreachable`. */
 export class ApiError extends Error {
   readonly status: number;
   readonly code: string;

@@ -1,4 +1,4 @@
-/** `kvorum bench`: how fast a running cluster is. docs/BENCH.md says what the figures mean. */
+/** `kvorum bench`: how fast a running cluster is. docs/operating/load-testing.md says what the figures mean. */
 import { writeFileSync } from "node:fs";
 import type { Command } from "commander";
 import { type Baseline, compare, parseBaseline } from "../bench/generator/compare.ts";

@@ -69,7 +69,7 @@ export function defineRecover(recover: Command, context: CliContext): void {
     ],
     [
       "The last resort: acknowledged writes may be lost. If the nodes can be brought back, do that instead.",
-      "Stop all nodes first, and bring all directories that are left to one machine. See docs/RECOVERY.md.",
+      "Stop all nodes first, and bring all directories that are left to one machine. See docs/operating/recovery.md.",
     ].join("\n"),
   );
 }

@@ -1,4 +1,4 @@
-/** The set-up of docs/SECURITY.md, as it stands there, and then everybody who tries to get in. */
+/** The set-up of docs/operating/security.md, as it stands there, and then everybody who tries to get in. */
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
 import { once } from "node:events";
@@ -12,7 +12,7 @@ import { startServer } from "../../server/start-server.ts";
 import { type FakeProcess, fakeProcess } from "../context.testkit.ts";
 import { splitLine } from "../../core/split-line.ts";
 
-const manual = readFileSync(new URL("../../../docs/SECURITY.md", import.meta.url), "utf8");
+const manual = readFileSync(new URL("../../../docs/operating/security.md", import.meta.url), "utf8");
 const commands = /```sh\n([^]*?)```/.exec(manual)![1]!.trim().split("\n");
 
 let directory: string;

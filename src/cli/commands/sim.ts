@@ -108,7 +108,7 @@ export function defineSim(sim: Command, context: CliContext): void {
     )
     .option("--shards <count>", "of that keyspace (default: drawn from the seed)")
     .option("--mesh <mesh>", "full, subset or proxy: how nodes and typed clients connect, in three zones")
-    // For the commands that replay a failure, and for work on the transport: docs/TESTING.md.
+    // For the commands that replay a failure, and for work on the transport: docs/internals/testing.md.
     .addOption(new Option("--link <link>").hideHelp())
     .option("--jobs <count>", "simulations side by side (default: one for each core)")
     .option("--no-shrink", "do not look for a shorter reproduction of a failure")
@@ -295,7 +295,7 @@ function fail(report: Report, flags: SimFlags, context: CliContext): never {
   }
   throw new CliError(
     `Seed ${report.options.seed} failed.`,
-    "The command above plays it again; docs/TESTING.md says how to read it.",
+    "The command above plays it again; docs/internals/testing.md says how to read it.",
     EXIT.failed,
   );
 }

@@ -58,7 +58,7 @@ export function defineVerify(verify: Command, context: CliContext): void {
       if (unequal.length === 0) return;
       throw new CliError(
         `${plural(unequal.length, "shard")} of ${shards.length} cannot be said to be equal on all replicas: ${unequal.join(", ")}`,
-        "A replica that is wrong stops serving and repairs itself: see `kvorum status` and docs/OPERATIONS.md.",
+        "A replica that is wrong stops serving and repairs itself: see `kvorum status` and docs/operating/clusters.md.",
       );
     });
   addHelp(verify, [

@@ -12,7 +12,7 @@ export class DoesNotFit extends CliError {
   readonly index: number | null;
 
   constructor(message: string, index: number | null) {
-    super(message, "Keep your exports, heads and receipts as evidence: see docs/LEDGER.md.");
+    super(message, "Keep your exports, heads and receipts as evidence: see docs/guides/ledgers.md.");
     this.index = index;
   }
 }

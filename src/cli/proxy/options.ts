@@ -1,4 +1,4 @@
-/** The settings of a proxy. Each is a flag of `kvorum proxy`, and docs/PROXY.md explains them. */
+/** The settings of a proxy. Each is a flag of `kvorum proxy`, and docs/guides/proxy.md explains them. */
 import type { Millis } from "../../core/machine.ts";
 import type { Address } from "../../core/world.ts";
 import { DEFAULT_TTL_MS } from "../../api/types/directory/limits.ts";

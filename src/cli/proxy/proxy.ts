@@ -1,4 +1,4 @@
-/** A reverse proxy that passes each request to the owner of its key: docs/PROXY.md. */
+/** A reverse proxy that passes each request to the owner of its key: docs/guides/proxy.md. */
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import { performance } from "node:perf_hooks";

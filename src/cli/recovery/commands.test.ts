@@ -248,7 +248,7 @@ test("recover overwrites an unfinished attempt, keeps data and users, and only f
 
   const second = await recover("--into", join(old, "new"), "--scratch", old, "--confirm", word);
   expect(second.recovered.floor).toBeGreaterThan(first.recovered.floor + 1e9);
-  const manual = readFileSync(new URL("../../../docs/RECOVERY.md", import.meta.url), "utf8");
+  const manual = readFileSync(new URL("../../../docs/operating/recovery.md", import.meta.url), "utf8");
   execSync(/^cd \/var\/lib\/kvorum && (.*)$/m.exec(manual)![1]!, { cwd: old });
   expect(JSON.parse((await doctor(old, join(old, "old"), "--json")).out)).toMatchObject({
     directories: [{ problems: [], holds: { shards: [{ keys: 2 }] } }, { problems: [{ code: "fenced" }] }],

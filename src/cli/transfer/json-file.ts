@@ -1,4 +1,4 @@
-/** Reads JSON Lines (docs/IMPORT.md). */
+/** Reads JSON Lines (docs/operating/import-export.md). */
 import { statSync } from "node:fs";
 import { Readable } from "node:stream";
 import { binaryString, CodecError } from "../../core/bytes.ts";

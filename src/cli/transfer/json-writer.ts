@@ -1,4 +1,4 @@
-/** A piece as a line of JSON (docs/IMPORT.md). */
+/** A piece as a line of JSON (docs/operating/import-export.md). */
 import { isUtf8 } from "node:buffer";
 import { binaryString } from "../../core/bytes.ts";
 import { doubleText } from "../../core/double-text.ts";

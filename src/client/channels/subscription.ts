@@ -121,7 +121,7 @@ export class Subscription<T> implements AsyncIterableIterator<ChannelEvent<T>, u
   /**
    * Resolves once a node has confirmed the subscription. From then on, every message that the node delivers
    * is received or reported as a gap. A message that never reaches the node causes no gap: see
-   * docs/CHANNELS.md.
+   * docs/guides/channels.md.
    */
   started(): Promise<void> {
     return new Promise((resolve, reject) => {

@@ -1,4 +1,4 @@
-/** The public API of a directory: docs/DIRECTORY.md. */
+/** The public API of a directory: docs/guides/directories.md. */
 import { COMMAND_IDS } from "../../api/command-ids.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";

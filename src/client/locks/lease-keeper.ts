@@ -9,7 +9,7 @@
  * ```
  *
  * The shard starts a lease at an unknown time between the request and the reply. The client therefore counts
- * it from the sending, minus a margin for clock drift (docs/LOCKS.md, "Clocks").
+ * it from the sending, minus a margin for clock drift (docs/guides/locks.md, "Clocks").
  */
 import type { Call } from "../../api/types/call.ts";
 import { KvorumError } from "../../core/errors.ts";

@@ -1,4 +1,4 @@
-/** Mutexes, read/write locks and semaphores: docs/LOCKS.md. */
+/** Mutexes, read/write locks and semaphores: docs/guides/locks.md. */
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import { MAX_HOLDERS } from "../../api/types/lock/limits.ts";

@@ -1,5 +1,5 @@
 /**
- * Restricts a client to a subset of nodes, or prefers those of its zone: docs/MESH.md.
+ * Restricts a client to a subset of nodes, or prefers those of its zone: docs/operating/meshes.md.
  *
  * A node that fails a call is *shunned* until it answers a probe, so that no call waits for a zone that is
  * down.

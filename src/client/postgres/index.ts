@@ -1,4 +1,4 @@
-/** `kvorum/postgres`: combines queues and locks with PostgreSQL transactions. See docs/POSTGRES.md. */
+/** `kvorum/postgres`: combines queues and locks with PostgreSQL transactions. See docs/guides/postgres.md. */
 export { Fences } from "./fences.ts";
 export { type Effect, Inbox, type InboxOptions, type Recorded } from "./inbox.ts";
 export { Outbox, type OutboxStats, type RowOptions } from "./outbox.ts";

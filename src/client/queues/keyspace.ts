@@ -1,4 +1,4 @@
-/** The public API of a queue. See docs/QUEUES.md. */
+/** The public API of a queue. See docs/guides/queues.md. */
 import { ERRORS, KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Call } from "../../api/types/call.ts";

@@ -1,4 +1,4 @@
-/** What docs/CONFLICTS.md says about concurrent writes, case by case. */
+/** What docs/concepts/conflicts.md says about concurrent writes, case by case. */
 import { expect, test } from "vitest";
 import type { Plain } from "../data.testkit.ts";
 import { type Replica, threeReplicas } from "./merging.testkit.ts";

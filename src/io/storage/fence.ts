@@ -22,7 +22,7 @@ export class FencedError extends Error {
     );
     this.hint =
       fence.why === "replaced"
-        ? "Move its data directory away, and start it with an empty one to join the new cluster (docs/RECOVERY.md)."
+        ? "Move its data directory away, and start it with an empty one to join the new cluster (docs/operating/recovery.md)."
         : "Run the same `kvorum recover` again.";
   }
 }

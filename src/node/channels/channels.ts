@@ -1,6 +1,6 @@
 /**
  * Cluster-wide publish/subscribe: hosts one broadcast group per guarantee, and delivers to local subscribers.
- * See docs/CHANNELS.md for the guarantees.
+ * See docs/guides/channels.md for the guarantees.
  *
  * Views come from the catalog, which every node applies in the same order (`catalog/channels.ts`). A node
  * joins once a client publishes or subscribes anywhere; until then nothing is sent or written. The system

@@ -1,5 +1,5 @@
 /**
- * A transport that reaches every node while it is connected to few (docs/MESH.md). The rest of the node
+ * A transport that reaches every node while it is connected to few (docs/operating/meshes.md). The rest of the node
  * cannot tell, so requests keep their guarantees. Between nodes that do not both have `mesh: subset` it adds
  * nothing.
  *

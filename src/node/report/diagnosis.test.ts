@@ -60,7 +60,7 @@ describe("the diagnosis", () => {
       severity: "critical",
       text: "8 shards of default cannot be served: no majority of the replicas is available.",
       advice:
-        "Bring back n2 and n3. If that is impossible, see `kvorum recover --help` and docs/RECOVERY.md.",
+        "Bring back n2 and n3. If that is impossible, see `kvorum recover --help` and docs/operating/recovery.md.",
     });
   });
 

@@ -115,7 +115,7 @@ function unservedShards(view: ClusterView): Problem[] {
     const effect = group === SYSTEM_GROUP ? "cannot change keyspaces, users or members" : unable;
     const lastResort =
       outage === "no-majority" || outage === "no-replica"
-        ? " If that is impossible, see `kvorum recover --help` and docs/RECOVERY.md."
+        ? " If that is impossible, see `kvorum recover --help` and docs/operating/recovery.md."
         : "";
     const remedy =
       missing.length > 0

@@ -52,12 +52,12 @@ export interface NodeSettings {
   readonly zone?: string | null;
   /**
    * How the node connects. full: to every node. subset: to few, and to the others hop by hop. proxy: it holds
-   * no data and passes requests on. See docs/MESH.md. Default: "full".
+   * no data and passes requests on. See docs/operating/meshes.md. Default: "full".
    */
   readonly mesh?: "full" | "subset" | "proxy";
   /**
    * Number of nodes on this machine. Each is a process with its own directory and ports; they share respPort.
-   * See docs/CORES.md. Default: 1.
+   * See docs/operating/processes.md. Default: 1.
    */
   readonly processes?: number;
   /**
@@ -295,7 +295,7 @@ export interface NodeSettings {
   readonly etcd?: {
     /**
      * Client URLs of the etcd that stores keyspaces with replication etcd. Use the same etcd on all nodes.
-     * See docs/ETCD.md. Default: [].
+     * See docs/guides/etcd.md. Default: [].
      */
     readonly endpoints?: readonly string[];
     /**

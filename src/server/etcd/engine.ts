@@ -1,5 +1,5 @@
 /**
- * Serves keyspaces with replication `etcd` on one node (docs/ETCD.md). All state is in etcd, so nodes need no
+ * Serves keyspaces with replication `etcd` on one node (docs/guides/etcd.md). All state is in etcd, so nodes need no
  * coordination.
  */
 import { setTimeout as sleep } from "node:timers/promises";

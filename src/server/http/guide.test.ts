@@ -1,4 +1,4 @@
-/** docs/HTTP.md: its examples are run, in their order, against a node with a data directory. */
+/** docs/guides/http.md: its examples are run, in their order, against a node with a data directory. */
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -8,7 +8,7 @@ import { defaultOptions } from "../options/table.ts";
 import { memoryLog } from "../resp/client.testkit.ts";
 import { type RunningServer, startServer } from "../start-server.ts";
 
-const GUIDE = readFileSync(new URL("../../../docs/HTTP.md", import.meta.url), "utf8");
+const GUIDE = readFileSync(new URL("../../../docs/guides/http.md", import.meta.url), "utf8");
 const BASE = "http://localhost:7411";
 
 let directory: string;

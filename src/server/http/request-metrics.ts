@@ -24,7 +24,7 @@ export function requestMetrics({ durations, errors }: MeterTotals): string {
     family(
       "kvorum_request_errors_total",
       "counter",
-      "Failed requests, once for each shard that failed them. docs/ERRORS.md has the codes; `command` is an error such as WRONGTYPE.",
+      "Failed requests, once for each shard that failed them. docs/reference/errors.md has the codes; `command` is an error such as WRONGTYPE.",
       CODES.map((code) => `{code="${code ?? "command"}"} ${errors.get(code) ?? 0}`),
     ),
     family(

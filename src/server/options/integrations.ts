@@ -5,7 +5,7 @@ import { info, trimmed, list, duration, optionalCount, toggle, file, endpoint } 
 export const etcd = z.strictObject({
   endpoints: z.preprocess(list, z.array(endpoint)).default([]).register(info, {
     description:
-      "Client URLs of the etcd that stores keyspaces with replication etcd. Use the same etcd on all nodes. See docs/ETCD.md.",
+      "Client URLs of the etcd that stores keyspaces with replication etcd. Use the same etcd on all nodes. See docs/guides/etcd.md.",
     expects: "a list of URLs such as https://etcd1.example:2379",
     placeholder: "url,...",
   }),

@@ -1,6 +1,6 @@
 /**
  * Parses and formats addresses, numbers, durations, sizes, booleans and paths, for options, the command line
- * and messages. docs/CONFIGURATION.md lists the accepted spellings.
+ * and messages. docs/reference/configuration.md lists the accepted spellings.
  */
 import { isIP } from "node:net";
 import { homedir } from "node:os";

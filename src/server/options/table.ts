@@ -1,6 +1,6 @@
 /**
  * A node's options (`schema.ts`) as a flat table, from which flags, environment variables, the YAML
- * file, `--explain-config` and docs/CONFIGURATION.md are derived.
+ * file, `--explain-config` and docs/reference/configuration.md are derived.
  */
 import { z } from "zod";
 import { ambiguity } from "./notation.ts";

@@ -1,5 +1,5 @@
 /**
- * The RESP endpoint: accepts connections and enforces the limits shared by all clients. docs/REDIS.md states
+ * The RESP endpoint: accepts connections and enforces the limits shared by all clients. docs/guides/redis.md states
  * the guarantees.
  *
  * Suggested reading order: `parser.ts` (requests), `connection.ts` (one client), `order.ts` (command

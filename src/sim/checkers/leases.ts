@@ -1,5 +1,5 @@
 /**
- * What locks with leases promise (docs/LOCKS.md). Each lock guards a list, to which its holders append by
+ * What locks with leases promise (docs/guides/locks.md). Each lock guards a list, to which its holders append by
  * fenced writes.
  *
  * | `f` | argument | result |

@@ -4,7 +4,7 @@ import { MERGING_STORIES, type MergingStory, tryMergingStory } from "./merging.t
 import { Story } from "../stories.testkit.ts";
 import { extent, seeds } from "../../../test/extent.ts";
 
-/** Said of the story with the counter, as it surprises: see docs/MERGING.md. */
+/** Said of the story with the counter, as it surprises: see docs/concepts/merging.md. */
 const MEANINGS: Partial<Record<MergingStory, string>> = {
   "deleted-counter":
     "DEL takes away what it has seen; an increment on the other side stays, and brings back all that its replica had added",

@@ -1,4 +1,4 @@
-/** The commands of directories: docs/DIRECTORY.md. */
+/** The commands of directories: docs/guides/directories.md. */
 import { BATCH, MAX_KEYS, MAX_OWNERS, type ServerStatus } from "../../../api/types/directory/limits.ts";
 import { fromReply, toReply } from "../../../api/types/directory/replies.ts";
 import type { RecordReader } from "../../../core/records.ts";

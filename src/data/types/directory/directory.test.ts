@@ -60,7 +60,7 @@ describe("placement", () => {
 });
 
 describe("a move", () => {
-  // The time line of docs/DIRECTORY.md.
+  // The time line of docs/guides/directories.md.
   test.each(["move", "drain", "reports"])("by %s is not stalled by an owner that only renews", (cause) => {
     const d = new TestDirectory();
     const lease = d.join("a", { ttl: 5000, handover: 5000 });

@@ -1,4 +1,4 @@
-/** The commands of locks: docs/LOCKS.md. */
+/** The commands of locks: docs/guides/locks.md. */
 import { MAX_WAITERS, placeLease } from "../../../api/types/lock/limits.ts";
 import {
   claimAgain,

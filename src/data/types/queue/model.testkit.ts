@@ -1,5 +1,5 @@
 /**
- * What docs/QUEUES.md promises, as a plain list of jobs: states are derived from it, and nothing is indexed
+ * What docs/guides/queues.md promises, as a plain list of jobs: states are derived from it, and nothing is indexed
  * or lazy. Backoffs are zero.
  */
 import { isFinished, type JobState } from "../../../api/types/queue/limits.ts";

@@ -1,7 +1,7 @@
 /**
  * Which operating system this is. What depends on it belongs in this folder, one file a subject, so that the
  * rest of Kvorum asks for a behaviour and not for a system's name. The folder is for Node: nothing that is
- * bundled for browsers may import it. docs/PLATFORMS.md lists the differences that users see.
+ * bundled for browsers may import it. docs/reference/platforms.md lists the differences that users see.
  */
 import { release } from "node:os";
 

@@ -1,5 +1,5 @@
 /**
- * A case records what happened to the processes that ran one request (docs/QUARANTINE.md).
+ * A case records what happened to the processes that ran one request (docs/operating/quarantine.md).
  *
  *   unknown --incident--> suspected --proof, or a second incident--> quarantined
  *                             | a process survives it                    | by hand

@@ -25,7 +25,7 @@ export const stored = <T>(read: (done: Done<T>) => void): Promise<T> =>
 const OUTDATED: readonly ErrorCode[] = ["wrong-shard", "unknown-keyspace"];
 
 export function errorOf(code: ErrorCode | null, message: string): Error {
-  if (code === null) return new BackupError(message, "See docs/BACKUP.md.");
+  if (code === null) return new BackupError(message, "See docs/operating/backups.md.");
   const passes = mayPass(code) || !ERRORS[code].definite || OUTDATED.includes(code);
   return passes ? new Interruption(message) : new BackupError(message, hintFor(ERRORS[code], message));
 }

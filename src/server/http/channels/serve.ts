@@ -1,4 +1,4 @@
-/** Publish/subscribe over HTTP: docs/CHANNELS.md. */
+/** Publish/subscribe over HTTP: docs/guides/channels.md. */
 import type { IncomingMessage } from "node:http";
 import type { FastifyInstance, FastifyRequest } from "fastify";
 import { z } from "zod";

@@ -1,4 +1,4 @@
-/** Locks, and with them elections and ephemeral keys: docs/LOCKS.md. */
+/** Locks, and with them elections and ephemeral keys: docs/guides/locks.md. */
 import { z } from "zod";
 import { binaryString } from "../../../core/bytes.ts";
 import { MAX_HOLDERS } from "../../../api/types/lock/limits.ts";

@@ -1,4 +1,4 @@
-/** Publish/subscribe. What each channel promises, by its name: docs/CHANNELS.md. */
+/** Publish/subscribe. What each channel promises, by its name: docs/guides/channels.md. */
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import type { Args } from "../../../data/engine/contract.ts";

@@ -1,5 +1,5 @@
 /**
- * SCRIPT and FUNCTION. Sources are stored in the home shard (docs/SCRIPTS.md), so a change through one node
+ * SCRIPT and FUNCTION. Sources are stored in the home shard (docs/guides/scripts.md), so a change through one node
  * applies to all.
  */
 import { promisesOf } from "../../../core/replications.ts";

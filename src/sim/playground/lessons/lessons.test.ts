@@ -175,7 +175,7 @@ describe.each(LESSONS)("$id", (lesson) => {
   });
 
   it("is listed in the manual", () => {
-    expect(readFileSync("docs/PLAYGROUND.md", "utf8")).toContain(`| ${lesson.title} |`);
+    expect(readFileSync("docs/guides/playground.md", "utf8")).toContain(`| ${lesson.title} |`);
   });
 });
 
