@@ -2,14 +2,14 @@
 import { directories } from "../../client/directory/directory.ts";
 import { Remote } from "../../client/directory/remote.ts";
 import { connect } from "../../client/index.ts";
-import type { Docket } from "./quarantine-coordinator.ts";
+import type { CaseList } from "./quarantine-coordinator.ts";
 import type { ProxyCluster } from "./proxy.ts";
 import type { Case } from "../../api/quarantine.ts";
 import { reachNode, urlOfHost } from "../remote/http-client.ts";
 import { requestJson } from "../remote/http-request.ts";
 import { remote, type Remote as Access } from "../remote/login.ts";
 
-const DOCKET_TIMEOUT_MS = 5000;
+const CASE_LIST_TIMEOUT_MS = 5000;
 
 export async function openCluster(
   urls: readonly string[],
@@ -31,19 +31,19 @@ export async function openCluster(
       return directories(caller, ownZone);
     },
   });
-  const docket = docketAt([...new Set([url, ...ports("http").map(urlOfHost)])], access);
-  return { directory: db.directory(name), remote: calls, docket, close: () => db.close() };
+  const caseList = caseListAt([...new Set([url, ...ports("http").map(urlOfHost)])], access);
+  return { directory: db.directory(name), remote: calls, caseList, close: () => db.close() };
 }
 
 /** Stays with a node until it fails. */
-function docketAt(urls: readonly string[], access: Access): Docket {
+function caseListAt(urls: readonly string[], access: Access): CaseList {
   let failures = 0;
   async function ask(method: "GET" | "POST", path: string, request?: object): Promise<unknown> {
     try {
       const { ok, body } = await requestJson(
         method,
         urls[failures % urls.length] + path,
-        DOCKET_TIMEOUT_MS,
+        CASE_LIST_TIMEOUT_MS,
         request,
         access,
       );

@@ -68,7 +68,7 @@ export class Delivery {
   #sendings = 0;
   #mayHaveRun = false;
   #disowned: { readonly token: number; readonly at: Millis } | null = null;
-  #passage: ForwardedRequest | null = null;
+  #forwarded: ForwardedRequest | null = null;
   #turn: Turn | null = null;
   #probeAt: Millis = Infinity;
 
@@ -93,25 +93,25 @@ export class Delivery {
   }
 
   /**
-   * Judges a request whose head was sent before its body arrived. Returns false if the body must not follow,
+   * Checks a request whose head was sent before its body arrived. Returns false if the body must not follow,
    * because the request was refused or has to wait.
    */
   admitBody(): boolean {
     const { coordinator, options, now } = this.#parts;
-    if (this.#passage !== null) return true;
-    const passage = coordinator.passageOf(this.#request, this.server!);
-    if (passage === null) return true;
-    const admission = coordinator.admit(passage);
+    if (this.#forwarded !== null) return true;
+    const forwarded = coordinator.forwardedOf(this.#request, this.server!);
+    if (forwarded === null) return true;
+    const admission = coordinator.admit(forwarded);
     if (admission.type === "refuse") this.#refuse(quarantined(admission.verdict));
     else if (admission.type === "wait") {
       this.#bodyDeadline ??= now + options.wait;
       if (now > this.#bodyDeadline) this.#refuse(SUSPECTED);
     } else {
-      this.#passage = passage;
+      this.#forwarded = forwarded;
       // A server that has asked for the body has shown what a probe would.
-      if (this.#request.isContinued) coordinator.witness.probed(passage);
+      if (this.#request.isContinued) coordinator.detector.probed(forwarded);
     }
-    return this.#passage !== null;
+    return this.#forwarded !== null;
   }
 
   /**
@@ -122,7 +122,7 @@ export class Delivery {
     const { owner } = this;
     servers.answered(this.server!);
     // A 421 has not run, so it clears no suspect.
-    if (status !== 421 && this.#passage !== null) coordinator.witness.answered(this.#passage);
+    if (status !== 421 && this.#forwarded !== null) coordinator.detector.answered(this.#forwarded);
     this.#leave();
     if (status !== 421 || owner === null || this.#disowned?.token === owner.token) {
       this.#phase = "done";
@@ -139,7 +139,7 @@ export class Delivery {
 
   /**
    * The connection ended without a response. The server is examined first, so that the client's retry meets
-   * the verdict.
+   * quarantine.
    */
   async onBroken(): Promise<void> {
     this.#phase = "examining";
@@ -160,7 +160,7 @@ export class Delivery {
   cancel(): void {
     const phase = this.#phase;
     this.#phase = "done";
-    if (phase === "sent" && this.#passage !== null) void this.#examine().then(() => this.#leave());
+    if (phase === "sent" && this.#forwarded !== null) void this.#examine().then(() => this.#leave());
     else if (phase !== "examining") this.#leave();
   }
 
@@ -209,8 +209,8 @@ export class Delivery {
     this.#turn = turn;
     this.server = server;
     this.owner = owner;
-    this.#passage = coordinator.passageOf(this.#request, server);
-    const admission = this.#passage && coordinator.admit(this.#passage);
+    this.#forwarded = coordinator.forwardedOf(this.#request, server);
+    const admission = this.#forwarded && coordinator.admit(this.#forwarded);
     if (admission?.type === "wait") return this.#pause(SUSPECTED);
     if (admission?.type === "refuse") return this.#refuse(quarantined(admission.verdict));
     const isTrial = admission?.type === "trial";
@@ -235,7 +235,7 @@ export class Delivery {
       return this.#pause(UNREACHABLE);
     }
     if (this.#phase === "seeking" && !this.#hasMoved() && parts.backends.admits(server)) {
-      if (this.#passage !== null) parts.coordinator.witness.probed(this.#passage);
+      if (this.#forwarded !== null) parts.coordinator.detector.probed(this.#forwarded);
       return this.#send(connection);
     }
     connection.close();
@@ -284,7 +284,7 @@ export class Delivery {
   async #examine(): Promise<boolean> {
     const { coordinator, servers } = this.#parts;
     const server = this.server!;
-    const lives = await coordinator.examine(server, servers.at(server.url), this.#passage);
+    const lives = await coordinator.examine(server, servers.at(server.url), this.#forwarded);
     if (!lives) servers.failed(server, "no answer to a probe", this.#parts.now);
     return lives;
   }
@@ -314,9 +314,9 @@ export class Delivery {
   }
 
   #leave(): void {
-    if (this.#passage !== null) this.#parts.coordinator.witness.abandoned(this.#passage);
+    if (this.#forwarded !== null) this.#parts.coordinator.detector.abandoned(this.#forwarded);
     if (this.#turn !== null) this.#parts.backends.leave(this.#turn);
-    this.#passage = null;
+    this.#forwarded = null;
     this.#turn = null;
   }
 }

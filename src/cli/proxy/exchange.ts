@@ -63,7 +63,7 @@ export class Exchange implements Sender, ServerListener {
   #keepsClient = false;
   #keepsServer = false;
   #chunked = false;
-  /** The head has gone to the server. The body is still gathered, so that quarantine can judge it. */
+  /** The head has gone to the server. The body is still gathered, so that quarantine can check it. */
   #holdsBody = false;
   /** The server on this connection has sent `100 Continue`. */
   #isBodyWanted = false;

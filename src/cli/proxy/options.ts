@@ -46,6 +46,6 @@ export interface ProxyOptions extends Readonly<Record<keyof typeof DEFAULT_TIMES
   readonly ca: string | undefined;
   readonly quarantine: boolean;
   readonly maxConnections: number;
-  /** Bytes of a request's body that are kept, to judge it and to send it again. */
+  /** Bytes of a request's body that are kept, to identify it and to send it again. */
   readonly buffer: number;
 }

@@ -13,7 +13,7 @@ import { Affinity } from "./affinity.ts";
 import { BackendLease } from "./backend-lease.ts";
 import { Backends } from "./backends.ts";
 import { ClientConnection } from "./client-connection.ts";
-import { QuarantineCoordinator, type Docket } from "./quarantine-coordinator.ts";
+import { QuarantineCoordinator, type CaseList } from "./quarantine-coordinator.ts";
 import { writeRefusal } from "./exchange.ts";
 import { Output } from "./http/output.ts";
 import { encodedKey } from "./keys.ts";
@@ -27,7 +27,7 @@ export interface ProxyCluster {
   readonly directory: Directory;
   /** Of the same directory. */
   readonly remote: Remote;
-  readonly docket: Docket;
+  readonly caseList: CaseList;
 }
 
 const TICK_MS = 100;
@@ -45,7 +45,7 @@ export class ReverseProxy {
   #timers: readonly NodeJS.Timeout[] = [];
   #unfollow: (() => void) | null = null;
 
-  constructor({ directory, remote, docket }: ProxyCluster, options: ProxyOptions, log: Logger) {
+  constructor({ directory, remote, caseList }: ProxyCluster, options: ProxyOptions, log: Logger) {
     const now = performance.now();
     const servers = new Servers(directory, options, log);
     this.#leases = new Map(
@@ -63,7 +63,7 @@ export class ReverseProxy {
       fenceName: encodedKey(directory.name),
       affinity: options.stickyCookie ? Affinity.of(options.key, directory) : null,
       backends: new Backends(this.#leases, now, options.forgetAfter),
-      coordinator: new QuarantineCoordinator(directory.name, options, docket, log),
+      coordinator: new QuarantineCoordinator(directory.name, options, caseList, log),
       metrics: new Metrics(),
       running: 0,
       stopping: false,
@@ -109,7 +109,7 @@ export class ReverseProxy {
     this.#unfollow?.();
     parts.servers.closeIdle(Infinity);
     this.#admin.close().closeAllConnections();
-    if (parts.coordinator.witness.unfiled.length > 0) await parts.coordinator.share();
+    if (parts.coordinator.detector.unfiled.length > 0) await parts.coordinator.share();
   }
 
   dropClients(): void {

@@ -18,16 +18,16 @@ import type { Server } from "./servers.ts";
 import type { Upstream } from "./upstream.ts";
 
 /** The cluster's list of cases. */
-export interface Docket {
+export interface CaseList {
   file(finding: Finding): Promise<void>;
   cases(): Promise<readonly Case[]>;
 }
 
 export class QuarantineCoordinator {
-  readonly witness: ProxyDetector;
+  readonly detector: ProxyDetector;
   readonly #service: string;
   readonly #options: ProxyOptions;
-  readonly #docket: Docket;
+  readonly #caseList: CaseList;
   readonly #log: Logger;
   /**
    * Requests left unanswered by a server that is being probed. A copy sent elsewhere now would be neither
@@ -38,16 +38,16 @@ export class QuarantineCoordinator {
   #sharing: Promise<void> | null = null;
   #isInTouch = true;
 
-  constructor(service: string, options: ProxyOptions, docket: Docket, log: Logger) {
-    this.witness = new ProxyDetector(service, options.releaseAfter);
+  constructor(service: string, options: ProxyOptions, caseList: CaseList, log: Logger) {
+    this.detector = new ProxyDetector(service, options.releaseAfter);
     this.#service = service;
     this.#options = options;
-    this.#docket = docket;
+    this.#caseList = caseList;
     this.#log = log;
   }
 
-  /** Returns null if the request is not judged: the start of a slow body does not identify it. */
-  passageOf(request: Request, server: Server): ForwardedRequest | null {
+  /** Returns null if the request is not watched: the start of a slow body does not identify it. */
+  forwardedOf(request: Request, server: Server): ForwardedRequest | null {
     const { quarantine, buffer } = this.#options;
     const { head, target, key, pieces, bytes, overflows } = request;
     if (!quarantine || !(request.isComplete || overflows)) return null;
@@ -61,23 +61,23 @@ export class QuarantineCoordinator {
     return { fingerprint: fingerprintOf(0, parts), request: `${head.method} ${path}`, server: server.name };
   }
 
-  admit(passage: ForwardedRequest): Admission {
-    const doubted = this.#doubted.size > 0 ? this.#doubted.get(passage.fingerprint) : undefined;
-    if (doubted !== undefined && doubted.server !== passage.server) return { type: "wait" };
-    return this.witness.admit(passage, Date.now());
+  admit(forwarded: ForwardedRequest): Admission {
+    const doubted = this.#doubted.size > 0 ? this.#doubted.get(forwarded.fingerprint) : undefined;
+    if (doubted !== undefined && doubted.server !== forwarded.server) return { type: "wait" };
+    return this.detector.admit(forwarded, Date.now());
   }
 
   /** Returns whether the server is alive. If it has died or stalls, its unanswered requests are accused. */
-  async examine(server: Server, upstream: Upstream, passage: ForwardedRequest | null): Promise<boolean> {
-    if (passage !== null) this.#doubted.set(passage.fingerprint, passage);
+  async examine(server: Server, upstream: Upstream, forwarded: ForwardedRequest | null): Promise<boolean> {
+    if (forwarded !== null) this.#doubted.set(forwarded.fingerprint, forwarded);
     const pulse = await upstream.probe();
-    if (passage !== null && this.#doubted.get(passage.fingerprint) === passage)
-      this.#doubted.delete(passage.fingerprint);
+    if (forwarded !== null && this.#doubted.get(forwarded.fingerprint) === forwarded)
+      this.#doubted.delete(forwarded.fingerprint);
     if (pulse === "death" || pulse === "stall") {
       const at = Date.now();
       // A backend that is restarted quickly dies twice under one lease.
-      this.witness.lost({ victim: server.name, event: `${server.lease}@${at}`, at, harm: pulse });
-      if (this.witness.unfiled.length > 0) void this.share();
+      this.detector.lost({ victim: server.name, event: `${server.lease}@${at}`, at, harm: pulse });
+      if (this.detector.unfiled.length > 0) void this.share();
     }
     return typeof pulse === "number";
   }
@@ -90,19 +90,19 @@ export class QuarantineCoordinator {
 
   async #exchange(): Promise<void> {
     // Only those of earlier rounds: the node that is asked may not have applied the latest yet.
-    const filed = this.witness.unfiled.filter((finding) => this.#filed.has(finding));
+    const filed = this.detector.unfiled.filter((finding) => this.#filed.has(finding));
     const errors: unknown[] = [];
     try {
-      for (const finding of this.witness.unfiled) {
-        if (!this.#filed.has(finding)) await this.#docket.file(finding);
+      for (const finding of this.detector.unfiled) {
+        if (!this.#filed.has(finding)) await this.#caseList.file(finding);
         this.#filed.add(finding);
       }
     } catch (error) {
       errors.push(error);
     }
-    // A proxy that may not file findings still enforces the verdicts.
-    await this.#docket.cases().then(
-      (cases) => this.witness.follow(cases, filed),
+    // A proxy that may not file findings still refuses what is quarantined.
+    await this.#caseList.cases().then(
+      (cases) => this.detector.follow(cases, filed),
       (error: unknown) => errors.push(error),
     );
     if (errors.length > 0 && this.#isInTouch)
