@@ -7,8 +7,8 @@ const UNITS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h:
 const DURATION = /^(\d{1,12})(ms|s|m|h|d)?$/;
 
 /** Milliseconds, as `1500`, `1500ms`, `30s`, `5m`, `2h` or `7d`. */
-export function parseDuration(text: string): number | null {
-  const match = DURATION.exec(text);
+export function parseDuration(given: string): number | null {
+  const match = DURATION.exec(given);
   const milliseconds = match === null ? Number.NaN : Number(match[1]) * UNITS[match[2] ?? "ms"]!;
   return Number.isSafeInteger(milliseconds) ? milliseconds : null;
 }
@@ -24,8 +24,8 @@ const DURATION_EXPECTED = "expected a duration such as 1500, 1500ms, 30s, 5m, 2h
 
 export const duration = z
   .string()
-  .refine((text) => parseDuration(text) !== null, DURATION_EXPECTED)
-  .transform((text) => parseDuration(text)!)
+  .refine((given) => parseDuration(given) !== null, DURATION_EXPECTED)
+  .transform((given) => parseDuration(given)!)
   .refine((milliseconds) => milliseconds > 0, "expected a duration above 0");
 
 /** In JSON a number of milliseconds will do as well. */
@@ -44,6 +44,11 @@ export const wait = timeout.meta({
 });
 
 const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;
+
+/** A string that can be stored as UTF-8. */
+export const text = z
+  .string()
+  .refine((given) => !/\p{Surrogate}/u.test(given), "UTF-8 cannot encode a lone surrogate");
 
 /** Bytes in JSON: text stands for its UTF-8, anything else is given in base64. */
 export const bytes = z

@@ -4,12 +4,12 @@ import type { Call } from "../../../../api/types/call.ts";
 import * as queueCalls from "../../../../api/types/queue/calls.ts";
 import { MAX_JOBS_PER_COMMAND } from "../../../../api/types/queue/limits.ts";
 import { ask, read } from "../calls.ts";
-import { bounded, bytesOut, cursorOut, READING } from "../inputs.ts";
+import { bounded, bytesOut, cursorOut, READING, text } from "../inputs.ts";
 import { describedPage, LISTING } from "../keys.ts";
 import { answering, route } from "../route.ts";
 import { optionalBody } from "../actions.ts";
 import { action, group } from "./define.ts";
-import { LIMITS, state, STATS, text } from "./schemas.ts";
+import { LIMITS, state, STATS } from "./schemas.ts";
 
 const list = route("GET /queues", {
   id: "listQueues",

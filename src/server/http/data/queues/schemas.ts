@@ -2,11 +2,7 @@
 import { z } from "zod";
 import { JOB_STATES, MAX_ADDED_JOBS, TOP_PRIORITY, TOTALS } from "../../../../api/types/queue/limits.ts";
 import type { JobInfo } from "../../../../api/types/queue/replies.ts";
-import { bounded, bytes, bytesOut, counts, type JsonBytes, jsonOf, parseDuration } from "../inputs.ts";
-
-export const text = z
-  .string()
-  .refine((given) => !/\p{Surrogate}/u.test(given), "UTF-8 cannot encode a lone surrogate");
+import { bounded, bytes, bytesOut, counts, type JsonBytes, jsonOf, parseDuration, text } from "../inputs.ts";
 
 /** A duration that may be 0. */
 export const span = z.union(
