@@ -8,39 +8,29 @@ import { execFile, spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
-import { parseArgs, promisify } from "node:util";
+import { promisify } from "node:util";
 import { Redis } from "ioredis";
 import { atExit } from "./lib/cleanup.mjs";
-import { Cluster, sleep } from "./lib/cluster.mjs";
+import { Cluster, MAIN, sleep } from "./lib/cluster.mjs";
+import { readFlags } from "./lib/flags.mjs";
 
-const { values } = parseArgs({
-  options: {
-    keys: { type: "string", default: "100000" },
-    nodes: { type: "string", default: "3" },
-    shards: { type: "string", default: "8" },
-    seconds: { type: "string", default: "5" },
-    port: { type: "string", default: "23710" },
-    hashes: { type: "boolean", default: false },
-  },
-});
-const MAIN = fileURLToPath(new URL("../dist/cli/main.js", import.meta.url));
-const PORT = Number(values.port);
-const SECONDS = Number(values.seconds);
+const flags = readFlags({ keys: 100_000, nodes: 3, shards: 8, seconds: 5, port: 23710, hashes: false });
+const PORT = flags.port;
+const SECONDS = flags.seconds;
 const BATCH = 1000;
 
 const cluster = new Cluster({
-  nodes: Number(values.nodes),
+  nodes: flags.nodes,
   port: PORT,
-  flags: [`--default-shards=${values.shards}`],
+  flags: [`--default-shards=${flags.shards}`],
 });
 await cluster.start();
 const redis = new Redis(PORT, "127.0.0.1");
 try {
   const directory = join(cluster.directory, "backups");
-  await fill("key", Number(values.keys));
+  await fill("key", flags.keys);
   await measure("first backup", "backup", directory);
-  await fill("later", Number(values.keys) / 100);
+  await fill("later", flags.keys / 100);
   await measure("after 1% more keys", "backup", directory);
   await measure("restore", "restore", directory, "--as", "copy");
   await write("warming up");
@@ -85,7 +75,7 @@ async function fill(prefix, count) {
       `${prefix}:{${first}}:${i}`,
       text.slice(100 * i, 100 * i + 100),
     ]);
-    if (values.hashes) await Promise.all(pairs.map(([key, value]) => redis.hset(key, "a", value, "b", 1)));
+    if (flags.hashes) await Promise.all(pairs.map(([key, value]) => redis.hset(key, "a", value, "b", 1)));
     else await redis.mset(pairs.flat());
   }
 }

@@ -13,29 +13,29 @@
 import { mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
-import { parseArgs } from "node:util";
 import { temporaryFolder } from "./lib/cleanup.mjs";
 import { Cluster } from "./lib/cluster.mjs";
+import { readFlags } from "./lib/flags.mjs";
 import { generate } from "./lib/generator.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
 import { table } from "./lib/table.mjs";
 
-const { values: flags } = parseArgs({
-  options: {
-    clients: { type: "string", default: "64" },
-    pipeline: { type: "string", default: "1" },
-    read: { type: "boolean", default: false },
-    shards: { type: "string", default: "1" },
-    seconds: { type: "string", default: "5" },
-    port: { type: "string", default: "8200" },
-    json: { type: "boolean", default: false },
-  },
+const flags = readFlags({
+  clients: 64,
+  pipeline: 1,
+  read: false,
+  shards: 1,
+  seconds: 5,
+  port: 8200,
+  json: false,
 });
 
-/** By the nearest frame of our own: the end of its folder or file, and what is done there. The first that fits. */
+/** By the nearest frame of our own: the start of its path, and what is done there. The first that fits. */
 const PLACES = [
   ["data/engine/history", "remembering changes for watchers"],
   ["data/", "commands and state"],
+  ["api/socket/", "messages between nodes"],
+  ["api/", "commands and state"],
   ["io/storage/state", "commands and state"],
   ["protocols/", "protocol"],
   ["io/storage/", "log"],
@@ -102,7 +102,7 @@ const monotonic = () => Number(process.hrtime.bigint() / 1000n);
 const profiles = temporaryFolder("kvorum-profiles-");
 const cluster = new Cluster({
   nodes: 3,
-  port: Number(flags.port),
+  port: flags.port,
   flags: [`--default-shards=${flags.shards}`],
 });
 try {
@@ -112,9 +112,9 @@ try {
     cluster.nodeFlags = ["--cpu-prof", `--cpu-prof-dir=${folder}`, "--cpu-prof-interval=250"];
     cluster.startNode(node, { initial: cluster.nodes });
   }
-  await Promise.all(cluster.nodes.map((node) => cluster.untilReady(node)));
+  await cluster.untilAllReady();
   const [asked, other] = cluster.nodes;
-  const shape = { protocol: "resp", ports: [asked.resp], keys: 1000, value: "x".repeat(100) };
+  const shape = { ports: [asked.resp], keys: 1000, value: "x".repeat(100) };
   await generate({ ...shape, kind: "fill", clients: 8, pipeline: 16, setUp: true });
   // Until leaderships have come here, and the code is compiled.
   const many = { ...shape, kind: "write", clients: 64, pipeline: 1 };
@@ -123,13 +123,13 @@ try {
   const { ops, perSecond, p50 } = await generate({
     ...shape,
     kind: flags.read ? "read" : "write",
-    clients: Number(flags.clients),
-    pipeline: Number(flags.pipeline),
-    seconds: Number(flags.seconds),
+    clients: flags.clients,
+    pipeline: flags.pipeline,
+    seconds: flags.seconds,
     warmSeconds: 2,
     onStart: () => (from = monotonic()),
   });
-  const to = from + Number(flags.seconds) * 1e6;
+  const to = from + flags.seconds * 1e6;
   await Promise.all(cluster.nodes.map((node) => cluster.stopNode(node)));
   const [leader, follower] = [asked, other].map(({ name }) => {
     const [file] = readdirSync(join(profiles, name)).filter((each) => each.endsWith(".cpuprofile"));

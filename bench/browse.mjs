@@ -4,15 +4,13 @@
  *   npm run build && node bench/browse.mjs [--keys 1000000] [--shards 8]
  */
 import { monitorEventLoopDelay } from "node:perf_hooks";
-import { parseArgs } from "node:util";
 import { commandCall, succeeded } from "../dist/server/http/data/calls.js";
 import { defaultOptions } from "../dist/server/options/table.js";
 import { startServer } from "../dist/server/start-server.js";
 import { temporaryFolder } from "./lib/cleanup.mjs";
+import { readFlags } from "./lib/flags.mjs";
 
-const { values } = parseArgs({
-  options: { keys: { type: "string", default: "1000000" }, shards: { type: "string", default: "8" } },
-});
+const flags = readFlags({ keys: 1_000_000, shards: 8 });
 const BATCH = 20_000;
 const quiet = () => undefined;
 const keyOf = (i) => [`user:${i}:name`, `order:${i}`, `session:${i}`, `user:${i}:cart`][i % 4];
@@ -23,7 +21,7 @@ const options = defaultOptions({
   httpPort: 0,
   peerPort: 0,
   dataDir,
-  defaultShards: Number(values.shards),
+  defaultShards: flags.shards,
 });
 const server = await startServer(
   options,
@@ -32,7 +30,7 @@ const server = await startServer(
 );
 try {
   await new Promise((ready) => server.node.whenReady(ready));
-  await fill(server.node, Number(values.keys));
+  await fill(server.node, flags.keys);
   await measure("count all", "prefixes?", Infinity);
   await measure("count a group per key", "prefixes?match=user:*", Infinity);
   await measure("first page", "search?", 1);

@@ -9,18 +9,16 @@
  * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */
 import { execFileSync } from "node:child_process";
-import { parseArgs } from "node:util";
 import { Cluster } from "./lib/cluster.mjs";
-import { median } from "./lib/micro.mjs";
+import { readFlags } from "./lib/flags.mjs";
 import { PEERS } from "./lib/peers.mjs";
 import { Processes } from "./lib/processes.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
+import { median } from "./lib/statistics.mjs";
 import { table, times } from "./lib/table.mjs";
 
-const { values: flags } = parseArgs({
-  options: { rounds: { type: "string", default: "5" }, port: { type: "string", default: "8500" } },
-});
-const kvorum = Number(flags.port);
+const flags = readFlags({ rounds: 5, port: 8500 });
+const kvorum = flags.port;
 const redis = kvorum + 50;
 const bare = kvorum + 90;
 const VALUE = "x".repeat(100);
@@ -61,16 +59,12 @@ try {
   others.start((folder) => [...PEERS.redis.commands(folder, redis), [process.execPath, "-e", BARE_SERVER]]);
   await cluster.start();
   for (const shards of [1, 8]) {
-    const spec = { name: `g${shards}`, replication: "gossip", shards };
-    await cluster.admin({ type: "keyspace-create", spec });
+    await cluster.createKeyspace({ name: `g${shards}`, replication: "gossip", shards });
   }
   for (const end = performance.now() + WARM_UP_MS; performance.now() < end;) rate(kvorum, SET);
   const rows = ROWS.map(([name, load, first, second]) => {
     rate(first, load);
-    const rounds = Array.from({ length: Number(flags.rounds) }, () => [
-      rate(first, load),
-      rate(second, load),
-    ]);
+    const rounds = Array.from({ length: flags.rounds }, () => [rate(first, load), rate(second, load)]);
     const rates = [0, 1].map((side) => Math.round(median(rounds.map((round) => round[side]))));
     return [name, ...rates.map(String), times(median(rounds.map(([a, b]) => a / b)))];
   });

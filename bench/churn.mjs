@@ -11,25 +11,16 @@
 import { once } from "node:events";
 import { get } from "node:http";
 import { join } from "node:path";
-import { parseArgs } from "node:util";
 import Redis from "ioredis";
 import { connect, counter, lock } from "../dist/client/index.js";
 import { Cluster, sleep } from "./lib/cluster.mjs";
+import { readFlags } from "./lib/flags.mjs";
 
-const { values: options } = parseArgs({
-  options: {
-    minutes: { type: "string", default: "60" },
-    rate: { type: "string", default: "2" },
-    samples: { type: "string", default: "12" },
-    nodes: { type: "string", default: "3" },
-    port: { type: "string", default: "24100" },
-    snapshots: { type: "string" },
-  },
-});
+const flags = readFlags({ minutes: 60, rate: 2, samples: 12, nodes: 3, port: 24100, snapshots: undefined });
 const HOST = "127.0.0.1";
-const SAMPLES = Number(options.samples);
-const SAMPLE_MS = (Number(options.minutes) * 60_000) / SAMPLES;
-const ROUND_MS = 1000 / Number(options.rate);
+const SAMPLES = flags.samples;
+const SAMPLE_MS = (flags.minutes * 60_000) / SAMPLES;
+const ROUND_MS = 1000 / flags.rate;
 const SCRIPTS_PER_ROUND = 4;
 const LEASE_MS = 2000;
 // Clients wait for as long as a node takes to write a heap snapshot.
@@ -78,8 +69,8 @@ const megabytes = (bytes) => (bytes / 1e6).toFixed(1);
 const printRow = (cells) => console.log(cells.map((cell, i) => `${cell}`.padStart(i < 2 ? 8 : 22)).join(""));
 
 const cluster = new Cluster({
-  nodes: Number(options.nodes),
-  port: Number(options.port),
+  nodes: flags.nodes,
+  port: flags.port,
   // A shard keeps its log in memory up to this size. With the default of 4 MiB, that sawtooth would hide a slow leak.
   flags: ["--storage-compact-at-bytes=128KiB"],
   nodeFlags: ["--expose-gc", `--import=${new URL("lib/heap-meter.mjs", import.meta.url)}`],
@@ -100,7 +91,7 @@ for (let sample = 1; sample <= SAMPLES; sample++) {
     await Promise.all([pause, ...clients.map((client) => client(port, rounds, rounds % 2 === 0))]);
     rounds++;
   } while (performance.now() < end);
-  const snapshot = options.snapshots && join(options.snapshots, `${sample}.heapsnapshot`);
+  const snapshot = flags.snapshots && join(flags.snapshots, `${sample}.heapsnapshot`);
   const all = [];
   for (const [i, node] of cluster.nodes.entries())
     all.push(await measure(node, i === 0 ? snapshot : undefined));

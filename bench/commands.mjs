@@ -6,28 +6,19 @@
  *
  * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */
-import { parseArgs } from "node:util";
 import { Redis } from "ioredis";
-import { Cluster, sleep } from "./lib/cluster.mjs";
+import { Cluster, profileFlags, sleep } from "./lib/cluster.mjs";
 import { ROWS } from "./lib/command-rows.mjs";
+import { readFlags } from "./lib/flags.mjs";
 import { PEERS } from "./lib/peers.mjs";
 import { Processes } from "./lib/processes.mjs";
 import { IS_SMOKE, unlessSmoke } from "./lib/smoke.mjs";
 import { table, times } from "./lib/table.mjs";
 
-const { values: options } = parseArgs({
-  options: {
-    only: { type: "string", default: "" },
-    seconds: { type: "string", default: "2" },
-    nodes: { type: "string", default: "3" },
-    "no-redis": { type: "boolean", default: false },
-    port: { type: "string", default: "24300" },
-    profile: { type: "string" },
-  },
-});
-const PORT = Number(options.port);
-const NODES = Number(options.nodes);
-const DURATION_MS = 1000 * Number(options.seconds);
+const flags = readFlags({ only: "", seconds: 2, nodes: 3, redis: true, port: 24300, profile: undefined });
+const PORT = flags.port;
+const NODES = flags.nodes;
+const DURATION_MS = 1000 * flags.seconds;
 const CONNECTIONS = 4;
 const DEPTH = 64;
 /** Commands after which V8 has compiled their path. */
@@ -45,7 +36,7 @@ async function until(what, holds) {
 }
 
 async function startKvorum() {
-  const nodeFlags = options.profile === undefined ? [] : ["--cpu-prof", `--cpu-prof-dir=${options.profile}`];
+  const nodeFlags = profileFlags(flags.profile);
   const cluster = new Cluster({ nodes: NODES, port: PORT, nodeFlags, flags: ["--default-shards=1"] });
   await cluster.start();
   // Both stores are asked at their leader.
@@ -117,9 +108,9 @@ async function measure(store, rows) {
   return costs;
 }
 
-const rows = ROWS.filter(({ title }) => new RegExp(options.only, "i").test(title));
+const rows = ROWS.filter(({ title }) => new RegExp(flags.only, "i").test(title));
 const ours = await measure(await startKvorum(), rows);
-const theirs = options["no-redis"] ? [] : await measure(await startRedis(), rows);
+const theirs = flags.redis ? await measure(await startRedis(), rows) : [];
 const ratio = (cost, other) => (other === undefined ? "" : times(cost / other));
 console.log(
   table(

@@ -11,37 +11,27 @@
 import { once } from "node:events";
 import { readdirSync, readFileSync } from "node:fs";
 import { get } from "node:http";
-import { parseArgs } from "node:util";
 import { Cluster, sleep } from "./lib/cluster.mjs";
-import { median } from "./lib/micro.mjs";
+import { readFlags } from "./lib/flags.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
+import { median } from "./lib/statistics.mjs";
 
 const TOPICS = { time: "nodes,history-1s", cluster: "cluster,events" };
 const WARM_UP_MS = unlessSmoke(2000, 0);
 const SESSION_EVERY_MS = 5000;
 const SLICE_SECONDS = unlessSmoke(4, 0.2);
 
-const { values } = parseArgs({
-  options: {
-    shards: { type: "string", default: "8" },
-    seconds: { type: "string", default: "12" },
-    viewers: { type: "string", default: "1" },
-    pages: { type: "string", default: "time,cluster" },
-    port: { type: "string", default: "17800" },
-  },
-});
-const [shards, seconds, viewers, port] = [values.shards, values.seconds, values.viewers, values.port].map(
-  Number,
-);
+const flags = readFlags({ shards: 8, seconds: 12, viewers: 1, pages: "time,cluster", port: 17800 });
+const { shards, seconds, viewers, port } = flags;
 
 const cluster = new Cluster({ nodes: 3, port });
 await cluster.start();
-if (shards > 1) await cluster.admin({ type: "keyspace-create", spec: { name: "many", shards: shards - 1 } });
+if (shards > 1) await cluster.createKeyspace({ name: "many", shards: shards - 1 });
 await cluster.untilAsleep();
 await sleep(2 * WARM_UP_MS);
 
 console.log(`${shards} shards, no console: ${await measure()}`);
-for (const page of values.pages.split(",")) {
+for (const page of flags.pages.split(",")) {
   const streams = await Promise.all(Array.from({ length: viewers }, () => follow(TOPICS[page])));
   await sleep(WARM_UP_MS);
   const [{ socket }] = streams;

@@ -2,27 +2,21 @@
  * `node bench/directory.mjs [--keys 100000] [--servers 10] [--nodes 3]`: what a directory's look-ups, moves and failovers cost. The nodes are
  * processes; the service's servers are clients in this one, which call each other without a network.
  */
-import { parseArgs } from "node:util";
 import { connect, counter } from "../dist/client/index.js";
 import { Cluster, sleep } from "./lib/cluster.mjs";
+import { readFlags } from "./lib/flags.mjs";
 import { table } from "./lib/table.mjs";
 
-const defaults = { keys: 100_000, servers: 10, nodes: 3, port: 17_610 };
-const { values } = parseArgs({
-  options: Object.fromEntries(Object.keys(defaults).map((name) => [name, { type: "string" }])),
-});
-const options = Object.fromEntries(
-  Object.entries(defaults).map(([name, value]) => [name, Number(values[name] ?? value)]),
-);
+const flags = readFlags({ keys: 100_000, servers: 10, nodes: 3, port: 17610 });
 
-const cluster = new Cluster(options);
-const keys = Array.from({ length: options.keys }, (_, i) => `room:${i}`);
+const cluster = new Cluster(flags);
+const keys = Array.from({ length: flags.keys }, (_, i) => `room:${i}`);
 const clients = [];
 const servers = new Map();
 const rows = [];
 
 async function client() {
-  const db = await connect(`kvorum://127.0.0.1:${options.port}`, {
+  const db = await connect(`kvorum://127.0.0.1:${flags.port}`, {
     keyspaces: { counts: counter() },
     ensure: true,
   });
@@ -70,7 +64,7 @@ async function untilAllServed() {
 
 try {
   await cluster.start();
-  for (let i = 0; i < options.servers; i++) await serve(`s${i}`, 1 + (i % 2));
+  for (let i = 0; i < flags.servers; i++) await serve(`s${i}`, 1 + (i % 2));
   const db = await client();
   const rooms = db.directory("rooms");
   const lookUpAll = async (directory) => {

@@ -6,24 +6,17 @@
  * Each protocol gets a keyspace, and each of its shards a writer, which writes through all nodes in turn. Every `secondsBetween` the node that leads
  * most shards gets the signal, and is started again. For each shard: the longest time without an acknowledged write from then on.
  */
-import { parseArgs } from "node:util";
 import { Redis } from "ioredis";
 import { promisesOf } from "../dist/core/replications.js";
 import { hashSlot, shardOfSlot } from "../dist/core/placement/hash-slot.js";
 import { Cluster, sleep } from "./lib/cluster.mjs";
+import { readFlags } from "./lib/flags.mjs";
+import { median } from "./lib/statistics.mjs";
 
-const { values, positionals } = parseArgs({
-  allowPositionals: true,
-  options: {
-    replication: { type: "string", default: "raft" },
-    signal: { type: "string", default: "SIGKILL" },
-    shards: { type: "string", default: "8" },
-    port: { type: "string", default: "17420" },
-  },
-});
-const KILLS = Number(positionals[0] ?? 5);
-const HALF_MS = (Number(positionals[1] ?? 12) * 1000) / 2;
-const SHARDS = Number(values.shards);
+const flags = readFlags({ replication: "raft", signal: "SIGKILL", shards: 8, port: 17420, positionals: [] });
+const KILLS = Number(flags.positionals[0] ?? 5);
+const HALF_MS = (Number(flags.positionals[1] ?? 12) * 1000) / 2;
+const SHARDS = flags.shards;
 const MAX_PAUSE_MS = 60_000;
 
 /** A tag whose keys lie in the shard. */
@@ -81,20 +74,18 @@ function longestPause(times, from) {
   return Math.round(Math.max(...after.map((time, i) => time - (i === 0 ? from : after[i - 1]))));
 }
 
-const median = (numbers) => numbers.toSorted((a, b) => a - b)[numbers.length >> 1];
 const describe = (pauses) =>
   pauses.length === 0
     ? "none"
     : `${median(pauses)} ms (median), ${Math.max(...pauses)} ms (worst of ${pauses.length})`;
 
-const cluster = new Cluster({ nodes: 3, port: Number(values.port) });
+const cluster = new Cluster({ nodes: 3, port: flags.port });
 await cluster.start();
-const protocols = values.replication.split(",");
+const protocols = flags.replication.split(",");
 for (const replication of protocols) {
-  const spec = { name: `by-${replication}`, replication, shards: SHARDS, replicas: 3 };
-  await cluster.admin({ type: "keyspace-create", spec });
+  await cluster.createKeyspace({ name: `by-${replication}`, replication, shards: SHARDS, replicas: 3 });
 }
-await Promise.all(cluster.nodes.map((node) => cluster.untilReady(node)));
+await cluster.untilAllReady();
 const shards = protocols.flatMap((replication) =>
   Array.from({ length: SHARDS }, (_, shard) => ({
     replication,
@@ -108,8 +99,8 @@ const shards = protocols.flatMap((replication) =>
 const writers = shards.map(write);
 for (let kill = 1; kill <= KILLS; kill++) {
   await sleep(HALF_MS);
-  await Promise.all(cluster.nodes.map((node) => cluster.untilReady(node)));
-  const states = await Promise.all(cluster.nodes.map((node) => cluster.status(node)));
+  await cluster.untilAllReady();
+  const states = await cluster.statuses();
   const leads = states.map(({ replicas }) =>
     shards.filter(({ keyspace, shard }) =>
       replicas.some((each) => each.role === "leader" && each.keyspace === keyspace && each.shard === shard),
@@ -121,7 +112,7 @@ for (let kill = 1; kill <= KILLS; kill++) {
   );
   const node = cluster.nodes[most];
   const at = performance.now();
-  const stopped = cluster.stopNode(node, values.signal);
+  const stopped = cluster.stopNode(node, flags.signal);
   await sleep(HALF_MS);
   await stopped;
   await untilAllAcknowledge();
@@ -130,10 +121,10 @@ for (let kill = 1; kill <= KILLS; kill++) {
   const pauses = leads[most].map(({ keyspace, shard, led }) => `${keyspace}/${shard} ${led.at(-1)}`);
   const cost =
     pauses.length === 0 ? "it led nothing" : `no writes of what it led for ${pauses.join(", ")} ms`;
-  console.log(`${values.signal} ${kill}: ${node.name}; ${cost}`);
+  console.log(`${flags.signal} ${kill}: ${node.name}; ${cost}`);
   cluster.startNode(node);
 }
-await Promise.all(cluster.nodes.map((node) => cluster.untilReady(node)));
+await cluster.untilAllReady();
 run.on = false;
 await Promise.all(writers);
 

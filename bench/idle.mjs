@@ -10,23 +10,15 @@
  * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */
 import { spawn } from "node:child_process";
-import { parseArgs } from "node:util";
 import { atExit } from "./lib/cleanup.mjs";
 import { Cluster, sleep, ticks } from "./lib/cluster.mjs";
+import { readFlags } from "./lib/flags.mjs";
 import { startLoad } from "./lib/generator.mjs";
 import { locate } from "./lib/peers.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
 
-const { values } = parseArgs({
-  options: {
-    shards: { type: "string", default: "1,100,1000" },
-    seconds: { type: "string", default: "30" },
-    port: { type: "string", default: "17600" },
-    load: { type: "boolean", default: false },
-  },
-});
-const seconds = Number(values.seconds);
-const port = Number(values.port);
+const flags = readFlags({ shards: "1,100,1000", seconds: 30, port: 17600, load: false });
+const { seconds, port } = flags;
 /** Of the keyspace that every cluster has. */
 const DEFAULT_SHARDS = 1;
 const ELECTIONS_TIMEOUT_MS = 300_000;
@@ -34,7 +26,7 @@ const ELECTIONS_TIMEOUT_MS = 300_000;
 const LOST = 1;
 
 const redis = startRedis();
-for (const shards of values.shards.split(",").map(Number)) await measure(shards);
+for (const shards of flags.shards.split(",").map(Number)) await measure(shards);
 redis?.kill();
 
 function startRedis() {
@@ -53,8 +45,7 @@ async function measure(shards) {
   await cluster.start();
   const from = performance.now();
   if (shards > DEFAULT_SHARDS) {
-    const spec = { name: "many", shards: shards - DEFAULT_SHARDS };
-    await cluster.admin({ type: "keyspace-create", spec });
+    await cluster.createKeyspace({ name: "many", shards: shards - DEFAULT_SHARDS });
   }
   const created = performance.now() - from;
   const led = await untilLed(cluster.nodes, shards);
@@ -62,7 +53,7 @@ async function measure(shards) {
   console.log(`${shards} shards: all asleep ${shown(await cluster.untilAsleep())} later`);
   console.log(`${shards} shards, idle: ${await idle(cluster)}`);
   await lose(cluster, shards, "idle");
-  if (values.load) {
+  if (flags.load) {
     const prefix = shards > DEFAULT_SHARDS ? "many:" : "";
     const stopLoad = await startLoad({
       // Not the node that is killed: the generator ends with a connection of its own.

@@ -7,12 +7,10 @@
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
-import { parseArgs } from "node:util";
 import { atExit } from "./lib/cleanup.mjs";
-import { Cluster } from "./lib/cluster.mjs";
+import { Cluster, MAIN } from "./lib/cluster.mjs";
+import { readFlags } from "./lib/flags.mjs";
 
-const MAIN = fileURLToPath(new URL("../dist/cli/main.js", import.meta.url));
 const METER = `data:text/javascript,process.on("exit", () => console.log(JSON.stringify(process.resourceUsage())))`;
 const FILL = `for i = 1, tonumber(ARGV[1]) do
   local key = 'key:' .. i
@@ -21,20 +19,11 @@ const FILL = `for i = 1, tonumber(ARGV[1]) do
   if i % 5 == 0 then redis.call('EXPIRE', key, 86400) end
 end`;
 
-const option = (fallback) => ({ type: "string", default: fallback });
-const { values } = parseArgs({
-  options: {
-    keys: option("50000"),
-    nodes: option("3"),
-    only: option(""),
-    port: option("24900"),
-    "no-compare": { type: "boolean" },
-  },
-});
-const port = Number(values.port);
+const flags = readFlags({ keys: 50_000, nodes: 3, only: "", port: 24900, compare: true });
+const { port } = flags;
 const redisPort = String(port - 1);
 const url = `redis://127.0.0.1:${redisPort}`;
-const cluster = new Cluster({ nodes: Number(values.nodes), port });
+const cluster = new Cluster({ nodes: flags.nodes, port });
 const tell = (at, ...words) => execFileSync("redis-cli", ["-e", "-p", String(at), ...words]);
 
 function start(program, args) {
@@ -71,15 +60,15 @@ const redis = start("redis-server", [
 ]);
 await cluster.start();
 if (redis.exitCode !== null) throw new Error(`redis-server did not start on port ${redisPort}`);
-tell(redisPort, "EVAL", FILL, "0", values.keys);
+tell(redisPort, "EVAL", FILL, "0", String(flags.keys));
 
-const comparison = values["no-compare"] === true ? ["--no-compare"] : [];
+const comparison = flags.compare ? [] : ["--no-compare"];
 let switching;
 await measure("live, with switch", ["import", url, "--live", ...comparison], (text) => {
   if (text.includes("following changes")) switching ??= measure("the switch alone", ["import", "--switch"]);
 });
 await switching;
-if (values.only !== "live") {
+if (flags.only !== "live") {
   tell(redisPort, "SAVE");
   tell(redisPort, "FLUSHALL");
   await measure("to Redis", ["export", url]);

@@ -12,20 +12,18 @@
 import { randomFillSync } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { connect } from "node:net";
-import { parseArgs } from "node:util";
 import { Cluster, sleep } from "./lib/cluster.mjs";
+import { readFlags } from "./lib/flags.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
 import { mib, table } from "./lib/table.mjs";
 
-const { values: flags } = parseArgs({
-  options: {
-    sizes: { type: "string", default: "10,100,1024" },
-    mib: { type: "string", default: "300" },
-    nodes: { type: "string", default: "1,3" },
-    seconds: { type: "string", default: "10" },
-    port: { type: "string", default: "8500" },
-    only: { type: "string", default: "disk,cpu,load" },
-  },
+const flags = readFlags({
+  sizes: "10,100,1024",
+  mib: 300,
+  nodes: "1,3",
+  seconds: 10,
+  port: 8500,
+  only: "disk,cpu,load",
 });
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -131,7 +129,7 @@ async function cpuPerMib(cluster) {
     for (const { bytes, set, get, sums } of kinds) {
       for (const [i, ask] of [set, get].entries()) {
         const before = cluster.cpuOfAll().all;
-        const until = performance.now() + (Number(flags.seconds) * 1000) / ROUNDS;
+        const until = performance.now() + (flags.seconds * 1000) / ROUNDS;
         const count = await repeat(
           port,
           () => performance.now() >= until,
@@ -162,7 +160,7 @@ async function writtenInTheEnd(node) {
 }
 
 async function withCluster(nodes, run) {
-  const cluster = new Cluster({ nodes, port: Number(flags.port) });
+  const cluster = new Cluster({ nodes, port: flags.port });
   await cluster.start();
   try {
     return await run(cluster);
@@ -177,7 +175,7 @@ const sizes = flags.sizes
   .map((kib) => Number(kib) * KIB);
 const rows = [];
 for (const bytes of wanted.includes("disk") ? sizes : []) {
-  const total = Math.ceil((Number(flags.mib) * MIB) / bytes);
+  const total = Math.ceil((flags.mib * MIB) / bytes);
   await withCluster(1, async ({ nodes: [node] }) => {
     const before = await writtenInTheEnd(node);
     const count = await setValues(node.resp, Math.ceil(total / 2), bytes, (done) => done >= total);
@@ -200,7 +198,7 @@ const loads = [];
 for (const nodes of wanted.includes("load") ? nodeCounts : []) {
   await withCluster(nodes, async (cluster) => {
     const port = cluster.nodes[0].resp;
-    const until = performance.now() + Number(flags.seconds) * 1000;
+    const until = performance.now() + flags.seconds * 1000;
     const isOver = () => performance.now() >= until;
     const times = [];
     refused = 0;
@@ -218,7 +216,7 @@ for (const nodes of wanted.includes("load") ? nodeCounts : []) {
     await small;
     times.sort((a, b) => a - b);
     const at = (share) => `${times[Math.floor(times.length * share)].toFixed(1)} ms`;
-    loads.push([nodes, (count / Number(flags.seconds)).toFixed(0), at(0.5), at(0.99), refused]);
+    loads.push([nodes, (count / flags.seconds).toFixed(0), at(0.5), at(0.99), refused]);
   });
 }
 if (loads.length > 0)

@@ -6,23 +6,22 @@
  * Figures are medians; ratios are to SET in the same round. CPU is that of all nodes together.
  */
 import { execFile } from "node:child_process";
-import { fileURLToPath } from "node:url";
-import { parseArgs, promisify } from "node:util";
+import { promisify } from "node:util";
 import { connect, ledger, text } from "../dist/client/index.js";
-import { Cluster } from "./lib/cluster.mjs";
-import { generate } from "./lib/generator.mjs";
-import { median } from "./lib/micro.mjs";
-import { table, times } from "./lib/table.mjs";
+import { Cluster, MAIN } from "./lib/cluster.mjs";
+import { readFlags } from "./lib/flags.mjs";
+import { measureLoad } from "./lib/generator.mjs";
+import { medianOf, medianRatio } from "./lib/statistics.mjs";
+import { table, times, whole } from "./lib/table.mjs";
 
-const DEFAULTS = { nodes: "3", bytes: "100", rounds: "3", seconds: "1", port: "24700" };
-const options = Object.fromEntries(
-  Object.entries(DEFAULTS).map(([name, value]) => [name, { type: "string", default: value }]),
-);
-const { nodes, bytes, rounds, seconds, port } = Object.fromEntries(
-  Object.entries(parseArgs({ options }).values).map(([name, value]) => [name, Number(value)]),
-);
+const { nodes, bytes, rounds, seconds, port } = readFlags({
+  nodes: 3,
+  bytes: 100,
+  rounds: 3,
+  seconds: 1,
+  port: 24700,
+});
 
-const MAIN = fileURLToPath(new URL("../dist/cli/main.js", import.meta.url));
 const CLIENTS = 64;
 /** Each append stores a new record, so the SETs go to many keys too. */
 const WRITES = {
@@ -31,7 +30,6 @@ const WRITES = {
   "LEDGER.APPEND, 1,000 ledgers": { write: "ledgers", keys: 1000, prefix: "l" },
 };
 const value = "x".repeat(bytes);
-const whole = (number) => Math.round(number).toLocaleString("en-US");
 
 const cluster = new Cluster({ nodes, port, flags: ["--default-shards=1"] });
 await cluster.start();
@@ -42,20 +40,9 @@ try {
   await cluster.stop();
 }
 
-async function measure(how) {
-  let before = 0;
-  const onStart = () => void (before = cluster.cpuOfAll().all);
-  const load = {
-    protocol: "resp",
-    kind: "write",
-    ports: cluster.ports,
-    clients: CLIENTS,
-    value,
-    seconds,
-    warmSeconds: 0.3,
-  };
-  const result = await generate({ ...load, ...how, onStart });
-  return { ...result, cpu: (cluster.cpuOfAll().all - before) / result.ops };
+function measure(how) {
+  const load = { kind: "write", ports: cluster.ports, clients: CLIENTS, value, seconds, warmSeconds: 0.3 };
+  return measureLoad(() => cluster.cpuOfAll().all, { ...load, ...how });
 }
 
 async function compare(pipeline) {
@@ -65,10 +52,8 @@ async function compare(pipeline) {
       results[i].push(await measure({ ...how, pipeline }));
   const rows = Object.keys(WRITES).map((name, i) => [
     name,
-    times(median(results[i].map(({ perSecond }, round) => perSecond / results[0][round].perSecond))),
-    ...["perSecond", "p50", "p99", "cpu"].map((field) =>
-      whole(median(results[i].map((result) => result[field]))),
-    ),
+    times(medianRatio(results[i], results[0], "perSecond")),
+    ...["perSecond", "p50", "p99", "cpu"].map((field) => whole(medianOf(results[i], field))),
   ]);
   console.log(
     `${table([`${CLIENTS} connections, pipelines of ${pipeline}`, "of SET", "a second", "p50 µs", "p99 µs", "CPU µs"], rows)}\n`,

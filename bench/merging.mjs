@@ -9,22 +9,16 @@
  * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */
 import process from "node:process";
-import { parseArgs } from "node:util";
 import { Cluster, sleep } from "./lib/cluster.mjs";
-import { generate } from "./lib/generator.mjs";
-import { median } from "./lib/micro.mjs";
+import { readFlags } from "./lib/flags.mjs";
+import { measureLoad } from "./lib/generator.mjs";
 import { Processes } from "./lib/processes.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
-import { table, times } from "./lib/table.mjs";
+import { medianOf, medianRatio } from "./lib/statistics.mjs";
+import { table, times, whole } from "./lib/table.mjs";
 
-const { values: flags } = parseArgs({
-  options: {
-    rounds: { type: "string", default: "3" },
-    seconds: { type: "string", default: "1.5" },
-    port: { type: "string", default: "8500" },
-  },
-});
-const port = Number(flags.port);
+const flags = readFlags({ rounds: 3, seconds: 1.5, port: 8500 });
+const { port } = flags;
 const ECHO = `require("node:net").createServer({ noDelay: true }, (socket) => {
   socket.on("data", () => socket.write(":1\\r\\n"));
   socket.on("error", () => socket.destroy());
@@ -37,7 +31,7 @@ const cluster = new Cluster({ nodes: 3, port });
 await cluster.start();
 const targets = [{ name: "echo server", port: port + 50, cpu: () => echo.cpu() }];
 for (const replication of ["gossip", "quorum"]) {
-  await cluster.admin({ type: "keyspace-create", spec: { name: replication, replication, shards: 8 } });
+  await cluster.createKeyspace({ name: replication, replication, shards: 8 });
   targets.push({
     name: replication,
     port,
@@ -50,30 +44,19 @@ await sleep(1000);
 for (const [name, write] of Object.entries(WRITES)) {
   const results = targets.map(() => []);
   // The first round warms up: nodes have much to compile.
-  for (let round = 0; round <= Number(flags.rounds); round++) {
+  for (let round = 0; round <= flags.rounds; round++) {
     for (const [i, { port: at, prefix, cpu }] of targets.entries()) {
-      let before = 0;
-      const result = await generate({
-        protocol: "resp",
-        ports: [at],
-        kind: "write",
-        value: "",
-        clients: 64,
-        pipeline: 1,
-        prefix,
-        ...write,
-        seconds: round === 0 ? unlessSmoke(5, 0.01) : Number(flags.seconds),
-        warmSeconds: 0.3,
-        onStart: () => (before = cpu()),
-      });
-      if (round > 0) results[i].push({ ...result, cpu: (cpu() - before) / result.ops });
+      const seconds = round === 0 ? unlessSmoke(5, 0.01) : flags.seconds;
+      const load = { ports: [at], kind: "write", value: "", clients: 64, prefix, seconds, warmSeconds: 0.3 };
+      const result = await measureLoad(cpu, { ...load, ...write });
+      if (round > 0) results[i].push(result);
     }
   }
   const rows = targets.map((target, i) => [
     target.name,
-    Math.round(median(results[i].map(({ perSecond }) => perSecond))).toLocaleString("en-US"),
-    times(median(results[i].map(({ perSecond }, round) => perSecond / results[0][round].perSecond))),
-    median(results[i].map(({ cpu }) => cpu)).toFixed(0),
+    whole(medianOf(results[i], "perSecond")),
+    times(medianRatio(results[i], results[0], "perSecond")),
+    medianOf(results[i], "cpu").toFixed(0),
   ]);
   console.log(`${table([name, "ops/s", "", "CPU µs/op"], rows)}\n`);
 }

@@ -7,24 +7,18 @@
  *
  * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */
-import { parseArgs } from "node:util";
 import { Redis } from "ioredis";
 import { Cluster, sleep } from "./lib/cluster.mjs";
+import { readFlags } from "./lib/flags.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
 import { table } from "./lib/table.mjs";
 
-const { values: options } = parseArgs({
-  options: {
-    rounds: { type: "string", default: "3" },
-    keys: { type: "string", default: "50000" },
-    port: { type: "string", default: "24900" },
-  },
-});
+const flags = readFlags({ rounds: 3, keys: 50000, port: 24900 });
 const TOUR = "primary chain active raft chain primary active chain raft active primary raft".split(" ");
 
-const cluster = new Cluster({ nodes: 3, port: Number(options.port) });
+const cluster = new Cluster({ nodes: 3, port: flags.port });
 await cluster.start();
-const status = () => cluster.status(cluster.nodes[0]);
+const status = () => cluster.status();
 const keyspace = async () => (await status()).keyspaces.find(({ name }) => name === "m");
 const { nodes } = await status();
 const connections = cluster.ports.map((port) => new Redis(port, "127.0.0.1"));
@@ -70,13 +64,13 @@ async function migrate(replication) {
 }
 
 try {
-  await cluster.admin({ type: "keyspace-create", spec: { name: "m", shards: 1 } });
-  for (let at = 0; at < Number(options.keys); at += 1000)
+  await cluster.createKeyspace({ name: "m", shards: 1 });
+  for (let at = 0; at < flags.keys; at += 1000)
     await connections[0].mset(
       Array.from({ length: 1000 }, (_, i) => [`m:${at + i}`, "x".repeat(100)]).flat(),
     );
   await sleep(unlessSmoke(2500, 0));
-  for (let round = 0; round < Number(options.rounds); round++)
+  for (let round = 0; round < flags.rounds; round++)
     for (const [at, to] of TOUR.entries()) {
       await measure(`${TOUR.at(at - 1)}: the leader moves`, moveLeader);
       await measure(`${TOUR.at(at - 1)} to ${to}`, () => migrate(to));

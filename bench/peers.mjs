@@ -24,30 +24,28 @@ import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { availableParallelism, cpus } from "node:os";
 import process from "node:process";
-import { parseArgs } from "node:util";
 import { Cluster, sleep } from "./lib/cluster.mjs";
-import { generate } from "./lib/generator.mjs";
-import { median } from "./lib/micro.mjs";
+import { readFlags, say } from "./lib/flags.mjs";
+import { generate, measureLoad } from "./lib/generator.mjs";
 import { locate, PEERS } from "./lib/peers.mjs";
 import { Processes } from "./lib/processes.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
-import { mib, table, times } from "./lib/table.mjs";
+import { median } from "./lib/statistics.mjs";
+import { mib, table, times, whole } from "./lib/table.mjs";
 
-const { values: flags } = parseArgs({
-  options: {
-    quick: { type: "boolean", default: false },
-    only: { type: "string", default: "kvorum,quorum,gossip,etcd,redis,nats,zookeeper" },
-    rounds: { type: "string" },
-    seconds: { type: "string" },
-    keys: { type: "string", default: "1000" },
-    after: { type: "string", default: "0" },
-    generators: { type: "string", default: "1" },
-    port: { type: "string", default: "8050" },
-    json: { type: "boolean", default: false },
-  },
+const flags = readFlags({
+  quick: false,
+  only: "kvorum,quorum,gossip,etcd,redis,nats,zookeeper",
+  rounds: undefined,
+  seconds: 1.5,
+  keys: 1000,
+  after: 0,
+  generators: 1,
+  port: 8050,
+  json: false,
 });
 const ROUNDS = Number(flags.rounds ?? (flags.quick ? 1 : 7));
-const SECONDS = Number(flags.seconds ?? 1.5);
+const SECONDS = flags.seconds;
 const WARM_SECONDS = 0.5;
 /**
  * Of the servers, once after their start: V8 and the JVM compile what they run often, and Kvorum's leaderships move to
@@ -57,10 +55,10 @@ const WARM_UP = unlessSmoke(
   flags.quick ? { seconds: 2, writes: 10_000, times: 3 } : { seconds: 5, writes: 50_000, times: 8 },
   { seconds: 0.05, writes: 0, times: 1 },
 );
-const GENERATORS = Number(flags.generators);
-const PORT = Number(flags.port);
+const GENERATORS = flags.generators;
+const PORT = flags.port;
 const PORTS_PER_STORE = 30;
-const KEYS = Number(flags.keys);
+const KEYS = flags.keys;
 const VALUE = "x".repeat(100);
 const READY_SECONDS = 60;
 /** The slowest store fills at least so many keys a second. */
@@ -84,27 +82,23 @@ const LOADS = {
 };
 const MEASURES = ["perSecond", "p50", "p99", "cpu", "busy", "ownCpu"];
 
-const say = (line) => {
-  if (!flags.json) console.log(line);
-};
-
 /** Three nodes of this build, of which so many are asked. `replication`: of a keyspace that is used instead of `default`. */
 function kvorum(asked, port, replication) {
   const cluster = new Cluster({ nodes: 3, port });
   return {
-    load: { protocol: "resp", prefix: replication === undefined ? "" : `${replication}:` },
+    load: { prefix: replication === undefined ? "" : `${replication}:` },
     ports: cluster.ports.slice(0, asked),
     async start() {
       await cluster.start();
       if (replication === undefined) return;
-      await cluster.admin({ type: "keyspace-create", spec: { name: replication, replication, shards: 1 } });
+      await cluster.createKeyspace({ name: replication, replication, shards: 1 });
     },
     cpu: () => cluster.cpuOfAll().all,
     stop: () => cluster.stop(),
     why: () => "",
     footprint: () => ({ memory: cluster.memory(cluster.nodes[0]).own, ...cluster.disk(cluster.nodes[0]) }),
     async ledElsewhere() {
-      const states = await Promise.all(cluster.nodes.slice(asked).map((node) => cluster.status(node)));
+      const states = await cluster.statuses(cluster.nodes.slice(asked));
       const replicas = states.flatMap((state) => state?.replicas ?? []);
       return replicas.filter(({ keyspace, role }) => keyspace === "default" && role === "leader").length;
     },
@@ -202,13 +196,13 @@ async function warmUp(shape, store) {
 }
 
 async function measured({ shape, store }, load, seconds = SECONDS) {
-  let before = 0;
-  const onStart = () => {
-    before = store.cpu();
-  };
-  const timing = { seconds, warmSeconds: WARM_SECONDS, generators: GENERATORS, onStart };
-  const { ops, perSecond, p50, p99, busy, cpu } = await generate({ ...shape, ...load, ...timing });
-  return { ops, perSecond, p50, p99, cpu: (store.cpu() - before) / ops, busy, ownCpu: cpu / ops };
+  const timing = { seconds, warmSeconds: WARM_SECONDS, generators: GENERATORS };
+  const { ops, perSecond, p50, p99, cpu, busy, ownCpu } = await measureLoad(store.cpu, {
+    ...shape,
+    ...load,
+    ...timing,
+  });
+  return { ops, perSecond, p50, p99, cpu, busy, ownCpu };
 }
 
 /** A store that runs, has all keys and is warm. */
@@ -240,7 +234,6 @@ async function age(running, minutes) {
   }
 }
 
-const whole = (n) => Math.round(n).toLocaleString("en-US");
 const percent = (share) => `${Math.round(share * 100)}%`;
 
 const names = flags.only.split(",").filter((name) => {
@@ -276,7 +269,7 @@ for (const name of names.toSorted((a, b) => Number(b === "kvorum") - Number(a ==
   say(`starting ${CANDIDATES[name].title}`);
   await unlessItFails(name, async () => {
     stores.set(name, await prepare(name));
-    if (name === "kvorum") await age(stores.get(name), Number(flags.after));
+    if (name === "kvorum") await age(stores.get(name), flags.after);
   });
 }
 

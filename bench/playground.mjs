@@ -9,20 +9,21 @@ import { execFileSync } from "node:child_process";
 import { statSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import { parseArgs } from "node:util";
 import { chromium } from "playwright-core";
 import { REPLICATIONS } from "../dist/core/replications.js";
 import { loadSource } from "../scripts/load-source.mjs";
 import { temporaryFolder } from "./lib/cleanup.mjs";
+import { readFlags } from "./lib/flags.mjs";
 import { table } from "./lib/table.mjs";
 
 const { encodeHistory } = await loadSource("src/sim/playground/link.ts");
 
-const DEFAULTS = { nodes: "7", seconds: "4", speed: "1:10", protocols: REPLICATIONS.join() };
-const options = Object.fromEntries(
-  Object.entries(DEFAULTS).map(([name, value]) => [name, { type: "string", default: value }]),
-);
-const { nodes, seconds, speed, protocols } = parseArgs({ options }).values;
+const { nodes, seconds, speed, protocols } = readFlags({
+  nodes: 7,
+  seconds: 4,
+  speed: "1:10",
+  protocols: REPLICATIONS.join(),
+});
 const dist = (path) => fileURLToPath(new URL(`../dist/${path}`, import.meta.url));
 
 const actions = [
@@ -57,7 +58,7 @@ async function gapsBetweenFrames(duration) {
 async function measure(url, protocol) {
   const page = await browser.newPage({ viewport: { width: 1280, height: 800 } });
   const session = await page.context().newCDPSession(page);
-  const history = encodeHistory({ setup: { protocol, nodes: Number(nodes), seed: 1 }, actions });
+  const history = encodeHistory({ setup: { protocol, nodes, seed: 1 }, actions });
   await page.addInitScript(steadyFrames);
   const opened = performance.now();
   await page.goto(`${url}#at=1&history=${history}`);

@@ -17,15 +17,13 @@
 import { execFile, spawn } from "node:child_process";
 import { readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { atExit, temporaryFolder } from "./lib/cleanup.mjs";
-import { ENVIRONMENT, sleep } from "./lib/cluster.mjs";
+import { ENVIRONMENT, MAIN, sleep, ticks } from "./lib/cluster.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
+import { medianOf } from "./lib/statistics.mjs";
 
 const [PROCESSES = 2, ROUNDS = 3, SECONDS = 4, BASE = 17_500] = process.argv.slice(2).map(Number);
-const MAIN = fileURLToPath(new URL("../dist/cli/main.js", import.meta.url));
-const TICKS_PER_SECOND = 100;
 const CONNECTIONS = 64;
 const PIPELINE = 16;
 const CALIBRATION = unlessSmoke(50_000, 4096);
@@ -70,11 +68,7 @@ class Machine {
 
   /** Seconds of processor time, user and system, all threads. */
   get cpu() {
-    const ticks = this.pids.map((pid) => {
-      const fields = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ")[1].split(" ");
-      return Number(fields[11]) + Number(fields[12]);
-    });
-    return ticks.reduce((sum, own) => sum + own, 0) / TICKS_PER_SECOND;
+    return this.pids.reduce((sum, pid) => sum + ticks(`/proc/${pid}/stat`), 0) / 1e6;
   }
 
   /** Of all nodes together, from their metrics. */
@@ -95,27 +89,8 @@ class Machine {
 }
 
 async function benchmark({ port, cluster, connections }, requests) {
-  const args = [
-    "-p",
-    String(port),
-    "-t",
-    "set",
-    "-d",
-    "100",
-    "-r",
-    "10000",
-    "-c",
-    String(connections),
-    "-P",
-    String(PIPELINE),
-    "--csv",
-  ];
-  const { stdout } = await run("redis-benchmark", [
-    ...args,
-    "-n",
-    String(requests),
-    ...(cluster ? ["--cluster"] : []),
-  ]);
+  const args = `-p ${port} -t set -d 100 -r 10000 -c ${connections} -P ${PIPELINE} --csv -n ${requests}`;
+  const { stdout } = await run("redis-benchmark", [...args.split(" "), ...(cluster ? ["--cluster"] : [])]);
   const rate = /^"SET","([\d.]+)"/m.exec(stdout)?.[1];
   if (rate === undefined) throw new Error(`redis-benchmark said:\n${stdout}`);
   return Number(rate);
@@ -155,14 +130,13 @@ for (let round = 1; round <= ROUNDS; round++) {
   }
 }
 
-const median = (values) => [...values].sort((a, b) => a - b)[Math.floor(values.length / 2)];
 const base = results.get(cases[0].name);
 console.log(
   `${"".padEnd(28)}   ops/s  ratio   CPU µs/op  ratio   processors  ops/sync   (medians of ${ROUNDS})`,
 );
 for (const [name, runs] of results) {
-  const of = (field) => median(runs.map((result) => result[field]));
-  const ratio = (field) => of(field) / median(base.map((result) => result[field]));
+  const of = (field) => medianOf(runs, field);
+  const ratio = (field) => of(field) / medianOf(base, field);
   console.log(
     [
       name.padEnd(28),

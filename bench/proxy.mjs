@@ -7,17 +7,16 @@
 import { execFile } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
-import { parseArgs, promisify } from "node:util";
-import { Cluster, sleep } from "./lib/cluster.mjs";
+import { promisify } from "node:util";
+import { Cluster, MAIN, sleep } from "./lib/cluster.mjs";
+import { readFlags } from "./lib/flags.mjs";
 import { locate } from "./lib/peers.mjs";
 import { Processes } from "./lib/processes.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
+import { medianOf } from "./lib/statistics.mjs";
 import { table } from "./lib/table.mjs";
 
-const text = (value) => ({ type: "string", default: value });
-const { values } = parseArgs({ options: { seconds: text("1"), rounds: text("3"), port: text("17710") } });
-const port = Number(values.port);
+const { seconds, rounds, port } = readFlags({ seconds: 1, rounds: 3, port: 17710 });
 const ports = { direct: port + 3, nginx: port + 4, kvorum: port + 5 };
 const KEYS = 1000;
 const ALL_LOADS = [
@@ -89,7 +88,7 @@ async function measure(way, { connections, size, body }) {
   const args = [
     "-t1",
     `-c${connections}`,
-    `-d${values.seconds}`,
+    `-d${seconds}`,
     "-s",
     file("load.lua", WRK),
     urlOf(way),
@@ -115,9 +114,8 @@ try {
     "-c",
     file("nginx.conf", NGINX),
   ]);
-  const main = fileURLToPath(new URL("../dist/cli/main.js", import.meta.url));
   const flags = `--key path:/rooms/:key --listen ${ports.kvorum} --backend ${urlOf("direct")} --url 127.0.0.1:${port + 1}`;
-  await start("kvorum", [process.execPath, main, "proxy", "rooms", ...flags.split(" ")]);
+  await start("kvorum", [process.execPath, MAIN, "proxy", "rooms", ...flags.split(" ")]);
   // Assigns the keys, and warms up the compilers.
   for (let count = 0; count < unlessSmoke(100_000, 1);)
     for (const load of LOADS.filter(({ connections }) => connections > 1))
@@ -125,18 +123,16 @@ try {
   const rows = [];
   for (const load of LOADS) {
     const runs = { direct: [], nginx: [], kvorum: [] };
-    for (let round = 0; round < Number(values.rounds); round++)
+    for (let round = 0; round < rounds; round++)
       for (const way of Object.keys(runs)) runs[way].push(await measure(way, load));
-    const median = (way, figure) =>
-      runs[way].map((run) => run[figure]).sort((a, b) => a - b)[runs[way].length >> 1];
     for (const way of Object.keys(runs)) {
-      const figures = ["p50", "p99", "rate", "cpu"].map((figure) => Math.round(median(way, figure)));
+      const figures = ["p50", "p99", "rate", "cpu"].map((figure) => Math.round(medianOf(runs[way], figure)));
       rows.push([
         load.name,
         load.connections,
         way,
         ...figures,
-        (median(way, "p50") / median("nginx", "p50")).toFixed(2),
+        (medianOf(runs[way], "p50") / medianOf(runs.nginx, "p50")).toFixed(2),
       ]);
     }
   }

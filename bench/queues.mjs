@@ -7,24 +7,22 @@
  *
  * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */
-import { parseArgs } from "node:util";
-import { sleep } from "./lib/cluster.mjs";
+import { profileFlags, sleep } from "./lib/cluster.mjs";
+import { readFlags } from "./lib/flags.mjs";
 import { startBullmq, startKvorum } from "./lib/job-queues.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
 import { table } from "./lib/table.mjs";
 
-const { values: options } = parseArgs({
-  options: {
-    only: { type: "string", default: "bullmq,bullmq3,1,3,depth" },
-    seconds: { type: "string", default: "2" },
-    depth: { type: "string", default: "1000000" },
-    port: { type: "string", default: "24100" },
-    profile: { type: "string" },
-  },
+const flags = readFlags({
+  only: "bullmq,bullmq3,1,3,depth",
+  seconds: 2,
+  depth: 1_000_000,
+  port: 24100,
+  profile: undefined,
 });
-const DURATION_MS = Number(options.seconds) * 1000;
-const PORT = Number(options.port);
-const NODE_FLAGS = options.profile === undefined ? [] : ["--cpu-prof", `--cpu-prof-dir=${options.profile}`];
+const DURATION_MS = flags.seconds * 1000;
+const PORT = flags.port;
+const NODE_FLAGS = profileFlags(flags.profile);
 const WARM_UP_SAMPLES = unlessSmoke(2000, 1);
 const SAMPLES = unlessSmoke(500, 10);
 const MAX_JOBS = unlessSmoke(Infinity, 1000);
@@ -150,7 +148,7 @@ async function atDepth(depth) {
   return [depth.toLocaleString("en"), figure];
 }
 
-const parts = options.only.split(",");
+const parts = flags.only.split(",");
 const columns = [];
 for (const part of parts.filter((name) => name !== "depth")) {
   if (!/^(bullmq[1-9]?|[1-9])$/.test(part))
@@ -171,8 +169,5 @@ if (columns.length > 0) {
 }
 if (parts.includes("depth"))
   console.log(
-    table(
-      ["jobs waiting", "enqueued and worked, 1 node"],
-      [await atDepth(1000), await atDepth(Number(options.depth))],
-    ),
+    table(["jobs waiting", "enqueued and worked, 1 node"], [await atDepth(1000), await atDepth(flags.depth)]),
   );

@@ -4,20 +4,14 @@
  *
  *   npm run build && node bench/ranges.mjs [--keys 100000] [--seconds 2] [--port 24700]
  */
-import { parseArgs } from "node:util";
 import { Redis } from "ioredis";
 import { connect, register } from "../dist/client/index.js";
 import { Cluster, sleep } from "./lib/cluster.mjs";
+import { readFlags } from "./lib/flags.mjs";
 import { table } from "./lib/table.mjs";
 
-const { values: options } = parseArgs({
-  options: {
-    keys: { type: "string", default: "100000" },
-    seconds: { type: "string", default: "2" },
-    port: { type: "string", default: "24700" },
-  },
-});
-const KEYS = Number(options.keys);
+const flags = readFlags({ keys: 100_000, seconds: 2, port: 24700 });
+const KEYS = flags.keys;
 const VALUE = "x".repeat(98);
 const keyOf = (i) => String(i).padStart(9, "0");
 const anyKey = () => keyOf(Math.floor(Math.random() * KEYS));
@@ -26,7 +20,7 @@ const perSecond = (count, began) =>
 const rows = [];
 
 /** `call` may answer how many keys it has read. */
-async function measure(name, callers, call, lasting = sleep(1000 * Number(options.seconds))) {
+async function measure(name, callers, call, lasting = sleep(1000 * flags.seconds)) {
   const over = new AbortController();
   const times = [];
   const began = performance.now();
@@ -50,23 +44,17 @@ async function measure(name, callers, call, lasting = sleep(1000 * Number(option
 }
 
 async function move() {
-  const status = () => cluster.status(cluster.nodes[0]);
   const began = performance.now();
-  const response = await fetch(`http://${(await status()).nodes[0].http}/v1/admin`, {
-    method: "POST",
-    headers: { "content-type": "application/json" },
-    body: JSON.stringify({ type: "range-move", name: "ranged", key: "", shard: 1 }),
-  });
-  if (!response.ok) throw new Error(await response.text());
-  while ((await status()).keyspaces.find(({ name }) => name === "ranged").layout.totals.moves === 0)
+  await cluster.admin({ type: "range-move", name: "ranged", key: "", shard: 1 });
+  while ((await cluster.status()).keyspaces.find(({ name }) => name === "ranged").layout.totals.moves === 0)
     await sleep(100);
   rows.push(["the move", "", perSecond(KEYS, began), "", "", ""]);
 }
 
-const cluster = new Cluster({ nodes: 3, port: Number(options.port) });
+const cluster = new Cluster({ nodes: 3, port: flags.port });
 await cluster.start();
 const limits = { maxRangeBytes: 2 ** 40, maxRangeLoad: 1e9 };
-const db = await connect(`kvorum://${cluster.ports.map((port) => `127.0.0.1:${port}`).join(",")}`, {
+const db = await connect(cluster.url, {
   keyspaces: { ranged: register({ placement: "range", shards: 2, limits }), hashed: register({ shards: 1 }) },
   ensure: true,
 });

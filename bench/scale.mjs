@@ -20,53 +20,44 @@
  *
  * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */
-import { mkdirSync, rmSync } from "node:fs";
-import { parseArgs } from "node:util";
-import { Cluster, sleep } from "./lib/cluster.mjs";
+import { rmSync } from "node:fs";
+import { Cluster, profileFlags, sleep } from "./lib/cluster.mjs";
+import { readFlags, say } from "./lib/flags.mjs";
 import { generate, startLoad } from "./lib/generator.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
-import { mib, table, times } from "./lib/table.mjs";
+import { compareRounds } from "./lib/statistics.mjs";
+import { mib, table, times, whole } from "./lib/table.mjs";
 
-const { values: flags } = parseArgs({
-  options: {
-    nodes: { type: "string", default: "3" },
-    keys: { type: "string", default: "10000,100000,1000000" },
-    "ten-million": { type: "boolean", default: false },
-    seconds: { type: "string", default: "5" },
-    port: { type: "string", default: "7900" },
-    rate: { type: "string", default: "1000" },
-    "large-rate": { type: "string", default: "1500" },
-    megabytes: { type: "string", default: "200" },
-    background: { type: "boolean", default: true },
-    serve: { type: "string", default: "" },
-    prof: { type: "string" },
-    json: { type: "boolean", default: false },
-  },
-  allowNegative: true,
+const flags = readFlags({
+  nodes: 3,
+  keys: "10000,100000,1000000",
+  "ten-million": false,
+  seconds: 5,
+  port: 7900,
+  rate: 1000,
+  "large-rate": 1500,
+  megabytes: 200,
+  background: true,
+  serve: "",
+  prof: undefined,
+  json: false,
 });
 
 const SIZES = flags.keys.split(",").map(Number);
 if (flags["ten-million"]) SIZES.push(10_000_000);
-const SECONDS = Number(flags.seconds);
-const RATE = Number(flags.rate);
+const SECONDS = flags.seconds;
+const RATE = flags.rate;
 const CONNECTIONS = 64;
 const VALUE_BYTES = 100;
 const WRITING = { kind: "write", valueBytes: VALUE_BYTES, seconds: Infinity };
 const LOADING = { ...WRITING, kind: "fill", clients: 8, pipeline: 100 };
-const say = (line) => {
-  if (!flags.json) console.log(line);
-};
 
-const nodeFlags = [];
-if (flags.prof !== undefined) {
-  mkdirSync(flags.prof, { recursive: true });
-  nodeFlags.push("--cpu-prof", `--cpu-prof-dir=${flags.prof}`);
-}
-const nodes = Number(flags.nodes);
+const nodeFlags = profileFlags(flags.prof);
+const nodes = flags.nodes;
 const serving = flags.serve.split(" ").filter(Boolean);
-const cluster = new Cluster({ nodes, port: Number(flags.port), flags: serving, nodeFlags });
+const cluster = new Cluster({ nodes, port: flags.port, flags: serving, nodeFlags });
 /** Has as many keys as the first step, always: what the machine does meanwhile, it does to both. */
-const reference = new Cluster({ nodes, port: Number(flags.port) + 50, flags: serving });
+const reference = new Cluster({ nodes, port: flags.port + 50, flags: serving });
 const first = cluster.nodes[0];
 const SETTLE_SLICE_MS = unlessSmoke(400, 20);
 const WARM_SECONDS = unlessSmoke(3, 0.1);
@@ -97,31 +88,17 @@ async function measured(options, of = cluster) {
 
 const addKeys = (from, to, of = cluster) => generate({ ports: of.ports, ...LOADING, from, keys: to });
 
-const median = (numbers) => numbers.toSorted((a, b) => a - b)[numbers.length >> 1];
 const MEASURES = ["cpu", "loop", "perSecond", "p50", "p99"];
 
 /** The same load on the reference and on the cluster, in turn: medians of the rounds, and of their ratios. */
 async function compared(size, options) {
-  const rounds = [];
+  const [references, rounds] = [[], []];
+  const load = { ...options, seconds: SECONDS / ROUNDS };
   for (let i = 0; i < ROUNDS; i++) {
-    const seconds = SECONDS / ROUNDS;
-    const here = await measured({ ...options, seconds, keys: SIZES[0] }, reference);
-    const there = await measured({ ...options, seconds, keys: size });
-    rounds.push({ here, there });
+    references.push(await measured({ ...load, keys: SIZES[0] }, reference));
+    rounds.push(await measured({ ...load, keys: size }));
   }
-  const over = (of) => Object.fromEntries(MEASURES.map((name) => [name, median(rounds.map(of(name)))]));
-  return {
-    ...over(
-      (name) =>
-        ({ there }) =>
-          there[name],
-    ),
-    ratios: over(
-      (name) =>
-        ({ here, there }) =>
-          there[name] / here[name],
-    ),
-  };
+  return compareRounds(rounds, references, MEASURES);
 }
 
 /** Until the leaderships have come to the node that is asked, or half a minute has passed. */
@@ -150,7 +127,7 @@ async function step(from, size) {
   const disk = cluster.disk(first);
   await Promise.all(cluster.nodes.map((node) => cluster.stopNode(node, "SIGKILL")));
   for (const node of cluster.nodes) cluster.startNode(node);
-  const restarts = await Promise.all(cluster.nodes.map((node) => cluster.untilReady(node)));
+  const restarts = await cluster.untilAllReady();
   // Every key is still there, and the node answers for it.
   await measured({ keys: size, clients: 4, requests: 1000, reads: 1 });
   return {
@@ -187,16 +164,16 @@ async function background(size) {
     results.push({ ...(await under(name, size, work)), alone });
   };
   const large = { ...WRITING, clients: 1, valueBytes: 8192, keys: 20_000, prefix: "L" };
-  const megabytes = Number(flags.megabytes);
+  const megabytes = flags.megabytes;
   await next(`${megabytes} MB of large values, flushed and compacted`, async () => {
-    const rate = Number(flags["large-rate"]);
+    const rate = flags["large-rate"];
     await generate({ ports: [first.resp], ...large, rate, requests: megabytes * 128 });
     await settleUnderLoad();
   });
-  await cluster.admin({ type: "keyspace-create", spec: { name: "gone" } });
+  await cluster.createKeyspace({ name: "gone" });
   await sleep(1000);
   await generate({ ports: [first.resp], ...LOADING, keys: DROPPED_KEYS, prefix: "gone:" });
-  await next(`a keyspace of ${count(DROPPED_KEYS)} keys is dropped`, async () => {
+  await next(`a keyspace of ${whole(DROPPED_KEYS)} keys is dropped`, async () => {
     await cluster.admin({ type: "keyspace-drop", name: "gone" });
     await settleUnderLoad();
   });
@@ -241,8 +218,7 @@ async function untilCopied(node) {
   }
 }
 
-const count = (n) => n.toLocaleString("en-US");
-const us = (n) => (n < 10 ? n.toFixed(1) : count(Math.round(n)));
+const us = (n) => (n < 10 ? n.toFixed(1) : whole(n));
 
 const steps = [];
 await cluster.start();
@@ -255,19 +231,19 @@ for (const size of SIZES) {
   from = size;
   const { loaded, settled, restart } = steps.at(-1);
   say(
-    `${count(size)} keys: ${count(Math.round(loaded.perSecond))} loaded a second, idle ${settled.toFixed(1)} s later, restart ${restart.toFixed(2)} s`,
+    `${whole(size)} keys: ${whole(loaded.perSecond)} loaded a second, idle ${settled.toFixed(1)} s later, restart ${restart.toFixed(2)} s`,
   );
 }
 const waits = flags.background ? await background(from) : [];
 await Promise.all([cluster.stop(), reference.stop()]);
 
 say(`\nWrites over all keys, ${nodes} node(s), ${CONNECTIONS} connections`);
-say(`(ratios to a cluster that keeps ${count(SIZES[0])} keys, measured in turn with it)`);
+say(`(ratios to a cluster that keeps ${whole(SIZES[0])} keys, measured in turn with it)`);
 say(
   table(
     ["keys", "CPU us/write", "", "loop us", "", "writes/s", "", "p50 us", "", "p99 us", "", "1 conn p50", ""],
     steps.map(({ size, write, single }) => [
-      count(size),
+      whole(size),
       ...MEASURES.flatMap((name) => [us(write[name]), times(write.ratios[name])]),
       us(single.p50),
       times(single.ratios.p50),
@@ -290,7 +266,7 @@ say(
       "restart s",
     ],
     steps.map(({ size, read, memory, heap, disk, restart }) => [
-      count(size),
+      whole(size),
       us(read.loop),
       times(read.ratios.loop),
       mib(memory.own),
@@ -304,7 +280,7 @@ say(
   ),
 );
 if (waits.length > 0) {
-  say(`\n${RATE} writes a second over ${count(from)} keys, while ... (ratios to just before)`);
+  say(`\n${RATE} writes a second over ${whole(from)} keys, while ... (ratios to just before)`);
   say(
     table(
       ["", "seconds", "p50 us", "", "p99 us", "", "worst ms"],

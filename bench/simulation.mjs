@@ -23,12 +23,12 @@ const ONLY = process.argv[4];
 const SECONDS = unlessSmoke(20, 2);
 const WARM_UP_SECONDS = unlessSmoke(10, 0);
 
-const load = (path) => import(pathToFileURL(`${DIST}/sim/${path}`).href);
-const { simulate } = await load("simulate.js");
-const { SimulatedCluster } = await load("simulated-cluster.js");
-const { Clients } = await load("actors/clients.js");
-const { registers } = await load("workloads/registers.js");
-const { optionsOfSeed } = await load("campaign/campaign.js");
+const part = (file) => import(pathToFileURL(`${DIST}/${file}`).href);
+const { simulate } = await part("sim/simulate.js");
+const { SimulatedCluster } = await part("sim/simulated-cluster.js");
+const { Clients } = await part("sim/actors/clients.js");
+const { registers } = await part("sim/workloads/registers.js");
+const { optionsOfSeed } = await part("sim/campaign/campaign.js");
 
 function unchecked(seed, clients, pause) {
   const cluster = new SimulatedCluster({ seed, nodes: 3 });

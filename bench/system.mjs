@@ -6,34 +6,30 @@
  *   npm run build && node bench/system.mjs [--quick] [--only nodes,connections,value,shards,reads] [--seconds 4]
  *                                          [--rounds 2] [--port 7900] [--json]
  *
- * A small closed-loop client in a thread of its own asks one node, as a plain Redis client does. CPU is what the kernel
+ * A small closed-loop client in a process of its own asks one node, as a plain Redis client does. CPU is what the kernel
  * counted for all nodes together (/proc/PID/stat), for each operation.
  *
  * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */
 import { availableParallelism } from "node:os";
-import { parseArgs } from "node:util";
 import { Cluster, sleep } from "./lib/cluster.mjs";
+import { readFlags, say } from "./lib/flags.mjs";
 import { generate } from "./lib/generator.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
-import { table, times } from "./lib/table.mjs";
+import { compareRounds, medianOf } from "./lib/statistics.mjs";
+import { table, times, whole } from "./lib/table.mjs";
 
-const { values: flags } = parseArgs({
-  options: {
-    quick: { type: "boolean", default: false },
-    only: { type: "string" },
-    seconds: { type: "string" },
-    rounds: { type: "string" },
-    port: { type: "string", default: "7900" },
-    json: { type: "boolean", default: false },
-  },
+const flags = readFlags({
+  quick: false,
+  only: undefined,
+  seconds: undefined,
+  rounds: undefined,
+  port: 7900,
+  json: false,
 });
 const SECONDS = Number(flags.seconds ?? (flags.quick ? 1.5 : 4));
 const ROUNDS = Number(flags.rounds ?? (flags.quick ? 1 : 2));
 const KEYS = unlessSmoke(1000, 20);
-const say = (line) => {
-  if (!flags.json) console.log(line);
-};
 
 const DEFAULT = { nodes: 3, connections: 64, value: 100, shards: 8, reads: 0 };
 const ALL_SWEEPS = flags.quick
@@ -59,7 +55,7 @@ const clusters = new Map();
 async function clusterOf(nodes) {
   const running = clusters.get(nodes);
   if (running !== undefined) return running;
-  const cluster = new Cluster({ nodes, port: Number(flags.port) + (nodes === DEFAULT.nodes ? 0 : 50) });
+  const cluster = new Cluster({ nodes, port: flags.port + (nodes === DEFAULT.nodes ? 0 : 50) });
   clusters.set(nodes, cluster);
   await cluster.start();
   return cluster;
@@ -71,7 +67,7 @@ async function keyspace(cluster, { nodes, shards }) {
   const name = `s${shards}`;
   if (!cluster.keyspaces.has(name)) {
     cluster.keyspaces.add(name);
-    await cluster.admin({ type: "keyspace-create", spec: { name, shards, replicas: Math.min(nodes, 5) } });
+    await cluster.createKeyspace({ name, shards, replicas: Math.min(nodes, 5) });
     await untilLed(cluster, name, shards);
   }
   return `${name}:`;
@@ -79,7 +75,7 @@ async function keyspace(cluster, { nodes, shards }) {
 
 async function untilLed(cluster, name, shards) {
   for (;;) {
-    const states = await Promise.all(cluster.nodes.map((node) => cluster.status(node)));
+    const states = await cluster.statuses();
     const led = states.flatMap((state) => state?.replicas ?? []);
     if (led.filter((each) => each.keyspace === name && each.role === "leader").length === shards) return;
     await sleep(50);
@@ -112,7 +108,6 @@ async function once(point, seconds = SECONDS) {
   return { ...result, cpu: (after.all - before.all) / result.ops };
 }
 
-const median = (numbers) => numbers.toSorted((a, b) => a - b)[numbers.length >> 1];
 const MEASURES = ["perSecond", "p50", "p99", "cpu"];
 
 /** The point and the default, in turn. */
@@ -120,26 +115,16 @@ async function compared(point) {
   // Both have to be compiled and connected before they count.
   await once(DEFAULT, SECONDS / 2);
   await once(point, SECONDS / 2);
-  const rounds = [];
-  for (let i = 0; i < ROUNDS; i++) rounds.push({ base: await once(DEFAULT), there: await once(point) });
-  const over = (of) =>
-    Object.fromEntries(MEASURES.map((name) => [name, median(rounds.map((round) => of(round, name)))]));
-  return {
-    base: over(({ base }, name) => base[name]),
-    ...over(({ there }, name) => there[name]),
-    ratios: over(({ base, there }, name) => there[name] / base[name]),
-  };
+  const [bases, rounds] = [[], []];
+  for (let i = 0; i < ROUNDS; i++) {
+    bases.push(await once(DEFAULT));
+    rounds.push(await once(point));
+  }
+  const base = Object.fromEntries(MEASURES.map((name) => [name, medianOf(bases, name)]));
+  return { base, ...compareRounds(rounds, bases, MEASURES) };
 }
 
-const whole = (n) => Math.round(n).toLocaleString("en-US");
 const show = { value: (n) => (n < 1024 ? `${n} B` : `${n / 1024} KiB`), reads: (n) => `${n * 100}%` };
-const LABELS = {
-  nodes: "nodes",
-  connections: "connections",
-  value: "value size",
-  shards: "shards",
-  reads: "reads",
-};
 
 const wanted = flags.only === undefined ? Object.keys(SWEEPS) : flags.only.split(",");
 const results = [];
@@ -154,7 +139,7 @@ for (const dimension of wanted) {
     await forget(point);
     results.push({ dimension, value, ...result });
     rows.push([
-      `${LABELS[dimension]} ${(show[dimension] ?? String)(value)}`,
+      `${dimension === "value" ? "value size" : dimension} ${(show[dimension] ?? String)(value)}`,
       ...MEASURES.flatMap((name) => [whole(result[name]), times(result.ratios[name])]),
       whole(result.base.perSecond),
     ]);

@@ -8,9 +8,9 @@
  *
  * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */
-import { parseArgs } from "node:util";
 import { Redis } from "ioredis";
-import { Cluster, sleep } from "./lib/cluster.mjs";
+import { Cluster, sleep, stallNodes } from "./lib/cluster.mjs";
+import { readFlags } from "./lib/flags.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
 import { table } from "./lib/table.mjs";
 
@@ -38,22 +38,16 @@ const SLOW_SYNC_MS = 20;
 const CONNECTIONS = 64;
 const VALUE = "x".repeat(100);
 
-const { values: flags } = parseArgs({
-  options: {
-    seconds: { type: "string", default: "1.5" },
-    rate: { type: "string", default: "500" },
-    port: { type: "string", default: "8760" },
-  },
-});
+const flags = readFlags({ seconds: 1.5, rate: 500, port: 8760 });
 const cluster = new Cluster({
   nodes: 3,
-  port: Number(flags.port),
+  port: flags.port,
   flags: ["--placement-leaders-follow-writes=false"],
   nodeFlags: [`--import=${new URL("lib/slow-disk.mjs", import.meta.url)}`],
   ipc: true,
 });
 await cluster.start();
-for (const spec of KEYSPACES) await cluster.admin({ type: "keyspace-create", spec: { ...spec, shards: 1 } });
+for (const spec of KEYSPACES) await cluster.createKeyspace({ ...spec, shards: 1 });
 const clients = new Map(
   cluster.nodes.map((node) => [
     node,
@@ -79,7 +73,7 @@ async function measure(keyspace, { begin, at, client = "leader" }) {
   // Wakes the shard, and the leases.
   await write(byRole[client][0], keyspace, unlessSmoke(0.1, 0.01));
   const end = begin?.(byRole[at]);
-  const latencies = await write(byRole[client][0], keyspace, Number(flags.seconds));
+  const latencies = await write(byRole[client][0], keyspace, flags.seconds);
   end?.();
   return [0.5, 0.99, 0.999]
     .map((share) => latencies[Math.ceil(share * latencies.length) - 1].toFixed(1))
@@ -100,7 +94,7 @@ async function rolesOf(name) {
 
 /** Latencies in milliseconds, ascending. */
 async function write(node, keyspace, seconds) {
-  const rate = Number(flags.rate);
+  const rate = flags.rate;
   const start = performance.now();
   const answers = [];
   for (let i = 0; i < seconds * rate; i++) {
@@ -113,23 +107,8 @@ async function write(node, keyspace, seconds) {
   return (await Promise.all(answers)).sort((a, b) => a - b);
 }
 
-/** Each time one of these nodes. Returns what ends it. */
 function stall(nodes) {
-  let timer;
-  const resume = () => nodes.forEach((node) => node.process.kill("SIGCONT"));
-  const later = () => {
-    resume();
-    timer = setTimeout(stop, 18 * STALL_MS * Math.random());
-  };
-  const stop = () => {
-    nodes[Math.floor(Math.random() * nodes.length)].process.kill("SIGSTOP");
-    timer = setTimeout(later, STALL_MS);
-  };
-  later();
-  return () => {
-    clearTimeout(timer);
-    resume();
-  };
+  return stallNodes(nodes, STALL_MS, () => 18 * STALL_MS * Math.random());
 }
 
 function slowDisk([node]) {

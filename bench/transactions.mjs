@@ -5,25 +5,23 @@
  *   npm run build && node bench/transactions.mjs [--callers 1,64] [--only 100%,hot] [--rounds 3] [--seconds 2] [--port 24300] [--profile FOLDER]
  */
 import { once } from "node:events";
-import { parseArgs } from "node:util";
 import { connect, counter } from "../dist/client/index.js";
 import { hashSlot, shardOfSlot } from "../dist/core/placement/hash-slot.js";
-import { Cluster, sleep } from "./lib/cluster.mjs";
+import { Cluster, profileFlags, sleep } from "./lib/cluster.mjs";
+import { chosenNames, readFlags } from "./lib/flags.mjs";
 import { Histogram, summaryOf } from "./lib/histogram.mjs";
-import { median } from "./lib/micro.mjs";
+import { medianOf } from "./lib/statistics.mjs";
 import { table } from "./lib/table.mjs";
 
-const { values: options } = parseArgs({
-  options: {
-    callers: { type: "string", default: "1,64" },
-    only: { type: "string", default: "" },
-    rounds: { type: "string", default: "3" },
-    seconds: { type: "string", default: "2" },
-    port: { type: "string", default: "24300" },
-    profile: { type: "string" },
-  },
+const flags = readFlags({
+  callers: "1,64",
+  only: "",
+  rounds: 3,
+  seconds: 2,
+  port: 24300,
+  profile: undefined,
 });
-const CALLERS = options.callers.split(",").map(Number);
+const CALLERS = flags.callers.split(",").map(Number);
 const SHARDS = 16;
 /** What follows the answer, finishing and forgetting, belongs to the cost. */
 const AFTERMATH_MS = 150;
@@ -63,13 +61,7 @@ const LOADS = {
   "hot key in the decider": () => transfer([accountOutside(SHARDS - 1), byShard[SHARDS - 1][0]]),
   "hot key in a participant": () => transfer([accountOutside(0), byShard[0][0]]),
 };
-const names = Object.keys(LOADS).filter((name) =>
-  options.only.split(",").some((part) => name.includes(part)),
-);
-if (names.length === 0) {
-  console.error(`--only takes parts of these names: ${Object.keys(LOADS).join("; ")}`);
-  process.exit(2);
-}
+const names = chosenNames(Object.keys(LOADS), flags.only);
 
 async function costsSoFar() {
   let messages = 0;
@@ -77,7 +69,7 @@ async function costsSoFar() {
     node.process.send("frames");
     messages += (await once(node.process, "message"))[0];
   }
-  const statuses = await Promise.all(cluster.nodes.map((node) => cluster.status(node)));
+  const statuses = await cluster.statuses();
   const leaders = statuses.flatMap(({ replicas }) => replicas).filter(({ role }) => role === "leader");
   const { user, system } = process.cpuUsage();
   return {
@@ -94,7 +86,7 @@ async function measure(call, callers) {
   const began = performance.now();
   let done = 0;
   const loop = async () => {
-    for (let at = began; at < began + 1000 * Number(options.seconds); at = performance.now()) {
+    for (let at = began; at < began + 1000 * flags.seconds; at = performance.now()) {
       await call();
       latencies.record(1000 * (performance.now() - at));
       done++;
@@ -111,21 +103,23 @@ async function measure(call, callers) {
 
 const figure = (value) => (value < 30 ? value.toFixed(2) : Math.round(value).toLocaleString("en"));
 
-const nodeFlags = ["--import", new URL("lib/frame-meter.mjs", import.meta.url).href];
-if (options.profile !== undefined) nodeFlags.push("--cpu-prof", `--cpu-prof-dir=${options.profile}`);
-const cluster = new Cluster({ nodes: 3, port: Number(options.port), nodeFlags, ipc: true });
+const nodeFlags = [
+  "--import",
+  new URL("lib/frame-meter.mjs", import.meta.url).href,
+  ...profileFlags(flags.profile),
+];
+const cluster = new Cluster({ nodes: 3, port: flags.port, nodeFlags, ipc: true });
 await cluster.start();
-const url = `kvorum://${cluster.ports.map((port) => `127.0.0.1:${port}`).join(",")}`;
-const db = await connect(url, { keyspaces: { accounts: counter({ shards: SHARDS }) }, ensure: true });
+const db = await connect(cluster.url, { keyspaces: { accounts: counter({ shards: SHARDS }) }, ensure: true });
 for (const name of names) await measure(LOADS[name], Math.max(...CALLERS));
 for (const callers of CALLERS) {
   const results = names.map(() => []);
-  for (let round = 0; round < Number(options.rounds); round++)
+  for (let round = 0; round < flags.rounds; round++)
     for (const [i, name] of names.entries()) results[i].push(await measure(LOADS[name], callers));
   const columns = Object.keys(results[0][0]);
   const rows = results.map((rounds, i) => [
     names[i],
-    ...columns.map((column) => figure(median(rounds.map((round) => round[column])))),
+    ...columns.map((column) => figure(medianOf(rounds, column))),
   ]);
   console.log(`${table([`${callers} at a time`, ...columns], rows)}\n`);
 }

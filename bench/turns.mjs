@@ -12,32 +12,23 @@
 import { once } from "node:events";
 import { createConnection } from "node:net";
 import { fileURLToPath } from "node:url";
-import { parseArgs } from "node:util";
 import { Redis } from "ioredis";
 import { Cluster, sleep } from "./lib/cluster.mjs";
+import { readFlags } from "./lib/flags.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
 
-const { values } = parseArgs({
-  options: {
-    elements: { type: "string", default: "100000" },
-    nodes: { type: "string", default: "1" },
-    replication: { type: "string", default: "raft" },
-    only: { type: "string" },
-    port: { type: "string", default: "17610" },
-  },
-});
-const COUNT = Number(values.elements);
-const only = values.only?.toUpperCase().split(",");
+const flags = readFlags({ elements: 100_000, nodes: 1, replication: "raft", only: undefined, port: 17610 });
+const COUNT = flags.elements;
+const only = flags.only?.toUpperCase().split(",");
 const meter = fileURLToPath(new URL("lib/turn-meter.mjs", import.meta.url));
 const cluster = new Cluster({
-  nodes: Number(values.nodes),
-  port: Number(values.port),
+  nodes: flags.nodes,
+  port: flags.port,
   nodeFlags: ["--import", meter],
   ipc: true,
 });
 await cluster.start();
-const spec = { name: "k", replication: values.replication, shards: 1 };
-await cluster.admin({ type: "keyspace-create", spec });
+await cluster.createKeyspace({ name: "k", replication: flags.replication, shards: 1 });
 
 const longest = async () => {
   const answers = cluster.nodes.map((node) => once(node.process, "message"));
@@ -47,7 +38,7 @@ const longest = async () => {
 
 /** One that does not lead the keyspace's shard, if there is one. */
 async function chosen() {
-  const states = await Promise.all(cluster.nodes.map((node) => cluster.status(node)));
+  const states = await cluster.statuses();
   const leads = (state) => state.replicas.some(({ keyspace, role }) => keyspace === "k" && role === "leader");
   const follower = states.findIndex((state) => !leads(state));
   return Math.max(0, follower);
@@ -152,7 +143,7 @@ for (const command of COMMANDS.filter(isNeeded)) {
     answer: reply instanceof Error ? reply.message.slice(0, 60) : (reply?.length ?? reply),
   });
 }
-console.log(`${COUNT} elements, ${values.replication}, nodes: ${values.nodes}`);
+console.log(`${COUNT} elements, ${flags.replication}, nodes: ${flags.nodes}`);
 console.table(rows);
 for (const client of clients) client.disconnect();
 await cluster.stop();

@@ -12,8 +12,9 @@ import { atExit, temporaryFolder } from "./cleanup.mjs";
 import { unlessSmoke } from "./smoke.mjs";
 
 /** KVORUM_DIST names another build for the nodes. What launches them is always this one's. */
-const dist = process.env["KVORUM_DIST"] ?? fileURLToPath(new URL("../../dist", import.meta.url));
-const MAIN = join(dist, "cli/main.js");
+const DIST = process.env["KVORUM_DIST"] ?? fileURLToPath(new URL("../../dist", import.meta.url));
+/** The command line of this build. */
+export const MAIN = fileURLToPath(new URL("../../dist/cli/main.js", import.meta.url));
 /** Without what is meant for this process: a node takes variables of that prefix for its options. */
 export const ENVIRONMENT = Object.fromEntries(
   Object.entries(process.env).filter(([name]) => !name.startsWith("KVORUM_")),
@@ -24,27 +25,34 @@ const KIB = 1024;
 
 export const sleep = (milliseconds) => new Promise((done) => setTimeout(done, milliseconds));
 
+/** `nodeFlags` that write a processor profile of each node into the folder, if one is named. */
+export const profileFlags = (folder) =>
+  folder === undefined ? [] : ["--cpu-prof", `--cpu-prof-dir=${folder}`];
+
 export class Cluster {
   /** Nodes take three ports each, from `port` on, ten apart. `nodeFlags`: for the runtime, such as --cpu-prof; `ipc`: they take messages. */
-  constructor({ nodes, port, flags = [], nodeFlags = [], ipc = false, parent = tmpdir() }) {
+  constructor({ nodes, port, flags = [], nodeFlags = [], ipc = false, parent = tmpdir(), dist = DIST }) {
+    this.main = join(dist, "cli/main.js");
     this.directory = temporaryFolder("kvorum-bench-", parent);
     this.flags = flags;
     this.nodeFlags = nodeFlags;
     this.stdio = ["ignore", "ignore", "inherit", ...(ipc ? ["ipc"] : [])];
-    this.basePort = port;
-    this.nodes = Array.from({ length: nodes }, (_, i) => this.#node(i));
-    this.founders = [...this.nodes];
+    this.nodes = Array.from({ length: nodes }, (_, i) => ({
+      ...nodeLayout(i + 1, port, this.directory),
+      process: null,
+    }));
     atExit(() => {
       for (const node of this.nodes) node.process?.kill("SIGKILL");
     });
   }
 
-  #node(i) {
-    return { ...nodeLayout(i + 1, this.basePort, this.directory), process: null };
-  }
-
   get ports() {
     return this.nodes.map((node) => node.resp);
+  }
+
+  /** For the typed client. */
+  get url() {
+    return `kvorum://${this.ports.map((port) => `127.0.0.1:${port}`).join(",")}`;
   }
 
   /** All nodes, until each is ready. */
@@ -54,25 +62,25 @@ export class Cluster {
       if (node.process === null && (await this.status(node)) !== null)
         throw new Error(`another node already answers at port ${node.http}`);
     for (const node of this.nodes) this.startNode(node);
-    await Promise.all(this.nodes.map((node) => this.untilReady(node)));
+    await this.untilAllReady();
   }
 
-  /** One more node, which joins those that there are; not waited for. */
-  addNode() {
-    const node = this.#node(this.nodes.length);
-    this.nodes.push(node);
-    this.startNode(node, { join: [this.nodes[0]] });
-    return node;
+  untilAllReady() {
+    return Promise.all(this.nodes.map((node) => this.untilReady(node)));
   }
 
   /** `entry`: see `Entry` in src/cli/launch/layout.ts. A node that is alone needs none. */
-  startNode(node, entry = this.nodes.length > 1 ? { initial: this.founders } : null) {
+  startNode(node, entry = this.nodes.length > 1 ? { initial: this.nodes } : null) {
     const serve = [...serveArguments(node), ...(entry === null ? [] : entryArguments(entry))];
-    const args = [...this.nodeFlags, MAIN, ...serve, "--log-level=error", ...this.flags];
+    const args = [...this.nodeFlags, this.main, ...serve, "--log-level=error", ...this.flags];
     node.process = spawn(process.execPath, args, { stdio: this.stdio, env: ENVIRONMENT });
   }
 
-  async status(node) {
+  statuses(nodes = this.nodes) {
+    return Promise.all(nodes.map((node) => this.status(node)));
+  }
+
+  async status(node = this.nodes[0]) {
     try {
       return await (await fetch(`http://127.0.0.1:${node.http}/v1/status`)).json();
     } catch {
@@ -96,8 +104,7 @@ export class Cluster {
   async untilAsleep({ seconds = 300 } = {}) {
     const from = performance.now();
     for (;;) {
-      const statuses = await Promise.all(this.nodes.map((node) => this.status(node)));
-      const awake = statuses.flatMap(({ replicas }) =>
+      const awake = (await this.statuses()).flatMap(({ replicas }) =>
         replicas.filter(({ detail }) => !detail.asleep),
       ).length;
       if (awake === 0) return performance.now() - from;
@@ -119,6 +126,10 @@ export class Cluster {
     const url = `http://127.0.0.1:${this.nodes[0].http}/v1/admin`;
     const response = await fetch(url, { method: "POST", headers, body });
     if (!response.ok) throw new Error(`${request.type}: ${await response.text()}`);
+  }
+
+  createKeyspace(spec) {
+    return this.admin({ type: "keyspace-create", spec });
   }
 
   /** Ends one node and waits until it is gone. */
@@ -164,6 +175,25 @@ export class Cluster {
   disk(node) {
     return { log: bytesIn(join(node.dataDir, "log")), all: bytesIn(node.dataDir) };
   }
+}
+
+/** Stops one of the nodes at a time for `milliseconds`, after pauses of `pause()`. Returns what ends that. */
+export function stallNodes(nodes, milliseconds, pause) {
+  let timer;
+  const resume = () => nodes.forEach((node) => node.process.kill("SIGCONT"));
+  const later = () => {
+    resume();
+    timer = setTimeout(stop, pause());
+  };
+  const stop = () => {
+    nodes[Math.floor(Math.random() * nodes.length)].process.kill("SIGSTOP");
+    timer = setTimeout(later, milliseconds);
+  };
+  later();
+  return () => {
+    clearTimeout(timer);
+    resume();
+  };
 }
 
 /** Microseconds of processor time that /proc says for a process or a thread. */

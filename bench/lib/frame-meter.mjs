@@ -1,7 +1,9 @@
 /** Loaded into a node by `--import`: counts the frames that it sends to its peers. A message to the process asks for the count. */
 import { pathToFileURL } from "node:url";
 
-const { PeerLink } = await import(new URL("../transport/peer-link.js", pathToFileURL(process.argv[1])).href);
+const { PeerLink } = await import(
+  new URL("../io/transport/peer-link.js", pathToFileURL(process.argv[1])).href
+);
 
 let frames = 0;
 const { send } = PeerLink.prototype;

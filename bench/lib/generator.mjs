@@ -60,6 +60,19 @@ export async function generate({
   }
 }
 
+/**
+ * `generate`, with the processor time for an operation: `cpu` of the servers, whose total `serverCpu()` gives, and
+ * `ownCpu` of the generators. `beside`: so many more connections write meanwhile.
+ */
+export async function measureLoad(serverCpu, { beside = 0, ...load }) {
+  let before = 0;
+  const [result] = await Promise.all([
+    generate({ ...load, onStart: () => (before = serverCpu()) }),
+    beside > 0 ? generate({ ...load, kind: "write", clients: beside }) : null,
+  ]);
+  return { ...result, cpu: (serverCpu() - before) / result.ops, ownCpu: result.cpu / result.ops };
+}
+
 /** Starts a load that lasts while something else happens. Gives a function that ends it and gives its result. */
 export function startLoad(options) {
   return new Promise((started, failed) => {

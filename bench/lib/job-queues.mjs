@@ -1,4 +1,4 @@
-/** Kvorum and BullMQ behind one face, for `bench/queues.mjs`. Both remember completed jobs for five minutes, as Kvorum does by default. */
+/** Kvorum and BullMQ behind one interface, for `bench/queues.mjs`. Both remember completed jobs for five minutes, as Kvorum does by default. */
 import { execFileSync } from "node:child_process";
 import { createRequire } from "node:module";
 import { join } from "node:path";
@@ -16,10 +16,9 @@ function fail(error) {
 async function startNodes(nodes, port, nodeFlags) {
   const cluster = new Cluster({ nodes, port, nodeFlags });
   await cluster.start();
-  const url = `kvorum://${cluster.ports.map((at) => `${HOST}:${at}`).join(",")}`;
   return {
     title: `Kvorum, ${nodes} node${nodes === 1 ? "" : "s"}`,
-    url,
+    url: cluster.url,
     port: cluster.ports[0],
     cpu: () => cluster.cpuOfAll().all,
     stop: () => cluster.stop(),

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { unlessSmoke } from "./smoke.mjs";
+import { median } from "./statistics.mjs";
 import { table } from "./table.mjs";
 
 const DIST = process.env["KVORUM_DIST"] ?? fileURLToPath(new URL("../../dist", import.meta.url));
@@ -51,12 +52,6 @@ function spent(work, count) {
   return user + system;
 }
 
-export function median(numbers) {
-  const sorted = numbers.toSorted((a, b) => a - b);
-  const half = sorted.length >> 1;
-  return sorted.length % 2 === 1 ? sorted[half] : (sorted[half - 1] + sorted[half]) / 2;
-}
-
 /** Prints results as a table, or as JSON for all.mjs. `unit`: what the microseconds are for. */
 export function report(unit, results) {
   if (process.argv.includes("--json")) console.log(JSON.stringify({ unit, results }));
@@ -69,7 +64,7 @@ export function report(unit, results) {
     );
 }
 
-/** Calls `make(i)` so often; what a loop over `pool` takes next is `pool.next()`. */
+/** Calls `make(i)` so often; the returned function gives the results in turn, over and over. */
 export function pool(size, make) {
   const all = Array.from({ length: size }, (_, i) => make(i));
   let at = 0;

@@ -2,7 +2,7 @@
 import { pathToFileURL } from "node:url";
 
 const { NodeFile } = await import(
-  new URL("../storage/disk/node-file.js", pathToFileURL(process.argv[1])).href
+  new URL("../io/storage/disk/node-file.js", pathToFileURL(process.argv[1])).href
 );
 const { writeDurable } = NodeFile.prototype;
 let delay = 0;

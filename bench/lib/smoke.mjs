@@ -8,6 +8,7 @@ import process from "node:process";
 
 export const IS_SMOKE = process.argv.includes("--smoke");
 process.argv = process.argv.filter((word) => word !== "--smoke");
+export const ARGUMENTS = process.argv.slice(2);
 
 /** `usual` in a measurement, `smoke` with `--smoke`. */
 export const unlessSmoke = (usual, smoke) => (IS_SMOKE ? smoke : usual);

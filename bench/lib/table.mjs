@@ -1,3 +1,5 @@
+import { medianOf, medianRatio } from "./statistics.mjs";
+
 /** Tables for a terminal: the first column to the left, all others to the right. */
 export function table(header, rows) {
   const all = [header, ...rows].map((row) => row.map(String));
@@ -13,3 +15,21 @@ export function table(header, rows) {
 export const times = (factor) => (Number.isFinite(factor) ? `${factor.toFixed(2)}x` : "-");
 
 export const mib = (bytes) => (bytes / 2 ** 20).toFixed(bytes < 10 * 2 ** 20 ? 1 : 0);
+
+export const whole = (number) => Math.round(number).toLocaleString("en-US");
+
+/**
+ * A row for each `[name, rounds]`. For each of `measures`, whose keys are titles and whose values are fields, it has the
+ * median and the ratio to the first row.
+ */
+export function comparisonTable(title, measures, contenders) {
+  const [[, reference]] = contenders;
+  const rows = contenders.map(([name, rounds], i) => [
+    name,
+    ...Object.values(measures).flatMap((field) => [
+      whole(medianOf(rounds, field)),
+      i === 0 ? "" : times(medianRatio(rounds, reference, field)),
+    ]),
+  ]);
+  return table([title, ...Object.keys(measures).flatMap((measure) => [measure, ""])], rows);
+}

@@ -14,18 +14,16 @@ import { execFileSync } from "node:child_process";
 import { tmpdir } from "node:os";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
-import { parseArgs } from "node:util";
-import { median } from "../lib/micro.mjs";
+import { readFlags } from "../lib/flags.mjs";
 import { unlessSmoke } from "../lib/smoke.mjs";
+import { median } from "../lib/statistics.mjs";
 import { table, times } from "../lib/table.mjs";
 
-const { values: flags } = parseArgs({
-  options: {
-    only: { type: "string", default: "sockets,resp,apply,frames,raft,replica,state,log,sync" },
-    against: { type: "string" },
-    rounds: { type: "string", default: "1" },
-    json: { type: "boolean", default: false },
-  },
+const flags = readFlags({
+  only: "sockets,resp,apply,frames,raft,replica,state,log,sync",
+  against: undefined,
+  rounds: 1,
+  json: false,
 });
 const LOG_SECONDS = unlessSmoke("0.3", "0.01");
 const REPLICA_ROUNDS = unlessSmoke("3000", "1");
@@ -52,7 +50,7 @@ const all = [];
 for (const part of flags.only.split(",")) {
   const here = [];
   const there = [];
-  for (let round = 0; round < Number(flags.rounds); round++) {
+  for (let round = 0; round < flags.rounds; round++) {
     here.push(run(part));
     if (flags.against !== undefined) there.push(run(part, flags.against));
   }

@@ -11,15 +11,14 @@
  */
 import { rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
 import process from "node:process";
 import { temporaryFolder } from "../lib/cleanup.mjs";
+import { part } from "../lib/micro.mjs";
 import { unlessSmoke } from "../lib/smoke.mjs";
 
-const dist = process.env["KVORUM_DIST"] ?? new URL("../../dist", import.meta.url).pathname;
-const { NodeDisk } = await import(join(dist, "io/storage/disk/node-disk.js"));
-const { openLog } = await import(join(dist, "io/storage/log/write-ahead-log.js"));
-const { NodeClock } = await import(join(dist, "io/world/node-clock.js"));
+const { NodeDisk } = await part("io/storage/disk/node-disk.js");
+const { openLog } = await part("io/storage/log/write-ahead-log.js");
+const { NodeClock } = await part("io/world/node-clock.js");
 
 const json = process.argv.includes("--json");
 const [parent = tmpdir(), seconds = unlessSmoke("2", "0.01")] = process.argv

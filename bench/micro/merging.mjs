@@ -11,18 +11,16 @@
  *
  * `--smoke` only shows that the program works: see ../lib/smoke.mjs.
  */
-import { join } from "node:path";
 import process from "node:process";
+import { part } from "../lib/micro.mjs";
 import { threeReplicas } from "../lib/replica-world.mjs";
 import { unlessSmoke } from "../lib/smoke.mjs";
 
-const dist = process.env["KVORUM_DIST"] ?? new URL("../../dist", import.meta.url).pathname;
-const load = (file) => import(join(dist, file));
-const { MergingShard } = await load("data/merging/index.js");
-const { BatchBuilder, decodeBatch } = await load("data/shard/batch-codec.js");
-const { findCommand } = await load("data/shard/command-table.js");
-const { nodeId, replicaOf } = await load("core/ids.js");
-const { Layer } = await load("io/storage/state/layer.js");
+const { MergingShard } = await part("data/merging/index.js");
+const { BatchBuilder, decodeBatch } = await part("data/shard/batch-codec.js");
+const { findCommand } = await part("data/shard/command-table.js");
+const { nodeId, replicaOf } = await part("core/ids.js");
+const { Layer } = await part("io/storage/state/layer.js");
 
 const rounds = Number(process.argv[2] ?? 7);
 const parts = process.argv[3] === undefined ? ["state", "replicas"] : [process.argv[3]];
@@ -146,11 +144,11 @@ if (parts.includes("state")) {
 }
 
 async function group(protocol) {
-  const { MergingReplica } = await load("node/replication/merging/merging-replica.js");
-  const { sharedPulses } = await load("node/replication/hosting/pulse.js");
-  const { born, recover } = await load("protocols/merging/index.js");
-  const gossip = await load("protocols/gossip/index.js");
-  const quorum = await load("protocols/quorum/index.js");
+  const { MergingReplica } = await part("node/replication/merging/merging-replica.js");
+  const { sharedPulses } = await part("node/replication/hosting/pulse.js");
+  const { born, recover } = await part("protocols/merging/index.js");
+  const gossip = await part("protocols/gossip/index.js");
+  const quorum = await part("protocols/quorum/index.js");
   const { nodes, pass, counts } = threeReplicas(sharedPulses, (id, host) => {
     const records = new Records();
     records.defer = host.clock.defer;
@@ -178,7 +176,7 @@ async function group(protocol) {
 }
 
 async function measureReplicas(protocol, next) {
-  const { Request } = await load("node/replication/request.js");
+  const { Request } = await part("node/replication/request.js");
   const { nodes, pass, counts } = await group(protocol);
   const { replica } = nodes[0];
   let answered = 0;

@@ -9,23 +9,21 @@
  *
  * `--smoke` only shows that the program works: see ../lib/smoke.mjs.
  */
-import { join } from "node:path";
 import process from "node:process";
+import { part } from "../lib/micro.mjs";
 import { threeReplicas } from "../lib/replica-world.mjs";
 import { unlessSmoke } from "../lib/smoke.mjs";
 
-const dist = process.env["KVORUM_DIST"] ?? new URL("../../dist", import.meta.url).pathname;
-const load = (file) => import(join(dist, file));
-const { OrderedReplica } = await load("node/replication/log/ordered-replica.js");
-const { Request } = await load("node/replication/request.js");
-const { sharedPulses } = await load("node/replication/hosting/pulse.js");
-const { Raft } = await load("protocols/raft/raft.js");
-const { configuration } = await load("protocols/raft/configuration.js");
-const { DEFAULT_RAFT_OPTIONS } = await load("protocols/raft/options.js");
-const { hosted } = await load("protocols/raft/hosted.js");
-const { bootstrap, recover } = await load("protocols/raft/recovery.js");
-const { findCommand } = await load("data/shard/command-table.js");
-const { OK } = await load("core/reply.js");
+const { OrderedReplica } = await part("node/replication/log/ordered-replica.js");
+const { Request } = await part("node/replication/request.js");
+const { sharedPulses } = await part("node/replication/hosting/pulse.js");
+const { Raft } = await part("protocols/raft/raft.js");
+const { configuration } = await part("protocols/raft/configuration.js");
+const { DEFAULT_RAFT_OPTIONS } = await part("protocols/raft/options.js");
+const { hosted } = await part("protocols/raft/hosted.js");
+const { bootstrap, recover } = await part("protocols/raft/recovery.js");
+const { findCommand } = await part("data/shard/command-table.js");
+const { OK } = await part("core/reply.js");
 
 const json = process.argv.includes("--json");
 const [count = unlessSmoke("20000", "1")] = process.argv.slice(2).filter((each) => each !== "--json");

@@ -15,8 +15,9 @@ import { fork } from "node:child_process";
 import { connect, createServer } from "node:net";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
-import { median, part, report } from "../lib/micro.mjs";
+import { part, report } from "../lib/micro.mjs";
 import { unlessSmoke } from "../lib/smoke.mjs";
+import { median } from "../lib/statistics.mjs";
 
 const CONNECTIONS = 64;
 const ROUNDS = 5;
