@@ -7,6 +7,32 @@ import { directImportsOf, filesIn } from "./runner/imports.ts";
  * layers, even for types. Tests and testkits may import anything.
  */
 const LAYERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
+  "src/cli": [
+    ["failure.ts", "help.ts"],
+    ["input"],
+    ["text"],
+    ["context.ts", "resp"],
+    ["process-output.ts", "progress", "remote", "certs", "sim"],
+    ["options", "serve"],
+    ["launch"],
+    ["dev"],
+    [
+      "backup",
+      "bench",
+      "chaos",
+      "directories",
+      "keyspaces",
+      "ledger",
+      "nodes",
+      "proxy",
+      "queues",
+      "recovery",
+      "transfer",
+    ],
+    ["commands"],
+    ["program.ts"],
+    ["main.ts"],
+  ],
   "src/data": [["engine", "lua"], ["types"], ["commands"], ["merging", "scripts"], ["shard"]],
   "src/node": [
     ["replication", "peers", "seen-positions.ts"],

@@ -4,6 +4,7 @@ import type { ServerLogger } from "../server/diagnostics/logger.ts";
 import type { LogLevel } from "../server/diagnostics/log-levels.ts";
 import type { startServer } from "../server/start-server.ts";
 import type { Style } from "./text/style.ts";
+import type { Environment } from "./input/environment.ts";
 
 /** A terminal, a file or a pipe. */
 export interface Output {
@@ -23,7 +24,7 @@ export interface CliContext {
   readonly stdout: Output;
   readonly stderr: Output;
   readonly stdin: Readable & { readonly isTTY?: boolean };
-  readonly env: Readonly<Record<string, string | undefined>>;
+  readonly env: Environment;
   /** For standard output. */
   readonly style: Style;
   readonly version: string;

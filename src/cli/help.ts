@@ -58,3 +58,8 @@ export const wordList = (text: string, before: readonly string[] = []): readonly
   ...before,
   ...text.split(/[,\s]+/).filter((word) => word !== ""),
 ];
+
+/** What `URL_OPTION` parses to. */
+export interface UrlFlag {
+  readonly url?: string;
+}

@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { freePorts } from "../../src/cli/launch/free-ports.ts";
 import { formatReply } from "../../src/cli/resp/format-reply.ts";
-import { connectFirst } from "../../src/cli/resp/resp-client.ts";
+import { connectFirst } from "../../src/cli/remote/resp-client.ts";
 import { splitLine } from "../../src/core/split-line.ts";
 import {
   blocksOf,

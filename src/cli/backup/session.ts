@@ -14,7 +14,7 @@ import { URL_OPTION } from "../help.ts";
 import { nodeUrls } from "../remote/http-client.ts";
 import { typedPath } from "../input/text-file.ts";
 import { printable } from "../text/printable.ts";
-import { Progress } from "../text/progress.ts";
+import { Progress } from "../progress/progress.ts";
 import { type Cluster, withCluster } from "./remote.ts";
 
 export interface ClusterFlags {

@@ -8,9 +8,10 @@ import type { NodeInfo } from "../../api/status.ts";
 import { formatAddress, parseAddress } from "../../server/options/notation.ts";
 import { CliError, usage } from "../failure.ts";
 import { fetchStatus, nodeUrls, reachNode, urlOfHost } from "../remote/http-client.ts";
-import { connectFirst } from "../resp/resp-client.ts";
+import { connectFirst } from "../remote/resp-client.ts";
 import { targetsOf } from "../remote/target.ts";
 import { nearest } from "../text/suggest.ts";
+import type { Environment } from "../input/environment.ts";
 
 export interface LoadedCluster {
   readonly nodes: readonly NodeVersion[];
@@ -19,8 +20,6 @@ export interface LoadedCluster {
   /** Null if unknown, because only RESP ports were given. */
   readonly replication: Replication | null;
 }
-
-type Environment = Readonly<Record<string, string | undefined>>;
 
 /** Asks a node over HTTP about all of them. */
 export async function clusterAt(

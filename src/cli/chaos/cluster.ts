@@ -15,13 +15,14 @@ import type { NodeStatus } from "../../api/status.ts";
 import type { Place } from "./place.ts";
 import { redundancyMissing } from "../launch/redundancy.ts";
 import type { Volume } from "./volumes.ts";
+import type { Environment } from "../input/environment.ts";
 
 export interface ChaosClusterSettings {
   readonly nodes: number;
   readonly directory: string;
   /** How `kvorum` is started: the program and its first arguments. */
   readonly self: readonly [program: string, ...args: string[]];
-  readonly env: Readonly<Record<string, string | undefined>>;
+  readonly env: Environment;
   readonly place: Place;
   /** One for each node; or none, and the data is in `directory`. */
   readonly volumes: readonly Volume[];

@@ -6,6 +6,7 @@ import type { ChaosCluster } from "./cluster.ts";
 import { type ChaosFault, strikesAlone } from "./faults.ts";
 import type { NodeNetwork } from "./network.ts";
 import { minorityOf, type ChaosStrike } from "./schedule.ts";
+import { messageOf } from "../failure.ts";
 
 export interface NemesisSettings {
   readonly cluster: ChaosCluster;
@@ -115,7 +116,7 @@ export class ChaosNemesis {
         );
       else if (!this.#abort.signal.aborted) onProblem(`${name} after ${fault}: ${how}, ${took} later`);
     } catch (error) {
-      onProblem(`${fault} of ${name}: ${error instanceof Error ? error.message : String(error)}`);
+      onProblem(`${fault} of ${name}: ${messageOf(error)}`);
     } finally {
       if (cluster.isAlive(node)) this.#hurt.delete(node);
     }

@@ -8,7 +8,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { hostOf, type NodeLayout } from "../launch/layout.ts";
-import { connectFirst } from "../resp/resp-client.ts";
+import { connectFirst } from "../remote/resp-client.ts";
 import { Failure } from "../../core/reply.ts";
 import type { HistoryEvent } from "../../sim/history/event.ts";
 import { formatHistory } from "../../sim/history/write.ts";
@@ -25,6 +25,7 @@ import { LOOPBACK } from "./place.ts";
 import { drawChaosSchedule } from "./schedule.ts";
 import { acknowledgedBefore, exitCodeOf, judgeChaos, longestGap, type Gap } from "./verdict.ts";
 import { Volume } from "./volumes.ts";
+import type { Environment } from "../input/environment.ts";
 
 export interface ChaosOptions {
   readonly seed: number;
@@ -41,7 +42,7 @@ export interface ChaosOptions {
   readonly directory: string;
   readonly out?: string;
   readonly self: readonly [program: string, ...args: string[]];
-  readonly env: Readonly<Record<string, string | undefined>>;
+  readonly env: Environment;
   /** Clients go on after `seconds`, for up to a minute, until so many operations are acknowledged. */
   readonly minAcknowledged?: number;
   /** Ends the run: everything is killed and taken away, and it rejects. */

@@ -24,6 +24,7 @@ import type { CliContext } from "../context.ts";
 import { CliError, EXIT, messageOf } from "../failure.ts";
 import { addHelp, command } from "../help.ts";
 import { typedPath } from "../input/text-file.ts";
+import { okLine } from "../text/output.ts";
 
 interface DevFlags {
   readonly name: string;
@@ -111,7 +112,7 @@ function issueAll(directory: string, texts: readonly string[], context: CliConte
     mkdirSync(own, { recursive: true, mode: 0o700 });
     write(own, "node", issueCertificate(name, [NODE_NAME, ...LOCAL, ...hosts], authority, valid(NODE_DAYS)));
     copyFileSync(join(directory, "ca.crt"), join(own, "ca.crt"));
-    stdout.write(`${style.green("ok")}  ${own} for ${[...LOCAL, ...hosts].join(", ")}\n`);
+    stdout.write(okLine(style, `${own} for ${[...LOCAL, ...hosts].join(", ")}`));
   }
   stdout.write(
     [

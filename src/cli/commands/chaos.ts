@@ -224,7 +224,7 @@ function directoryFor(given: string | undefined): {
 function listing({ style }: CliContext): string {
   const named = (title: string, names: Readonly<Record<string, { readonly meaning: string }>>): string =>
     `${style.bold(title)}\n${table(
-      [{ title: "name" }, { title: "meaning" }],
+      ["name", "meaning"],
       Object.entries(names).map(([name, { meaning }]) => [name, meaning]),
       style,
     )}`;

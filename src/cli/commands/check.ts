@@ -13,6 +13,7 @@ import { MODEL_NAMES, MODELS, type ModelName } from "../../sim/checkers/models.t
 import { checkSequential } from "../../sim/checkers/sequential.ts";
 import { formatVerdict, type Verdict } from "../../sim/checkers/verdict.ts";
 import { plural } from "../text/units.ts";
+import { messageOf } from "../failure.ts";
 
 export const CHECK_EXIT_CODES = { ok: 0, violated: 1, badInput: 2, undecided: 3 } as const;
 
@@ -62,7 +63,7 @@ export async function runCheck(file: string, options: CheckOptions): Promise<Che
     content = decodeText(file === "-" ? await readStream(process.stdin) : await readFile(file));
   } catch (error) {
     if (error instanceof TextError) return badInput(`${name}: ${error.message}`, options, error.line);
-    return badInput(error instanceof Error ? error.message : String(error), options);
+    return badInput(messageOf(error), options);
   }
   return checkText(content, name, options);
 }

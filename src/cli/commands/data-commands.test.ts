@@ -1,7 +1,7 @@
 /** Commands that speak RESP with a node. */
 import { afterEach, describe, expect, it } from "vitest";
 import { parseAddress } from "../../server/options/notation.ts";
-import { connectFirst } from "../resp/resp-client.ts";
+import { connectFirst } from "../remote/resp-client.ts";
 import { fakeProcess } from "../context.testkit.ts";
 import { cleanUp, resp } from "../program.testkit.ts";
 

@@ -24,7 +24,7 @@ import { addHelp, choice, command } from "../help.ts";
 import { loadOptions } from "../options/load.ts";
 import { nearest } from "../text/suggest.ts";
 import { plural } from "../text/units.ts";
-import { waitingLine } from "../text/waiting.ts";
+import { waitingLine } from "../progress/waiting.ts";
 
 /** Under npm one Ctrl-C arrives several times, so only a signal after this long means "stop at once". */
 const SECOND_SIGNAL_MS = 1_000;

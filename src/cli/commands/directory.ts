@@ -11,7 +11,8 @@ import { nodeUrls, type Reached, reachNode } from "../remote/http-client.ts";
 import { oneLine } from "../text/printable.ts";
 import type { Style } from "../text/style.ts";
 import { plural } from "../text/units.ts";
-import { count } from "./keyspace.ts";
+import { jsonText, okLine } from "../text/output.ts";
+import { count } from "../input/count.ts";
 
 type Flags = Readonly<
   Partial<Record<"url" | "server" | "limit" | "budget" | keyof DirectorySettings, string>>
@@ -59,7 +60,7 @@ export function defineDirectory(parent: Command, { env, stdout, style }: CliCont
     return sub.action(async () => {
       const flags = sub.opts<Flags>();
       const [json, text] = await run(await reachNode(nodeUrls(flags.url, env)), sub.args, flags);
-      stdout.write(flags.json ? `${JSON.stringify(json, null, 2)}\n` : text);
+      stdout.write(flags.json ? jsonText(json) : text);
     });
   }
   const on = (name: string, description: string, run: (call: Call) => Promise<Outcome>): Command =>
@@ -127,7 +128,7 @@ export function defineDirectory(parent: Command, { env, stdout, style }: CliCont
     .option("--shun-for <duration>", "for which a report counts, and a server stays shunned");
 }
 
-const ok = (text: string, style: Style): string => `${style.green("ok")}  ${oneLine(text)}\n`;
+const ok = (text: string, style: Style): string => okLine(style, oneLine(text));
 
 async function keys({ directory, flags, style }: Call): Promise<Outcome> {
   const limit = count("--limit", flags.limit) ?? LISTED;

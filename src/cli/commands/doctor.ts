@@ -15,6 +15,7 @@ import { during, problemsText, shardsText } from "../recovery/text.ts";
 import { printable } from "../text/printable.ts";
 import type { Style } from "../text/style.ts";
 import { plural } from "../text/units.ts";
+import { jsonText } from "../text/output.ts";
 
 interface DoctorFlags {
   readonly url?: string;
@@ -78,9 +79,7 @@ async function ofCluster(
   const diagnosis = diagnose(view, { ignored: flags.ignore ?? [], further: await checkCluster(view) });
   const { summary, problems } = diagnosis;
   stdout.write(
-    flags.json === true
-      ? `${JSON.stringify(diagnosis, null, 2)}\n`
-      : `${style.bold(summary)}\n${problemsText(problems, style)}`,
+    flags.json === true ? jsonText(diagnosis) : `${style.bold(summary)}\n${problemsText(problems, style)}`,
   );
   return problems;
 }
@@ -99,7 +98,7 @@ async function ofDirectories(
   }
   context.stdout.write(
     json === true
-      ? `${JSON.stringify({ directories }, null, 2)}\n`
+      ? jsonText({ directories })
       : directories.map((report) => directoryText(report, context.style)).join("\n"),
   );
   return directories.flatMap(({ problems }) => problems);

@@ -5,7 +5,7 @@ import type { CliContext } from "../context.ts";
 import { usage } from "../failure.ts";
 import { ADDRESS_OPTION, addHelp } from "../help.ts";
 import { formatReply, rawReply } from "../resp/format-reply.ts";
-import { connectFirst, respAddresses } from "../resp/resp-client.ts";
+import { connectFirst, respAddresses } from "../remote/resp-client.ts";
 import { errorOfReply } from "../resp/reply-error.ts";
 
 interface ExecFlags {

@@ -5,10 +5,12 @@ import { summaryOf } from "../../node/catalog/keyspace.ts";
 import { shardOfKey } from "../../core/placement/layout.ts";
 import type { CliContext } from "../context.ts";
 import { addHelp, URL_OPTION } from "../help.ts";
-import { type ExplainedKeyspace, fetchExplanation, nodeUrls, reachNode } from "../remote/http-client.ts";
+import { fetchExplanation, nodeUrls, reachNode } from "../remote/http-client.ts";
 import type { Style } from "../text/style.ts";
 import { wrap } from "../text/wrap.ts";
-import { noSuchKeyspace } from "./keyspace.ts";
+import { jsonText } from "../text/output.ts";
+import { requireKeyspace } from "../keyspaces/names.ts";
+import type { ExplainedKeyspace } from "../remote/answers.ts";
 
 interface Flags {
   readonly url?: string;
@@ -26,13 +28,10 @@ export function defineExplain(explain: Command, context: CliContext): void {
     .option("--json", "print JSON")
     .action(async (name: string, flags: Flags) => {
       const { url, status } = await reachNode(nodeUrls(flags.url, context.env));
-      const info = status.keyspaces.find((keyspace) => keyspace.name === name);
-      if (info === undefined) throw noSuchKeyspace(name, status.keyspaces);
+      const info = requireKeyspace(name, status.keyspaces);
       const explanation = narrowed(info, await fetchExplanation(url, name), flags.key);
       const text =
-        flags.json === true
-          ? `${JSON.stringify(explanation, null, 2)}\n`
-          : explanationText(info, explanation, context.style);
+        flags.json === true ? jsonText(explanation) : explanationText(info, explanation, context.style);
       context.stdout.write(text);
     });
   addHelp(explain, [

@@ -6,11 +6,11 @@ import type { NodeInfo } from "../../api/status.ts";
 import { summaryOf } from "../../node/catalog/keyspace.ts";
 import { explainKeyspace } from "../../node/report/explain.ts";
 import type { AdminInput } from "../../server/security/administer.ts";
-import { ambiguity, parseBytes, parseNumber } from "../../server/options/notation.ts";
+import { ambiguity, parseBytes } from "../../server/options/notation.ts";
 import type { CliContext } from "../context.ts";
 import { clusterView } from "../remote/cluster-status.ts";
 import { type ShardView } from "../../node/report/cluster-view.ts";
-import { CliError, usage, oneOf } from "../failure.ts";
+import { usage, oneOf } from "../failure.ts";
 import {
   answerOption,
   frontEndChoice,
@@ -18,10 +18,9 @@ import {
   ORDER_OPTION,
 } from "../keyspaces/front-end-flags.ts";
 import { administer, nodeUrls, reachNode } from "../remote/http-client.ts";
-import { addHelp, command, URL_OPTION } from "../help.ts";
+import { addHelp, command, URL_OPTION, type UrlFlag } from "../help.ts";
 import type { Style } from "../text/style.ts";
-import { table } from "../text/table.ts";
-import { nearest } from "../text/suggest.ts";
+import { right, table } from "../text/table.ts";
 import { bytes, duration, plural } from "../text/units.ts";
 import { wrap } from "../text/wrap.ts";
 import { rootsText } from "../text/shards.ts";
@@ -29,10 +28,10 @@ import { migrate } from "../keyspaces/migrate.ts";
 import { promote } from "../keyspaces/promote.ts";
 import { migrationText } from "../text/migration.ts";
 import { handOver } from "../keyspaces/handover.ts";
-
-interface UrlFlag {
-  readonly url?: string;
-}
+import { jsonText, okLine } from "../text/output.ts";
+import { defined } from "../input/defined.ts";
+import { requireKeyspace } from "../keyspaces/names.ts";
+import { count } from "../input/count.ts";
 
 interface LimitFlags extends UrlFlag {
   readonly maxValueBytes?: string;
@@ -156,30 +155,22 @@ function declarationOf(name: string, flags: CreateFlags): KeyspaceDeclaration {
     throw usage("--n and --replicas say the same", "Give one of them.");
   const replicas = count("--replicas", flags.replicas) ?? count("--n", flags.n);
   const shards = count("--shards", flags.shards);
-  const r = count("--r", flags.r);
-  const w = count("--w", flags.w);
-  const quorum = {
-    ...(r === undefined ? {} : { r }),
-    ...(w === undefined ? {} : { w }),
-    ...(flags.strict === true ? { sloppy: false } : {}),
-  };
-  const replication = oneOf("--replication", ALL_REPLICATIONS, flags.replication);
-  const conflicts = oneOf("--conflicts", CONFLICTS, flags.conflicts);
-  const placement = oneOf("--placement", PLACEMENTS, flags.placement);
-  const ack = oneOf("--ack", ACKS, flags.ack);
-  const minInSync = flags.minInSync === "majority" ? "majority" : count("--min-in-sync", flags.minInSync);
-  return {
-    name,
-    ...(replication === undefined ? {} : { replication }),
-    ...(replicas === undefined ? {} : { replicas }),
-    ...(shards === undefined ? {} : { shards }),
-    ...(Object.keys(quorum).length === 0 ? {} : { quorum }),
-    ...(conflicts === undefined ? {} : { conflicts }),
-    ...(placement === undefined ? {} : { placement }),
-    ...(ack === undefined ? {} : { ack }),
-    ...(minInSync === undefined ? {} : { minInSync }),
-    ...frontEndChoice(flags),
-  };
+  const quorum = defined({
+    r: count("--r", flags.r),
+    w: count("--w", flags.w),
+    sloppy: flags.strict === true ? false : undefined,
+  });
+  const chosen = defined({
+    replication: oneOf("--replication", ALL_REPLICATIONS, flags.replication),
+    replicas,
+    shards,
+    quorum: Object.keys(quorum).length === 0 ? undefined : quorum,
+    conflicts: oneOf("--conflicts", CONFLICTS, flags.conflicts),
+    placement: oneOf("--placement", PLACEMENTS, flags.placement),
+    ack: oneOf("--ack", ACKS, flags.ack),
+    minInSync: flags.minInSync === "majority" ? "majority" : count("--min-in-sync", flags.minInSync),
+  });
+  return { name, ...chosen, ...frontEndChoice(flags) };
 }
 
 const DEFAULT_LIMITS = { maxKeyBytes: 65_536, maxValueBytes: 16_777_216 };
@@ -191,7 +182,7 @@ function addLook(keyspace: Command, context: CliContext): void {
     .option("--json", "print JSON")
     .action(async (flags: UrlFlag & { json?: true }) => {
       const { status } = await reachNode(nodeUrls(flags.url, context.env));
-      if (flags.json === true) context.stdout.write(`${JSON.stringify(status.keyspaces, null, 2)}\n`);
+      if (flags.json === true) context.stdout.write(jsonText(status.keyspaces));
       else context.stdout.write(listText(status.keyspaces, context));
     });
   addHelp(list, [["kvorum keyspace list --json", ""]]);
@@ -203,9 +194,8 @@ function addLook(keyspace: Command, context: CliContext): void {
     .action(async (name: string, flags: UrlFlag & { json?: true }) => {
       const urls = nodeUrls(flags.url, context.env);
       const { status } = await reachNode(urls);
-      const found = status.keyspaces.find((info) => info.name === name);
-      if (found === undefined) throw noSuchKeyspace(name, status.keyspaces);
-      if (flags.json === true) context.stdout.write(`${JSON.stringify(found, null, 2)}\n`);
+      const found = requireKeyspace(name, status.keyspaces);
+      if (flags.json === true) context.stdout.write(jsonText(found));
       else context.stdout.write(await describeText(found, status.nodes, urls, context));
     });
   addHelp(describe, [["kvorum keyspace describe default", ""]]);
@@ -293,8 +283,7 @@ function addChange(keyspace: Command, context: CliContext): void {
     .option(...URL_OPTION)
     .action(async (name: string, flags: UrlFlag & { yes?: true }) => {
       const { url, status } = await reachNode(nodeUrls(flags.url, context.env));
-      const found = status.keyspaces.find((info) => info.name === name);
-      if (found === undefined) throw noSuchKeyspace(name, status.keyspaces);
+      const found = requireKeyspace(name, status.keyspaces);
       if (flags.yes !== true) {
         throw usage(
           isExternal(found.replication)
@@ -320,7 +309,7 @@ function addPromote(keyspace: Command, context: CliContext): void {
       const shard = flags.shard === "0" ? 0 : count("--shard", flags.shard);
       const urls = nodeUrls(flags.url, context.env);
       const { keyspaces } = (await reachNode(urls)).status;
-      if (!keyspaces.some((info) => info.name === name)) throw noSuchKeyspace(name, keyspaces);
+      requireKeyspace(name, keyspaces);
       await promote(context, urls, name, shard, flags.yes === true);
     });
   addHelp(promotion, [
@@ -339,7 +328,7 @@ async function send(context: CliContext, url: string, request: AdminInput): Prom
   const detail = await (receiver === null
     ? administer(url, request)
     : handOver(context, url, receiver, request));
-  context.stdout.write(`${context.style.green("ok")}  ${detail}\n`);
+  context.stdout.write(okLine(context.style, detail));
 }
 
 function limitsOf(flags: LimitFlags): Partial<KeyspaceInfo["limits"]> {
@@ -347,12 +336,7 @@ function limitsOf(flags: LimitFlags): Partial<KeyspaceInfo["limits"]> {
   const maxRangeLoad = count("--max-range-load", flags.maxRangeLoad);
   const maxValueBytes = size("--max-value-bytes", flags.maxValueBytes);
   const maxKeyBytes = size("--max-key-bytes", flags.maxKeyBytes);
-  return {
-    ...(maxValueBytes === undefined ? {} : { maxValueBytes }),
-    ...(maxKeyBytes === undefined ? {} : { maxKeyBytes }),
-    ...(maxRangeBytes === undefined ? {} : { maxRangeBytes }),
-    ...(maxRangeLoad === undefined ? {} : { maxRangeLoad }),
-  };
+  return defined({ maxValueBytes, maxKeyBytes, maxRangeBytes, maxRangeLoad });
 }
 
 function size(flag: string, text: string | undefined): number | undefined {
@@ -365,34 +349,15 @@ function size(flag: string, text: string | undefined): number | undefined {
   );
 }
 
-export function count(flag: string, text: string | undefined): number | undefined {
-  if (text === undefined) return undefined;
-  const value = parseNumber(text);
-  if (value !== null && Number.isInteger(value) && value > 0 && value < 1_000_000) return value;
-  throw usage(
-    `${flag}: ${ambiguity(text) ?? `"${text}" is not a whole number above zero`}`,
-    `Try ${flag} 3.`,
-  );
-}
-
-export function noSuchKeyspace(name: string, keyspaces: readonly KeyspaceInfo[]): CliError {
-  const near = nearest(
-    name,
-    keyspaces.map((info) => info.name),
-  );
-  const meant = near === null ? "" : ` Did you mean ${near}?`;
-  return new CliError(`there is no keyspace ${name}.${meant}`, "List them with: kvorum keyspace list");
-}
-
 function listText(keyspaces: readonly KeyspaceInfo[], context: CliContext): string {
   const columns = [
-    { title: "KEYSPACE" },
-    { title: "REPLICATION" },
-    { title: "REPLICAS", align: "right" },
-    { title: "SHARDS", align: "right" },
-    { title: "MAX VALUE", align: "right" },
-    { title: "MAX KEY", align: "right" },
-  ] as const;
+    "KEYSPACE",
+    "REPLICATION",
+    right("REPLICAS"),
+    right("SHARDS"),
+    right("MAX VALUE"),
+    right("MAX KEY"),
+  ];
   const rows = keyspaces.map((info) => [
     context.style.bold(info.name),
     info.replication,
@@ -445,24 +410,12 @@ async function describeText(
     shard.replicas.map((replica) => replica.node).join(" "),
     shard.commitIndex === null ? "-" : String(shard.commitIndex),
   ]);
-  const columns = [
-    { title: "SHARD", align: "right" },
-    { title: "GROUP", align: "right" },
-    { title: "LEADER" },
-    { title: "REPLICAS" },
-    { title: "COMMIT", align: "right" },
-  ] as const;
+  const columns = [right("SHARD"), right("GROUP"), "LEADER", "REPLICAS", right("COMMIT")];
   return `${style.bold(info.name)}\n${lines}\n${table(columns, rows, style)}`;
 }
 
 function leaderlessTable(shards: readonly ShardView[], style: Style): string {
-  const columns = [
-    { title: "SHARD", align: "right" },
-    { title: "GROUP", align: "right" },
-    { title: "REPLICAS" },
-    { title: "ROOTS" },
-    { title: "LAST EXCHANGE" },
-  ] as const;
+  const columns = [right("SHARD"), right("GROUP"), "REPLICAS", "ROOTS", "LAST EXCHANGE"];
   const rows = shards.map(({ shard, group, replicas, equal }) => [
     String(shard),
     String(group),

@@ -20,9 +20,9 @@ import { orderedKeyspaces } from "../remote/data.ts";
 import { oneLine } from "../text/printable.ts";
 import { typedPath } from "../input/text-file.ts";
 import { textPieces } from "../input/text-stream.ts";
-import { table } from "../text/table.ts";
-import { noSuchKeyspace } from "./keyspace.ts";
-import { Progress } from "../text/progress.ts";
+import { right, table } from "../text/table.ts";
+import { Progress } from "../progress/progress.ts";
+import { noSuchKeyspace } from "../keyspaces/names.ts";
 
 interface Flags {
   readonly url?: string;
@@ -149,10 +149,7 @@ async function list(
   const failed = lists.find((each) => each.status === "rejected");
   const rows = ledgers.map(({ name, size, root }) => [name, String(size), root].map(oneLine));
   if (flags.json) stdout.write(exportLine(ledgers));
-  else if (rows.length > 0)
-    stdout.write(
-      table([{ title: "LEDGER" }, { title: "SIZE", align: "right" }, { title: "ROOT" }], rows, style),
-    );
+  else if (rows.length > 0) stdout.write(table(["LEDGER", right("SIZE"), "ROOT"], rows, style));
   else if (failed === undefined)
     stdout.write("No ledgers. The first entry creates one: kvorum ledger append audit hello\n");
   if (failed !== undefined) throw failed.reason;

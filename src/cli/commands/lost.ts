@@ -32,7 +32,7 @@ interface LostFlags {
 }
 
 /** A node, or its data directory. */
-interface Keeper {
+interface LostFiles {
   readonly name: string;
   list(): Promise<readonly ListedLostFile[]>;
   /** One JSON object a line. */
@@ -52,15 +52,15 @@ export function defineLost(lost: Command, context: CliContext): void {
     .action(async (flags: LostFlags) => {
       if (flags.data !== undefined && flags.url !== undefined)
         throw usage("--data and --url exclude each other", "Name a folder or a node.");
-      const keepers = flags.data === undefined ? await nodesOf(flags, context) : [folder(flags.data)];
+      const sources = flags.data === undefined ? await nodesOf(flags, context) : [folder(flags.data)];
       const silent: string[] = [];
       let files = 0;
-      for (const keeper of keepers) {
+      for (const source of sources) {
         try {
-          files += await show(keeper, flags, context);
+          files += await show(source, flags, context);
         } catch (error) {
           if (error instanceof CliError) throw error;
-          silent.push(`${keeper.name} (${messageOf(error)})`);
+          silent.push(`${source.name} (${messageOf(error)})`);
         }
       }
       if (files === 0 && flags.json !== true) context.stdout.write("# no lost writes are kept\n");
@@ -83,7 +83,7 @@ export function defineLost(lost: Command, context: CliContext): void {
   );
 }
 
-async function nodesOf(flags: LostFlags, context: CliContext): Promise<readonly Keeper[]> {
+async function nodesOf(flags: LostFlags, context: CliContext): Promise<readonly LostFiles[]> {
   const { url, status } = await reachNode(nodeUrls(flags.url, context.env));
   return status.nodes.map(({ id, name, http }) => {
     // Behind forwarded ports, a node's advertised address is wrong.
@@ -97,7 +97,7 @@ async function nodesOf(flags: LostFlags, context: CliContext): Promise<readonly 
   });
 }
 
-function folder(data: string): Keeper {
+function folder(data: string): LostFiles {
   const path = typedPath(data);
   if (!existsSync(join(path, "identity.json")) && !existsSync(join(path, "lost")))
     throw usage(
@@ -119,23 +119,23 @@ const asked = <T>(ask: (done: Done<T>) => void): Promise<T | undefined> =>
   new Promise((resolve, reject) => ask((error, value) => (error === null ? resolve(value) : reject(error))));
 
 /** Prints the files, marking each once it is printed. Returns their number. */
-async function show(keeper: Keeper, { json, done }: LostFlags, { stdout }: CliContext): Promise<number> {
-  const files = await keeper.list();
+async function show(source: LostFiles, { json, done }: LostFlags, { stdout }: CliContext): Promise<number> {
+  const files = await source.list();
   for (const { file, group, keyspace, shard } of files) {
-    const writes = (await keeper.read(file))
+    const writes = (await source.read(file))
       .split("\n")
       .filter((line) => line !== "")
       .map((line) => JSON.parse(line) as LostWrite);
     if (json === true) {
       for (const write of writes)
-        stdout.write(`${JSON.stringify({ node: keeper.name, file, group, keyspace, ...write })}\n`);
+        stdout.write(`${JSON.stringify({ node: source.name, file, group, keyspace, ...write })}\n`);
     } else {
       const title = keyspace === null ? `group ${group}` : `${keyspace}/${shard}`;
       stdout.write(
-        `# ${keeper.name}: ${plural(writes.length, "write")} to ${title}, lost/${file}\n${commandsOf(writes)}`,
+        `# ${source.name}: ${plural(writes.length, "write")} to ${title}, lost/${file}\n${commandsOf(writes)}`,
       );
     }
-    if (done === true) await keeper.settle(file);
+    if (done === true) await source.settle(file);
   }
   return files.length;
 }

@@ -7,8 +7,9 @@ import { fetchMembers, nodeUrls, reachNode } from "../remote/http-client.ts";
 import { addHelp, URL_OPTION } from "../help.ts";
 import { memberState } from "../text/member-state.ts";
 import type { Style } from "../text/style.ts";
-import { table } from "../text/table.ts";
+import { right, table } from "../text/table.ts";
 import { duration, plural } from "../text/units.ts";
+import { jsonText } from "../text/output.ts";
 
 interface MembersFlags {
   readonly url?: string;
@@ -23,7 +24,7 @@ export function defineMembers(members: Command, context: CliContext): void {
       const { url } = await reachNode(nodeUrls(flags.url, context.env));
       const info = await fetchMembers(url);
       if (flags.json === true) {
-        context.stdout.write(`${JSON.stringify(info, null, 2)}\n`);
+        context.stdout.write(jsonText(info));
         return;
       }
       if (!info.enabled) {
@@ -46,14 +47,14 @@ export function membersText({ name, localHealth, counters, members }: Membership
   const paint = alive === members.length ? style.green : style.yellow;
   const nameOf = (id: number): string => members.find((member) => member.id === id)?.name ?? `#${id}`;
   const columns = [
-    { title: "MEMBER" },
-    { title: "ID", align: "right" },
-    { title: "STATE" },
-    { title: "SINCE", align: "right" },
-    { title: "INCARNATION", align: "right" },
-    { title: "PEERS" },
-    { title: "SUSPECTED BY" },
-  ] as const;
+    "MEMBER",
+    right("ID"),
+    "STATE",
+    right("SINCE"),
+    right("INCARNATION"),
+    "PEERS",
+    "SUSPECTED BY",
+  ];
   const rows = members.map((member) => [
     style.bold(member.name),
     String(member.id),

@@ -7,16 +7,13 @@ import { type ClusterView } from "../../node/report/cluster-view.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, messageOf, usage } from "../failure.ts";
 import { administer, nodeUrls, reachNode } from "../remote/http-client.ts";
-import { addHelp, command, URL_OPTION } from "../help.ts";
+import { addHelp, command, URL_OPTION, type UrlFlag } from "../help.ts";
 import { noSuchNode } from "../nodes/names.ts";
 import { addRemove } from "../nodes/remove.ts";
 import { addRestart } from "../nodes/restart.ts";
-import { type Column, table } from "../text/table.ts";
+import { type Column, right, table } from "../text/table.ts";
 import { plural } from "../text/units.ts";
-
-interface UrlFlag {
-  readonly url?: string;
-}
+import { jsonText, okLine } from "../text/output.ts";
 
 export function defineNode(node: Command, context: CliContext): void {
   addHelp(node, [
@@ -40,7 +37,7 @@ function addList(node: Command, context: CliContext): void {
     .option("--json", "print JSON")
     .action(async (flags: UrlFlag & { json?: true }) => {
       const { status } = await reachNode(nodeUrls(flags.url, context.env));
-      if (flags.json === true) context.stdout.write(`${JSON.stringify(status.nodes, null, 2)}\n`);
+      if (flags.json === true) context.stdout.write(jsonText(status.nodes));
       else context.stdout.write(listText(status, context));
     });
   addHelp(list, [["kvorum node list --json", ""]]);
@@ -51,14 +48,14 @@ function listText(status: NodeStatus, context: CliContext): string {
   const hasClusterPorts = status.nodes.some(({ cluster }) => cluster !== undefined);
   const hasSites = status.nodes.some(({ zone, mesh }) => (zone ?? mesh) !== undefined);
   const columns: readonly Column[] = [
-    { title: "NODE" },
-    { title: "ID", align: "right" },
-    { title: "STATE" },
-    { title: "REDIS" },
-    { title: "HTTP" },
-    { title: "PEERS" },
-    ...(hasClusterPorts ? [{ title: "CLUSTER CLIENTS" }] : []),
-    ...(hasSites ? [{ title: "ZONE" }, { title: "MESH" }] : []),
+    "NODE",
+    right("ID"),
+    "STATE",
+    "REDIS",
+    "HTTP",
+    "PEERS",
+    ...(hasClusterPorts ? ["CLUSTER CLIENTS"] : []),
+    ...(hasSites ? ["ZONE", "MESH"] : []),
   ];
   const rows = status.nodes.map(
     ({ name, id, up, resp, http, peer, cluster = "-", zone = "-", mesh = "full" }) => [
@@ -177,7 +174,7 @@ async function moveLeaders(
         group: shard.group as typeof SYSTEM_GROUP,
         to,
       });
-      context.stdout.write(`${context.style.green("ok")}  ${name}: ${detail}\n`);
+      context.stdout.write(okLine(context.style, `${name}: ${detail}`));
     } catch (error) {
       if (groups.length === 1) throw error;
       failures.push(`${name}: ${messageOf(error)}`);

@@ -13,6 +13,7 @@ import { parseNumber } from "../../server/options/notation.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, codeOf, EXIT, messageOf, usage } from "../failure.ts";
 import { addHelp } from "../help.ts";
+import { okLine } from "../text/output.ts";
 
 /** Only a page with this title is overwritten. */
 const SIGNATURE = "<title>Kvorum playground</title>";
@@ -75,5 +76,5 @@ async function write(directory: string, context: CliContext): Promise<void> {
   } catch (error) {
     throw new CliError(messageOf(error), "Choose another directory with --out.", EXIT.failed, error);
   }
-  context.stdout.write(`${context.style.green("ok")}  ${pathToFileURL(file).href}\n`);
+  context.stdout.write(okLine(context.style, pathToFileURL(file).href));
 }

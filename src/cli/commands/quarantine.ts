@@ -7,6 +7,7 @@ import { usage } from "../failure.ts";
 import { addHelp, URL_OPTION } from "../help.ts";
 import { administer, nodeUrls, reachNode } from "../remote/http-client.ts";
 import { quarantineText } from "../text/quarantine.ts";
+import { jsonText } from "../text/output.ts";
 
 interface Flags {
   readonly url?: string;
@@ -33,8 +34,7 @@ export function defineQuarantine(quarantine: Command, context: CliContext): void
     .action(async (flags: Flags) => {
       const { status } = await reachNode(nodeUrls(flags.url, context.env));
       const info = status.quarantine ?? NO_QUARANTINE;
-      const text =
-        flags.json === true ? `${JSON.stringify(info, null, 2)}\n` : quarantineText(info, context.style);
+      const text = flags.json === true ? jsonText(info) : quarantineText(info, context.style);
       context.stdout.write(text || "nothing is quarantined\n");
     });
   addHelp(list, [["kvorum quarantine list --json | jq '.cases[].fingerprint'", "for scripts"]]);

@@ -10,7 +10,9 @@ import { orderedKeyspaces } from "../remote/data.ts";
 import { jobsText, jobText, queuesText } from "../queues/text.ts";
 import { oneLine } from "../text/printable.ts";
 import { plural } from "../text/units.ts";
-import { count, noSuchKeyspace } from "./keyspace.ts";
+import { jsonText, okLine } from "../text/output.ts";
+import { noSuchKeyspace } from "../keyspaces/names.ts";
+import { count } from "../input/count.ts";
 
 interface Flags {
   readonly url?: string;
@@ -76,8 +78,6 @@ function addStates(text: string, earlier: readonly JobState[] = []): readonly Jo
 const find = async (name: string, { url }: Flags, { env }: CliContext): Promise<Found> =>
   findQueue(await reachNode(nodeUrls(url, env)), name);
 
-const asJson = (value: unknown): string => `${JSON.stringify(value, null, 2)}\n`;
-
 function report(
   { name }: RemoteQueue,
   outcome: object,
@@ -85,7 +85,7 @@ function report(
   { json }: Flags,
   { stdout, style }: CliContext,
 ): void {
-  stdout.write(json ? asJson({ name, ...outcome }) : `${style.green("ok")}  ${oneLine(name)}: ${text}\n`);
+  stdout.write(json ? jsonText({ name, ...outcome }) : okLine(style, `${oneLine(name)}: ${text}`));
 }
 
 /** A keyspace that cannot be read does not hide the others. */
@@ -110,7 +110,7 @@ async function list(
     );
   const queues = (await Promise.all(lists)).flat().sort((a, b) => (a.name < b.name ? -1 : 1));
   const [failure] = failures.values();
-  if (flags.json) stdout.write(asJson(queues));
+  if (flags.json) stdout.write(jsonText(queues));
   else if (queues.length > 0) stdout.write(queuesText(queues, style));
   else if (failure === undefined)
     stdout.write("No queues. The first job creates one: kvorum exec queue.add mail hello\n");
@@ -131,7 +131,7 @@ async function peek(name: string, flags: Flags, context: CliContext): Promise<vo
   const states = flags.state ?? NOT_COMPLETED;
   const { queue, stats } = await find(name, flags, context);
   const lists = await Promise.all(states.map((state) => queue.jobs(state, limit)));
-  if (flags.json) return stdout.write(asJson(lists.flat()));
+  if (flags.json) return stdout.write(jsonText(lists.flat()));
   const sections = states.flatMap((state, i) => {
     const jobs = lists[i]!;
     if (jobs.length === 0) return [];
@@ -151,7 +151,7 @@ async function peekAt(name: string, id: string, flags: Flags, context: CliContex
   if (flags.state !== undefined || flags.limit !== undefined)
     throw usage("--state and --limit are not for a single job", "Leave them out, or the id.");
   const job = await (await find(name, flags, context)).queue.job(id);
-  context.stdout.write(flags.json ? asJson(job) : jobText(job, context.style));
+  context.stdout.write(flags.json ? jsonText(job) : jobText(job, context.style));
 }
 
 async function retry(name: string, ids: readonly string[], flags: Flags, context: CliContext): Promise<void> {

@@ -10,10 +10,12 @@ import { addHelp, command, URL_OPTION } from "../help.ts";
 import { type Query, RemoteData } from "../remote/data.ts";
 import { administer, nodeUrls, reachNode } from "../remote/http-client.ts";
 import { printable } from "../text/printable.ts";
-import { table } from "../text/table.ts";
+import { right, table } from "../text/table.ts";
 import { bytes } from "../text/units.ts";
-import { count, noSuchKeyspace } from "./keyspace.ts";
 import { rangesOf, untilStill } from "../keyspaces/range-moves.ts";
+import { jsonText, okLine } from "../text/output.ts";
+import { noSuchKeyspace } from "../keyspaces/names.ts";
+import { count } from "../input/count.ts";
 
 interface Flags {
   readonly url?: string;
@@ -63,9 +65,7 @@ export function defineRange(range: Command, context: CliContext): void {
     .option("--json", "print JSON")
     .action(async (name: string, flags: Flags) => {
       const ranges = await rangesOf(await nodeWith(name, flags, context), name);
-      context.stdout.write(
-        flags.json === true ? `${JSON.stringify(ranges, null, 2)}\n` : listText(ranges, context),
-      );
+      context.stdout.write(flags.json === true ? jsonText(ranges) : listText(ranges, context));
     });
   addHelp(list, [["kvorum range list events --json", ""]]);
 
@@ -105,7 +105,7 @@ async function carryOut(request: RangeRequest, flags: ChangeFlags, context: CliC
   const url = await nodeWith(request.name, flags, context);
   if (flags.wait) await untilStill(context, url, request.name);
   const detail = await administer(url, request);
-  context.stdout.write(`${context.style.green("ok")}  ${detail}\n`);
+  context.stdout.write(okLine(context.style, detail));
   if (!flags.wait) return;
   // This node may not have heard of it yet.
   await sleep(POLL_MS);
@@ -113,9 +113,7 @@ async function carryOut(request: RangeRequest, flags: ChangeFlags, context: CliC
 }
 
 function listText(ranges: ListedRanges["ranges"], { style }: CliContext): string {
-  const figures = ["SHARD", "KEYS", "SIZE", "REQUESTS/S"].map(
-    (title) => ({ title, align: "right" }) as const,
-  );
+  const figures = ["SHARD", "KEYS", "SIZE", "REQUESTS/S"].map(right);
   const rows = ranges.map(({ from, shard, keys, bytes: size, load, pinned, moving }) => [
     from === "" ? style.dim("(start)") : textOf(from),
     String(shard),
@@ -124,7 +122,7 @@ function listText(ranges: ListedRanges["ranges"], { style }: CliContext): string
     String(load ?? "?"),
     moving !== null ? `moving to shard ${moving.shard}` : pinned ? "pinned" : "",
   ]);
-  return table([{ title: "FROM" }, ...figures, { title: "STATE" }], rows, style);
+  return table(["FROM", ...figures, "STATE"], rows, style);
 }
 
 export function defineScan(scan: Command, context: CliContext): void {

@@ -26,6 +26,7 @@ import {
   superviseSelf,
   tellOpened,
 } from "../serve/restarts.ts";
+import { okLine } from "../text/output.ts";
 
 const POLL_MS = 100;
 
@@ -72,9 +73,7 @@ export function defineServe(serve: Command, context: CliContext): void {
     } else if (flags.check === true) {
       const fault = await faultOfFiles(loaded.options);
       if (fault !== null) throw usage(fault, "Correct the file, or the option that names it.");
-      context.stdout.write(
-        `${context.style.green("ok")}  the options and the files that they name are valid\n`,
-      );
+      context.stdout.write(okLine(context.style, "the options and the files that they name are valid"));
     } else if (loaded.options.processes > 1) await runProcesses(loaded.options, context, loaded.warnings);
     else await runSingle(loaded, flags, context);
   });

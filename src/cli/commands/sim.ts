@@ -33,6 +33,7 @@ import { SimulationPool } from "../sim/pool.ts";
 import type { Style } from "../text/style.ts";
 import { table } from "../text/table.ts";
 import { plural } from "../text/units.ts";
+import { defined } from "../input/defined.ts";
 
 interface SimFlags extends FrontEndFlags {
   readonly seed?: string;
@@ -140,8 +141,7 @@ function chosenFrom(flags: SimFlags): Chosen {
   const r = numberOf("--r", flags.r, { least: 1, most: 9, whole: true });
   const w = numberOf("--w", flags.w, { least: 1, most: 9, whole: true });
   const quorum = {
-    ...(r === undefined ? {} : { r }),
-    ...(w === undefined ? {} : { w }),
+    ...defined({ r, w }),
     ...(flags.strict === true ? { sloppy: false } : {}),
   };
   const keep = strikesOf(flags.strikes);
@@ -166,22 +166,14 @@ function chosenFrom(flags: SimFlags): Chosen {
   if (workload !== undefined) refuseMisfit(workload, flags.replication);
   return {
     replication: flags.replication,
-    ...(ack === undefined ? {} : { ack }),
+    ...defined({ ack }),
     ...frontEndChoice(flags),
-    ...(callAck === undefined ? {} : { callAck }),
+    ...defined({ callAck }),
     ...(r === undefined && w === undefined && flags.strict === undefined ? {} : { quorum }),
-    ...(mesh === undefined ? {} : { mesh }),
+    ...defined({ mesh, migrate, placement, shards, workload, mix, nodes, clients }),
     ...(link === undefined ? {} : { realLink: link === "real" }),
-    ...(migrate === undefined ? {} : { migrate }),
-    ...(placement === undefined ? {} : { placement }),
-    ...(shards === undefined ? {} : { shards }),
-    ...(workload === undefined ? {} : { workload }),
-    ...(mix === undefined ? {} : { mix }),
-    ...(nodes === undefined ? {} : { nodes }),
-    ...(clients === undefined ? {} : { clients }),
     ...(seconds === undefined ? {} : { duration: seconds * 1000 }),
-    ...(keep === undefined ? {} : { keep }),
-    ...(faults === undefined ? {} : { faults }),
+    ...defined({ keep, faults }),
     ...(crash === undefined ? {} : { schedule: crashSchedule(crash.moment, crash.n), mix: "calm" }),
   };
 }
@@ -331,11 +323,7 @@ class Totals {
 
 function listing(style: Style): string {
   const section = (title: string, columns: readonly string[], rows: readonly (readonly string[])[]): string =>
-    `${style.bold(title)}\n${table(
-      columns.map((column) => ({ title: column })),
-      rows,
-      style,
-    )}`;
+    `${style.bold(title)}\n${table(columns, rows, style)}`;
   const named = (title: string, names: Readonly<Record<string, { readonly meaning: string }>>): string =>
     section(
       title,

@@ -11,7 +11,8 @@ import { addHelp, URL_OPTION } from "../help.ts";
 import { printable } from "../text/printable.ts";
 import { statusText } from "../text/status.ts";
 import { plural } from "../text/units.ts";
-import { noSuchKeyspace } from "./keyspace.ts";
+import { jsonText } from "../text/output.ts";
+import { noSuchKeyspace } from "../keyspaces/names.ts";
 
 interface StatusFlags {
   readonly url?: string;
@@ -75,7 +76,7 @@ function page(view: ClusterView, { all, shards }: StatusFlags, { stdout, style }
 }
 
 function show(view: ClusterView, flags: StatusFlags, context: CliContext): void {
-  const text = flags.json === true ? `${JSON.stringify(view, null, 2)}\n` : page(view, flags, context);
+  const text = flags.json === true ? jsonText(view) : page(view, flags, context);
   context.stdout.write(text);
 }
 

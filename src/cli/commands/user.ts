@@ -6,14 +6,12 @@ import type { UserPut } from "../../server/security/administer.ts";
 import { newSecret, tokenOf } from "../../server/security/token.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, usage } from "../failure.ts";
-import { addHelp, command, URL_OPTION } from "../help.ts";
-import { administer, type ListedUser, listUsers, nodeUrls, reachNode } from "../remote/http-client.ts";
+import { addHelp, command, URL_OPTION, type UrlFlag } from "../help.ts";
+import { administer, listUsers, nodeUrls, reachNode } from "../remote/http-client.ts";
 import { newPassword } from "../remote/login.ts";
 import { table } from "../text/table.ts";
-
-interface UrlFlag {
-  readonly url?: string;
-}
+import { jsonText, okLine } from "../text/output.ts";
+import type { ListedUser } from "../remote/answers.ts";
 
 interface GrantFlags extends UrlFlag {
   readonly grant?: readonly string[];
@@ -133,7 +131,7 @@ function addRest(user: Command, context: CliContext): void {
     .action(async (flags: UrlFlag & { json?: true }) => {
       const { url } = await reachNode(nodeUrls(flags.url, context.env));
       const users = await listUsers(url);
-      if (flags.json === true) context.stdout.write(`${JSON.stringify(users, null, 2)}\n`);
+      if (flags.json === true) context.stdout.write(jsonText(users));
       else if (users.length === 0) context.stdout.write("There are no users: nobody has to log in.\n");
       else context.stdout.write(listText(users, context));
     });
@@ -145,7 +143,7 @@ function addRest(user: Command, context: CliContext): void {
     .action(async (name: string, flags: UrlFlag) => {
       const { url } = await reachNode(nodeUrls(flags.url, context.env));
       const detail = await administer(url, { type: "user-delete", name });
-      context.stdout.write(`${context.style.green("ok")}  ${detail}\n`);
+      context.stdout.write(okLine(context.style, detail));
     });
   addHelp(remove, [["kvorum user delete ada --user root", ""]]);
 }
@@ -193,10 +191,10 @@ async function find(
 
 async function send(context: CliContext, url: string, change: Omit<UserPut, "type">): Promise<void> {
   const detail = await administer(url, { type: "user-put", ...change });
-  context.stdout.write(`${context.style.green("ok")}  ${detail}\n`);
+  context.stdout.write(okLine(context.style, detail));
 }
 
 function listText(users: readonly ListedUser[], context: CliContext): string {
   const rows = users.map(({ name, grants }) => [context.style.bold(name), describeGrants(grants)]);
-  return table([{ title: "USER" }, { title: "MAY" }], rows, context.style);
+  return table(["USER", "MAY"], rows, context.style);
 }

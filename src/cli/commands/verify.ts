@@ -10,7 +10,7 @@ import { nodeUrls, reachNode, verifyShard } from "../remote/http-client.ts";
 import { addHelp, URL_OPTION } from "../help.ts";
 import type { Style } from "../text/style.ts";
 import { plural } from "../text/units.ts";
-import { withProgress } from "../text/progress.ts";
+import { withProgress } from "../progress/progress.ts";
 
 const POLL_MS = 100;
 /** Elections back off after terms without a leader, so on slow disks one can take several seconds. */

@@ -18,6 +18,7 @@ import {
   type ProcessState,
 } from "../launch/node-process.ts";
 import { waitForPorts } from "../launch/ports.ts";
+import type { Environment } from "../input/environment.ts";
 
 export type DevEvent =
   | {
@@ -40,7 +41,7 @@ export interface DevClusterSettings {
   readonly directory: string;
   readonly marker: Marker;
   readonly self: readonly [program: string, ...args: string[]];
-  readonly env: Readonly<Record<string, string | undefined>>;
+  readonly env: Environment;
   readonly logLevel: string;
   readonly link: NonNullable<NodeProcessSettings["link"]>;
   readonly onEvent: (event: DevEvent) => void;

@@ -2,7 +2,7 @@
 import { leadership, type ClusterView } from "../../node/report/cluster-view.ts";
 import { FOLLOW_FILE } from "../../io/world/platform/files.ts";
 import type { Style } from "../text/style.ts";
-import { table } from "../text/table.ts";
+import { right, table } from "../text/table.ts";
 import { duration, plural } from "../text/units.ts";
 import type { DevEvent, DevNodeView } from "./cluster.ts";
 import { DEFAULT_BASE_PORT, DEFAULT_DIRECTORY } from "./directory.ts";
@@ -51,15 +51,7 @@ export function summaryText(summary: Summary, style: Style): string {
 
 /** `kvorum dev status`. */
 export function nodesTable(nodes: readonly DevNodeView[], view: ClusterView | null, style: Style): string {
-  const columns = [
-    { title: "NODE" },
-    { title: "REDIS" },
-    { title: "HTTP" },
-    { title: "PEERS" },
-    { title: "PID", align: "right" },
-    { title: "STATE" },
-    { title: "LEADS" },
-  ] as const;
+  const columns = ["NODE", "REDIS", "HTTP", "PEERS", right("PID"), "STATE", "LEADS"];
   const rows = nodes.map((entry) => [
     style.bold(entry.node.name),
     `${HOST}:${entry.node.resp}`,

@@ -4,7 +4,7 @@ import type { DirectoryInfo, Placement } from "../../api/types/directory/replies
 import { CliError } from "../failure.ts";
 import type { Reached } from "../remote/http-client.ts";
 import { collect, orderedKeyspaces, RemoteData, textOf, wholeKey } from "../remote/data.ts";
-import { nearest } from "../text/suggest.ts";
+import { didYouMean } from "../text/suggest.ts";
 
 export interface NamedDirectory extends DirectoryInfo {
   /** Its whole key. */
@@ -35,12 +35,12 @@ export class RemoteDirectory {
   static async find(reached: Reached, name: string): Promise<RemoteDirectory> {
     const directory = new RemoteDirectory(RemoteData.ofKey(reached, name));
     if ((await directory.info()).version > 0) return directory;
-    const near = nearest(
+    const meant = didYouMean(
       name,
       (await listDirectories(reached)).map((other) => other.name),
     );
     throw new CliError(
-      `there is no directory ${name}.${near === null ? "" : ` Did you mean ${near}?`}`,
+      `there is no directory ${name}.${meant}`,
       "A directory exists once a server has joined it. List them with: kvorum directory ls",
     );
   }

@@ -3,15 +3,15 @@ import type { DirectorySettings } from "../../api/types/directory/limits.ts";
 import type { DirectoryInfo, Placement } from "../../api/types/directory/replies.ts";
 import { oneLine } from "../text/printable.ts";
 import type { Style } from "../text/style.ts";
-import { type Column, table } from "../text/table.ts";
+import { type Column, right, table } from "../text/table.ts";
 import { duration, plural } from "../text/units.ts";
 import type { NamedDirectory } from "./remote.ts";
 
 const figure = (value: number): string => value.toLocaleString("en-US");
 
 const columns = (texts: readonly string[], figures: readonly string[]): Column[] => [
-  ...texts.map((title) => ({ title })),
-  ...figures.map((title) => ({ title, align: "right" as const })),
+  ...texts,
+  ...figures.map(right),
 ];
 
 export function directoriesText(directories: readonly NamedDirectory[], style: Style): string {

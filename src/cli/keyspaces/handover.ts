@@ -1,11 +1,10 @@
 /** Creating a keyspace and `take-over` move keys out of `default`. The answer comes when they have moved. */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { PrefixReport } from "../../server/http/prefixes.ts";
 import type { AdminInput } from "../../server/security/administer.ts";
 import { clusterView } from "../remote/cluster-status.ts";
 import type { CliContext } from "../context.ts";
 import { administer, lookUp } from "../remote/http-client.ts";
-import { type Progress, withProgress } from "../text/progress.ts";
+import { type Progress, withProgress } from "../progress/progress.ts";
 
 const POLL_MS = 1_000;
 
@@ -30,7 +29,7 @@ export function handOver(
 
 /** Only for the bar: if the node cannot tell, the request itself says what is wrong. */
 async function hiddenKeys(url: string, name: string): Promise<number | undefined> {
-  const report = (await lookUp(url, "/v1/prefixes").catch(() => null)) as PrefixReport | null;
+  const report = await lookUp(url, "/v1/prefixes").catch(() => null);
   return report?.hidden.find(({ keyspace }) => keyspace === name)?.keys;
 }
 

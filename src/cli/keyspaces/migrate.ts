@@ -11,7 +11,8 @@ import type { CliContext } from "../context.ts";
 import { CliError } from "../failure.ts";
 import { administer, reachNode } from "../remote/http-client.ts";
 import { migrationText } from "../text/migration.ts";
-import { type Progress, withProgress } from "../text/progress.ts";
+import { type Progress, withProgress } from "../progress/progress.ts";
+import { okLine } from "../text/output.ts";
 
 const POLL_MS = 100;
 /** Limits the wait for the pause duration, which a crashed node never reports. */
@@ -31,11 +32,11 @@ export async function migrate(
   const over = isUnderWay(last) ? 0 : (last?.step ?? 0);
   const detail = await administer(url, { type: "migration-start", name, to });
   if (!wait || !detail.startsWith(`${name} migrates`)) {
-    stdout.write(`${style.green("ok")}  ${detail}\n`);
+    stdout.write(okLine(style, detail));
     return;
   }
   const outcome = await withProgress(context, (progress) => follow(context, progress, urls, name, over));
-  stdout.write(`${style.green("ok")}  ${outcome}\n`);
+  stdout.write(okLine(style, outcome));
 }
 
 /** `over`: the last step of the migration before. Returns how this one has ended. */

@@ -9,6 +9,7 @@ import type { CliContext } from "../context.ts";
 import { CliError, usage } from "../failure.ts";
 import { administer } from "../remote/http-client.ts";
 import { wrap } from "../text/wrap.ts";
+import { okLine } from "../text/output.ts";
 
 interface Candidate {
   readonly node: string;
@@ -72,6 +73,6 @@ export async function promote(
       shard: shard.shard,
       node: best.node,
     });
-    stdout.write(`${style.green("ok")}  ${detail}\n`);
+    stdout.write(okLine(style, detail));
   }
 }

@@ -4,7 +4,7 @@ import type { JsonBytes } from "../../server/http/data/inputs.ts";
 import type { ListedRanges } from "../../server/http/data/ranges.ts";
 import type { CliContext } from "../context.ts";
 import { RemoteData } from "../remote/data.ts";
-import { withProgress } from "../text/progress.ts";
+import { withProgress } from "../progress/progress.ts";
 
 type Range = ListedRanges["ranges"][number];
 

@@ -2,10 +2,8 @@
  * The environment that `kvorum dev` passes to its nodes: every node option except those that it sets itself.
  */
 import { OPTION_LEAVES } from "../../server/options/table.ts";
-import { isServiceVariable, variable } from "../input/environment.ts";
+import { type Environment, isServiceVariable, variable } from "../input/environment.ts";
 import { pathOf, variableOf } from "../options/names.ts";
-
-type Environment = Readonly<Record<string, string | undefined>>;
 
 /** Differ from node to node, or would keep `kvorum dev` from asking its nodes how they are. */
 const DECIDED = new Set([

@@ -7,6 +7,7 @@ import { askToStop, PAUSE_STDIO, pauseChild, resumeChild } from "../../io/world/
 import { rotateLog } from "./node-log.ts";
 import { nodeEnvironment } from "./environment.ts";
 import { entryArguments, HOST, hostOf, serveArguments, type NodeLayout, type Entry } from "./layout.ts";
+import type { Environment } from "../input/environment.ts";
 
 export type ProcessState = "running" | "paused" | "stopped" | "died";
 
@@ -20,7 +21,7 @@ export interface ExitInfo {
 export interface NodeProcessSettings {
   readonly node: NodeLayout;
   readonly self: readonly [program: string, ...args: string[]];
-  readonly env: Readonly<Record<string, string | undefined>>;
+  readonly env: Environment;
   readonly logLevel: string;
   readonly onExit: (exit: ExitInfo) => void;
   /** Absent under `kvorum chaos`. */

@@ -4,7 +4,6 @@
  */
 import { type GroupId, groupId } from "../../core/ids.ts";
 import { sameHead } from "../../api/types/ledger/verify.ts";
-import type { NodeStatus } from "../../api/status.ts";
 import { CliError } from "../failure.ts";
 import { lookUp, urlOfHost, verifyShard } from "../remote/http-client.ts";
 import type { RemoteLedger } from "./remote.ts";
@@ -70,7 +69,7 @@ async function checkCopy(
   size: number,
 ): Promise<ReplicaReport> {
   // A node without a working replica would pass the question on to another.
-  const { replicas } = (await lookUp(copy.reached.url, "/v1/status")) as NodeStatus;
+  const { replicas } = await lookUp(copy.reached.url, "/v1/status");
   const failed = replicas.find((replica) => replica.group === group)?.failed;
   if (failed !== null) return { node, state: "unknown", problem: failed ?? "it has no replica yet" };
   for (let from = 0; ;) {

@@ -8,7 +8,7 @@ import { type CheckedFile, checkedPages, DoesNotFit, misfit, openChecked } from 
 import { objectsIn } from "./export-file.ts";
 import type { RemoteLedger } from "./remote.ts";
 import { checkReplicas, heal, type ReplicaReport } from "./replicas.ts";
-import { type Progress, withProgress } from "../text/progress.ts";
+import { type Progress, withProgress } from "../progress/progress.ts";
 import { plural } from "../text/units.ts";
 
 interface Request {

@@ -1,7 +1,7 @@
 /** Looks up nodes by name, and suggests the nearest name for a typo. */
 import type { NodeInfo, NodeStatus } from "../../api/status.ts";
 import { type CliError, usage } from "../failure.ts";
-import { nearest } from "../text/suggest.ts";
+import { didYouMean } from "../text/suggest.ts";
 
 export function requireNode({ nodes }: NodeStatus, name: string): NodeInfo {
   const found = nodes.find((info) => info.name === name);
@@ -13,7 +13,6 @@ export function requireNode({ nodes }: NodeStatus, name: string): NodeInfo {
 }
 
 export function noSuchNode(name: string, names: readonly string[]): CliError {
-  const near = nearest(name, names);
-  const meant = near === null ? "" : ` Did you mean ${near}?`;
+  const meant = didYouMean(name, names);
   return usage(`the cluster has no node named ${name}.${meant}`, `Its nodes: ${names.join(", ")}.`);
 }

@@ -10,7 +10,8 @@ import { administer, nodeUrls, reachNode } from "../remote/http-client.ts";
 import { plural } from "../text/units.ts";
 import { requireNode } from "./names.ts";
 import { poll, urlsBeside } from "./waiting.ts";
-import { withProgress } from "../text/progress.ts";
+import { withProgress } from "../progress/progress.ts";
+import { okLine } from "../text/output.ts";
 
 /** Scripts that were written when the command did not wait must neither hang nor fail. */
 const SCRIPT_WAIT_MS = 60_000;
@@ -45,7 +46,7 @@ async function removeNode(name: string, flags: RemoveFlags, context: CliContext)
   const timeout = durationOf("--timeout", flags.timeout, 0);
   const { url, status } = await reachNode(nodeUrls(flags.url, context.env));
   const { id } = requireNode(status, name);
-  stdout.write(`${style.green("ok")}  ${await administer(url, { type: "node-remove", node: name })}\n`);
+  stdout.write(okLine(style, await administer(url, { type: "node-remove", node: name })));
   if (!flags.wait) return;
   // The node itself may never hear that it is out.
   const urls = status.id === id ? [...urlsBeside(status, name), url] : [url, ...urlsBeside(status, name)];
@@ -71,9 +72,7 @@ async function removeNode(name: string, flags: RemoveFlags, context: CliContext)
     return poll(() => look().catch(failed), limit);
   });
   if (blocker === null) {
-    stdout.write(
-      `${style.green("ok")}  ${name} has left the cluster: it may be stopped, and its directory deleted\n`,
-    );
+    stdout.write(okLine(style, `${name} has left the cluster: it may be stopped, and its directory deleted`));
     return;
   }
   const warning = `do not stop ${name} yet: ${blocker}`;

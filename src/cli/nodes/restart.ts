@@ -13,6 +13,7 @@ import { change, listUsers, lookUp, nodeUrls, reachNode, urlOfHost } from "../re
 import { duration } from "../text/units.ts";
 import { requireNode } from "./names.ts";
 import { urlsBeside, waitFor } from "./waiting.ts";
+import { okLine } from "../text/output.ts";
 
 const PATH = "/v1/restart";
 
@@ -63,7 +64,7 @@ export function addRestart(node: Command, context: CliContext): void {
       const job = await prepare(flags, context);
       requireNode(job.status, name);
       await untilStoppable(name, job, () => blockerOf(name, job));
-      context.stdout.write(`${context.style.green("ok")}  the cluster can spare ${name}\n`);
+      context.stdout.write(okLine(context.style, `the cluster can spare ${name}`));
     });
   addHelp(okToStop, [["kvorum node ok-to-stop n2 && systemctl reboot", ""]]);
 }
@@ -84,7 +85,7 @@ function leaderLast({ nodes, replicas }: NodeStatus): readonly NodeInfo[] {
   return [...nodes].sort((a, b) => Number(a.id === leader) - Number(b.id === leader));
 }
 
-const runOf = ({ http }: NodeInfo): Promise<NodeRun> => lookUp(urlOfHost(http), PATH) as Promise<NodeRun>;
+const runOf = ({ http }: NodeInfo): Promise<NodeRun> => lookUp(urlOfHost(http), PATH);
 
 async function requireRestartable(info: NodeInfo): Promise<void> {
   const refusal = (why: string): CliError =>
@@ -129,8 +130,7 @@ async function restartNode(info: NodeInfo, job: Job): Promise<void> {
     const blocker = force ? null : await blockerOf(name, job);
     if (blocker !== null) return blocker;
     try {
-      ended = ((await change(urlOfHost(info.http), PATH, { node: name, force }, "kvorum status")) as NodeRun)
-        .run;
+      ended = (await change(urlOfHost(info.http), PATH, { node: name, force }, "kvorum status")).run;
       return null;
     } catch (error) {
       // The node has the last word.
@@ -147,7 +147,7 @@ async function restartNode(info: NodeInfo, job: Job): Promise<void> {
   );
   if (blocker !== null) throw new CliError(`${name} is not back: ${blocker}`, HALTED, EXIT.unreachable);
   context.stdout.write(
-    `${context.style.green("ok")}  ${name} restarted and caught up in ${duration(performance.now() - start)}\n`,
+    okLine(context.style, `${name} restarted and caught up in ${duration(performance.now() - start)}`),
   );
 }
 

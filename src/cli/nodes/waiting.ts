@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { NodeStatus } from "../../api/status.ts";
 import type { CliContext } from "../context.ts";
 import { urlOfHost } from "../remote/http-client.ts";
-import { waitingLine } from "../text/waiting.ts";
+import { waitingLine } from "../progress/waiting.ts";
 
 const POLL_MS = 500;
 

@@ -12,7 +12,7 @@ import {
 } from "../../server/options/table.ts";
 import { fitToMemory } from "../../server/options/memory.ts";
 import { SUPERVISED_VARIABLE } from "../../server/processes/restart.ts";
-import { isServiceVariable, variable } from "../input/environment.ts";
+import { type Environment, isServiceVariable, variable } from "../input/environment.ts";
 import { usage, type CliError } from "../failure.ts";
 import { readTextFile } from "../input/text-file.ts";
 import { nearest } from "../text/suggest.ts";
@@ -22,7 +22,7 @@ import { flagOf, pathOf, variableOf } from "./names.ts";
 export interface Sources {
   /** By option path (`limits.maxConnections`), as given on the command line. */
   readonly flags: ReadonlyMap<string, unknown>;
-  readonly env: Readonly<Record<string, string | undefined>>;
+  readonly env: Environment;
   /** The YAML file named by `--config`; `KVORUM_CONFIG` comes second. */
   readonly configFile: string | undefined;
   /** The memory limit of the container. Default: 0, for none. */
@@ -117,11 +117,7 @@ function flagLayer(flags: ReadonlyMap<string, unknown>): Map<string, Given> {
   return given;
 }
 
-function environmentLayer(
-  env: Readonly<Record<string, string | undefined>>,
-  problems: string[],
-  warnings: string[],
-): Map<string, Given> {
+function environmentLayer(env: Environment, problems: string[], warnings: string[]): Map<string, Given> {
   const given = new Map<string, Given>();
   const byVariable = new Map(OPTION_LEAVES.map((leaf) => [variableOf(leaf), leaf]));
   const ofServices: string[] = [];

@@ -7,7 +7,7 @@ import type { JsonJob } from "../../server/http/data/queues/schemas.ts";
 import { CliError } from "../failure.ts";
 import { collect, encoded, orderedKeyspaces, ownerOf, RemoteData, textOf, wholeKey } from "../remote/data.ts";
 import type { Reached } from "../remote/http-client.ts";
-import { nearest } from "../text/suggest.ts";
+import { didYouMean } from "../text/suggest.ts";
 import { plural } from "../text/units.ts";
 
 export interface NamedQueue extends QueueStats {
@@ -102,9 +102,9 @@ export async function findQueue(reached: Reached, name: string): Promise<Found> 
   const others = readable ? await listQueues(url, queue.keyspace, 100) : [];
   const known = others.map((other) => other.name);
   if (stats !== null && known.includes(queue.name)) return { queue, stats };
-  const near = nearest(name, [...known, ...keyspaces.filter((each) => each !== name)]);
+  const meant = didYouMean(name, [...known, ...keyspaces.filter((each) => each !== name)]);
   throw new CliError(
-    `there is no queue ${queue.name}${readable ? "" : " that you may read"}.${near === null ? "" : ` Did you mean ${near}?`}`,
+    `there is no queue ${queue.name}${readable ? "" : " that you may read"}.${meant}`,
     "A queue exists from its first job on. List them with: kvorum queue ls",
   );
 }

@@ -31,7 +31,7 @@ export function queuesText(
     queue.waiting === 0 ? "-" : duration(queue.oldestAge),
     notesOf(queue, style),
   ]);
-  return table([{ title: "QUEUE" }, ...figures, { title: "" }], rows, style);
+  return table(["QUEUE", ...figures, ""], rows, style);
 }
 
 function notesOf({ paused, concurrency, rate, schedules }: QueueStats, style: Style): string {

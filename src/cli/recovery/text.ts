@@ -6,7 +6,7 @@ import type { CliContext } from "../context.ts";
 import { printable } from "../text/printable.ts";
 import type { Style } from "../text/style.ts";
 import { table } from "../text/table.ts";
-import { withProgress } from "../text/progress.ts";
+import { withProgress } from "../progress/progress.ts";
 
 /** With more, a keyspace is one row. */
 const MAX_ROWS = 40;

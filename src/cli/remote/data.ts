@@ -42,9 +42,9 @@ export class RemoteData {
     return lookUp(this.#url, this.#at(path, query, element)) as Promise<AnswerTo<`GET ${Path}`>>;
   }
 
-  /** `witness`: a command that shows whether the change was made. */
-  post<Path extends PathOf<"POST">>(path: Path, body: object, witness: string) {
-    return change(this.#url, this.#at(path, {}, ""), body, witness) as Promise<AnswerTo<`POST ${Path}`>>;
+  /** `checkCommand`: a command that shows whether the change was made. */
+  post<Path extends PathOf<"POST">>(path: Path, body: object, checkCommand: string) {
+    return change(this.#url, this.#at(path, {}, ""), body, checkCommand) as Promise<AnswerTo<`POST ${Path}`>>;
   }
 
   #at(path: string, query: Query, element: string): string {

@@ -1,11 +1,7 @@
 /** The HTTP client of the commands that inspect or administer a cluster. */
-import type { AdminResult, Verification } from "../../api/admin.ts";
-import type { MembershipInfo, NodeStatus } from "../../api/status.ts";
+import type { Verification } from "../../api/admin.ts";
+import type { NodeStatus } from "../../api/status.ts";
 import type { GroupId } from "../../core/ids.ts";
-import type { Grant } from "../../api/users.ts";
-import type { Explanation } from "../../node/report/explain.ts";
-import type { ExplainedLeader } from "../../node/report/explain-leader.ts";
-import type { ListedLostFile } from "../../server/http/lost-writes.ts";
 import type { AdminInput } from "../../server/security/administer.ts";
 import type { Address } from "../../core/world.ts";
 import { formatAddress } from "../../server/options/notation.ts";
@@ -14,8 +10,9 @@ import type { Environment } from "../input/environment.ts";
 import { CliError, codeOf, EXIT, LOGIN_ADVICE } from "../failure.ts";
 import { type HttpAnswer, requestJson } from "./http-request.ts";
 import { remote } from "./login.ts";
-import { openConnection, statusOver } from "../resp/connection.ts";
+import { openConnection, statusOver } from "./resp-connection.ts";
 import { namedCluster, targetsOf } from "./target.ts";
+import type { AnswerAt } from "./answers.ts";
 
 /** Where the nodes of `kvorum dev` answer; tried in turn when nobody names a node. */
 const DEFAULT_HOSTS = ["127.0.0.1:7411", "127.0.0.1:7421", "127.0.0.1:7431"];
@@ -114,52 +111,38 @@ function addressOf(url: string): Address {
 
 const timeout = (): number => (remote().login === null ? STATUS_TIMEOUT_MS : LOGIN_TIMEOUT_MS);
 
+/** Unlike `lookUp`, lets a failure of the connection through, so that the caller can ask another node. */
+async function get<Path extends string>(
+  url: string,
+  path: Path,
+  timeoutMs = timeout(),
+): Promise<AnswerAt<Path>> {
+  const { body } = await answerOf(await requestJson("GET", url + path, timeoutMs));
+  return body as AnswerAt<Path>;
+}
+
 export async function fetchStatus(url: string, timeoutMs = timeout()): Promise<NodeStatus> {
-  const { body } = await answerOf(await requestJson("GET", `${url}/v1/status`, timeoutMs));
+  const body = await get(url, "/v1/status", timeoutMs);
   if (typeof body !== "object" || body === null || !("replicas" in body))
     throw new Error("it is not a Kvorum node");
-  return body as NodeStatus;
+  return body;
 }
 
-export async function fetchMembers(url: string): Promise<MembershipInfo> {
-  const { body } = await answerOf(await requestJson("GET", `${url}/v1/members`, timeout()));
-  return body as MembershipInfo;
-}
+export const fetchMembers = (url: string) => get(url, "/v1/members");
+export const listUsers = (url: string) => get(url, "/v1/users");
+export const fetchLostFiles = (url: string) => get(url, "/v1/lost");
+export const fetchExplanation = (url: string, keyspace: string) =>
+  get(url, `/v1/keyspaces/${encodeURIComponent(keyspace)}/explain`);
 
-export interface ListedUser {
-  readonly name: string;
-  readonly grants: readonly Grant[];
-}
-
-export async function listUsers(url: string): Promise<readonly ListedUser[]> {
-  const { body } = await answerOf(await requestJson("GET", `${url}/v1/users`, timeout()));
-  return body as readonly ListedUser[];
-}
-
-/** `leaders`: null where the keyspace merges. */
-export type ExplainedKeyspace = Explanation & { readonly leaders: readonly ExplainedLeader[] | null };
-
-export async function fetchExplanation(url: string, keyspace: string): Promise<ExplainedKeyspace> {
-  const path = `/v1/keyspaces/${encodeURIComponent(keyspace)}/explain`;
-  const { body } = await answerOf(await requestJson("GET", `${url}${path}`, timeout()));
-  return body as ExplainedKeyspace;
-}
-
-const lostPath = (url: string, file: string): string => `${url}/v1/lost/${encodeURIComponent(file)}`;
-
-export async function fetchLostFiles(url: string): Promise<readonly ListedLostFile[]> {
-  const { body } = await answerOf(await requestJson("GET", `${url}/v1/lost`, timeout()));
-  return body as readonly ListedLostFile[];
-}
+const lostPath = (file: string): string => `/v1/lost/${encodeURIComponent(file)}`;
 
 /** One JSON object a line. */
 export async function fetchLostWrites(url: string, file: string): Promise<string> {
-  const { body } = await answerOf(await requestJson("GET", lostPath(url, file), ADMIN_TIMEOUT_MS));
-  return String(body ?? "");
+  return String((await get(url, lostPath(file), ADMIN_TIMEOUT_MS)) ?? "");
 }
 
 export async function settleLost(url: string, file: string): Promise<void> {
-  await answerOf(await requestJson("DELETE", lostPath(url, file), timeout()));
+  await answerOf(await requestJson("DELETE", url + lostPath(file), timeout()));
 }
 
 /** Fails at once if access is refused, since another node would refuse it too. */
@@ -192,11 +175,9 @@ export async function verifyShard(url: string, group: GroupId): Promise<Verifica
   throw new CliError(`${url} compared nothing`, "It may run an earlier version of Kvorum: ask another node.");
 }
 
-type Done = Extract<AdminResult, { readonly ok: true }>;
-
-async function carryOut(url: string, request: AdminInput, timeoutMs: number): Promise<Done> {
+async function carryOut(url: string, request: AdminInput, timeoutMs: number) {
   const answer = await change(url, "/v1/admin", request, "kvorum status", timeoutMs);
-  return { ok: true, detail: "done", ...(answer as Partial<Done>) };
+  return { detail: "done", ...answer };
 }
 
 /**
@@ -208,35 +189,35 @@ export async function countKeys(url: string, keyspace: string): Promise<number |
   return answer?.ok === true ? (answer.body as { keys: number }).keys : undefined;
 }
 
-/** Reads data. */
-export async function lookUp(url: string, path: string): Promise<unknown> {
+/** Reads from one node. Any failure is a `CliError`. */
+export async function lookUp<Path extends string>(url: string, path: Path): Promise<AnswerAt<Path>> {
   const answer = await requestJson("GET", url + path, ADMIN_TIMEOUT_MS).catch((error: unknown) => {
     const message = `the answer of ${url} did not arrive (${whyUnreachable(error)})`;
     throw new CliError(message, "Try again, or name another node with --url.", EXIT.unreachable, error);
   });
-  return bodyOf(answer, "");
+  return bodyOf(answer, "") as AnswerAt<Path>;
 }
 
-/** `witness`: a command that shows whether the change was made. */
-export async function change(
+/** `checkCommand`: a command that shows whether the change was made. */
+export async function change<Path extends string>(
   url: string,
-  path: string,
+  path: Path,
   request: unknown,
-  witness: string,
+  checkCommand: string,
   timeoutMs = ADMIN_TIMEOUT_MS,
-): Promise<unknown> {
+): Promise<AnswerAt<Path>> {
   let answer: HttpAnswer;
   try {
     answer = await requestJson("POST", url + path, timeoutMs, request);
   } catch (error) {
     throw new CliError(
       `the answer of ${url} did not arrive (${whyUnreachable(error)}): the change may or may not have been made`,
-      `Look with \`${witness}\` before you try again.`,
+      `Look with \`${checkCommand}\` before you try again.`,
       EXIT.unreachable,
       error,
     );
   }
-  return bodyOf(answer, " (it may have been done all the same)");
+  return bodyOf(answer, " (it may have been done all the same)") as AnswerAt<Path>;
 }
 
 /** `doubt` is appended to an error whose outcome is unknown. */

@@ -4,7 +4,7 @@ import type { Supervision } from "../../server/processes/supervision.ts";
 import type { RunningServer } from "../../server/start-server.ts";
 import type { CliContext } from "../context.ts";
 import { duration } from "../text/units.ts";
-import { waitingLine } from "../text/waiting.ts";
+import { waitingLine } from "../progress/waiting.ts";
 
 export interface Notices {
   waiting(reason: string): void;

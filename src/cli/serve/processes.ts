@@ -5,8 +5,8 @@ import { leftOutWarnings } from "../../server/processes/left-out.ts";
 import { planProcesses } from "../../server/processes/plan.ts";
 import { Supervisor } from "../../server/processes/supervisor.ts";
 import type { CliContext } from "../context.ts";
-import { CliError } from "../failure.ts";
-import { waitingLine } from "../text/waiting.ts";
+import { CliError, messageOf } from "../failure.ts";
+import { waitingLine } from "../progress/waiting.ts";
 import { createEnd } from "./end.ts";
 import { readyLine } from "./notices.ts";
 
@@ -64,7 +64,7 @@ export async function runProcesses(
     line.clear();
     log.error({ error }, "the processes of this machine do not run");
     throw new CliError(
-      error instanceof Error ? error.message : String(error),
+      messageOf(error),
       "What the processes said is above; `kvorum serve --explain-config` shows the ports.",
       undefined,
       error,

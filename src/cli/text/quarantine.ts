@@ -1,13 +1,11 @@
 /** Quarantine on a terminal, for `kvorum quarantine` and `kvorum status`. */
 import { describeHarm } from "../../node/quarantine/rules/cases.ts";
 import type { HeldWrite, QuarantineInfo } from "../../api/quarantine.ts";
-import { printable } from "./printable.ts";
+import { oneLine } from "./printable.ts";
 import type { Style } from "./style.ts";
 import { table } from "./table.ts";
 
-const COLUMNS = ["FINGERPRINT", "STATE", "REQUEST", "WHAT IT DID", "UNTIL"].map((title) => ({ title }));
-
-const oneLine = (text: string): string => printable(text).replaceAll("\n", "\\n");
+const COLUMNS = ["FINGERPRINT", "STATE", "REQUEST", "WHAT IT DID", "UNTIL"];
 
 /** Empty if there is nothing to tell. */
 export function quarantineText({ cases, held }: QuarantineInfo, style: Style): string {

@@ -5,7 +5,7 @@ import { outagesOf } from "../../node/report/availability.ts";
 import { LAGGING_ENTRIES } from "../../node/report/diagnosis.ts";
 import { alike, listOf } from "../../node/report/phrases.ts";
 import type { Style } from "./style.ts";
-import { table } from "./table.ts";
+import { right, table } from "./table.ts";
 
 /** The worst first. */
 const HEALTHS = ["unavailable", "degraded", "healthy"] as const;
@@ -43,12 +43,7 @@ export function healthText(shards: readonly RatedShard[], style: Style): string 
 
 /** `keyspaces`: the shards of each. */
 export function keyspaceTable(keyspaces: readonly (readonly RatedShard[])[], style: Style): string {
-  const columns = [
-    { title: "KEYSPACE" },
-    { title: "REPLICATION" },
-    { title: "SHARDS", align: "right" },
-    { title: "STATE" },
-  ] as const;
+  const columns = ["KEYSPACE", "REPLICATION", right("SHARDS"), "STATE"];
   const rows = keyspaces.map((shards) => {
     const { keyspace, replication, group } = shards[0]!;
     const impaired = shards.flatMap(({ health, replicas }) =>
@@ -68,14 +63,14 @@ export function keyspaceTable(keyspaces: readonly (readonly RatedShard[])[], sty
 
 export function shardTable(shards: readonly ShardView[], style: Style): string {
   const columns = [
-    { title: "KEYSPACE" },
-    { title: "SHARD", align: "right" },
-    { title: "GROUP", align: "right" },
-    { title: "LEADER" },
-    { title: "TERM", align: "right" },
-    { title: "COMMIT", align: "right" },
-    { title: "REPLICAS (entries behind)" },
-  ] as const;
+    "KEYSPACE",
+    right("SHARD"),
+    right("GROUP"),
+    "LEADER",
+    right("TERM"),
+    right("COMMIT"),
+    "REPLICAS (entries behind)",
+  ];
   const rows = shards.map((shard) => [
     shard.group === 0 ? style.dim(shard.keyspace) : shard.keyspace,
     String(shard.shard),

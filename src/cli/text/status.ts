@@ -13,7 +13,7 @@ import { printable } from "./printable.ts";
 import { quarantineText } from "./quarantine.ts";
 import { healthText, keyspaceTable, type RatedShard, rateShards, shardTable, worstFirst } from "./shards.ts";
 import { type Style, width } from "./style.ts";
-import { table } from "./table.ts";
+import { right, table, titleOf } from "./table.ts";
 import { bytes, duration, plural } from "./units.ts";
 import { wrap } from "./wrap.ts";
 
@@ -172,18 +172,18 @@ function noteLines(view: ClusterView): string[] {
 
 function nodeTable(view: ClusterView, nodes: readonly NodeView[], style: Style, room: number): string {
   const columns = [
-    { title: "NODE" },
-    { title: "STATE" },
-    { title: "MEMBER" },
-    { title: "LEADS", align: "right" },
-    { title: "REPLICAS", align: "right" },
-    { title: "REDIS" },
-    { title: "HTTP" },
-    { title: "PEERS" },
-    { title: "UP", align: "right" },
-    { title: "LOG", align: "right" },
-    { title: "LOOP LAG", align: "right" },
-  ] as const;
+    "NODE",
+    "STATE",
+    "MEMBER",
+    right("LEADS"),
+    right("REPLICAS"),
+    "REDIS",
+    "HTTP",
+    "PEERS",
+    right("UP"),
+    right("LOG"),
+    right("LOOP LAG"),
+  ];
   const rows = nodes.map(({ info, status, problem }) => {
     const leads = leadership(view, info.name);
     return [
@@ -202,7 +202,7 @@ function nodeTable(view: ClusterView, nodes: readonly NodeView[], style: Style, 
   });
   for (let dropped = 0; ; dropped++) {
     const isShown = (_: unknown, at: number): boolean =>
-      !DISPENSABLE.slice(0, dropped).includes(columns[at]!.title);
+      !DISPENSABLE.slice(0, dropped).includes(titleOf(columns[at]!));
     const text = table(
       columns.filter(isShown),
       rows.map((row) => row.filter(isShown)),

@@ -1,4 +1,5 @@
 /** Terminal colours, and when to use them. */
+import type { Environment } from "../input/environment.ts";
 
 export interface Style {
   bold(text: string): string;
@@ -12,7 +13,7 @@ export interface Style {
 const CODES = { bold: 1, dim: 2, red: 31, green: 32, yellow: 33, cyan: 36 } as const;
 
 /** Colours on a terminal, unless NO_COLOR (https://no-color.org) or TERM=dumb; FORCE_COLOR overrides. */
-export function wantsColour(isTTY: boolean, env: Readonly<Record<string, string | undefined>>): boolean {
+export function wantsColour(isTTY: boolean, env: Environment): boolean {
   if ((env["NO_COLOR"] ?? "") !== "") return false;
   const force = env["FORCE_COLOR"] ?? "";
   if (force !== "") return force !== "0";

@@ -11,3 +11,9 @@ export function nearest(word: string, candidates: readonly string[]): string | n
   }
   return best;
 }
+
+/** A sentence to append to a message, with a leading space. Empty if no candidate is close. */
+export function didYouMean(word: string, candidates: readonly string[]): string {
+  const near = nearest(word, candidates);
+  return near === null ? "" : ` Did you mean ${near}?`;
+}

@@ -2,10 +2,12 @@
 import type { Style } from "./style.ts";
 import { width } from "./style.ts";
 
-export interface Column {
-  readonly title: string;
-  readonly align?: "left" | "right";
-}
+/** A title alone is a column that is aligned to the left. */
+export type Column = string | { readonly title: string; readonly align?: "left" | "right" };
+
+export const right = (title: string): Column => ({ title, align: "right" });
+
+export const titleOf = (column: Column): string => (typeof column === "string" ? column : column.title);
 
 /** One line per row, each ending in a newline. Cells may hold colours. */
 export function table(
@@ -14,17 +16,17 @@ export function table(
   style: Style,
 ): string {
   const widths = columns.map((column, index) =>
-    Math.max(width(column.title), ...rows.map((row) => width(row[index] ?? ""))),
+    Math.max(width(titleOf(column)), ...rows.map((row) => width(row[index] ?? ""))),
   );
   const line = (cells: readonly string[]) =>
     columns
       .map((column, index) => {
         const cell = cells[index] ?? "";
         const padding = " ".repeat(widths[index]! - width(cell));
-        return column.align === "right" ? padding + cell : cell + padding;
+        return typeof column !== "string" && column.align === "right" ? padding + cell : cell + padding;
       })
       .join("  ")
       .trimEnd();
-  const header = line(columns.map((column) => column.title));
+  const header = line(columns.map(titleOf));
   return [style.dim(header), ...rows.map(line)].map((text) => `${text}\n`).join("");
 }

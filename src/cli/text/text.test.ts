@@ -3,7 +3,7 @@ import { nearest } from "./suggest.ts";
 import { createStyle, wantsColour, width } from "./style.ts";
 import { table } from "./table.ts";
 import { bytes, duration, plural } from "./units.ts";
-import { waitingLine } from "./waiting.ts";
+import { waitingLine } from "../progress/waiting.ts";
 
 const plain = createStyle(false);
 const colour = createStyle(true);

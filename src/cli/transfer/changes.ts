@@ -3,7 +3,7 @@
  */
 import { Failure, type Reply } from "../../core/reply.ts";
 import { CliError } from "../failure.ts";
-import type { RespConnection } from "../resp/connection.ts";
+import type { RespConnection } from "../remote/resp-connection.ts";
 import { checkSurvival, type Incarnation } from "./incarnation.ts";
 import { Link, listOf, passes, textOf } from "./link.ts";
 import type { Report } from "./report.ts";

@@ -5,7 +5,7 @@ import { Failure, type Reply } from "../../core/reply.ts";
 import { parseAddress } from "../../server/options/notation.ts";
 import { fakeProcess } from "../context.testkit.ts";
 import { cleanUp, resp } from "../program.testkit.ts";
-import { connectResp } from "../resp/connection.ts";
+import { connectResp } from "../remote/resp-connection.ts";
 import { openCluster } from "./cluster.ts";
 import { Link } from "./link.ts";
 import { pagesOf } from "./pages.ts";

@@ -8,7 +8,7 @@ import { binaryString } from "../../core/bytes.ts";
 import { ERRORS } from "../../core/errors.ts";
 import { Failure, type Reply, Status } from "../../core/reply.ts";
 import { CliError, EXIT, messageOf } from "../failure.ts";
-import type { RespConnection, Words } from "../resp/connection.ts";
+import type { RespConnection, Words } from "../remote/resp-connection.ts";
 import type { Report } from "./report.ts";
 
 const RETRY_TIMEOUT_MS = 600_000;

@@ -3,7 +3,7 @@ import { Failure, type Reply } from "../../core/reply.ts";
 import type { GroupValue, Pending, Value } from "../../data/types/value.ts";
 import { nearestDouble } from "../../data/types/sorted-set/scores.ts";
 import { idReply, LAST_ID, parseId } from "../../data/types/stream/ids.ts";
-import type { Words } from "../resp/connection.ts";
+import type { Words } from "../remote/resp-connection.ts";
 import { bytesOf, countOf, PIECE_BYTES, PIECE_ELEMENTS, streamSoFar } from "./items.ts";
 import { fieldsOf, listOf, pairsOf, textOf } from "./link.ts";
 import { NameSet } from "./name-set.ts";

@@ -7,7 +7,7 @@ import { readValue } from "../../data/commands/rdb/reader.ts";
 import { UnsupportedValue } from "../../data/commands/rdb/input.ts";
 import type { Value } from "../../data/types/value.ts";
 import { atOnce } from "../../data/engine/work.ts";
-import type { Words } from "../resp/connection.ts";
+import type { Words } from "../remote/resp-connection.ts";
 import { BATCH_BYTES, BATCH_KEYS, countOf, type Item, PIECE_BYTES, quoted } from "./items.ts";
 import { listOf, textOf } from "./link.ts";
 import { isLostCursor, pagesOf } from "./pages.ts";

@@ -4,10 +4,10 @@ import type { CliContext, Output } from "../context.ts";
 import { printable } from "../text/printable.ts";
 import { createStyle } from "../text/style.ts";
 import { plural } from "../text/units.ts";
-import { type WaitingLine, waitingLine } from "../text/waiting.ts";
+import { type WaitingLine, waitingLine } from "../progress/waiting.ts";
 import { quoted } from "./items.ts";
 import { NameSet } from "./name-set.ts";
-import { Progress } from "../text/progress.ts";
+import { Progress } from "../progress/progress.ts";
 
 const NAMES_PER_REASON = 20;
 

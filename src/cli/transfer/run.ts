@@ -6,7 +6,7 @@ import { Failure } from "../../core/reply.ts";
 import { compileGlob } from "../../data/engine/glob.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, usage } from "../failure.ts";
-import { respAddresses } from "../resp/resp-client.ts";
+import { respAddresses } from "../remote/resp-client.ts";
 import { plural } from "../text/units.ts";
 import { Changes } from "./changes.ts";
 import { openCluster } from "./cluster.ts";

@@ -9,7 +9,7 @@ import { whyUnreachable } from "../remote/endpoint-probe.ts";
 import type { Environment } from "../input/environment.ts";
 import { CliError, EXIT, usage } from "../failure.ts";
 import { firstLine, type Remote } from "../remote/login.ts";
-import { connectResp, type RespConnection, type Words } from "../resp/connection.ts";
+import { connectResp, type RespConnection, type Words } from "../remote/resp-connection.ts";
 import { loginOf } from "../remote/target.ts";
 import { readTextFile } from "../input/text-file.ts";
 import { bytes, plural } from "../text/units.ts";

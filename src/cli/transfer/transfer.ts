@@ -3,7 +3,7 @@
  * created, or was told to replace.
  */
 import { CliError } from "../failure.ts";
-import type { Words } from "../resp/connection.ts";
+import type { Words } from "../remote/resp-connection.ts";
 import { plural } from "../text/units.ts";
 import { compare } from "./comparison.ts";
 import { Destinations } from "./destinations.ts";

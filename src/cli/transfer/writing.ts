@@ -7,7 +7,7 @@ import type { StreamValue, Value } from "../../data/types/value.ts";
 import { writeValue } from "../../data/commands/rdb/writer.ts";
 import { idReply } from "../../data/types/stream/ids.ts";
 import { atOnce } from "../../data/engine/work.ts";
-import type { Words } from "../resp/connection.ts";
+import type { Words } from "../remote/resp-connection.ts";
 import { BATCH_BYTES, bytesOf, PIECE_ELEMENTS, type Piece, quoted } from "./items.ts";
 import { listOf } from "./link.ts";
 import { keyspaceOf, mergesAt, type Server } from "./server.ts";

@@ -10,7 +10,7 @@ import { formatAddress } from "../../../server/options/notation.ts";
 import { CliError, messageOf } from "../../failure.ts";
 import { openSocket, whyUnreachable } from "../../remote/endpoint-probe.ts";
 import { remote } from "../../remote/login.ts";
-import { encodeCommand } from "../../resp/connection.ts";
+import { encodeCommand } from "../../remote/resp-connection.ts";
 
 type Done = (failure: OperationFailure | null) => void;
 

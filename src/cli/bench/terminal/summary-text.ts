@@ -4,7 +4,7 @@ import { wholeIntervals } from "../generator/recorder.ts";
 import { type BenchSettings, WORKLOADS } from "../generator/settings.ts";
 import { type BenchSummary, type LatencySummary, PERCENTILES } from "../generator/summary.ts";
 import type { Style } from "../../text/style.ts";
-import { table } from "../../text/table.ts";
+import { right, table } from "../../text/table.ts";
 import { bytes, duration, plural } from "../../text/units.ts";
 import { wrap } from "../../text/wrap.ts";
 import { countText, latencyText } from "./figures.ts";
@@ -82,7 +82,7 @@ function latencyTable({ latency, byKind, service, failing }: BenchSummary, style
     ...(failing === null ? [] : ([["  failures", failing]] as const)),
   ];
   const columns = [
-    { title: "" },
+    "",
     ...["count", "mean", ...PERCENTILES.map((percent) => `p${percent}`), "max"].map((title) => ({
       title: title.toUpperCase(),
       align: "right" as const,
@@ -107,7 +107,7 @@ function latencyTable({ latency, byKind, service, failing }: BenchSummary, style
 
 function failureTable({ failures }: BenchSummary, style: Style): string {
   return table(
-    [{ title: "ERROR" }, { title: "COUNT", align: "right" }, { title: "EFFECT" }, { title: "FIRST" }],
+    ["ERROR", right("COUNT"), "EFFECT", "FIRST"],
     failures.map(({ code, count, definite, detail }) => [
       style.red(code),
       countText(count),

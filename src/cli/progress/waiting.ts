@@ -3,9 +3,9 @@
  * reason changes, and again every few seconds.
  */
 import type { Output } from "../context.ts";
-import type { Style } from "./style.ts";
-import { width } from "./style.ts";
-import { duration } from "./units.ts";
+import type { Style } from "../text/style.ts";
+import { width } from "../text/style.ts";
+import { duration } from "../text/units.ts";
 
 const QUIET_MS = 400;
 /** In a file: a new reason at most this often, the same one again after five seconds. */

@@ -13,7 +13,7 @@ import type { Environment } from "../input/environment.ts";
 import { CliError, EXIT } from "../failure.ts";
 import { fetchStatus, urlOfHost, notJoined } from "../remote/http-client.ts";
 import { namedCluster, targetsOf } from "../remote/target.ts";
-import { openConnection, type RespConnection, statusOver } from "./connection.ts";
+import { openConnection, type RespConnection, statusOver } from "./resp-connection.ts";
 
 /** The nodes to talk to: `--address`, else KVORUM_ADDRESS or KVORUM_URL, else those of `kvorum dev`. */
 export function respAddresses(flag: string | undefined, env: Environment): readonly Address[] {

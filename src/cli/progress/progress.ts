@@ -8,9 +8,9 @@
  */
 import type { Amount } from "../../core/amount.ts";
 import type { CliContext, Output } from "../context.ts";
-import { printable } from "./printable.ts";
-import { width } from "./style.ts";
-import { bytes, duration, plural } from "./units.ts";
+import { printable } from "../text/printable.ts";
+import { width } from "../text/style.ts";
+import { bytes, duration, plural } from "../text/units.ts";
 
 const TICK_MS = 200;
 const QUIET_MS = 400;

@@ -7,8 +7,8 @@ import { formatAddress } from "../../server/options/notation.ts";
 import { openSocket, whyUnreachable, NotReady } from "../remote/endpoint-probe.ts";
 import { CliError, codeOf, EXIT, messageOf } from "../failure.ts";
 import { type Remote, remote } from "../remote/login.ts";
-import { ReplyParser } from "./reply-parser.ts";
-import { errorOfReply } from "./reply-error.ts";
+import { ReplyParser } from "../resp/reply-parser.ts";
+import { errorOfReply } from "../resp/reply-error.ts";
 
 const CONNECT_TIMEOUT_MS = 3_000;
 /** For the first answer; a password takes a while to verify. */
