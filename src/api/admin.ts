@@ -4,7 +4,25 @@ import type { Ack } from "../core/machine.ts";
 import type { MinInSync, Replication } from "../core/replications.ts";
 import type { UserDelete, UserSet } from "./users.ts";
 import type { Finding, QuarantineOrder } from "./quarantine.ts";
-import type { KeyspaceLimits, KeyspaceDeclaration } from "./keyspaces.ts";
+import type { KeyspaceLimits, KeyspaceDeclaration, Locality } from "./keyspaces.ts";
+import type { Plan } from "./plan.ts";
+
+export interface DryRun {
+  /** Changes nothing: the answer is the refusal that the request would get, or has its `plan`. */
+  readonly dryRun?: boolean;
+}
+
+/** What is left out stays as it is. `leaderRegion: null`, `regions: []` and `readReplicas: {}` unset. */
+export interface AlterRequest extends Omit<Locality, "leaderRegion">, DryRun {
+  readonly type: "keyspace-alter";
+  readonly name: string;
+  readonly limits: Partial<KeyspaceLimits>;
+  readonly ack?: Ack;
+  readonly minInSync?: MinInSync;
+  readonly replicas?: number;
+  readonly shards?: number;
+  readonly leaderRegion?: string | null;
+}
 
 /** Moves the keys that a keyspace hides in `default` into it. */
 export interface TakeOverRequest {
@@ -41,17 +59,11 @@ export interface Promotion {
 }
 
 export type AdminRequest =
-  | { readonly type: "keyspace-create"; readonly spec: KeyspaceDeclaration }
-  | {
-      readonly type: "keyspace-alter";
-      readonly name: string;
-      readonly limits: Partial<KeyspaceLimits>;
-      readonly ack?: Ack;
-      readonly minInSync?: MinInSync;
-    }
+  | ({ readonly type: "keyspace-create"; readonly spec: KeyspaceDeclaration } & DryRun)
+  | AlterRequest
   | { readonly type: "keyspace-drop"; readonly name: string }
   /** Spreads its shards evenly over the nodes that there are now. */
-  | { readonly type: "keyspace-spread"; readonly name: string }
+  | ({ readonly type: "keyspace-spread"; readonly name: string } & DryRun)
   | TakeOverRequest
   | RangeRequest
   | MigrationRequest
@@ -63,7 +75,7 @@ export type AdminRequest =
   /** A proxy's report about a service behind it. */
   | Finding
   /** Nodes add themselves when they join; this removes one: its replicas move to other nodes. */
-  | { readonly type: "node-remove"; readonly node: string }
+  | ({ readonly type: "node-remove"; readonly node: string } & DryRun)
   /** Moves the leadership of one shard (or of all that `from` leads) to the node named `to`. */
   | { readonly type: "transfer-leader"; readonly group: GroupId; readonly to: string }
   /** Ends what a shard has prepared of a transaction, as its decider says. */
@@ -92,5 +104,11 @@ export interface Verification {
 export const LEADER_CHANGED = "its leader has changed";
 
 export type AdminResult =
-  | { readonly ok: true; readonly detail: string; readonly verification?: Verification }
+  | {
+      readonly ok: true;
+      readonly detail: string;
+      readonly verification?: Verification;
+      /** Only with `dryRun`. */
+      readonly plan?: Plan;
+    }
   | { readonly ok: false; readonly code: string; readonly message: string };

@@ -23,9 +23,26 @@ export interface KeyspaceLimits {
   readonly maxRangeLoad?: number;
 }
 
-export interface KeyspaceSpec extends ReplicationChoice {
+/** The failure domains of which a keyspace can ask to survive the loss of any one. */
+export const FAILURE_DOMAINS = ["node", "zone", "region"] as const;
+
+export type FailureDomain = (typeof FAILURE_DOMAINS)[number];
+
+/** Where a keyspace wants its replicas. */
+export interface Locality {
+  /** A majority of each shard outlives the loss of any one of these. Absent: `node`. */
+  readonly survives?: FailureDomain;
+  /** Its leaders are in this region while a replica there can lead. */
+  readonly leaderRegion?: string;
+  /** Pins the keyspace: no copy of it is ever placed outside these regions. Absent: anywhere. */
+  readonly regions?: readonly string[];
+  /** By region: how many replicas without a vote each shard has there. */
+  readonly readReplicas?: Readonly<Record<string, number>>;
+}
+
+export interface KeyspaceSpec extends ReplicationChoice, Locality {
   readonly name: string;
-  /** Replicas per shard; the N of a quorum. */
+  /** The target for each shard, which has fewer while there are fewer nodes; the N of a quorum. */
   readonly replicas: number;
   readonly shards: number;
   readonly limits: KeyspaceLimits;
@@ -42,9 +59,15 @@ export interface KeyspaceSpec extends ReplicationChoice {
  * A keyspace that is to be created: the catalog has defaults for what is left out, and refuses what
  * contradicts itself.
  */
-export interface KeyspaceDeclaration extends Partial<
-  Pick<KeyspaceSpec, "replication" | "replicas" | "shards" | "conflicts" | "placement" | "answer" | "order">
-> {
+export interface KeyspaceDeclaration
+  extends
+    Locality,
+    Partial<
+      Pick<
+        KeyspaceSpec,
+        "replication" | "replicas" | "shards" | "conflicts" | "placement" | "answer" | "order"
+      >
+    > {
   readonly name: string;
   readonly limits?: Partial<KeyspaceLimits>;
   readonly quorum?: Partial<QuorumSpec> | null;
@@ -57,6 +80,8 @@ export interface ShardInfo {
   readonly keyspace: string;
   readonly shard: number;
   readonly replicas: readonly NodeId[];
+  /** Its read replicas; absent if it has none. */
+  readonly readers?: readonly NodeId[];
   readonly leader: NodeId | null;
   /** Only in `primary`, `chain` and `active` keyspaces, once all nodes are upgraded. */
   readonly inSync?: InSyncInfo;

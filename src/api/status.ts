@@ -6,6 +6,7 @@ import type { SeatReason } from "../core/placement/leader-seat.ts";
 import type { ReplicaDescription } from "../core/replica-description.ts";
 import type { QuarantineInfo } from "./quarantine.ts";
 import type { KeyspaceInfo } from "./keyspaces.ts";
+import type { PlacementStatus } from "./plan.ts";
 
 export interface NodeInfo extends Site {
   readonly id: NodeId;
@@ -21,6 +22,10 @@ export interface NodeInfo extends Site {
    * Its state in the reporting node's peer-to-peer membership; null if that is disabled or has no state yet.
    */
   readonly membership: MemberState | null;
+  /** It was removed, and is being drained. */
+  readonly leaving?: true;
+  /** It has been down for so long that its replicas are replaced. */
+  readonly lost?: true;
 }
 
 /** `left`: the member announced that it stopped. `suspect`, then `dead`: the verdict of other members. */
@@ -143,6 +148,8 @@ export interface NodeStatus {
   readonly external?: ExternalStatus;
   /** Only while creating or dropping a keyspace, or a take-over, has lasted a second or more. */
   readonly handovers?: readonly HandoverStatus[];
+  /** Absent until all nodes are upgraded. */
+  readonly placement?: PlacementStatus;
 }
 
 export interface HandoverStatus {

@@ -277,6 +277,8 @@ function nodeOptions(
       http: ports.http === null ? "" : formatAddress({ host, port: ports.http }),
       ...(ports.cluster === null ? {} : { cluster: formatAddress({ host, port: ports.cluster }) }),
       ...(options.zone === null ? {} : { zone: options.zone }),
+      ...(options.region === null ? {} : { region: options.region }),
+      ...(options.weight === 1 ? {} : { weight: options.weight }),
       ...(options.mesh === "full" ? {} : { mesh: options.mesh }),
       peerVersion: PEER_VERSION,
     },

@@ -6,6 +6,7 @@ import {
   type CatalogNode,
   clusterVersion,
   committedVersion,
+  isPlanned,
   type NodeAddresses,
   storingNodes,
   withoutProxies,
@@ -78,7 +79,9 @@ export function updateNode(catalog: Catalog, id: NodeId, addresses: NodeAddresse
   const nodes = catalog.nodes.map((node) => {
     if (node.id !== id) return node;
     const { zone: _zone, cluster: _cluster, ...rest } = node;
-    return { ...rest, ...addresses };
+    if (!isPlanned(catalog)) return { ...rest, ...addresses };
+    const { region: _region, weight: _weight, ...kept } = rest;
+    return { ...kept, ...addresses };
   });
   return { changes: { nodes }, detail: `the addresses of node ${id} are updated`, node: id };
 }

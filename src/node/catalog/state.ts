@@ -40,6 +40,8 @@ export interface CatalogNode extends NodeAddresses {
   readonly instance: string;
   /** Its replicas are moving elsewhere; it is forgotten once none is left. */
   readonly leaving: boolean;
+  /** It has been down for so long that the planner replaces its replicas. Unset when it returns. */
+  readonly lost?: true;
 }
 
 export interface CatalogGroup {
@@ -66,6 +68,8 @@ export interface CatalogGroup {
    * replica.
    */
   readonly settled: readonly NodeId[];
+  /** The desired read replicas, which have no vote and are never among `replicas`. Absent if none. */
+  readonly readers?: readonly NodeId[];
   /** Only for protocols without elections: the roles of the replicas, as decided by the system group. */
   readonly view?: GroupView;
   /** Only under per-key consensus. The acceptors move towards `replicas`, and `settled` lists them. */
@@ -147,6 +151,12 @@ export const committedVersion = ({ peerVersion = 1 }: Pick<NodeAddresses, "peerV
 /** The peer protocol version that every member understands, now and in future. */
 export const clusterVersion = ({ nodes }: Pick<Catalog, "nodes">): number =>
   nodes.length === 0 ? 1 : Math.min(...nodes.map(committedVersion));
+
+/** The cluster version from which replicas are a target, and the planner moves them. */
+export const PLANNER_VERSION = 5;
+
+export const isPlanned = (catalog: Pick<Catalog, "nodes">): boolean =>
+  clusterVersion(catalog) >= PLANNER_VERSION;
 
 /**
  * Filters out nodes that only forward requests. A node that becomes a proxy while it has replicas is kept, so

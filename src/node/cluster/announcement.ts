@@ -1,8 +1,8 @@
 /** Decides what a node has to tell the catalog about its own addresses and version. */
 import { committedVersion, type NodeAddresses } from "../catalog/state.ts";
 
-const placesOf = ({ peer, resp, http, cluster, zone, mesh }: NodeAddresses): string =>
-  JSON.stringify({ peer, resp, http, cluster, zone, mesh });
+const placesOf = ({ peer, resp, http, cluster, zone, region, weight, mesh }: NodeAddresses): string =>
+  JSON.stringify({ peer, resp, http, cluster, zone, region, weight, mesh });
 
 /**
  * The update that the catalog needs about this node, or null if nothing changed. The version is the one it

@@ -553,6 +553,8 @@ function isAddresses(value: unknown): value is NodeAddresses {
     (candidate.cluster === undefined || typeof candidate.cluster === "string") &&
     (candidate.peerVersion === undefined || Number.isInteger(candidate.peerVersion)) &&
     (candidate.mesh === undefined || typeof candidate.mesh === "string") &&
+    (candidate.region === undefined || typeof candidate.region === "string") &&
+    (candidate.weight === undefined || (Number.isInteger(candidate.weight) && candidate.weight >= 1)) &&
     (candidate.zone === undefined || typeof candidate.zone === "string")
   );
 }

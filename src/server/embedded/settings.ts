@@ -51,6 +51,16 @@ export interface NodeSettings {
    */
   readonly zone?: string | null;
   /**
+   * Region of the node, above its zone, such as a city. Keyspaces name regions to say where their data,
+   * leaders and read replicas are. Default: null.
+   */
+  readonly region?: string | null;
+  /**
+   * Size of the node relative to the others: a node of weight 2 takes twice the replicas of a node of weight
+   * 1. Default: 1.
+   */
+  readonly weight?: number;
+  /**
    * How the node connects. full: to every node. subset: to few, and to the others hop by hop. proxy: it holds
    * no data and passes requests on. See docs/operating/meshes.md. Default: "full".
    */

@@ -4,7 +4,7 @@
 import { ACKS, ANSWERS, ORDERINGS, CONFLICTS, ALL_REPLICATIONS } from "../../core/replications.ts";
 import { z } from "zod";
 import { groupId } from "../../core/ids.ts";
-import { PLACEMENTS } from "../../api/keyspaces.ts";
+import { FAILURE_DOMAINS, PLACEMENTS } from "../../api/keyspaces.ts";
 import { ROLES } from "../../api/users.ts";
 import type { AdminInput } from "../security/administer.ts";
 import { MAX_PASSWORD_BYTES, MIN_PASSWORD_LENGTH } from "../security/password.ts";
@@ -26,6 +26,15 @@ const someLimits = z.strictObject({
 });
 
 const minInSync = z.union([count, z.literal("majority")]).exactOptional();
+
+const dryRun = z.boolean().exactOptional();
+
+const locality = {
+  survives: z.enum(FAILURE_DOMAINS).exactOptional(),
+  leaderRegion: name.exactOptional(),
+  regions: z.array(name).readonly().exactOptional(),
+  readReplicas: z.record(name, z.int().min(0)).exactOptional(),
+};
 
 const choices = {
   quorum: z
@@ -54,7 +63,9 @@ export const adminSchema = z.discriminatedUnion("type", [
       conflicts: z.enum(CONFLICTS).nullable().exactOptional(),
       placement: z.enum(PLACEMENTS).exactOptional(),
       ...choices,
+      ...locality,
     }),
+    dryRun,
   }),
   z.strictObject({
     type: z.literal("keyspace-alter"),
@@ -62,6 +73,11 @@ export const adminSchema = z.discriminatedUnion("type", [
     limits: someLimits,
     ack: z.enum(ACKS).exactOptional(),
     minInSync,
+    replicas: count.exactOptional(),
+    shards: count.exactOptional(),
+    ...locality,
+    leaderRegion: name.nullable().exactOptional(),
+    dryRun,
   }),
   z.strictObject({
     type: z.literal("migration-start"),
@@ -71,12 +87,12 @@ export const adminSchema = z.discriminatedUnion("type", [
   z.strictObject({ type: z.literal("migration-cancel"), name }),
   z.strictObject({ type: z.literal("keyspace-drop"), name }),
   z.strictObject({ type: z.literal("keyspace-take-over"), name, discard: z.boolean().exactOptional() }),
-  z.strictObject({ type: z.literal("keyspace-spread"), name }),
+  z.strictObject({ type: z.literal("keyspace-spread"), name, dryRun }),
   z.strictObject({ type: z.literal("shard-promote"), name, shard, node: name }),
   z.strictObject({ type: z.literal("range-split"), name, key, shard: shard.exactOptional() }),
   z.strictObject({ type: z.literal("range-merge"), name, key }),
   z.strictObject({ type: z.literal("range-move"), name, key, shard }),
-  z.strictObject({ type: z.literal("node-remove"), node: name }),
+  z.strictObject({ type: z.literal("node-remove"), node: name, dryRun }),
   z.strictObject({
     type: z.literal("transfer-leader"),
     group: z.int().min(0).max(0xffff_ffff).transform(groupId),

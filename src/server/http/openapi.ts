@@ -3,6 +3,8 @@
  * compares it with what the endpoint serves.
  */
 import { z } from "zod";
+import { FAILURE_DOMAINS } from "../../api/keyspaces.ts";
+import { planSchema } from "./plan-schema.ts";
 import { ERRORS } from "../../core/errors.ts";
 import { ROLES } from "../../api/users.ts";
 import { adminSchema } from "./admin-schema.ts";
@@ -101,6 +103,10 @@ const keyspaceInfo = z.looseObject({
   order: z.string().optional(),
   minInSync: z.union([z.int(), z.literal("majority")]).optional(),
   placement: z.string(),
+  survives: z.enum(FAILURE_DOMAINS).optional(),
+  leaderRegion: z.string().optional(),
+  regions: z.array(z.string()).optional(),
+  readReplicas: z.record(z.string(), z.int()).optional(),
   limits: z.looseObject({ maxKeyBytes: z.int(), maxValueBytes: z.int() }),
   migration: z
     .looseObject({
@@ -271,7 +277,10 @@ const OTHER_ROUTES: readonly RouteInfo[] = [
       "Create, alter and drop keyspaces; remove nodes; move leaders; set and delete users; settle transactions; release quarantined requests",
     body: adminSchema,
     answers: {
-      200: { description: "Done.", schema: z.looseObject({ ok: z.literal(true), detail: z.string() }) },
+      200: {
+        description: "Done. With `dryRun` nothing is done, and `plan` says what would move.",
+        schema: z.looseObject({ ok: z.literal(true), detail: z.string(), plan: planSchema.optional() }),
+      },
       409: { description: "It contradicts the current state.", schema: null },
     },
   },

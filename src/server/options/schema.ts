@@ -82,6 +82,19 @@ export const schema = z.strictObject({
     expects: "1 to 63 letters, digits, dots, dashes or underscores, starting with a letter or digit",
     placeholder: "zone",
   }),
+  region: identifier.nullable().default(null).register(info, {
+    description:
+      "Region of the node, above its zone, such as a city. Keyspaces name regions to say where their data, leaders and read replicas are.",
+    expects: "1 to 63 letters, digits, dots, dashes or underscores, starting with a letter or digit",
+    placeholder: "region",
+  }),
+  weight: count(
+    1,
+    1,
+    1000,
+    "shares",
+    "Size of the node relative to the others: a node of weight 2 takes twice the replicas of a node of weight 1.",
+  ),
   mesh: z
     .enum(MESHES)
     .default("full")

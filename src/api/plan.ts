@@ -1,0 +1,84 @@
+/** What the planner intends, and how far the cluster has come. Nodes appear by name. */
+import type { GroupId } from "../core/ids.ts";
+
+/**
+ * Why a replica moves. `replicas`: the shard has more or fewer than its keyspace wants. `repair`: its node is
+ * lost. `drain`: its node is leaving. `region`: the keyspace's pinned regions, leader region or read replicas
+ * ask for it. `survival`: too many replicas share a zone or a region. `balance`: its node holds more than its
+ * share.
+ */
+export const MOVE_REASONS = ["repair", "drain", "replicas", "region", "survival", "balance"] as const;
+
+export type MoveReason = (typeof MOVE_REASONS)[number];
+
+/** One replica that is added (`from` is null), dropped (`to` is null) or moved. */
+export interface Move {
+  readonly group: GroupId;
+  /** `(system)` for the voters of the system group. */
+  readonly keyspace: string;
+  readonly shard: number;
+  readonly role: "voter" | "reader";
+  readonly from: string | null;
+  readonly to: string | null;
+}
+
+export interface PlannedMove extends Move {
+  readonly reason: MoveReason;
+}
+
+/** Something that a keyspace wants, or should want, and that no move can give it. */
+export interface Shortfall {
+  readonly keyspace: string;
+  /**
+   * `replicas`: too few nodes may hold it. `single-copy`: it wants one replica in a cluster of several nodes.
+   * `survives`: too few zones or regions. `leader-region`, `read-replicas`: too few nodes in that region.
+   * `stuck`: shards have lost so many replicas that they cannot be moved.
+   */
+  readonly problem: "replicas" | "single-copy" | "survives" | "leader-region" | "read-replicas" | "stuck";
+  /** How many of its shards this concerns. */
+  readonly shards: number;
+  /** One sentence each: what is missing, and what the operator can do. */
+  readonly text: string;
+  readonly advice: string;
+}
+
+/** The replicas on one node, read replicas included, now and once the plan is carried out. */
+export interface NodeShare {
+  readonly node: string;
+  readonly weight: number;
+  readonly before: number;
+  readonly after: number;
+}
+
+/** The answer to a request with `dryRun`: all that would move from now on if the request were made. */
+export interface Plan {
+  readonly moves: readonly PlannedMove[];
+  readonly shortfalls: readonly Shortfall[];
+  readonly nodes: readonly NodeShare[];
+}
+
+export interface KeyspaceProgress {
+  readonly keyspace: string;
+  /** The replicas that each shard should have. */
+  readonly wanted: number;
+  /** The complete copies of the shard that has the fewest; those on lost nodes do not count. */
+  readonly copies: number;
+  /** How many shards have fewer copies than wanted. */
+  readonly underReplicated: number;
+  /** How many shards have a move under way or waiting. */
+  readonly unsettled: number;
+  readonly shards: number;
+}
+
+/** How far the cluster is from what its keyspaces want, by the reporting node's catalog. */
+export interface PlacementStatus {
+  /** The moves under way. */
+  readonly moving: readonly Move[];
+  /** How many planned moves wait for their turn, and the first hundred of them. */
+  readonly waiting: number;
+  readonly next: readonly PlannedMove[];
+  /** Every keyspace that the cluster stores itself. */
+  readonly keyspaces: readonly KeyspaceProgress[];
+  readonly shortfalls: readonly Shortfall[];
+  readonly nodes: readonly NodeShare[];
+}
