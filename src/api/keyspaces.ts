@@ -83,6 +83,8 @@ export interface ShardInfo {
   /** Its read replicas; absent if it has none. */
   readonly readers?: readonly NodeId[];
   readonly leader: NodeId | null;
+  /** Beyond the keyspace's number of shards: it is empty, or its keys are leaving. */
+  readonly retired?: true;
   /** Only in `primary`, `chain` and `active` keyspaces, once all nodes are upgraded. */
   readonly inSync?: InSyncInfo;
 }
@@ -102,6 +104,19 @@ export interface InSyncInfo<Node = NodeId> {
   readonly takesWrites: boolean;
 }
 
+/** A change of a keyspace's number of shards, and how far it has come. */
+export interface Resharding {
+  readonly from: number;
+  readonly to: number;
+  /** What `moved` and `total` count: hash slots, of which a keyspace has 16,384, or ranges of keys. */
+  readonly unit: "slot" | "range";
+  readonly moved: number;
+  readonly total: number;
+}
+
 export interface KeyspaceInfo extends KeyspaceSpec {
+  /** By shard number. Longer than `shards` if some are retired. */
   readonly shardList: readonly ShardInfo[];
+  /** Only while the number of shards changes. `shards` is the new number from the start. */
+  readonly resharding?: Resharding;
 }

@@ -1,5 +1,6 @@
 /** What the planner intends, and how far the cluster has come. Nodes appear by name. */
 import type { GroupId } from "../core/ids.ts";
+import type { Resharding } from "./keyspaces.ts";
 
 /**
  * Why a replica moves. `replicas`: the shard has more or fewer than its keyspace wants. `repair`: its node is
@@ -53,6 +54,8 @@ export interface NodeShare {
 /** The answer to a request with `dryRun`: all that would move from now on if the request were made. */
 export interface Plan {
   readonly moves: readonly PlannedMove[];
+  /** Only if the request changes a number of shards. */
+  readonly resharding?: Resharding;
   readonly shortfalls: readonly Shortfall[];
   readonly nodes: readonly NodeShare[];
 }
