@@ -134,6 +134,7 @@ const CLIENT_OPTIONS: OptionNames<ClientOptions<Keyspaces>> = {
   subsetSize: "",
   clientIndex: "",
   zone: "",
+  region: "",
 };
 
 const MACHINE_OPTIONS = Object.fromEntries(Object.keys(DEFAULT_MACHINE_OPTIONS).map((name) => [name, ""]));
@@ -195,13 +196,14 @@ export async function openClient<const K extends Keyspaces = Record<never, never
     transport.close();
     throw new KvorumError("bad-request", problem);
   }
-  const { mesh, subsetSize, clientIndex, zone } = options;
+  const { mesh, subsetSize, clientIndex, zone, region } = options;
   const driver = new ClientDriver(transport, runtime, {
     ...options.machine,
     mesh,
     subsetSize,
     clientIndex,
     zone,
+    region,
   });
   try {
     checkOptions(options, CLIENT_OPTIONS, transportOptions);

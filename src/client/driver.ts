@@ -132,6 +132,11 @@ export class ClientDriver {
     return this.#machine.leaderOf(group);
   }
 
+  /** Those of the nodes that are in the client's zone, or else those in its region. */
+  nearestOf(nodes: readonly NodeId[]): readonly NodeId[] {
+    return this.#machine.nearestOf(nodes);
+  }
+
   status(): ClientStatus {
     return this.#machine.status();
   }

@@ -117,6 +117,8 @@ export type Input<V extends Vocabulary> =
    * (views.ts).
    */
   | { readonly type: "view"; readonly view: View }
+  /** The nodes that get the log without counting for anything (read-replicas.ts). */
+  | { readonly type: "readers"; readonly readers: readonly NodeId[] }
   /**
    * The state up to this index is durable in the state store: the log before it is no longer needed for
    * recovery.

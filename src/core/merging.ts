@@ -80,6 +80,8 @@ export interface GroupMembers {
   readonly holders: readonly NodeId[];
   /** Nodes that may stand in for a holder that cannot be reached, the first choice first. */
   readonly fallbacks: readonly NodeId[];
+  /** Only for ordered protocols: the read replicas. */
+  readonly readers?: readonly NodeId[];
   /** Only for protocols under views. */
   readonly view?: View;
   /** Only for per-key consensus (paxos). */

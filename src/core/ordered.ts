@@ -86,8 +86,12 @@ export interface OrderedMachine<V extends OrderedVocabulary = OrderedVocabulary>
   readonly log: LogView;
   /** The latest configuration in the log, committed or not. */
   readonly configuration: Members;
-  /** At the leader: how many entries each peer is behind, durably. Empty elsewhere. */
+  /** At the leader: how many entries each peer is behind, durably. Empty elsewhere. Omits readers. */
   peersLag(): ReadonlyMap<NodeId, number>;
+  /** Like `peersLag`, for the read replicas. */
+  readersLag(): ReadonlyMap<NodeId, number>;
+  /** This is a read replica, and neither a member nor a learner (read-replicas.ts). */
+  readonly isReader: boolean;
   /** Only under views: members that have made no progress for a long time (V8 of views.ts). */
   stalledMembers?(): readonly NodeId[];
   /**
@@ -114,6 +118,8 @@ export interface OrderedProtocol {
   readonly othersAhead?: number;
   /** Whether the message is another node's request to the leader on behalf of its clients' reads. */
   asksToRead(message: unknown): boolean;
+  /** Only under views: whether the message asks for a read index, which takes a lease to answer (N4). */
+  asksForIndex?(message: unknown): boolean;
   /** Also a replica that does not lead can serve linearizable reads. */
   readonly followersRead: boolean;
   /**

@@ -15,8 +15,10 @@ export interface ReplicaDescription {
   /** While the voters change: the former ones, of whom a majority is still needed too. */
   readonly outgoing?: readonly NodeId[];
   readonly learners: readonly NodeId[];
-  /** At the leader: how many entries each other replica is behind. */
+  /** At the leader: how many entries each other voter or learner is behind. */
   readonly lag: Readonly<Record<string, number>>;
+  /** At the leader: the same for each read replica that is connected. Absent if there is none. */
+  readonly readerLag?: Readonly<Record<string, number>>;
   /** Protocol-specific details. */
   readonly detail: PlainData;
   /** Only where the keyspace merges: there is no leader then, and no term. */

@@ -130,7 +130,7 @@ export class ReplicaSet {
     const { self } = this.#host;
     const keyspaces = new Map(catalog.keyspaces.map((keyspace) => [keyspace.name, keyspace]));
     for (const group of catalog.groups)
-      if (this.#recovered.eraOf(group.id) === eraOf(group) && group.replicas.includes(self))
+      if (this.#recovered.eraOf(group.id) === eraOf(group) && isPlacedAt(group, self))
         this.#follow(catalog, group, keyspaces.get(group.keyspace)!);
   }
 
@@ -146,7 +146,7 @@ export class ReplicaSet {
     for (const group of catalog.groups) {
       const { id } = group;
       const keyspace = keyspaces.get(group.keyspace)!;
-      const isMember = group.replicas.includes(self) || group.settled.includes(self);
+      const isMember = isPlacedAt(group, self) || group.settled.includes(self);
       if (!isMember && !this.#handsOver(id, keyspace)) continue;
       wanted.add(id);
       const isOpen = this.#replicas.has(id) || this.#deleting.has(id);
@@ -346,6 +346,9 @@ export class ReplicaSet {
 
 const eraOf = ({ era }: CatalogGroup): number => era?.number ?? 0;
 
+const isPlacedAt = ({ replicas, readers }: CatalogGroup, node: NodeId): boolean =>
+  replicas.includes(node) || readers?.includes(node) === true;
+
 /** Whether this node founded the group and has kept its replica since. */
 const isFounder = (group: CatalogGroup, self: NodeId): boolean =>
   group.era === undefined && group.founders.includes(self) && !group.departed.includes(self);
@@ -353,7 +356,7 @@ const isFounder = (group: CatalogGroup, self: NodeId): boolean =>
 /** Every other node may stand in; each shard starts at a different one, to spread the load. */
 function membersOf(
   { nodes }: Catalog,
-  { id, replicas, view, acceptors, numbers }: CatalogGroup,
+  { id, replicas, readers, view, acceptors, numbers }: CatalogGroup,
   { ack }: CatalogKeyspace,
 ): GroupMembers {
   const others = nodes.map((node) => node.id).filter((node) => !replicas.includes(node));
@@ -362,6 +365,7 @@ function membersOf(
   return {
     holders: replicas,
     fallbacks,
+    ...(readers === undefined ? {} : { readers }),
     ...(view === undefined ? {} : { view }),
     ...(numbers === undefined ? {} : { floor: numbers.floor }),
     ...(acceptors === undefined ? {} : { acceptors }),

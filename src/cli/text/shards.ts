@@ -82,7 +82,8 @@ export function shardTable(shards: readonly ShardView[], style: Style): string {
       ? `in ${shard.replication}`
       : shard.replicas.map((replica) => replicaText(replica, shard.leader, style)).join("  ") +
         (shard.equal === null ? "" : `  ${rootsText(shard.equal, style)}`) +
-        inSyncText(shard, style),
+        inSyncText(shard, style) +
+        readersText(shard, style),
   ]);
   return table(columns, rows, style);
 }
@@ -92,6 +93,11 @@ function inSyncText({ inSync }: ShardView, style: Style): string {
   if (!inSync.takesWrites) return `  ${style.red("too few in sync")}`;
   return inSync.replicas.length < inSync.majority ? `  ${style.yellow("no majority in sync")}` : "";
 }
+
+const readersText = ({ readers }: ShardView, style: Style): string =>
+  readers === undefined
+    ? ""
+    : `  ${style.dim("read replicas:")} ${readers.map((reader) => replicaText(reader, null, style)).join("  ")}`;
 
 export const rootsText = (equal: boolean, style: Style): string =>
   equal ? style.green("equal") : style.yellow("differ");

@@ -10,6 +10,8 @@ import type { Session } from "./session.ts";
 export class Lane {
   readonly group: GroupId;
   replicas: readonly NodeId[] = [];
+  /** The replicas and the read replicas: any of them serves calls that need no leader. */
+  copies: readonly NodeId[] = [];
   leader: NodeId | null = null;
   /**
    * The node for sequential and stale reads, and for all calls to a leaderless shard. It stays the same while

@@ -148,6 +148,10 @@ export class ClientMachine {
     return leader === null || this.subset?.includes(leader) === false ? null : leader;
   }
 
+  nearestOf(nodes: readonly NodeId[]): readonly NodeId[] {
+    return this.#reach.nearestOf(nodes);
+  }
+
   status(): ClientStatus {
     const lanes = [...this.#lanes.values()];
     const sum = (part: (lane: Lane) => number): number =>
@@ -558,6 +562,7 @@ export class ClientMachine {
     const shard = this.#routes?.shard(lane.group);
     if (shard === undefined) return;
     lane.replicas = shard.replicas;
+    lane.copies = shard.replicas.concat(shard.readers ?? []);
     if (shard.leader !== null && this.#outages.isUp(shard.leader, this.#now)) lane.leader = shard.leader;
   }
 

@@ -1,5 +1,5 @@
 /**
- * Restricts a client to a subset of nodes, or prefers those of its zone: docs/operating/meshes.md.
+ * Restricts a client to a subset of nodes, or prefers those of its zone and region: docs/operating/meshes.md.
  *
  * A node that fails a call is *shunned* until it answers a probe, so that no call waits for a zone that is
  * down.
@@ -32,6 +32,8 @@ export interface ReachOptions {
    * null: none.
    */
   readonly zone?: string | null | undefined;
+  /** The preferred region, where the zone has no replica. Its default and null are as for `zone`. */
+  readonly region?: string | null | undefined;
 }
 
 const INDEXES = 2 ** 32;
@@ -53,11 +55,13 @@ export function reachProblem({
   subsetSize = 1,
   clientIndex = 0,
   zone,
+  region,
 }: ReachOptions): string | null {
   if (!MESHES.includes(mesh)) return `mesh is one of ${MESHES.join(", ")}, not "${mesh}".`;
   if (!Number.isInteger(subsetSize) || subsetSize < 1) return "subsetSize is a whole number from 1.";
   if (!Number.isInteger(clientIndex) || clientIndex < 0 || clientIndex >= INDEXES)
     return "clientIndex is a whole number from 0 to 2^32 - 1.";
+  if (typeof (region ?? "") !== "string") return "region is a string or null.";
   return typeof (zone ?? "") === "string" ? null : "zone is a string or null.";
 }
 
@@ -68,6 +72,9 @@ export class Reach {
   readonly #random: () => number;
   readonly #probeInterval: Millis;
   #index: number | undefined;
+  #region: string | null | undefined;
+  /** The nodes of the client's zone, and those of its zone or region. */
+  #nearest: ReadonlySet<NodeId> = new Set();
   #near: ReadonlySet<NodeId> = new Set();
   /** The client's own subset, then those to fall back on. Null in a full mesh. */
   #subsets: (readonly NodeId[])[] | null = null;
@@ -80,20 +87,29 @@ export class Reach {
     this.#probeInterval = probeInterval;
     this.#index = options.clientIndex;
     this.zone = options.zone;
+    this.#region = options.region;
   }
 
   follow({ nodes, sites, toldBy }: Topology): void {
-    const { mesh = "full", subsetSize = 3, zone: given } = this.#options;
-    if (this.zone === undefined && toldBy !== undefined) this.zone = sites?.get(toldBy)?.zone;
-    const zone = this.zone?.toLowerCase() ?? null;
-    this.#near = new Set(nodes.filter((node) => sites?.get(node)?.zone?.toLowerCase() === zone));
+    const { mesh = "full", subsetSize = 3, zone: givenZone, region: givenRegion } = this.#options;
+    const teller = toldBy === undefined ? undefined : sites?.get(toldBy);
+    // A client that names its place may be far from the first node, and so learns nothing from it.
+    if (this.zone === undefined && givenRegion === undefined) this.zone = teller?.zone;
+    if (this.#region === undefined && givenZone === undefined) this.#region = teller?.region;
+    const within = (field: "zone" | "region", name: string | null | undefined): readonly NodeId[] =>
+      nodes.filter((node) => sites?.get(node)?.[field]?.toLowerCase() === (name?.toLowerCase() ?? null));
+    const inRegion = within("region", this.#region);
+    const inZone = within("zone", this.zone).filter((node) => !this.#region || inRegion.includes(node));
+    this.#nearest = new Set(inZone);
+    this.#near = new Set([...inZone, ...inRegion]);
     for (const node of this.#shunned.keys()) if (!nodes.includes(node)) this.#shunned.delete(node);
     if (mesh === "full" && this.#near.size === 0) return;
     const index = (this.#index ??= Math.floor(this.#random() * INDEXES));
     if (mesh === "full") return;
     const servers = nodes.filter((node) => (sites?.get(node)?.mesh === "proxy") === (mesh === "proxy"));
     // Ignore a zone learned from a node: all clients with the same address would pile into it.
-    const isFirst = (node: NodeId): boolean => given !== undefined && this.#near.has(node);
+    const isFirst = (node: NodeId): boolean =>
+      givenZone === undefined ? givenRegion !== undefined && this.#near.has(node) : this.#nearest.has(node);
     const order = [servers.filter(isFirst), servers.filter((node) => !isFirst(node))].flatMap((part) =>
       subsetOrder(part, index),
     );
@@ -123,7 +139,7 @@ export class Reach {
   /** The shunned nodes that calls of this lane would prefer, each once per interval. */
   dueProbes(lane: Lane, now: Millis): readonly NodeId[] {
     if (this.#shunned.size === 0) return NONE;
-    const due = (this.#subsets?.[0] ?? lane.replicas).filter(
+    const due = (this.#subsets?.[0] ?? lane.copies).filter(
       (node) => (this.#shunned.get(node) ?? Infinity) <= now,
     );
     for (const node of due) this.#shunned.set(node, now + this.#probeInterval);
@@ -134,19 +150,26 @@ export class Reach {
   choose(call: Call, lane: Lane, anyReplica: boolean): NodeId | null | undefined {
     if (this.#subsets === null && !(anyReplica && this.#near.size > 0)) return undefined;
     const isGood = (node: NodeId): boolean => node !== call.avoid && !this.#shunned.has(node);
-    const isNear = (node: NodeId): boolean => this.#near.has(node);
     // The same node for each call, so that reads do not jump between states.
     const pick = (nodes: readonly NodeId[]): NodeId | undefined =>
       nodes[(this.#index! + lane.group + call.failures) % nodes.length];
-    if (this.#subsets === null) return pick(lane.replicas.filter((node) => isNear(node) && isGood(node)));
+    if (this.#subsets === null) return pick(this.nearestOf(lane.copies.filter(isGood)));
     // A call that got no answer may be what took its node down: it never moves on to another subset.
     if (!call.unresolved || call.settle.kind === "session") call.subset = this.subset;
     const subset = call.subset!;
     const good = subset.filter(isGood);
     if (good.length === 0) return pick(subset) ?? null;
     if (!anyReplica && lane.leader !== null && good.includes(lane.leader)) return lane.leader;
-    const close = anyReplica && good.some(isNear) ? good.filter(isNear) : good;
-    return pick(close.filter((node) => lane.replicas.includes(node))) ?? pick(close);
+    const near = anyReplica ? this.nearestOf(good) : NONE;
+    const close = near.length > 0 ? near : good;
+    const copies = anyReplica ? lane.copies : lane.replicas;
+    return pick(close.filter((node) => copies.includes(node))) ?? pick(close);
+  }
+
+  /** Those of the nodes that are in the client's zone, or else those in its region. */
+  nearestOf(nodes: readonly NodeId[]): readonly NodeId[] {
+    const nearest = nodes.filter((node) => this.#nearest.has(node));
+    return nearest.length > 0 ? nearest : nodes.filter((node) => this.#near.has(node));
   }
 }
 

@@ -143,8 +143,12 @@ export class ShardWatch {
       .flatMap(({ shardList }) => shardList)
       .find(({ group }) => group === this.#shard.group);
     const others = (nodes: readonly NodeId[]): NodeId[] => nodes.filter((node) => !this.#avoid.has(node));
-    const replicas = current?.replicas.filter((node) => nodes.includes(node)) ?? [];
-    const choices = [others(replicas), others(nodes), nodes].find(({ length }) => length > 0);
+    const { replicas = [], readers = [] } = current ?? {};
+    const usable = (copies: readonly NodeId[]): NodeId[] =>
+      others(copies.filter((node) => nodes.includes(node)));
+    // A shard with read replicas spans regions, so the nearest copy is worth more than an even load.
+    const near = readers.length > 0 ? this.#driver.nearestOf(usable([...replicas, ...readers])) : [];
+    const choices = [near, usable(replicas), others(nodes), nodes].find(({ length }) => length > 0);
     return choices?.[Math.floor(random.next() * choices.length)] ?? null;
   }
 

@@ -2,6 +2,7 @@
 import { isExternal, isMerging, promisesOf } from "../../core/replications.ts";
 import { binaryString } from "../../core/bytes.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
+import type { Site } from "../../core/mesh.ts";
 import { shardOfKey } from "../../core/placement/layout.ts";
 import type { Request } from "../replication/request.ts";
 import {
@@ -25,7 +26,7 @@ export class RoutingTable {
   readonly #groups: ReadonlyMap<GroupId, CatalogGroup>;
   readonly #merging: ReadonlySet<GroupId>;
   readonly #numbering: ReadonlySet<GroupId>;
-  readonly #zones: ReadonlyMap<NodeId, string | undefined>;
+  readonly #sites: ReadonlyMap<NodeId, Site>;
   readonly #default: CatalogKeyspace | undefined;
 
   constructor(catalog: Catalog) {
@@ -41,7 +42,7 @@ export class RoutingTable {
     this.#merging = new Set(catalog.groups.filter(merges).map(({ id }) => id));
     const ordered = catalog.keyspaces.filter(({ replication }) => promisesOf(replication).ordered);
     this.#numbering = new Set(this.clusterVersion >= 5 ? ordered.flatMap(({ groups }) => groups) : []);
-    this.#zones = new Map(catalog.nodes.map(({ id, zone }) => [id, zone]));
+    this.#sites = new Map(catalog.nodes.map((node) => [node.id, node]));
     this.#default = this.#keyspaces.get(DEFAULT_KEYSPACE);
   }
 
@@ -84,17 +85,19 @@ export class RoutingTable {
     return this.merges(id) && this.#groups.get(id)?.keyspace !== DEFAULT_KEYSPACE;
   }
 
-  /** The other holders in the zone of `self`, if the request needs no leader. */
+  /** The other replicas in the zone of `self`, or else in its region, if the request needs no leader. */
   nearby(self: NodeId, { group, write, consistency, leaderOnly }: Request): readonly NodeId[] {
-    const zone = this.#zones.get(self);
-    const keyspace = zone === undefined || leaderOnly ? undefined : this.keyspaceOfGroup(group);
+    const { zone, region } = this.#sites.get(self) ?? {};
+    const keyspace = (zone ?? region) === undefined || leaderOnly ? undefined : this.keyspaceOfGroup(group);
     if (keyspace === undefined) return [];
     const { merges = false, localReads = false } = promisesOf(keyspace.replication);
     if (!merges && (write || (consistency === "linearizable" && !localReads))) return [];
-    const { replicas, settled } = this.group(group)!;
-    return replicas.filter(
-      (node) => node !== self && this.#zones.get(node) === zone && settled.includes(node),
+    const { replicas, settled, readers = [] } = this.group(group)!;
+    const inRegion = [...replicas.filter((node) => settled.includes(node)), ...readers].filter(
+      (node) => node !== self && this.#sites.get(node)?.region === region,
     );
+    const inZone = inRegion.filter((node) => this.#sites.get(node)?.zone === zone);
+    return inZone.length > 0 || region === undefined ? inZone : inRegion;
   }
 
   isExternal(id: GroupId): boolean {

@@ -10,7 +10,7 @@
  *        '-- again ----'   a replica was busy writing at that moment
  *
  * A replica that differs from a majority is wrong, and its node heals. Without a majority nothing is
- * discarded, and all replicas report the mismatch.
+ * discarded, and all replicas report the mismatch. Read replicas are compared too, but have no say.
  *
  * A leader also notices when a replica lacks entries that it had acknowledged: its directory is an older
  * copy, or its disk lost synced data. That replica is told and heals too, since it may also have lost votes.
@@ -251,9 +251,11 @@ export class Comparisons {
       done(this.#unknown(group, voters, LEADER_CHANGED));
       return;
     }
+    const readers = this.#node.table().group(group)?.readers ?? [];
+    const nodes = [...new Set([...voters, ...readers])];
     replica.mark((index) => {
       const snapshots = this.#gather(
-        voters,
+        nodes,
         () => ({ type: "take", group, index }),
         TAKE_MS,
         (taken) => {
@@ -263,13 +265,13 @@ export class Comparisons {
             this.#later(attempt, () => this.#compareOrdered(replica, share, attempt + 1, done));
             return;
           }
-          const ready = voters.filter((node) => this.#problemOf(taken.get(node)) === null);
+          const ready = nodes.filter((node) => this.#problemOf(taken.get(node)) === null);
           this.#digestAll(ready, snapshots, share, (digested) => {
-            const answers = new Map(voters.map((node) => [node, digested.get(node) ?? taken.get(node)]));
+            const answers = new Map(nodes.map((node) => [node, digested.get(node) ?? taken.get(node)]));
             const result = this.#compareDigests(group, voters, answers);
             // Before the verdicts: the node that has asked may be the one that stops to heal.
             done(result);
-            for (const [at, { state }] of result.replicas.entries()) this.#end(voters[at]!, snapshots, state);
+            for (const [at, { state }] of result.replicas.entries()) this.#end(nodes[at]!, snapshots, state);
           });
         },
       );
@@ -285,17 +287,15 @@ export class Comparisons {
       voters.filter((node) => digest !== undefined && answers.get(node)?.digest === digest).length;
     const digests = new Set(voters.flatMap((node) => answers.get(node)?.digest ?? []));
     const right = [...digests].find((digest) => digests.size === 1 || count(digest) * 2 > voters.length);
-    const replicas = voters.map((node) => {
-      const answer = answers.get(node);
+    const verdictOf = (digest: string | undefined): Verdict => {
+      if (digest === undefined || digests.size === 0) return "unknown";
+      if (digest === right) return "equal";
+      // A single voter proves nothing against a reader.
+      return count(right) > 1 ? "wrong" : "differs";
+    };
+    const replicas = [...answers].map(([node, answer]) => {
       const { digest, records = null } = answer ?? {};
-      const state: Verdict =
-        digest === undefined
-          ? "unknown"
-          : right === undefined
-            ? "differs"
-            : digest === right
-              ? "equal"
-              : "wrong";
+      const state = verdictOf(digest);
       const detail = digest === undefined ? (this.#problemOf(answer) ?? "it did not answer") : null;
       return { node: this.#nameOf(node), state, records, detail };
     });

@@ -29,9 +29,9 @@ export class Layout {
     this.isHub = systemVoters.includes(self);
     this.isMember = this.members.has(self);
     if (!this.isMember) return;
-    for (const { replicas, settled } of groups) {
-      if (!replicas.includes(self) && !settled.includes(self)) continue;
-      for (const node of [...replicas, ...settled]) this.partners.add(node);
+    for (const { replicas, settled, readers = [] } of groups) {
+      if (!replicas.includes(self) && !settled.includes(self) && !readers.includes(self)) continue;
+      for (const node of [...replicas, ...settled, ...readers]) this.partners.add(node);
     }
     // Hubs have enough to do: they are not on the ring.
     const ring = buildRing(

@@ -7,7 +7,7 @@
  * - Q1. A replica that has pledged for a hold does not apply its entry before the ruling, even after a
  *   restart.
  * - Q2. `skip` is ruled only when every replica has pledged, and is final. So either no state shows the
- *   write, or all do.
+ *   write, or all do. That includes read replicas, which show their state and may be promoted.
  * - Q3. Unless an operator asks, every pledge must be `untouched`. So no acknowledged write is dropped.
  */
 import type { GroupId, NodeId } from "../../core/ids.ts";
@@ -25,6 +25,7 @@ export interface CatalogView {
     readonly shard: number;
     readonly replicas: readonly NodeId[];
     readonly settled: readonly NodeId[];
+    readonly readers?: readonly NodeId[];
   }[];
   readonly nextGroup: number;
   readonly quarantine?: QuarantineState;
@@ -94,8 +95,8 @@ export const holdOf = ({ holds }: QuarantineState, write: LoggedWrite): Hold | u
   );
 
 function replicasOf({ groups }: CatalogView, { group, owner }: LoggedWrite): readonly NodeId[] {
-  const { replicas = [], settled = [] } = groups.find(({ id }) => id === group) ?? {};
-  return owner === null ? [...new Set([...replicas, ...settled])] : [owner];
+  const { replicas = [], settled = [], readers = [] } = groups.find(({ id }) => id === group) ?? {};
+  return owner === null ? [...new Set([...replicas, ...settled, ...readers])] : [owner];
 }
 
 /** Its keyspace was dropped, or the node that had the log is gone. An outdated catalog errs towards no. */

@@ -29,6 +29,8 @@ export interface ShardReport extends Pick<Salvaged, "sources" | "keys" | "lastWr
   /** How many full members it had, and how many of them are among the survivors. */
   readonly replicas: number;
   readonly left: number;
+  /** The source of its data is a read replica. */
+  readonly isFromReader: boolean;
   /** Quarantined writes that were left out of its log. */
   readonly skipped: readonly string[];
 }
@@ -141,6 +143,9 @@ const reportOf = (
   replication: keyspace.replication,
   replicas: group.settled.length,
   left: copies.filter(({ survivor }) => group.settled.includes(survivor.identity.node)).length,
+  isFromReader: copies.some(
+    ({ survivor: { identity } }) => sources.includes(identity.name) && group.readers?.includes(identity.node),
+  ),
   sources,
   keys,
   lastWrite,

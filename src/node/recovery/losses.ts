@@ -31,12 +31,16 @@ function* ofShards({ shards }: Findings): Iterable<Problem> {
     "Add the directory of a node that held a replica, or restore the keyspace from a backup afterwards.";
   for (const which of named(({ sources }) => sources.length === 0))
     yield critical("shard-lost", `${which} will be empty: no copy is left`, otherwise);
-  for (const which of named(({ sources, left }) => sources.length > 0 && left === 0))
+  for (const which of named(
+    ({ sources, left, isFromReader }) => sources.length > 0 && left === 0 && !isFromReader,
+  ))
     yield critical(
       "shard-outdated",
       `${which} may lack much: all that is left is a copy that had been dropped, or was not complete yet`,
       otherwise,
     );
+  const fromReaders = shards.filter(({ left, isFromReader }) => left === 0 && isFromReader);
+  yield* alike(fromReaders, ({ keyspace }) => keyspace).map(ofReaders);
   if (shards.some(({ left, replicas }) => left > 0 && left < replicas))
     yield warning(
       "recent-writes",
@@ -59,6 +63,23 @@ function* ofShards({ shards }: Findings): Iterable<Problem> {
       `Log entries that are not known to have been committed are kept (${tail})`,
       "Most were acknowledged. Expect that writes which timed out have happened too.",
     );
+}
+
+/** No write waited for a read replica, so only the time of its last entry bounds the loss. */
+function ofReaders(same: readonly [ShardReport, ...ShardReport[]]): Problem {
+  const which = shardsOf(
+    same[0].keyspace,
+    same.map(({ shard }) => shard),
+  );
+  const nodes = listOf([...new Set(same.flatMap(({ sources }) => sources))]);
+  const earliest = Math.min(...same.map(({ lastWrite }) => lastWrite ?? 0));
+  const missing =
+    earliest === 0 ? "any write" : `writes acknowledged after ${new Date(earliest).toISOString()}`;
+  return warning(
+    "read-replica",
+    `${which} will go on from read replicas at ${nodes}: ${missing} may be missing`,
+    "A read replica lacks the writes that were on their way, and all since it was cut off. Compare each shard's last write with the time of the failure, or add the directory of a voter.",
+  );
 }
 
 function ofTransactions(same: readonly [TransactionReport, ...TransactionReport[]]): Problem {

@@ -115,6 +115,7 @@ function successorOf({ catalog, survivors, salvaged }: Examination, self: Catalo
   const only = [self.id];
   const alone = ({
     era: _era,
+    readers: _readers,
     sealed: _sealed,
     takenOver: _takenOver,
     ...group

@@ -61,6 +61,11 @@ export abstract class HostedReplica {
     // Called when this node's lease is granted or extended. Only protocols under views need to know.
   }
 
+  /** This is a read replica (core/read-replicas.ts). Only ordered protocols have them. */
+  get isReader(): boolean {
+    return false;
+  }
+
   get failure(): Error | null {
     return this.#failure;
   }

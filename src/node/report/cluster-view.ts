@@ -51,6 +51,8 @@ export interface ShardView {
    */
   readonly equal: boolean | null;
   readonly replicas: readonly ReplicaView[];
+  /** Its read replicas, which count for nothing, and so are not among `replicas`. Absent if it has none. */
+  readonly readers?: readonly ReplicaView[];
   /** Of an ordered shard, as its replicas report them. The catalog may want others. */
   readonly voters?: readonly string[];
   /** While the voters change: the former ones, of whom a majority is needed too. */
@@ -119,13 +121,18 @@ function shardViews(seen: NodeStatus, nodes: readonly NodeView[]): ShardView[] {
       keyspace,
       shard,
       inSync,
-    }: Pick<ShardView, "group" | "keyspace" | "shard"> & Pick<ShardInfo, "inSync">,
+      readers = [],
+    }: Pick<ShardView, "group" | "keyspace" | "shard"> & Pick<ShardInfo, "inSync" | "readers">,
     members: readonly number[],
     replication: Replication = "raft",
     quorum: QuorumSpec | null = null,
   ): ShardView => {
     const { ordered, merges: merging = false, perKey = false } = promisesOf(replication);
-    const known = reports.get(group) ?? [];
+    const all = reports.get(group) ?? [];
+    // A reader that has stopped, or has not seen the catalog yet, reports another role.
+    const known = all.filter(({ node, replica }) =>
+      readers.includes(node as NodeId) ? replica.role === "leader" : replica.role !== "reader",
+    );
     const newest = newestOf(
       known.map(({ replica }) => replica),
       replication,
@@ -139,6 +146,21 @@ function shardViews(seen: NodeStatus, nodes: readonly NodeView[]): ShardView[] {
     const everyone = [
       ...new Set([...members, ...voters, ...outgoing, ...known.map(({ node }) => node)]),
     ].sort((a, b) => a - b);
+    const lags = { ...leading?.replica.lag, ...leading?.replica.readerLag };
+    const replicaView = (node: number, votes: boolean): ReplicaView => {
+      const own = all.find((report) => report.node === node)?.replica;
+      return {
+        node: nameOf(node)!,
+        role: own?.role ?? "unreachable",
+        votes,
+        lag: node === leading?.node ? 0 : (lags[String(node)] ?? null),
+        failed: own?.failed ?? null,
+        exchanged: own?.merging === undefined ? null : latest(own.merging),
+      };
+    };
+    const learners: readonly number[] = (leading?.replica ?? newest)?.learners ?? [];
+    // A voter that becomes a reader counts until it has lost its vote.
+    const onlyReaders = readers.filter((node) => !everyone.includes(node));
     return {
       group,
       keyspace,
@@ -161,17 +183,8 @@ function shardViews(seen: NodeStatus, nodes: readonly NodeView[]): ShardView[] {
           barred: inSync.barred.map((node) => nameOf(node)!),
         },
       }),
-      replicas: everyone.map((node) => {
-        const own = known.find((report) => report.node === node)?.replica;
-        return {
-          node: nameOf(node)!,
-          role: own?.role ?? "unreachable",
-          votes: !(leading?.replica ?? newest)?.learners.includes(node as NodeId),
-          lag: node === leading?.node ? 0 : (leading?.replica.lag[String(node)] ?? null),
-          failed: own?.failed ?? null,
-          exchanged: own?.merging === undefined ? null : latest(own.merging),
-        };
-      }),
+      replicas: everyone.map((node) => replicaView(node, !learners.includes(node))),
+      ...(onlyReaders.length > 0 && { readers: onlyReaders.map((node) => replicaView(node, false)) }),
     };
   };
 

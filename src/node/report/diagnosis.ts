@@ -68,6 +68,7 @@ export function diagnose(
     ...statuses.flatMap((status) => [...diagnoseClock(status)]),
     ...stoppedReplicas(statuses),
     ...laggingReplicas(view),
+    ...laggingReaders(view),
     ...quarantinedRequests(view),
     ...mixedVersions(statuses),
     ...further,
@@ -322,6 +323,26 @@ function laggingReplicas(view: ClusterView): Problem[] {
       "replica-behind",
       `${shardsIn(replicas)}: ${node} is ${most === 0 ? "catching up" : `up to ${plural(most, "log entry")} behind`}`,
       `That is normal after a restart or a move; stop no other node meanwhile. If it lasts, check the disk and network of ${node}.`,
+    );
+  });
+}
+
+/** A reader whose node is down, or that has stopped, is reported as that. */
+function laggingReaders(view: ClusterView): Problem[] {
+  const behind = view.shards.flatMap(({ keyspace, shard, leader, readers = [] }) =>
+    readers
+      .filter(({ role, lag }) => leader !== null && role === "reader" && (lag ?? Infinity) >= LAGGING_ENTRIES)
+      .map(({ node, lag }) => ({ keyspace, shard, node, lag: lag ?? Infinity })),
+  );
+  return alike(behind, ({ node, keyspace }) => `${node} ${keyspace}`).map((readers) => {
+    const [{ node }] = readers;
+    const most = Math.max(...readers.map(({ lag }) => lag));
+    const state =
+      most === Infinity ? "gets nothing from the leader" : `is up to ${plural(most, "log entry")} behind`;
+    return warning(
+      "reader-behind",
+      `${shardsIn(readers)}: the read replica at ${node} ${state}`,
+      `Writes do not wait for it, but its sequential and stale reads are old. If it lasts, check the disk and network of ${node}.`,
     );
   });
 }

@@ -62,6 +62,7 @@ export function replicaMetrics(
     gauges: {
       replicas: replicas.length,
       replicas_leading: replicas.filter((replica) => replica.isLeader).length,
+      replicas_reading: replicas.filter((replica) => replica.isReader).length,
       replicas_failed: replicas.filter((replica) => replica.failure !== null).length,
       transactions_prepared: open.reduce((sum, { prepared }) => sum + prepared.size, 0),
       transactions_decided: open.reduce((sum, { committed }) => sum + committed.size, 0),

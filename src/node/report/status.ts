@@ -37,8 +37,9 @@ function shardsOf(
 ): readonly ShardInfo[] {
   const hasLeaders = promisesOf(replication).leader;
   return groups.map((group, shard) => {
-    const { replicas = [], view } = table.group(group) ?? {};
-    const info = { group, keyspace: name, shard, replicas, leader: hasLeaders ? leaderOf(group) : null };
+    const { replicas = [], readers, view } = table.group(group) ?? {};
+    const leader = hasLeaders ? leaderOf(group) : null;
+    const info = { group, keyspace: name, shard, replicas, leader, ...(readers && { readers }) };
     return view?.minimum === undefined ? info : { ...info, inSync: describeInSync(view) };
   });
 }

@@ -354,7 +354,8 @@ export class Router {
     const { self } = this.#node;
     const known = replica?.leader ?? this.#hints.get(group) ?? null;
     if (known !== null && known !== self && this.#node.transport.isUp(known)) return known;
-    if (replica !== undefined && replica.failure === null && this.#parts.space.canLog) return null;
+    // A voter will hear of the next leader. A reader may not have been contacted yet.
+    if (replica?.failure === null && !replica.isReader && this.#parts.space.canLog) return null;
     return this.#otherHolder(group);
   }
 

@@ -58,9 +58,9 @@ export class Active extends RelayMachine<ActiveMessage, Member> {
   }
 
   peersLag(): ReadonlyMap<NodeId, number> {
-    const { primaryState, peers, log } = this.replica;
-    if (primaryState === null) return new Map();
-    return new Map([...peers].map(([peer, { match }]) => [peer, Math.max(0, log.lastIndex - match)]));
+    const r = this.replica;
+    const peers = r.primaryState === null ? [] : [...r.peers].filter(([peer]) => !r.isReader(peer));
+    return new Map(peers.map(([peer, { match }]) => [peer, Math.max(0, r.log.lastIndex - match)]));
   }
 
   timeAlone(): TimeAlone | null {

@@ -7,6 +7,7 @@ import type { NodeId } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/machine.ts";
 import { feedAll, setReceivers, onHave, spreadCommitSoon } from "../relay/feeding.ts";
 import { promoteLearners } from "../relay/learners.ts";
+import { nonMembersOf } from "../relay/readers.ts";
 import { epochOf } from "../relay/terms.ts";
 import type { Link } from "./link.ts";
 import type { MessageOf } from "./messages.ts";
@@ -32,8 +33,8 @@ export function advanceChain(r: Link): void {
 
 function startForwarding(r: Link): void {
   r.isForwarding = true;
-  const learners = r.headState === null ? [] : r.view!.learners;
-  setReceivers(r, r.next === null ? learners : [r.next, ...learners]);
+  const others = r.headState === null ? [] : nonMembersOf(r);
+  setReceivers(r, r.next === null ? others : [r.next, ...others]);
 }
 
 function passHeld(r: Link): void {

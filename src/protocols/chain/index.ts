@@ -2,6 +2,7 @@
 import type { OrderedProtocol } from "../../core/ordered.ts";
 import type { Chain } from "./chain.ts";
 import { chainCodec } from "./codec.ts";
+import type { ChainMessage } from "./messages.ts";
 
 export { Chain } from "./chain.ts";
 export { chainCodec, FIRST_CHAIN_RECORD } from "./codec.ts";
@@ -15,5 +16,6 @@ export const hosted = (machine: Chain): OrderedProtocol => ({
   hasViews: true,
   // Members ask the tail, not the leader.
   asksToRead: () => false,
+  asksForIndex: (message) => (message as ChainMessage).type === "question",
   sinceVersion: () => 0,
 });

@@ -65,11 +65,11 @@ export class Link extends Relay<Outbox<ChainVocabulary>> {
     return members[members.indexOf(this.id) + 1] ?? null;
   }
 
-  /** Our predecessor. A learner replicates from the head, which changes least often. */
+  /** Our predecessor. A learner or a reader replicates from the head, which changes least often. */
   get source(): NodeId | null {
     if (!this.isInView) return null;
     const { members, learners } = this.view!;
-    if (learners.includes(this.id)) return members[0]!;
+    if (learners.includes(this.id) || this.isReader(this.id)) return members[0]!;
     return members[members.indexOf(this.id) - 1] ?? null;
   }
 
@@ -84,6 +84,10 @@ export class Link extends Relay<Outbox<ChainVocabulary>> {
 
   get ownLearners(): Learners | null {
     return this.headState === null ? null : this.trackedLearners;
+  }
+
+  get feedsNonMembers(): boolean {
+    return this.headState !== null && this.isForwarding;
   }
 
   /** The index up to which we, our predecessors and the counted learners are durable. */

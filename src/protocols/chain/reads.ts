@@ -1,7 +1,8 @@
 /**
  * Linearizable reads at any member (Terrace and Freedman 2009). Every log has all acknowledged writes, so a
  * member with no uncommitted entry that affects the read can serve it locally. Otherwise it asks the tail for
- * the commit index. One question is in flight at a time, and reads that arrive meanwhile share the next.
+ * the commit index. One question is in flight at a time, and reads that arrive meanwhile share the next. A
+ * read replica always asks.
  */
 import type { NodeId, RequestId } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/machine.ts";
@@ -23,7 +24,9 @@ export function onRead(r: Link, id: RequestId, clean: LogIndex | undefined): voi
 export function serveReads(r: Link): void {
   const { questions } = r;
   if (!questions.areAny) return;
-  if (r.isInView && !r.isMember) {
+  // Commits do not wait for a reader, so its own log proves nothing.
+  if (r.isInView && r.isReader(r.id) && r.isLinked) questions.ask(r, tailOf(r));
+  else if (r.isInView && !r.isMember) {
     for (const id of questions.takeAll()) r.reply(id, { ok: false, error: "not-leader", leader: r.leader });
   } else if (!r.isLinked || !r.view!.established) return;
   else if (r.commitIndex === r.log.lastIndex || (r.isTail && knowsCommit(r)))

@@ -5,12 +5,13 @@ import { checkRelay } from "../relay/status.ts";
 import type { Link } from "./link.ts";
 
 /** `outsider`: not in the latest known view, or no view is known. */
-export type Role = "leader" | "middle" | "tail" | "learner" | "outsider";
+export type Role = "leader" | "middle" | "tail" | "learner" | "reader" | "outsider";
 
 export function roleOf(r: Link): Role {
   if (r.headState !== null) return "leader";
   if (r.isTail) return "tail";
   if (r.isMember) return "middle";
+  if (r.isInView && r.isReader(r.id)) return "reader";
   return r.isInView && r.view!.learners.includes(r.id) ? "learner" : "outsider";
 }
 

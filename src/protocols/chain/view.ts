@@ -1,7 +1,8 @@
 /** Entering a view, and finding one's place in the chain. */
 import type { View } from "../../core/views.ts";
-import { dismissPeers, sendFollow } from "../relay/feeding.ts";
+import { dismissPeers } from "../relay/feeding.ts";
 import { onFollow } from "../relay/following.ts";
+import { meetNonMembers } from "../relay/readers.ts";
 import { firstTermOf } from "../relay/terms.ts";
 import { beginTerm } from "./head.ts";
 import type { Link } from "./link.ts";
@@ -11,8 +12,7 @@ export function onView(r: Link, view: View): void {
   if (view.epoch === r.view?.epoch) {
     if (!view.established || r.view.established) return;
     r.view = view;
-    if (r.headState !== null)
-      for (const learner of view.learners) sendFollow(r, learner, r.peers.get(learner)!);
+    meetNonMembers(r);
     return;
   }
   r.view = view;

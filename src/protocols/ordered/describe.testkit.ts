@@ -44,6 +44,8 @@ export function describeInput<V extends OrderedVocabulary>(input: Input<V>, word
       return `unreachable ${input.peer}`;
     case "compact":
       return `compact ${input.upTo}`;
+    case "readers":
+      return `readers ${input.readers.join(" ") || "none"}`;
     case "view":
       return `view ${viewWord(input.view)}`;
     case "snapshot-chunk":

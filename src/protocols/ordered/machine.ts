@@ -36,6 +36,7 @@ export abstract class LogMachine<
   abstract get isQuiesced(): boolean;
   abstract get configuration(): Members;
   abstract peersLag(): ReadonlyMap<NodeId, number>;
+  abstract readersLag(): ReadonlyMap<NodeId, number>;
   abstract status(): PlainData;
   abstract check(): void;
   abstract checkpoint(): readonly V["record"][];
@@ -50,6 +51,10 @@ export abstract class LogMachine<
 
   get isReady(): boolean {
     return this.replica.ready;
+  }
+
+  get isReader(): boolean {
+    return this.replica.isReader(this.replica.id);
   }
 
   get commitIndex(): LogIndex {

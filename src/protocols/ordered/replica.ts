@@ -42,6 +42,8 @@ export abstract class LogReplica<
 
   // Volatile.
   leader: NodeId | null = null;
+  /** The read replicas, as the host has listed them last (core/read-replicas.ts). */
+  readers: readonly NodeId[] = [];
   commitIndex: LogIndex;
   appliedIndex: LogIndex;
   /** The size of the entries after `commitIndex`. */
@@ -69,6 +71,9 @@ export abstract class LogReplica<
 
   /** The state is being replaced by a snapshot. */
   abstract get installing(): boolean;
+
+  /** Whether the node is listed as a read replica, and is neither a member nor a learner. */
+  abstract isReader(node: NodeId): boolean;
 
   /** The number by which hosts tell successive leaders apart. */
   get epoch(): number {

@@ -21,5 +21,6 @@ export const hosted = (machine: Primary): OrderedProtocol => ({
     machine.ack = ack;
   },
   asksToRead: (message) => (message as PrimaryMessage).type === "question",
+  asksForIndex: (message) => (message as PrimaryMessage).type === "question",
   sinceVersion: () => 0,
 });

@@ -5,6 +5,7 @@ import type { Ack, LogIndex } from "../../core/machine.ts";
 import { majorityIn } from "../../core/views.ts";
 import { feedAll, setReceivers } from "../relay/feeding.ts";
 import type { Learners } from "../relay/learners.ts";
+import { nonMembersOf } from "../relay/readers.ts";
 import { RequiredAcks, type Durable } from "./required-acks.ts";
 import type { Replica } from "./replica.ts";
 
@@ -48,10 +49,9 @@ export function becomePrimary(r: Replica): void {
 
 /** Sends our term history to all peers again. Snapshot transfers in progress continue. */
 export function replicateToAll(r: Replica): void {
-  const { members, learners } = r.view!;
   setReceivers(
     r,
-    [...members, ...learners].filter((peer) => peer !== r.id),
+    [...r.view!.members, ...nonMembersOf(r)].filter((peer) => peer !== r.id),
   );
 }
 

@@ -71,9 +71,9 @@ export class Primary extends RelayMachine<PrimaryMessage, Replica<Outbox<Primary
   }
 
   peersLag(): ReadonlyMap<NodeId, number> {
-    const { primaryState, peers, log } = this.replica;
-    if (primaryState === null) return new Map();
-    return new Map([...peers].map(([peer, { match }]) => [peer, log.lastIndex - match]));
+    const r = this.replica;
+    const peers = r.primaryState === null ? [] : [...r.peers].filter(([peer]) => !r.isReader(peer));
+    return new Map(peers.map(([peer, { match }]) => [peer, r.log.lastIndex - match]));
   }
 
   timeAlone(): TimeAlone | null {

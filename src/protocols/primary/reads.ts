@@ -1,7 +1,7 @@
 /**
  * Linearizable reads. The primary knows the commit index, and backups ask it. Host leases rule out stale
  * views: a node that is excluded, or gets another primary, loses its lease before the new view acknowledges
- * anything (V3 to V5).
+ * anything (V3 to V5). Readers ask it too; for them the primary's own lease counts (N4).
  */
 import type { NodeId } from "../../core/ids.ts";
 import { learnCommit } from "../relay/following.ts";
@@ -14,7 +14,7 @@ export function serveReads(r: Replica): void {
   const { questions } = r;
   if (!questions.areAny) return;
   if (r.ready) r.out.emit({ type: "read-ready", ids: questions.takeAll(), index: r.commitIndex });
-  else if (r.follows && roleOf(r) === "backup") questions.ask(r, r.leader!);
+  else if (r.follows && (roleOf(r) === "backup" || roleOf(r) === "reader")) questions.ask(r, r.leader!);
   else {
     const leader = r.primaryState === null ? r.leader : null;
     for (const id of questions.takeAll()) r.reply(id, { ok: false, error: "not-leader", leader });

@@ -41,6 +41,10 @@ export class Replica<Out extends Outlet<PrimaryVocabulary> = Outlet<PrimaryVocab
     return this.primaryState;
   }
 
+  get feedsNonMembers(): boolean {
+    return this.primaryState !== null || this.takeover?.shares === true;
+  }
+
   get source(): NodeId | null {
     return this.takeover === null ? this.leader : this.takeover.source;
   }

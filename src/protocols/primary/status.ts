@@ -6,7 +6,7 @@ import { epochOf } from "../relay/terms.ts";
 import type { Replica } from "./replica.ts";
 
 /** `outsider`: the present view does not have it, or it has not been told yet. */
-export type Role = "leader" | "successor" | "backup" | "learner" | "outsider";
+export type Role = "leader" | "successor" | "backup" | "learner" | "reader" | "outsider";
 
 export function roleOf(r: Replica): Role {
   if (r.primaryState !== null) return "leader";
@@ -14,6 +14,7 @@ export function roleOf(r: Replica): Role {
   const { view } = r;
   if (view?.epoch !== r.epoch) return "outsider";
   if (view.members.includes(r.id)) return "backup";
+  if (r.isReader(r.id)) return "reader";
   return view.learners.includes(r.id) ? "learner" : "outsider";
 }
 

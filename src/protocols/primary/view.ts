@@ -1,7 +1,8 @@
 /** View and term changes, and stepping down from the previous role. */
 import type { NodeId } from "../../core/ids.ts";
 import type { View } from "../../core/views.ts";
-import { dismissPeers, sendFollow } from "../relay/feeding.ts";
+import { dismissPeers } from "../relay/feeding.ts";
+import { meetNonMembers } from "../relay/readers.ts";
 import { firstTermOf, nextTerm } from "../relay/terms.ts";
 import { becomePrimary, replicateToAll } from "./primary-state.ts";
 import type { Replica } from "./replica.ts";
@@ -13,10 +14,7 @@ export function onView(r: Replica, view: View): void {
   if (view.epoch === known?.epoch) {
     if (!view.established || known.established) return;
     r.view = { ...known, established: true };
-    for (const learner of known.learners) {
-      const progress = r.peers.get(learner);
-      if (progress !== undefined) sendFollow(r, learner, progress);
-    }
+    meetNonMembers(r);
     return;
   }
   // A primary that continues in the very next view has the most advanced log: only it has appended.
@@ -55,7 +53,7 @@ export function waitsForPrimary(r: Replica): boolean {
   const { view, leader } = r;
   if (view === null || view.epoch !== r.epoch || r.follows || leader === null || leader === r.id)
     return false;
-  return view.members.includes(r.id) || view.learners.includes(r.id);
+  return view.members.includes(r.id) || view.learners.includes(r.id) || r.isReader(r.id);
 }
 
 /** Asks the primary for a `follow`: after our restart it may not know that we are back. */

@@ -15,6 +15,7 @@ import type { MessageOf } from "./messages.ts";
 import { dropLeavers, leaveJoint, syncProgress } from "./membership.ts";
 import type { Progress } from "./progress.ts";
 import { quorumValue } from "./quorum.ts";
+import { scheduleReaders } from "./readers.ts";
 import { finishConfirmation, startConfirmation } from "./reads.ts";
 import {
   acknowledge,
@@ -126,7 +127,8 @@ export function onHeartbeatResponse(
 }
 
 export function onMemberQuiesced(r: Replica, lead: Leadership, from: NodeId, m: MessageOf<"asleep">): void {
-  if (contact(r, lead, from, m.round) !== undefined) onAsleep(lead, from, m);
+  const progress = contact(r, lead, from, m.round);
+  if (progress !== undefined) onAsleep(lead, from, progress, m);
 }
 
 /** Handles the heartbeat timer: checks the quorum, drops stale work, and sends heartbeats. */
@@ -218,6 +220,7 @@ export function settle(r: Replica): void {
   if (r.lead === null) return;
   maybeQuiesceLeader(r, lead);
   scheduleLimitCheck(r, lead);
+  scheduleReaders(r, lead);
 }
 
 /** Only entries of the own term are committed by counting; earlier ones along with them (5.4.2, figure 8). */

@@ -35,6 +35,8 @@ export class Leadership {
   commitTimerSet = false;
   /** The deferred followers are chosen again when the `spare` timer fires. */
   deferTimerSet = false;
+  /** Readers that have not quiesced with the group are contacted when the `readers` timer fires. */
+  readersTimerSet = false;
 
   /** Rounds of contact: see `Append.round`. `roundTimes[i]` is when round `firstRound + i` was opened. */
   round = 0;

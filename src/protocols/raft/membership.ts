@@ -60,11 +60,11 @@ function appendConfiguration(r: Replica, lead: Leadership, next: Configuration):
 }
 
 /**
- * Matches the progress map to the configuration. Removed peers stay until they can learn of their removal:
- * see `dropLeavers`.
+ * Matches the progress map to the configuration and the readers. Removed members stay until they can learn of
+ * their removal: see `dropLeavers`.
  */
 export function syncProgress(r: Replica, lead: Leadership): void {
-  const all = new Set(members(r.configuration));
+  const all = new Set([...members(r.configuration), ...r.readers]);
   all.delete(r.id);
   for (const id of all) {
     const progress = lead.progress.get(id);
@@ -74,7 +74,15 @@ export function syncProgress(r: Replica, lead: Leadership): void {
     if (progress === undefined || returns) lead.progress.set(id, new Progress(r.log.lastIndex + 1, r.now));
   }
   for (const [id, progress] of lead.progress) {
-    if (!all.has(id)) progress.leavingUntil ??= Number.POSITIVE_INFINITY;
+    if (all.has(id)) {
+      const isReader = r.isReader(id);
+      // A reader may have lost its log since it last answered, so it has to confirm it again (N3).
+      if (progress.isReader && !isReader) progress.match = 0;
+      progress.isReader = isReader;
+    } else if (progress.isReader) {
+      abandonSnapshot(r, id, progress);
+      lead.progress.delete(id);
+    } else progress.leavingUntil ??= Number.POSITIVE_INFINITY;
   }
 }
 

@@ -208,7 +208,7 @@ export type RaftRecord =
       readonly configuration: Configuration;
     };
 
-export type RaftTimer = "election" | "heartbeat" | "transfer" | "commit" | "spare" | "crowd";
+export type RaftTimer = "election" | "heartbeat" | "transfer" | "commit" | "spare" | "crowd" | "readers";
 
 export interface RaftVocabulary extends OrderedVocabulary {
   readonly message: RaftMessage;

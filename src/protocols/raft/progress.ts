@@ -62,6 +62,11 @@ export class Progress {
   readonly answerTime = new AnswerTime();
   /** Set when the peer is removed: it gets the log until it can learn of its removal, or until this time. */
   leavingUntil: Millis | null = null;
+  /** The peer is a read replica, and in no configuration (readers.ts). */
+  isReader = false;
+  /** The last round in which the peer was sent a message that wakes it, and the last in which it quiesced. */
+  wokenIn = 0;
+  quiescedIn = -1;
 
   constructor(next: LogIndex, now: Millis) {
     this.next = next;

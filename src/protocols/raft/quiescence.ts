@@ -52,7 +52,9 @@ export function quiesceAgain(r: Replica, leader: NodeId, commit: LogIndex): void
 export function onPeerReachable(r: Replica, peer: NodeId): void {
   const progress = r.lead?.progress.get(peer);
   if (progress !== undefined) progress.absent = false;
-  wake(r);
+  // A reader is contacted without waking the members (readers.ts).
+  if (progress?.isReader === true) progress.quiescedIn = -1;
+  else wake(r);
 }
 
 export function wake(r: Replica): void {
@@ -89,33 +91,35 @@ export function offer(r: Replica, lead: Leadership): void {
   lead.wasOfferTaken = false;
   lead.isLoneWrite = false;
   lead.hasSkippedBeat = false;
-  const message = { type: "sleep", term: r.term, round: lead.round, commit: r.commitIndex } as const;
-  for (const [peer, progress] of lead.progress) {
-    progress.sentCommit = r.commitIndex;
-    r.out.send(peer, message);
-  }
+  for (const [peer, progress] of lead.progress) sendOffer(r, lead, peer, progress);
+}
+
+export function sendOffer(r: Replica, lead: Leadership, to: NodeId, progress: Progress): void {
+  progress.sentCommit = r.commitIndex;
+  r.out.send(to, { type: "sleep", term: r.term, round: lead.round, commit: r.commitIndex });
 }
 
 export const hasEverything = (r: Replica, { state, match }: Progress): boolean =>
   state === "replicate" && match >= r.log.lastIndex;
 
-/** Whether all entries are committed and on all reachable peers, and only reads are pending. */
+/** Whether all entries are committed and on all reachable members, and only reads are pending. */
 export function isQuiet(r: Replica, lead: Leadership): boolean {
   const { commitIndex } = r;
   if (!r.ready || r.log.lastIndex > commitIndex || r.appliedIndex < commitIndex) return false;
   if (lead.transfer !== null || waitsForOutcome(r)) return false;
   for (const progress of lead.progress.values()) {
+    if (progress.isReader) continue;
     if (progress.leavingUntil !== null || !(progress.absent || hasEverything(r, progress))) return false;
   }
   return true;
 }
 
-/** Whether the group is quiet, all peers know the commit index, and no read is pending. */
+/** Whether the group is quiet, all members know the commit index, and no read is pending. */
 export function isIdle(r: Replica, lead: Leadership): boolean {
   if (lead.confirming !== null || lead.commitTimerSet || !isQuiet(r, lead)) return false;
   if (lead.waiting.local.length > 0 || lead.waiting.remote.size > 0) return false;
-  for (const { sentCommit, absent } of lead.progress.values()) {
-    if (!absent && sentCommit < r.commitIndex) return false;
+  for (const { sentCommit, absent, isReader } of lead.progress.values()) {
+    if (!absent && !isReader && sentCommit < r.commitIndex) return false;
   }
   return true;
 }
@@ -123,7 +127,8 @@ export function isIdle(r: Replica, lead: Leadership): boolean {
 export const waitsForOutcome = (r: Replica): boolean =>
   r.pending.size > 0 || r.changes.length > 0 || r.handover !== null;
 
-export function onAsleep(lead: Leadership, from: NodeId, m: MessageOf<"asleep">): void {
+export function onAsleep(lead: Leadership, from: NodeId, progress: Progress, m: MessageOf<"asleep">): void {
+  progress.quiescedIn = Math.max(progress.quiescedIn, m.round);
   if (m.round === lead.offeredIn) lead.sleepers?.set(from, true);
 }
 
@@ -132,7 +137,8 @@ export function maybeQuiesceLeader(r: Replica, lead: Leadership): void {
   const { sleepers } = lead;
   // A later round has woken them.
   if (sleepers === null || lead.round !== lead.offeredIn) return;
-  for (const [peer, { absent }] of lead.progress) if (!absent && !sleepers.has(peer)) return;
+  for (const [peer, { absent, isReader }] of lead.progress)
+    if (!absent && !isReader && !sleepers.has(peer)) return;
   if (voteOutcome(r.configuration, sleepers) !== "won" || !isIdle(r, lead)) return;
   lead.sleepers = null;
   lead.wasOfferTaken = true;

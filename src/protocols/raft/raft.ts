@@ -41,6 +41,7 @@ import { requestChange } from "./membership.ts";
 import type { RaftInput, RaftMessage, RaftRecord, RaftVocabulary } from "./messages.ts";
 import { checkOptions } from "./options.ts";
 import type { RaftOptions } from "./options.ts";
+import { onReaders, onReadersTimer } from "./readers.ts";
 import { onReadIndex, onReadIndexResponse, requestRead } from "./reads.ts";
 import type { RaftRecovered } from "./recovery.ts";
 import { Replica } from "./replica.ts";
@@ -109,12 +110,20 @@ export class Raft extends LogMachine<RaftVocabulary, Replica> {
     return this.replica.configuration;
   }
 
-  /** At the leader: how many entries each peer is behind, durably. Empty elsewhere. */
   peersLag(): ReadonlyMap<NodeId, number> {
+    return this.#lag(false);
+  }
+
+  readersLag(): ReadonlyMap<NodeId, number> {
+    return this.#lag(true);
+  }
+
+  #lag(ofReaders: boolean): ReadonlyMap<NodeId, number> {
     const lag = new Map<NodeId, number>();
     const { lead, log } = this.replica;
     if (lead === null) return lag;
-    for (const [peer, progress] of lead.progress) lag.set(peer, log.lastIndex - progress.match);
+    for (const [peer, { isReader, match }] of lead.progress)
+      if (isReader === ofReaders) lag.set(peer, log.lastIndex - match);
     return lag;
   }
 
@@ -165,6 +174,9 @@ function take(r: Replica, input: RaftInput): void {
     // Raft elects its own leader and ignores views.
     case "view":
       return;
+    case "readers":
+      onReaders(r, input.readers);
+      return;
     case "message":
       onMessage(r, input.from, input.message);
       return;
@@ -191,6 +203,7 @@ function take(r: Replica, input: RaftInput): void {
       else if (input.timer === "transfer") onTransferTimer(r);
       else if (input.timer === "spare") onSpareTimer(r);
       else if (input.timer === "crowd") onLimitCheckTimer(r, input.crowd ?? 1);
+      else if (input.timer === "readers") onReadersTimer(r);
       else onCommitTimer(r);
       return;
     case "persisted":

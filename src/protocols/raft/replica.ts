@@ -125,6 +125,11 @@ export class Replica extends LogReplica<RaftOptions, Outbox<RaftVocabulary>> {
     return this.lead !== null && this.commitIndex >= this.lead.termStart;
   }
 
+  isReader(node: NodeId): boolean {
+    if (!this.readers.includes(node)) return false;
+    return !isVoter(this.configuration, node) && !this.configuration.learners.includes(node);
+  }
+
   // ---- effects
 
   setTimer(timer: RaftTimer, min: Millis, max: Millis): void {

@@ -56,6 +56,7 @@ export function sendHeartbeat(r: Replica, lead: Leadership, to: NodeId, progress
     progress.lossCheck = { round: lead.round, sentUpTo: progress.next - 1 };
   }
   progress.sentCommit = r.commitIndex;
+  progress.wokenIn = lead.round;
   r.out.send(to, { type: "heartbeat", term: r.term, round: lead.round, commit: r.commitIndex });
 }
 
@@ -104,6 +105,7 @@ function sendAppend(
   // A quiesced follower treats messages of the offer's round as older than the offer.
   if (isDue || lead.round === lead.offeredIn) openRound(r, lead);
   progress.sentCommit = r.commitIndex;
+  progress.wokenIn = lead.round;
   const message = appendFrom(r, lead, prevIndex, prevTerm);
   r.out.send(peer, message);
   return message;
@@ -197,8 +199,13 @@ export function backUp(
   const { prevIndex, hintIndex, hintTerm, round } = message;
   if (prevIndex <= progress.match) {
     // The rejection is stale, unless the append was sent in a later round than the peer's ack.
-    if (round > progress.matchedIn) r.out.emit({ type: "forgotten", peer, index: progress.match });
-    return;
+    if (round <= progress.matchedIn) return;
+    if (!progress.isReader) {
+      r.out.emit({ type: "forgotten", peer, index: progress.match });
+      return;
+    }
+    // Nothing rests on a reader's log, so it may start over (N2).
+    progress.match = 0;
   }
   if (progress.state === "snapshot") return;
   if (progress.state === "probe" && prevIndex !== progress.next - 1) return;

@@ -13,9 +13,10 @@ import { abandonSnapshot, driveSnapshot, startSnapshot } from "./snapshot-sender
 
 /** Sends the peer our log's term history, and asks how much of the log it has. */
 export function sendFollow(r: Relay, peer: NodeId, progress: Progress): void {
-  // Leave learners alone until the view is established: if it never is, one of them may be a member of the
-  // next view, and its log must be intact.
-  if (r.view?.epoch === r.epoch && !r.view.established && r.view.learners.includes(peer)) return;
+  // Leave learners and readers alone until the view is established: if it never is, one of them may be a
+  // member of the next view, and its log must be intact.
+  const isTentative = r.view?.epoch === r.epoch && !r.view.established;
+  if (isTentative && (r.view!.learners.includes(peer) || r.isReader(peer))) return;
   progress.round++;
   progress.askedAt = r.now;
   progress.sentBefore = progress.next - 1;
@@ -79,7 +80,8 @@ export function onHave(r: Relay, from: NodeId, m: MessageOf<"have">): void {
 }
 
 /**
- * Whether the peer may lack entries it had acknowledged. A learner may start over while it is not counted.
+ * Whether the peer may lack entries it had acknowledged. A reader may start over, and so may a learner while
+ * it is not counted.
  */
 function mayLack({ view, ownLearners }: Relay, peer: NodeId, progress: Progress): boolean {
   // Only the node that began the term counts rounds across all of it: this response may be stale.

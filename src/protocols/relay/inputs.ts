@@ -3,6 +3,7 @@
 import { unreachable } from "../../core/assert.ts";
 import type { Input } from "../../core/machine.ts";
 import type { RelayVocabulary } from "./messages.ts";
+import { onReaders } from "./readers.ts";
 import type { Relay } from "./relay.ts";
 import { onSnapshotAnnounced, onSnapshotStored } from "./snapshot-receiver.ts";
 import { onSnapshotChunk, onSnapshotFailed } from "./snapshot-sender.ts";
@@ -17,6 +18,9 @@ export function takeCommon(r: Relay, input: Exclude<Input<RelayVocabulary>, OfPr
     case "wake":
     // Messages lost with a connection are recovered by the normal retries.
     case "unreachable":
+      return;
+    case "readers":
+      onReaders(r, input.readers);
       return;
     case "admin":
       r.reply(input.id, { ok: false, error: "bad-request" });

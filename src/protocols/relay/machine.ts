@@ -29,6 +29,12 @@ export abstract class RelayMachine<M, R extends Relay<Outbox<RelayVocabulary<M>>
     };
   }
 
+  readersLag(): ReadonlyMap<NodeId, number> {
+    const r = this.replica;
+    const readers = r.feedsNonMembers ? [...r.peers].filter(([peer]) => r.isReader(peer)) : [];
+    return new Map(readers.map(([peer, { match }]) => [peer, r.log.lastIndex - match]));
+  }
+
   /** The inverse of recovery.ts. */
   checkpoint(): readonly RelayRecord[] {
     const { term, log, history, isVoid, incoming, questions } = this.replica;

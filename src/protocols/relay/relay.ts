@@ -85,6 +85,9 @@ export abstract class Relay<Out extends Outlet<RelayVocabulary> = Outlet<RelayVo
   /** The learners that this replica catches up; null if another replica does. */
   abstract get ownLearners(): Learners | null;
 
+  /** Whether this is the first member, and has learners and readers among its receivers by now. */
+  abstract get feedsNonMembers(): boolean;
+
   /** The commit index that receivers should have confirmed by now. */
   get dueCommit(): LogIndex {
     return this.commitIndex;
@@ -105,6 +108,12 @@ export abstract class Relay<Out extends Outlet<RelayVocabulary> = Outlet<RelayVo
   /** The last index that the host's state includes. */
   get shownIndex(): LogIndex {
     return this.isVoid ? 0 : Math.max(this.appliedIndex, this.#stateIndex);
+  }
+
+  isReader(node: NodeId): boolean {
+    const { view, readers } = this;
+    if (view === null || !readers.includes(node)) return false;
+    return !view.members.includes(node) && !view.learners.includes(node);
   }
 
   /** Whether this node has made no progress for a long time. */

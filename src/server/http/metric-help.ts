@@ -40,6 +40,7 @@ export const METRIC_HELP: Readonly<Record<string, string>> = {
   // Replicas
   replicas: "Replicas of shards on this node, the system group's included.",
   replicas_leading: "Replicas on this node that lead their group.",
+  replicas_reading: "Read replicas on this node. They have no vote.",
   replicas_failed:
     "Replicas that stopped after an internal error or a failed disk. Alert above 0: `kvorum status` gives the reason.",
   replicas_merging: "Replicas of gossip and quorum keyspaces on this node.",

@@ -114,6 +114,11 @@ export function metricsPage(node: KvorumNode, loopDelays: LoopDelays | null, tls
     "At the leader: log entries that another replica still lacks. Lasting growth: that node is down or too slow.",
     [...labels, "peer"],
   );
+  const readerLag = gauge(
+    "read_replica_lag_entries",
+    "At the leader: log entries that a connected read replica still lacks. No write waits for it. Lasting growth: that node or its link is too slow.",
+    [...labels, "peer"],
+  );
 
   // Made when the node first counts it.
   function made<M extends Counter | Gauge>(name: string, kind: new (c: MetricConfiguration) => M): M {
@@ -150,7 +155,7 @@ export function metricsPage(node: KvorumNode, loopDelays: LoopDelays | null, tls
     leads.set(status.replicas.filter((replica) => replica.role === "leader").length);
 
     // Replicas come and go; what is gone must not be reported for ever.
-    for (const metric of [term, last, commit, applied, failed, hasLeader, lag]) metric.reset();
+    for (const metric of [term, last, commit, applied, failed, hasLeader, lag, readerLag]) metric.reset();
     const names = new Map(status.nodes.map((info) => [String(info.id), info.name]));
     const reached = new Set(status.nodes.filter(({ up }) => up).map(({ id }) => id));
     const leaderless = new Set(
@@ -169,6 +174,9 @@ export function metricsPage(node: KvorumNode, loopDelays: LoopDelays | null, tls
       failed.set(where, replica.failed === null ? 0 : 1);
       for (const [peer, behind] of Object.entries(replica.lag)) {
         lag.set({ ...where, peer: names.get(peer) ?? peer }, behind);
+      }
+      for (const [peer, behind] of Object.entries(replica.readerLag ?? {})) {
+        readerLag.set({ ...where, peer: names.get(peer) ?? peer }, behind);
       }
     }
   }

@@ -124,6 +124,7 @@ const keyspaceInfo = z.looseObject({
       group: z.int(),
       shard: z.int(),
       leader: z.int().nullable(),
+      readers: z.array(z.int()).optional().describe("The nodes with its read replicas."),
       inSync: z
         .looseObject({
           replicas: z.array(z.int()),

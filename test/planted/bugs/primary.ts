@@ -162,7 +162,7 @@ export const PRIMARY_BUGS: readonly PlantedBug[] = [
     breaks:
       "A learner gives up what it has for a view that is not established, and may be a member of the next one.",
     file: "feeding.ts",
-    find: `  if (r.view?.epoch === r.epoch && !r.view.established && r.view.learners.includes(peer)) return;
+    find: `  if (isTentative && (r.view!.learners.includes(peer) || r.isReader(peer))) return;
 `,
     replace: "",
     scenarios,

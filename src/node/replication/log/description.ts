@@ -6,8 +6,9 @@ import type { OrderedReplica } from "./ordered-replica.ts";
 export function describeReplica(replica: OrderedReplica): ReplicaDescription {
   const { machine } = replica;
   const { voters, outgoing, learners } = machine.configuration;
+  const readers = replica.isLeader ? [...machine.readersLag()] : [];
   return {
-    role: replica.failure === null ? machine.role : "failed",
+    role: replica.failure !== null ? "failed" : replica.isReader ? "reader" : machine.role,
     term: machine.term,
     leader: replica.leader,
     lastIndex: machine.lastIndex,
@@ -20,6 +21,7 @@ export function describeReplica(replica: OrderedReplica): ReplicaDescription {
     lag: replica.isLeader
       ? Object.fromEntries([...machine.peersLag()].map(([node, lag]) => [String(node), lag]))
       : {},
+    ...(readers.length > 0 && { readerLag: Object.fromEntries(readers) }),
     detail: { asleep: replica.isQuiesced },
   };
 }

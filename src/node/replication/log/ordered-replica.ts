@@ -38,6 +38,7 @@ import { LeaseGate } from "./lease-gate.ts";
 import type { PeerSnapshots } from "./peer-snapshots.ts";
 import { Proposals } from "./proposals.ts";
 import { asksGroup, hasLostMajority, placeOfRead, whyCutOff } from "./read-routing.ts";
+import { Readers } from "./readers.ts";
 import { Reads } from "./reads.ts";
 import { ReplicaTimers } from "./replica-timers.ts";
 import { SnapshotTransfers } from "./snapshot-transfers.ts";
@@ -68,6 +69,7 @@ export class OrderedReplica extends HostedReplica {
   readonly #writes: Writes;
   readonly #queue: ApplyQueue;
   readonly #reads: Reads;
+  readonly #readers: Readers;
   readonly #snapshots: SnapshotTransfers;
   #turn = 0;
   readonly #admins = new Map<RequestId, (outcome: AdminOutcome) => void>();
@@ -102,6 +104,7 @@ export class OrderedReplica extends HostedReplica {
     );
     this.#timers = new ReplicaTimers(this);
     this.#gate = new LeaseGate(host.self, () => this.#mayAnswer());
+    this.#readers = new Readers(this, this.#gate);
     this.#writes = new Writes(this, protocol, this.#proposals, this.#gate);
     this.#queue = new ApplyQueue(this, this.#proposals, (entry, replies) => {
       this.#snapshots.storeWhatWaited();
@@ -142,9 +145,13 @@ export class OrderedReplica extends HostedReplica {
     return !this.isStopped && !this.#drain.isOn;
   }
 
-  /** Whether the group cannot serve requests yet. */
+  override get isReader(): boolean {
+    return this.machine.isReader;
+  }
+
+  /** Whether the group cannot serve requests yet. A reader without a leader forwards them. */
   get isWaiting(): boolean {
-    return this.leader === null;
+    return this.leader === null && !this.isReader;
   }
 
   /**
@@ -158,9 +165,9 @@ export class OrderedReplica extends HostedReplica {
   /** False while the replica is only a learner, or its disk is full or stalled: it may then lag for long. */
   get getsChanges(): boolean {
     if (this.isLeader) return true;
-    const isVoter = this.configuration.voters.includes(this.host.self);
+    const follows = this.isReader || this.configuration.voters.includes(this.host.self);
     const { persister } = this.host;
-    return isVoter && !this.records.installing && !persister.full && !persister.isStalled;
+    return follows && !this.records.installing && !persister.full && !persister.isStalled;
   }
 
   get appliedIndex(): LogIndex {
@@ -194,10 +201,9 @@ export class OrderedReplica extends HostedReplica {
   }
 
   get neededFrom(): LogIndex {
-    const { lastIndex } = this.machine;
-    let from = lastIndex;
-    for (const lag of this.machine.peersLag().values()) from = Math.min(from, lastIndex - lag);
-    return from;
+    const { machine } = this;
+    // Connected readers count: a distant one always lags, and would otherwise get one snapshot after another.
+    return machine.lastIndex - Math.max(0, ...machine.peersLag().values(), ...machine.readersLag().values());
   }
 
   describe(): ReplicaDescription {
@@ -212,8 +218,7 @@ export class OrderedReplica extends HostedReplica {
   take(request: Request): void {
     const origin = request.origin ?? this.host.self;
     // The forwarding member has woken up, and would consider a leader that stays quiesced to be lost.
-    if (origin !== this.host.self && this.isQuiesced && this.configuration.voters.includes(origin))
-      this.wake();
+    if (origin !== this.host.self && this.isQuiesced && this.#expectsLeader(origin)) this.wake();
     if (request.write) {
       this.demand.write(origin);
       this.#writes.propose(request);
@@ -224,6 +229,11 @@ export class OrderedReplica extends HostedReplica {
       // A watcher at another node would take this replica's silence for that of the shard.
       request.fail("no-leader");
     else this.readLocal(request);
+  }
+
+  /** A reader forwards reads while it misses the leader or its state, and gets both from an active leader. */
+  #expectsLeader(node: NodeId): boolean {
+    return this.configuration.voters.includes(node) || (this.isLeader && this.#readers.has(node));
   }
 
   /** Whether the group is quiesced: it has been idle for a while, and runs no timers. */
@@ -246,17 +256,20 @@ export class OrderedReplica extends HostedReplica {
 
   /** Called when this node forwards a request to the leader, which is silent while the group is quiesced. */
   override wake(): void {
+    // A reader could not replace a leader that is gone.
+    if (this.isReader) return;
     if (this.isQuiesced) this.step({ type: "wake" });
     this.needLease();
   }
 
   /** Marks the lease as in use, so that all members keep renewing theirs and absent ones are detected. */
   needLease(): void {
-    if (this.#protocol.hasViews) this.host.leaseUntil(this.group);
+    if (this.#protocol.hasViews && !this.isReader) this.host.leaseUntil(this.group);
   }
 
   /** The peer may have restarted, and would otherwise discover the leader by asking for votes. */
   onReachable(peer: NodeId): void {
+    this.#readers.tend();
     if (!this.isLeader) return;
     if (this.hasViews) this.wake();
     else this.step({ type: "wake", reachable: peer });
@@ -266,6 +279,7 @@ export class OrderedReplica extends HostedReplica {
     const message = this.#io.read(from, bytes);
     if (message === null) return;
     if (this.#protocol.asksToRead(message)) this.demand.question(from);
+    if (this.#protocol.asksForIndex?.(message) === true && this.#readers.holds(from, message)) return;
     this.step({ type: "message", from, message });
   }
 
@@ -331,12 +345,13 @@ export class OrderedReplica extends HostedReplica {
   }
 
   /** Without views, membership comes from the group's own log. */
-  onMembers({ view, ack, holders, floor = 0 }: GroupMembers): void {
+  onMembers({ view, ack, holders, readers = [], floor = 0 }: GroupMembers): void {
     this.#writes.floor = floor;
     // The catalog may have lifted the seal.
     if (this.sealedBy !== null) this.schedule();
     if (this.#writes.frontEnd !== null) this.#writes.frontEnd.isWanted = holders.includes(this.host.self);
     if (ack !== undefined && this.#protocol.ack !== undefined) this.#protocol.ack = ack;
+    this.#readers.follow(readers, holders);
     if (view === undefined) return;
     this.#missedPromotion = epochOf(this.machine.log.lastTerm) < (view.promotedIn ?? 0);
     this.#writes.onView(view);
@@ -347,6 +362,7 @@ export class OrderedReplica extends HostedReplica {
 
   override onLease(): void {
     this.#gate.release((read) => this.read(read));
+    this.#readers.onLease();
   }
 
   /**
@@ -547,6 +563,7 @@ export class OrderedReplica extends HostedReplica {
   sweep(): void {
     this.#writes.sweep();
     this.#reads.sweep();
+    this.#readers.tend();
   }
 
   protected stop(error: ErrorCode): void {

@@ -10,7 +10,9 @@ export function placeOfRead(replica: OrderedReplica, request: Request, canLog: b
     return replica.appliedIndex > 0 || awaitsFirstEntry(replica, request) ? "here" : "leader";
   // A follower asks its leader for the read index and then serves the read from its own state.
   if (!replica.servesReads || (!replica.isLeader && !canLog)) return "leader";
-  return replica.leader === null ? "nowhere" : "here";
+  if (replica.leader !== null) return "here";
+  // The voters may have a leader that has not reached this reader.
+  return replica.isReader ? "leader" : "nowhere";
 }
 
 /**

@@ -55,6 +55,8 @@ interface WaitingReads {
   readonly since: Millis;
   /** When the group was asked for the index; null: it was not. */
   readonly asked: Millis | null;
+  /** Under views the index is current only while this node has a lease, except at a reader (N4). */
+  readonly needsLease: boolean;
   readonly reads: readonly Request[];
   /** Transactions that hold keys of the read, and have to end first. */
   readonly blockers?: readonly Blocker<AttemptId>[];
@@ -142,6 +144,7 @@ export class Reads {
       validUntil: null,
       since: this.#clock.now(),
       asked: null,
+      needsLease: false,
       reads: [request],
     });
     this.#replica.schedule();
@@ -165,7 +168,8 @@ export class Reads {
   #askForClean(reads: readonly Request[]): readonly Request[] {
     const applied = this.#queue.appliedIndex;
     const unapplied = this.#unapplied;
-    if (unapplied === null || this.#replica.machine.lastIndex === applied) return reads;
+    if (unapplied === null || this.#replica.machine.lastIndex === applied || this.#replica.isReader)
+      return reads;
     unapplied.update(applied);
     const clean: Request[] = [];
     const others: Request[] = [];
@@ -198,6 +202,7 @@ export class Reads {
       validUntil,
       since: this.#clock.now(),
       asked: asked.asked,
+      needsLease: !this.#replica.isReader,
       reads: asked.requests,
     });
     return true;
@@ -302,7 +307,7 @@ export class Reads {
             : this.#readOn(run, step, { ...waiting, now, reads: [request] }),
         );
       }
-      if (asked !== null && !this.#gate.isOpen) {
+      if (waiting.needsLease && !this.#gate.isOpen) {
         this.#gate.holdReads(served.filter((read) => !read.settled));
       } else if (validUntil !== null && this.#clock.now() > validUntil) {
         this.#batchAgain.push(...served.filter((read) => !read.settled));
