@@ -14,8 +14,6 @@ import type { LogIndex, PlainData } from "../../core/machine.ts";
 import {
   MAX_SHORT_DELTA_BYTES,
   type MergingCounts,
-  type MergingEffect,
-  type MergingInput,
   type OwnDelta,
   type ShortDelta,
   type Summary,
@@ -28,7 +26,7 @@ import {
   DEFAULT_HANDOVER,
   type MergingOptions,
 } from "../merging/options.ts";
-import type { MergingRecord, MergingRecovered } from "../merging/records.ts";
+import type { MergingRecovered } from "../merging/records.ts";
 import type { RumorInput, RumorMessage, RumorTimer } from "./messages.ts";
 import { DEFAULT_RUMOR_OPTIONS } from "./options.ts";
 import type { RumorOptions } from "./options.ts";
@@ -36,8 +34,6 @@ import { RumorMonger } from "./rumor.ts";
 
 export type GossipMessage = RumorMessage | SharedMessage;
 export type GossipTimer = RumorTimer | SharedTimer;
-export type GossipEffect = MergingEffect<GossipMessage, MergingRecord, GossipTimer>;
-export type GossipInput = MergingInput<GossipMessage, GossipTimer>;
 
 export interface GossipOptions extends MergingOptions {
   /** Null: anti-entropy alone. */

@@ -13,16 +13,10 @@
 import { invariant, unreachable } from "../../core/assert.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { PlainData } from "../../core/machine.ts";
-import type {
-  MergingCounts,
-  MergingEffect,
-  MergingInput,
-  OperationTimes,
-  Summary,
-} from "../../core/merging.ts";
+import type { MergingCounts, OperationTimes, Summary } from "../../core/merging.ts";
 import { type InputOf, ReplicaMachine } from "../merging/machine.ts";
 import type { SharedMessage, SharedTimer } from "../merging/messages.ts";
-import type { MergingRecord, MergingRecovered } from "../merging/records.ts";
+import type { MergingRecovered } from "../merging/records.ts";
 import type { CallId, QuorumMessage as OwnMessage, QuorumTimer as OwnTimer } from "./messages.ts";
 import { checkQuorumOptions } from "./options.ts";
 import type { QuorumOptions } from "./options.ts";
@@ -33,8 +27,6 @@ import { PendingWrites } from "./writes.ts";
 
 export type QuorumMessage = OwnMessage | SharedMessage;
 export type QuorumTimer = OwnTimer | SharedTimer;
-export type QuorumEffect = MergingEffect<QuorumMessage, MergingRecord, QuorumTimer>;
-export type QuorumInput = MergingInput<QuorumMessage, QuorumTimer>;
 
 /** How often the request timer fires per retransmission interval. */
 const LOOKS = 4;
