@@ -15,7 +15,7 @@ export const DAMAGE_BUGS: readonly PlantedBug[] = [
     breaks: "A replica that was found to be wrong goes on answering until its node can heal.",
     file: "comparison.ts",
     find: `replica.fail(problem);`,
-    replace: `world.log.debug({ group: replica.group }, "wrong");`,
+    replace: ``,
     scenarios: ["story: still-needed"],
   },
   {
