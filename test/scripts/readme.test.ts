@@ -123,9 +123,11 @@ describe.each(PAGES)("$name", ({ name, page }) => {
   const blocks = blocksOf(page);
   const ofLanguage = (language: string) => blocks.filter((block) => block.language === language);
 
-  test("every block has a language that is tried here, or none", () => {
+  test("every block is tried here, unless it is plain text or a diagram", () => {
     expect(["console", "sh", "ts"].flatMap(ofLanguage).length).toBeGreaterThan(0);
-    const others = blocks.filter(({ language }) => !["", "sh", "console", "ts"].includes(language));
+    const others = blocks.filter(
+      ({ language }) => !["", "mermaid", "sh", "console", "ts"].includes(language),
+    );
     expect(others).toEqual([]);
   });
 
