@@ -65,6 +65,10 @@ export const RUNS = {
       command: "queues.mjs --smoke --only 1,depth --seconds 0.05 --depth 2000 --port PORT",
       prints: /2,000 +[\d,]+ \(\d+ \+ \d+\)/,
     },
+    {
+      command: "growth.mjs --keys 1000 --steps nodes=2,shards=2,nodes=1 --seconds 0.05 --port PORT",
+      prints: /2 to 1 nodes +\d[^]*\n0 of 1,000 keys lost/,
+    },
     { command: "ranges.mjs --keys 1000 --seconds 0.05 --port PORT", prints: /set during the move +16 +\d/ },
     {
       command: "transactions.mjs --callers 2 --rounds 1 --seconds 0.05 --port PORT",
