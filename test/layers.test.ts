@@ -15,7 +15,7 @@ const LAYERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["process-output.ts", "progress", "remote", "certs", "sim"],
     ["options", "serve"],
     ["launch"],
-    ["dev"],
+    ["dev", "placement"],
     [
       "backup",
       "bench",

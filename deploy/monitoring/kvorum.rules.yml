@@ -78,6 +78,35 @@ groups:
           summary: "{{ $value }} shards take writes with fewer than a majority of their replicas."
           description: "`kvorum doctor` says on which disks these writes depend."
 
+      - alert: KvorumUnderReplicated
+        # A single node has one copy of everything, and nobody needs to be told.
+        expr: >-
+          max by (cluster, keyspace) (kvorum_shards_under_replicated and on (cluster, instance) kvorum_nodes >
+          1) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} of the shards of {{ $labels.keyspace }} have fewer copies than it wants."
+          description: "`kvorum status` says whether copies are being made, or nodes are missing."
+
+      - alert: KvorumSingleCopy
+        expr: max by (cluster, keyspace) (kvorum_shards_with_shortfall{problem="single-copy"}) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.keyspace }} has one copy, although the cluster has several nodes."
+          description: "Run `kvorum keyspace alter {{ $labels.keyspace }} --replicas 3`."
+
+      - alert: KvorumPlacementUnmet
+        expr: >-
+          max by (cluster, keyspace, problem)
+          (kvorum_shards_with_shortfall{problem=~"survives|leader-region|read-replicas|stuck"}) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.keyspace }} cannot be placed as it asks: {{ $labels.problem }}."
+          description: "`kvorum explain {{ $labels.keyspace }}` says which nodes, zones or regions are missing."
+
       - alert: KvorumShardHeld
         expr: max by (cluster) (kvorum_quarantine_held_writes) > 0
         for: 1m

@@ -27,6 +27,15 @@ export interface PlannedMove extends Move {
   readonly reason: MoveReason;
 }
 
+export const SHORTFALL_PROBLEMS = [
+  "replicas",
+  "single-copy",
+  "survives",
+  "leader-region",
+  "read-replicas",
+  "stuck",
+] as const;
+
 /** Something that a keyspace wants, or should want, and that no move can give it. */
 export interface Shortfall {
   readonly keyspace: string;
@@ -35,7 +44,7 @@ export interface Shortfall {
    * `survives`: too few zones or regions. `leader-region`, `read-replicas`: too few nodes in that region.
    * `stuck`: shards have lost so many replicas that they cannot be moved.
    */
-  readonly problem: "replicas" | "single-copy" | "survives" | "leader-region" | "read-replicas" | "stuck";
+  readonly problem: (typeof SHORTFALL_PROBLEMS)[number];
   /** How many of its shards this concerns. */
   readonly shards: number;
   /** One sentence each: what is missing, and what the operator can do. */

@@ -25,13 +25,14 @@ export function drift(declared: Declarations, { keyspaces }: Topology): KvorumEr
  * Replication is compared even if omitted: an ordered keyspace's API promises more than a merging one gives.
  */
 function differencesOf(options: KeyspaceOptions, actual: KeyspaceInfo): string[] {
-  const { replication = "raft", replicas, shards, limits, quorum, conflicts, placement, ack } = options;
+  const { replication = "raft", limits, quorum, conflicts, placement, ack } = options;
   // A program that was written before a migration between ordered protocols still starts after it.
   const hasMigrated =
     actual.formerly?.includes(replication) === true &&
     replication !== actual.replication &&
     promisesOf(actual.replication).ordered;
-  // Without minInSync: operators lower it during an outage, and programs have to start then.
+  // Without minInSync, replicas, shards and regions: operators change them while the keyspace serves, and
+  // programs have to start afterwards.
   const pairs = {
     ...(!hasMigrated && {
       replication: [replication, actual.replication],
@@ -39,8 +40,6 @@ function differencesOf(options: KeyspaceOptions, actual: KeyspaceInfo): string[]
       answer: [options.answer, actual.answer],
       order: [options.order, actual.order],
     }),
-    replicas: [replicas, actual.replicas],
-    shards: [shards, actual.shards],
     maxKeyBytes: [limits?.maxKeyBytes, actual.limits.maxKeyBytes],
     maxValueBytes: [limits?.maxValueBytes, actual.limits.maxValueBytes],
     maxRangeBytes: [limits?.maxRangeBytes, actual.limits.maxRangeBytes],
@@ -70,7 +69,8 @@ function definitionOf(name: string, descriptor: Descriptor): KeyspaceDeclaration
   const shards =
     descriptor.options.shards ?? (descriptor.kind === "opened" ? descriptor.defaultShards : undefined);
   const options = { replication, replicas, shards, limits, quorum, conflicts, placement, ack, answer, order };
-  return { name, ...definedOf({ ...options, minInSync }) };
+  const { survives, leaderRegion, regions, readReplicas } = descriptor.options;
+  return { name, ...definedOf({ ...options, minInSync, survives, leaderRegion, regions, readReplicas }) };
 }
 
 /**

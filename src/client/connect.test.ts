@@ -1,4 +1,4 @@
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { FakeCluster, passing } from "./cluster.testkit.ts";
 import { type ClientOptions, type Keyspaces, openClient } from "./connect.ts";
 import { counter, map, register, set } from "./keyspaces/declare.ts";
@@ -70,19 +70,33 @@ describe("opening", () => {
   test("drift is refused: every difference, and only of what is declared", async () => {
     const cluster = new FakeCluster(1, { hits: 4, tags: 1 });
     const wrong = {
-      hits: counter({ shards: 8, replicas: 5, limits: { maxKeyBytes: 1024, maxValueBytes: 7 } }),
-      tags: map<string>({ shards: 2 }),
+      hits: counter({ limits: { maxKeyBytes: 1024, maxValueBytes: 7 } }),
+      tags: map<string>({ placement: "ring" }),
     };
     await expect(open(cluster, { keyspaces: wrong, ensure: true })).rejects.toEqual(
       refused(
         "contradiction",
-        "hits has replicas 3, declared is 5",
-        "hits has shards 4, declared is 8",
         "hits has maxValueBytes 1048576, declared is 7",
-        "tags has shards 1, declared is 2",
+        "tags has placement spread, declared is ring",
       ),
     );
     await open(cluster, { keyspaces: { hits: counter({ shards: 4, replication: "raft" }), tags: map() } });
+  });
+
+  test("replicas, shards and regions are asked for at creation, and then belong to the operator", async () => {
+    const cluster = new FakeCluster(1, { hits: 4 });
+    const create = vi.spyOn(cluster, "createKeyspace");
+    const wanted = {
+      replicas: 2,
+      shards: 3,
+      survives: "zone",
+      leaderRegion: "eu",
+      regions: ["eu", "us"],
+      readReplicas: { us: 1 },
+    } as const;
+    await open(cluster, { keyspaces: { hits: counter(wanted), likes: counter(wanted) }, ensure: true });
+    expect(create.mock.calls).toEqual([[{ name: "likes", ...wanted }]]);
+    expect(cluster.topology().keyspaces[0]).toMatchObject({ name: "hits", replicas: 3, shards: 4 });
   });
 
   test("takes declarations that a program has copied, or written itself", async () => {

@@ -25,6 +25,18 @@ const CASES: readonly (readonly [alert: string, ...Series[]])[] = [
   ],
   ["TooFewInSync", ["kvorum_shards_below_min_in_sync", 1, "0 1 0+0x30"]],
   ["BelowMajority", ["kvorum_shards_below_majority", 1, "0 1 0+0x30"]],
+  ["UnderReplicated", ["kvorum_nodes", 2, 1], ['kvorum_shards_under_replicated{keyspace="a"}', 8]],
+  [
+    "UnderReplicated",
+    ["kvorum_nodes", 3],
+    ['kvorum_shards_under_replicated{keyspace="a"}', 1, "8+0x9 0+0x30"],
+  ],
+  ["SingleCopy", ['kvorum_shards_with_shortfall{keyspace="a",problem="single-copy"}', 8, 0]],
+  [
+    "PlacementUnmet",
+    ['kvorum_shards_with_shortfall{keyspace="a",problem="survives"}', 8, 0],
+    ['kvorum_shards_with_shortfall{keyspace="a",problem="replicas"}', 8],
+  ],
   ["ShardHeld", ["kvorum_quarantine_held_writes", 1, "0 1 0+0x30"]],
   [
     "LeadersUnstable",

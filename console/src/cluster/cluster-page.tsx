@@ -3,6 +3,7 @@ import type { ReactNode } from "react";
 import { useLive } from "../live/use-live.ts";
 import { useHistory } from "../metrics/use-history.ts";
 import { Empty, ErrorNotice, href, Page, plural, usePlace } from "../ui/index.ts";
+import { Changes } from "./changes.tsx";
 import { WhatHappened } from "./events.tsx";
 import { Health } from "./health.tsx";
 import { KeyspaceDetail, Keyspaces } from "./keyspaces.tsx";
@@ -57,6 +58,7 @@ function Dashboard({ overview }: { readonly overview: Overview }): ReactNode {
     <>
       {history === undefined && error !== null && <ErrorNotice error={error} retry={refetch} />}
       <Vitals overview={overview} history={history} />
+      <Changes changes={overview.changes} />
       <UnderReplicated overview={overview} />
       <Nodes overview={overview} history={history} />
       <div className="grid cluster-outcome">

@@ -2,6 +2,7 @@
 import type { ReactNode } from "react";
 import { useApi } from "../api/index.ts";
 import { Badge, Card, Empty, Facts, formatCount, Loaded, plural, useFirst } from "../ui/index.ts";
+import { Changes } from "./changes.tsx";
 import {
   colorsOf,
   HEALTH_TONES,
@@ -11,6 +12,7 @@ import {
   type Overview,
   shardHref,
 } from "./overview.tsx";
+import { ScaleButton } from "./scale.tsx";
 import { ShardTable } from "./shards.tsx";
 
 /** More shards than this are drawn as small squares without names. */
@@ -113,11 +115,16 @@ function ShardMap({ overview, keyspace: { name, shards, hasLeaders } }: Props): 
 
 export function KeyspaceDetail({ overview, keyspace }: Props): ReactNode {
   const explanation = useApi("GET /v1/keyspaces/{keyspace}/explain", { params: { keyspace: keyspace.name } });
+  const settings = useApi("GET /v1/keyspaces", {}, { everyMs: 5000 }).data?.find(
+    ({ name }) => name === keyspace.name,
+  );
   return (
     <>
+      <Changes changes={overview.changes.filter((change) => change.keyspace === keyspace.name)} />
       <Card>
         <div className="row">
           <Summary keyspace={keyspace} />
+          {settings && <ScaleButton keyspace={settings} />}
         </div>
         <ShardMap overview={overview} keyspace={keyspace} />
       </Card>

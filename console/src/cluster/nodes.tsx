@@ -11,6 +11,7 @@ import {
   formatCount,
   formatDuration,
   href,
+  plural,
   Table,
 } from "../ui/index.ts";
 import { colorsOf, ledBy, NodeLink, type Overview } from "./overview.tsx";
@@ -28,7 +29,15 @@ const heldBy = ({ keyspaces }: Overview, name: string): Overview["keyspaces"] =>
   }));
 
 const columnsOf = (overview: Overview): Column<Node>[] => [
-  { header: "State", cell: ({ state }) => <Badge tone={TONES[state]}>{state}</Badge> },
+  {
+    header: "State",
+    cell: ({ state, leaving, lost }) => (
+      <span className="cluster-whole">
+        <Badge tone={TONES[state]}>{state}</Badge> {leaving && <Badge tone="warn">leaving</Badge>}{" "}
+        {lost && <Badge tone="bad">lost</Badge>}
+      </span>
+    ),
+  },
   { header: "Membership", cell: ({ membership }) => membership },
   { header: "Leads", cell: ({ name }) => ledBy(overview, name) },
   { header: "Redis address", cell: ({ resp }) => <code className="cluster-address">{resp}</code> },
@@ -53,6 +62,14 @@ const columnsOf = (overview: Overview): Column<Node>[] => [
     cell: ({ report }) =>
       report && <span className="cluster-whole">{report.loopLagMilliseconds.toFixed(1)} ms</span>,
   },
+];
+
+/** Only those that some node has set. */
+const siteColumns = ({ nodes }: Overview): Column<Node>[] => [
+  ...(nodes.some(({ zone }) => zone !== null) ? [{ header: "Zone", cell: ({ zone }: Node) => zone }] : []),
+  ...(nodes.some(({ weight }) => weight !== 1)
+    ? [{ header: "Weight", end: true, cell: ({ weight }: Node) => weight }]
+    : []),
 ];
 
 function loadColumns(history: MetricsHistory | undefined): Column<Node>[] {
@@ -87,16 +104,30 @@ export function Nodes({ overview, history }: NodesProps): ReactNode {
       <NodeLink name={name} />
     </span>
   );
+  const columns = [
+    { header: "Node", cell: link },
+    ...siteColumns(overview),
+    ...columnsOf(overview),
+    ...loadColumns(history),
+  ];
+  const hasRegions = overview.nodes.some(({ region }) => region !== null);
   return (
     <Card title="Nodes">
       <Table
         label="Nodes"
-        rows={overview.nodes}
+        rows={overview.nodes.toSorted((a, b) => (a.region ?? "").localeCompare(b.region ?? ""))}
         rowKey={({ name }) => name}
-        columns={[{ header: "Node", cell: link }, ...columnsOf(overview), ...loadColumns(history)]}
+        columns={columns}
+        groupOf={hasRegions ? ({ region }) => regionHeading(overview, region) : undefined}
       />
     </Card>
   );
+}
+
+function regionHeading({ nodes }: Overview, name: string | null): string {
+  const members = nodes.filter(({ region }) => region === name);
+  const ready = members.filter(({ state }) => state === "ready").length;
+  return `${name === null ? "No region" : `Region ${name}`} · ${ready} of ${plural(members.length, "node")} ready`;
 }
 
 export function NodeDetail({
@@ -106,7 +137,7 @@ export function NodeDetail({
   readonly overview: Overview;
   readonly node: Node;
 }): ReactNode {
-  const { name, http, peer, zone, report } = node;
+  const { name, http, peer, zone, region, weight, report } = node;
   const { dev } = useSession();
   return (
     <>
@@ -116,7 +147,9 @@ export function NodeDetail({
             ...Object.fromEntries(columnsOf(overview).map(({ header, cell }) => [header, cell(node)])),
             "HTTP address": <code>{http}</code>,
             "Peer address": <code>{peer}</code>,
+            Region: region,
             Zone: zone,
+            Weight: weight,
             Version: report?.version,
             Log: report && formatBytes(report.logBytes),
           }}

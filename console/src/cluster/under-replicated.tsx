@@ -17,7 +17,8 @@ const NAMED_KEYSPACES = 8;
 interface Short {
   readonly keyspace: Keyspace;
   readonly shard: Shard;
-  readonly holders: number;
+  readonly current: number;
+  readonly wanted: number;
   readonly lacking: readonly { readonly node: string; readonly why: string }[];
 }
 
@@ -34,18 +35,21 @@ export const underReplicated = ({ keyspaces }: Overview): Short[] =>
       const lacking = holders
         .filter(({ current }) => !current)
         .map((each) => ({ node: each.node, why: whyLacking(each) }));
-      return lacking.length === 0 ? [] : { keyspace, shard, holders: holders.length, lacking };
+      if (lacking.length === 0 && shard.missing === 0) return [];
+      // A learner is a copy that is being made, so it is among the missing ones.
+      const copies = holders.filter(({ role }) => role !== "learner" || shard.missing === 0);
+      const current = copies.filter((each) => each.current).length;
+      return { keyspace, shard, current, wanted: copies.length + shard.missing, lacking };
     }),
   );
 
-const currentOf = ({ holders, lacking }: Short): number => holders - lacking.length;
-const kindOf = ({ shard, holders, lacking }: Short): string =>
-  JSON.stringify([shard.health, holders, lacking]);
+const kindOf = ({ shard, current, wanted, lacking }: Short): string =>
+  JSON.stringify([shard.health, shard.missing, current, wanted, lacking]);
 const isDown = ({ shard }: Short): number => Number(shard.health === "unavailable");
 
 export function UnderReplicated({ overview }: { readonly overview: Overview }): ReactNode {
   const worstFirst = alike(underReplicated(overview), kindOf).sort(
-    ([a], [b]) => isDown(b) - isDown(a) || currentOf(a) - currentOf(b),
+    ([a], [b]) => isDown(b) - isDown(a) || a.current - b.current,
   );
   const [rows, more] = useFirst(worstFirst, 5, "rows");
   if (rows.length === 0) return null;
@@ -64,15 +68,21 @@ export function UnderReplicated({ overview }: { readonly overview: Overview }): 
             header: "State",
             cell: ([{ shard }]) => <Badge tone={HEALTH_TONES[shard.health]}>{shard.health}</Badge>,
           },
-          { header: "Current replicas", cell: ([first]) => `${currentOf(first)} of ${first.holders}` },
+          { header: "Current replicas", cell: ([first]) => `${first.current} of ${first.wanted}` },
           {
             header: "Lacking",
-            cell: ([{ lacking }]) =>
-              lacking.map(({ node, why }) => (
-                <div key={node} className="cluster-whole">
-                  <NodeLink name={node} /> {why}
-                </div>
-              )),
+            cell: ([{ lacking, shard }]) => (
+              <>
+                {lacking.map(({ node, why }) => (
+                  <div key={node} className="cluster-whole">
+                    <NodeLink name={node} /> {why}
+                  </div>
+                ))}
+                {shard.missing > 0 && (
+                  <div className="cluster-whole">{plural(shard.missing, "more replica")}</div>
+                )}
+              </>
+            ),
           },
           { header: "Keyspaces", cell: (same) => <KeyspaceLinks shards={same} /> },
         ]}

@@ -66,7 +66,9 @@ export function Vitals({ overview, history }: VitalsProps): ReactNode {
         <strong>{short.length === 0 ? "None" : plural(short.length, "shard")}</strong>
         <p className="muted">
           {short.length === 0
-            ? "Every replica is up to date"
+            ? overview.nodes.length === 1
+              ? "One node, so all data has a single copy"
+              : "Every replica is up to date"
             : `of ${formatCount(shards.length)}, with the system group`}
         </p>
         <svg

@@ -1,4 +1,4 @@
-/** Listing, creating and dropping keyspaces. */
+/** Listing, creating, scaling and dropping keyspaces. */
 import { type ReactNode, useState } from "react";
 import {
   CONFLICTS,
@@ -9,6 +9,7 @@ import {
   ALL_REPLICATIONS,
 } from "../../../src/core/replications.ts";
 import { call, type Need, useApi, useSession } from "../api/index.ts";
+import { ScaleButton } from "../cluster/scale.tsx";
 import {
   ActionButton,
   Badge,
@@ -78,10 +79,17 @@ export function KeyspacesPage(): ReactNode {
               {
                 header: "Actions",
                 end: true,
-                cell: ({ name, replication }) =>
-                  name !== "default" && (
-                    <Drop name={name} keepsData={isExternal(replication as Replication)} />
-                  ),
+                cell: (keyspace) => (
+                  <span className="row">
+                    <ScaleButton keyspace={keyspace} />
+                    {keyspace.name !== "default" && (
+                      <Drop
+                        name={keyspace.name}
+                        keepsData={isExternal(keyspace.replication as Replication)}
+                      />
+                    )}
+                  </span>
+                ),
               },
             ]}
           />

@@ -1,5 +1,6 @@
 /** Layout components for pages. */
 import type { ReactNode } from "react";
+import { alike } from "../../../src/node/report/phrases.ts";
 
 interface SectionProps {
   readonly title?: ReactNode;
@@ -84,11 +85,14 @@ interface TableProps<Row> {
   readonly rowKey: (row: Row, index: number) => string | number;
   /** Shown instead of a table without rows. */
   readonly empty?: ReactNode;
+  /** Rows with the same heading are shown together below it. */
+  readonly groupOf?: ((row: Row) => string) | undefined;
 }
 
 /** On a phone each row becomes a block of labelled values, headed by its first cell. */
-export function Table<Row>({ label, columns, rows, rowKey, empty }: TableProps<Row>): ReactNode {
+export function Table<Row>({ label, columns, rows, rowKey, empty, groupOf }: TableProps<Row>): ReactNode {
   if (rows.length === 0 && empty !== undefined) return empty;
+  const groups = groupOf === undefined ? [rows] : alike(rows, groupOf);
   return (
     <div className="table">
       <table aria-label={label}>
@@ -101,17 +105,26 @@ export function Table<Row>({ label, columns, rows, rowKey, empty }: TableProps<R
             ))}
           </tr>
         </thead>
-        <tbody>
-          {rows.map((row, index) => (
-            <tr key={rowKey(row, index)}>
-              {columns.map(({ header, cell, end }) => (
-                <td key={header} data-label={header} className={end ? "end" : undefined}>
-                  {cell(row)}
-                </td>
-              ))}
-            </tr>
-          ))}
-        </tbody>
+        {groups.map((group, at) => (
+          <tbody key={at}>
+            {groupOf && (
+              <tr className="table-group">
+                <th scope="rowgroup" colSpan={columns.length}>
+                  {groupOf(group[0]!)}
+                </th>
+              </tr>
+            )}
+            {group.map((row, index) => (
+              <tr key={rowKey(row, index)}>
+                {columns.map(({ header, cell, end }) => (
+                  <td key={header} data-label={header} className={end ? "end" : undefined}>
+                    {cell(row)}
+                  </td>
+                ))}
+              </tr>
+            ))}
+          </tbody>
+        ))}
       </table>
     </div>
   );

@@ -1,11 +1,13 @@
-/** `kvorum explain`: what a keyspace promises, and why its leaders sit where they sit. */
+/** `kvorum explain`: what a keyspace promises, what is planned for it, and why its leaders are where they are. */
 import type { Command } from "commander";
 import type { KeyspaceInfo } from "../../api/keyspaces.ts";
+import type { PlacementStatus } from "../../api/plan.ts";
 import { summaryOf } from "../../node/catalog/keyspace.ts";
 import { shardOfKey } from "../../core/placement/layout.ts";
 import type { CliContext } from "../context.ts";
 import { addHelp, URL_OPTION } from "../help.ts";
 import { fetchExplanation, nodeUrls, reachNode } from "../remote/http-client.ts";
+import { placementLines, planOf } from "../text/plan.ts";
 import type { Style } from "../text/style.ts";
 import { wrap } from "../text/wrap.ts";
 import { jsonText } from "../text/output.ts";
@@ -31,7 +33,9 @@ export function defineExplain(explain: Command, context: CliContext): void {
       const info = requireKeyspace(name, status.keyspaces);
       const explanation = narrowed(info, await fetchExplanation(url, name), flags.key);
       const text =
-        flags.json === true ? jsonText(explanation) : explanationText(info, explanation, context.style);
+        flags.json === true
+          ? jsonText({ ...explanation, plan: status.placement && planOf(status.placement, name) })
+          : explanationText(info, explanation, status.placement, context.style);
       context.stdout.write(text);
     });
   addHelp(explain, [
@@ -54,7 +58,12 @@ function narrowed(
 const LABEL = 13;
 const COLUMNS = 100;
 
-function explanationText(info: KeyspaceInfo, explanation: ExplainedKeyspace, style: Style): string {
+function explanationText(
+  info: KeyspaceInfo,
+  explanation: ExplainedKeyspace,
+  placement: PlacementStatus | undefined,
+  style: Style,
+): string {
   const {
     kind,
     summary,
@@ -70,6 +79,7 @@ function explanationText(info: KeyspaceInfo, explanation: ExplainedKeyspace, sty
     leaders,
   } = explanation;
   const facts: (readonly [label: string, text: string])[] = [
+    ...placementLines(info, placement),
     ["a write", acknowledged.text],
     ["a read", reads.text],
     ...(quorum === null ? [] : [["arithmetic", quorum.text] as const]),

@@ -5,6 +5,7 @@ import { type KeyspaceDeclaration, type KeyspaceInfo, PLACEMENTS } from "../../a
 import type { NodeInfo } from "../../api/status.ts";
 import { summaryOf } from "../../node/catalog/keyspace.ts";
 import { explainKeyspace } from "../../node/report/explain.ts";
+import { SYSTEM_KEYSPACE } from "../../node/report/phrases.ts";
 import type { AdminInput } from "../../server/security/administer.ts";
 import { ambiguity, parseBytes } from "../../server/options/notation.ts";
 import type { CliContext } from "../context.ts";
@@ -31,6 +32,17 @@ import { handOver } from "../keyspaces/handover.ts";
 import { jsonText, okLine } from "../text/output.ts";
 import { defined } from "../input/defined.ts";
 import { requireKeyspace } from "../keyspaces/names.ts";
+import { durationOf } from "../input/duration-flag.ts";
+import {
+  addLocality,
+  addLocalityRemoval,
+  localityChange,
+  type LocalityFlags,
+  localityOf,
+} from "../keyspaces/locality-flags.ts";
+import { DRY_RUN_OPTION, showPlan } from "../placement/dry-run.ts";
+import { untilClusterSettled, untilKeyspaceSettled, warnOfShortfalls } from "../placement/settling.ts";
+import { placementLines } from "../text/plan.ts";
 import { count } from "../input/count.ts";
 
 interface LimitFlags extends UrlFlag {
@@ -40,7 +52,7 @@ interface LimitFlags extends UrlFlag {
   readonly maxRangeLoad?: string;
 }
 
-interface CreateFlags extends LimitFlags, FrontEndFlags {
+interface CreateFlags extends LimitFlags, FrontEndFlags, LocalityFlags {
   readonly replication?: string;
   readonly replicas?: string;
   readonly n?: string;
@@ -52,6 +64,13 @@ interface CreateFlags extends LimitFlags, FrontEndFlags {
   readonly minInSync?: string;
   readonly placement?: string;
   readonly shards?: string;
+  readonly dryRun?: true;
+}
+
+interface AlterFlags extends CreateFlags {
+  readonly wait: boolean;
+  readonly timeout?: string;
+  readonly cancel?: true;
 }
 
 export function defineKeyspace(keyspace: Command, context: CliContext): void {
@@ -59,7 +78,7 @@ export function defineKeyspace(keyspace: Command, context: CliContext): void {
     ["kvorum keyspace create carts", "keys that start with carts: live in it"],
     ["kvorum keyspace create likes --replication gossip", "one that merges"],
     ["kvorum keyspace list", ""],
-    ["kvorum keyspace alter carts --max-value-bytes 1MiB", ""],
+    ["kvorum keyspace alter carts --replicas 5 --shards 16", "while clients write"],
   ]);
   addCreate(keyspace, context);
   addLook(keyspace, context);
@@ -105,9 +124,12 @@ function addCreate(keyspace: Command, context: CliContext): void {
       `how its shards are replicated: ${ALL_REPLICATIONS.join(", ")}`,
       "raft",
     )
-    .option("--replicas <count>", "copies of each shard (default: 3, or all nodes when there are fewer)")
+    .option(
+      "--replicas <count>",
+      "copies of each shard; it has fewer until there are enough nodes (default: 3)",
+    )
     .option("--n <count>", "the same");
-  addChoices(create)
+  addChoices(addLocality(create))
     .option(
       "--conflicts <policy>",
       `gossip, quorum: what concurrent writes become: ${CONFLICTS.join(", ")} (default: latest)`,
@@ -121,22 +143,25 @@ function addCreate(keyspace: Command, context: CliContext): void {
     .option("--max-key-bytes <bytes>", "longest key, at most 64KiB (default: 64KiB)")
     .option(...RANGE_BYTES)
     .option(...RANGE_LOAD)
+    .option(...DRY_RUN_OPTION)
     .option(...URL_OPTION)
     .action(async (name: string, flags: CreateFlags) => {
       const changed = limitsOf(flags);
-      const declared = declarationOf(name, flags);
-      const { url, status } = await reachNode(nodeUrls(flags.url, context.env));
+      const declared = { ...declarationOf(name, flags), ...localityOf(flags) };
+      const reached = await reachNode(nodeUrls(flags.url, context.env));
+      const { url, status } = reached;
       // The request carries both limits or none: what is not given is taken from the default keyspace.
       const defaults = status.keyspaces.find((info) => info.name === "default")?.limits ?? DEFAULT_LIMITS;
       const limits = Object.keys(changed).length === 0 ? {} : { limits: { ...defaults, ...changed } };
-      await send(context, url, {
-        type: "keyspace-create",
-        spec: { ...declared, ...limits },
-      });
+      const request = { type: "keyspace-create", spec: { ...declared, ...limits } } as const;
+      if (flags.dryRun === true) return showPlan(context, reached, request);
+      await send(context, url, request);
+      return warnOfShortfalls(context, url, name);
     });
   addHelp(create, [
     ["kvorum keyspace create carts", "3 replicas, 8 shards"],
     ["kvorum keyspace create big --replicas 5 --shards 32", ""],
+    ["kvorum keyspace create orders --regions eu", "never leaves the region eu"],
     [
       "kvorum keyspace create carts --replication quorum --n 3 --r 2 --w 2",
       "writable while 2 nodes can be reached",
@@ -204,10 +229,15 @@ function addLook(keyspace: Command, context: CliContext): void {
 function addAlter(keyspace: Command, context: CliContext): void {
   const alter = command(keyspace, "alter <name>")
     .description(
-      "Change the limits of a keyspace, what it waits for, or its protocol, while it serves. Existing values are not affected.",
+      "Change the replicas, shards, regions, limits or protocol of a keyspace while it serves. Existing values are not affected.",
     )
+    .option("--replicas <count>", "copies of each shard; it has fewer until there are enough nodes")
+    .option("--shards <count>", "parts that work independently; keys move between them");
+  addLocalityRemoval(addLocality(alter))
+    .option(...DRY_RUN_OPTION)
+    .option("--no-wait", "return once the change has begun")
+    .option("--timeout <duration>", "fail unless replicas and keys have moved by then; they go on moving")
     .option("--replication <protocol>", "migrate to this protocol")
-    .option("--no-wait", "return once the migration has begun")
     .option("--cancel", "call off the migration that is under way");
   addChoices(alter)
     .option("--max-value-bytes <bytes>", "largest value, such as 1048576 or 1MiB")
@@ -215,41 +245,63 @@ function addAlter(keyspace: Command, context: CliContext): void {
     .option(...RANGE_BYTES)
     .option(...RANGE_LOAD)
     .option(...URL_OPTION)
-    .action(async (name: string, flags: CreateFlags & { readonly wait: boolean; readonly cancel?: true }) => {
-      const limits = limitsOf(flags);
-      const { name: _name, replication, ack, minInSync, ...others } = declarationOf(name, flags);
-      const acks = { ...(ack && { ack }), ...(minInSync && { minInSync }) };
-      if (replication === undefined && Object.keys(others).length > 0)
-        throw usage(
-          "--r, --w, --strict, --answer and --order are chosen by a migration",
-          "Give --replication too.",
-        );
-      const alters =
-        Object.keys(limits).length > 0 || ((ack ?? minInSync) !== undefined && replication === undefined);
-      const changes = [alters, replication, flags.cancel].filter(Boolean).length;
-      if (changes === 0)
-        throw usage(
-          "there is nothing to change",
-          "Give --replication, --max-value-bytes, --max-key-bytes, --ack or --min-in-sync.",
-        );
-      if (changes > 1)
-        throw usage("limits, --replication and --cancel do not go together", "Give one at a time.");
-      const urls = nodeUrls(flags.url, context.env);
-      if (replication !== undefined)
-        return migrate(context, urls, name, { replication, ...acks, ...others }, flags.wait);
-      const { url } = await reachNode(urls);
-      return send(
-        context,
-        url,
-        alters ? { type: "keyspace-alter", name, limits, ...acks } : { type: "migration-cancel", name },
-      );
-    });
+    .action((name: string, flags: AlterFlags) => alterKeyspace(name, flags, context));
   addHelp(alter, [
+    ["kvorum keyspace alter default --replicas 3", "waits until the copies are complete"],
+    ["kvorum keyspace alter '(system)' --replicas 5", "the voters of the system group"],
+    ["kvorum keyspace alter carts --shards 16 --dry-run", "what would move"],
+    ["kvorum keyspace alter carts --survives region --leader-region eu", ""],
     ["kvorum keyspace alter carts --max-value-bytes 1MiB", ""],
     ["kvorum keyspace alter carts --replication chain", "while clients write"],
     ["kvorum keyspace alter carts --min-in-sync 1", "go on with a single replica, and risk its disk"],
   ]);
 }
+
+async function alterKeyspace(name: string, flags: AlterFlags, context: CliContext): Promise<void> {
+  const limits = limitsOf(flags);
+  const timeoutMs = durationOf("--timeout", flags.timeout, 0) ?? Infinity;
+  const {
+    name: _name,
+    replication,
+    ack,
+    minInSync,
+    replicas,
+    shards,
+    ...others
+  } = declarationOf(name, flags);
+  const acks = defined({ ack, minInSync });
+  const placement = { ...defined({ replicas, shards }), ...localityChange(flags) };
+  if (replication === undefined && !isEmpty(others))
+    throw usage(
+      "--r, --w, --strict, --answer and --order are chosen by a migration",
+      "Give --replication too.",
+    );
+  const alters = !isEmpty(limits) || !isEmpty(placement) || (!isEmpty(acks) && replication === undefined);
+  const changes = [alters, replication, flags.cancel].filter(Boolean).length;
+  if (changes === 0)
+    throw usage(
+      "there is nothing to change",
+      "Give --replicas, --shards, --replication or another option of `kvorum keyspace alter --help`.",
+    );
+  if (changes > 1)
+    throw usage("--replication and --cancel do not go together with other changes", "Give one at a time.");
+  if (!alters && (flags.dryRun ?? flags.timeout) !== undefined)
+    throw usage("--dry-run and --timeout do not apply to a migration", "Leave them out.");
+  const urls = nodeUrls(flags.url, context.env);
+  if (replication !== undefined)
+    return migrate(context, urls, name, { replication, ...acks, ...others }, flags.wait);
+  const reached = await reachNode(urls);
+  if (!alters) return send(context, reached.url, { type: "migration-cancel", name });
+  const request = { type: "keyspace-alter", name, limits, ...acks, ...placement } as const;
+  if (flags.dryRun === true) return showPlan(context, reached, request);
+  await send(context, reached.url, request);
+  if (isEmpty(placement) || !flags.wait) return;
+  await (name === SYSTEM_KEYSPACE
+    ? untilClusterSettled(context, reached, timeoutMs)
+    : untilKeyspaceSettled(context, reached, request, timeoutMs));
+}
+
+const isEmpty = (fields: object): boolean => Object.keys(fields).length === 0;
 
 function addChange(keyspace: Command, context: CliContext): void {
   const spread = command(keyspace, "spread <name>")
@@ -257,10 +309,14 @@ function addChange(keyspace: Command, context: CliContext): void {
       "Spread the shards of a keyspace evenly over all present nodes, for example after some joined. " +
         "It keeps serving; `kvorum status --shards` shows the progress.",
     )
+    .option(...DRY_RUN_OPTION)
     .option(...URL_OPTION)
-    .action(async (name: string, flags: UrlFlag) => {
-      const { url } = await reachNode(nodeUrls(flags.url, context.env));
-      await send(context, url, { type: "keyspace-spread", name });
+    .action(async (name: string, flags: UrlFlag & { dryRun?: true }) => {
+      const reached = await reachNode(nodeUrls(flags.url, context.env));
+      const request = { type: "keyspace-spread", name } as const;
+      await (flags.dryRun === true
+        ? showPlan(context, reached, request)
+        : send(context, reached.url, request));
     });
   addHelp(spread, [["kvorum keyspace spread default", ""]]);
 
@@ -387,6 +443,7 @@ async function describeText(
     ],
     ["replication", summaryOf(info)],
     ...(info.migration ? [["migration", migrationText(info, nodes)]] : []),
+    ...placementLines(info, view.placement),
     ["writes", promise.acknowledged.text],
     ["reads", promise.reads.text],
     ["survives", promise.survives.text],

@@ -1,11 +1,12 @@
 /** `kvorum members`: who is alive, by the membership that nodes keep from peer to peer. */
 import type { Command } from "commander";
-import type { MembershipInfo } from "../../api/status.ts";
+import type { MembershipInfo, NodeInfo } from "../../api/status.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../failure.ts";
 import { fetchMembers, nodeUrls, reachNode } from "../remote/http-client.ts";
 import { addHelp, URL_OPTION } from "../help.ts";
 import { memberState } from "../text/member-state.ts";
+import { siteColumns } from "../text/sites.ts";
 import type { Style } from "../text/style.ts";
 import { right, table } from "../text/table.ts";
 import { duration, plural } from "../text/units.ts";
@@ -21,7 +22,7 @@ export function defineMembers(members: Command, context: CliContext): void {
     .option(...URL_OPTION)
     .option("--json", "print JSON")
     .action(async (flags: MembersFlags) => {
-      const { url } = await reachNode(nodeUrls(flags.url, context.env));
+      const { url, status } = await reachNode(nodeUrls(flags.url, context.env));
       const info = await fetchMembers(url);
       if (flags.json === true) {
         context.stdout.write(jsonText(info));
@@ -33,7 +34,7 @@ export function defineMembers(members: Command, context: CliContext): void {
           "It has joined no cluster yet, or its option membership.enabled is false. `kvorum node list` says who belongs.",
         );
       }
-      context.stdout.write(membersText(info, context.style));
+      context.stdout.write(membersText(info, status.nodes, context.style));
     });
   addHelp(members, [
     ["kvorum members", "as the first node that answers knows it"],
@@ -42,12 +43,18 @@ export function defineMembers(members: Command, context: CliContext): void {
   ]);
 }
 
-export function membersText({ name, localHealth, counters, members }: MembershipInfo, style: Style): string {
+export function membersText(
+  { name, localHealth, counters, members }: MembershipInfo,
+  nodes: readonly NodeInfo[],
+  style: Style,
+): string {
   const alive = members.filter(({ state }) => state === "alive").length;
   const paint = alive === members.length ? style.green : style.yellow;
   const nameOf = (id: number): string => members.find((member) => member.id === id)?.name ?? `#${id}`;
+  const sites = siteColumns(nodes);
   const columns = [
     "MEMBER",
+    ...sites.columns,
     right("ID"),
     "STATE",
     right("SINCE"),
@@ -57,6 +64,7 @@ export function membersText({ name, localHealth, counters, members }: Membership
   ];
   const rows = members.map((member) => [
     style.bold(member.name),
+    ...sites.cells(nodes.find(({ id }) => id === member.id) ?? {}),
     String(member.id),
     memberState(member.state, style),
     duration(member.milliseconds),

@@ -11,6 +11,7 @@ import { addHelp, command, URL_OPTION, type UrlFlag } from "../help.ts";
 import { noSuchNode } from "../nodes/names.ts";
 import { addRemove } from "../nodes/remove.ts";
 import { addRestart } from "../nodes/restart.ts";
+import { departureText, siteColumns } from "../text/sites.ts";
 import { type Column, right, table } from "../text/table.ts";
 import { plural } from "../text/units.ts";
 import { jsonText, okLine } from "../text/output.ts";
@@ -46,7 +47,8 @@ function addList(node: Command, context: CliContext): void {
 function listText(status: NodeStatus, context: CliContext): string {
   const { style } = context;
   const hasClusterPorts = status.nodes.some(({ cluster }) => cluster !== undefined);
-  const hasSites = status.nodes.some(({ zone, mesh }) => (zone ?? mesh) !== undefined);
+  const sites = siteColumns(status.nodes);
+  const hasMeshes = status.nodes.some(({ zone, mesh }) => (zone ?? mesh) !== undefined);
   const columns: readonly Column[] = [
     "NODE",
     right("ID"),
@@ -55,20 +57,20 @@ function listText(status: NodeStatus, context: CliContext): string {
     "HTTP",
     "PEERS",
     ...(hasClusterPorts ? ["CLUSTER CLIENTS"] : []),
-    ...(hasSites ? ["ZONE", "MESH"] : []),
+    ...sites.columns,
+    ...(hasMeshes ? ["MESH"] : []),
   ];
-  const rows = status.nodes.map(
-    ({ name, id, up, resp, http, peer, cluster = "-", zone = "-", mesh = "full" }) => [
-      style.bold(name),
-      String(id),
-      up ? style.green("up") : style.red("down"),
-      resp,
-      http,
-      peer,
-      ...(hasClusterPorts ? [cluster] : []),
-      ...(hasSites ? [zone, mesh] : []),
-    ],
-  );
+  const rows = status.nodes.map((info) => [
+    style.bold(info.name),
+    String(info.id),
+    (info.up ? style.green("up") : style.red("down")) + departureText(info, style),
+    info.resp,
+    info.http,
+    info.peer,
+    ...(hasClusterPorts ? [info.cluster ?? "-"] : []),
+    ...sites.cells(info),
+    ...(hasMeshes ? [info.mesh ?? "full"] : []),
+  ]);
   return table(columns, rows, style);
 }
 
@@ -102,7 +104,8 @@ function addText(name: string, status: NodeStatus, isEncrypted: boolean, context
       ? [`Its certificate has to come from the cluster's authority: kvorum certs issue ${name}=HOST`]
       : []),
     "Give it ports of its own when it shares a machine with others (--resp-port, --http-port, --peer-port).",
-    "It is a member once `kvorum node list` shows it.",
+    "Say where it is and how large with --region, --zone and --weight.",
+    "It is a member once `kvorum node list` shows it, and has its share of the data after `kvorum status --wait`.",
     "",
   ].join("\n");
 }

@@ -6,7 +6,9 @@ import type { ClusterView } from "../../node/report/cluster-view.ts";
 import type { CliContext } from "../context.ts";
 import { ambiguity, parseDuration } from "../../server/options/notation.ts";
 import { CliError, EXIT, usage } from "../failure.ts";
-import { nodeUrls } from "../remote/http-client.ts";
+import { durationOf } from "../input/duration-flag.ts";
+import { untilClusterSettled } from "../placement/settling.ts";
+import { nodeUrls, reachNode } from "../remote/http-client.ts";
 import { addHelp, URL_OPTION } from "../help.ts";
 import { printable } from "../text/printable.ts";
 import { statusText } from "../text/status.ts";
@@ -20,6 +22,7 @@ interface StatusFlags {
   readonly all?: true;
   readonly shards?: string | true;
   readonly watch?: string | true;
+  readonly wait?: string | true;
 }
 
 export function defineStatus(status: Command, context: CliContext): void {
@@ -29,8 +32,13 @@ export function defineStatus(status: Command, context: CliContext): void {
     .option("--all", "leave nothing out: every problem, node, keyspace and shard")
     .option("--json", "print JSON, which is always complete")
     .option("--watch [seconds]", "show it again every second, or every so many seconds, until Ctrl-C")
+    .option("--wait [duration]", "first wait until no data moves any more; fail if that takes longer")
     .action(async (flags: StatusFlags) => {
       const urls = nodeUrls(flags.url, context.env);
+      if (flags.wait !== undefined) {
+        const timeoutMs = flags.wait === true ? Infinity : durationOf("--wait", flags.wait, 0)!;
+        await untilClusterSettled(context, await reachNode(urls), timeoutMs);
+      }
       if (flags.watch !== undefined) {
         await watch(urls, flags, context);
         return;
@@ -53,6 +61,7 @@ export function defineStatus(status: Command, context: CliContext): void {
       ["kvorum status --shards carts", "leaders and replicas of one keyspace"],
       ["kvorum status --json | jq '.nodes[].status.ready'", "for scripts"],
       ["kvorum status --watch 2", "look on while nodes come and go"],
+      ["kvorum status --wait 1h", "after nodes have joined: until they have their share"],
       ["until kvorum status; do sleep 1; done", "wait until the cluster serves"],
     ],
     "Exit codes, also with --json: 0 everything can be served, also while a minority of the nodes is missing; 4 something cannot; 3 no node answered.",

@@ -9,9 +9,12 @@ import { addHelp, command, URL_OPTION } from "../help.ts";
 import { administer, nodeUrls, reachNode } from "../remote/http-client.ts";
 import { plural } from "../text/units.ts";
 import { requireNode } from "./names.ts";
-import { poll, urlsBeside } from "./waiting.ts";
+import { confirmLosses } from "./losses.ts";
+import { urlsBeside } from "./waiting.ts";
+import { DRY_RUN_OPTION, showPlan } from "../placement/dry-run.ts";
+import { poll } from "../progress/poll.ts";
 import { withProgress } from "../progress/progress.ts";
-import { okLine } from "../text/output.ts";
+import { okLine, warningLine } from "../text/output.ts";
 
 /** Scripts that were written when the command did not wait must neither hang nor fail. */
 const SCRIPT_WAIT_MS = 60_000;
@@ -20,6 +23,8 @@ interface RemoveFlags {
   readonly url?: string;
   readonly timeout?: string;
   readonly wait: boolean;
+  readonly yes?: true;
+  readonly dryRun?: true;
 }
 
 export function addRemove(node: Command, context: CliContext): void {
@@ -29,11 +34,14 @@ export function addRemove(node: Command, context: CliContext): void {
     )
     .option("--timeout <duration>", "fail unless the node may be stopped by then")
     .option("--no-wait", "only start the removal")
+    .option("--yes", "do not ask, even if keyspaces are left with fewer replicas than they want")
+    .option(...DRY_RUN_OPTION)
     .option(...URL_OPTION)
     .action((name: string, flags: RemoveFlags) => removeNode(name, flags, context));
   addHelp(
     remove,
     [
+      ["kvorum node remove n1 --dry-run", "what would move, and what would be missing"],
       ["kvorum node remove n1", ""],
       ["kvorum node remove n1 --timeout 1h && systemctl disable --now kvorum", "in a script"],
     ],
@@ -44,9 +52,14 @@ export function addRemove(node: Command, context: CliContext): void {
 async function removeNode(name: string, flags: RemoveFlags, context: CliContext): Promise<void> {
   const { stdout, style } = context;
   const timeout = durationOf("--timeout", flags.timeout, 0);
-  const { url, status } = await reachNode(nodeUrls(flags.url, context.env));
-  const { id } = requireNode(status, name);
-  stdout.write(okLine(style, await administer(url, { type: "node-remove", node: name })));
+  const reached = await reachNode(nodeUrls(flags.url, context.env));
+  const { url, status } = reached;
+  const node = requireNode(status, name);
+  const { id } = node;
+  const request = { type: "node-remove", node: name } as const;
+  if (flags.dryRun === true) return showPlan(context, reached, request);
+  if (node.leaving !== true) await confirmLosses(context, reached, node, flags.yes === true);
+  stdout.write(okLine(style, await administer(url, request)));
   if (!flags.wait) return;
   // The node itself may never hear that it is out.
   const urls = status.id === id ? [...urlsBeside(status, name), url] : [url, ...urlsBeside(status, name)];
@@ -78,7 +91,7 @@ async function removeNode(name: string, flags: RemoveFlags, context: CliContext)
   const warning = `do not stop ${name} yet: ${blocker}`;
   const advice = "The removal goes on. Repeat this command to wait for it.";
   if (timeout !== undefined) throw new CliError(warning, advice);
-  context.stderr.write(`warning: ${warning}. ${advice}\n`);
+  context.stderr.write(warningLine(`${warning}. ${advice}`));
 }
 
 const isListed = ({ nodes }: NodeStatus, id: NodeId): boolean => nodes.some((info) => info.id === id);

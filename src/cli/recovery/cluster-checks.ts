@@ -12,6 +12,7 @@ import type { NodeInfo } from "../../api/status.ts";
 import type { ClusterView } from "../../node/report/cluster-view.ts";
 import { type Problem, warning } from "../../node/report/diagnosis.ts";
 import { alike, listOf } from "../../node/report/phrases.ts";
+import { redundancyFindings, storesData } from "../../node/report/redundancy.ts";
 import type { PrefixReport } from "../../server/http/prefixes.ts";
 import { messageOf } from "../failure.ts";
 import { urlOfHost } from "../remote/http-client.ts";
@@ -54,12 +55,16 @@ export async function checkCluster(view: ClusterView): Promise<Problem[]> {
     answering.map(({ info }) => probe(info).catch(failed(`Clock, certificate and disk of ${info.name}`))),
   );
   const members = nodes.map(({ info }) => info);
+  const diagnosed = new Set([...redundancyFindings(view)].map(({ keyspace }) => keyspace));
   return [
     // Nodes that compare their clocks themselves have said so more exactly.
     ...[...probeProblems(probes.flat(), Date.now())].filter(
       ({ code }) => code !== "clock-skew" || answering.some(({ status }) => status?.clock === undefined),
     ),
-    ...replicaProblems(answering[0]?.status?.keyspaces ?? [], members),
+    ...replicaProblems(
+      (answering[0]?.status?.keyspaces ?? []).filter(({ name }) => !diagnosed.has(name)),
+      members.filter(storesData),
+    ),
     ...growthProblems(view),
     ...(await accessProblems(askedUrl, members).catch(failed("The users"))),
     ...(await prefixesAt(askedUrl).catch(failed("Hidden keys"))),
@@ -121,34 +126,41 @@ export function* diskProblems(owner: string, free: number, used: number): Iterab
     );
 }
 
+const ADD_NODES = "Let further nodes join: `kvorum node add NAME` says how.";
+
+/** What is wrong, and the advice for keyspaces of which `first` is the first. */
 const RISKS = {
-  "replicas-missing": [
-    "have fewer replicas than were asked for",
-    "After `kvorum recover`, let nodes join until there are enough. Otherwise, copy the data to a new keyspace.",
-  ],
+  "replicas-missing": ["have fewer replicas than were asked for", () => ADD_NODES],
   "one-replica": [
     "have one replica, and are lost with its disk",
-    "Keep backups, or use three replicas on three nodes.",
+    (first) => `Keep backups. ${toThree(first)}`,
   ],
-  "two-replicas": ["have two replicas, and stop when either is down", "Use three replicas on three nodes."],
+  "two-replicas": ["have two replicas, and stop when either is down", (first) => toThree(first)],
   "one-zone": [
     "have most of their replicas in one zone",
-    "Put nodes into three zones, and run `kvorum keyspace spread`.",
+    ({ name }) => `Put nodes into three zones, and run \`kvorum keyspace alter ${name} --survives zone\`.`,
   ],
-} as const;
+} as const satisfies Record<string, readonly [string, (first: Placed) => string]>;
+
+const toThree = ({ name, replicas }: Placed): string =>
+  replicas >= 3
+    ? ADD_NODES
+    : `With three upgraded nodes, run \`kvorum keyspace alter ${name} --replicas 3\`.`;
 
 type Placed = Pick<KeyspaceInfo, "name" | "replication" | "replicas" | "shardList">;
 
 export function replicaProblems(
   keyspaces: readonly Placed[],
-  nodes: readonly Pick<NodeInfo, "id" | "zone">[],
+  nodes: readonly Pick<NodeInfo, "id" | "zone" | "region">[],
 ): Problem[] {
-  const zones = new Map(nodes.map(({ id, zone }) => [id, zone ?? `node ${id}`]));
+  const zones = new Map(
+    nodes.map(({ id, zone, region = "" }) => [id, zone === undefined ? `node ${id}` : `${region}/${zone}`]),
+  );
   const riskOf = ({ replication, replicas, shardList }: Placed): keyof typeof RISKS | null => {
     const { external, merges, views } = promisesOf(replication);
     if (external === true) return null;
+    if (replicas === 1 || nodes.length === 1) return "one-replica";
     if (shardList.some((shard) => shard.replicas.length < replicas)) return "replicas-missing";
-    if (replicas === 1) return "one-replica";
     const needsBoth = views !== true || nodes.length === 2 || shardList[0]?.inSync?.minimum === 2;
     if (replicas === 2 && merges !== true && needsBoth) return "two-replicas";
     const together = shardList.flatMap((shard) =>
@@ -157,8 +169,9 @@ export function replicaProblems(
     return together.some(({ length }) => 2 * length > replicas) ? "one-zone" : null;
   };
   return Object.entries(RISKS).flatMap(([code, [what, advice]]) => {
-    const names = keyspaces.filter((keyspace) => riskOf(keyspace) === code).map(({ name }) => name);
-    return names.length === 0 ? [] : warning(code, `Shards of ${listOf(names)} ${what}`, advice);
+    const found = keyspaces.filter((keyspace) => riskOf(keyspace) === code);
+    const names = listOf(found.map(({ name }) => name));
+    return found.length === 0 ? [] : warning(code, `Shards of ${names} ${what}`, advice(found[0]!));
   });
 }
 

@@ -1,5 +1,6 @@
 /** The HTTP client of the commands that inspect or administer a cluster. */
 import type { Verification } from "../../api/admin.ts";
+import type { Plan } from "../../api/plan.ts";
 import type { NodeStatus } from "../../api/status.ts";
 import type { GroupId } from "../../core/ids.ts";
 import type { AdminInput } from "../../server/security/administer.ts";
@@ -32,6 +33,12 @@ export interface Reached {
   readonly url: string;
   readonly status: NodeStatus;
 }
+
+/** The requests that can be tried without effect. */
+export type PlannedRequest = Extract<
+  AdminInput,
+  { readonly type: "keyspace-create" | "keyspace-alter" | "keyspace-spread" | "node-remove" }
+>;
 
 /** The nodes to ask: `--url`, else KVORUM_URL or KVORUM_ADDRESS, else those of `kvorum dev`. */
 export function nodeUrls(flag: string | undefined, env: Environment): string[] {
@@ -166,6 +173,16 @@ function refusedLogin(message: string, body: unknown): CliError {
 export async function administer(url: string, request: AdminInput): Promise<string> {
   const movesKeys = request.type === "keyspace-create" || request.type === "keyspace-take-over";
   return (await carryOut(url, request, movesKeys ? HANDOVER_TIMEOUT_MS : ADMIN_TIMEOUT_MS)).detail;
+}
+
+/** What the request would do. It is refused as it would be if it were meant. */
+export async function fetchPlan(url: string, request: PlannedRequest): Promise<Plan> {
+  const { plan } = await carryOut(url, { ...request, dryRun: true }, ADMIN_TIMEOUT_MS);
+  if (plan !== undefined) return plan;
+  throw new CliError(
+    `${url} answered without a plan`,
+    "Look with `kvorum status` whether anything has changed.",
+  );
 }
 
 /** Compares the replicas of a shard. */

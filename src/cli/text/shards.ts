@@ -1,9 +1,11 @@
 /** Shards on a terminal: one by one, or summed up by keyspace. */
+import type { PlacementStatus } from "../../api/plan.ts";
 import { isExternal } from "../../core/replications.ts";
 import { type ClusterView, needsLeader, type ShardView } from "../../node/report/cluster-view.ts";
 import { outagesOf } from "../../node/report/availability.ts";
 import { LAGGING_ENTRIES } from "../../node/report/diagnosis.ts";
 import { alike, listOf } from "../../node/report/phrases.ts";
+import { missingCopies } from "../../node/report/redundancy.ts";
 import type { Style } from "./style.ts";
 import { right, table } from "./table.ts";
 
@@ -20,10 +22,12 @@ const isImpaired = ({ role, failed, lag }: ShardView["replicas"][number]): boole
 /** In the catalog's order. */
 export function rateShards(view: ClusterView): RatedShard[] {
   const outages = outagesOf(view);
+  const missing = missingCopies(view);
   return view.shards.map((shard) => {
     const { group, replication, replicas, inSync } = shard;
     const isShort = inSync !== undefined && inSync.replicas.length < inSync.majority;
-    const isDegraded = isShort || (!isExternal(replication) && replicas.some(isImpaired));
+    const isDegraded =
+      isShort || missing.has(group) || (!isExternal(replication) && replicas.some(isImpaired));
     return { ...shard, health: outages.has(group) ? "unavailable" : isDegraded ? "degraded" : "healthy" };
   });
 }
@@ -42,8 +46,18 @@ export function healthText(shards: readonly RatedShard[], style: Style): string 
 }
 
 /** `keyspaces`: the shards of each. */
-export function keyspaceTable(keyspaces: readonly (readonly RatedShard[])[], style: Style): string {
-  const columns = ["KEYSPACE", "REPLICATION", right("SHARDS"), "STATE"];
+export function keyspaceTable(
+  keyspaces: readonly (readonly RatedShard[])[],
+  placement: PlacementStatus | undefined,
+  style: Style,
+): string {
+  const columns = [
+    "KEYSPACE",
+    "REPLICATION",
+    right("SHARDS"),
+    ...(placement ? [right("COPIES")] : []),
+    "STATE",
+  ];
   const rows = keyspaces.map((shards) => {
     const { keyspace, replication, group } = shards[0]!;
     const impaired = shards.flatMap(({ health, replicas }) =>
@@ -55,10 +69,18 @@ export function keyspaceTable(keyspaces: readonly (readonly RatedShard[])[], sty
       group === 0 ? style.dim(keyspace) : keyspace,
       replication,
       String(shards.length),
+      ...(placement ? [copiesText(placement, keyspace)] : []),
       healthText(shards, style) + where,
     ];
   });
   return table(columns, rows, style);
+}
+
+/** Such as `3`, or `1 of 3` while the keyspace has fewer than it wants. */
+function copiesText({ keyspaces }: PlacementStatus, name: string): string {
+  const found = keyspaces.find(({ keyspace }) => keyspace === name);
+  if (found === undefined) return "-";
+  return found.copies < found.wanted ? `${found.copies} of ${found.wanted}` : String(found.copies);
 }
 
 export function shardTable(shards: readonly ShardView[], style: Style): string {

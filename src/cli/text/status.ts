@@ -4,14 +4,17 @@
  */
 import { isUnderWay } from "../../core/migration.ts";
 import { type ClusterView, leadership, needsLeader, type NodeView } from "../../node/report/cluster-view.ts";
+import { changesOf } from "../../node/report/changes.ts";
 import { diagnose } from "../../node/report/diagnosis.ts";
 import { summaryOfLayout } from "../../node/report/explain-ranges.ts";
 import { alike } from "../../node/report/phrases.ts";
+import { isSingleNode } from "../../node/report/redundancy.ts";
 import { memberState } from "./member-state.ts";
 import { migrationText } from "./migration.ts";
 import { printable } from "./printable.ts";
 import { quarantineText } from "./quarantine.ts";
 import { healthText, keyspaceTable, type RatedShard, rateShards, shardTable, worstFirst } from "./shards.ts";
+import { departureText, siteColumns } from "./sites.ts";
 import { type Style, width } from "./style.ts";
 import { right, table, titleOf } from "./table.ts";
 import { bytes, duration, plural } from "./units.ts";
@@ -33,7 +36,7 @@ interface Section {
 }
 
 /** Columns of the nodes that a narrow terminal does without, in this order. */
-const DISPENSABLE = ["LOOP LAG", "PEERS", "LOG", "MEMBER", "REPLICAS", "UP", "HTTP"];
+const DISPENSABLE = ["LOOP LAG", "PEERS", "LOG", "MEMBER", "REPLICAS", "UP", "HTTP", "WEIGHT", "ZONE"];
 
 /** More problems of a kind than this, besides the first, are only counted. */
 const MAX_LISTED_ALIKE = 2;
@@ -53,7 +56,10 @@ export function statusText(view: ClusterView, style: Style, screen: Screen): str
     ],
   });
   const isWell = ({ status }: NodeView): boolean => status !== null && status.ready && status.storage.healthy;
-  const nodes = view.nodes.toSorted((a, b) => Number(isWell(a)) - Number(isWell(b)));
+  const nodes = view.nodes.toSorted(
+    (a, b) =>
+      Number(isWell(a)) - Number(isWell(b)) || (a.info.region ?? "").localeCompare(b.info.region ?? ""),
+  );
   const cases = view.quarantine.cases.filter(({ state }) => state === "quarantined");
   const upper = [
     section(problemsOf(view, style, screen), "problem", (some) => some.join("\n")),
@@ -76,7 +82,7 @@ export function statusText(view: ClusterView, style: Style, screen: Screen): str
   const byKeyspace = section(
     alike(ranked, ({ keyspace }) => keyspace),
     "keyspace",
-    (some) => keyspaceTable(some, style),
+    (some) => keyspaceTable(some, view.placement, style),
   );
   const troubled = ranked.filter(({ health }) => health !== "healthy");
   // Troubled shards are listed one by one only where all of them fit.
@@ -157,10 +163,19 @@ function problemsOf(view: ClusterView, style: Style, { rows, columns }: Screen):
   });
 }
 
-/** Migrations under way, and ranges. */
+/** Moves and migrations under way, ranges, and what a single node cannot give. */
 function noteLines(view: ClusterView): string[] {
-  const { keyspaces = [], nodes = [] } = view.nodes.find(({ status }) => status?.ready)?.status ?? {};
+  const ready = view.nodes.find(({ status }) => status?.ready)?.status ?? null;
+  if (ready === null) return [];
+  const { keyspaces, nodes } = ready;
   return [
+    ...(isSingleNode(view)
+      ? ["One node stores all data, so it has a single copy. To grow: kvorum node add NAME"]
+      : []),
+    ...changesOf(ready).map(
+      ({ keyspace, text, done, total, unit }) =>
+        `${keyspace}: ${text} (${done} of ${plural(total, unit)} done)`,
+    ),
     ...keyspaces
       .filter(({ migration }) => isUnderWay(migration))
       .map((keyspace) => migrationText(keyspace, nodes)),
@@ -171,8 +186,10 @@ function noteLines(view: ClusterView): string[] {
 }
 
 function nodeTable(view: ClusterView, nodes: readonly NodeView[], style: Style, room: number): string {
+  const sites = siteColumns(view.nodes.map(({ info }) => info));
   const columns = [
     "NODE",
+    ...sites.columns,
     "STATE",
     "MEMBER",
     right("LEADS"),
@@ -188,7 +205,8 @@ function nodeTable(view: ClusterView, nodes: readonly NodeView[], style: Style, 
     const leads = leadership(view, info.name);
     return [
       style.bold(info.name),
-      status === null ? style.red(problem ?? "unreachable") : stateOf({ info, status, problem }, style),
+      ...sites.cells(info),
+      stateOf({ info, status, problem }, style) + departureText(info, style),
       memberState(info.membership, style),
       `${leads.shards}${leads.system ? "+system" : ""}`,
       status === null ? "-" : String(status.replicas.length),
@@ -212,8 +230,8 @@ function nodeTable(view: ClusterView, nodes: readonly NodeView[], style: Style, 
   }
 }
 
-function stateOf({ status }: NodeView, style: Style): string {
-  if (status === null) return style.red("unreachable");
+function stateOf({ status, problem }: NodeView, style: Style): string {
+  if (status === null) return style.red(problem ?? "unreachable");
   if (!status.storage.healthy) return style.red("disk problem");
   return status.ready ? style.green("ready") : style.yellow("waiting");
 }

@@ -118,7 +118,9 @@ describe("names", () => {
     expect(db.userProfiles.name).toBe("user-profiles");
     expect(cluster.value("user-profiles", "user-profiles:ada")).toBe('"v"');
     const open = (keyspaces: kvorum.Keyspaces) => passing(cluster, cluster.open({ keyspaces } as object));
-    await expect(open({ userProfiles: register({ shards: 7 }) })).rejects.toThrow("user-profiles has shards");
+    await expect(open({ userProfiles: register({ placement: "ring" }) })).rejects.toThrow(
+      "user-profiles has placement",
+    );
     await expect(open({ userProfiles: register(), "user-profiles": counter() })).rejects.toThrow("are both");
   });
 });

@@ -1,6 +1,6 @@
 /**
  * Keyspace declarations: the data type, the codec, and the replication and limits that the client relies on.
- * Only declared settings are compared with the cluster's catalog.
+ * Only declared settings are compared with the cluster's catalog, and not those that belong to the operator.
  */
 import type { Ack } from "../../core/machine.ts";
 import type {
@@ -11,7 +11,7 @@ import type {
   Ordering,
   QuorumSpec,
 } from "../../core/replications.ts";
-import type { KeyspaceLimits, Placement } from "../../api/keyspaces.ts";
+import type { KeyspaceLimits, Locality, Placement } from "../../api/keyspaces.ts";
 import type { Caller } from "../calls/caller.ts";
 import type { Names } from "../keyspaces/names.ts";
 import type { Codec } from "./codec.ts";
@@ -19,9 +19,14 @@ import type { OutputOf, StandardSchema } from "./standard-schema.ts";
 import type { Values } from "./values.ts";
 import type { FitsJson } from "./json-type.ts";
 
-interface CommonOptions {
-  /** Copies of each shard. */
+/**
+ * `replicas`, `shards` and the options of `Locality` apply only when `ensure` creates the keyspace. An operator
+ * may change them later, and `connect` accepts that.
+ */
+interface CommonOptions extends Locality {
+  /** The copies that each shard should have. Default: 3. It has fewer while there are fewer nodes. */
   readonly replicas?: number;
+  /** Parts that work independently. Default: 8. */
   readonly shards?: number;
   readonly limits?: Partial<KeyspaceLimits>;
   /** Which nodes hold a shard. Default: `spread`. */
@@ -99,6 +104,10 @@ export interface EtcdOptions extends InOrder {
   readonly replicas?: never;
   readonly shards?: never;
   readonly placement?: never;
+  readonly survives?: never;
+  readonly leaderRegion?: never;
+  readonly regions?: never;
+  readonly readReplicas?: never;
   readonly ack?: never;
 }
 

@@ -2,6 +2,7 @@
 import { promisesOf, type QuorumSpec, type Replication } from "../../core/replications.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { InSyncInfo, ShardInfo } from "../../api/keyspaces.ts";
+import type { PlacementStatus } from "../../api/plan.ts";
 import type { NodeInfo, NodeStatus, ReplicaStatus } from "../../api/status.ts";
 import type { MergingStatus } from "../../core/replica-description.ts";
 import { NO_QUARANTINE } from "../quarantine/describe.ts";
@@ -69,6 +70,8 @@ export interface ClusterView {
   /** The system group first, then the shards in the catalog's order. */
   readonly shards: readonly ShardView[];
   readonly quarantine: QuarantineInfo;
+  /** Absent until all nodes are upgraded. */
+  readonly placement?: PlacementStatus;
 }
 
 export const needsLeader = ({ replication }: ShardView): boolean => promisesOf(replication).leader;
@@ -86,6 +89,7 @@ export function assembleView(
     nodes,
     shards: shardViews(status, nodes),
     quarantine: status.quarantine ?? NO_QUARANTINE,
+    ...(status.placement && { placement: status.placement }),
   };
 }
 

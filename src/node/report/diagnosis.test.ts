@@ -27,7 +27,10 @@ describe("the diagnosis", () => {
       const story = new Story({ peerVersion: PEER_VERSION, defaultShards: 1 });
       for (const name of REPLICATIONS) story.createKeyspace({ name, replication: name, shards: 1, replicas });
       story.pass(5000);
-      expect(diagnose(viewOf(story))).toMatchObject({ health: "healthy", problems: [] });
+      expect(diagnose(viewOf(story), { ignored: ["one-replica"] })).toMatchObject({
+        health: "healthy",
+        problems: [],
+      });
       for (const victim of ["n3", "n2"]) {
         story.host(victim).crash();
         story.pass(10_000);
@@ -45,6 +48,31 @@ describe("the diagnosis", () => {
       }
     },
   );
+
+  test("accepts one copy on one node, and warns of too few among several until they are made", () => {
+    const story = new Story({ nodes: 1, peerVersion: PEER_VERSION, defaultShards: 1 });
+    story.createKeyspace({ name: "old", shards: 1, replicas: 1 });
+    expect(diagnose(viewOf(story))).toMatchObject({
+      health: "healthy",
+      summary: expect.stringContaining("single copy"),
+    });
+    const codesAfter = (change: () => unknown): string[] => {
+      change();
+      story.pass(15_000);
+      expect(story.statusOf("n1").ready).toBe(true);
+      return diagnose(viewOf(story))
+        .problems.map(({ code }) => code)
+        .sort();
+    };
+    const join = (name: string) => () => story.cluster.addHost(name, ["n1"]).start();
+    const alter = (replicas: number) => () =>
+      story.admin("n1", { type: "keyspace-alter", name: "old", limits: {}, replicas });
+    expect(codesAfter(join("n2"))).toEqual(["one-replica", "replicas-missing"]);
+    expect(codesAfter(join("n3"))).toEqual(["one-replica"]);
+    expect(diagnose(viewOf(story)).problems[0]!.advice).toContain("`kvorum keyspace alter old --replicas 3`");
+    expect(codesAfter(alter(2))).toEqual(["two-replicas"]);
+    expect(codesAfter(alter(3))).toEqual([]);
+  });
 
   test("says once what holds for many shards, and whom to bring back", () => {
     const story = new Story();

@@ -11,6 +11,7 @@ import { type Outage, outagesOf, presentNodes, worksAt } from "./availability.ts
 import { type ClusterView, needsLeader } from "./cluster-view.ts";
 import { noCurrentAdvice, reducedViews, tooFewAdvice } from "./in-sync.ts";
 import { Links } from "./links.ts";
+import { isSingleNode, redundancyFindings } from "./redundancy.ts";
 import { alike, listOf, sentence, shardsOf, shardsIn } from "./phrases.ts";
 import { plural } from "../../core/plural.ts";
 
@@ -63,7 +64,9 @@ export function diagnose(
     ...lastingHandovers(statuses),
     ...missingNodes(view),
     ...brokenLinks(view),
-    ...[...reducedViews(view, outagesOf(view))].map(({ code, text, advice }) => warning(code, text, advice)),
+    ...[...reducedViews(view, outagesOf(view)), ...redundancyFindings(view)].map(({ code, text, advice }) =>
+      warning(code, text, advice),
+    ),
     ...statuses.flatMap((status) => [...nodeProblems(status), ...storageProblems(status)]),
     ...statuses.flatMap((status) => [...diagnoseClock(status)]),
     ...stoppedReplicas(statuses),
@@ -83,7 +86,9 @@ export function diagnose(
     };
   return {
     health: "healthy",
-    summary: "Healthy: all nodes are up, and all data can be read and written.",
+    summary: isSingleNode(view)
+      ? "Healthy: all data can be read and written. One node stores it, so it has a single copy."
+      : "Healthy: all nodes are up, and all data can be read and written.",
     problems,
   };
 }

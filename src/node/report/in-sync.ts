@@ -4,7 +4,7 @@ import { alike, listOf, shardsIn } from "./phrases.ts";
 import type { Outage } from "./availability.ts";
 import { plural } from "../../core/plural.ts";
 
-interface Finding {
+export interface Finding {
   readonly code: string;
   readonly text: string;
   readonly advice: string;

@@ -3,6 +3,7 @@ import { groupId, nodeId } from "../../core/ids.ts";
 import { OK } from "../../core/reply.ts";
 import type { AdminRequest, AdminResult } from "../../api/admin.ts";
 import type { KvorumNode, NodeMetrics, ReplyCallback } from "../../node/api.ts";
+import type { KeyspaceProgress, PlacementStatus } from "../../api/plan.ts";
 import type { LeadershipInfo, NodeStatus } from "../../api/status.ts";
 import type { LostFiles } from "../../node/replication/log/lost-files.ts";
 import { lostFilesIn } from "../diagnostics/lost-folder.ts";
@@ -87,6 +88,23 @@ export function fakeStatus(changes: Partial<NodeStatus> = {}): NodeStatus {
     ],
     storage: { healthy: true, problem: null, logBytes: 1024, overlayBytes: 12 },
     loopLagMilliseconds: 1.5,
+    ...changes,
+  };
+}
+
+/** For `fakeStatus`, in which all is in its place unless `progress` or `changes` say otherwise. */
+export function fakePlacement(
+  progress: Partial<KeyspaceProgress> = {},
+  changes: Partial<PlacementStatus> = {},
+): PlacementStatus {
+  const settled = { keyspace: "default", wanted: 3, copies: 3, underReplicated: 0, unsettled: 0, shards: 2 };
+  return {
+    moving: [],
+    waiting: 0,
+    next: [],
+    keyspaces: [{ ...settled, ...progress }],
+    shortfalls: [],
+    nodes: [],
     ...changes,
   };
 }

@@ -16,6 +16,7 @@ import { queueMetrics } from "./queue-metrics.ts";
 import { DIRECTORIES, LEDGERS, QUEUES, survey } from "./survey.ts";
 import { certificateMetrics } from "./certificate-metrics.ts";
 import { requestMetrics } from "./request-metrics.ts";
+import { placementMetrics } from "./placement-metrics.ts";
 import { rangeMetrics } from "./range-metrics.ts";
 import { PREFIX, processMetrics } from "./process-metrics.ts";
 
@@ -120,6 +121,8 @@ export function metricsPage(node: KvorumNode, loopDelays: LoopDelays | null, tls
     [...labels, "peer"],
   );
 
+  const updatePlacement = placementMetrics(registry);
+
   // Made when the node first counts it.
   function made<M extends Counter | Gauge>(name: string, kind: new (c: MetricConfiguration) => M): M {
     const metric = registry.getSingleMetric(PREFIX + name);
@@ -161,7 +164,9 @@ export function metricsPage(node: KvorumNode, loopDelays: LoopDelays | null, tls
     const leaderless = new Set(
       status.keyspaces.filter(({ replication }) => !promisesOf(replication).leader).map(({ name }) => name),
     );
-    for (const replica of visibleStatus(status, access).replicas) {
+    const visible = visibleStatus(status, access);
+    updatePlacement(visible.placement);
+    for (const replica of visible.replicas) {
       const where = { keyspace: replica.keyspace, shard: String(replica.shard) };
       last.set(where, replica.lastIndex);
       if (replica.merging === undefined) {

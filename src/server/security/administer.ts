@@ -7,6 +7,7 @@ import type { EndpointKind } from "./audit.ts";
 import { TooBusyError } from "./password.ts";
 import type { Security } from "./security.ts";
 import { UNDECIDED_ACCESS, whyUndecided } from "./starting.ts";
+import { visiblePlan } from "./visible.ts";
 
 /**
  * A new user needs a password; an existing one keeps omitted fields. Never pass this to a node: it contains
@@ -45,7 +46,9 @@ export async function administer(
   if (request === null) return { ok: false, code: "overloaded", message: "Too many logins at a time." };
   const result = await new Promise<AdminResult>((resolve) => node.admin(request, resolve));
   security.audit.changed(access.user, address, endpoint, describe(input), result.ok ? "ok" : result.code);
-  return result;
+  return result.ok && result.plan !== undefined
+    ? { ...result, plan: visiblePlan(result.plan, access) }
+    : result;
 }
 
 /** A keyspace has administrators of its own; all else concerns the cluster. */

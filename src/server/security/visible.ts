@@ -5,6 +5,7 @@
 import type { ChannelsInfo } from "../../node/api.ts";
 import type { NodeStatus } from "../../api/status.ts";
 import type { KeyspaceInfo } from "../../api/keyspaces.ts";
+import type { PlacementStatus, Plan } from "../../api/plan.ts";
 import type { Access } from "./access.ts";
 import type { QuarantineInfo } from "../../api/quarantine.ts";
 
@@ -18,10 +19,30 @@ export function visibleStatus(status: NodeStatus, access: Access): NodeStatus {
     ...status,
     ...(status.quarantine && { quarantine: visibleQuarantine(status.quarantine, access) }),
     ...(status.handovers && { handovers: status.handovers.filter(({ keyspace }) => access.sees(keyspace)) }),
+    ...(status.placement && { placement: visiblePlacement(status.placement, access) }),
     keyspaces: visibleKeyspaces(status.keyspaces, access),
     replicas: status.replicas.filter(({ keyspace }) => access.sees(keyspace)),
   };
 }
+
+const visibleAmong = <Item extends { readonly keyspace: string }>(
+  items: readonly Item[],
+  access: Access,
+): Item[] => items.filter(({ keyspace }) => access.sees(keyspace));
+
+const visiblePlacement = (placement: PlacementStatus, access: Access): PlacementStatus => ({
+  ...placement,
+  moving: visibleAmong(placement.moving, access),
+  next: visibleAmong(placement.next, access),
+  keyspaces: visibleAmong(placement.keyspaces, access),
+  shortfalls: visibleAmong(placement.shortfalls, access),
+});
+
+export const visiblePlan = ({ moves, shortfalls, nodes }: Plan, access: Access): Plan => ({
+  moves: visibleAmong(moves, access),
+  shortfalls: visibleAmong(shortfalls, access),
+  nodes,
+});
 
 /**
  * Requests contain keys and paths, and a fingerprint would confirm a guess, so both need read access to all

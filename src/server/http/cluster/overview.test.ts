@@ -1,13 +1,22 @@
 import { expect, test } from "vitest";
 import { Access, FULL_ACCESS } from "../../security/access.ts";
-import { fakeStatus } from "../fake-node.testkit.ts";
+import { fakePlacement, fakeStatus } from "../fake-node.testkit.ts";
 import { overviewOf, visibleEvents } from "./overview.ts";
 import { overviewSchema } from "./schemas.ts";
 
 const stranger = new Access("ann", [{ keyspace: "carts", role: "admin" }]);
 
 test("neither shards nor problems name a keyspace that the user may not see", () => {
-  const own = fakeStatus();
+  const shortfall = {
+    keyspace: "default",
+    problem: "survives",
+    shards: 2,
+    text: "default",
+    advice: "",
+  } as const;
+  const own = fakeStatus({
+    placement: fakePlacement({ wanted: 5, underReplicated: 2, unsettled: 1 }, { shortfalls: [shortfall] }),
+  });
   const nodes = own.nodes.map((info) =>
     info.id === own.id
       ? { info, status: own, problem: null }
@@ -16,7 +25,8 @@ test("neither shards nor problems name a keyspace that the user may not see", ()
   const all = overviewOf({ own, nodes }, FULL_ACCESS);
   expect(overviewSchema.parse(all)).toEqual(all);
   expect(all.problems[0]!.text).toContain("of default");
-  expect(all.keyspaces[1]!.shards[1]).toMatchObject({ health: "unavailable", leader: null });
+  expect(all.keyspaces[1]!.shards[1]).toMatchObject({ health: "unavailable", leader: null, missing: 2 });
+  expect(all.changes).toMatchObject([{ keyspace: "default", done: 1, total: 2 }]);
   expect(JSON.stringify(overviewOf({ own, nodes }, stranger))).not.toContain("default");
 });
 

@@ -7,8 +7,10 @@ import {
   type NodeView,
   type ReplicaView,
 } from "../../../node/report/cluster-view.ts";
+import { changesOf } from "../../../node/report/changes.ts";
 import { diagnose, LAGGING_ENTRIES } from "../../../node/report/diagnosis.ts";
 import { alike, SYSTEM_KEYSPACE } from "../../../node/report/phrases.ts";
+import { missingCopies } from "../../../node/report/redundancy.ts";
 import type { ClusterEvent } from "../../../node/report/timeline.ts";
 import type { Access } from "../../security/access.ts";
 import { visibleStatus } from "../../security/visible.ts";
@@ -32,12 +34,14 @@ export function overviewOf({ own, nodes }: Reports, access: Access): Overview {
     nodes.map((node) => ({ ...node, status: node.status && visible(node.status) })),
   );
   const outages = outagesOf(view);
+  const missing = missingCopies(view);
   const placements = new Map(own.keyspaces.map(({ name, placement }) => [name, placement]));
   const shown = view.shards.filter(({ keyspace }) => access.sees(keyspace));
   return {
     ...diagnose(view),
     seenFrom: own.name,
     nodes: nodes.map(nodeOf),
+    changes: changesOf(visible(own)),
     keyspaces: alike(shown, ({ keyspace }) => keyspace).map((shards) => ({
       name: shards[0].keyspace,
       replication: shards[0].replication,
@@ -46,7 +50,12 @@ export function overviewOf({ own, nodes }: Reports, access: Access): Overview {
       shards: shards.map(({ shard, group, leader, term, commitIndex, equal, replicas }) => ({
         shard,
         group,
-        health: outages.has(group) ? "unavailable" : replicas.some(isImpaired) ? "degraded" : "healthy",
+        health: outages.has(group)
+          ? "unavailable"
+          : missing.has(group) || replicas.some(isImpaired)
+            ? "degraded"
+            : "healthy",
+        missing: missing.get(group) ?? 0,
         // A quiesced leader does not know that it has lost its majority.
         leader: outages.has(group) && !KEEPS_LEADER.has(outages.get(group)!) ? null : leader,
         term,
@@ -68,8 +77,9 @@ const isImpaired = ({ role, lag, failed }: ReplicaView): boolean =>
   failed !== null || role === "unreachable" || role === "catching up" || (lag ?? 0) >= LAGGING_ENTRIES;
 
 function nodeOf({ info, status, problem }: NodeView): Overview["nodes"][number] {
-  const { name, membership, zone = null, resp, http, peer } = info;
-  const known = { name, membership, zone, resp, http, peer };
+  const { name, membership, zone = null, region = null, weight = 1, resp, http, peer } = info;
+  const { leaving = false, lost = false } = info;
+  const known = { name, membership, zone, region, weight, leaving, lost, resp, http, peer };
   if (status === null) return { ...known, state: problem === null ? "silent" : "unreachable", report: null };
   const { ready, version, uptimeMilliseconds, loopLagMilliseconds, storage } = status;
   const report = { version, uptimeMilliseconds, loopLagMilliseconds, logBytes: storage.logBytes };

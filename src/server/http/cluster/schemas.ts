@@ -1,5 +1,6 @@
 /** Response schemas of the routes under /v1/cluster. */
 import { z } from "zod";
+import type { Change } from "../../../node/report/changes.ts";
 import type { Diagnosis } from "../../../node/report/diagnosis.ts";
 import { EVENT_KINDS, EVENT_TONES } from "../../../node/report/journal.ts";
 import type { ClusterEvent } from "../../../node/report/timeline.ts";
@@ -41,6 +42,10 @@ const node = z.object({
   state: z.enum(["ready", "not ready", "silent", "unreachable"]),
   membership: z.enum(["alive", "suspect", "dead", "left"]).nullable(),
   zone: z.string().nullable(),
+  region: z.string().nullable(),
+  weight: z.int(),
+  leaving: z.boolean().meta({ description: "It was removed, and is being drained." }),
+  lost: z.boolean().meta({ description: "It has been down for so long that its replicas are replaced." }),
   resp: z.string(),
   http: z.string(),
   peer: z.string(),
@@ -61,6 +66,9 @@ const shard = z.object({
   leader: z.string().nullable(),
   term: z.int().nullable(),
   commitIndex: z.int().nullable(),
+  missing: z.int().meta({
+    description: "Copies that it lacks of those that its keyspace wants, or of two. 0 on a single node.",
+  }),
   equal: z
     .boolean()
     .nullable()
@@ -75,6 +83,15 @@ const shard = z.object({
   ),
 });
 
+const change = z.object({
+  keyspace: z.string(),
+  kind: z.enum(["replicas", "shards"]),
+  text: z.string(),
+  done: z.number(),
+  total: z.number(),
+  unit: z.string(),
+}) satisfies z.ZodType<Change>;
+
 export const overviewSchema = diagnosisSchema.extend({
   seenFrom: z.string(),
   nodes: z.array(node),
@@ -87,6 +104,7 @@ export const overviewSchema = diagnosisSchema.extend({
       shards: z.array(shard),
     }),
   ),
+  changes: z.array(change).meta({ description: "The keyspaces whose replicas or keys are moving." }),
 });
 
 export type Overview = z.infer<typeof overviewSchema>;

@@ -1,0 +1,79 @@
+/** Changes the numbers of replicas and shards of a keyspace. */
+import { type ReactNode, useState } from "react";
+import { isExternal, type Replication } from "../../../src/core/replications.ts";
+import { call, type Output } from "../api/index.ts";
+import { Field, Notice, OpenButton, WriteDialog } from "../ui/index.ts";
+
+interface Props {
+  readonly keyspace: Output<"GET /v1/keyspaces">[number];
+}
+
+export function ScaleButton({ keyspace }: Props): ReactNode {
+  const [isOpen, setOpen] = useState(false);
+  const { name, replication } = keyspace;
+  if (isExternal(replication as Replication)) return null;
+  return (
+    <>
+      <OpenButton
+        small
+        aria-label={`Scale ${name}`}
+        need={{ role: "admin", keyspace: name }}
+        onPress={() => setOpen(true)}
+      >
+        Scale
+      </OpenButton>
+      {isOpen && <ScaleDialog keyspace={keyspace} onClose={() => setOpen(false)} />}
+    </>
+  );
+}
+
+const RISKS: Readonly<Record<string, string>> = {
+  1: "With one replica, the data is lost with that node's disk.",
+  2: "With two replicas, a protocol that needs a majority stops when either is down.",
+};
+
+function ScaleDialog({ keyspace, onClose }: Props & { readonly onClose: () => void }): ReactNode {
+  // Only what the visitor has edited is sent, so that another operator's change of the other number stays.
+  const [replicas, setReplicas] = useState<string | null>(null);
+  const [shards, setShards] = useState<string | null>(null);
+  const { name } = keyspace;
+  const write = async (): Promise<void> => {
+    if (replicas === null && shards === null) throw new Error("Change the replicas or the shards first.");
+    const numbers = {
+      ...(replicas !== null && { replicas: Number(replicas) }),
+      ...(shards !== null && { shards: Number(shards) }),
+    };
+    await call("POST /v1/admin", { body: { type: "keyspace-alter", name, limits: {}, ...numbers } });
+  };
+  const risk = RISKS[Number(replicas)];
+  return (
+    <WriteDialog
+      title={`Scale ${name}`}
+      need={{ role: "admin", keyspace: name }}
+      action="Change"
+      done={`Changed ${name}. The cluster page shows the progress.`}
+      write={write}
+      onClose={onClose}
+    >
+      <p className="muted">The keyspace serves while its data moves.</p>
+      <Field
+        label="Replicas"
+        type="number"
+        autoFocus
+        isRequired
+        description="Copies of each shard. It has fewer until there are enough nodes."
+        value={replicas ?? String(keyspace.replicas)}
+        onChange={setReplicas}
+      />
+      {risk !== undefined && <Notice tone="warn">{risk}</Notice>}
+      <Field
+        label="Shards"
+        type="number"
+        isRequired
+        description="Parts that work independently."
+        value={shards ?? String(keyspace.shards)}
+        onChange={setShards}
+      />
+    </WriteDialog>
+  );
+}

@@ -1,0 +1,142 @@
+/** Waits until replicas and keys have moved, and shows the progress. The moves go on if this process exits. */
+import { isDeepStrictEqual } from "node:util";
+import type { AlterRequest } from "../../api/admin.ts";
+import type { KeyspaceInfo } from "../../api/keyspaces.ts";
+import type { NodeStatus } from "../../api/status.ts";
+import type { Amount } from "../../core/amount.ts";
+import { changesOf } from "../../node/report/changes.ts";
+import { listOf } from "../../node/report/phrases.ts";
+import { shortfallsOf, storesData } from "../../node/report/redundancy.ts";
+import type { CliContext } from "../context.ts";
+import { CliError, messageOf } from "../failure.ts";
+import { poll } from "../progress/poll.ts";
+import { withProgress } from "../progress/progress.ts";
+import { type Reached, reachNode, urlOfHost } from "../remote/http-client.ts";
+import { okLine, warningLine } from "../text/output.ts";
+import { shortfallLine } from "../text/plan.ts";
+import { plural } from "../text/units.ts";
+
+interface Work {
+  readonly task: string;
+  readonly amount?: Amount;
+}
+
+/** Until nothing moves or waits to move in the whole cluster. */
+export async function untilClusterSettled(
+  context: CliContext,
+  reached: Reached,
+  timeoutMs: number,
+): Promise<void> {
+  let total = 0;
+  await settle(context, reached, timeoutMs, (status) => {
+    if (!status.ready) return { task: `waiting for ${status.name} to be ready` };
+    const left = (status.placement?.moving.length ?? 0) + (status.placement?.waiting ?? 0);
+    total = Math.max(total, left);
+    if (left > 0) return { task: "moving replicas", amount: { done: total - left, total, unit: "move" } };
+    const [change] = changesOf(status);
+    return change === undefined ? null : { task: `${change.keyspace}: ${change.text}`, amount: change };
+  });
+}
+
+/** Until the keyspace has all that the nodes can give it of what `request` has asked for. */
+export async function untilKeyspaceSettled(
+  context: CliContext,
+  reached: Reached,
+  request: AlterRequest,
+  timeoutMs: number,
+): Promise<void> {
+  const { name } = request;
+  const before = reached.status.keyspaces.find((each) => each.name === name);
+  const last = await settle(context, reached, timeoutMs, (status) => {
+    const keyspace = status.keyspaces.find((each) => each.name === name);
+    if (keyspace === undefined && status.ready && before !== undefined)
+      throw new CliError(`there is no keyspace ${name} any more`, "List them with: kvorum keyspace list");
+    // The node that is asked may hear of the change later than the one that made it.
+    if (keyspace === undefined || isOutdated(keyspace, before, request)) return { task: `changing ${name}` };
+    const change = changesOf(status).find((each) => each.keyspace === name);
+    return change === undefined ? null : { task: `${name}: ${change.text}`, amount: change };
+  });
+  const progress = last.placement?.keyspaces.find(({ keyspace }) => keyspace === name);
+  const stuck = last.placement?.shortfalls.find((each) => each.keyspace === name && each.problem === "stuck");
+  if (stuck !== undefined) throw new CliError(stuck.text, stuck.advice);
+  if (progress === undefined) return;
+  const { shards, copies, wanted } = progress;
+  const has =
+    copies < wanted ? `${copies} of the ${wanted} replicas that it wants` : plural(copies, "replica");
+  context.stdout.write(okLine(context.style, `${name} has ${plural(shards, "shard")}, each with ${has}`));
+  writeShortfalls(context, last, name);
+}
+
+/** After a change that has succeeded, so a node that does not answer now is no failure. */
+export async function warnOfShortfalls(context: CliContext, url: string, name: string): Promise<void> {
+  await reachNode([url]).then(
+    ({ status }) => writeShortfalls(context, status, name),
+    (error: unknown) =>
+      context.stderr.write(warningLine(`the replicas of ${name} were not checked: ${messageOf(error)}`)),
+  );
+}
+
+function writeShortfalls({ stderr }: CliContext, { placement, nodes }: NodeStatus, name: string): void {
+  for (const shortfall of shortfallsOf(placement?.shortfalls ?? [], nodes.filter(storesData).length === 1))
+    if (shortfall.keyspace === name) stderr.write(shortfallLine(shortfall));
+}
+
+type Settings = Pick<
+  AlterRequest,
+  "replicas" | "shards" | "survives" | "leaderRegion" | "regions" | "readReplicas"
+>;
+
+/** In one form, however a default or an absence was written. */
+const settingsOf = ({ replicas, shards, survives, leaderRegion, regions, readReplicas }: Settings) => ({
+  replicas,
+  shards,
+  survives: survives ?? "node",
+  leaderRegion: leaderRegion ?? null,
+  regions: new Set(regions),
+  readReplicas: new Map(Object.entries(readReplicas ?? {}).filter(([, count]) => count > 0)),
+});
+
+/** Whether the keyspace is still as it was, although the request changes it. */
+function isOutdated(now: KeyspaceInfo, before: KeyspaceInfo | undefined, request: AlterRequest): boolean {
+  if (before === undefined) return false;
+  const old = settingsOf(before);
+  return (
+    isDeepStrictEqual(settingsOf(now), old) && !isDeepStrictEqual(settingsOf({ ...before, ...request }), old)
+  );
+}
+
+/** Asks any node that answers until `workOf` finds nothing left, and returns the status that says so. */
+async function settle(
+  context: CliContext,
+  { url, status }: Reached,
+  timeoutMs: number,
+  workOf: (status: NodeStatus) => Work | null,
+): Promise<NodeStatus> {
+  const others = status.nodes.filter(({ id, http }) => id !== status.id && http !== "");
+  let urls = [url, ...others.map(({ http }) => urlOfHost(http))];
+  let last = status;
+  const blocker = await withProgress(context, (progress) =>
+    poll(async () => {
+      const reached = await reachNode(urls).catch(messageOf);
+      if (typeof reached === "string") {
+        progress.update(reached);
+        return reached;
+      }
+      last = reached.status;
+      // A node that is cut off would show the same catalog for ever, so the next one is asked then.
+      const rest = urls.filter((each) => each !== reached.url);
+      urls = last.ready ? [reached.url, ...rest] : [...rest, reached.url];
+      const work = workOf(last);
+      if (work === null) return null;
+      const down = last.nodes.filter(({ up }) => !up).map(({ name }) => name);
+      const task = down.length === 0 ? work.task : `${work.task} (down: ${listOf(down)})`;
+      progress.update(task, work.amount);
+      return task;
+    }, timeoutMs),
+  );
+  if (blocker === null) return last;
+  throw new CliError(
+    `not done in time: ${blocker}`,
+    "The change goes on. Follow it with `kvorum status --wait`.",
+  );
+}
