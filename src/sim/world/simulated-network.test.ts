@@ -91,20 +91,6 @@ describe.each(LINKS)("with %s, a partition", (_name, realLink) => {
     expect(b.transport.isUp(N1)).toBe(false);
   });
 
-  it.skipIf(realLink)("in one direction lets the other through for ever, if silence is ignored", () => {
-    const { world, a, b } = three({ faults: { silenceCloses: false, blocked: "lose" } });
-    world.network.partition(partitions.oneWay(["a"], ["b"]));
-    world.run(60_000);
-    stream(world, a, N2, 3);
-    stream(world, b, N1, 3);
-    world.run(10);
-    expect(numbers(b)).toEqual([]);
-    expect(numbers(a)).toEqual([0, 1, 2]);
-    world.network.heal();
-    world.run(100);
-    expect(numbers(b)).toEqual([]);
-  });
-
   it("does not let new connections through, and they come when it heals", () => {
     const world = new SimulatedWorld({ realLink });
     const nodes = [world.start(), world.start()];
@@ -138,6 +124,20 @@ describe.each(LINKS)("with %s, a partition", (_name, realLink) => {
     world.run(1000);
     expect(outcomes).toEqual(["b:7412: it did not answer within 100 ms"]);
   });
+});
+
+it("with the model, a partition in one direction lets the other through for ever, if silence is ignored", () => {
+  const { world, a, b } = threeWith({ faults: { silenceCloses: false, blocked: "lose" } });
+  world.network.partition(partitions.oneWay(["a"], ["b"]));
+  world.run(60_000);
+  stream(world, a, N2, 3);
+  stream(world, b, N1, 3);
+  world.run(10);
+  expect(numbers(b)).toEqual([]);
+  expect(numbers(a)).toEqual([0, 1, 2]);
+  world.network.heal();
+  world.run(100);
+  expect(numbers(b)).toEqual([]);
 });
 
 describe("shapes of partitions", () => {
