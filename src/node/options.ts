@@ -37,6 +37,12 @@ export interface PlacementOptions {
    * the preferred node.
    */
   readonly leadersFollowWrites: boolean;
+  /** How many moves of replicas a node takes part in at a time; 0: none begins. */
+  readonly movesPerNode: number;
+  /** Bytes a second that a node sends as snapshots, to all others together. */
+  readonly snapshotRateBytes: number;
+  /** How long a node is down before its replicas are replaced; 0: for ever. */
+  readonly replaceAfter: Millis;
   /** The rules for moving leaderships. Not configurable by users. */
   readonly rules: SeatRules;
 }
@@ -179,9 +185,15 @@ export const DEFAULT_MEMBERSHIP: MembershipOptions = {
   suspicionFactor: DEFAULT_SWIM_OPTIONS.suspicionFactor,
 };
 
-export const DEFAULT_PLACEMENT: PlacementOptions = { leadersFollowWrites: true, rules: SEAT_RULES };
-
 const MIB = 1024 * 1024;
+
+export const DEFAULT_PLACEMENT: PlacementOptions = {
+  leadersFollowWrites: true,
+  movesPerNode: 4,
+  snapshotRateBytes: 32 * MIB,
+  replaceAfter: 300_000,
+  rules: SEAT_RULES,
+};
 
 export const DEFAULT_NODE_LIMITS: NodeLimits = {
   maxInFlight: 100_000,

@@ -12,6 +12,7 @@ import { DiskError } from "../core/world.ts";
 import type { ShardRecords } from "../io/storage/state/records.ts";
 import type { StateStore } from "../io/storage/state/state-store.ts";
 import type { WriteAheadLog } from "../io/storage/log/write-ahead-log.ts";
+import { allowsRegion } from "./catalog/planner/rules.ts";
 import type { Catalog, CatalogGroup, CatalogKeyspace } from "./catalog/state.ts";
 import type { MergingReplica } from "./replication/merging/merging-replica.ts";
 import { invitesStandIn, type Opening, type Protocol, PROTOCOLS } from "./replication/protocols.ts";
@@ -188,6 +189,8 @@ export class ReplicaSet {
     const group = catalog?.groups.find((candidate) => candidate.id === id);
     const keyspace = catalog?.keyspaces.find((candidate) => candidate.name === group?.keyspace);
     if (catalog === null || group === undefined || keyspace?.quorum?.sloppy !== true) return null;
+    const self = catalog.nodes.find((node) => node.id === this.#host.self);
+    if (!allowsRegion(keyspace, self?.region)) return null;
     this.#retired.delete(id);
     const replica = this.#follow(catalog, group, keyspace);
     return replica?.kind === "merging" && replica.failure === null ? replica : null;
@@ -353,13 +356,16 @@ const isPlacedAt = ({ replicas, readers }: CatalogGroup, node: NodeId): boolean 
 const isFounder = (group: CatalogGroup, self: NodeId): boolean =>
   group.era === undefined && group.founders.includes(self) && !group.departed.includes(self);
 
-/** Every other node may stand in; each shard starts at a different one, to spread the load. */
+/** Every other node in the keyspace's regions may stand in; each shard starts at a different one, to spread the load. */
 function membersOf(
   { nodes }: Catalog,
   { id, replicas, readers, view, acceptors, numbers }: CatalogGroup,
-  { ack }: CatalogKeyspace,
+  keyspace: CatalogKeyspace,
 ): GroupMembers {
-  const others = nodes.map((node) => node.id).filter((node) => !replicas.includes(node));
+  const { ack } = keyspace;
+  const others = nodes.flatMap((node) =>
+    replicas.includes(node.id) || !allowsRegion(keyspace, node.region) ? [] : node.id,
+  );
   const first = others.length === 0 ? 0 : id % others.length;
   const fallbacks = [...others.slice(first), ...others.slice(0, first)];
   return {

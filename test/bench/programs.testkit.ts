@@ -28,6 +28,7 @@ export const RUNS = {
       prints: /quorum[^]*SET of 100 bytes( +\d+\.\d\d){4}/,
       inGate: true,
     },
+    { command: "micro/planner.mjs --smoke", prints: /one node is lost( +\d+){3}/ },
     { command: "micro/quarantine.mjs --smoke", prints: /SET, its like quarantined +\d/ },
     { command: "micro/raft.mjs --smoke", prints: /read by read index +\d/ },
     { command: "micro/replica.mjs --smoke", prints: /450( +\d+\.\d+){2}/, inGate: true },

@@ -25,6 +25,8 @@ export interface LeaderView {
   /** Requests a second that come in through each node. */
   readonly rates: ReadonlyMap<NodeId, number>;
   readonly distance: Distance;
+  /** This node is outside the keyspace's leader region: the preferred node leads, wherever requests come from. */
+  readonly isDisplaced?: boolean;
 }
 
 /**
@@ -69,6 +71,8 @@ export function chooseLeader(view: LeaderView, rules: ChoiceRules = CHOICE_RULES
   const costs = costsOf(view, rules);
   const here = costs.get(self) ?? 0;
   const wished = others.find(({ node }) => node === preferred);
+  if (view.isDisplaced === true && wished !== undefined)
+    return settle(self, { ...wished, busy: false }, "preferred", new Map());
   const nearest = nearestOf(view, costs);
   const least = nearest === null ? here : costs.get(nearest.node)!;
   if (nearest !== null && least <= here * rules.clearlyLess) {

@@ -88,6 +88,7 @@ export class LeaderSeat {
     const leadership = (this.#leadership ??= new Leadership(now, view.self, this.#rules.halfLife));
     leadership.rates.add(now, counts);
     const rates = leadership.rates.rates();
+    if (view.isDisplaced === true) leadership.heldAt = null;
     const choice = this.#linger(now, leadership, chooseLeader({ rates, ...view }, this.#rules));
     if (!isSame(choice, leadership.choice)) leadership.since = now;
     leadership.choice = choice;

@@ -8,7 +8,22 @@ import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
 import { type AcceptorsMoved, withMoveEnded, withMovesBegun } from "./acceptors.ts";
 import { type ChannelCommand, changeChannels, withMembersOnly } from "./channels.ts";
-import type { Catalog, CatalogGroup, CatalogKeyspace, CatalogNode, NodeAddresses } from "./state.ts";
+import {
+  type Catalog,
+  type CatalogGroup,
+  type CatalogKeyspace,
+  type CatalogNode,
+  isPlanned,
+  type NodeAddresses,
+  sameNodes,
+} from "./state.ts";
+import {
+  markLost,
+  placeGroups,
+  type PlacementCommand,
+  settleReader,
+  withoutLostHolders,
+} from "./placement-commands.ts";
 import { changeView, preservedAck, type ViewCommand } from "./views.ts";
 import { deleteUser, setUser } from "./users.ts";
 import type { UserDelete, UserSet } from "../../api/users.ts";
@@ -33,6 +48,7 @@ import {
   addKeyspace,
   alterKeyspace,
   dropKeyspace,
+  movesReplicas,
   spreadKeyspace,
   changeRanges,
 } from "./keyspace-commands.ts";
@@ -62,6 +78,7 @@ export type CatalogCommand =
   | RangeCommand
   | MigrationCommand
   | NumberReport
+  | PlacementCommand
   /** Proposed by a group's leader: its configuration now has exactly these voters and no learners. */
   | { readonly type: "group-settled"; readonly group: GroupId; readonly replicas: readonly NodeId[] }
   /** Proposed by a replica of a merging shard once it has caught up, or has handed off all its data. */
@@ -92,7 +109,7 @@ function conclude(catalog: Catalog, outcome: Outcome): CatalogChange {
   const groups = changes.groups === undefined ? catalog.groups : withMovesBegun(changes.groups);
   const changed = withMembersOnly({ ...catalog, ...changes, groups, version: catalog.version + 1 });
   return {
-    catalog: withNewHistories(catalog, withQuorums(catalog, changed)),
+    catalog: withNewHistories(catalog, withQuorums(catalog, withoutLostHolders(changed))),
     result: { ok: true, ...answer },
   };
 }
@@ -179,11 +196,23 @@ function decide(catalog: Catalog, command: CatalogCommand): Outcome | CatalogCha
       };
     case "group-counted":
       return { changes: { groups: withReport(catalog.groups, command) }, detail: "the numbers of a group" };
-    case "group-settled":
-      return settleGroup(catalog, command.group, () => command.replicas);
+    case "groups-place":
+      return placeGroups(catalog, command.steps);
+    case "node-lost":
+      return markLost(catalog, command.node, command.lost);
+    case "reader-ready":
+      return settleReader(catalog, command.group, command.node);
+    case "group-settled": {
+      // A late report could leave out a node that votes by now, which would then delete its replica.
+      const isLate = ({ replicas }: CatalogGroup): boolean =>
+        isPlanned(catalog) && !sameNodes(replicas, command.replicas);
+      return settleGroup(catalog, command.group, (group) =>
+        isLate(group) ? group.settled : command.replicas,
+      );
+    }
     case "group-held": {
       const { group, node, held } = command;
-      return settleGroup(catalog, group, (settled) => [
+      return settleGroup(catalog, group, ({ settled }) => [
         ...settled.filter((other) => other !== node),
         ...(held ? [node] : []),
       ]);
@@ -194,14 +223,17 @@ function decide(catalog: Catalog, command: CatalogCommand): Outcome | CatalogCha
 }
 
 /** The keyspaces that must not be migrating. */
-function disturbedBy({ keyspaces }: Catalog, command: CatalogCommand): readonly CatalogKeyspace[] {
+function disturbedBy(catalog: Catalog, command: CatalogCommand): readonly CatalogKeyspace[] {
+  const { keyspaces } = catalog;
   if (command.type === "node-remove") return keyspaces;
   const disturbs =
     command.type === "keyspace-drop" ||
     command.type === "keyspace-take-over" ||
     command.type === "keyspace-spread" ||
     (command.type === "keyspace-alter" &&
-      ((command.ack ?? command.minInSync) !== undefined || isShadow(command.name)));
+      ((command.ack ?? command.minInSync) !== undefined ||
+        isShadow(command.name) ||
+        (isPlanned(catalog) && movesReplicas(command))));
   return disturbs ? keyspaces.filter(({ name }) => [name, shadowOf(name)].includes(command.name)) : [];
 }
 
@@ -230,11 +262,11 @@ function changeQuarantine(catalog: Catalog, command: QuarantineCommand): Outcome
 function settleGroup(
   catalog: Catalog,
   id: GroupId,
-  settle: (before: readonly NodeId[]) => readonly NodeId[],
+  settle: (before: CatalogGroup) => readonly NodeId[],
 ): Outcome {
   const group = catalog.groups.find((candidate) => candidate.id === id);
   if (group === undefined) return badRequest(`There is no group ${id}.`);
-  const settled = settle(group.settled);
+  const settled = settle(group);
   const groups = catalog.groups.map((other) => (other.id === id ? { ...other, settled } : other));
   return { changes: { groups }, detail: `group ${id} has its replicas on ${settled.join(", ")}` };
 }

@@ -1,11 +1,15 @@
 /** The catalog's commands that create, change and drop a keyspace in one step. */
-import { groupId } from "../../core/ids.ts";
+import { type GroupId, groupId } from "../../core/ids.ts";
 import { firstAcceptors } from "../../core/per-key.ts";
 import { IN_SYNC_VERSION } from "../../core/in-sync.ts";
 import { isExternal, promisesOf } from "../../core/replications.ts";
-import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
+import type { KeyspaceDeclaration, KeyspaceSpec } from "../../api/keyspaces.ts";
 import { ackOf, checkLimits, keptMinInSync, keyspaceSpec, summaryOf, withMinInSync } from "./keyspace.ts";
-import { followsNodes, placer, respread, currentLoads } from "./placement.ts";
+import { checkReplicas, localityOf, maxReplicas, mentionsLocality, withLocality } from "./locality.ts";
+import { isByHash } from "./planner/hashing.ts";
+import { type Holders, placeNew } from "./planner/planner.ts";
+import { planSystemVoters } from "./planner/system-voters.ts";
+import { placer, respread, currentLoads } from "./placement.ts";
 import {
   type Catalog,
   type CatalogGroup,
@@ -13,56 +17,85 @@ import {
   type CatalogNode,
   clusterVersion,
   DEFAULT_KEYSPACE,
+  isPlanned,
   storingNodes,
+  SYSTEM_KEYSPACE,
   keyspaceNamed,
 } from "./state.ts";
 import { firstView, preservedAck, viewAnew } from "./views.ts";
-import type { AdminRequest } from "../../api/admin.ts";
+import type { AlterRequest } from "../../api/admin.ts";
 import { awaitedVersion } from "./version-checks.ts";
 import { changeLayout, type RangeCommand } from "./ranges.ts";
 import { plural } from "../../core/plural.ts";
-import { type Outcome, badRequest, contradiction, noKeyspace } from "./refusal.ts";
+import { type Outcome, type Refusal, badRequest, contradiction, noKeyspace } from "./refusal.ts";
 
 export function addKeyspace(catalog: Catalog, wanted: KeyspaceDeclaration): Outcome {
   if (catalog.keyspaces.some((keyspace) => keyspace.name === wanted.name))
     return { code: "exists", message: `The keyspace "${wanted.name}" exists already.` };
   const nodes = storingNodes(catalog);
-  const spec = keyspaceSpec(wanted, nodes.length, clusterVersion(catalog));
+  const spec = isPlanned(catalog)
+    ? plannedSpec(catalog, wanted)
+    : keyspaceSpec(wanted, nodes.length, clusterVersion(catalog));
   if ("code" in spec) return spec;
   // An older leader logs the command unchecked and refuses it when applying, so every replica must too.
   const awaited = awaitedVersion(catalog, spec);
   if (awaited !== null)
     return { code: "upgrade-pending", message: `${awaited.what} needs all nodes upgraded.` };
-  const { name, replicas, shards, placement } = spec;
-
-  const loads = currentLoads(catalog, nodes);
-  const place = placer(placement, nodes, loads, replicas);
-  const groups: CatalogGroup[] = [];
-  for (let shard = 0; shard < shards; shard++) {
-    const id = groupId(catalog.nextGroup + shard);
-    const placed = isExternal(spec.replication) ? [] : place(id);
-    groups.push({
-      id,
-      keyspace: name,
-      shard,
-      founders: placed,
-      departed: [],
-      replicas: placed,
-      settled: placed,
-      ...(promisesOf(spec.replication).perKey === true ? { acceptors: firstAcceptors(placed) } : {}),
-      ...(promisesOf(spec.replication).views === true ? { view: firstView(placed, preservedAck(spec)) } : {}),
-    });
-  }
+  const groups = newGroups(catalog, spec, 0);
   const keyspace: CatalogKeyspace = { ...spec, groups: groups.map((group) => group.id) };
+  const copies = groups[0]!.replicas.length;
+  const note =
+    copies < spec.replicas ? missingNodesNote(copies) : copies > zoneCount(nodes) ? FEWER_ZONES_NOTE : "";
   return {
     changes: {
-      nextGroup: catalog.nextGroup + shards,
+      nextGroup: catalog.nextGroup + groups.length,
       groups: [...catalog.groups, ...groups],
       keyspaces: [...catalog.keyspaces, keyspace],
     },
-    detail: `keyspace ${name}: ${summaryOf(spec)}${replicas > zoneCount(nodes) ? FEWER_ZONES_NOTE : ""}`,
+    detail: `keyspace ${spec.name}: ${summaryOf(spec)}${note}`,
   };
 }
+
+/** Its number of replicas is a target, which the nodes need not reach yet. */
+function plannedSpec(catalog: Catalog, wanted: KeyspaceDeclaration): KeyspaceSpec | Refusal {
+  const most = maxReplicas(catalog);
+  const tooMany = wanted.replicas !== undefined && wanted.replicas > most;
+  const spec =
+    (tooMany ? checkReplicas(catalog, wanted.replicas) : null) ??
+    keyspaceSpec(wanted, most, clusterVersion(catalog));
+  return "code" in spec ? spec : withLocality(catalog, spec, localityOf(wanted), null);
+}
+
+/** Empty groups for the keyspace's shards from number `first` on, with the catalog's next ids. */
+export function newGroups(catalog: Catalog, spec: KeyspaceSpec, first: number): readonly CatalogGroup[] {
+  const ids = Array.from({ length: Math.max(0, spec.shards - first) }, (_, at) =>
+    groupId(catalog.nextGroup + at),
+  );
+  const { perKey, views } = promisesOf(spec.replication);
+  return placesOf(catalog, spec, ids).map(({ replicas, readers }, at) => ({
+    id: ids[at]!,
+    keyspace: spec.name,
+    shard: first + at,
+    founders: replicas,
+    departed: [],
+    replicas,
+    settled: replicas,
+    ...(readers.length > 0 && { readers }),
+    ...(perKey && { acceptors: firstAcceptors(replicas) }),
+    ...(views && { view: firstView(replicas, preservedAck(spec)) }),
+  }));
+}
+
+function placesOf(catalog: Catalog, spec: KeyspaceSpec, ids: readonly GroupId[]): readonly Holders[] {
+  if (isExternal(spec.replication)) return ids.map(() => ({ replicas: [], readers: [] }));
+  if (isPlanned(catalog)) return placeNew(catalog, spec, ids);
+  const nodes = storingNodes(catalog);
+  const place = placer(spec.placement, nodes, currentLoads(catalog, nodes), spec.replicas);
+  return ids.map((id) => ({ replicas: place(id), readers: [] }));
+}
+
+const missingNodesNote = (copies: number): string =>
+  `; each shard has ${plural(copies, "replica")} until more nodes join`;
 
 const FEWER_ZONES_NOTE =
   "; there are fewer zones than replicas, so some replicas of a shard are lost together with a zone";
@@ -70,16 +103,20 @@ const FEWER_ZONES_NOTE =
 /** Unbounded if no node declares a zone. */
 function zoneCount(nodes: readonly CatalogNode[]): number {
   const named = nodes.some(({ zone }) => zone !== undefined);
-  return named ? new Set(nodes.map(({ zone }) => zone)).size : Number.POSITIVE_INFINITY;
+  return named
+    ? new Set(nodes.map(({ region, zone }) => `${region}/${zone}`)).size
+    : Number.POSITIVE_INFINITY;
 }
 
-export function alterKeyspace(
-  catalog: Catalog,
-  command: Extract<AdminRequest, { readonly type: "keyspace-alter" }>,
-): Outcome {
+export function alterKeyspace(catalog: Catalog, command: AlterRequest): Outcome {
   const { name, limits: changes, ack: wanted, minInSync } = command;
-  const keyspace = keyspaceNamed(catalog, name);
-  if (keyspace === undefined) return noKeyspace(name);
+  if (name === SYSTEM_KEYSPACE && isPlanned(catalog)) return alterSystemGroup(catalog, command);
+  const found = keyspaceNamed(catalog, name);
+  if (found === undefined) return noKeyspace(name);
+  // Older nodes ignore these fields, so they are refused before they are proposed.
+  const isPlacing = isPlanned(catalog) && movesReplicas(command);
+  const keyspace = isPlacing ? withPlacement(catalog, found, command) : found;
+  if ("code" in keyspace) return keyspace;
   const limits = { ...keyspace.limits, ...changes };
   const problem = checkLimits(limits, keyspace);
   if (problem !== null) return badRequest(problem);
@@ -97,6 +134,36 @@ export function alterKeyspace(
       : { ...group, view: viewAnew(group.view) },
   );
   return { changes: { keyspaces, groups }, detail: `${name} is changed` };
+}
+
+export const movesReplicas = (request: AlterRequest): boolean =>
+  request.replicas !== undefined || mentionsLocality(request);
+
+function withPlacement(
+  catalog: Catalog,
+  keyspace: CatalogKeyspace,
+  request: AlterRequest,
+): CatalogKeyspace | Refusal {
+  const { name, replication } = keyspace;
+  const { replicas = keyspace.replicas } = request;
+  if (isExternal(replication))
+    return contradiction(`"${name}" is stored in ${replication}: it has no replicas to place.`);
+  const refusal = request.replicas === undefined ? null : checkReplicas(catalog, replicas);
+  return refusal ?? withLocality(catalog, { ...keyspace, replicas }, request, keyspace);
+}
+
+function alterSystemGroup(catalog: Catalog, request: AlterRequest): Outcome {
+  const { replicas, limits, ack, minInSync, shards } = request;
+  const asksMore = Object.keys(limits).length > 0 || (ack ?? minInSync ?? shards) !== undefined;
+  if (replicas === undefined || asksMore || mentionsLocality(request))
+    return contradiction("Of the system group, only the number of replicas can be changed.");
+  const refusal = checkReplicas(catalog, replicas);
+  if (refusal !== null) return refusal;
+  const systemVoters = planSystemVoters({ ...catalog, systemReplicas: replicas });
+  return {
+    changes: { systemReplicas: replicas, systemVoters },
+    detail: `the system group wants ${plural(replicas, "voter")}, and gets ${systemVoters.length}`,
+  };
 }
 
 export function dropKeyspace(catalog: Catalog, name: string): Outcome {
@@ -123,11 +190,13 @@ export function spreadKeyspace(catalog: Catalog, name: string): Outcome {
   if (keyspace === undefined) return noKeyspace(name);
   if (isExternal(keyspace.replication))
     return contradiction(`"${name}" is stored in ${keyspace.replication}: it has no replicas to move.`);
-  if (followsNodes(keyspace.placement)) {
+  if (isByHash(keyspace.placement)) {
     return contradiction(
       `The shards of "${name}" are placed by ${keyspace.placement}: they follow the nodes by themselves.`,
     );
   }
+  if (isPlanned(catalog))
+    return { changes: {}, detail: `keyspace ${name} is spread over the nodes automatically (kvorum status)` };
   const groups = respread(catalog, name);
   const changed = groups.filter((group, at) => group !== catalog.groups[at]).length;
   if (changed === 0) return { changes: {}, detail: `keyspace ${name} is spread over the nodes already` };

@@ -1,8 +1,16 @@
 /** The catalog's commands that add, change and remove nodes. */
 import { type NodeId, nodeId } from "../../core/ids.ts";
 import { withRecoveredReplicas, rehashed, substituteFor, systemVoters, currentLoads } from "./placement.ts";
+import { withReaders } from "./placement-commands.ts";
+import { hostsOf } from "./planner/hosts.ts";
+import { allowsRegion, Rules } from "./planner/rules.ts";
+import { shortfallsOf } from "./planner/shortfalls.ts";
+import { planSystemVoters } from "./planner/system-voters.ts";
+import { isShadow } from "./shadow.ts";
+import { isExternal } from "../../core/replications.ts";
 import {
   type Catalog,
+  type CatalogGroup,
   type CatalogNode,
   clusterVersion,
   committedVersion,
@@ -19,7 +27,9 @@ export function foundCluster(catalog: Catalog, nodes: readonly CatalogNode[]): O
     changes: {
       nodes,
       nextNode: Math.max(0, ...nodes.map((node) => node.id)) + 1,
-      systemVoters: systemVoters(withoutProxies({ ...catalog, nodes }), []),
+      systemVoters: isPlanned({ nodes })
+        ? planSystemVoters({ ...catalog, nodes })
+        : systemVoters(withoutProxies({ ...catalog, nodes }), []),
     },
     detail: `founded with ${nodes.map((node) => node.name).join(", ")}`,
   };
@@ -45,17 +55,27 @@ export function joinNode(
   const old = catalog.nodes.find((node) => node.name === name);
   if (old === undefined) {
     const nodes = [...catalog.nodes, joined];
+    const placed = isPlanned(catalog)
+      ? { systemVoters: planSystemVoters({ ...catalog, nodes }) }
+      : {
+          groups: rehashed({ ...catalog, nodes }, withRecoveredReplicas(catalog, joined)),
+          systemVoters: systemVoters(withoutProxies({ ...catalog, nodes }), catalog.systemVoters),
+        };
     return {
-      changes: {
-        nextNode: id + 1,
-        nodes,
-        groups: rehashed({ ...catalog, nodes }, withRecoveredReplicas(catalog, joined)),
-        systemVoters: systemVoters(withoutProxies({ ...catalog, nodes }), catalog.systemVoters),
-      },
+      changes: { nextNode: id + 1, nodes, ...placed },
       detail: `${name} joins as node ${id}`,
       node: id,
     };
   }
+  const pinned = catalog.keyspaces.find(
+    (keyspace) =>
+      !allowsRegion(keyspace, joined.region) &&
+      catalog.groups.some((group) => group.keyspace === keyspace.name && group.replicas.includes(old.id)),
+  );
+  if (pinned !== undefined)
+    return contradiction(
+      `${name} would get back replicas of "${pinned.name}", which is pinned to ${pinned.regions!.join(", ")}: start it with such a --region, or under another name.`,
+    );
   const swap = (nodes: readonly NodeId[]): NodeId[] => nodes.map((node) => (node === old.id ? id : node));
   return {
     changes: {
@@ -64,13 +84,22 @@ export function joinNode(
       groups: catalog.groups.map((group) =>
         group.replicas.includes(old.id)
           ? { ...group, replicas: swap(group.replicas), departed: [...group.departed, old.id] }
-          : group,
+          : withoutReader(group, old.id),
       ),
       systemVoters: swap(catalog.systemVoters),
     },
     detail: `${name} comes back without its data as node ${id}, in the place of node ${old.id}`,
     node: id,
   };
+}
+
+/** The planner finds another. */
+function withoutReader(group: CatalogGroup, id: NodeId): CatalogGroup {
+  const { readers = [], newReaders = [] } = group;
+  const isOther = (node: NodeId): boolean => node !== id;
+  return readers.includes(id)
+    ? withReaders(group, readers.filter(isOther), newReaders.filter(isOther))
+    : group;
 }
 
 export function updateNode(catalog: Catalog, id: NodeId, addresses: NodeAddresses): Outcome {
@@ -83,7 +112,8 @@ export function updateNode(catalog: Catalog, id: NodeId, addresses: NodeAddresse
     const { region: _region, weight: _weight, ...kept } = rest;
     return { ...kept, ...addresses };
   });
-  return { changes: { nodes }, detail: `the addresses of node ${id} are updated`, node: id };
+  const voters = isPlanned(catalog) && { systemVoters: planSystemVoters({ ...catalog, nodes }) };
+  return { changes: { nodes, ...voters }, detail: `the addresses of node ${id} are updated`, node: id };
 }
 
 export function removeNode(catalog: Catalog, name: string): Outcome {
@@ -93,8 +123,9 @@ export function removeNode(catalog: Catalog, name: string): Outcome {
   const staying = storingNodes(catalog).filter((node) => node.id !== leaving.id);
   if (staying.length === 0)
     return contradiction(`"${name}" is the last node: removing it would delete the data.`);
-  const loads = currentLoads(catalog, staying);
   const nodes = catalog.nodes.map((node) => (node.id === leaving.id ? { ...node, leaving: true } : node));
+  if (isPlanned(catalog)) return drainNode(catalog, { ...catalog, nodes }, leaving);
+  const loads = currentLoads(catalog, staying);
   const groups = rehashed({ ...catalog, nodes }, catalog.groups).map((group) => {
     if (!group.replicas.includes(leaving.id)) return group;
     const next = substituteFor(staying, loads, group.replicas, leaving.id);
@@ -112,6 +143,34 @@ export function removeNode(catalog: Catalog, name: string): Outcome {
   };
 }
 
+/** Only marks the node: the planner moves its replicas. Refuses if a keyspace could not do without it. */
+function drainNode(before: Catalog, after: Catalog, { name, lost }: CatalogNode): Outcome {
+  const [had, has] = [hostsOf(before), hostsOf(after)];
+  const thinned: string[] = [];
+  for (const keyspace of before.keyspaces) {
+    // A lost node gives a keyspace nothing that its removal could take.
+    if (lost || isExternal(keyspace.replication) || isShadow(keyspace.name)) continue;
+    const room = new Rules(keyspace, has).candidates.length;
+    if (room === new Rules(keyspace, had).candidates.length) continue;
+    if (room === 0)
+      return contradiction(
+        `"${name}" is the last working node that may hold "${keyspace.name}": add another first${keyspace.regions === undefined ? "" : `, in ${keyspace.regions.join(" or ")}`}.`,
+      );
+    const [was, is] = [had, has].map((hosts) =>
+      shortfallsOf(keyspace, hosts).find(({ problem }) => problem === "survives"),
+    );
+    if (is !== undefined && was === undefined)
+      return contradiction(`Without ${name}, ${is.text} ${is.advice}`);
+    if (room < keyspace.replicas) thinned.push(keyspace.name);
+  }
+  const note =
+    thinned.length === 0 ? "" : `; fewer replicas than wanted will be left of ${thinned.join(", ")}`;
+  return {
+    changes: { nodes: after.nodes, systemVoters: planSystemVoters(after) },
+    detail: `${name} is leaving: its replicas move to other nodes${note}`,
+  };
+}
+
 export function forgetNode(catalog: Catalog, id: NodeId): Outcome {
   const node = catalog.nodes.find((candidate) => candidate.id === id);
   if (node === undefined) return { changes: {}, detail: `node ${id} is forgotten already` };
@@ -124,5 +183,8 @@ export function forgetNode(catalog: Catalog, id: NodeId): Outcome {
 
 /** True while some shard has a replica of this node, or may still have one. */
 export function holdsAnything(catalog: Catalog, id: NodeId): boolean {
-  return catalog.groups.some((group) => group.replicas.includes(id) || group.settled.includes(id));
+  return catalog.groups.some(
+    ({ replicas, settled, readers }) =>
+      replicas.includes(id) || settled.includes(id) || readers?.includes(id),
+  );
 }

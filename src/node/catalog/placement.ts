@@ -1,13 +1,14 @@
-/** Replica placement: pure functions of the nodes and of the shards they already hold. */
-import { ByteWriter } from "../../core/bytes.ts";
+/**
+ * Replica placement below cluster version 5, from which `planner/` takes over. Nodes of released versions
+ * apply the same commands, so its results must never change.
+ */
 import type { GroupId, NodeId } from "../../core/ids.ts";
-import { rendezvousOrder } from "../../core/placement/rendezvous.ts";
 import { rebalance } from "../../core/placement/rebalance.ts";
-import { type Ring, buildRing, keyPosition, ringOrder } from "../../core/placement/ring.ts";
 import { type Load, placeShard, substitute } from "../../core/placement/spread.ts";
 import { chooseVoters } from "../../core/placement/voters.ts";
 import { chooseReplicas } from "../../core/placement/zones.ts";
 import type { Placement } from "../../api/keyspaces.ts";
+import { type ByHash, isByHash, preferences } from "./planner/hashing.ts";
 import {
   type Catalog,
   type CatalogGroup,
@@ -16,9 +17,6 @@ import {
   storingNodes,
   sameNodes,
 } from "./state.ts";
-
-/** Points of each node on the ring: their shares differ by about a tenth (docs/experiments/rings.md). */
-const POINTS = 128;
 
 type Located = Pick<CatalogNode, "id" | "zone">;
 
@@ -38,8 +36,8 @@ export function placer(
   loads: Load[],
   count: number,
 ): (group: GroupId) => readonly NodeId[] {
-  if (!followsNodes(placement)) return () => spread(nodes, loads, count);
-  const order = preferences(placement, nodes);
+  if (!isByHash(placement)) return () => spread(nodes, loads, count);
+  const order = orderOf(placement, nodes);
   return (group) => chosen(nodes, order(group), count);
 }
 
@@ -94,8 +92,8 @@ export function rehashed(
   const staying = storingNodes({ nodes, groups });
   const wanted = new Map<GroupId, readonly NodeId[]>();
   for (const { placement, replicas, groups: ids } of keyspaces) {
-    if (!followsNodes(placement)) continue;
-    const order = preferences(placement, staying);
+    if (!isByHash(placement)) continue;
+    const order = orderOf(placement, staying);
     for (const id of ids) wanted.set(id, chosen(staying, order(id), replicas));
   }
   return groups.map((group) => {
@@ -142,7 +140,7 @@ export function withRecoveredReplicas(catalog: Catalog, joined: CatalogNode): re
   return catalog.groups.map((group) => {
     const { replicas: wanted, placement } = keyspaces.get(group.keyspace)!;
     const { replicas, id } = group;
-    if (followsNodes(placement)) return group;
+    if (isByHash(placement)) return group;
     // The first is the preferred leader: the newcomer gets its share of those.
     if (replicas.length < wanted)
       return movedTo(group, replicas.toSpliced(id % (replicas.length + 1), 0, joined.id));
@@ -160,25 +158,12 @@ function movedTo(group: CatalogGroup, replicas: readonly NodeId[]): CatalogGroup
 }
 
 /** Every node, the most preferred first, for each group. */
-function preferences(placement: ByHash, nodes: readonly Located[]): (group: GroupId) => readonly NodeId[] {
-  const members = nodes.map(({ id }) => ({ node: id, weight: 1 }));
-  if (placement === "rendezvous") return (group) => rendezvousOrder(members, keyOf(group));
-  const ring = ringOf(nodes.map(({ id }) => id));
-  return (group) => [...ringOrder(ring, ringPositionOf(group))];
-}
-
-export const ringOf = (nodes: readonly NodeId[]): Ring =>
-  buildRing(
-    nodes.map((node) => ({ node, weight: 1 })),
-    POINTS,
+function orderOf(placement: ByHash, nodes: readonly Located[]): (group: GroupId) => readonly NodeId[] {
+  const order = preferences(
+    placement,
+    nodes.map(({ id }) => ({ node: id, weight: 1 })),
   );
-
-export const ringPositionOf = (group: GroupId): number => keyPosition(keyOf(group));
-
-function keyOf(group: GroupId): Uint8Array {
-  const writer = new ByteWriter();
-  writer.u32(group);
-  return writer.finish();
+  return (group) => [...order(group)];
 }
 
 function chosen(nodes: readonly Located[], order: readonly NodeId[], count: number): readonly NodeId[] {
@@ -190,9 +175,3 @@ function chosen(nodes: readonly Located[], order: readonly NodeId[], count: numb
 /** Here all nodes without a zone count as one zone. */
 const zonesOf = (nodes: readonly Located[]): ReadonlyMap<NodeId, string> =>
   new Map(nodes.map(({ id, zone = "" }) => [id, zone]));
-
-type ByHash = Exclude<Placement, "spread" | "range">;
-
-/** Whether shards with this placement move automatically when nodes join and leave. */
-export const followsNodes = (placement: Placement): placement is ByHash =>
-  placement !== "spread" && placement !== "range";

@@ -60,6 +60,7 @@ function created({ keyspaces, groups, nextGroup }: Shards, keyspace: CatalogKeys
     replicas: keyspace.replicas,
     shards: keyspace.shards,
     placement: "spread",
+    ...(keyspace.regions && { regions: keyspace.regions }),
     // Values may be older than the keyspace's limits.
     limits: { ...DEFAULT_LIMITS, maxValueBytes: MAX_VALUE_BYTES },
     groups: added.map(({ id }) => id),

@@ -5,6 +5,9 @@
 import { applyCatalogCommand, type CatalogCommand, createKeyspace } from "./commands.ts";
 import type { Catalog } from "./state.ts";
 import { plural } from "../../core/plural.ts";
+import type { AlterRequest } from "../../api/admin.ts";
+import { movesReplicas } from "./keyspace-commands.ts";
+import { describePlan } from "./planner/describe.ts";
 import { currentLoads } from "./placement.ts";
 
 /**
@@ -34,4 +37,21 @@ export function whyOverShardLimit(
     `the node ${node} would hold ${plural(busiest.replicas, "shard")}; ` +
     `its limit is ${maxShards}. Ask for fewer shards, add nodes, drop a keyspace, or raise limits.maxShards on all nodes.`
   );
+}
+
+/** Why a change of a keyspace's replicas would bring a node more than it may hold; null: it would not. */
+export function whyPlanOverShardLimit(
+  catalog: Catalog,
+  request: AlterRequest,
+  maxShards: number,
+): string | null {
+  if (!movesReplicas(request) || catalog.groups.length <= maxShards) return null;
+  const { catalog: altered, result } = applyCatalogCommand(catalog, request);
+  if (!result.ok) return null;
+  const over = describePlan(catalog, altered).nodes.find(
+    ({ before, after }) => after > Math.max(before, maxShards),
+  );
+  return over === undefined
+    ? null
+    : `The node ${over.node} would hold ${plural(over.after, "shard")}; its limit is ${maxShards}. Add nodes, or raise limits.maxShards on all nodes.`;
 }

@@ -70,6 +70,8 @@ export interface CatalogGroup {
   readonly settled: readonly NodeId[];
   /** The desired read replicas, which have no vote and are never among `replicas`. Absent if none. */
   readonly readers?: readonly NodeId[];
+  /** Those of `readers` that are still catching up. Absent if none. */
+  readonly newReaders?: readonly NodeId[];
   /** Only for protocols without elections: the roles of the replicas, as decided by the system group. */
   readonly view?: GroupView;
   /** Only under per-key consensus. The acceptors move towards `replicas`, and `settled` lists them. */
@@ -118,6 +120,8 @@ export interface Catalog {
   readonly groups: readonly CatalogGroup[];
   /** The desired voters of the system group; every other node follows it as a learner. */
   readonly systemVoters: readonly NodeId[];
+  /** How many voters the system group wants. Absent: `MAX_SYSTEM_VOTERS`. */
+  readonly systemReplicas?: number;
   /** If empty, no login is required. */
   readonly users: readonly CatalogUser[];
   /** The members of publish/subscribe. */
@@ -180,6 +184,8 @@ export const storingNodes = (catalog: Pick<Catalog, "nodes" | "groups">): readon
  */
 export const MAX_SYSTEM_VOTERS = 5;
 
+/** The name under which the system group is shown and altered. */
+export const SYSTEM_KEYSPACE = "(system)";
 export const DEFAULT_KEYSPACE = "default";
 /** One shard, so that all keys of a command or transaction are together, as in a single Redis. */
 export const SHARDS_OF_DEFAULT_KEYSPACE = 1;

@@ -8,6 +8,7 @@ import { CONFLICTS, isReplication, promisesOf } from "../../core/replications.ts
 import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
 import { outdatedNodes } from "./upgrade.ts";
 import type { CatalogCommand } from "./commands.ts";
+import { mentionsLocality } from "./locality.ts";
 import { type Catalog, clusterVersion } from "./state.ts";
 
 /**
@@ -37,6 +38,15 @@ export function awaitsMinInSync(catalog: Catalog, command: CatalogCommand): bool
   const { acks, frontEnds } = promisesOf(replication);
   const goesOnAlone = acks ? ack === "all" : !frontEnds && waitsForAll({ replication });
   return minInSync !== undefined && !(minInSync === 1 && goesOnAlone);
+}
+
+/** What the command asks of the planner, which older nodes would ignore; null: nothing. */
+export function askedOfPlanner(command: CatalogCommand): string | null {
+  if (command.type === "keyspace-alter" && command.replicas !== undefined)
+    return "Changing the number of replicas";
+  const asked =
+    command.type === "keyspace-create" ? command.spec : command.type === "keyspace-alter" ? command : {};
+  return mentionsLocality(asked) ? "Placing a keyspace by zones or regions" : null;
 }
 
 /** The keyspace option that needs a version to which not all nodes have committed; null if there is none. */

@@ -14,9 +14,16 @@ import { encodeAdminFrame } from "../peers/frames.ts";
 import { askEach, Questions, type Silence } from "../peers/questions.ts";
 import type { OrderedReplica } from "../replication/log/ordered-replica.ts";
 import { Request, NO_OPERATION } from "../replication/request.ts";
-import { awaitedVersion, awaitsMinInSync, unknownTo } from "../catalog/version-checks.ts";
-import { whyOverShardLimit } from "../catalog/shard-limit.ts";
-import { clusterVersion, DEFAULT_KEYSPACE, committedVersion } from "../catalog/state.ts";
+import { dryRun } from "../catalog/dry-run.ts";
+import { askedOfPlanner, awaitedVersion, awaitsMinInSync, unknownTo } from "../catalog/version-checks.ts";
+import { whyOverShardLimit, whyPlanOverShardLimit } from "../catalog/shard-limit.ts";
+import {
+  clusterVersion,
+  DEFAULT_KEYSPACE,
+  committedVersion,
+  isPlanned,
+  PLANNER_VERSION,
+} from "../catalog/state.ts";
 import { SeenRequests } from "../peers/seen-requests.ts";
 import { whyNotYet, type RequiredVersion } from "../catalog/upgrade.ts";
 import { QUARANTINE_VERSION } from "../quarantine/messages.ts";
@@ -125,6 +132,13 @@ export class Administration {
       done({ ok: false, code: "contradiction", message: NO_ETCD });
       return;
     }
+    if ("dryRun" in request && request.dryRun === true) {
+      this.#dryRun(
+        request.type === "node-remove" ? { type: "node-remove", name: request.node } : request,
+        done,
+      );
+      return;
+    }
     if (request.type === "keyspace-create") {
       const { name } = request.spec;
       this.#refuseToHide(name, (refusal) =>
@@ -159,6 +173,18 @@ export class Administration {
     else if (group !== SYSTEM_GROUP && table.group(group) === undefined)
       done({ ok: false, ...noGroup(group) });
     else this.#route(group, { type: "transfer", group, to: to.id }, done);
+  }
+
+  /** Never leaves this node, so no other can mistake it for the request itself. */
+  #dryRun(command: CatalogCommand, done: (result: AdminResult) => void): void {
+    this.#node.replicas.ordered(SYSTEM_GROUP)?.wake();
+    this.readCatalog((isCurrent) => {
+      const { catalog } = this.#node.table();
+      if (!isCurrent)
+        done(failed("no-leader", "The catalog could not be read: is a majority of the nodes up?"));
+      else if (!isPlanned(catalog)) done(this.#notUpgraded({ version: PLANNER_VERSION, what: "A dry run" }));
+      else done(this.#whyNotPropose(command) ?? dryRun(catalog, command));
+    });
   }
 
   #handOver(request: HandoverRequest, name: string, done: (result: AdminResult) => void): void {
@@ -292,9 +318,12 @@ export class Administration {
   change(command: CatalogCommand, done: (result: CatalogResult) => void): void {
     const { catalog } = this.#node.table();
     // Checked by the asking node, because an older leader would log the command unchecked.
+    const placing = askedOfPlanner(command);
     const requirement = awaitsMinInSync(catalog, command)
       ? MIN_IN_SYNC
-      : NEW_COMMANDS.find(({ prefix }) => command.type.startsWith(prefix));
+      : placing !== null
+        ? { version: PLANNER_VERSION, what: placing }
+        : NEW_COMMANDS.find(({ prefix }) => command.type.startsWith(prefix));
     if (requirement !== undefined && clusterVersion(catalog) < requirement.version) {
       done(this.#notUpgraded(requirement));
       return;
@@ -405,6 +434,10 @@ export class Administration {
       return problem === null
         ? null
         : failed("contradiction", `The migration needs a copy of each shard. ${problem}`);
+    }
+    if (command.type === "keyspace-alter") {
+      const problem = whyPlanOverShardLimit(catalog, command, options.limits.maxShards);
+      if (problem !== null) return failed("contradiction", problem);
     }
     if (command.type !== "keyspace-create" || command.spec.name === DEFAULT_KEYSPACE) return null;
     const awaited = awaitedVersion(catalog, command.spec);

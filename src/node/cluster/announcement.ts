@@ -12,11 +12,15 @@ export function announcement(
   known: NodeAddresses,
   { peerVersion: _running, ...places }: NodeAddresses,
   committed: Pick<NodeAddresses, "peerVersion">,
+  isPlanned = true,
 ): NodeAddresses | null {
   const { peerVersion } = committed;
   const addresses: NodeAddresses = {
     // Spelled out, as the catalog keeps a mesh that an update leaves out.
     ...(known.mesh === undefined ? {} : { mesh: "full" }),
+    // Until the planner begins, the catalog keeps these too, and the update would be repeated for ever.
+    ...(!isPlanned && known.region !== undefined && { region: known.region }),
+    ...(!isPlanned && known.weight !== undefined && { weight: known.weight }),
     ...places,
     ...(peerVersion === undefined ? {} : { peerVersion }),
   };

@@ -2,9 +2,11 @@
  * Reconciles the cluster with the catalog. Every leader does so for its own group, so there is no controller
  * to fail over. Replicas are added as learners, caught up, and promoted by joint consensus (or by a view
  * change, in groups with views). Leaderships are moved to their desired nodes (leaderships.ts). The system
- * group's leader bootstraps a new cluster and forgets nodes that have left.
+ * group's leader bootstraps a new cluster, carries out the planner's moves (rebalancer.ts), and forgets nodes
+ * that have left.
  */
 import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
+import { majorityOf } from "../../core/in-sync.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { GroupRequest } from "../../core/ordered.ts";
 import { untilNextPeriod } from "../../core/periods.ts";
@@ -19,8 +21,9 @@ import {
   SHARDS_OF_DEFAULT_KEYSPACE,
   sameNodes,
 } from "../catalog/state.ts";
-import { bestTransferee, isCaughtUp } from "../replication/log/transferee.ts";
+import { bestTransferee, isCaughtUp, isReaderCaughtUp } from "../replication/log/transferee.ts";
 import type { Leaderships } from "./leaderships.ts";
+import type { Rebalancer } from "./rebalancer.ts";
 import type { OrderedReplica } from "../replication/log/ordered-replica.ts";
 import type { Replica } from "../replication/replica.ts";
 import type { NodeContext } from "../context.ts";
@@ -44,6 +47,7 @@ export class Controller {
   /** Null on a node that joined later. */
   readonly #founders: readonly CatalogNode[] | null;
   readonly #leaderships: Leaderships;
+  readonly #rebalancer: Rebalancer;
   /** Groups whose leader (this node) has a change under way. */
   readonly #changing = new Set<GroupId>();
   readonly #gaveAwayAt = new Map<GroupId, Millis>();
@@ -59,6 +63,7 @@ export class Controller {
   constructor(
     node: NodeContext,
     leaderships: Leaderships,
+    rebalancer: Rebalancer,
     space: Space,
     founders: readonly CatalogNode[] | null,
   ) {
@@ -66,6 +71,7 @@ export class Controller {
     this.#space = space;
     this.#founders = founders;
     this.#leaderships = leaderships;
+    this.#rebalancer = rebalancer;
   }
 
   start(): void {
@@ -97,6 +103,7 @@ export class Controller {
   run(): void {
     const catalog = this.#node.table().catalog;
     this.#leaderships.begin();
+    this.#rebalancer.tend();
     for (const replica of this.#due(catalog)) {
       if (replica.membersBy === "acceptors") {
         this.#reportNumber(catalog, replica.group, replica.commandNumber);
@@ -106,6 +113,7 @@ export class Controller {
         if (replica.isReady) this.#reportHeld(replica.group);
         continue;
       }
+      this.#reportReaders(replica);
       if (!replica.isReady) {
         this.#leaderships.vacate(replica);
         continue;
@@ -160,6 +168,8 @@ export class Controller {
     if (missing.some((node) => !this.#node.isUp(node) || !isCaughtUp(replica, node))) return false;
     if (sameNodes(present.voters, desired.voters) && sameNodes(present.learners, desired.learners))
       return true;
+    // A joint configuration commits nothing, and cannot be left, without a majority of the new voters.
+    if (desired.voters.filter(this.#node.isUp).length < majorityOf(desired.voters.length)) return false;
     this.#change(replica, desired);
     return false;
   }
@@ -194,6 +204,13 @@ export class Controller {
     const group = this.#node.table().group(id);
     if (group === undefined || !group.replicas.includes(self) || group.settled.includes(self)) return;
     this.#proposeOnce({ type: "group-held", group: id, node: self, held: true });
+  }
+
+  /** Reports the new read replicas that this one has brought up to date. */
+  #reportReaders(replica: OrderedReplica): void {
+    for (const node of this.#node.table().group(replica.group)?.newReaders ?? [])
+      if (isReaderCaughtUp(replica, node))
+        this.#proposeOnce({ type: "reader-ready", group: replica.group, node });
   }
 
   reportMoved(group: GroupId, epoch: number): void {

@@ -3,7 +3,7 @@
  * in src/core/placement; this file gathers its inputs and performs the transfer.
  */
 import type { GroupId, NodeId } from "../../core/ids.ts";
-import type { Distance, LeaderCandidate } from "../../core/placement/leader-choice.ts";
+import type { Distance, LeaderCandidate, LeaderView } from "../../core/placement/leader-choice.ts";
 import { LeaderSeat, type SeatDecision, type SeatRules } from "../../core/placement/leader-seat.ts";
 import type { LeadershipInfo } from "../../api/status.ts";
 import { isCaughtUp } from "../replication/log/transferee.ts";
@@ -15,6 +15,8 @@ import type { Loads } from "./loads.ts";
 
 /** Why leaderships were handed over: to follow requests, to the preferred node, because the disk was full. */
 export type MoveReason = "requests" | "preferred" | "disk-full";
+
+type Field = Pick<LeaderView, "preferred" | "others" | "isDisplaced">;
 
 interface Seat {
   readonly seat: LeaderSeat;
@@ -77,12 +79,12 @@ export class Leaderships {
     const now = clock.now();
     const held = this.#seatOf(replica.group, rules);
     const counts = replica.demand.take();
-    held.preferred = preferred;
+    const field = this.#withinLeaderRegion(replica.group, { preferred, others: this.#candidates(replica) });
+    held.preferred = field.preferred;
     held.decision = held.seat.look(now, follow ? counts : NOTHING, {
       self,
-      preferred,
       distance: this.#distance,
-      others: this.#candidates(replica),
+      ...field,
     });
     const { node, reason, movesAt, costs } = held.decision;
     if (movesAt === null || now < movesAt || !mayMove) return;
@@ -118,6 +120,20 @@ export class Leaderships {
       this.#seats.set(group, held);
     }
     return held;
+  }
+
+  /** Leaves only the candidates in the keyspace's leader region, as long as one there can lead. */
+  #withinLeaderRegion(group: GroupId, field: Field): Field {
+    const { self, table } = this.#node;
+    const region = table().keyspaceOfGroup(group)?.leaderRegion;
+    if (region === undefined) return field;
+    const isThere = (id: NodeId): boolean =>
+      table().catalog.nodes.some((node) => node.id === id && node.region === region);
+    const others = field.others.filter(({ node }) => isThere(node));
+    if (isThere(self)) return { ...field, others };
+    const fit = others.filter((candidate) => candidate.fit);
+    const next = fit.find(({ node }) => node === field.preferred) ?? fit[0];
+    return next === undefined ? field : { preferred: next.node, others, isDisplaced: true };
   }
 
   #candidates(replica: OrderedReplica): LeaderCandidate[] {

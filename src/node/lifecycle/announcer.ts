@@ -2,7 +2,7 @@
  * Keeps a node's identity and the catalog in step: its addresses, the version it has committed to, and
  * whether there are users.
  */
-import { committedVersion } from "../catalog/state.ts";
+import { committedVersion, isPlanned } from "../catalog/state.ts";
 import type { NodeState } from "../running/node-state.ts";
 import type { Running } from "../running/running.ts";
 import { announcement } from "../cluster/announcement.ts";
@@ -59,7 +59,12 @@ export class Announcer {
     const { node } = running.identity;
     const known = this.#state.table.catalog.nodes.find((candidate) => candidate.id === node);
     if (known === undefined || this.#state.closing || running !== this.#state.running) return;
-    const addresses = announcement(known, running.context.options.addresses, this.#state.identity);
+    const addresses = announcement(
+      known,
+      running.context.options.addresses,
+      this.#state.identity,
+      isPlanned(this.#state.table.catalog),
+    );
     if (addresses === null) return;
     running.administration.change({ type: "node-update", node, addresses }, (result) => {
       if (!result.ok) running.context.clock.setTimer(1000, () => this.announceAddresses(running));

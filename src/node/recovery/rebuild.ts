@@ -110,12 +110,13 @@ function firstNode({ nodes, nextNode }: Catalog, name: string, instance: string)
   };
 }
 
-/** Keyspaces keep their replica counts: joining nodes get the missing ones (`withRecoveredReplicas`). */
+/** Keyspaces keep their replica counts: the planner gives the missing ones to nodes that join. */
 function successorOf({ catalog, survivors, salvaged }: Examination, self: CatalogNode, at: number): Catalog {
   const only = [self.id];
   const alone = ({
     era: _era,
     readers: _readers,
+    newReaders: _newReaders,
     sealed: _sealed,
     takenOver: _takenOver,
     ...group

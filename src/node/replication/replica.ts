@@ -7,6 +7,7 @@ import type { Clock, Logger, Random } from "../../core/world.ts";
 import type { GossipOptions } from "../../protocols/gossip/gossip.ts";
 import type { ShardRecords } from "../../io/storage/state/records.ts";
 import type { Applier } from "./hosting/applier.ts";
+import type { BytePace } from "./log/byte-pace.ts";
 import type { Elections } from "./log/elections.ts";
 import type { MergingReplica } from "./merging/merging-replica.ts";
 import type { AdminOutcome, OrderedReplica } from "./log/ordered-replica.ts";
@@ -86,6 +87,7 @@ export interface ReplicaHost {
   readonly timings: RaftTimings;
   readonly merging: MergingTuning;
   readonly snapshotChunkBytes: number;
+  readonly snapshotPace: BytePace;
   createApplier(group: GroupId, records: ShardRecords): Applier;
 }
 

@@ -1,6 +1,7 @@
 /** Parts of sentences about a cluster, which stay short however large it is. */
+import { SYSTEM_KEYSPACE } from "../catalog/state.ts";
 
-export const SYSTEM_KEYSPACE = "(system)";
+export { SYSTEM_KEYSPACE };
 const MAX_NAMED = 5;
 
 export function listOf(items: readonly (string | number)[]): string {

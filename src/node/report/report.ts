@@ -1,4 +1,6 @@
 /** A node's reports about itself: its status, what keeps it from serving, its peers, and its metrics. */
+import { PlacementReport } from "../catalog/planner/describe.ts";
+import { isPlanned } from "../catalog/state.ts";
 import { type GroupId, nodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { KeyspaceInfo, ShardInfo } from "../../api/keyspaces.ts";
@@ -32,6 +34,7 @@ export interface Vitals extends MeterReading {
 const NO_USERS: Finding = { problem: "no-users", reason: "the first administrator to be made" };
 
 export class Report {
+  readonly #placement = new PlacementReport();
   readonly counters = { leaderChanges: 0, framesDropped: 0, writesLost: 0 };
   /** The totals of the replicas that this node has deleted. */
   readonly gone = new LeaderlessTotals();
@@ -116,6 +119,7 @@ export class Report {
     return {
       ...status,
       ...(handovers.length > 0 && { handovers }),
+      ...(isPlanned(table.catalog) && { placement: this.#placement.of(table.catalog) }),
       clock: running.describeClock(),
       quarantine: running.quarantine.describe(),
       ...(usesEngine && { external: running.external.status() }),

@@ -79,6 +79,8 @@ export const describeNodes = (
     ...siteOf(rest),
     up: isUp(id),
     membership: membershipOf(id),
+    ...(rest.leaving && { leaving: true as const }),
+    ...(rest.lost && { lost: rest.lost }),
   }));
 
 export function waitingFor(obstacle: Obstacle | null): NodeStatus["waiting"] {

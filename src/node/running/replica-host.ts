@@ -27,6 +27,7 @@ import type { EstablishedIdentity } from "../cluster/identity.ts";
 import type { NodeContext } from "../context.ts";
 import type { TurnLoop } from "../loop.ts";
 import type { Persister } from "../replication/hosting/persister.ts";
+import { BytePace } from "../replication/log/byte-pace.ts";
 import type { Elections } from "../replication/log/elections.ts";
 import type { OpenStorage } from "../storage/open-storage.ts";
 import type { RunningHost } from "./host.ts";
@@ -79,6 +80,7 @@ export function openReplicas(parts: Parts): ReplicaSet {
     timings: options.raft,
     merging: options.merging ?? {},
     snapshotChunkBytes: options.limits.snapshotChunkBytes,
+    snapshotPace: new BytePace(clock, options.placement.snapshotRateBytes),
     isUp: (node) => transport.isUp(node),
     followsCatalog: () => replicas.ordered(SYSTEM_GROUP)?.cutOff === null,
     versionOf: (node) => transport.versionOf(node),

@@ -20,6 +20,7 @@ import { handOverEverything } from "../cluster/hand-over.ts";
 import { Leaderships } from "../cluster/leaderships.ts";
 import { Members } from "../cluster/members.ts";
 import { PeerBook } from "../cluster/peer-book.ts";
+import { Rebalancer } from "../cluster/rebalancer.ts";
 import { verifyGroup } from "../cluster/verify-group.ts";
 import type { NodeContext } from "../context.ts";
 import { type ExternalEngine, NO_ENGINE } from "../external.ts";
@@ -175,7 +176,8 @@ export class Running {
       ranges: this.#ranges,
     });
     const founders = identity.founding ? identity.members : null;
-    this.#controller = new Controller(node, this.#leaderships, space, founders);
+    const rebalancer = new Rebalancer(node, (id) => this.members?.stateOf(id) === "alive");
+    this.#controller = new Controller(node, this.#leaderships, rebalancer, space, founders);
     const { name, addresses, membership } = options;
     this.members = membership.enabled
       ? new Members({ ...node, name, address: addresses.peer, options: membership })

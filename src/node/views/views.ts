@@ -8,7 +8,7 @@ import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Clock, Logger, TimerHandle } from "../../core/world.ts";
 import type { CatalogCommand } from "../catalog/commands.ts";
-import type { Catalog, CatalogGroup } from "../catalog/state.ts";
+import { type Catalog, type CatalogGroup, isPlanned } from "../catalog/state.ts";
 import { type GroupView, isSame, type ViewCommand } from "../catalog/views.ts";
 import {
   GivenLeases,
@@ -351,7 +351,12 @@ export class Views {
   #isReplaced(node: NodeId, { members, minimum = 0 }: GroupView, wanted: readonly NodeId[]): boolean {
     if (members.indexOf(node) <= 0 || wanted.includes(node)) return false;
     if (wanted.filter((each) => members.includes(each)).length < minimum) return false;
-    return wanted.every((each) => members.includes(each) || !this.#host.isUp(each));
+    const absent = wanted.filter((each) => !members.includes(each));
+    if (absent.some((each) => this.#host.isUp(each))) return false;
+    // A node that stays in the cluster keeps its copy until the one that replaces it has caught up.
+    const catalog = this.#host.catalog();
+    const stays = catalog.nodes.some(({ id, leaving }) => id === node && !leaving);
+    return absent.length === 0 || !stays || !isPlanned(catalog);
   }
 
   #beginLeading(now: Millis): GivenLeases {

@@ -4,6 +4,7 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { isMerging, promisesOf } from "../../core/replications.ts";
+import { localityOf } from "../../node/catalog/locality.ts";
 import { summaryOf } from "../../node/catalog/keyspace.ts";
 import { DEFAULT_KEYSPACE } from "../../node/catalog/state.ts";
 import { inParallel, withRetries, type Supervision } from "./attempts.ts";
@@ -115,6 +116,10 @@ export class Restore {
       const spec = await this.#withRetries(() => this.#endpoint.create(into));
       if (summaryOf(spec) !== summaryOf(into))
         notes.push(`${into.name} is ${summaryOf(spec)} here; it was ${summaryOf(into)}`);
+      if (!isDeepStrictEqual(localityOf(spec), localityOf(into)))
+        notes.push(
+          `${into.name} is placed otherwise here; it had ${JSON.stringify(localityOf(into))} (kvorum keyspace alter)`,
+        );
       if (!isDeepStrictEqual(spec.limits, into.limits))
         notes.push(`${into.name} has other limits here; they were ${JSON.stringify(into.limits)}`);
     }

@@ -1,4 +1,4 @@
-/** Options for choosing leaders, and for detecting failed nodes, damaged data and harmful requests. */
+/** Options for placing leaders and replicas, and for detecting failed nodes, damaged data and harmful requests. */
 import { z } from "zod";
 import {
   DEFAULT_INTEGRITY,
@@ -7,7 +7,7 @@ import {
   DEFAULT_TIMINGS,
 } from "../../node/options.ts";
 import { DEFAULT_QUARANTINE } from "../../node/quarantine/black-box.ts";
-import { duration, count, toggle } from "./kinds.ts";
+import { byteCount, duration, count, KIB, toggle } from "./kinds.ts";
 
 export const raft = z.strictObject({
   electionTimeoutMin: duration(
@@ -38,6 +38,24 @@ export const placement = z.strictObject({
   leadersFollowWrites: toggle(
     DEFAULT_PLACEMENT.leadersFollowWrites,
     "Moves the leadership of a shard to the node that receives most of its requests; `kvorum explain` gives the reason for each. Off: it stays with the preferred node.",
+  ),
+  movesPerNode: count(
+    DEFAULT_PLACEMENT.movesPerNode,
+    0,
+    256,
+    "moves",
+    "Moves of replicas that a node takes part in at a time; repairs get as many again. 0: none begins, not even for a repair or a removal. Use the same value on all nodes.",
+  ),
+  snapshotRateBytes: byteCount(
+    DEFAULT_PLACEMENT.snapshotRateBytes,
+    64 * KIB,
+    "Bytes a second that a node sends as snapshots to new and lagging replicas, all together.",
+  ),
+  replaceAfter: duration(
+    DEFAULT_PLACEMENT.replaceAfter,
+    0,
+    2_592_000_000,
+    "How long a node is down before its replicas are replaced on other nodes, if there are any; 0: never. Use the same value on all nodes.",
   ),
 });
 

@@ -36,7 +36,9 @@ export class SnapshotTransfers {
         host.logger.warn({ group, peer, problem }, "could not read a snapshot, retrying");
         this.#step({ type: "snapshot-failed", peer });
       } else {
-        this.#step({ type: "snapshot-chunk", peer, ...piece });
+        host.snapshotPace.admit(piece.chunk.data.length, () => {
+          if (!this.#replica.isStopped) this.#step({ type: "snapshot-chunk", peer, ...piece });
+        });
       }
     });
   }

@@ -22,9 +22,13 @@ export function bestTransferee(replica: OrderedReplica, isUp: (node: NodeId) => 
  */
 export const CAUGHT_UP_ENTRIES = 64;
 
-export function isCaughtUp(replica: OrderedReplica, node: NodeId): boolean {
-  const { machine } = replica;
-  const lag = machine.peersLag().get(node);
+export const isCaughtUp = (replica: OrderedReplica, node: NodeId): boolean =>
+  isSmallLag(replica, replica.machine.peersLag().get(node));
+
+export const isReaderCaughtUp = (replica: OrderedReplica, node: NodeId): boolean =>
+  isSmallLag(replica, replica.machine.readersLag().get(node));
+
+function isSmallLag({ machine }: OrderedReplica, lag: number | undefined): boolean {
   if (lag === undefined || lag > CAUGHT_UP_ENTRIES) return false;
   // A peer that has never answered lags by the whole log, which may be short.
   return lag === 0 || lag < machine.lastIndex;

@@ -18,7 +18,8 @@ import type { AdminRequest, AdminResult } from "../../../api/admin.ts";
 import type { KvorumNode } from "../../../node/api.ts";
 import type { KeyspaceInfo, ShardInfo } from "../../../api/keyspaces.ts";
 import { ordersHandovers } from "../../../node/catalog/handovers.ts";
-import { DEFAULT_KEYSPACE, storingNodes } from "../../../node/catalog/state.ts";
+import { localityOf, maxReplicas, withLocality } from "../../../node/catalog/locality.ts";
+import { DEFAULT_KEYSPACE, isPlanned, storingNodes } from "../../../node/catalog/state.ts";
 import { shardOfKey } from "../../../core/placement/layout.ts";
 import { accessOf, ask, currentKeyspaces, errorOf, replyOf, scan, succeeded } from "./shards.ts";
 import { isAdministrator } from "../../../node/catalog/users.ts";
@@ -58,7 +59,12 @@ export class Restores implements RestoreEndpoint {
 
   async create(spec: Spec): Promise<Spec> {
     if (!(await currentKeyspaces(this.#node)).some(({ name }) => name === spec.name)) {
-      const replicas = Math.min(spec.replicas, storingNodes(accessOf(this.#node).catalog).length);
+      const { catalog } = accessOf(this.#node);
+      // With the planner the number is a target, which nodes that join later fill.
+      const replicas = Math.min(
+        spec.replicas,
+        isPlanned(catalog) ? maxReplicas(catalog) : storingNodes(catalog).length,
+      );
       const quorum = spec.quorum && {
         ...spec.quorum,
         r: Math.min(spec.quorum.r, replicas),
@@ -67,10 +73,11 @@ export class Restores implements RestoreEndpoint {
       // If omitted, the value would become the default for a new keyspace.
       const saved = spec.minInSync ?? (waitsForAll(spec) ? 1 : undefined);
       const minInSync = typeof saved === "number" ? Math.min(saved, replicas) : saved;
-      await this.#administer({
-        type: "keyspace-create",
-        spec: { ...spec, replicas, quorum, ...(minInSync !== undefined && { minInSync }) },
-      });
+      const sized = { ...spec, replicas, quorum, ...(minInSync !== undefined && { minInSync }) };
+      // Wishes that this cluster cannot meet must not prevent a restore. A pin is no wish, and stays.
+      const { survives: _survives, leaderRegion: _leaders, readReplicas: _readers, ...modest } = sized;
+      const isMet = isPlanned(catalog) && !("code" in withLocality(catalog, sized, localityOf(sized), null));
+      await this.#administer({ type: "keyspace-create", spec: isMet ? sized : modest });
       await currentKeyspaces(this.#node);
     }
     return specSchema.parse(this.#keyspace(spec.name));

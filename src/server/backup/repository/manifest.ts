@@ -4,7 +4,7 @@
 import { createHash } from "node:crypto";
 import { z } from "zod";
 import { ACKS, ANSWERS, CONFLICTS, ORDERINGS, REPLICATIONS } from "../../../core/replications.ts";
-import { PLACEMENTS } from "../../../api/keyspaces.ts";
+import { FAILURE_DOMAINS, PLACEMENTS } from "../../../api/keyspaces.ts";
 import { ROLES } from "../../../api/users.ts";
 import { BackupError, damaged } from "../errors.ts";
 
@@ -31,6 +31,10 @@ export const specSchema = z.object({
   answer: z.enum(ANSWERS).exactOptional(),
   order: z.enum(ORDERINGS).exactOptional(),
   minInSync: z.union([count, z.literal("majority")]).exactOptional(),
+  survives: z.enum(FAILURE_DOMAINS).exactOptional(),
+  leaderRegion: z.string().exactOptional(),
+  regions: z.array(z.string()).readonly().exactOptional(),
+  readReplicas: z.record(z.string(), count).exactOptional(),
 });
 
 export const usersSchema = z

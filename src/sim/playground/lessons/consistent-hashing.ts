@@ -1,6 +1,6 @@
 // Playground lesson: "A server joins the ring"
 import { nodeId } from "../../../core/ids.ts";
-import { ringOf, ringPositionOf } from "../../../node/catalog/placement.ts";
+import { ringOf, ringPositionOf } from "../../../node/catalog/planner/hashing.ts";
 import { CIRCLE, firstAtOrAfter } from "../../../core/placement/ring.ts";
 import type { Lesson, Script } from "./lesson.ts";
 import type { Scene } from "./scene.ts";
@@ -34,10 +34,12 @@ function ring(scene: Scene, before: readonly string[]): RingFigure {
   return {
     kind: "ring",
     caption: "A shard belongs to the node with the next point clockwise",
-    points: ringOf([...names.keys()]).points.map(({ position, node }) => ({
-      position: position / CIRCLE,
-      node: names.get(node)!,
-    })),
+    points: ringOf([...names.keys()].map((node) => ({ node, weight: 1 }))).points.map(
+      ({ position, node }) => ({
+        position: position / CIRCLE,
+        node: names.get(node)!,
+      }),
+    ),
     shards: before.map((was, shard) => {
       const node = scene.leader(shard) ?? was;
       return {

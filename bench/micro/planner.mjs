@@ -1,0 +1,97 @@
+/**
+ * The planner on a large catalog: 100 nodes of weights 1 to 3, and 10,000 shards of three replicas. Build first:
+ * npm run build.
+ *
+ *   node bench/micro/planner.mjs          KVORUM_DIST=FOLDER: another build
+ *
+ * For each change of a cluster that was at rest:
+ *   ms        processor time of one plan, the slowest of three
+ *   copied    replicas that the plan copies to another node
+ *   least     the fewest that give each node what it has afterwards
+ *   off       how far the node that is furthest from its share by weight is from it afterwards
+ *
+ * `--smoke` only shows that the program works: see ../lib/smoke.mjs.
+ */
+import process from "node:process";
+import { part } from "../lib/micro.mjs";
+import { unlessSmoke } from "../lib/smoke.mjs";
+import { table } from "../lib/table.mjs";
+
+const { plan } = await part("node/catalog/planner/planner.js");
+
+const NODES = unlessSmoke(100, 20);
+const SHARDS = unlessSmoke(10_000, 200);
+
+const nodeOf = (id, site) => ({ id, name: `n${id}`, peerVersion: 5, weight: 1 + (id % 3), ...site(id) });
+const nodesOf = (count, site) => Array.from({ length: count }, (_, at) => nodeOf(at + 1, site));
+
+function placed(catalog, targets = plan(catalog)) {
+  const groups = catalog.groups.map((group) => {
+    const { replicas } = targets.get(group.id) ?? group;
+    return { ...group, replicas, settled: replicas };
+  });
+  return { ...catalog, groups };
+}
+
+function atRest(count, { site, shardsEach, placement = "spread" }) {
+  const nameOf = (at) => `k${Math.floor(at / shardsEach)}`;
+  const groups = Array.from({ length: SHARDS }, (_, at) => ({
+    id: at + 1,
+    keyspace: nameOf(at),
+    replicas: [],
+    settled: [],
+  }));
+  const names = new Set(groups.map(({ keyspace }) => keyspace));
+  const keyspaces = [...names].map((name) => ({ name, replication: "raft", replicas: 3, placement }));
+  return placed({ nodes: nodesOf(count, site), keyspaces, groups });
+}
+
+function loadsOf({ groups }) {
+  const loads = new Map();
+  for (const { replicas } of groups) for (const node of replicas) loads.set(node, (loads.get(node) ?? 0) + 1);
+  return (node) => loads.get(node) ?? 0;
+}
+
+const sum = (numbers) => numbers.reduce((total, each) => total + each, 0);
+
+function measured(catalog) {
+  let slowest = 0;
+  let targets;
+  for (let round = 0; round < 3; round++) {
+    const began = process.cpuUsage();
+    targets = plan(catalog);
+    const { user, system } = process.cpuUsage(began);
+    slowest = Math.max(slowest, (user + system) / 1000);
+  }
+  const after = placed(catalog, targets);
+  const [had, has] = [loadsOf(catalog), loadsOf(after)];
+  const staying = catalog.nodes.filter(({ lost }) => !lost);
+  const share = (3 * SHARDS) / sum(staying.map(({ weight }) => weight));
+  const copied = after.groups.map(
+    ({ replicas }, at) => replicas.filter((node) => !catalog.groups[at].replicas.includes(node)).length,
+  );
+  const off = Math.max(...staying.map(({ id, weight }) => Math.abs(has(id) / weight / share - 1)));
+  const least = sum(staying.map(({ id }) => Math.max(0, has(id) - had(id))));
+  return [slowest.toFixed(0), String(sum(copied)), String(least), `${(100 * off).toFixed(1)}%`];
+}
+
+const FIVE_REGIONS = (id) => ({ region: `r${id % 5}`, zone: `z${id % 4}` });
+const SETUPS = {
+  "keyspaces of 1,000 shards": { site: () => ({}), shardsEach: 1000 },
+  "keyspaces of 8 shards": { site: () => ({}), shardsEach: 8 },
+  "5 regions of 4 zones": { site: FIVE_REGIONS, shardsEach: 100 },
+  "placed by ring": { site: () => ({}), shardsEach: 1000, placement: "ring" },
+  "placed by rendezvous": { site: () => ({}), shardsEach: 1000, placement: "rendezvous" },
+};
+
+const rows = Object.entries(SETUPS).flatMap(([name, setup]) => {
+  const full = atRest(NODES, setup);
+  const lost = full.nodes.map((node) => (node.id === 2 ? { ...node, lost: true } : node));
+  return Object.entries({
+    "nothing changes": full,
+    "one node joins": { ...full, nodes: nodesOf(NODES + 1, setup.site) },
+    "one node is lost": { ...full, nodes: lost },
+    "three nodes grow to all": { ...atRest(3, setup), nodes: full.nodes },
+  }).map(([change, catalog]) => [`${name}: ${change}`, ...measured(catalog)]);
+});
+console.log(table(["", "ms", "copied", "least", "off"], rows));

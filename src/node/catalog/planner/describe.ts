@@ -1,0 +1,178 @@
+/** Describes plans and their progress for operators. */
+import type { KeyspaceSpec } from "../../../api/keyspaces.ts";
+import type {
+  KeyspaceProgress,
+  Move,
+  NodeShare,
+  PlacementStatus,
+  Plan,
+  PlannedMove,
+  Shortfall,
+} from "../../../api/plan.ts";
+import { type GroupId, SYSTEM_GROUP } from "../../../core/ids.ts";
+import { plural } from "../../../core/plural.ts";
+import { isExternal } from "../../../core/replications.ts";
+import { isShadow } from "../shadow.ts";
+import { type Catalog, type CatalogGroup, SYSTEM_KEYSPACE } from "../state.ts";
+import { changesOf, isStuck, type Swap, swapsBetween, urgencyOf } from "./changes.ts";
+import { type Hosts, hostsAmong, hostsOf } from "./hosts.ts";
+import { type Holders, holdersOf, plan, type Targets } from "./planner.ts";
+import { shortfallsOf } from "./shortfalls.ts";
+
+const MAX_LISTED_MOVES = 100;
+const NOBODY: Holders = { replicas: [], readers: [] };
+
+/** All that would move if the catalog `before` became `after`. */
+export function describePlan(before: Catalog, after: Catalog): Plan {
+  const hosts = hostsOf(after);
+  const targets = plan(after);
+  const stuck = stuckGroups(after, hosts);
+  const present = new Map(before.groups.map((group) => [group.id, holdersOf(group)]));
+  const system = changesOf(
+    { replicas: before.systemVoters, readers: [] },
+    { replicas: after.systemVoters, readers: [], reason: "survival" },
+    hosts,
+  ).map((change) => ({ ...moveOf(SYSTEM, change.role, change), reason: change.reason }));
+  return {
+    moves: [...system, ...plannedMoves(after, targets, stuck, hosts, ({ id }) => present.get(id) ?? NOBODY)],
+    shortfalls: allShortfalls(after, stuck, hosts),
+    nodes: sharesOf(before, after, targets, hosts),
+  };
+}
+
+/** Describes the progress for one catalog after another, and plans anew only if what matters has changed. */
+export class PlacementReport {
+  #last: { readonly catalog: Catalog; readonly targets: Targets; readonly status: PlacementStatus } | null =
+    null;
+
+  of(catalog: Catalog): PlacementStatus {
+    const last = this.#last;
+    if (last?.catalog === catalog) return last.status;
+    const targets = last !== null && isPlacedAlike(last.catalog, catalog) ? last.targets : plan(catalog);
+    this.#last = { catalog, targets, status: describeProgress(catalog, targets) };
+    return this.#last.status;
+  }
+}
+
+const isPlacedAlike = (a: Catalog, b: Catalog): boolean =>
+  a.nodes === b.nodes &&
+  a.keyspaces === b.keyspaces &&
+  a.groups.length === b.groups.length &&
+  a.groups.every(
+    (group, at) => group.replicas === b.groups[at]!.replicas && group.readers === b.groups[at]!.readers,
+  );
+
+function describeProgress(catalog: Catalog, targets: Targets): PlacementStatus {
+  const hosts = hostsOf(catalog);
+  const stuck = stuckGroups(catalog, hosts);
+  const groups = new Map(catalog.groups.map((group) => [group.id, group]));
+  const moving = catalog.groups.flatMap((group) => (stuck.has(group.id) ? [] : movesUnderWay(group, hosts)));
+  const waiting = plannedMoves(catalog, targets, stuck, hosts, holdersOf);
+  const unsettled = new Set([...moving, ...waiting].map(({ group }) => group));
+  const keyspaces = storedKeyspaces(catalog).map((keyspace): KeyspaceProgress => {
+    const { name, replicas: wanted, groups: ids } = keyspace;
+    const copies = ids.map(
+      (id) => hostsAmong(hosts, groups.get(id)?.settled).filter(({ lost }) => !lost).length,
+    );
+    return {
+      keyspace: name,
+      wanted,
+      copies: Math.min(...copies),
+      underReplicated: copies.filter((count) => count < wanted).length,
+      unsettled: ids.filter((id) => unsettled.has(id)).length,
+      shards: ids.length,
+    };
+  });
+  return {
+    moving,
+    waiting: waiting.length,
+    next: waiting.slice(0, MAX_LISTED_MOVES),
+    keyspaces,
+    shortfalls: allShortfalls(catalog, stuck, hosts),
+    nodes: sharesOf(catalog, catalog, targets, hosts),
+  };
+}
+
+function movesUnderWay(group: CatalogGroup, hosts: Hosts): Move[] {
+  const { replicas, settled, newReaders, view } = group;
+  // A view leaves out a member that is down, or cut off. It catches up when it is back, but nothing moves.
+  const isAbsent = ({ from, to }: Swap): boolean =>
+    from === null && view !== undefined && settled.length < (view.replicas ?? 0) && to !== null;
+  return [
+    ...swapsBetween(settled, replicas, hosts)
+      .filter((swap) => !isAbsent(swap))
+      .map((swap) => moveOf(group, "voter", swap)),
+    ...hostsAmong(hosts, newReaders).map((to) => moveOf(group, "reader", { from: null, to })),
+  ];
+}
+
+function plannedMoves(
+  { groups }: Catalog,
+  targets: Targets,
+  stuck: ReadonlySet<GroupId>,
+  hosts: Hosts,
+  presentOf: (group: CatalogGroup) => Holders,
+): PlannedMove[] {
+  const moves = groups.flatMap((group) => {
+    const present = presentOf(group);
+    const target = targets.get(group.id);
+    if (stuck.has(group.id) || (target === undefined && present.replicas === group.replicas)) return [];
+    return changesOf(present, target ?? { ...holdersOf(group), reason: "replicas" }, hosts).map((change) =>
+      Object.assign(moveOf(group, change.role, change), { reason: change.reason }),
+    );
+  });
+  return moves.sort((a, b) => urgencyOf(a) - urgencyOf(b));
+}
+
+type Named = Pick<CatalogGroup, "id" | "keyspace" | "shard">;
+
+const SYSTEM: Named = { id: SYSTEM_GROUP, keyspace: SYSTEM_KEYSPACE, shard: 0 };
+
+const moveOf = ({ id, keyspace, shard }: Named, role: Move["role"], { from, to }: Swap): Move => ({
+  group: id,
+  keyspace,
+  shard,
+  role,
+  from: from?.name ?? null,
+  to: to?.name ?? null,
+});
+
+const storedKeyspaces = ({ keyspaces }: Catalog): Catalog["keyspaces"] =>
+  keyspaces.filter(({ name, replication }) => !isShadow(name) && !isExternal(replication));
+
+function stuckGroups(catalog: Catalog, hosts: Hosts): ReadonlySet<GroupId> {
+  if (!catalog.nodes.some(({ lost }) => lost)) return new Set();
+  const specs = new Map<string, KeyspaceSpec>(storedKeyspaces(catalog).map((spec) => [spec.name, spec]));
+  const stuck = catalog.groups.filter((group) => {
+    const spec = specs.get(group.keyspace);
+    return spec !== undefined && isStuck(group, spec.replication, hosts, ({ lost }) => lost);
+  });
+  return new Set(stuck.map(({ id }) => id));
+}
+
+const allShortfalls = (catalog: Catalog, stuck: ReadonlySet<GroupId>, hosts: Hosts): Shortfall[] =>
+  storedKeyspaces(catalog).flatMap((keyspace) => {
+    const found = shortfallsOf(keyspace, hosts);
+    const shards = keyspace.groups.filter((id) => stuck.has(id)).length;
+    if (shards === 0) return found;
+    const text = `"${keyspace.name}" has lost too many replicas of ${plural(shards, "shard")} to replace them.`;
+    const advice = "Start the lost nodes again. If their data is gone, `kvorum doctor` says how to go on.";
+    return [{ keyspace: keyspace.name, problem: "stuck", shards, text, advice }, ...found];
+  });
+
+function sharesOf(before: Catalog, after: Catalog, targets: Targets, hosts: Hosts): NodeShare[] {
+  const count = (all: readonly Holders[]): Int32Array => {
+    const counts = new Int32Array(hosts.size);
+    for (const { replicas, readers } of all)
+      for (const { index } of hostsAmong(hosts, [...replicas, ...readers])) counts[index]!++;
+    return counts;
+  };
+  const now = count(before.groups.map(holdersOf));
+  const then = count(after.groups.map((group) => targets.get(group.id) ?? holdersOf(group)));
+  return [...hosts.values()].map(({ name, weight, index }) => ({
+    node: name,
+    weight,
+    before: now[index]!,
+    after: then[index]!,
+  }));
+}

@@ -1,0 +1,361 @@
+/** The planner and the catalog's commands, on paper: SPEC.md numbers the properties. */
+import fc from "fast-check";
+import { describe, expect, test } from "vitest";
+import { tries } from "../../../../test/extent.ts";
+import { nodeId } from "../../../core/ids.ts";
+import type { Site } from "../../../core/mesh.ts";
+import { addresses, founded, founder } from "../catalog.testkit.ts";
+import { applyCatalogCommand, createKeyspace } from "../commands.ts";
+import { dryRun } from "../dry-run.ts";
+import { PlacementReport } from "./describe.ts";
+import { plan } from "./planner.ts";
+import { inRegions, PaperCluster, plainNodes } from "./planner.testkit.ts";
+
+const spreadOf = (loads: readonly number[]): number => Math.max(...loads) - Math.min(...loads);
+const statusOf = ({ catalog }: PaperCluster) => new PlacementReport().of(catalog);
+const problemsOf = (cluster: PaperCluster): string[] =>
+  statusOf(cluster).shortfalls.map(({ problem }) => problem);
+const THREE_BY_THREE = inRegions("eu", "eu", "eu", "us", "us", "us", "ap", "ap", "ap");
+
+describe("replicas as a target", () => {
+  test("a keyspace on one node wants three, and gets them as nodes join", () => {
+    const cluster = new PaperCluster(plainNodes(1)).create({ name: "a", shards: 6 });
+    expect(statusOf(cluster).keyspaces).toMatchObject([{ wanted: 3, copies: 1, underReplicated: 6 }]);
+    expect(problemsOf(cluster)).toEqual(["replicas"]);
+    expect(statusOf(cluster.join().join())).toMatchObject({ waiting: 12, shortfalls: [] });
+    expect(cluster.settle()).toBe(12);
+    expect(statusOf(cluster).keyspaces).toMatchObject([{ copies: 3, underReplicated: 0, unsettled: 0 }]);
+    expect(
+      cluster
+        .groupsOf()
+        .map(({ replicas }) => replicas[0]!)
+        .sort((a, b) => a - b),
+    ).toEqual([1, 1, 2, 2, 3, 3]);
+  });
+
+  test("a single copy keeps its number, is named with the command, and can be raised and lowered", () => {
+    const cluster = new PaperCluster(plainNodes(5)).create({ name: "a", shards: 10, replicas: 1 });
+    expect(statusOf(cluster).shortfalls[0]!.advice).toContain("kvorum keyspace alter a --replicas 3");
+    expect(cluster.settle()).toBe(0);
+    cluster.alter("a", { replicas: 4 });
+    expect(cluster.settle()).toBe(30);
+    cluster.alter("a", { replicas: 2 });
+    expect(cluster.settle()).toBe(0);
+    expect(cluster.loads()).toEqual([4, 4, 4, 4, 4]);
+  });
+
+  test("the system group has as many voters as it is told, and survives a region", () => {
+    const cluster = new PaperCluster(THREE_BY_THREE);
+    const regions = () => cluster.catalog.systemVoters.map((id) => cluster.node(id).region!).sort();
+    expect(regions()).toEqual(["ap", "eu", "eu", "us", "us"]);
+    expect(cluster.alter("(system)", { replicas: 3 }).ok).toBe(true);
+    expect(regions()).toEqual(["ap", "eu", "us"]);
+    expect(cluster.alter("(system)", { replicas: 3, regions: ["eu"] }).ok).toBe(false);
+  });
+
+  test("below version 5 commands apply as they did", () => {
+    const old = createKeyspace(founded([{ ...founder(1), peerVersion: 4 }]), {
+      name: "a",
+      regions: ["eu"],
+    }).catalog;
+    expect(old.keyspaces[0]).toMatchObject({ replicas: 1 });
+    expect(old.keyspaces[0]).not.toHaveProperty("regions");
+    const { catalog } = applyCatalogCommand(old, {
+      type: "keyspace-alter",
+      name: "a",
+      limits: {},
+      replicas: 3,
+    });
+    expect(catalog.keyspaces).toEqual(old.keyspaces);
+  });
+});
+
+describe("nodes that come and go", () => {
+  const filled = (sites: readonly Site[]): PaperCluster => {
+    const cluster = new PaperCluster(sites).create({ name: "big", shards: 60 });
+    for (let i = 0; i < 10; i++) cluster.create({ name: `k${i}`, shards: 1 + (i % 3) });
+    return cluster;
+  };
+
+  test.each([3, 4, 7, 12])(
+    "one that joins %i others gets its share, and nothing else moves (P5)",
+    (count) => {
+      const cluster = filled(plainNodes(count));
+      expect(plan(cluster.catalog).size).toBeLessThan(5);
+      cluster.settle();
+      expect(cluster.join().settle()).toBe(cluster.loads().at(-1));
+      expect(spreadOf(cluster.loads("big"))).toBeLessThanOrEqual(1);
+      expect(spreadOf(cluster.loads())).toBeLessThanOrEqual(4);
+    },
+  );
+
+  test.each([4, 7, 12])("one of %i that leaves is drained, and little else moves (P5)", (count) => {
+    const cluster = filled(plainNodes(count));
+    const [held] = cluster.loads();
+    expect(cluster.do({ type: "node-remove", name: "n1" }).settle()).toBeLessThanOrEqual(held! + 1);
+    expect(cluster.try({ type: "node-forget", node: nodeId(1) }).ok).toBe(true);
+  });
+
+  test.each(["spread", "ring", "rendezvous"] as const)(
+    "twice the weight takes twice the shards: %s",
+    (placement) => {
+      const cluster = new PaperCluster(plainNodes(2)).create({
+        name: "a",
+        shards: 400,
+        replicas: 1,
+        placement,
+      });
+      cluster.join({ weight: 2 }).settle();
+      expect(Math.abs(cluster.loads()[2]! - 200)).toBeLessThanOrEqual(placement === "spread" ? 0 : 25);
+    },
+  );
+
+  test("a lost node is replaced only if there is another, and gets its share back", () => {
+    const cluster = new PaperCluster(plainNodes(3)).create({ name: "a", shards: 8 }).setLost(3, true);
+    cluster.settle();
+    expect([cluster.loads(), cluster.catalog.systemVoters.length]).toEqual([[8, 8, 8], 3]);
+    expect(statusOf(cluster).keyspaces).toMatchObject([{ copies: 2, underReplicated: 8 }]);
+    cluster.join().settle();
+    expect([cluster.loads(), cluster.catalog.systemVoters]).toEqual([
+      [8, 8, 0, 8],
+      [1, 2, 4],
+    ]);
+    cluster.setLost(3, false).settle();
+    expect(cluster.loads()).toEqual([6, 6, 6, 6]);
+  });
+
+  test.each(["raft", "chain", "gossip"] as const)(
+    "a %s shard without its majority is left alone (P3)",
+    (replication) => {
+      const cluster = new PaperCluster(plainNodes(5)).create({ name: "a", shards: 1, replication });
+      expect(cluster.setLost(1, true).setLost(2, true).steps()).toEqual([]);
+      expect(statusOf(cluster)).toMatchObject({ waiting: 0, shortfalls: [{ problem: "stuck", shards: 1 }] });
+    },
+  );
+
+  test("a lost holder of a merging shard is released once its successor has caught up, and not before", () => {
+    const cluster = new PaperCluster(plainNodes(4)).create({ name: "a", shards: 1, replication: "gossip" });
+    const { group } = cluster.setLost(1, true).begin()[0]!;
+    expect(cluster.groupsOf()[0]!.settled).toEqual([1, 2, 3]);
+    cluster.do({ type: "group-held", group, node: nodeId(4), held: true });
+    expect(cluster.groupsOf()[0]!.settled).toEqual([2, 3, 4]);
+  });
+});
+
+describe("steps", () => {
+  test("a node takes part in few moves at a time (P4)", () => {
+    const cluster = new PaperCluster(plainNodes(3)).create({ name: "a", shards: 40 }).join();
+    const copies = () =>
+      cluster
+        .begin(2)
+        .filter(({ before, after }) => after.replicas.some((id) => !before.replicas.includes(id)));
+    expect([copies().length, copies().length]).toEqual([2, 0]);
+    expect(statusOf(cluster)).toMatchObject({ moving: [{ to: "n4" }, { to: "n4" }], waiting: 28 });
+    expect(cluster.steps(0)).toEqual([]);
+  });
+
+  test("fewer replicas: one that is down goes first, and a working one never in its place (P2)", () => {
+    const cluster = new PaperCluster(plainNodes(3)).create({ name: "a", shards: 3 });
+    cluster.down.add(2);
+    cluster.alter("a", { replicas: 2 });
+    cluster.settle();
+    for (const { replicas } of cluster.groupsOf()) expect(replicas).toEqual(expect.arrayContaining([1, 3]));
+  });
+
+  test("a move to a node that is lost is called off, and that node keeps what it may vote with", () => {
+    const cluster = new PaperCluster(plainNodes(4))
+      .create({ name: "a", shards: 1 })
+      .do({ type: "node-remove", name: "n3" });
+    const [{ group, after }] = cluster.begin() as [ReturnType<PaperCluster["begin"]>[0]];
+    cluster.join().setLost(4, true).down.delete(4);
+    cluster.begin();
+    cluster.do({ type: "group-settled", group, replicas: after.replicas });
+    expect(cluster.groupsOf()[0]).toMatchObject({ replicas: [1, 2, 5], settled: [1, 2, 3, 4] });
+  });
+
+  test("steps that a later request has overtaken are skipped", () => {
+    const cluster = new PaperCluster(inRegions("eu", "eu", "us")).create({
+      name: "a",
+      shards: 1,
+      replicas: 1,
+    });
+    cluster.alter("a", { replicas: 2 });
+    const growing = cluster.steps();
+    cluster.alter("a", { regions: ["eu"] });
+    expect(cluster.do({ type: "groups-place", steps: growing }).layouts("a")).toEqual(["eu"]);
+    cluster.settle();
+    cluster.alter("a", { replicas: 1 });
+    const shrinking = cluster.steps();
+    cluster.alter("a", { replicas: 2 });
+    expect(cluster.do({ type: "groups-place", steps: shrinking }).layouts("a")).toEqual(["eu eu"]);
+  });
+
+  test("a read replica is dropped only after the one that replaces it has caught up (P2)", () => {
+    const cluster = new PaperCluster(inRegions("eu", "us")).create({
+      name: "a",
+      shards: 1,
+      replicas: 1,
+      readReplicas: { us: 1 },
+    });
+    const { group } = cluster.join({ region: "us" }).do({ type: "node-remove", name: "n2" }).begin()[0]!;
+    expect([cluster.begin(), cluster.groupsOf()[0]!.readers]).toEqual([[], [2, 3]]);
+    cluster.do({ type: "reader-ready", group, node: nodeId(3) }).begin();
+    expect(cluster.groupsOf()[0]!.readers).toEqual([3]);
+  });
+
+  test("a dry run names the moves that then happen", () => {
+    const cluster = new PaperCluster(plainNodes(5)).create({ name: "a", shards: 10 });
+    const answer = dryRun(cluster.catalog, { type: "node-remove", name: "n2" });
+    const { moves, nodes } = (answer.ok ? answer.plan : undefined)!;
+    expect(moves.filter(({ keyspace }) => keyspace === "(system)")).toMatchObject([{ from: "n2", to: null }]);
+    expect(cluster.do({ type: "node-remove", name: "n2" }).settle()).toBe(moves.length - 1);
+    expect(cluster.loads()).toEqual(nodes.map(({ after }) => after));
+  });
+});
+
+describe("regions", () => {
+  test.each([
+    [{}, ["ap eu us"]],
+    [{ regions: ["eu"] }, ["eu eu eu"]],
+    [{ leaderRegion: "eu", survives: "node" }, ["ap eu eu", "eu eu us"]],
+    [{ leaderRegion: "eu", survives: "region", replicas: 5 }, ["ap ap eu eu us", "ap eu eu us us"]],
+    [{ readReplicas: { ap: 3 } }, ["eu eu us", "eu us us"]],
+  ] as const)("%j, from the start or later", (wishes, layouts) => {
+    const cluster = new PaperCluster(THREE_BY_THREE).create({ name: "a", ...wishes }).create({ name: "b" });
+    expect(cluster.layouts("a")).toEqual(layouts);
+    expect(cluster.alter("b", wishes).ok).toBe(true);
+    cluster.settle();
+    expect(layouts).toEqual(expect.arrayContaining(cluster.layouts("b")));
+    if ("leaderRegion" in wishes)
+      for (const { replicas } of cluster.groupsOf()) expect(cluster.node(replicas[0]!).region).toBe("eu");
+    if ("readReplicas" in wishes) expect(cluster.layouts("b", "readers")).toEqual(["ap ap ap"]);
+  });
+
+  test.each([
+    [{ regions: ["mars"] }, 'No node is in the region "mars": there are eu, us.'],
+    [{ regions: ["us"] }, "needs 3 nodes in us, and 1 can hold replicas"],
+    [{ survives: "region" }, "cannot survive the loss of a region with 3 replicas in 2 regions"],
+    [{ regions: ["eu"], leaderRegion: "us" }, "pinned to eu"],
+    [{ readReplicas: { us: 2 } }, "wants 2 read replicas in us"],
+    [{ replicas: 17 }, "from 1 to 16"],
+  ] as const)("%j is refused", (wishes, text) => {
+    const cluster = new PaperCluster(inRegions("eu", "eu", "eu", "us")).create({ name: "a" });
+    expect(cluster.alter("a", wishes)).toMatchObject({ ok: false, message: expect.stringContaining(text) });
+  });
+
+  test("a pin holds against repair, removal, a node's return elsewhere and a migration (P1)", () => {
+    const cluster = new PaperCluster(inRegions("eu", "eu", "eu", "us")).create({
+      name: "a",
+      regions: ["eu"],
+    });
+    cluster.setLost(1, true).settle();
+    expect(cluster.layouts("a")).toEqual(["eu eu eu"]);
+    const elsewhere = { ...addresses(1), region: "us", peerVersion: 5 };
+    expect(cluster.try({ type: "node-join", name: "n1", instance: "new", addresses: elsewhere }).ok).toBe(
+      false,
+    );
+    cluster.do({ type: "node-remove", name: "n2" });
+    expect(cluster.try({ type: "node-remove", name: "n3" })).toMatchObject({
+      ok: false,
+      code: "contradiction",
+    });
+    cluster.do({ type: "migration-start", name: "a", to: { replication: "gossip" } });
+    expect(cluster.catalog.keyspaces.at(-1)).toMatchObject({ name: "a:next", regions: ["eu"] });
+    expect(plan(cluster.catalog).size).toBe(0);
+  });
+
+  test("the last node of a region that must be survived is removed only once it is lost", () => {
+    const cluster = new PaperCluster(inRegions("eu", "eu", "us", "ap")).create({
+      name: "a",
+      survives: "region",
+    });
+    expect(cluster.try({ type: "node-remove", name: "n4" }).ok).toBe(false);
+    cluster.setLost(4, true).do({ type: "node-remove", name: "n4" }).settle();
+    expect([cluster.layouts("a"), problemsOf(cluster)]).toEqual([["eu eu us"], ["survives"]]);
+  });
+});
+
+const region = fc.constantFrom("eu", "us", "ap");
+const site = fc.record({ region, zone: fc.constantFrom("a", "b"), weight: fc.integer({ min: 1, max: 3 }) });
+const wishes = fc.record(
+  {
+    replicas: fc.integer({ min: 1, max: 5 }),
+    survives: fc.constantFrom("node" as const, "zone" as const, "region" as const),
+    leaderRegion: region,
+    regions: fc.uniqueArray(region, { minLength: 1 }),
+    readReplicas: region.map((name) => ({ [name]: 1 })),
+  },
+  { requiredKeys: [] },
+);
+const event = fc.oneof(
+  fc.record({ join: site }),
+  fc.record({ remove: fc.integer({ min: 1, max: 10 }) }),
+  fc.record({ lose: fc.integer({ min: 1, max: 4 }) }),
+  fc.record({ alter: wishes, name: fc.constantFrom("spread", "ring") }),
+);
+
+test("whatever happens, steps keep to the pins, change one voter each, and come to rest (P1, P2, P6)", () => {
+  const history = [
+    fc.array(site, { minLength: 4, maxLength: 9 }),
+    fc.array(event, { maxLength: 6 }),
+    fc.boolean(),
+  ] as const;
+  fc.assert(
+    fc.property(...history, (sites, events, replans) => {
+      const cluster = new PaperCluster(sites).create({ name: "spread", shards: 12 });
+      cluster.create({ name: "ring", shards: 4, placement: "ring" });
+      const specOf = (id: number) =>
+        cluster.catalog.keyspaces.find(({ groups }) => groups.some((each) => each === id))!;
+      cluster.onStep = ({ group, before, after }) => {
+        const { regions = ["eu", "us", "ap"], replicas } = specOf(group);
+        const all = [...after.replicas, ...after.readers];
+        const added = all.filter((id) => !before.replicas.includes(id) && !before.readers.includes(id));
+        const dropped = before.replicas.filter((id) => !after.replicas.includes(id));
+        const isThinned = after.replicas.length < Math.min(before.replicas.length, replicas);
+        const isRight =
+          new Set(all).size === all.length &&
+          added.length <= 1 &&
+          dropped.length <= 1 &&
+          added.every((id) => regions.includes(cluster.node(id).region!)) &&
+          (!isThinned || cluster.node(dropped[0]!).leaving);
+        if (!isRight) throw new Error(`a wrong step: ${JSON.stringify({ before, after })}`);
+      };
+      for (const each of events) {
+        if ("join" in each) cluster.join(each.join);
+        else if ("remove" in each) cluster.try({ type: "node-remove", name: `n${each.remove}` });
+        else if ("lose" in each) cluster.setLost(each.lose, !cluster.down.has(each.lose));
+        else cluster.alter(each.name, each.alter);
+        cluster.settle({ replans });
+      }
+      for (const id of cluster.down) cluster.setLost(id, false);
+      cluster.settle({ replans });
+      expect(plan(cluster.catalog).size).toBe(0);
+      for (const { id, replicas, readers = [] } of cluster.groupsOf()) {
+        const { regions = ["eu", "us", "ap"], replicas: wanted } = specOf(id);
+        const allowed = cluster.catalog.nodes.filter(
+          (node) => !node.leaving && regions.includes(node.region!),
+        );
+        if (allowed.length < wanted) continue;
+        expect(replicas).toHaveLength(wanted);
+        expect(allowed.map((node) => node.id)).toEqual(expect.arrayContaining([...replicas, ...readers]));
+      }
+    }),
+    tries(10, 1000),
+  );
+});
+
+test("loads are within a tenth of the weights, for keyspaces of any size (P7)", () => {
+  const weights = fc.array(fc.integer({ min: 1, max: 3 }), { minLength: 10, maxLength: 14 });
+  fc.assert(
+    fc.property(weights, fc.constantFrom(8, 50, 400), (all, shards) => {
+      const sites = all.map((weight) => ({ weight }));
+      const cluster = new PaperCluster(sites.slice(0, 3));
+      for (let i = 0; i < 400 / shards; i++) cluster.create({ name: `k${i}`, shards });
+      for (const each of sites.slice(3)) cluster.join(each);
+      const share = 1200 / all.reduce((sum, weight) => sum + weight);
+      for (const { weight, after } of statusOf(cluster).nodes)
+        expect(Math.abs(after / weight / share - 1)).toBeLessThan(0.1);
+    }),
+    tries(3, 100),
+  );
+});

@@ -1,0 +1,144 @@
+/** Decides where the replicas of every shard belong. A pure function of the catalog: see SPEC.md. */
+import type { KeyspaceSpec } from "../../../api/keyspaces.ts";
+import type { MoveReason } from "../../../api/plan.ts";
+import type { GroupId, NodeId } from "../../../core/ids.ts";
+import { isUnderWay } from "../../../core/migration.ts";
+import { isExternal, promisesOf } from "../../../core/replications.ts";
+import { isShadow } from "../shadow.ts";
+import type { Catalog, CatalogGroup } from "../state.ts";
+import { balanceLeaders, balanceReplicas } from "./balance.ts";
+import { type ByHash, isByHash, type Preferences, preferences } from "./hashing.ts";
+import { type Host, type Hosts, hostsAmong, hostsOf, idsOf } from "./hosts.ts";
+import { Rules } from "./rules.ts";
+import { conform, type Shard } from "./shard.ts";
+import { Tally } from "./tally.ts";
+
+export interface Holders {
+  /** The first is the preferred leader. */
+  readonly replicas: readonly NodeId[];
+  readonly readers: readonly NodeId[];
+}
+
+export interface Target extends Holders {
+  /** Why voters move between nodes that are neither leaving nor lost. */
+  readonly reason: MoveReason;
+}
+
+/** Only the groups that are not where they belong. */
+export type Targets = ReadonlyMap<GroupId, Target>;
+
+type Planned = Pick<Catalog, "nodes" | "keyspaces" | "groups">;
+
+/** A migration or a take-over relies on the replicas that it began with. */
+export const staysPut = ({ name, replication, migration }: KeyspaceSpec): boolean =>
+  isExternal(replication) || isShadow(name) || isUnderWay(migration);
+
+export const holdersOf = ({ replicas, readers = [] }: CatalogGroup): Holders => ({ replicas, readers });
+
+export const sameHolders = (a: Holders, b: Holders): boolean =>
+  a.replicas.join() === b.replicas.join() && a.readers.join() === b.readers.join();
+
+export function plan(catalog: Planned): Targets {
+  const board = new Board(catalog);
+  const specs = new Map(catalog.keyspaces.map((keyspace) => [keyspace.name, keyspace]));
+  const groups = catalog.groups.filter((group) => !staysPut(specs.get(group.keyspace)!));
+  const shards = groups.map((group) => board.shardOf(specs.get(group.keyspace)!, group));
+  for (const shard of shards) conform(shard, board.replicas);
+  balanceReplicas(shards, [...board.hosts.values()], board.replicas);
+  const led = shards.filter(({ keyspace }) => promisesOf(specs.get(keyspace)!.replication).leader);
+  const leaders = new Tally(board.hosts.size);
+  for (const { keyspace, voters } of led)
+    if (voters.length > 0) leaders.add(leaders.rowOf(keyspace), voters[0]!, 1);
+  balanceLeaders(led, leaders);
+  const targets = new Map<GroupId, Target>();
+  for (const [at, { id, voters, readers, reason }] of shards.entries()) {
+    const target = { replicas: idsOf(voters), readers: idsOf(readers), reason };
+    if (!sameHolders(target, holdersOf(groups[at]!))) targets.set(id, target);
+  }
+  return targets;
+}
+
+/**
+ * Places new, empty shards of a keyspace, and moves no others. Commands of the catalog call this, so all nodes
+ * of one cluster version must compute the same.
+ */
+export function placeNew(catalog: Planned, spec: KeyspaceSpec, ids: readonly GroupId[]): readonly Holders[] {
+  const board = new Board(catalog);
+  const leaders = new Tally(board.hosts.size);
+  for (const { keyspace, replicas } of catalog.groups)
+    for (const host of hostsAmong(board.hosts, replicas.slice(0, 1)))
+      leaders.add(leaders.rowOf(keyspace), host, 1);
+  const row = leaders.rowOf(spec.name);
+  const leading = (host: Host): number => leaders.costOfNext(row, host);
+  const shards = ids.map((id) => {
+    const shard = board.shardOf(spec, { id, replicas: [], settled: [] });
+    conform(shard, board.replicas, leading);
+    if (shard.order === null) shard.voters.sort((a, b) => leading(a) - leading(b) || a.id - b.id);
+    for (const host of shard.voters.slice(0, 1)) leaders.add(row, host, 1);
+    return shard;
+  });
+  for (const { voters } of shards) for (const host of voters.slice(0, 1)) leaders.add(row, host, -1);
+  balanceReplicas(shards, [...board.hosts.values()], board.replicas);
+  for (const { voters } of shards) for (const host of voters.slice(0, 1)) leaders.add(row, host, 1);
+  balanceLeaders(shards, leaders);
+  return shards.map(({ voters, readers }) => ({ replicas: idsOf(voters), readers: idsOf(readers) }));
+}
+
+/** The nodes with what they hold, and what the shards of a keyspace have in common. */
+class Board {
+  readonly hosts: Hosts;
+  readonly replicas: Tally;
+  readonly #rules = new Map<string, Rules>();
+  readonly #rulesOf = new Map<KeyspaceSpec, Rules>();
+  readonly #preferences = new Map<ByHash, Preferences>();
+
+  constructor(catalog: Planned) {
+    this.hosts = hostsOf(catalog);
+    this.replicas = new Tally(this.hosts.size);
+    for (const { keyspace, replicas, readers = [] } of catalog.groups) {
+      const row = this.replicas.rowOf(keyspace);
+      for (const host of hostsAmong(this.hosts, [...replicas, ...readers])) this.replicas.add(row, host, 1);
+    }
+  }
+
+  shardOf(spec: KeyspaceSpec, group: Pick<CatalogGroup, "id" | "replicas" | "settled" | "readers">): Shard {
+    const { id, replicas, settled, readers = [] } = group;
+    const { name, placement } = spec;
+    return {
+      id,
+      keyspace: name,
+      rules: this.#rulesFor(spec),
+      row: this.replicas.rowOf(name),
+      copies: [...new Set([...replicas, ...settled, ...readers])],
+      order: isByHash(placement) ? () => this.#order(placement, id) : null,
+      voters: hostsAmong(this.hosts, replicas),
+      readers: hostsAmong(this.hosts, readers),
+      reason: "balance",
+    };
+  }
+
+  /** Most keyspaces wish for the same, and share their rules. */
+  #rulesFor(spec: KeyspaceSpec): Rules {
+    let rules = this.#rulesOf.get(spec);
+    if (rules !== undefined) return rules;
+    const { replicas, survives, leaderRegion, regions, readReplicas } = spec;
+    const key = JSON.stringify([replicas, survives, leaderRegion, regions, readReplicas]);
+    rules = this.#rules.get(key) ?? new Rules(spec, this.hosts);
+    this.#rules.set(key, rules);
+    this.#rulesOf.set(spec, rules);
+    return rules;
+  }
+
+  *#order(placement: ByHash, group: GroupId): Iterable<Host> {
+    let order = this.#preferences.get(placement);
+    if (order === undefined) {
+      const storing = [...this.hosts.values()].filter(({ stores }) => stores);
+      order = preferences(
+        placement,
+        storing.map(({ id, weight }) => ({ node: id, weight })),
+      );
+      this.#preferences.set(placement, order);
+    }
+    for (const node of order(group)) yield this.hosts.get(node)!;
+  }
+}

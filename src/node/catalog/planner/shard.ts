@@ -1,0 +1,131 @@
+/** One shard while it is planned, and the changes that make it satisfy its keyspace's rules. */
+import type { MoveReason } from "../../../api/plan.ts";
+import type { GroupId, NodeId } from "../../../core/ids.ts";
+import type { Host } from "./hosts.ts";
+import type { Rules } from "./rules.ts";
+import type { Row, Tally } from "./tally.ts";
+
+export interface Shard {
+  readonly id: GroupId;
+  readonly keyspace: string;
+  readonly rules: Rules;
+  /** Its keyspace's row in the tally of replicas. */
+  readonly row: Row;
+  /** The nodes that have its data, or are getting it. A replica there needs no copying. */
+  readonly copies: readonly NodeId[];
+  /** With placement by hash: all storing nodes, the most preferred first. */
+  readonly order: (() => Iterable<Host>) | null;
+  /** The first is the preferred leader. */
+  voters: Host[];
+  readers: Host[];
+  /** Why voters move between nodes that are neither leaving nor lost. */
+  reason: MoveReason;
+}
+
+export const hasCopy = ({ copies }: Shard, { id }: Host): boolean => copies.includes(id);
+
+/** Breaks ties between nodes that are otherwise equal: the lower, the better. */
+export type TieBreak = (host: Host) => number;
+
+/** Gives the shard as many voters and readers as it wants and can have, in the best places. */
+export function conform(shard: Shard, tally: Tally, tieBreak: TieBreak = () => 0): void {
+  const { rules, row } = shard;
+  if (isConforming(shard)) return;
+  for (const host of [...shard.voters, ...shard.readers]) tally.add(row, host, -1);
+  const ranking: Ranking = (a, b) =>
+    Number(hasCopy(shard, b)) - Number(hasCopy(shard, a)) ||
+    tally.costOfNext(row, a) - tally.costOfNext(row, b) ||
+    tieBreak(a) - tieBreak(b);
+  const before = shard.voters;
+  const chosen = shard.order === null ? mended(rules, before, ranking) : rules.choose(shard.order());
+  const voters = withIrreplaceable(rules, chosen, before);
+  if (before.some((host) => !voters.includes(host))) shard.reason = reasonOf(shard, voters);
+  if (voters.length !== before.length || voters.some((host) => !before.includes(host))) shard.voters = voters;
+  shard.readers = readersOf(shard, ranking);
+  for (const host of [...shard.voters, ...shard.readers]) tally.add(row, host, 1);
+}
+
+/** Negative if the first is the better place. */
+type Ranking = (a: Host, b: Host) => number;
+
+/** A quick check that holds for nearly all shards nearly always. */
+function isConforming({ rules, order, voters, readers }: Shard): boolean {
+  return (
+    order === null &&
+    readers.length + rules.readers.size === 0 &&
+    voters.length === Math.min(rules.wishes.replicas, rules.candidates.length) &&
+    voters.every((host) => rules.admits(host)) &&
+    misplacedOf(rules, voters).length === 0
+  );
+}
+
+/** The voters that some other node would replace at a lower cost. */
+const misplacedOf = (rules: Rules, voters: readonly Host[]): Host[] =>
+  voters.filter((host) => {
+    const cost = rules.cost(host, voters, host);
+    return cost > 0 && rules.lowestCost(voters, host) < cost;
+  });
+
+/** A cheapest set of voters that keeps as many of the present ones as possible. */
+function mended(rules: Rules, present: readonly Host[], ranking: Ranking): Host[] {
+  const wanted = Math.min(rules.wishes.replicas, rules.candidates.length);
+  let voters = present.filter((host) => rules.admits(host));
+  const dropWorst = (among: readonly Host[]): void => {
+    const costOf = (host: Host): number => rules.cost(host, voters, host);
+    // Among equals the last goes, since the first is the preferred leader.
+    const worst = among.reduce((a, b) => ((costOf(a) - costOf(b) || ranking(a, b)) > 0 ? a : b));
+    voters = voters.filter((host) => host !== worst);
+  };
+  const addBest = (): void => {
+    const lowest = rules.lowestCost(voters);
+    let best: Host | null = null;
+    for (const host of rules.candidates) {
+      if (rules.cost(host, voters) > lowest || voters.includes(host)) continue;
+      if (best === null || ranking(host, best) < 0) best = host;
+    }
+    voters.push(best!);
+  };
+  while (voters.length > wanted) dropWorst(voters);
+  while (voters.length < wanted) addBest();
+  for (let misplaced; (misplaced = misplacedOf(rules, voters)).length > 0;) {
+    dropWorst(misplaced);
+    addBest();
+  }
+  return voters;
+}
+
+/**
+ * A voter that should go stays while no node can take its place: a lost node may return with its data. Only
+ * an operator's removal lowers the number of copies, and never to none that works.
+ */
+function withIrreplaceable(rules: Rules, chosen: readonly Host[], before: readonly Host[]): Host[] {
+  const kept = before.filter((host) => !chosen.includes(host) && (!host.leaving || chosen.length === 0));
+  kept.sort((a, b) => Number(a.lost) - Number(b.lost));
+  return [...chosen, ...kept].slice(0, rules.wishes.replicas);
+}
+
+function reasonOf({ rules, order, voters: before }: Shard, after: readonly Host[]): MoveReason {
+  const { leaderRegion } = rules.wishes;
+  const named = (hosts: readonly Host[]): string =>
+    [leaderRegion, ...rules.readers.keys()]
+      .map((region) => hosts.filter((host) => host.region === region).length)
+      .join();
+  if (before.some((host) => host.stores && !rules.admits(host))) return "region";
+  if (!rules.survives(before)) return "survival";
+  if (named(before) !== named(after)) return "region";
+  return order === null || misplacedOf(rules, before).length > 0 ? "survival" : "balance";
+}
+
+/** The present readers that may stay, and the best of the other nodes where too few are left. */
+function readersOf({ rules, voters, readers }: Shard, ranking: Ranking): Host[] {
+  const chosen = [...rules.readers].flatMap(([region, count]) =>
+    rules.candidates
+      .filter((host) => host.region === region && !voters.includes(host))
+      .sort((a, b) => Number(readers.includes(b)) - Number(readers.includes(a)) || ranking(a, b))
+      .slice(0, count),
+  );
+  return [
+    ...readers.filter((host) => chosen.includes(host)),
+    ...chosen.filter((host) => !readers.includes(host)),
+  ];
+}

@@ -1,0 +1,110 @@
+/** Chooses the changes of a plan that may begin now: those that are safe, as many as the pace allows. */
+import type { GroupId, NodeId } from "../../../core/ids.ts";
+import { majorityOf } from "../../../core/in-sync.ts";
+import type { Replication } from "../../../core/replications.ts";
+import { type Catalog, type CatalogGroup, sameNodes } from "../state.ts";
+import { type Change, changesOf, isStuck, needsMajority, urgencyOf } from "./changes.ts";
+import { type Host, hostsOf } from "./hosts.ts";
+import { type Holders, holdersOf, sameHolders, type Target, type Targets } from "./planner.ts";
+
+/** It takes effect only if the group is still as `before` says. */
+export interface Step {
+  readonly group: GroupId;
+  readonly before: Holders;
+  readonly after: Holders;
+}
+
+export interface Pace {
+  isUp(node: NodeId): boolean;
+  /** How many moves a node takes part in at a time, as their source or their destination. */
+  readonly movesPerNode: number;
+}
+
+/** Bounds one command of the catalog. */
+const MAX_STEPS = 256;
+
+export function nextSteps(catalog: Catalog, targets: Targets, pace: Pace): readonly Step[] {
+  const { isUp, movesPerNode } = pace;
+  const hosts = hostsOf(catalog);
+  const protocols = new Map(catalog.keyspaces.map(({ name, replication }) => [name, replication]));
+  const moves = new Map<NodeId, number>();
+  const occupy = (nodes: readonly NodeId[]): void => {
+    for (const node of nodes) moves.set(node, (moves.get(node) ?? 0) + 1);
+  };
+  const due: { readonly group: CatalogGroup; readonly target: Target; readonly change: Change }[] = [];
+  const reordered: Step[] = [];
+  for (const group of catalog.groups) {
+    const target = targets.get(group.id);
+    const arriving = arrivalsOf(group).filter(isUp);
+    if (target === undefined && arriving.length === 0) continue;
+    const replication = protocols.get(group.keyspace)!;
+    const stuck = isStuck(group, replication, hosts, ({ id }) => !isUp(id));
+    // A move that cannot go on must not hold up those that can.
+    if (!stuck) for (const node of arriving) occupy([node, ...sourceOf(group, pace)]);
+    const before = holdersOf(group);
+    if (target === undefined || sameHolders(before, target)) continue;
+    const changes = changesOf(before, target, hosts);
+    const change = stuck ? undefined : changes.find((each) => isSafe(each, group, replication, pace));
+    if (change !== undefined) due.push({ group, target, change });
+    else if (changes.length === 0) reordered.push({ group: group.id, before, after: holdersIn(target) });
+  }
+  const steps: Step[] = [];
+  for (const { group, target, change } of due.sort((a, b) => urgencyOf(a.change) - urgencyOf(b.change))) {
+    const parties = [...(change.to === null ? [] : [change.to.id]), ...sourceOf(group, pace)];
+    // Repairs have room of their own, so that slow moves of other kinds cannot delay them.
+    const limit = change.reason === "repair" ? 2 * movesPerNode : movesPerNode;
+    if (parties.some((node) => (moves.get(node) ?? 0) >= limit)) continue;
+    occupy(parties);
+    steps.push({ group: group.id, before: holdersOf(group), after: changed(group, change, target) });
+  }
+  return movesPerNode === 0 ? [] : [...steps, ...reordered].slice(0, MAX_STEPS);
+}
+
+/** The nodes that are still getting their copy. */
+const arrivalsOf = ({ replicas, settled, newReaders = [] }: CatalogGroup): readonly NodeId[] => [
+  ...replicas.filter((node) => !settled.includes(node)),
+  ...newReaders,
+];
+
+/** The node that most likely sends the copy: the preferred leader, or else another that has one. */
+const sourceOf = ({ replicas, settled }: CatalogGroup, { isUp }: Pace): readonly NodeId[] =>
+  [...replicas, ...settled].filter((node) => settled.includes(node) && isUp(node)).slice(0, 1);
+
+function isSafe(change: Change, group: CatalogGroup, replication: Replication, { isUp }: Pace): boolean {
+  const { role, from, to, reason } = change;
+  const { replicas, settled, newReaders = [] } = group;
+  if (to !== null && !isUp(to.id)) return false;
+  if (role === "reader")
+    return !newReaders.some(isUp) || (from !== null && (!isUp(from.id) || newReaders.includes(from.id)));
+  const after = swapped(replicas, from, to);
+  // Replacing a replica that is down, or one that was still to come, takes no working copy away.
+  if (from !== null && (!isUp(from.id) || (!settled.includes(from.id) && reason !== "balance")))
+    return after.some(isUp);
+  const isMoving = [...replicas, ...settled].some(
+    (node) => isUp(node) && replicas.includes(node) !== settled.includes(node),
+  );
+  if (isMoving) return false;
+  if (from === null) return true;
+  if (reason !== "drain") return after.every(isUp);
+  return after.filter(isUp).length >= (needsMajority(replication) ? majorityOf(after.length) : 1);
+}
+
+function changed(group: CatalogGroup, { role, from, to }: Change, target: Target): Holders {
+  const { replicas, readers } = holdersOf(group);
+  // The reader that is replaced goes in a later step, once the new one has caught up.
+  if (role === "reader")
+    return { replicas, readers: swapped(readers, to === null || from?.lost ? from : null, to) };
+  const voters = swapped(replicas, from, to);
+  const demoted = from !== null && target.readers.includes(from.id) ? [from.id] : [];
+  return {
+    replicas: sameNodes(voters, target.replicas) ? target.replicas : voters,
+    readers: [...readers.filter((node) => node !== to?.id), ...demoted],
+  };
+}
+
+const holdersIn = ({ replicas, readers }: Target): Holders => ({ replicas, readers });
+
+function swapped(nodes: readonly NodeId[], from: Host | null, to: Host | null): readonly NodeId[] {
+  const coming = to === null ? [] : [to.id];
+  return from === null ? [...nodes, ...coming] : nodes.flatMap((node) => (node === from.id ? coming : node));
+}

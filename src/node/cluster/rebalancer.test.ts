@@ -1,0 +1,214 @@
+/** Clusters grow, shrink and repair themselves: stories in virtual time. */
+import { expect, test } from "vitest";
+import type { AlterRequest } from "../../api/admin.ts";
+import type { PlacementStatus } from "../../api/plan.ts";
+import { SYSTEM_GROUP } from "../../core/ids.ts";
+import { REPLICATIONS } from "../../core/replications.ts";
+import { PEER_VERSION } from "../../core/world.ts";
+import type { ClusterOptions } from "../../sim/simulated-cluster.ts";
+import type { SimulatedHost } from "../../sim/simulated-host.ts";
+import { Story } from "../../sim/stories.testkit.ts";
+
+const KEYS = Array.from({ length: 12 }, (_, i) => `k${i}`);
+
+class Growth extends Story {
+  constructor(options: Partial<ClusterOptions>) {
+    super({ peerVersion: PEER_VERSION, defaultShards: 1, ...options });
+  }
+
+  get witness(): string {
+    return this.cluster.hosts.findLast(({ node }) => node?.ready === true)!.name;
+  }
+
+  get placement(): PlacementStatus {
+    return this.statusOf(this.witness).placement!;
+  }
+
+  get systemLeader(): SimulatedHost | undefined {
+    return this.cluster.hosts.find(({ node }) =>
+      node?.status().replicas.some(({ group, role }) => group === SYSTEM_GROUP && role === "leader"),
+    );
+  }
+
+  add(...names: readonly string[]): void {
+    for (const name of names) this.cluster.addHost(name).start();
+    this.ready();
+  }
+
+  alter(name: string, changes: Omit<AlterRequest, "type" | "name" | "limits">) {
+    return this.admin(this.witness, { type: "keyspace-alter", name, limits: {}, ...changes });
+  }
+
+  /** Looks now and then, since a status after every event would be slow. */
+  eventually(what: string, condition: () => boolean): void {
+    for (let waited = 0; !condition(); waited += 250) {
+      if (waited > 60_000) throw new Error(`waited for ${what}: ${JSON.stringify(this.placement)}`);
+      this.pass(250);
+    }
+  }
+
+  settle(): void {
+    this.pass(500);
+    this.eventually("the last move", () => this.placement.waiting + this.placement.moving.length === 0);
+  }
+
+  /** The nodes that have a replica of the keyspace open. */
+  holders(keyspace: string): string[] {
+    const holding = this.cluster.hosts.filter(({ node }) =>
+      node?.status().replicas.some((replica) => replica.keyspace === keyspace),
+    );
+    return holding.map(({ name }) => name);
+  }
+
+  write(prefix: string, bytes = 1): void {
+    const asked = KEYS.map((key) => this.ask(this.witness, `set ${prefix}${key} ${"v".repeat(bytes)}`));
+    expect(new Set(this.answers(asked))).toEqual(new Set(["OK"]));
+  }
+
+  expectKept(prefix: string): void {
+    const asked = KEYS.map((key) => this.ask(this.witness, `get ${prefix}${key}`));
+    expect(this.answers(asked)).toEqual(KEYS.map(() => "v"));
+  }
+}
+
+test("one node grown to three is replicated with no command, and survives the first", () => {
+  const story = new Growth({ nodes: 1 });
+  story.write("");
+  story.add("n2", "n3");
+  story.settle();
+  expect(story.placement.keyspaces).toMatchObject([{ keyspace: "default", copies: 3 }]);
+  story.host("n1").crash();
+  story.pass(2000);
+  story.expectKept("");
+});
+
+test.each(REPLICATIONS)("%s: a dead node is replaced, and gets its share when it returns", (replication) => {
+  const story = new Growth({ nodes: 4, placement: { replaceAfter: 4000 } });
+  story.createKeyspace({ name: "a", shards: 4, replication });
+  story.write("a:");
+  story.pass(1000);
+  story.host("n1").crash();
+  story.pass(3000);
+  expect(story.placement.waiting).toBe(0);
+  story.eventually("the verdict", () => story.statusOf("n4").nodes[0]!.lost === true);
+  story.settle();
+  expect(story.placement.nodes.map(({ before }) => before)).toEqual([0, 5, 5, 5]);
+  expect(story.placement.keyspaces.map(({ copies }) => copies)).toEqual([3, 3]);
+  story.expectKept("a:");
+
+  story.host("n1").start();
+  story.eventually("its return", () => story.statusOf("n4").nodes[0]!.lost === undefined);
+  story.settle();
+  expect(story.placement.nodes[0]!.before).toBeGreaterThanOrEqual(3);
+  story.expectKept("a:");
+});
+
+test("moves go on after the node that directs them is killed, again and again", () => {
+  const story = new Growth({ nodes: 3, defaultShards: 8, placement: { movesPerNode: 1 } });
+  story.write("");
+  story.add("n4");
+  for (let kills = 0; kills < 3; kills++) {
+    story.eventually("a move", () => story.placement.moving.length > 0 && story.systemLeader !== undefined);
+    const leader = story.systemLeader!;
+    leader.crash();
+    story.pass(700);
+    leader.start();
+    story.ready();
+  }
+  story.settle();
+  expect(story.placement.nodes.map(({ before }) => before)).toEqual([6, 6, 6, 6]);
+  story.expectKept("");
+});
+
+test.each(["raft", "chain"] as const)("%s: a copy stays while its replacement is down", (replication) => {
+  const story = new Growth({ nodes: 3, siteOf: (host) => ({ region: host === "n3" ? "us" : "eu" }) });
+  story.createKeyspace({ name: "a", shards: 1, replication });
+  story.add("n4");
+  story.settle();
+  story.pass(1000);
+  const spare = ["n1", "n2", "n4"].find((name) => !story.holders("a").includes(name))!;
+  expect(story.alter("a", { regions: ["eu"] }).ok).toBe(true);
+  story.until("the move", () => story.statusOf("n3").placement!.moving.length > 0);
+  story.host(spare).crash();
+  story.pass(8000);
+  expect(story.holders("a")).toContain("n3");
+  story.host(spare).start();
+  story.settle();
+  story.pass(500);
+  expect(story.holders("a")).toEqual(["n1", "n2", "n4"]);
+});
+
+test("leaders go to their region and stay there, wherever the writes come from", () => {
+  const regions: Record<string, string> = { n1: "eu", n2: "us", n3: "ap" };
+  const story = new Growth({ siteOf: (host) => ({ region: regions[host]! }) });
+  const writeFor = (seconds: number): void => {
+    for (let i = 0; i < 20 * seconds; i++) {
+      story.ask("n1", "incr counter");
+      story.pass(50);
+    }
+  };
+  writeFor(2);
+  expect(story.leaderOf("counter").name).toBe("n1");
+  expect(story.alter("default", { leaderRegion: "us" }).ok).toBe(true);
+  writeFor(4);
+  expect(story.leaderOf("counter").name).toBe("n2");
+  writeFor(16);
+  expect(story.leaderOf("counter").name).toBe("n2");
+});
+
+test.each(["raft", "primary", "chain", "active"] as const)(
+  "%s: read replicas are placed, moved and promoted",
+  (replication) => {
+    const story = new Growth({ siteOf: (host) => ({ region: host.startsWith("us") ? "us" : "eu" }) });
+    story.createKeyspace({ name: "a", shards: 1, replication });
+    story.write("a:");
+    expect(story.alter("a", { regions: ["eu"] }).ok).toBe(true);
+    story.add("us1");
+    expect(story.alter("a", { regions: [], readReplicas: { us: 1 } }).ok).toBe(true);
+    story.settle();
+    const shard = () => story.statusOf("n1").keyspaces.at(-1)!.shardList[0]!;
+    expect(shard().readers).toEqual([4]);
+    expect(story.alter("a", { replicas: 4, readReplicas: {} }).ok).toBe(true);
+    story.settle();
+    expect([shard().replicas.length, shard().readers]).toEqual([4, undefined]);
+    story.expectKept("a:");
+  },
+);
+
+test("a pinned keyspace has no stand-ins outside its region", () => {
+  const story = new Growth({ nodes: 5, siteOf: (host) => ({ region: host < "n3" ? "eu" : "us" }) });
+  story.createKeyspace({ name: "a", shards: 1, replication: "quorum", replicas: 2, regions: ["eu"] });
+  story.host("n2").crash();
+  story.pass(1000);
+  story.answers([story.ask("n1", "set a:k v"), story.ask("n5", "set a:k v")]);
+  expect(story.holders("a")).toEqual(["n1"]);
+  story.host("n1").crash();
+  story.pass(1000);
+  expect(story.do("n5", "set a:k v")).not.toBe("OK");
+  expect(story.holders("a")).toEqual([]);
+});
+
+test("snapshots are sent no faster than the node's rate", () => {
+  const story = new Growth({ nodes: 1, placement: { snapshotRateBytes: 20_000 } });
+  story.write("", 10_000);
+  story.pass(3000);
+  const began = story.cluster.scheduler.now();
+  story.add("n2");
+  story.settle();
+  expect(story.cluster.scheduler.now() - began).toBeGreaterThan(5000);
+});
+
+test("a dry run changes nothing, and older clusters refuse it and all that is new", () => {
+  const story = new Growth({});
+  expect(story.alter("default", { replicas: 1, dryRun: true })).toMatchObject({
+    plan: { moves: [{ to: null }, { to: null }], shortfalls: [{ problem: "single-copy" }] },
+  });
+  expect(story.admin("n2", { type: "node-remove", node: "n3", dryRun: true }).ok).toBe(true);
+  expect(story.admin("n2", { type: "keyspace-create", spec: { name: "a" }, dryRun: true }).ok).toBe(true);
+  story.pass(1000);
+  expect(story.placement).toMatchObject({ keyspaces: [{ wanted: 3, copies: 3 }], shortfalls: [] });
+
+  const old = new Growth({ peerVersion: 4 });
+  for (const changes of [{ replicas: 1 }, { survives: "node" as const }, { dryRun: true }])
+    expect(old.alter("default", changes).ok).toBe(false);
+});
