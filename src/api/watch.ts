@@ -46,6 +46,11 @@ export interface WatchOptions {
   readonly causes?: boolean;
   /** Emit an event without changes whenever keys move out of or into the shard. */
   readonly crossings?: boolean;
+  /**
+   * For a watcher of a whole keyspace: how many shards it follows, or 0 if it knows of no resharding. The
+   * watch ends with `RESHARDED` (core/crossings.ts) once it would miss changes in others.
+   */
+  readonly shards?: number;
 }
 
 export interface WatchListener {

@@ -2,6 +2,7 @@
  * How watchers keep the changes of a key in order when it moves to another shard
  * (src/data/shard/ranges/SPEC.md, M8).
  */
+import type { ErrorCode } from "./errors.ts";
 import type { GroupId } from "./ids.ts";
 
 /** An event without changes: keys have left the shard, or have arrived. */
@@ -28,3 +29,12 @@ export function deliverableUpTo(
   );
   return early === undefined ? upTo : early.revision - 1;
 }
+
+/** Ends a watch that does not follow all shards of its keyspace any more. Older clients pass it on. */
+export const RESHARDED = {
+  error: "contradiction",
+  detail: "The keyspace was resharded: watching it needs a newer client.",
+} as const;
+
+export const isResharded = (code: ErrorCode, detail: string): boolean =>
+  code === RESHARDED.error && detail === RESHARDED.detail;

@@ -104,6 +104,8 @@ export interface CallOptions {
    * queue, else the last one. Where keys move, also for commands: the shard that the caller takes for theirs.
    */
   readonly decider?: GroupId;
+  /** For a transaction of one command over several shards: it is answered and remembered as that command. */
+  readonly asCommand?: boolean;
 }
 
 export interface BlockOptions extends CallOptions {

@@ -45,6 +45,7 @@ import { PEER_VERSION } from "../core/world.ts";
 import { Reshaper, SMALL_RANGES } from "./actors/reshaper.ts";
 import { Oracle, type OracleCounts } from "./oracle/oracle.ts";
 import { Migrator } from "./actors/migrator.ts";
+import { Resharder } from "./actors/resharder.ts";
 
 export interface SimulationOptions {
   readonly seed: number;
@@ -74,6 +75,8 @@ export interface SimulationOptions {
   readonly shards: number;
   /** With range placement, ranges split, merge and move throughout the run. */
   readonly placement?: "range";
+  /** The keyspace's number of shards changes throughout the run. */
+  readonly reshard?: boolean;
   /** The keyspace migrates throughout the run, among these protocols and its own. */
   readonly migrate?: readonly Replication[];
   /** Also puts nodes and typed clients into zones. */
@@ -92,7 +95,7 @@ export interface SimulationResult {
   readonly events: readonly HistoryEvent[];
   readonly operations: readonly Operation[];
   readonly acknowledged: number;
-  /** Of a keyspace that is placed by range: how many ranges have moved. */
+  /** How many ranges, or slices of slots, have moved. */
   readonly moves?: number;
   /** The completed migrations, such as `raft to chain`. */
   readonly migrations?: readonly string[];
@@ -158,7 +161,7 @@ export function simulate(options: SimulationOptions): SimulationResult {
   const workload: Workload = WORKLOADS[options.workload].make(`${KEYSPACE}:`);
   const placement = options.placement ?? workload.placement;
   // The watch checker assumes that keys never change shards.
-  const prefixes = placement === undefined ? workload.watched : undefined;
+  const prefixes = placement === undefined && options.reshard !== true ? workload.watched : undefined;
   // The default keyspace is unused, so give it a single shard.
   const clusterOptions = {
     defaultShards: 1,
@@ -173,6 +176,7 @@ export function simulate(options: SimulationOptions): SimulationResult {
   const cluster = new SimulatedCluster(clusterOptions);
   const { scheduler } = cluster;
   const reshaper = placement && new Reshaper(cluster, KEYSPACE);
+  const resharder = options.reshard === true ? new Resharder(cluster, KEYSPACE) : undefined;
   const own = { ...checkedChoice(options), ...(options.ack && { ack: options.ack }) };
   const others = options.migrate?.map((replication) => checkedChoice({ replication }));
   const migrator = others && new Migrator(cluster, KEYSPACE, [own, ...others]);
@@ -213,7 +217,7 @@ export function simulate(options: SimulationOptions): SimulationResult {
     keyspace: KEYSPACE,
     ack: options.callAck ?? null,
     migratesTo: others ?? [],
-    hasFixedLayout: !placement && !migrator && !options.mesh,
+    hasFixedLayout: !placement && !resharder && !migrator && !options.mesh,
     startsCalm: Object.keys(world).length === 0 && options.cluster === undefined && !options.mesh,
   });
   watchers.start();
@@ -222,6 +226,7 @@ export function simulate(options: SimulationOptions): SimulationResult {
   clients.start();
   nemesis.start();
   migrator?.start();
+  resharder?.start();
   // Moves cost more than all else in a history: a workload that runs with every protocol gets fewer.
   reshaper?.start(options.placement === undefined ? 2000 : 300);
   scheduler.run(scheduler.now() + options.duration);
@@ -238,12 +243,14 @@ export function simulate(options: SimulationOptions): SimulationResult {
   clients.stop();
   reshaper?.stop();
   migrator?.stop();
+  resharder?.stop();
   if (!scheduler.runUntil(() => clients.idle, deadline))
     problems.push("some operations got no answer after everything had healed");
   scheduler.runUntil(() => nemesis.settled, deadline);
   const allReady = (): boolean => cluster.hosts.every((host) => host.node?.ready === true);
   if (!scheduler.runUntil(allReady, deadline)) problems.push(notReady(cluster));
   problems.push(...(reshaper?.settle(HEAL_LIMIT_MS) ?? []));
+  problems.push(...(resharder?.settle(HEAL_LIMIT_MS) ?? []));
   problems.push(...(migrator?.settle(HEAL_LIMIT_MS) ?? []));
   // If writes can be lost, logs may differ in committed entries.
   const losesWrites =
@@ -263,7 +270,7 @@ export function simulate(options: SimulationOptions): SimulationResult {
   }
 
   problems.push(...openTransactions(cluster));
-  if (workload.comparesReplicas === true || migrator !== undefined)
+  if (workload.comparesReplicas === true || migrator !== undefined || resharder !== undefined)
     problems.push(...compareReplicas(cluster));
 
   const operations = pairOperations(clients.events);
@@ -283,6 +290,7 @@ export function simulate(options: SimulationOptions): SimulationResult {
         : checkWatches(watchers.streams, operations, groupOfKeyIn(cluster));
   for (const verdict of [...judged, ...(oracle?.verdicts() ?? []), liveness, memory.verdict(), watched])
     if (verdict.ok !== true) problems.push(formatVerdict(verdict));
+  const layout = reshaper?.layout ?? resharder?.keyspace?.layout;
   return {
     seed,
     ok: problems.length === 0,
@@ -290,7 +298,7 @@ export function simulate(options: SimulationOptions): SimulationResult {
     events: clients.events,
     operations,
     acknowledged: clients.events.filter((event) => event.type === "ok").length,
-    ...(reshaper?.layout && { moves: reshaper.layout.totals.moves }),
+    ...(layout && { moves: layout.totals.moves }),
     ...(migrator && { migrations: [...migrator.switches.values()] }),
     ...(oracle && { oracle: oracle.counts }),
     strikes: nemesis.done,

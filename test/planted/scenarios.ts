@@ -76,6 +76,16 @@ const UNEVEN_LINKS = {
 };
 const READS_SEE_ALL = { replication: "quorum", quorum: { r: 2, w: 2, sloppy: false } } as const;
 
+const RESHARDING = {
+  ...USUAL,
+  meaning: "a number of shards that changes all the time; crashes, partitions",
+  reshard: true,
+  shards: 2,
+  faults: ["crash", "isolate", "pause"],
+  interval: 1000,
+  lasts: 0.2,
+} as const;
+
 const MOVING = {
   ...USUAL,
   meaning: "ranges that move all the time; crashes, partitions",
@@ -268,6 +278,8 @@ const SCENARIOS = {
   "moving-scans": { ...MOVING, workload: "scans" },
   "moving-retries": { ...MOVING, workload: "retries" },
   "moving-leases": { ...MOVING, workload: "leases" },
+  "resharding-locks": { ...RESHARDING, workload: "locks" },
+  "resharding-retries": { ...RESHARDING, workload: "retries" },
   "moving-sets": { ...MOVING, workload: "sets" },
   "bank-with-resets": {
     ...OVER_SHARDS,

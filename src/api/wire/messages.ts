@@ -63,6 +63,8 @@ export type ClientMessage<Operation = WireOperation> =
       readonly prefix: Uint8Array;
       /** Only for keyspaces that are placed by range: older nodes do not know it. */
       readonly crossings?: boolean;
+      /** As in `WatchOptions`. Sent only for keyspaces that were resharded, likewise. */
+      readonly shards?: number;
     }
   /** The client has consumed a page of events, so the node may send the next. */
   | { readonly type: "watch-more"; readonly number: number }
@@ -159,6 +161,7 @@ export function encodeClientMessage(message: ClientMessage): Uint8Array {
       writeOptional(writer, message.from);
       writer.bytes(message.prefix);
       if (message.crossings === true) writer.u8(1);
+      if (message.crossings === true && (message.shards ?? 0) > 0) writer.varint(message.shards!);
       break;
     case "channels":
       writer.u8(CLIENT.channels);
@@ -214,6 +217,7 @@ function decodeClient<Operation>(
         from,
         prefix,
         ...(reader.remaining > 0 && { crossings: reader.u8() === 1 }),
+        ...(reader.remaining > 0 && { shards: reader.varint() }),
       };
     }
     case CLIENT.channels:
@@ -227,6 +231,24 @@ function decodeClient<Operation>(
   }
 }
 
+type SentKeyspace = KeyspaceInfo & { readonly resharded?: Pick<KeyspaceInfo, "shards" | "layout"> };
+
+/**
+ * Clients that know no resharding see a keyspace with the number of shards that it began with. They go on
+ * naming the same shard for a key, which keeps their sessions and idempotency keys; nodes find the key.
+ */
+function asBeforeResharding(keyspace: KeyspaceInfo): SentKeyspace {
+  const { layout, ...rest } = keyspace;
+  if (layout?.homes === undefined) return keyspace;
+  const resharded = { shards: keyspace.shards, layout };
+  return { ...(layout.bySlot === true ? rest : keyspace), shards: layout.homes, resharded };
+}
+
+const asResharded = ({ resharded, ...keyspace }: SentKeyspace): KeyspaceInfo => ({
+  ...keyspace,
+  ...resharded,
+});
+
 export function encodeNodeMessage(message: NodeMessage): Uint8Array {
   const writer = emptyWriter();
   switch (message.type) {
@@ -239,7 +261,10 @@ export function encodeNodeMessage(message: NodeMessage): Uint8Array {
       break;
     case "topology":
       writer.u8(NODE.topology);
-      writeJson(writer, message.topology);
+      writeJson(writer, {
+        ...message.topology,
+        keyspaces: message.topology.keyspaces.map(asBeforeResharding),
+      });
       break;
     case "admin-result":
       writer.u8(NODE.adminResult);
@@ -295,8 +320,10 @@ function decodeNode(reader: ByteReader): NodeMessage {
         reply: decodeReply(reader),
       };
     }
-    case NODE.topology:
-      return { type: "topology", topology: readJson(reader) as WireTopology };
+    case NODE.topology: {
+      const topology = readJson(reader) as WireTopology;
+      return { type: "topology", topology: { ...topology, keyspaces: topology.keyspaces.map(asResharded) } };
+    }
     case NODE.adminResult:
       return { type: "admin-result", id: reader.varint(), result: readJson(reader) as AdminResult };
     case NODE.channels:

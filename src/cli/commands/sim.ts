@@ -55,6 +55,7 @@ interface SimFlags extends FrontEndFlags {
   readonly w?: string;
   readonly strict?: true;
   readonly placement?: string;
+  readonly reshard?: true;
   readonly migrate?: string;
   readonly shards?: string;
   readonly crashAt?: string;
@@ -103,6 +104,7 @@ export function defineSim(sim: Command, context: CliContext): void {
     .option(...ORDER_OPTION)
     .option("--strict", "with quorum: no stand-ins for replicas that cannot be reached")
     .option("--placement <rule>", "range: its ranges split, merge and move all the time")
+    .option("--reshard", "its number of shards changes all the time")
     .option(
       "--migrate <protocols>",
       "it migrates all the time, among its own protocol and these, such as chain,active",
@@ -163,12 +165,14 @@ function chosenFrom(flags: SimFlags): Chosen {
       `${flags.replication} cannot be simulated: it is another program.`,
       `Choose one of ${REPLICATIONS.join(", ")}.`,
     );
+  if (flags.reshard === true && !promisesOf(flags.replication).ordered)
+    throw usage(`${flags.replication} cannot be resharded.`, `Choose one of ${ordered.join(", ")}.`);
   if (workload !== undefined) refuseMisfit(workload, flags.replication);
   return {
     replication: flags.replication,
     ...defined({ ack }),
     ...frontEndChoice(flags),
-    ...defined({ callAck }),
+    ...defined({ callAck, reshard: flags.reshard }),
     ...(r === undefined && w === undefined && flags.strict === undefined ? {} : { quorum }),
     ...defined({ mesh, migrate, placement, shards, workload, mix, nodes, clients }),
     ...(link === undefined ? {} : { realLink: link === "real" }),

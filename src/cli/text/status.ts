@@ -180,7 +180,7 @@ function noteLines(view: ClusterView): string[] {
       .filter(({ migration }) => isUnderWay(migration))
       .map((keyspace) => migrationText(keyspace, nodes)),
     ...keyspaces.flatMap(({ name, layout }) =>
-      layout === undefined ? [] : `${name}: ${summaryOfLayout(layout)}`,
+      layout === undefined || layout.bySlot === true ? [] : `${name}: ${summaryOfLayout(layout)}`,
     ),
   ];
 }

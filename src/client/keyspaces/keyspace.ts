@@ -40,6 +40,7 @@ import {
 } from "./scan.ts";
 import { type AnyOptionNames, checkOptions, type OptionNames } from "../calls/check-options.ts";
 import type { TypeName } from "../../api/types/table.ts";
+import { keyOrderOf } from "../../core/placement/layout.ts";
 
 /** Operations that every type of data has. */
 export class KeyOperations {
@@ -175,7 +176,7 @@ export abstract class Keyspace<Ops extends KeyOperations, Choices = unknown> {
   }
 
   async #keyPage(options: PageOptions): Promise<KeyPage> {
-    if (this.info?.layout === undefined && !asksForOrder(options))
+    if (keyOrderOf(this.info) === undefined && !asksForOrder(options))
       return readPage(this.#caller, this.#operations.names, this.#type, this.shards, options);
     const { entries, cursor } = await this.orderedPage(options);
     return { keys: entries.map(([key]) => key), cursor };
@@ -186,7 +187,7 @@ export abstract class Keyspace<Ops extends KeyOperations, Choices = unknown> {
     decode?: (value: Uint8Array) => T,
   ): Promise<EntryPage<T>> {
     checkOptions(options, PAGE_OPTIONS, READ_OPTIONS);
-    if (this.info?.layout === undefined)
+    if (keyOrderOf(this.info) === undefined)
       throw new KvorumError(
         "contradiction",
         `The keys of "${this.name}" are in no order: this needs placement range.`,
@@ -270,7 +271,7 @@ export abstract class Keyspace<Ops extends KeyOperations, Choices = unknown> {
           { kind: "command", name: ".range-revisions", args: [] },
         ),
       ).map(numberOf);
-    return { shards, present: info?.layout && present };
+    return { shards, layout: info?.layout, present: info?.layout && present };
   }
 
   /**

@@ -1,7 +1,7 @@
 /** A keyspace with one value for each key. */
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
-import { shardOfKey } from "../../core/placement/layout.ts";
+import { keyOrderOf, shardOfKey } from "../../core/placement/layout.ts";
 import type { Caller } from "../calls/caller.ts";
 import type { Operation } from "../calls/operation.ts";
 import {
@@ -328,7 +328,7 @@ export class RegisterKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
   /** Like `keyPage`, with the values. */
   async entryPage(options: PageOptions = {}): Promise<EntryPage<Out>> {
     if (this.info === undefined) return this.overShards(options, () => this.entryPage(options));
-    if (this.info.layout !== undefined)
+    if (keyOrderOf(this.info) !== undefined)
       return this.overShards(options, () =>
         this.orderedPage(options, (value) => this.operations.value(value)),
       );

@@ -216,7 +216,7 @@ export class ClientMachine {
       this.#unrouted.add(call);
       return;
     }
-    const group = this.#routes.groupOf(call.spec.target);
+    const group = this.#routes.groupOf(call.spec.target, call.spec.idempotency !== null);
     const isShardGone =
       call.lastError?.code === "wrong-shard" &&
       call.spec.target.kind === "group" &&
@@ -363,9 +363,11 @@ export class ClientMachine {
       this.#learn(call.lane, node, reply, leader);
       if (seen !== null) call.lane.note(seen);
       // Without a position, the node may have forwarded the call to the shard that the key has moved to.
-      else if (this.#routes!.isRanged(call.lane.group)) this.#refresh();
+      else if (this.#mayHaveMoved(call.lane.group, reply)) this.#refresh();
       const isCurrent = call.spec.consistency !== "stale" && !(reply instanceof Failure);
-      if (isCurrent && call.order > call.lane.unseenUpTo) call.lane.unseenUpTo = 0;
+      if (isCurrent && !seen && this.#routes!.isOrdered(call.lane.group))
+        call.lane.unseenUpTo = this.#lastOrder;
+      else if (isCurrent && call.order > call.lane.unseenUpTo) call.lane.unseenUpTo = 0;
     }
 
     const verdict = judge(call.spec.repetition, reply, call.unresolved);
@@ -391,6 +393,10 @@ export class ClientMachine {
       call.redirects++;
       this.#resume(call);
     } else this.#again(call, verdict.error);
+  }
+
+  #mayHaveMoved(group: GroupId, reply: Reply): boolean {
+    return reply instanceof Failure ? this.#routes!.isRanged(group) : this.#routes!.isOrdered(group);
   }
 
   #learn(lane: Lane, node: NodeId, reply: Reply, leader: NodeId | null): void {
@@ -529,8 +535,11 @@ export class ClientMachine {
   }
 
   #noteOtherShards({ spec: { target, write }, lane }: Call): void {
-    if (target.kind !== "shards" || !write) return;
-    const groups = this.#routes!.groupsOf(target.keys);
+    if (target.kind === "group") return;
+    // Where slots move, also a call by key may have gone through another lane than its key's.
+    if (target.kind === "keys" ? !this.#routes!.hasMovingSlots(target.keyspace) : !write) return;
+    const keys = target.kind === "keys" ? target.keys.map((key) => ({ keyspace: null, key })) : target.keys;
+    const groups = this.#routes!.groupsOf(keys);
     // A keyspace has been dropped since.
     if (groups instanceof KvorumError) return;
     for (const group of groups) if (group !== lane?.group) this.#lane(group).unseenUpTo = this.#lastOrder;
@@ -549,7 +558,11 @@ export class ClientMachine {
     const known = this.#cluster ?? topology.cluster;
     this.#cluster = topology.cluster ?? known;
     if (this.#cluster !== known) for (const lane of this.#lanes.values()) lane.forgetSeen();
+    const before = this.#routes;
     this.#routes = new Routes(topology);
+    // What the client has seen of keys that have moved is not in the index of their new lane.
+    for (const group of before === null ? [] : this.#routes.reshardedSince(before))
+      this.#lane(group).unseenUpTo = this.#lastOrder;
     this.#topologyAt = this.#now;
     this.#reach.follow(topology);
     for (const lane of this.#lanes.values()) this.#place(lane);

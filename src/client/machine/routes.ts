@@ -5,7 +5,7 @@ import { KvorumError } from "../../core/errors.ts";
 import { type GroupId, groupId, type NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { KeyspaceInfo, ShardInfo } from "../../api/keyspaces.ts";
-import { shardOfKey } from "../../core/placement/layout.ts";
+import { homeOfKey, shardOfKey } from "../../core/placement/layout.ts";
 import type { Topology } from "../../api/transport.ts";
 import type { Call, PlacedKey, Target } from "./call.ts";
 import type { Lane } from "./lane.ts";
@@ -60,6 +60,25 @@ export class Routes {
     return this.#keyspaces.get(this.#shards.get(group)?.keyspace ?? "")?.layout !== undefined;
   }
 
+  hasMovingSlots(keyspace: string): boolean {
+    return this.#keyspaces.get(keyspace)?.layout?.bySlot === true;
+  }
+
+  /** The shards of the keyspaces whose slots are placed otherwise than in these routes. */
+  reshardedSince(before: Routes): readonly GroupId[] {
+    const layoutOf = (routes: Routes, name: string): string =>
+      JSON.stringify(routes.#keyspaces.get(name)?.layout);
+    return [...this.#keyspaces.values()]
+      .filter(({ name }) => this.hasMovingSlots(name) && layoutOf(this, name) !== layoutOf(before, name))
+      .flatMap(({ shardList }) => shardList.map(({ group }) => group));
+  }
+
+  /** Whether the shard's keyspace can be resharded, which the topology may not show yet. */
+  isOrdered(group: GroupId): boolean {
+    const keyspace = this.#keyspaces.get(this.#shards.get(group)?.keyspace ?? "");
+    return keyspace !== undefined && promisesOf(keyspace.replication).ordered;
+  }
+
   /**
    * Mirrors `RoutingTable`: the name before the first `:` if that keyspace exists, else the default keyspace.
    */
@@ -78,10 +97,10 @@ export class Routes {
   }
 
   /** The shards of a transaction. */
-  groupsOf(keys: readonly PlacedKey[]): ReadonlySet<GroupId> | KvorumError {
+  groupsOf(keys: readonly PlacedKey[], atHome = false): ReadonlySet<GroupId> | KvorumError {
     const groups = new Set<GroupId>();
     for (const placed of keys) {
-      const group = this.#groupOfKey(placed);
+      const group = this.#groupOfKey(placed, atHome);
       if (group instanceof KvorumError) return group;
       if (this.merges(group)) {
         const name = this.#keyspaceOf(placed.key);
@@ -95,19 +114,20 @@ export class Routes {
     return groups;
   }
 
-  #groupOfKey({ keyspace, key }: PlacedKey): GroupId | KvorumError {
-    return this.groupOf({ kind: "keys", keyspace: keyspace ?? this.#keyspaceOf(key), keys: [key] });
+  #groupOfKey({ keyspace, key }: PlacedKey, atHome = false): GroupId | KvorumError {
+    return this.groupOf({ kind: "keys", keyspace: keyspace ?? this.#keyspaceOf(key), keys: [key] }, atHome);
   }
 
-  groupOf(target: Target): GroupId | KvorumError {
+  /** `atHome`: for a call with an idempotency key, which is remembered where its keys were before resharding. */
+  groupOf(target: Target, atHome = false): GroupId | KvorumError {
     if (target.kind === "group") return target.group;
     if (target.kind === "shards") {
-      const groups = this.groupsOf(target.keys);
+      const groups = this.groupsOf(target.keys, atHome);
       if (groups instanceof KvorumError) return groups;
       const { decider } = target;
       return decider === null
         ? groupId(Math.max(...groups))
-        : this.#groupOfKey({ keyspace: null, key: decider });
+        : this.#groupOfKey({ keyspace: null, key: decider }, atHome);
     }
     const keyspace = this.#keyspaces.get(target.keyspace);
     if (keyspace === undefined) {
@@ -119,7 +139,8 @@ export class Routes {
       if (actual !== target.keyspace) {
         return new KvorumError("bad-request", `This key of "${target.keyspace}" would lie in "${actual}".`);
       }
-      const index = shardOfKey(keyspace, key);
+      const isResharded = keyspace.layout?.homes !== undefined;
+      const index = atHome && isResharded ? homeOfKey(keyspace, key) : shardOfKey(keyspace, key);
       const shard = keyspace.shardList.find((shard) => shard.shard === index);
       if (shard === undefined) {
         return new KvorumError("no-leader", `Shard ${index} of "${target.keyspace}" does not exist yet.`);

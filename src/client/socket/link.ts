@@ -119,13 +119,21 @@ export class Link {
 
   watch(
     group: GroupId,
-    { from, prefix, crossings = false }: WatchOptions,
+    { from, prefix, crossings = false, shards = 0 }: WatchOptions,
     listener: WatchListener,
   ): WatchHandle {
     const number = ++this.#lastId;
     const watch: LinkWatch = { listener, told: from ?? null, paused: false, owesMore: false, held: [] };
     this.#watches.set(number, watch);
-    this.#send({ type: "watch", number, group, from: from ?? null, prefix: prefix ?? NO_PREFIX, crossings });
+    this.#send({
+      type: "watch",
+      number,
+      group,
+      from: from ?? null,
+      prefix: prefix ?? NO_PREFIX,
+      crossings,
+      shards,
+    });
     return {
       pause: () => void (watch.paused = true),
       resume: () => {

@@ -33,8 +33,21 @@ export function isOfAnotherCluster(revision: string, cluster: number | undefined
   return tag !== undefined && cluster !== undefined && tag !== cluster.toString(36);
 }
 
-/** Throws a definite `bad-request` if the text is not a revision of these shards. */
-export function decodeRevision(shards: readonly ShardInfo[], revision: string): readonly number[] {
+/** Whether the revision is of this keyspace, with more shards than the client has heard of. */
+export function hasMoreShards(shards: readonly ShardInfo[], revision: string): boolean {
+  const [group, ...positions] = revision.replace(TAG, "").split(SEPARATOR);
+  return group === shards[0]!.group.toString(36) && positions.length > shards.length;
+}
+
+/**
+ * Throws a definite `bad-request` if the text is not a revision of these shards. One from before the
+ * keyspace grew from `homes` shards lacks the later ones, which are watched from their beginning.
+ */
+export function decodeRevision(
+  shards: readonly ShardInfo[],
+  revision: string,
+  homes = shards.length,
+): readonly number[] {
   const parts = revision.replace(TAG, "").split(SEPARATOR);
   const numbers = parts.map((part) =>
     /^[0-9a-z]{1,11}$/.test(part) ? Number.parseInt(part, 36) : Number.NaN,
@@ -42,9 +55,10 @@ export function decodeRevision(shards: readonly ShardInfo[], revision: string): 
   const [group, ...positions] = numbers;
   if (
     group !== shards[0]!.group ||
-    positions.length !== shards.length ||
+    positions.length < homes ||
+    positions.length > shards.length ||
     !positions.every(Number.isSafeInteger)
   )
     throw new KvorumError("bad-request", `"${revision}" is not a revision of this keyspace.`);
-  return positions;
+  return shards.map((_, i) => positions[i] ?? 0);
 }

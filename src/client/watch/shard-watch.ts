@@ -16,10 +16,9 @@ import { ERRORS, type ErrorCode, KvorumError, mayPass } from "../../core/errors.
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { TimerHandle } from "../../core/world.ts";
-import type { WatchEvent, WatchHandle } from "../../api/watch.ts";
+import type { WatchEvent, WatchHandle, WatchOptions } from "../../api/watch.ts";
 import type { ClientDriver } from "../driver.ts";
-import { CROSSING_RETRY_MS, deliverableUpTo } from "../../core/crossings.ts";
-import { rangedShards } from "../../core/placement/layout.ts";
+import { CROSSING_RETRY_MS, deliverableUpTo, isResharded } from "../../core/crossings.ts";
 
 export interface ShardWatchListener {
   /** Called once, when the watch begins after `position`, even if that is the requested one. */
@@ -34,6 +33,8 @@ export interface ShardWatchListener {
 
 interface Watched {
   readonly group: GroupId;
+  /** What its owner knew of the keyspace when it chose the shards to watch. */
+  readonly following: Pick<WatchOptions, "crossings" | "shards">;
   /** Watches at the leader rather than at any replica. */
   readonly atLeader?: boolean;
   /** Fails where all reachable nodes stay cut off from the shard. Default: it waits for them. */
@@ -93,11 +94,10 @@ export class ShardWatch {
     }
     const attempt = ++this.#attempt;
     const isCurrent = (): boolean => attempt === this.#attempt;
-    const crossings = rangedShards(this.#driver.topology?.keyspaces, this.#shard.group) !== undefined;
     this.#handle = this.#driver.transport.watch(
       node,
       this.#shard.group,
-      { prefix: this.#prefix, ...(from === null ? {} : { from }), ...(crossings && { crossings }) },
+      { prefix: this.#prefix, ...(from === null ? {} : { from }), ...this.#shard.following },
       {
         onStart: (revision) => {
           if (isCurrent()) this.#onStart(revision);
@@ -178,6 +178,7 @@ export class ShardWatch {
   #onEnd(node: NodeId, code: ErrorCode, detail: string, resumeFrom: number | null): void {
     this.#handle = null;
     const isFinal = isCutOff(code, detail) ? this.#hasTriedEnough() : ERRORS[code].definite && !mayPass(code);
+    if (isResharded(code, detail)) this.#driver.transport.refresh();
     if (isFinal) {
       this.#attempt++;
       this.#listener.onFailed(new KvorumError(code, detail === "" ? undefined : detail), resumeFrom);

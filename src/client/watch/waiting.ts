@@ -5,7 +5,7 @@ import type { Millis } from "../../core/machine.ts";
 import { abortError, type AbortSignalLike, onAbort } from "../calls/abort-signal.ts";
 import type { ClientDriver } from "../driver.ts";
 import { ShardWatch } from "./shard-watch.ts";
-import { rangedShards } from "../../core/placement/layout.ts";
+import { following, rangedKeyspace, rangedShards } from "../../core/placement/layout.ts";
 import { closedError } from "../errors.ts";
 
 /** Not a field of the driver: programs that never wait do not bundle this. */
@@ -21,7 +21,9 @@ export function waitsOf(driver: ClientDriver): KeyWaits {
     reachOf: (group) => rangedShards(driver.topology?.keyspaces, group),
     watch(group, prefix, listener) {
       // Watch at the leader: deferred followers learn of a change 10 ms later.
-      const watch = new ShardWatch(driver, { group, atLeader: true, requireLeader: true }, prefix, null, {
+      const known = following(rangedKeyspace(driver.topology?.keyspaces, group));
+      const shard = { group, following: known, atLeader: true, requireLeader: true };
+      const watch = new ShardWatch(driver, shard, prefix, null, {
         ...listener,
         onFailed: ({ code, message }) => listener.onEnd(code, message),
       });

@@ -6,11 +6,19 @@ import { abortError, type AbortSignalLike, onAbort } from "../calls/abort-signal
 import type { ClientDriver } from "../driver.ts";
 import { closedError, CompactedError, InvalidValueError } from "../errors.ts";
 import type { Names } from "../keyspaces/names.ts";
-import { clusterTagFor, decodeRevision, encodeRevision, isOfAnotherCluster } from "./revision.ts";
+import {
+  clusterTagFor,
+  decodeRevision,
+  encodeRevision,
+  hasMoreShards,
+  isOfAnotherCluster,
+} from "./revision.ts";
 import { ShardWatch } from "./shard-watch.ts";
 import { isTransient } from "./waiting.ts";
 import type { OptionNames } from "../calls/check-options.ts";
 import { BOUNDS } from "../calls/options.ts";
+import { isResharded } from "../../core/crossings.ts";
+import { following, type Layout } from "../../core/placement/layout.ts";
 
 export interface WatchOptions {
   /** Only keys with this prefix. Flushes are always reported. */
@@ -77,6 +85,7 @@ type Present = () => Promise<readonly number[]>;
 
 export interface Placement {
   readonly shards: readonly ShardInfo[];
+  readonly layout?: Layout | undefined;
   readonly present: Present | undefined;
 }
 
@@ -100,8 +109,10 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
   #shards: readonly ShardInfo[] = [];
   readonly #options: WatchOptions;
   #present: Present | undefined;
-  /** Fetches the keyspace's current shards. Used at most once, and null afterwards. */
-  #relocate: (() => Promise<Placement>) | null;
+  /** Fetches the keyspace's current shards. */
+  readonly #relocate: () => Promise<Placement>;
+  /** It switches to a keyspace that has replaced its original one at most once. */
+  #hasRelocated = false;
   readonly #decode: (value: Uint8Array) => T;
   #watches: readonly ShardWatch[] = [];
   /** Per shard: the number of buffered changes, and the position that has been consumed. */
@@ -141,32 +152,43 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
     this.#decode = decode;
     this.#options = options;
     this.#relocate = relocate;
-    if (placement !== null) this.#place(placement);
+    const isOutdated = placement !== null && hasMoreShards(placement.shards, options.from ?? "");
+    if (placement !== null && !isOutdated) this.#place(placement);
   }
 
-  #place({ shards, present }: Placement): void {
-    const [driver, names, options] = [this.#driver, this.#names, this.#options];
-    this.#cluster = clusterTagFor(driver.topology, shards);
+  #place(placement: Placement): void {
+    const { shards, layout, present } = placement;
+    const options = this.#options;
+    this.#cluster = clusterTagFor(this.#driver.topology, shards);
     this.#isForeign = options.from !== undefined && isOfAnotherCluster(options.from, this.#cluster);
-    const from = options.from === undefined || this.#isForeign ? null : decodeRevision(shards, options.from);
+    const from =
+      options.from === undefined || this.#isForeign
+        ? null
+        : decodeRevision(shards, options.from, layout?.homes);
     this.#present = from === null ? present : undefined;
-    this.#shards = shards;
-    this.#notStarted = shards.length;
     this.#taken = shards.map((_, i) => from?.[i] ?? null);
     this.#waiting = shards.map(() => 0);
+    this.#follow(placement, this.#taken);
+  }
+
+  #follow({ shards, layout }: Placement, from: readonly (number | null)[]): void {
+    const [driver, names, options] = [this.#driver, this.#names, this.#options];
+    const known = following({ shardList: shards, ...(layout && { layout }) });
+    this.#shards = shards;
+    this.#notStarted = shards.length;
     const prefix = names.inside(options.prefix ?? "", "A prefix");
     this.#watches = shards.map(
       (shard, i) =>
         new ShardWatch(
           driver,
-          { group: shard.group, requireLeader: options.requireLeader ?? false },
+          { group: shard.group, following: known, requireLeader: options.requireLeader ?? false },
           prefix,
-          from?.[i] ?? null,
+          from[i]!,
           {
             onStart: () => this.#onStart(i),
             onEvents: (events) => this.#onEvents(i, events),
             positionOf: (group) =>
-              this.#watches[shards.findIndex((other) => other.group === group)]!.position ?? 0,
+              this.#watches[shards.findIndex((other) => other.group === group)]?.position ?? 0,
             onFailed: (error, resumeFrom) => this.#onFailed(i, error, resumeFrom),
           },
         ),
@@ -245,29 +267,76 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
 
   /** A watch without a position can switch to a keyspace that has replaced its original one. */
   get #mayStartAnew(): boolean {
-    const isUntouched = this.#notStarted === this.#shards.length && this.#options.from === undefined;
-    return isUntouched && this.#relocate !== null;
+    return this.#isUntouched && !this.#hasRelocated;
+  }
+
+  get #isUntouched(): boolean {
+    return this.#taken.every((position) => position === null) && this.#options.from === undefined;
   }
 
   async #startAnew(): Promise<void> {
-    const relocate = this.#relocate!;
-    this.#relocate = null;
+    this.#hasRelocated = true;
     for (const watch of this.#watches) watch.close();
     this.#shards = [];
     this.#watches = [];
+    let placement = await this.#relocated();
+    if (placement !== null && hasMoreShards(placement.shards, this.#options.from ?? ""))
+      placement = await this.#refreshed();
+    if (placement === null) return;
+    try {
+      this.#place(placement);
+    } catch (error) {
+      if (!(error instanceof KvorumError)) throw error;
+      return this.#end(error);
+    }
+    await this.#startShards();
+  }
+
+  /** Goes on where it was, and in the shards that resharding has added from their beginning. */
+  async #followNewShards(): Promise<void> {
+    const before = this.#watches;
+    for (const watch of before) watch.close();
+    const placement = await this.#refreshed();
+    if (placement === null) return;
+    const { shards } = placement;
+    if (this.#isUntouched) this.#place(placement);
+    else if (shards[0]!.group !== this.#shards[0]!.group)
+      return this.#end(new KvorumError("unknown-keyspace"));
+    // A node that lags may have told of fewer shards.
+    else if (shards.length < before.length) return this.#followNewShards();
+    else {
+      this.#present = undefined;
+      this.#taken = shards.map((_, i) => (i < before.length ? this.#taken[i]! : 0));
+      this.#waiting = shards.map((_, i) => this.#waiting[i] ?? 0);
+      this.#follow(
+        placement,
+        shards.map((_, i) => (i < before.length ? before[i]!.position : 0)),
+      );
+      if (this.#bytes > this.#limit) for (const watch of this.#watches) watch.pause();
+    }
+    await this.#startShards();
+  }
+
+  /** The shards by a topology that was asked for now. Null: the watch is over. */
+  async #refreshed(): Promise<Placement | null> {
+    this.#driver.transport.refresh();
+    await this.#driver.sleep(RETRY_MS);
+    return this.#relocated();
+  }
+
+  /** Null: the watch is over. */
+  async #relocated(): Promise<Placement | null> {
     while (this.#state === "open") {
       try {
-        const placement = await relocate();
-        if (this.#state !== "open") return;
-        this.#place(placement);
-        break;
+        const placement = await this.#relocate();
+        return this.#state === "open" ? placement : null;
       } catch (error) {
         if (!(error instanceof KvorumError)) throw error;
-        if (!isTransient(error)) return this.#end(error);
-        await this.#driver.sleep(RETRY_MS);
+        if (isTransient(error)) await this.#driver.sleep(RETRY_MS);
+        else this.#end(error);
       }
     }
-    if (this.#state === "open") await this.#startShards();
+    return null;
   }
 
   #onCluster(cluster: number | undefined): void {
@@ -327,6 +396,7 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
 
   #onFailed(shard: number, error: KvorumError, resumeFrom: number | null): void {
     if (error.code === "unknown-keyspace" && this.#mayStartAnew) return void this.#startAnew();
+    if (isResharded(error.code, error.message)) return void this.#followNewShards();
     let told = error;
     if (error.code === "compacted") {
       const positions = this.#watches.map(({ position }, i) => (i === shard ? resumeFrom : position));

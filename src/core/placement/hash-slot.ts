@@ -40,6 +40,17 @@ export function hashSlot(key: Uint8Array): number {
   return crc & (SLOTS - 1);
 }
 
+/** `hashSlot` of a binary string. */
+export function hashSlotOfText(key: string): number {
+  const open = key.indexOf("{");
+  const close = open < 0 ? -1 : key.indexOf("}", open + 1);
+  const hasTag = close > open + 1;
+  let crc = 0;
+  for (let i = hasTag ? open + 1 : 0, end = hasTag ? close : key.length; i < end; i++)
+    crc = ((crc << 8) & 0xffff) ^ TABLE[(crc >> 8) ^ key.charCodeAt(i)]!;
+  return crc & (SLOTS - 1);
+}
+
 /** The shard, from 0, that owns a slot when `shards` divide the slots into even, contiguous ranges. */
 export function shardOfSlot(slot: number, shards: number): number {
   return Math.floor((slot * shards) / SLOTS);

@@ -1,10 +1,11 @@
 /**
- * Maps keys to shards. For a range-placed keyspace the catalog's layout defines the mapping
- * (src/data/shard/ranges/SPEC.md).
+ * Maps keys to shards. For a keyspace that is placed by range, or was resharded, the catalog's layout defines
+ * the mapping (src/data/shard/ranges/SPEC.md).
  */
 import { binaryString } from "../bytes.ts";
 import { hashSlot, shardOfSlot } from "./hash-slot.ts";
 import { rangeOf } from "./ranges.ts";
+import { ALL_SLOTS, nameOfSlot } from "./slots.ts";
 import { type Span, spanOfKeyspace } from "./spans.ts";
 import type { GroupId } from "../ids.ts";
 
@@ -47,14 +48,46 @@ export interface Layout {
   readonly arrivals: readonly number[];
   /** Since the keyspace was created. */
   readonly totals: { readonly splits: number; readonly merges: number; readonly moves: number };
+  /** The keyspace is placed by hash: its ranges and moves are spans of slots (`slots.ts`), not of keys. */
+  readonly bySlot?: true;
+  /**
+   * The number of shards before the keyspace was first resharded; absent until then. By hash these stay the
+   * homes of idempotency keys, and with `bySlot` of cursors.
+   */
+  readonly homes?: number;
+  /** While the number of shards changes: the number before, and the slots or ranges that had to move. */
+  readonly resharding?: { readonly from: number; readonly total: number };
 }
 
-export function shardOfKey(
-  { shards, layout }: { readonly shards: number; readonly layout?: Layout },
-  key: Uint8Array,
-): number {
-  return layout === undefined ? shardOfSlot(hashSlot(key), shards) : shardAt(layout, binaryString(key));
+/** The layout, if it keeps the keys in byte order. */
+export const keyOrderOf = (keyspace: { readonly layout?: Layout } | null | undefined): Layout | undefined =>
+  keyspace?.layout?.bySlot === true ? undefined : keyspace?.layout;
+
+/** Whether the mover has work. */
+export const hasStep = ({ move, flushes, resharding }: Layout): boolean =>
+  move !== null || flushes.length > 0 || resharding !== undefined;
+
+/** How many of the first shards list keys. By hash, each of them lists an even share of the slots. */
+export const listingShards = ({ shards, layout }: Placed): number =>
+  layout === undefined ? shards : layout.bySlot === true ? layout.homes! : 1;
+
+/** Of a layout by slot, in order. A slice that has just arrived still counts at its source. */
+export const slotSpansOf = ({ ranges }: Layout): (Span & { readonly shard: number })[] =>
+  ranges.map(({ from, shard }, i) => ({ from, to: ranges[i + 1]?.from ?? ALL_SLOTS.to, shard }));
+
+interface Placed {
+  readonly shards: number;
+  readonly layout?: Layout;
 }
+
+export function shardOfKey({ shards, layout }: Placed, key: Uint8Array): number {
+  if (layout === undefined) return shardOfSlot(hashSlot(key), shards);
+  return shardAt(layout, layout.bySlot === true ? nameOfSlot(hashSlot(key)) : binaryString(key));
+}
+
+/** The shard that remembers an idempotency key of a request for this key, wherever the key has moved. */
+export const homeOfKey = ({ shards, layout }: Placed, key: Uint8Array): number =>
+  shardOfSlot(hashSlot(key), layout?.homes ?? shards);
 
 export function shardAt({ ranges, move }: Layout, key: string): number {
   return move !== null && move.reached <= key && key < move.to
@@ -62,18 +95,31 @@ export function shardAt({ ranges, move }: Layout, key: string): number {
     : ranges[rangeOf(ranges, key)]!.shard;
 }
 
+interface Listed {
+  readonly layout?: Layout;
+  readonly shardList: readonly { readonly group: GroupId }[];
+}
+
+/** The group's keyspace, if keys move between its shards. */
+export const rangedKeyspace = (
+  keyspaces: readonly Listed[] | undefined,
+  group: GroupId,
+): Listed | undefined =>
+  keyspaces?.find(
+    ({ layout, shardList }) => layout !== undefined && shardList.some((shard) => shard.group === group),
+  );
+
 /** All shards of the group's keyspace, if keys move between them. */
 export const rangedShards = (
-  keyspaces:
-    | readonly { readonly layout?: Layout; readonly shardList: readonly { readonly group: GroupId }[] }[]
-    | undefined,
+  keyspaces: readonly Listed[] | undefined,
   group: GroupId,
-): readonly GroupId[] | undefined =>
-  keyspaces
-    ?.find(
-      ({ layout, shardList }) => layout !== undefined && shardList.some((shard) => shard.group === group),
-    )
-    ?.shardList.map((shard) => shard.group);
+): readonly GroupId[] | undefined => rangedKeyspace(keyspaces, group)?.shardList.map((shard) => shard.group);
+
+/** The options with which a watcher says that it follows all shards of this keyspace (api/watch.ts). */
+export const following = (keyspace: Listed | undefined): { crossings?: true; shards: number } => ({
+  ...(keyspace?.layout !== undefined && { crossings: true }),
+  shards: keyspace?.layout?.homes === undefined ? 0 : keyspace.shardList.length,
+});
 
 export const spanOfRange = (keyspace: string, { ranges }: Layout, index: number): Span => ({
   from: ranges[index]!.from,

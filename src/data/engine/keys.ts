@@ -139,6 +139,7 @@ function forgetKeyQuietly(records: RecordWriter, { shard }: ShardContext, key: s
   if (isCollection(header)) shard.collections--;
   reindex(records, shard.epoch, key, header, undefined);
   shard.keys--;
+  shard.ownership?.index?.remove(records, key);
   records.delete(shard.keySpace, key);
 }
 
@@ -180,8 +181,10 @@ export function storeKeyQuietly(
       context.noteExpiry(newExpiry);
     }
   }
-  if (old === undefined) shard.keys++;
-  else if (isCollection(old)) {
+  if (old === undefined) {
+    shard.keys++;
+    shard.ownership?.index?.add(records, key);
+  } else if (isCollection(old)) {
     shard.collections--;
     if (!isCollection(header) || elementSpace(header) !== elementSpace(old)) records.drop(elementSpace(old));
   }

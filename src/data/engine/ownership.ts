@@ -7,6 +7,9 @@ import { rangeOf } from "../../core/placement/ranges.ts";
 import { includes, type Span } from "../../core/placement/spans.ts";
 import { failureReply } from "./failures.ts";
 import type { Claim } from "./transaction-steps.ts";
+import { slotNameOf } from "../../core/placement/slots.ts";
+import type { RecordWriter } from "../../core/records.ts";
+import { SlotIndex } from "./slot-index.ts";
 
 const PHASES = ["idle", "frozen", "released", "receiving"] as const;
 
@@ -18,6 +21,10 @@ export const NOT_HERE = failureReply("wrong-shard");
 export const ALL_KEYS: Span = { from: "", to: "\xff" };
 export const NO_KEYS: Span = { from: "", to: "" };
 
+/** What the meta says of the spans. */
+const SPANS = { unknown: 0, ofKeys: 1, ofSlots: 2 } as const;
+const INDEX = { none: 0, growing: 1, complete: 2 } as const;
+
 export class Ownership {
   /** Null until keys first move in or out; until then the shard serves any key. */
   owned: readonly Span[] | null = null;
@@ -27,10 +34,22 @@ export class Ownership {
   /** Headers that moves have brought and removed. */
   imported = 0;
   purged = 0;
+  /** Its spans are of slots, not of keys. */
+  bySlot = false;
+  index: SlotIndex | null = null;
+
+  /** What stands for the key in spans. */
+  placeOf(key: string): string {
+    return this.bySlot ? slotNameOf(key) : key;
+  }
 
   owns(key: string): boolean {
-    const span = this.#around(key);
-    return span !== undefined && includes(span, key);
+    return this.ownsPlace(this.placeOf(key));
+  }
+
+  ownsPlace(place: string): boolean {
+    const span = this.#around(place);
+    return span !== undefined && includes(span, place);
   }
 
   ownsAll({ from, to }: Span): boolean {
@@ -43,7 +62,16 @@ export class Ownership {
   }
 
   isInTransit(key: string): boolean {
-    return this.phase !== "idle" && includes(this.slice, key);
+    return this.phase !== "idle" && includes(this.slice, this.placeOf(key));
+  }
+
+  takesWrites(key: string): boolean {
+    return this.owns(key) && !this.isInTransit(key);
+  }
+
+  dropIndex(records: RecordWriter): void {
+    if (this.index !== null) records.drop(this.index.space);
+    this.index = null;
   }
 
   /**
@@ -51,20 +79,27 @@ export class Ownership {
    * would hold them.
    */
   admits({ reads, writes }: Claim): boolean {
-    const isOpen = (key: string): boolean => this.owns(key) && !this.isInTransit(key);
+    const isOpen = (key: string): boolean => this.takesWrites(key);
     return reads.every(isOpen) && writes.every(isOpen);
   }
 
   encode(writer: ByteWriter): void {
     for (const number of [this.step, PHASES.indexOf(this.phase), this.imported, this.purged])
       writer.varint(number);
-    writer.u8(this.owned === null ? 0 : 1);
+    writer.u8(this.bySlot ? SPANS.ofSlots : this.owned === null ? SPANS.unknown : SPANS.ofKeys);
     const spans = [this.slice, ...(this.owned ?? [])];
     writer.varint(spans.length);
     for (const { from, to } of spans) {
       writer.binary(from);
       writer.binary(to);
     }
+    if (!this.bySlot) return;
+    const { index } = this;
+    writer.u8(index === null ? INDEX.none : index.unread === null ? INDEX.complete : INDEX.growing);
+    if (index === null) return;
+    writer.varint(index.id);
+    writer.binary(index.lowest);
+    if (index.unread !== null) writer.binary(index.unread);
   }
 
   /** Throws `CodecError`. */
@@ -74,9 +109,17 @@ export class Ownership {
     const phase = PHASES[reader.varint()];
     ownership.imported = reader.varint();
     ownership.purged = reader.varint();
-    const isKnown = reader.u8() === 1;
+    const spans = reader.u8();
     const [slice, ...owned] = readList(reader, () => ({ from: reader.binary(), to: reader.binary() }));
     if (phase === undefined || slice === undefined) throw new CodecError("shard meta has a malformed move");
-    return Object.assign(ownership, { phase, slice, owned: isKnown ? owned : null });
+    ownership.bySlot = spans === SPANS.ofSlots;
+    const index = ownership.bySlot ? reader.u8() : INDEX.none;
+    if (index !== INDEX.none)
+      ownership.index = new SlotIndex(
+        reader.varint(),
+        reader.binary(),
+        index === INDEX.growing ? reader.binary() : null,
+      );
+    return Object.assign(ownership, { phase, slice, owned: spans === SPANS.unknown ? null : owned });
   }
 }

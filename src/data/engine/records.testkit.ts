@@ -89,6 +89,7 @@ export function checkRecords({ records, machine }: Shard): void {
     "w",
     ...replySpaces,
     state.keySpace,
+    ...(state.ownership?.index ? [state.ownership.index.space] : []),
     expirySpaceOf(state.epoch),
     ...INDEXED_TYPES.map((type) => indexSpaceOf(type, state.epoch)),
     ...garbage,

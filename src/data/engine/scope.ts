@@ -6,6 +6,7 @@ import { Failure } from "../../core/reply.ts";
 import { hashSlot, shardOfSlot } from "../../core/placement/hash-slot.ts";
 import type { Args, CommandCall, CommandSpec } from "../engine/contract.ts";
 import { textOfKey } from "../engine/failures.ts";
+import type { Ownership } from "./ownership.ts";
 import type { Prefixes } from "./prefixes.ts";
 import { unitOf } from "../../core/placement/spans.ts";
 
@@ -18,6 +19,8 @@ export interface Scope {
    * The same information from the shard's own log, since the catalog that gave `others` may have been stale.
    */
   readonly handedOver?: Pick<Prefixes, "stateOf">;
+  /** Once slots move, the shard's own log says which it has, in place of `shard` and `shards`. */
+  readonly slots?: Pick<Ownership, "takesWrites">;
   readonly shard: number;
   /** 0: the keyspace is placed by range. */
   readonly shards: number;
@@ -92,9 +95,10 @@ export function refuseKey(scope: Scope, key: Uint8Array): Failure | null {
     return nonLocal(key, `is not in the script's keyspace '${keyspace || "default"}'`);
   if (scope.unit !== undefined && unitOf(binaryString(key)) !== scope.unit)
     return nonLocal(key, "may be in another range; let the script's keys be equal up to the end of a {tag}");
-  if (shards > 1 && shardOfSlot(hashSlot(key), shards) !== shard)
-    return nonLocal(key, "is in another shard; give the script's keys one {tag}");
-  return null;
+  const isHere =
+    scope.slots?.takesWrites(binaryString(key)) ??
+    (shards <= 1 || shardOfSlot(hashSlot(key), shards) === shard);
+  return isHere ? null : nonLocal(key, "is in another shard; give the script's keys one {tag}");
 }
 
 function isIn(keyspace: string, key: Uint8Array): boolean {

@@ -117,8 +117,9 @@ function* runScript(
   const form = find(binaryString(all[3]!));
   const args = all.slice(4);
   const given = decodeScope(all[1]!, all[0]!);
-  const { prefixes } = context.shard;
-  const scope = prefixes === null ? given : { ...given, handedOver: prefixes };
+  const { prefixes, ownership } = context.shard;
+  const known = prefixes === null ? given : { ...given, handedOver: prefixes };
+  const scope = ownership?.bySlot === true ? { ...known, slots: ownership } : known;
   if (form?.undeclaredKeys !== undefined)
     return [yield* runInScope(records, { spec: form, args }, context, scope), false, [], []];
   if (form?.script === undefined) return SYNTAX_ERROR;

@@ -25,7 +25,7 @@ const WRONG_ARITY = new Failure("ERR Wrong number of args calling Redis command 
 const NOT_ALLOWED = new Failure("ERR This Redis command is not allowed from script");
 const READ_ONLY = new Failure("ERR Write commands are not allowed from read-only scripts.");
 const NO_WHOLE_SHARD = new Failure(
-  "ERR A script cannot list or count the keys of a keyspace that is placed by range",
+  "ERR A script cannot list or count the keys of a keyspace that is placed by range, or was resharded",
 );
 const NO_CHANNEL = new Failure(
   "ERR The user executing the script can't publish to the channel mentioned in the command",
@@ -89,7 +89,8 @@ export class Dispatcher implements Server {
 
   *perform(name: string, args: Args): Task<Reply> {
     const spec = this.#find(name);
-    if (this.#scope.unit !== undefined && spec?.keys(args).length === 0) return NO_WHOLE_SHARD;
+    const { unit, slots } = this.#scope;
+    if ((unit ?? slots) !== undefined && spec?.keys(args).length === 0) return NO_WHOLE_SHARD;
     return spec === undefined ? UNKNOWN : yield* this.records.perform(spec, args);
   }
 

@@ -29,7 +29,7 @@ import type { WatchedKey } from "../../api/operation.ts";
 import type { Serial } from "../engine/serial.ts";
 import { digestOf } from "./digest.ts";
 import { NOTHING_TO_LOAD } from "../engine/elements.ts";
-import { headerVersion } from "../engine/header.ts";
+import { headerVersion, INDEXED_TYPES } from "../engine/header.ts";
 import type { History, HistoryLimits } from "../engine/history.ts";
 import { keyVersion, revisionOf } from "../engine/keys.ts";
 import { OperationContext } from "../commands/operation-context.ts";
@@ -56,6 +56,7 @@ import type { Prefixes } from "../engine/prefixes.ts";
 import { NOT_HERE, type Ownership } from "../engine/ownership.ts";
 import { Meter } from "../engine/meter.ts";
 import { amplifiesWrites, COSTS_VERSION, hasSmallReply, MAX_ENTRY_BYTES } from "../engine/cost.ts";
+import { declaredKeysOf } from "../engine/scope.ts";
 
 export type RunStep =
   | LoadStep
@@ -190,6 +191,7 @@ export class ShardMachine {
     const { ownership } = this.#state;
     if (ownership !== null && !ownsAll(ownership, spec.keys(args), args))
       return { type: "done", reply: NOT_HERE };
+    if (ownership?.bySlot === true && READS_ALL_KEYS.has(spec.name)) return { type: "done", reply: NOT_HERE };
     if (this.#state.prefixes?.servesRead(call) === false) return { type: "done", reply: NOT_HERE };
     const context = this.#reading;
     context.beginRead(now);
@@ -236,6 +238,23 @@ const ENTRY_FULL = storedFailure(
 const mayBeLarge = (operation: Operation): boolean =>
   (operation.kind === "command" || operation.step === undefined) &&
   callsOf(operation).some(({ spec: { cost }, args }) => amplifiesWrites(cost) || !hasSmallReply(cost, args));
+
+/** A node sends these to a shard whose slots move only if it has not heard of that, and would miss keys. */
+const READS_ALL_KEYS: ReadonlySet<string> = new Set([
+  ".scan",
+  ".dbsize",
+  ...INDEXED_TYPES.map(({ index }) => index.list),
+]);
+
+/** By slot, the keys that a script declares may part. By range they are of one unit. */
+const admits = (ownership: Ownership, operation: Operation): boolean =>
+  ownership.admits(namedKeys(operation)) &&
+  (!ownership.bySlot ||
+    callsOf(operation).every(
+      ({ spec, args }) =>
+        spec.task === undefined ||
+        declaredKeysOf(args).every((key) => ownership.takesWrites(binaryString(key))),
+    ));
 
 const ownsAll = (ownership: Ownership, keys: readonly number[], args: Args): boolean =>
   keys.every((at) => ownership.owns(binaryString(args[at]!)));
@@ -315,7 +334,7 @@ export class BatchRun {
     const atStart =
       this.#collected.length === 0 && !this.#waiting && this.#work === null && this.#script === null;
     if (atStart && this.#answerFromMemory(operation)) return null;
-    if (atStart && this.#state.ownership?.admits(namedKeys(operation)) === false) {
+    if (atStart && this.#state.ownership !== null && !admits(this.#state.ownership, operation)) {
       this.#replies.push(NOT_HERE);
       return null;
     }

@@ -24,6 +24,7 @@ import { stepCommands } from "../shard/ranges/steps.ts";
 import { sliceCommands } from "../shard/ranges/transfer.ts";
 import { spanCommands } from "../shard/ranges/scans.ts";
 import { DATA_TYPES } from "../types/table.ts";
+import { slotCommands } from "../shard/ranges/slots.ts";
 
 const all: readonly CommandSpec[] = [
   ...Object.values(DATA_TYPES).flatMap(({ commands }) => commands),
@@ -49,6 +50,7 @@ const all: readonly CommandSpec[] = [
   ...stepCommands,
   ...sliceCommands,
   ...spanCommands,
+  ...slotCommands,
   newHistoryCommand,
   ...prefixCommands(findCommand),
 ];

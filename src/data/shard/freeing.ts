@@ -21,6 +21,8 @@ import { BEING_HANDED_OVER } from "../engine/prefixes.ts";
 import { expireRemembered, forgetRemembered, rangesOfRemembered } from "../engine/remembered.ts";
 import { DEADLINE_INDEXES, reachedSince } from "../engine/rewinds.ts";
 import type { ShardContext, ShardState } from "../engine/shard-state.ts";
+import { NOT_HERE } from "../engine/ownership.ts";
+import { SlotIndex } from "../engine/slot-index.ts";
 
 /** Due keys that one `.expire` removes. */
 const MAX_DUE = 200;
@@ -169,12 +171,20 @@ export function flush(records: RecordWriter, _args: Args, context: ShardContext)
   }
   records.drop(shard.expirySpace);
   if (shard.collections > 0) for (const type of INDEXED_TYPES) records.drop(indexSpaceOf(type, shard.epoch));
+  restartSlotIndex(records, context);
   shard.epoch++;
   shard.noteRemovalOfAll();
   shard.history.noteFlush();
   shard.keys = 0;
   shard.collections = 0;
   return OK;
+}
+
+function restartSlotIndex(records: RecordWriter, { shard: { ownership }, version }: ShardContext): void {
+  if (ownership === null || ownership.index === null) return;
+  const { lowest } = ownership.index;
+  ownership.dropIndex(records);
+  ownership.index = new SlotIndex(version, lowest, null);
 }
 
 export function rangesOfNextExpiry(
@@ -217,7 +227,9 @@ export const freeingCommands: readonly CommandSpec[] = [
     keys: noKeys,
     frees: true,
     ranges: rangesOfFlush,
-    run: flush,
+    // Its node has not heard that slots move, and would miss shards, or bring back keys in transit.
+    run: (records, args, context) =>
+      context.shard.ownership?.bySlot === true ? NOT_HERE : flush(records, args, context),
   }),
   readCommand({
     id: 20,

@@ -9,9 +9,24 @@ import { splitExpiryId, stringValue, typeName } from "../engine/header.ts";
 import { expiryInEffect, findKey, isString, keyVersion } from "../engine/keys.ts";
 import { closeSession, openSession, rangesOfOpening } from "../engine/remembered.ts";
 import { changesCommand } from "./changes.ts";
+import type { RangeRequest } from "../../core/records.ts";
+import type { ShardContext } from "../engine/shard-state.ts";
 
 /** More keys are expired at once only briefly: `.expire` frees them as fast as it can. */
 const MAX_DUE_COUNTED = 1000;
+
+export const rangesOfCount = (_records: unknown, _args: unknown, { shard }: ShardContext): RangeRequest[] => [
+  { space: shard.expirySpace, from: "", limit: MAX_DUE_COUNTED },
+];
+
+export function countKeys(_records: unknown, _args: unknown, context: ShardContext): number {
+  const expiring = context.loaded[0]?.entries ?? [];
+  const { keys, ownership } = context.shard;
+  const due = expiring
+    .map(({ id }) => splitExpiryId(id))
+    .filter(({ expiry, key }) => ownership?.owns(key) !== false && context.isDue(expiry));
+  return keys - due.length + (ownership === null ? 0 : ownership.purged - ownership.imported);
+}
 
 export const shardCommands: readonly CommandSpec[] = [
   changesCommand,
@@ -59,15 +74,8 @@ export const shardCommands: readonly CommandSpec[] = [
     arity: 1,
     keys: noKeys,
     forClients: true,
-    ranges: (_records, _args, { shard }) => [{ space: shard.expirySpace, from: "", limit: MAX_DUE_COUNTED }],
-    run(_records, _args, context) {
-      const expiring = context.loaded[0]?.entries ?? [];
-      const { keys, ownership } = context.shard;
-      const due = expiring
-        .map(({ id }) => splitExpiryId(id))
-        .filter(({ expiry, key }) => ownership?.owns(key) !== false && context.isDue(expiry));
-      return keys - due.length + (ownership === null ? 0 : ownership.purged - ownership.imported);
-    },
+    ranges: rangesOfCount,
+    run: countKeys,
   }),
   /** Answers the token of a new session (api/envelope.ts). */
   writeCommand({

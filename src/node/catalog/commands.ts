@@ -52,6 +52,7 @@ import {
   spreadKeyspace,
   changeRanges,
 } from "./keyspace-commands.ts";
+import { blockingResharding, withResharding } from "./resharding.ts";
 
 export type CatalogCommand =
   /** The first entry: the founding members. Proposed by the first leader. */
@@ -125,6 +126,7 @@ const IMMEDIATE_CHANGES: KeyspaceChanges = {
 export function applyCatalogCommand(catalog: Catalog, command: CatalogCommand): CatalogChange {
   const conflict =
     blockingMigration(disturbedBy(catalog, command)) ??
+    blockingResharding(catalog, command) ??
     (command.type === "migration-start" ? blockingHandover(catalog, command.name) : null);
   const decided = conflict === null ? decide(catalog, command) : changePending(conflict);
   return "result" in decided ? decided : conclude(catalog, decided);
@@ -153,7 +155,7 @@ function decide(catalog: Catalog, command: CatalogCommand): Outcome | CatalogCha
     case "handover-step":
       return stepHandover(catalog, command, IMMEDIATE_CHANGES);
     case "keyspace-alter":
-      return alterKeyspace(catalog, command);
+      return withResharding(catalog, command, alterKeyspace(catalog, command));
     case "keyspace-drop":
       return ordersHandovers(catalog)
         ? beginHandover(catalog, command, IMMEDIATE_CHANGES)

@@ -298,6 +298,23 @@ function promoted(catalog: Catalog, { name, spec }: Handover, takenOver: readonl
   };
 }
 
+const assigningAll = (version: number): Handover => ({
+  name: DEFAULT_KEYSPACE,
+  id: version,
+  step: version,
+  phase: "settling",
+  attempts: 0,
+});
+
+/** The hand-overs of the next catalog, with one that tells all shards of `default` their prefixes. */
+export const withPrefixesToAssign = (catalog: Catalog): Handovers => ({
+  open: [
+    ...openHandovers(catalog).filter(({ name }) => name !== DEFAULT_KEYSPACE),
+    assigningAll(catalog.version + 1),
+  ],
+  outcomes: catalog.handovers?.outcomes ?? [],
+});
+
 /**
  * For a recovery, in which catalog and shards may be of different moments. Creations are called off, and
  * nothing is purged: what `default` still has of a keyspace counts as hidden. Its shards are then told their
@@ -306,17 +323,10 @@ function promoted(catalog: Catalog, { name, spec }: Handover, takenOver: readonl
 export function withHandoversCalledOff(catalog: Catalog): Catalog {
   if (catalog.handovers === undefined) return catalog;
   const version = catalog.version + 1;
-  const settling = {
-    name: DEFAULT_KEYSPACE,
-    id: version,
-    step: version,
-    phase: "settling",
-    attempts: 0,
-  } as const;
   const drops = openHandovers(catalog).filter(({ phase }) => phase === "dropping");
   return {
     ...openHandovers(catalog).reduce(withoutShadow, catalog),
     version,
-    handovers: { open: [...drops, settling], outcomes: [] },
+    handovers: { open: [...drops, assigningAll(version)], outcomes: [] },
   };
 }

@@ -76,9 +76,8 @@ export function keyspaceSpec(
       `${replicas} replicas need ${replicas} nodes, and the cluster has ${nodes}: add nodes or ask for fewer.`,
     );
   }
-  if (!isCount(shards) || shards > Math.min(MAX_SHARDS, SLOTS)) {
-    return badRequest(`shards must be a whole number from 1 to ${MAX_SHARDS}.`);
-  }
+  const shardsProblem = checkShards(shards);
+  if (shardsProblem !== null) return badRequest(shardsProblem);
   const limitProblem = checkLimits(limits, { placement, replication });
   if (limitProblem !== null) return badRequest(limitProblem);
   const quorum = quorumSpec(wanted.quorum ?? null, replication, replicas);
@@ -137,6 +136,11 @@ export function withMinInSync<Spec extends KeyspaceSpec>(
 /** A numeric `minInSync` survives a change of `ack` or protocol. Otherwise the new default applies. */
 export const keptMinInSync = ({ minInSync }: ReplicationChoice): number | undefined =>
   typeof minInSync === "number" ? minInSync : undefined;
+
+export const checkShards = (shards: number): string | null =>
+  isCount(shards) && shards <= Math.min(MAX_SHARDS, SLOTS)
+    ? null
+    : `shards must be a whole number from 1 to ${MAX_SHARDS}.`;
 
 /** Returns what is wrong with the limits, or null if they are valid. */
 export function checkLimits(

@@ -149,10 +149,12 @@ function start(catalog: Catalog, subject: Subject, target: MigrationTarget): Sub
   return { keyspace: { ...keyspace, migration }, groups };
 }
 
-function whyNever({ name, replication }: CatalogKeyspace, to: MigrationTarget): string | null {
+function whyNever({ name, replication, layout }: CatalogKeyspace, to: MigrationTarget): string | null {
   const instead = "Create another keyspace and copy the keys.";
   if (!promisesOf(replication).ordered)
     return `"${name}" cannot migrate: ${replication} has no common log in which a last write could be fixed. ${instead}`;
+  if (isMerging(to.replication) && layout?.bySlot === true)
+    return `"${name}" cannot migrate to ${to.replication}: it was resharded. ${instead}`;
   if (isMerging(to.replication))
     return name === DEFAULT_KEYSPACE
       ? `"${name}" cannot migrate to ${to.replication}: it also holds scripts and functions. ${instead}`

@@ -4,7 +4,16 @@
  */
 import { unreachable } from "../../core/assert.ts";
 import { textOfKey } from "../../data/engine/failures.ts";
-import { type KeyRange, type Layout, type RangeFigures, spanOfRange } from "../../core/placement/layout.ts";
+import {
+  hasStep,
+  type KeyRange,
+  keyOrderOf,
+  type Layout,
+  type Move,
+  type RangeFigures,
+  spanOfRange,
+} from "../../core/placement/layout.ts";
+import { nextMove, withSlotsAt } from "../../core/placement/resharding.ts";
 import { rangeOf } from "../../core/placement/ranges.ts";
 import { spanOfKeyspace, unitOf } from "../../core/placement/spans.ts";
 import type { CatalogKeyspace } from "./state.ts";
@@ -17,6 +26,7 @@ export const DEFAULT_RANGE_LIMITS = { maxRangeBytes: 64 * 1024 * 1024, maxRangeL
 
 export type RangedKeyspace = CatalogKeyspace & { readonly layout: Layout };
 
+/** Its keys move between its shards: it is placed by range, or was resharded. */
 export const isRanged = (keyspace: CatalogKeyspace | undefined): keyspace is RangedKeyspace =>
   keyspace?.layout !== undefined;
 
@@ -68,10 +78,10 @@ export function changeLayout(keyspace: CatalogKeyspace | undefined, command: Ran
     case "range-switched":
     case "range-stepped": {
       const isCurrent = command.group === keyspace.groups[0] && command.step === layout.step;
-      return { layout: isCurrent ? advance(layout, command) : layout, detail: "" };
+      return { layout: isCurrent ? advance(keyspace, command) : layout, detail: "" };
     }
     case "range-flush": {
-      const step = layout.step + (layout.move === null && layout.flushes.length === 0 ? 0 : 1);
+      const step = layout.step + (hasStep(layout) ? 1 : 0);
       return {
         layout: { ...layout, flushes: [...new Set([...layout.flushes, step])] },
         detail: String(step),
@@ -91,9 +101,10 @@ export function changeLayout(keyspace: CatalogKeyspace | undefined, command: Ran
 
 function reshape(keyspace: RangedKeyspace, request: RangeRequest): Change {
   const { name, shards, layout } = keyspace;
+  if (keyOrderOf(keyspace) === undefined) return refuseUnranged(keyspace, name);
   if ("shard" in request && !(request.shard >= 0 && request.shard < shards))
     return badRequest(`"${name}" has the shards 0 to ${shards - 1}.`);
-  if (layout.move !== null)
+  if (layout.move !== null || layout.resharding !== undefined)
     return { code: "overloaded", message: `A range of "${name}" is moving, and only one does at a time.` };
   const key = `${name}:${request.key}`;
   const index = rangeOf(layout.ranges, key);
@@ -101,7 +112,7 @@ function reshape(keyspace: RangedKeyspace, request: RangeRequest): Change {
   const pin = request.automatic === true ? {} : ({ pinned: true } as const);
   const range = layout.ranges[index]!;
   const target =
-    request.shard ?? (request.automatic === true || range.from === key ? range.shard : emptiest(layout));
+    request.shard ?? (request.automatic === true || range.from === key ? range.shard : emptiest(keyspace));
   if (request.type === "range-move" || range.from === key) {
     const ranges = layout.ranges.with(index, { ...range, ...pin });
     return send(name, { ...layout, ranges }, index, target, null);
@@ -123,8 +134,8 @@ function reshape(keyspace: RangedKeyspace, request: RangeRequest): Change {
 }
 
 /** The shard with the fewest ranges. */
-function emptiest({ ranges, arrivals }: Layout): number {
-  const counts = arrivals.map(() => 0);
+function emptiest({ shards, layout: { ranges } }: RangedKeyspace): number {
+  const counts = Array.from({ length: shards }, () => 0);
   for (const { shard } of ranges) counts[shard]!++;
   return counts.indexOf(Math.min(...counts));
 }
@@ -152,7 +163,7 @@ function send(name: string, layout: Layout, index: number, target: number, merge
   return { layout: { ...layout, move }, detail: `${range} moves from shard ${source} to shard ${target}` };
 }
 
-function advance(layout: Layout, progress: Progress): Layout {
+function advance({ name, shards, layout }: RangedKeyspace, progress: Progress): Layout {
   const { move, flushes, step, ranges } = layout;
   if (progress.type === "range-switched") {
     const arrivals = layout.arrivals.with(move!.target, progress.index);
@@ -160,8 +171,28 @@ function advance(layout: Layout, progress: Progress): Layout {
   }
   const next = { ...layout, step: step + 1 };
   if (flushes[0] === step) return { ...next, flushes: flushes.slice(1), ranges: ranges.map(unmeasured) };
-  const { from, to, reached, switched, target, merges } = move!;
-  if (switched && reached > from) return { ...next, move: { ...move!, switched: false } };
+  if (move === null) {
+    // Resharding begins and ends with a step that moves nothing, and in which shards drop their indexes.
+    const { resharding: _resharding, ...ended } = next;
+    const first = nextMove(name, next, shards);
+    return first === null ? ended : { ...next, move: first };
+  }
+  const stepped = layout.bySlot === true ? withSlotsMoved(next, move) : withSliceMoved(next, move);
+  const goesOn = stepped.move === null && stepped.resharding !== undefined;
+  return goesOn ? { ...stepped, move: nextMove(name, stepped, shards) } : stepped;
+}
+
+/** Slots are planned anew after every slice, so that another number of shards takes effect at once. */
+function withSlotsMoved(next: Layout, { reached, to, switched, target }: Move): Layout {
+  if (!switched) return { ...next, move: null };
+  const ranges = withSlotsAt(next.ranges, { from: reached, to }, target);
+  return counted({ ...next, move: null, ranges }, "moves");
+}
+
+function withSliceMoved(next: Layout, move: Move): Layout {
+  const { ranges } = next;
+  const { from, to, reached, switched, target, merges } = move;
+  if (switched && reached > from) return { ...next, move: { ...move, switched: false } };
   const index = rangeOf(ranges, from);
   const range = ranges[index]!;
   if (switched) {

@@ -20,7 +20,7 @@ const MAX_NAME = 63;
 export class RoutingTable {
   readonly catalog: Catalog;
   readonly clusterVersion: number;
-  /** Some keyspace is placed by range. */
+  /** Some keyspace is placed by range, or was resharded. */
   readonly hasRanges: boolean;
   readonly #keyspaces: ReadonlyMap<string, CatalogKeyspace>;
   readonly #groups: ReadonlyMap<GroupId, CatalogGroup>;
@@ -28,6 +28,7 @@ export class RoutingTable {
   readonly #numbering: ReadonlySet<GroupId>;
   readonly #sites: ReadonlyMap<NodeId, Site>;
   readonly #default: CatalogKeyspace | undefined;
+  #homes: RoutingTable | null = null;
 
   constructor(catalog: Catalog) {
     this.catalog = catalog;
@@ -44,6 +45,16 @@ export class RoutingTable {
     this.#numbering = new Set(this.clusterVersion >= 5 ? ordered.flatMap(({ groups }) => groups) : []);
     this.#sites = new Map(catalog.nodes.map((node) => [node.id, node]));
     this.#default = this.#keyspaces.get(DEFAULT_KEYSPACE);
+  }
+
+  /** Routes as if no keyspace that is placed by hash had been resharded. Idempotency keys stay there. */
+  get homes(): RoutingTable {
+    if (this.#homes !== null) return this.#homes;
+    const keyspaces = this.catalog.keyspaces.map((keyspace) => {
+      const { layout, ...rest } = keyspace;
+      return layout?.bySlot === true ? { ...rest, shards: layout.homes! } : keyspace;
+    });
+    return (this.#homes = new RoutingTable({ ...this.catalog, keyspaces }));
   }
 
   /** All nodes understand a `traceparent` in a request. */
@@ -144,7 +155,7 @@ export class RoutingTable {
   }
 
   groupOfKey(keyspace: CatalogKeyspace, key: Uint8Array): GroupId {
-    if (keyspace.shards === 1) return keyspace.groups[0]!;
+    if (keyspace.groups.length === 1) return keyspace.groups[0]!;
     return keyspace.groups[shardOfKey(keyspace, key)]!;
   }
 }

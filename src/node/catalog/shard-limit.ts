@@ -3,7 +3,7 @@
  * applied, because applying must give the same result on all nodes whatever their options and versions.
  */
 import { applyCatalogCommand, type CatalogCommand, createKeyspace } from "./commands.ts";
-import type { Catalog } from "./state.ts";
+import { type Catalog, keyspaceNamed } from "./state.ts";
 import { plural } from "../../core/plural.ts";
 import type { AlterRequest } from "../../api/admin.ts";
 import { movesReplicas } from "./keyspace-commands.ts";
@@ -11,7 +11,7 @@ import { describePlan } from "./planner/describe.ts";
 import { currentLoads } from "./placement.ts";
 
 /**
- * Why the keyspace or shadow that the command creates would be too much for a node; null: it is not.
+ * Why the shards that the command creates would be too much for a node; null: it is not.
  * Keyspaces that exist go on, however many shards they have.
  */
 export function whyOverShardLimit(
@@ -30,7 +30,7 @@ export function whyOverShardLimit(
       ? undefined
       : currentLoads(after).sort((a, b) => b.replicas - a.replicas)[0];
   if (busiest === undefined || busiest.replicas <= maxShards) return null;
-  const { name, shards, replicas } = after.keyspaces.at(-1)!;
+  const { name, shards, replicas } = keyspaceNamed(after, after.groups.at(-1)!.keyspace)!;
   const node = catalog.nodes.find(({ id }) => id === busiest.node)!.name;
   return (
     `With the ${plural(shards, "shard")} of "${name}", on ${plural(replicas, "node")} each, ` +

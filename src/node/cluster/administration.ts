@@ -27,7 +27,7 @@ import {
 import { SeenRequests } from "../peers/seen-requests.ts";
 import { whyNotYet, type RequiredVersion } from "../catalog/upgrade.ts";
 import { QUARANTINE_VERSION } from "../quarantine/messages.ts";
-import { isRangeCommand, isRanged, refuseUnranged } from "../catalog/ranges.ts";
+import { isRangeCommand, refuseUnranged } from "../catalog/ranges.ts";
 import type { TrafficReport } from "../ranges/traffic.ts";
 import type { Inquiry } from "../peers/inquiries.ts";
 import { MIGRATION_VERSION } from "../catalog/migration.ts";
@@ -45,6 +45,7 @@ import type { RangeKeeper } from "../ranges/keeper.ts";
 import type { Deadlines } from "../requests/deadlines.ts";
 import type { Leaderships } from "./leaderships.ts";
 import { noNode, noGroup } from "../catalog/refusal.ts";
+import { keyOrderOf } from "../../core/placement/layout.ts";
 
 /** The requests that are sent between nodes. */
 type Remote =
@@ -155,7 +156,7 @@ export class Administration {
       isRangeCommand(request) ||
       (request.type === "keyspace-alter" &&
         (request.limits.maxRangeBytes ?? request.limits.maxRangeLoad) !== undefined);
-    if (needsRanges && !isRanged(this.#node.table().keyspace(request.name))) {
+    if (needsRanges && keyOrderOf(this.#node.table().keyspace(request.name)) === undefined) {
       done({ ok: false, ...refuseUnranged(this.#node.table().keyspace(request.name), request.name) });
       return;
     }
@@ -436,7 +437,7 @@ export class Administration {
         : failed("contradiction", `The migration needs a copy of each shard. ${problem}`);
     }
     if (command.type === "keyspace-alter") {
-      const problem = whyPlanOverShardLimit(catalog, command, options.limits.maxShards);
+      const problem = overLimit() ?? whyPlanOverShardLimit(catalog, command, options.limits.maxShards);
       if (problem !== null) return failed("contradiction", problem);
     }
     if (command.type !== "keyspace-create" || command.spec.name === DEFAULT_KEYSPACE) return null;

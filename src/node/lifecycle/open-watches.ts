@@ -22,6 +22,10 @@ export function openWatches(
     exists: (group) => !state.catalogCurrent || state.table.group(group) !== undefined,
     isReplaced: (group) => state.table.successorOf(group) !== undefined,
     handedOver: (group, prefix) => handedOver(state, group, prefix),
+    reshardedTo(group) {
+      const keyspace = state.table.hasRanges ? state.table.keyspaceOfGroup(group) : undefined;
+      return keyspace?.layout?.homes === undefined ? 0 : keyspace.groups.length;
+    },
     history: (group) => historyOf(state, group),
     cutOff: (group) =>
       (state.table.isExternal(group)

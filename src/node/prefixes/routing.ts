@@ -164,7 +164,11 @@ export class PrefixRouting {
     this.#keepsRights.clear();
     const names = openHandovers(table.catalog).map(({ name }) => name);
     this.#closed = new Set(names.filter((name) => table.keyspace(name) === undefined));
-    const added = table.catalog.keyspaces.filter(({ name }) => before.keyspace(name) === undefined);
+    // Writes that were routed before a keyspace's first resharding are refused like those before its creation.
+    const added = table.catalog.keyspaces.filter(({ name, layout }) => {
+      const known = before.keyspace(name);
+      return known === undefined || (known.layout === undefined && layout !== undefined);
+    });
     if (added.length === 0 || before.catalog.keyspaces.length === 0) return;
     this.#host.onNewKeyspace();
     if (this.#flight.open === 0) return;
@@ -250,7 +254,7 @@ export class PrefixRouting {
   #refused(routed: Routed): void {
     this.#look();
     const names = namesOf(routed.work);
-    const refusal = names.length === 0 ? NOT_HERE : this.#whyNotAgain(routed);
+    const refusal = this.#whyNotAgain(routed);
     if (refusal === null) this.#wait(routed, names);
     else routed.done(refusal, null);
   }
@@ -265,7 +269,9 @@ export class PrefixRouting {
     for (const key of keysOfWork(work)) {
       const [before, now] = [then.keyspaceOfKey(key)!.name, table.keyspaceOfKey(key)!.name];
       if (before !== now && before !== DEFAULT_KEYSPACE) return DROPPED;
-      if (isTiedToShard && then.groupOf(key) !== table.groupOf(key)) return NOT_HERE;
+      // Within a keyspace that was resharded meanwhile, the shard still decides for keys that have left.
+      const mayFollow = table.keyspaceOfKey(key)!.groups.includes(then.groupOf(key));
+      if (isTiedToShard && !mayFollow) return NOT_HERE;
       if (before === now) continue;
       if (!this.#keepsRights.has(now)) this.#keepsRights.set(now, grantsCarryOver(table.catalog.users, now));
       if (!this.#keepsRights.get(now)!) return OTHER_RIGHTS;

@@ -118,7 +118,7 @@ export class Target {
 
   #groupOf(key: string): GroupId {
     const { keyspace } = this.#to;
-    return keyspace.groups[keyspace.shards === 1 ? 0 : shardOfKey(keyspace, binaryBytes(key))]!;
+    return keyspace.groups[keyspace.groups.length === 1 ? 0 : shardOfKey(keyspace, binaryBytes(key))]!;
   }
 
   *#import(pieces: readonly Piece[], stored: Stored): BackgroundTask {

@@ -51,6 +51,15 @@ export function* sleep(time: Millis): BackgroundTask {
   yield ({ clock }, resume) => void clock.setTimer(time, resume);
 }
 
+/** Runs a task, and then rests as long as it took, up to `most`: so it leaves half the time to others. */
+export function* paced<T>(task: BackgroundTask<T>, most: Millis): BackgroundTask<T> {
+  const now = (): BackgroundTask<Millis> => awaited(({ clock }, done) => done(clock.now()));
+  const began = yield* now();
+  const result = yield* task;
+  yield* sleep(Math.min(most, (yield* now()) - began));
+  return result;
+}
+
 /** After a failure this only pauses: the next task is derived from the layout at that time. */
 export function* change(command: RangeCommand): BackgroundTask {
   const { ok } = yield* awaited<CatalogResult>((node, done) => node.change(command, done));

@@ -1,19 +1,19 @@
 /**
- * The background work for keyspaces that are placed by range. Every node reports its traffic; the leader of
+ * The background work for keyspaces whose keys move between shards. Every node reports its traffic; the leader of
  * the system group does the rest.
  */
 import type { GroupId } from "../../core/ids.ts";
-import type { Layout } from "../../core/placement/layout.ts";
+import { hasStep, keyOrderOf } from "../../core/placement/layout.ts";
 import { isRanged, type RangedKeyspace } from "../catalog/ranges.ts";
 import { Balancer } from "./balancer.ts";
 import { runBackgroundTask } from "./background-task.ts";
 import { takeStep } from "./mover.ts";
 import type { TrafficReport } from "./traffic.ts";
 import type { NodeContext } from "../context.ts";
+import { handoverOf } from "../catalog/handovers.ts";
+import { DEFAULT_KEYSPACE } from "../catalog/state.ts";
 
 const TICK_MS = 1000;
-
-const hasStep = ({ move, flushes }: Layout): boolean => move !== null || flushes.length > 0;
 
 export class RangeKeeper {
   readonly #node: NodeContext;
@@ -38,7 +38,7 @@ export class RangeKeeper {
     if (!table.hasRanges || node.isStopped()) return;
     if (node.leadsSystemGroup())
       for (const keyspace of table.catalog.keyspaces.filter(isRanged)) this.#work(keyspace);
-    if (this.#isTicking) return;
+    if (this.#isTicking || !table.catalog.keyspaces.some(keyOrderOf)) return;
     this.#isTicking = true;
     node.clock.setTimer(TICK_MS, () => {
       this.#isTicking = false;
@@ -56,7 +56,9 @@ export class RangeKeeper {
     const node = this.#node;
     const { layout } = keyspace;
     const id = keyspace.groups[0]!;
-    if (this.#busy.has(id)) return;
+    if (this.#busy.has(id) || (layout.bySlot === true && !hasStep(layout))) return;
+    // New shards of `default` have yet to be told which prefixes are not theirs.
+    if (keyspace.name === DEFAULT_KEYSPACE && handoverOf(node.table().catalog, keyspace.name)) return;
     const balancer = this.#balancers.get(id) ?? new Balancer(node.clock);
     this.#balancers.set(id, balancer);
     const task = hasStep(layout) ? takeStep(keyspace) : balancer.next(keyspace);

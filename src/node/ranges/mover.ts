@@ -1,6 +1,6 @@
 /**
- * One step of a keyspace's layout: a slice of a move, or a flush (src/data/shard/ranges/SPEC.md). Safe at any
- * time, also beside another mover.
+ * One step of a keyspace's layout: a slice of a move, a flush, or the beginning or end of resharding
+ * (src/data/shard/ranges/SPEC.md). Safe at any time, also beside another mover.
  */
 import { binaryString } from "../../core/bytes.ts";
 import type { GroupId } from "../../core/ids.ts";
@@ -11,15 +11,21 @@ import { EMPTY } from "../../data/engine/keys.ts";
 import { NO_KEYS } from "../../data/engine/ownership.ts";
 import type { ExportedElements, ExportedKeys } from "../../data/shard/ranges/transfer.ts";
 import type { Move } from "../../core/placement/layout.ts";
-import { isEmpty, type Span, unitOf } from "../../core/placement/spans.ts";
+import { intersection, isEmpty, type Span, unitOf } from "../../core/placement/spans.ts";
 import type { RangedKeyspace } from "../catalog/ranges.ts";
-import { ask, change, type BackgroundTask, askUntilAnswered, sleep } from "./background-task.ts";
+import { ask, change, type BackgroundTask, askUntilAnswered, paced, sleep } from "./background-task.ts";
 import { lastKeys } from "./measure.ts";
+import { lowestLeaving } from "../../core/placement/resharding.ts";
+import { firstSlotsOf, slotNameOf } from "../../core/placement/slots.ts";
 
 const SLICE = { bytes: 1024 * 1024, records: 4000, collections: 128 } as const;
 /** Each is loaded with at least one record, which may be large. */
 const COLLECTIONS_AT_A_TIME = 32;
 const RETRY_MS = 100;
+/** The longest rest after a piece of resharding. */
+const MAX_REST_MS = 250;
+/** Resharding tries again after this time when the target's disk is full. */
+const FULL_RETRY_MS = 1000;
 
 interface SliceTransfer {
   readonly step: number;
@@ -27,35 +33,96 @@ interface SliceTransfer {
   readonly target: GroupId;
   /** The size limit of a slice, and of one export. */
   readonly bytes: number;
+  /** Where a slice that has this key may begin. */
+  readonly startOf: (key: string) => string;
 }
 
 /** Ends early on a failure or if another mover is ahead; the caller then rereads the layout. */
-export function* takeStep({ name, groups, limits, layout }: RangedKeyspace): BackgroundTask {
-  const { step, move, flushes } = layout;
-  const present = { name, group: groups[0]!, step };
+export function* takeStep(keyspace: RangedKeyspace): BackgroundTask {
+  const { name, groups, layout } = keyspace;
+  const { step, move, flushes, bySlot = false, resharding } = layout;
+  const pace = <T>(task: BackgroundTask<T>): BackgroundTask<T> =>
+    resharding === undefined ? task : paced(task, MAX_REST_MS);
   if (flushes[0] === step) for (const group of groups) yield* askUntilAnswered(group, ".range-flush", step);
-  else if (move!.switched) {
-    for (let left = 1; left > 0;)
-      [left] = yield* askUntilAnswered<number>(groups[move!.source]!, ".range-purge", step);
+  else if (move === null) {
+    if (bySlot) for (const group of groups) yield* askUntilAnswered(group, ".slot-unindex", step);
+  } else if (move.switched) {
+    yield* pace(untilDone(groups[move.source]!, ".range-purge", step));
   } else {
-    const bytes = Math.min(SLICE.bytes, Math.ceil(limits.maxRangeBytes! / 8));
-    const transfer = { step, source: groups[move!.source]!, target: groups[move!.target]!, bytes };
-    const slice = yield* freeze(transfer, move!);
-    if (slice === null) return yield* sleep(RETRY_MS);
-    if (!isEmpty(slice)) {
-      yield* copy(transfer, slice);
-      const index = yield* handOver(transfer);
-      if (index === null) return yield* sleep(RETRY_MS);
-      return yield* change({ type: "range-switched", ...present, reached: slice.from, index });
-    }
+    const room = yield* bySlot ? prepareSlots(keyspace) : roomAt(groups[move.target]!, ".range-expect");
+    if (room === "unknown") return yield* sleep(RETRY_MS);
+    const isGivenUp = yield* pace(moveSlice(keyspace, move, room === "full"));
+    if (!isGivenUp) return undefined;
+    if (resharding !== undefined) yield* sleep(FULL_RETRY_MS);
   }
-  return yield* change({ type: "range-stepped", ...present });
+  return yield* change({ type: "range-stepped", name, group: groups[0]!, step });
 }
 
-function* freeze(transfer: SliceTransfer, { from, reached }: Move): BackgroundTask<Span | null> {
-  const [expected] = yield* ask(transfer.target, ".range-expect");
-  if (expected instanceof Failure && expected.code !== "disk-full") return null;
-  const wanted = expected instanceof Failure ? NO_KEYS : yield* lastSlice(transfer, { from, to: reached });
+/** True: the step's slice is empty, which gives the move up. */
+function* moveSlice(
+  { name, groups, limits, layout: { step, bySlot } }: RangedKeyspace,
+  move: Move,
+  isFull: boolean,
+): BackgroundTask<boolean> {
+  const transfer = {
+    step,
+    source: groups[move.source]!,
+    target: groups[move.target]!,
+    bytes: Math.min(SLICE.bytes, Math.ceil((limits.maxRangeBytes ?? Infinity) / 8)),
+    startOf: bySlot === true ? slotNameOf : unitOf,
+  };
+  const slice = yield* freeze(transfer, move, isFull);
+  if (slice !== null && isEmpty(slice)) return true;
+  if (slice !== null) yield* copy(transfer, slice);
+  const index = slice && (yield* handOver(transfer));
+  if (slice === null || index === null) yield* sleep(RETRY_MS);
+  else yield* change({ type: "range-switched", name, group: groups[0]!, step, reached: slice.from, index });
+  return false;
+}
+
+/** Repeats a command while it answers that something is left. */
+function* untilDone(...question: Parameters<typeof ask>): BackgroundTask {
+  for (let left = 1; left > 0;) [left] = yield* askUntilAnswered<number>(...question);
+}
+
+type Room = "enough" | "full" | "unknown";
+
+function* roomAt(...question: Parameters<typeof ask>): BackgroundTask<Room> {
+  const [reply] = yield* ask(...question);
+  if (!(reply instanceof Failure)) return "enough";
+  return reply.code === "disk-full" ? "full" : "unknown";
+}
+
+/** Has the source index its keys by slot, and asks last whether the target has room. */
+function* prepareSlots({ shards, groups, layout }: RangedKeyspace): BackgroundTask<Room> {
+  const { source, target } = layout.move!;
+  const order = (shard: number): Parameters<typeof ask> => {
+    const { from, to } = firstSlotsOf(shard, layout.homes!);
+    return [groups[shard]!, ".slot-order", from, to];
+  };
+  const addPage = (): BackgroundTask<[number | null, unknown]> =>
+    askUntilAnswered<number | null>(
+      groups[source]!,
+      ".slot-index",
+      layout.step,
+      lowestLeaving(layout, shards),
+    );
+  let [left] = yield* addPage();
+  if (left === null) {
+    // Nothing can be indexed on a full disk: the step is given up, so that a flush can follow.
+    const room = yield* roomAt(...order(source));
+    if (room !== "enough") return room;
+  }
+  while (left !== 0) [left] = yield* paced(addPage(), MAX_REST_MS);
+  return yield* roomAt(...order(target));
+}
+
+function* freeze(
+  transfer: SliceTransfer,
+  { from, reached }: Move,
+  isFull: boolean,
+): BackgroundTask<Span | null> {
+  const wanted = isFull ? NO_KEYS : yield* lastSlice(transfer, { from, to: reached });
   const [frozen] = yield* askUntilAnswered<Args | null>(
     transfer.source,
     ".range-freeze",
@@ -67,7 +134,7 @@ function* freeze(transfer: SliceTransfer, { from, reached }: Move): BackgroundTa
 }
 
 /** Ends before the key that would make it too large, so that nobody else waits for a large collection. */
-function* lastSlice({ source, bytes }: SliceTransfer, span: Span): BackgroundTask<Span> {
+function* lastSlice({ source, bytes, startOf }: SliceTransfer, span: Span): BackgroundTask<Span> {
   const { keys, more } = yield* lastKeys(source, span);
   const room: Record<keyof typeof SLICE, number> = {
     bytes,
@@ -81,7 +148,8 @@ function* lastSlice({ source, bytes }: SliceTransfer, span: Span): BackgroundTas
     return i > 0 && Math.min(room.bytes, room.records, room.collections) < 0;
   });
   if (beyond < 0 && !more) return span;
-  return { from: unitOf(keys.at(beyond < 0 ? -1 : beyond - 1)!.key), to: span.to };
+  // Where the index was dropped meanwhile, the keys may be of any slot.
+  return intersection(span, { from: startOf(keys.at(beyond < 0 ? -1 : beyond - 1)!.key), to: span.to });
 }
 
 /**

@@ -11,7 +11,7 @@ import type { Clock } from "../../core/world.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import type { WatchedKey } from "../../api/operation.ts";
 import { failureReply } from "../../data/engine/failures.ts";
-import { hashSlot, shardOfSlot } from "../../core/placement/hash-slot.ts";
+import { hasStep, homeOfKey, keyOrderOf } from "../../core/placement/layout.ts";
 import { commonUnit } from "../../core/placement/spans.ts";
 import type { CallOptions, KvorumNode, ReplyCallback } from "../api.ts";
 import { isRanged } from "../catalog/ranges.ts";
@@ -71,10 +71,47 @@ export class RangeRouting {
     if (options.envelope === undefined) {
       this.#count(call);
       this.#execute(call, options, done);
-    } else
+      return;
+    }
+    const table = this.#host.table();
+    const isByRange = keysOf(call).some((key) => keyOrderOf(table.keyspaceOfKey(key)) !== undefined);
+    const parts = isByRange ? null : this.#partsAtHome(call, options);
+    const send = (part: Part, answered: ReplyCallback): void => this.#atHome(part, options, answered);
+    if (parts instanceof Failure) done(parts, null);
+    else if (parts === null)
       this.transaction([call], [], options, (reply, seen) =>
         done(Array.isArray(reply) ? (reply as readonly Reply[])[0]! : reply, seen),
       );
+    else if (parts.length === 1) send(parts[0]!, done);
+    else onEach(parts, send, (replies) => done(mergeReplies(call, parts, replies), null));
+  }
+
+  /** The parts of a command, each with the shard that remembers its envelope. Null: it is a transaction. */
+  #partsAtHome(call: CommandCall, { envelope, decider }: CallOptions): readonly Part[] | Failure | null {
+    return envelope!.kind === "session" && decider !== undefined
+      ? [{ group: decider, call, positions: [] }]
+      : splitByShard(this.#host.table().homes, call);
+  }
+
+  /**
+   * A command of a resharded keyspace is remembered as it was before: as a command, at its home. If its keys
+   * have left, the home decides a transaction, and remembers that in the same form.
+   */
+  #atHome({ group: home, call }: Part, given: CallOptions, done: ReplyCallback): void {
+    const host = this.#host;
+    const keys = keysOf(call);
+    const attempt: Attempt = (options, answered) => {
+      const table = host.table();
+      const isSession = given.envelope!.kind === "session";
+      const isAtHome = (key: Uint8Array): boolean => table.groupOf(key) === home;
+      if (keys.every(isAtHome))
+        host.execute(call, options, (reply, seen) => answered(reply, home === given.decider ? seen : 0));
+      else
+        host.transaction([call], [], { ...options, decider: home, asCommand: true }, (reply, seen) =>
+          answered(reply, home === given.decider && keys.some(isAtHome) ? seen : isSession ? null : 0),
+        );
+    };
+    this.retryWhileMoving(this.#unlessDropped(keys, attempt), given, done);
   }
 
   #execute(call: CommandCall, given: CallOptions, done: ReplyCallback): void {
@@ -116,7 +153,7 @@ export class RangeRouting {
       const isRight = named !== undefined && groups.includes(named);
       let decider =
         named !== undefined && (isRight || envelope !== undefined) ? named : deciderOf(table, calls, groups);
-      if (envelope?.kind === "idempotency") decider = homeOf(table, decider, keys);
+      if (envelope?.kind === "idempotency") decider = homeOf(table.homes, calls, keys, named);
       // A position in another shard's log is of no use to a typed client. None at all tells it that its
       // layout is old.
       host.transaction(calls, watched, { ...options, decider }, (reply, seen) =>
@@ -138,13 +175,16 @@ export class RangeRouting {
     };
   }
 
-  /** The options for a read at this shard, so that it sees all keys that have moved there. */
+  /** The options for a read at this shard: the caller's position may be of another shard's log. */
   reading(group: GroupId, options: CallOptions): CallOptions {
     const { consistency = "linearizable" } = options;
     const keyspace = consistency === "linearizable" ? undefined : this.#host.table().keyspaceOfGroup(group);
     if (!isRanged(keyspace)) return options;
-    if (consistency === "sequential") return { ...options, consistency: "linearizable", atLeast: 0 };
-    return { ...options, atLeast: keyspace.layout.arrivals[keyspace.groups.indexOf(group)]! };
+    if (consistency !== "sequential") return { ...options, atLeast: 0 };
+    // Slots at rest stay where they are, so a position means something again: in the shard that it is of.
+    const { layout } = keyspace;
+    const hasPosition = layout.bySlot === true && !hasStep(layout) && (options.decider ?? group) === group;
+    return hasPosition ? options : { ...options, consistency: "linearizable", atLeast: 0 };
   }
 
   /** Repeats the attempt while it meets keys that move. */
@@ -227,18 +267,31 @@ export class RangeRouting {
     const written = call.spec.access === "read" ? 0 : call.args.reduce((sum, { length }) => sum + length, 0);
     for (const key of keys) {
       const keyspace = this.#host.table().keyspaceOfKey(key);
-      if (isRanged(keyspace)) this.traffic.note(keyspace, binaryString(key), written / keys.length);
+      if (isRanged(keyspace) && keyspace.layout.bySlot !== true)
+        this.traffic.note(keyspace, binaryString(key), written / keys.length);
     }
   }
 }
 
 /**
  * The shard that remembers an idempotency key: chosen by hash, so it is the same for every retry, wherever
- * the keys have moved. A keyspace's groups have adjacent numbers, so the same keyspace always decides.
+ * the keys have moved. A typed client names the decider by the same homes.
  */
-function homeOf(table: RoutingTable, decider: GroupId, keys: readonly Uint8Array[]): GroupId {
-  const keyspace = table.keyspaceOfGroup(decider);
-  if (!isRanged(keyspace)) return decider;
-  const key = keys.find((each) => table.keyspaceOfKey(each) === keyspace)!;
-  return keyspace.groups[shardOfSlot(hashSlot(key), keyspace.shards)]!;
+function homeOf(
+  homes: RoutingTable,
+  calls: readonly CommandCall[],
+  keys: readonly Uint8Array[],
+  named: GroupId | undefined,
+): GroupId {
+  const homeGroupOf = (key: Uint8Array): GroupId => {
+    const keyspace = homes.keyspaceOfKey(key)!;
+    return keyspace.groups[homeOfKey(keyspace, key)]!;
+  };
+  const groups = keys.map(homeGroupOf).sort((a, b) => a - b);
+  const isNamed = named !== undefined && (groups.includes(named) || isRanged(homes.keyspaceOfGroup(named)));
+  const decider = isNamed ? named : deciderOf(homes, calls, groups);
+  const keyspace = homes.keyspaceOfGroup(decider);
+  return isRanged(keyspace)
+    ? homeGroupOf(keys.find((key) => homes.keyspaceOfKey(key) === keyspace)!)
+    : decider;
 }

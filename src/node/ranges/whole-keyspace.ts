@@ -1,7 +1,7 @@
 /**
- * Keyless commands in a keyspace that is placed by range. A client that walked it shard by shard would miss
- * keys that move, so the first shard represents the whole keyspace and the others appear empty. SCAN, DBSIZE,
- * FLUSHALL and the like then work in clients that know nothing of ranges.
+ * Keyless commands in a keyspace whose keys move. A client that walked it shard by shard would miss some, so
+ * the first shard represents the whole keyspace and the others appear empty; only slots are listed otherwise
+ * (`slot-listing.ts`). SCAN, DBSIZE, FLUSHALL and the like then work in clients that know nothing of moves.
  */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { GroupId } from "../../core/ids.ts";
@@ -23,6 +23,8 @@ import type { NodeContext } from "../context.ts";
 import { DROPPED, type RangeRouting, type RoutingHost } from "./routing.ts";
 import { NOT_HERE } from "../../data/engine/ownership.ts";
 import { INDEXED_TYPES } from "../../data/engine/header.ts";
+import { listSlots } from "./slot-listing.ts";
+import type { CatalogKeyspace } from "../catalog/state.ts";
 
 type Host = RoutingHost & Pick<NodeContext, "change">;
 type Done = (reply: Reply) => void;
@@ -39,6 +41,8 @@ const EMPTY_SHARD_REPLIES: ReadonlyMap<string, Reply> = new Map<string, Reply>([
   [".randomkey", null],
   [".flush", OK],
 ]);
+
+export const isOverAllKeys = ({ spec }: CommandCall): boolean => EMPTY_SHARD_REPLIES.has(spec.name);
 
 export class WholeKeyspace {
   readonly #host: Host;
@@ -58,15 +62,79 @@ export class WholeKeyspace {
   execute(group: GroupId, call: CommandCall, options: CallOptions, done: Done): void {
     const { name } = call.spec;
     const keyspace = this.#host.table().keyspaceOfGroup(group);
-    if (!isRanged(keyspace)) {
+    const lists = name === ".scan" || LISTED_TYPES.has(name);
+    if (!isRanged(keyspace) || (name === ".range-scan" && keyspace.layout.bySlot === true)) {
       done(keyspace === undefined ? DROPPED : failureReply("contradiction", notRanged(keyspace.name)));
     } else if (name === ".range-scan")
       this.#scan(keyspace, { ...scanOf(call.args), limit: stepSize(call.args[2]!) as number }, options, done);
     else if (name === ".range-revisions") this.#revisions(keyspace, call, options, done);
+    else if (lists && keyspace.layout.bySlot === true) this.#listSlots(group, call, options, done);
     else if (group !== keyspace.groups[0]) done(EMPTY_SHARD_REPLIES.get(name)!);
     else if (name === ".flush") this.#flush(keyspace, options, done);
-    else if (name === ".scan" || LISTED_TYPES.has(name)) this.#list(keyspace, call, options, done);
+    else if (lists) this.#list(keyspace, call, options, done);
+    else if (name === ".dbsize" && keyspace.layout.homes !== undefined) this.#count(group, options, done);
     else this.#askAll(keyspace, call, options, done);
+  }
+
+  #listSlots(asked: GroupId, { spec, args }: CommandCall, given: CallOptions, done: Done): void {
+    const query = {
+      from: args[0]!,
+      count: stepSize(args[1]!) as number,
+      pattern: args[2] ?? EMPTY,
+      type: LISTED_TYPES.get(spec.name) ?? keyArg(args, 3).toLowerCase(),
+    };
+    this.#routing.retryWhileMoving(
+      (options, answered) => {
+        const keyspace = this.#host.table().keyspaceOfGroup(asked);
+        if (!isRanged(keyspace)) return answered(DROPPED, null);
+        return listSlots(
+          keyspace,
+          { ...query, shard: keyspace.groups.indexOf(asked) },
+          (group, call, next) =>
+            this.#host.executeOn(group, call, this.#routing.reading(group, options), next),
+          (page) => answered(page, null),
+        );
+      },
+      given,
+      done,
+    );
+  }
+
+  /** A shard that is beyond this node's layout may have given keys to one that the node has not heard of. */
+  #count(first: GroupId, given: CallOptions, done: Done): void {
+    const present = (): CatalogKeyspace | undefined => this.#host.table().keyspaceOfGroup(first);
+    this.#routing.retryWhileMoving(
+      (options, answered) => {
+        const groups = present()?.groups ?? [];
+        const ask = (group: GroupId, next: Done): void =>
+          this.#host.executeOn(
+            group,
+            internalCall(".range-count"),
+            this.#routing.reading(group, options),
+            next,
+          );
+        onEach(groups, ask, (replies) => {
+          const keyspace = present();
+          const failure = replies.find((reply) => reply instanceof Failure);
+          if (!isRanged(keyspace) || failure !== undefined) return answered(failure ?? DROPPED, null);
+          const counts = replies as readonly (readonly [keys: number, step: number])[];
+          const isKnown =
+            keyspace.groups.length === groups.length &&
+            counts.every(([, step]) => step <= keyspace.layout.step);
+          return answered(
+            isKnown
+              ? Math.max(
+                  0,
+                  counts.reduce((sum, [keys]) => sum + keys, 0),
+                )
+              : NOT_HERE,
+            null,
+          );
+        });
+      },
+      given,
+      done,
+    );
   }
 
   #askAll({ groups }: RangedKeyspace, call: CommandCall, options: CallOptions, done: Done): void {

@@ -21,6 +21,7 @@ import { settleRanges } from "./ranges.ts";
 import type { ShardRemains, Salvaged } from "./salvaged.ts";
 import { emptyRecords, type Survivor, takeCopies } from "./survivor.ts";
 import { settleTransactions, type TransactionReport } from "./transactions.ts";
+import { firstSlotLayout } from "../../core/placement/resharding.ts";
 
 export interface ShardReport extends Pick<Salvaged, "sources" | "keys" | "lastWrite" | "tail"> {
   readonly keyspace: string;
@@ -83,7 +84,10 @@ export async function examine(
   const transactions = await settleTransactions(ordered);
   const keyspaces: CatalogKeyspace[] = [];
   const ofRanges: Problem[] = [];
-  for (const keyspace of catalog.keyspaces) {
+  for (const known of catalog.keyspaces) {
+    // The surviving catalog may be older than the resharding that a shard has seen.
+    const isResharded = known.groups.some((id) => ordered.get(id)?.state().ownership?.bySlot === true);
+    const keyspace = isResharded ? { layout: firstSlotLayout(known.shards), ...known } : known;
     if (isRanged(keyspace)) {
       const { layout, problems } = await settleRanges(
         keyspace,

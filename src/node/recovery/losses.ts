@@ -10,6 +10,7 @@ import { alike, listOf, shardsOf } from "../report/phrases.ts";
 import type { Examination, ShardReport } from "./examine.ts";
 import type { TransactionReport } from "./transactions.ts";
 import { plural } from "../../core/plural.ts";
+import { keyspaceNamed } from "../catalog/state.ts";
 
 type Findings = Pick<Examination, "survivors" | "catalog" | "shards" | "transactions">;
 
@@ -19,7 +20,12 @@ export const lossesOf = (findings: Findings): Problem[] => [
   ...ofCluster(findings),
 ];
 
-function* ofShards({ shards }: Findings): Iterable<Problem> {
+function* ofShards({ shards: all, catalog }: Findings): Iterable<Problem> {
+  // A shard that resharding has just added may not have started yet, and has had no keys.
+  const shards = all.filter(({ keyspace, shard, sources }) => {
+    const { homes = Infinity, arrivals } = keyspaceNamed(catalog, keyspace)?.layout ?? {};
+    return sources.length > 0 || shard < homes || arrivals![shard]! > 0;
+  });
   const named = (is: (shard: ShardReport) => boolean): string[] =>
     alike(shards.filter(is), ({ keyspace }) => keyspace).map((same) =>
       shardsOf(

@@ -1,28 +1,39 @@
 /**
- * Recovers a range-placed keyspace, whose catalog and shards may be from different stages of a move
+ * Recovers a keyspace whose keys move. Its catalog and shards may be from different stages of a move
  * (src/data/shard/ranges/SPEC.md). The new layout follows the data: each key goes to the shard with its
  * latest copy, the others drop theirs, and the move ends.
  */
-import { binaryBytes } from "../../core/bytes.ts";
 import { textOfKey } from "../../data/engine/failures.ts";
 import { elementCount, elementSpace, isCollection } from "../../data/engine/header.ts";
-import { internalCall } from "../../data/shard/internal-call.ts";
+import { type CallWord, internalCallOf } from "../../data/shard/internal-call.ts";
 import { NO_KEYS, Ownership } from "../../data/engine/ownership.ts";
 import type { RangedKeyspace } from "../catalog/ranges.ts";
 import { type Problem, warning } from "../report/diagnosis.ts";
 import { type KeyRange, type Layout, shardAt } from "../../core/placement/layout.ts";
-import { includes, joined, type Span, spanOfKeyspace, without } from "../../core/placement/spans.ts";
+import {
+  includes,
+  intersection,
+  isEmpty,
+  joined,
+  type Span,
+  spanOfKeyspace,
+  without,
+} from "../../core/placement/spans.ts";
 import type { OrderedShard } from "./ordered.ts";
+import { leftToMove } from "../../core/placement/resharding.ts";
+import { ALL_SLOTS, firstSlotsOf, slotNamed } from "../../core/placement/slots.ts";
 
 export async function settleRanges(
-  { name, layout }: RangedKeyspace,
+  { name, layout, shards: wanted }: RangedKeyspace,
   shards: readonly OrderedShard[],
 ): Promise<{ readonly layout: Layout; readonly problems: readonly Problem[] }> {
-  const whole = spanOfKeyspace(name);
+  const { bySlot = false } = layout;
+  const whole = bySlot ? ALL_SLOTS : spanOfKeyspace(name);
   const claims = shards.map((shard, number) => {
     const claim = shard.state().ownership ?? new Ownership();
-    // All keys begin in the first shard.
-    claim.owned ??= number === 0 && shard.sources.length > 0 ? [whole] : [];
+    // By range, all keys begin in the first shard.
+    const first = bySlot ? firstSlotsOf(number, layout.homes!) : number === 0 ? whole : NO_KEYS;
+    claim.owned ??= shard.sources.length > 0 && !isEmpty(first) ? [first] : [];
     return claim;
   });
   const former = new Map(layout.ranges.map((range) => [range.from, range]));
@@ -38,7 +49,7 @@ export async function settleRanges(
     const span = { from, to: cuts[at + 1] ?? whole.to };
     const shard = holderOf(claims, from) ?? shardAt(layout, from);
     owned[shard] = joined(owned[shard]!, span);
-    if (!claims[shard]!.owns(from)) orphaned = joined(orphaned, span);
+    if (!claims[shard]!.ownsPlace(from)) orphaned = joined(orphaned, span);
     if (former.has(from) || ranges.at(-1)?.shard !== shard) ranges.push({ ...former.get(from), from, shard });
   }
 
@@ -46,19 +57,28 @@ export async function settleRanges(
   for (const [number, shard] of shards.entries()) {
     const { phase, slice } = claims[number]!;
     const foreign = owned[number]!.reduce<Span[]>((rest, span) => without(rest, span), [whole]);
-    const halves = phase === "receiving" ? await halfCopied(shard, slice) : [];
-    for (const span of [...foreign, ...halves]) await purge(shard, step, span);
-    own(shard, { step, owned: owned[number]!, slice: NO_KEYS });
+    const halves = phase === "receiving" ? await halfCopied(shard, claims[number]!) : [];
+    const had = [...claims[number]!.owned!, ...(phase === "idle" ? [] : [slice])];
+    // Finding keys by slot takes a pass over the shard, so only slots that it may have are purged.
+    const stale = bySlot ? foreign.filter((span) => had.some((own) => overlap(span, own))) : foreign;
+    if (bySlot) await indexSlots(shard, step, stale.length + halves.length > 0);
+    for (const span of [...stale, ...halves]) await purge(shard, step, span);
+    if (bySlot) await run(shard, ".slot-unindex", step + 1);
+    own(shard, { step, owned: owned[number]!, slice: NO_KEYS, bySlot });
   }
 
+  const keysText = ({ from, to }: Span): string =>
+    bySlot
+      ? `Keys of ${name} in the slots ${slotNamed(from)} to ${slotNamed(to) - 1}`
+      : `Keys from ${textOfKey(from)} to ${to === whole.to ? `the end of ${name}` : textOfKey(to)}`;
   const problems = orphaned.map(({ from, to }) =>
     warning(
       "range-incomplete",
-      `Keys from ${textOfKey(from)} to ${to === whole.to ? `the end of ${name}` : textOfKey(to)} may be missing, old ones too: no surviving copy owned them`,
+      `${keysText({ from, to })} may be missing, old ones too: no surviving copy owned them`,
       "They were moving between shards, or their shard is lost. Compare them with a backup.",
     ),
   );
-  if (layout.move !== null)
+  if (layout.move !== null && layout.resharding === undefined)
     problems.push(
       warning(
         "range-move",
@@ -74,38 +94,41 @@ export async function settleRanges(
         "Flush it again afterwards.",
       ),
     );
-  return {
-    layout: { ...layout, ranges, step: step + 1, move: null, flushes: [], arrivals: shards.map(() => 0) },
-    problems,
-  };
+  const arrivals = shards.map(() => 0);
+  const settled = { ...layout, ranges, step: step + 1, move: null, flushes: [], arrivals };
+  // Resharding goes on from where the data is, also if the catalog says that it has ended.
+  const total = leftToMove(settled, wanted);
+  const resharding = layout.resharding ?? (total > 0 ? { from: wanted, total } : undefined);
+  return { layout: { ...settled, ...(resharding && { resharding }) }, problems };
 }
 
 /**
  * Picks the shard that serves the key, else one that has yet to delete it, else one that has begun to receive
  * it. Ties go to the latest.
  */
-function holderOf(claims: readonly Ownership[], key: string): number | undefined {
-  const rank = (claim: Ownership): number => (claim.owns(key) ? 2 : Number(claim.phase === "released"));
+function holderOf(claims: readonly Ownership[], place: string): number | undefined {
+  const rank = (claim: Ownership): number =>
+    claim.ownsPlace(place) ? 2 : Number(claim.phase === "released");
+  const isInTransit = ({ phase, slice }: Ownership): boolean => phase !== "idle" && includes(slice, place);
   const [best] = claims
-    .filter((claim) => claim.owns(key) || claim.isInTransit(key))
+    .filter((claim) => claim.ownsPlace(place) || isInTransit(claim))
     // Within one step, the target's adoption comes after the source's freeze.
-    .sort(
-      (a, b) =>
-        rank(b) - rank(a) || b.step - a.step || Number(a.isInTransit(key)) - Number(b.isInTransit(key)),
-    );
+    .sort((a, b) => rank(b) - rank(a) || b.step - a.step || Number(isInTransit(a)) - Number(isInTransit(b)));
   return best && claims.indexOf(best);
 }
 
 /** Collections of which not all records have arrived. */
-async function halfCopied(shard: OrderedShard, slice: Span): Promise<Span[]> {
+async function halfCopied(shard: OrderedShard, claim: Ownership): Promise<Span[]> {
   const found: Span[] = [];
-  for await (const headers of shard.offline.pages({ space: shard.state().keySpace, ...slice })) {
+  const keys = claim.bySlot ? { from: "" } : claim.slice;
+  for await (const headers of shard.offline.pages({ space: shard.state().keySpace, ...keys })) {
     for (const { id, value } of headers) {
-      if (!isCollection(value)) continue;
+      if (!isCollection(value) || !claim.isInTransit(id)) continue;
       let count = 0;
       for await (const page of shard.offline.pages({ space: elementSpace(value), from: "" }))
         count += page.length;
-      if (count < elementCount(value)) found.push({ from: id, to: `${id}\0` });
+      const from = claim.bySlot ? claim.placeOf(id) + id : id;
+      if (count < elementCount(value)) found.push({ from, to: `${from}\0` });
     }
   }
   return found;
@@ -113,11 +136,24 @@ async function halfCopied(shard: OrderedShard, slice: Span): Promise<Span[]> {
 
 const own = (shard: OrderedShard, fields: Partial<Ownership>): void =>
   shard.edit((state) => {
-    state.ownership = Object.assign(new Ownership(), fields);
+    const { bySlot = false, index = null } = state.ownership ?? {};
+    state.ownership = Object.assign(new Ownership(), { bySlot, index }, fields);
   });
+
+const overlap = (a: Span, b: Span): boolean => !isEmpty(intersection(a, b));
+
+/** Repeats a command while it answers that something is left. */
+async function run(shard: OrderedShard, name: string, ...words: readonly CallWord[]): Promise<void> {
+  const call = internalCallOf(name, words);
+  for (let isLeft = true; isLeft;) isLeft = (await shard.perform({ kind: "command", ...call })) === 1;
+}
+
+async function indexSlots(shard: OrderedShard, step: number, isNeeded: boolean): Promise<void> {
+  own(shard, { bySlot: true, owned: [] });
+  if (isNeeded) await run(shard, ".slot-index", step, ALL_SLOTS.from);
+}
 
 async function purge(shard: OrderedShard, step: number, slice: Span): Promise<void> {
   own(shard, { step, slice, phase: "released" });
-  const call = internalCall(".range-purge", binaryBytes(String(step)));
-  for (let isLeft = true; isLeft;) isLeft = (await shard.perform({ kind: "command", ...call })) === 1;
+  await run(shard, ".range-purge", step);
 }

@@ -1,5 +1,5 @@
 /**
- * The power fails while clients write, keyspaces migrate and ranges move. With a majority of the disks,
+ * The power fails while clients write, keyspaces migrate, and ranges and slots move. With a majority of the disks,
  * nothing acknowledged is missing.
  */
 import { expect, test } from "vitest";
@@ -15,7 +15,16 @@ const NODES = ["n1", "n2", "n3"];
 const ORDERED = ["raft", "primary", "chain", "active"] as const;
 const TARGETS = REPLICATIONS.filter((name) => name !== "paxos");
 /** Each is incremented as one. */
-const COUNTERS = [["m:a"], ["p:a"], ["r:a"], ["r:z"], ["t:{a}", "t:{b}"], ["r:b", "r:y"]];
+const COUNTERS = [
+  ["m:a"],
+  ["p:a"],
+  ["r:a"],
+  ["r:z"],
+  ["t:{a}", "t:{b}"],
+  ["r:b", "r:y"],
+  ["s:a"],
+  ["s:b", "s:c"],
+];
 
 /** One request at a time, for as long as the node runs. */
 function increment(story: Disaster, host: string, keys: readonly string[]) {
@@ -44,11 +53,13 @@ test.each(seeds(extent({ gate: 3, soak: 18 }), 33))("seed %i", async (seed) => {
   story.create({ name: "t", replication: from, shards: 2 });
   story.create({ name: "p", replication: "paxos", shards: 1 });
   story.create({ name: "r", placement: "range", shards: 2 });
+  story.create({ name: "s", shards: 2 });
   const counters = COUNTERS.map((keys) => increment(story, random.pick(NODES), keys));
   const changes: AdminRequest[] = [
     { type: "migration-start", name: "m", to: { replication: target } },
     { type: "migration-start", name: "t", to: { replication: to } },
     { type: "range-split", name: "r", key: "n", shard: 1 },
+    { type: "keyspace-alter", name: "s", limits: {}, shards: seed % 2 === 0 ? 1 : 4 },
   ];
   story.pass(100);
   for (const change of changes) story.host("n1").node!.admin(change, () => undefined);

@@ -13,6 +13,10 @@ export const explainRanges = ({ limits }: KeyspaceSpec, layout: Layout): string 
   `Keys are kept in order: ${summaryOfLayout(layout)}. A range splits beyond ${limits.maxRangeBytes} bytes or ${limits.maxRangeLoad} requests a second. ` +
   "While it moves, writes wait for a slice of about a thousand keys at a time. Sequential reads are served as linearizable ones.";
 
+export const EXPLAIN_SLOTS =
+  "It was resharded, so the catalog assigns its hash slots to shards. While slots move, writes wait for a slice " +
+  "of about a thousand keys at a time, and sequential reads are served as linearizable ones.";
+
 export const RANGES_REFUSE = {
   what: "Scripts over keys that differ before the end of their {tag}",
   why: "a split could part such keys at any time",

@@ -17,9 +17,10 @@ import { type Legs, drawFrom, estimateStaleness } from "../../protocols/quorum/s
 import type { KeyspaceSpec } from "../../api/keyspaces.ts";
 import { DEFAULT_TIMINGS } from "../options.ts";
 import { ETCD_EXPLANATION, ETCD_REFUSES } from "./explain-etcd.ts";
-import { explainRanges, RANGES_REFUSE } from "./explain-ranges.ts";
+import { EXPLAIN_SLOTS, explainRanges, RANGES_REFUSE } from "./explain-ranges.ts";
 import { plural } from "../../core/plural.ts";
 import type { MeasuredLegs } from "../api.ts";
+import { keyOrderOf } from "../../core/placement/layout.ts";
 
 export interface Explanation {
   /** Only with placement `range`. */
@@ -113,8 +114,9 @@ export function explainKeyspace(spec: KeyspaceSpec, measured: MeasuredLegs | nul
         ...(replicas > 1 && { failover: withRepeatedWrites(particular.failover) }),
         refused: ORDERED_REFUSES,
         conflicts: NO_CONFLICTS,
-        ...(spec.layout && {
-          ranges: { text: explainRanges(spec, spec.layout) },
+        ...(spec.layout?.bySlot && { ranges: { text: EXPLAIN_SLOTS } }),
+        ...(keyOrderOf(spec) && {
+          ranges: { text: explainRanges(spec, spec.layout!) },
           refused: [...ORDERED_REFUSES, RANGES_REFUSE],
         }),
       }

@@ -11,13 +11,19 @@ import type { Replica } from "../replication/replica.ts";
 import { isShadow } from "../catalog/shadow.ts";
 import type { RoutingTable } from "../catalog/routing-table.ts";
 import { SYSTEM_KEYSPACE } from "./phrases.ts";
+import { reshardingOf } from "../catalog/resharding.ts";
 
 type LeaderOf = (group: GroupId) => NodeId | null;
 
 export function describeKeyspaces(table: RoutingTable, leaderOf: LeaderOf): readonly KeyspaceInfo[] {
   return visibleKeyspaces(table).map((keyspace) => {
     const { groups: _, ...spec } = keyspace;
-    return Object.assign(spec, { shardList: shardsOf(keyspace, table, leaderOf) });
+    const resharding = reshardingOf(keyspace);
+    return Object.assign(
+      spec,
+      { shardList: shardsOf(keyspace, table, leaderOf) },
+      resharding && { resharding },
+    );
   });
 }
 
@@ -31,7 +37,7 @@ const visibleKeyspaces = ({ catalog }: RoutingTable): readonly CatalogKeyspace[]
   catalog.keyspaces.filter(({ name }) => !isShadow(name));
 
 function shardsOf(
-  { name, groups, replication }: CatalogKeyspace,
+  { name, groups, replication, shards }: CatalogKeyspace,
   table: RoutingTable,
   leaderOf: LeaderOf,
 ): readonly ShardInfo[] {
@@ -40,6 +46,7 @@ function shardsOf(
     const { replicas = [], readers, view } = table.group(group) ?? {};
     const leader = hasLeaders ? leaderOf(group) : null;
     const info = { group, keyspace: name, shard, replicas, leader, ...(readers && { readers }) };
+    if (shard >= shards) Object.assign(info, { retired: true });
     return view?.minimum === undefined ? info : { ...info, inSync: describeInSync(view) };
   });
 }

@@ -12,7 +12,7 @@ import { refuseMalformed } from "../../data/engine/malformed.ts";
 import { failureReply } from "../../data/engine/failures.ts";
 import { isDefinite, OwnSessions, type SessionHost } from "./own-sessions.ts";
 import { WokenPops } from "./woken-pops.ts";
-import { rangedShards } from "../../core/placement/layout.ts";
+import { following, rangedKeyspace, rangedShards } from "../../core/placement/layout.ts";
 
 type Host = SessionHost & Pick<KvorumNode, "watch" | "keyspaces">;
 
@@ -43,7 +43,8 @@ export class BlockedCalls {
       clock,
       groupOf: (key) => node.groupOfKey(key),
       reachOf: (group) => rangedShards(node.keyspaces(), group),
-      watch: (group, prefix, listener) => node.watch(group, { prefix }, listener),
+      watch: (group, prefix, listener) =>
+        node.watch(group, { prefix, ...following(rangedKeyspace(node.keyspaces(), group)) }, listener),
     });
   }
 

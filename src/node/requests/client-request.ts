@@ -100,7 +100,7 @@ function refuse(node: KvorumNode, { group, operation, write }: ClientRequest): F
     : failureReply("wrong-shard");
 }
 
-/** Within a keyspace that is placed by range any shard will do: the node finds the key. */
+/** Within a keyspace whose keys move any shard will do: the node finds the key. */
 function mayHaveMoved(node: KvorumNode, key: Uint8Array, group: GroupId): boolean {
   const keyspace = node.keyspaceSpec(key);
   return (

@@ -44,7 +44,7 @@ import type { Shards } from "../transactions/shards.ts";
 import type { Quarantine } from "../quarantine/quarantine.ts";
 import type { NodeContext } from "../context.ts";
 import { RangeRouting, type RoutingHost } from "../ranges/routing.ts";
-import { WholeKeyspace } from "../ranges/whole-keyspace.ts";
+import { isOverAllKeys, WholeKeyspace } from "../ranges/whole-keyspace.ts";
 import { Meter } from "../calls/meter.ts";
 import { REPLY_TOO_LARGE, sizeOfReply } from "../../data/engine/meter.ts";
 import { MAX_REPLY_BYTES } from "../../data/engine/cost.ts";
@@ -243,13 +243,40 @@ export class Requests {
       return;
     }
     if (this.ranges.concerns([call])) this.ranges.execute(call, options, done);
-    else if (this.#whole.concerns(group, call)) {
+    else this.#executeAt(group, call, options, done);
+  }
+
+  #executeAt(group: GroupId, call: CommandCall, options: CallOptions, done: ReplyCallback): void {
+    if (this.#whole.concerns(group, call)) {
       this.inFlight++;
       this.#whole.execute(group, call, options, (reply) => {
         this.inFlight--;
         done(reply, 0);
       });
-    } else this.#submit(group, { kind: "command", ...call }, call.spec.access === "write", options, done);
+      return;
+    }
+    const deadline = this.#clock.now() + (options.timeout ?? this.#requestTimeout);
+    this.#submit(
+      group,
+      { kind: "command", ...call },
+      call.spec.access === "write",
+      options,
+      (reply, seen) => {
+        // The shard knows before this node that its keyspace is being resharded.
+        const isEarly =
+          isOverAllKeys(call) &&
+          reply instanceof Failure &&
+          reply.code === "wrong-shard" &&
+          this.#state.table.group(group) !== undefined;
+        if (!isEarly || this.#clock.now() >= deadline) return done(reply, seen);
+        return this.ranges.park(() => {
+          const refusal = this.#refuse();
+          const timeout = Math.max(1, deadline - this.#clock.now());
+          if (refusal === null) this.#executeAt(group, call, { ...options, timeout }, done);
+          else this.#answer(refusal, done);
+        });
+      },
+    );
   }
 
   /**
@@ -259,6 +286,8 @@ export class Requests {
   askShard(group: GroupId, call: CommandCall, options: CallOptions, done: ReplyCallback): void {
     const refusal = this.#state.closing ? failureReply("closing") : this.#refuseUnlessCurrent([]);
     if (refusal !== null) done(refusal, null);
+    else if (call.spec.name === ".scan" && this.#state.table.keyspaceOfGroup(group)?.layout?.bySlot === true)
+      this.#executeAt(group, call, options, done);
     else
       this.#submit(group, { kind: "command", ...call }, call.spec.access === "write", options, done, {
         isStep: true,
@@ -301,7 +330,7 @@ export class Requests {
       this.#answer(groups, done);
       return;
     }
-    const { envelope, mode, ack } = options;
+    const { envelope, mode, ack, asCommand } = options;
     const deadline = clock.now() + (options.timeout ?? this.#requestTimeout);
     const left = (): CallOptions => ({ ...options, timeout: deadline - clock.now() });
     const groupOf = (key: Uint8Array): GroupId => table.groupOf(key);
@@ -337,7 +366,8 @@ export class Requests {
       const shards = this.#shardsFor(options);
       const tooNew = this.#state.running!.refuseUnsupported(transaction, groups.length);
       if (tooNew !== null) this.#answer(tooNew, done);
-      else this.#commit({ transaction, groupOf, groups, decider, deadline, ack, shards }, answered);
+      else
+        this.#commit({ transaction, groupOf, groups, decider, deadline, ack, asCommand, shards }, answered);
     }
   }
 
@@ -453,7 +483,7 @@ export class Requests {
         operation: envelope === undefined ? operation : inEnvelope(operation, envelope),
         write,
         consistency,
-        atLeast: consistency === "linearizable" ? atLeast : this.#withTakenOver(group, atLeast),
+        atLeast: consistency === "linearizable" ? atLeast : this.#withArrivals(group, atLeast),
         maxStaleness: options.maxStaleness ?? null,
         quorum: options.quorum ?? null,
         ack: isLasting(operation)
@@ -494,10 +524,12 @@ export class Requests {
     return positions?.admits(group) === true ? positions : this.#sharedPositions;
   }
 
-  /** Not even a stale read may miss the keys that its shard has taken over from `default`. */
-  #withTakenOver(group: GroupId, atLeast: Seen): Seen {
-    const taken = this.#state.table.group(group)?.takenOver?.index ?? 0;
-    return typeof atLeast === "number" ? Math.max(atLeast, taken) : atLeast;
+  /** Not even a stale read may miss the keys that have come from `default`, or from another shard. */
+  #withArrivals(group: GroupId, atLeast: Seen): Seen {
+    const { table } = this.#state;
+    const { takenOver, shard = 0 } = table.group(group) ?? {};
+    const moved = table.hasRanges ? table.keyspaceOfGroup(group)?.layout?.arrivals[shard] : 0;
+    return typeof atLeast === "number" ? Math.max(atLeast, takenOver?.index ?? 0, moved ?? 0) : atLeast;
   }
 
   #submitLater(router: Router, request: Request): void {

@@ -24,6 +24,8 @@ import { isRanged } from "../catalog/ranges.ts";
 import { commonUnit } from "../../core/placement/spans.ts";
 import { keysOf } from "../transactions/rounds.ts";
 import { failureReply } from "../../data/engine/failures.ts";
+import { keyOrderOf } from "../../core/placement/layout.ts";
+import { NO_FUNCTION } from "../../data/scripts/execution.ts";
 
 /** Flags of a scope are below this. */
 const FLAG_VALUES = 4;
@@ -37,6 +39,9 @@ const SCRIPT_ACROSS_UNITS = failureReply(
 );
 
 const isMissing = (reply: Reply): boolean => reply instanceof Failure && reply.message === NO_SCRIPT.message;
+
+const lacksCode = (reply: Reply): boolean =>
+  isMissing(reply) || (reply instanceof Failure && reply.message === NO_FUNCTION.message);
 
 /** Takes the SHA-1 of the called function's library, which is empty for anything else. */
 type Resolved = (library: Uint8Array | Failure) => void;
@@ -68,7 +73,10 @@ export class Scripts {
         return;
       }
       this.#requests.execute(this.#placed(call, library, options), options, (reply, seen) => {
-        if (isMissing(reply) && !isLast) this.#supply(group, call, options, (found) => attempt(found, true));
+        // Its key has moved meanwhile, to a shard that was given no code.
+        if (lacksCode(reply) && this.#groupOf(call) !== group) this.execute(call, options, done);
+        else if (isMissing(reply) && !isLast)
+          this.#supply(group, call, options, (found) => attempt(found, true));
         else this.#conclude(group, call, options, reply, (result) => done(result, seen));
       });
     };
@@ -128,7 +136,7 @@ export class Scripts {
     if (unready !== null) return unready;
     const table = this.#table();
     const group = table.groupOf(routingKeyOf(call));
-    if (isRanged(table.keyspaceOfGroup(group)) && commonUnit(keysOf(call)) === null)
+    if (keyOrderOf(table.keyspaceOfGroup(group)) !== undefined && commonUnit(keysOf(call)) === null)
       return SCRIPT_ACROSS_UNITS;
     if (
       table.catalog.groups.length > 1 &&
@@ -153,7 +161,7 @@ export class Scripts {
     const id = group * FLAG_VALUES + flagsOf({ mayPublish, isTransient });
     const known = this.#scopes.get(table) ?? new Map<number, Uint8Array>();
     if (known.has(id)) return known.get(id)!;
-    const { name, shards, groups, limits } = table.keyspaceOfKey(key)!;
+    const { name, shards, groups, limits, layout } = table.keyspaceOfKey(key)!;
     const isDefault = name === DEFAULT_KEYSPACE;
     const scope = encodeScope({
       keyspace: isDefault ? "" : name,
@@ -161,7 +169,7 @@ export class Scripts {
         ? table.catalog.keyspaces.map((other) => other.name).filter((other) => other !== name)
         : [],
       shard: groups.indexOf(group),
-      shards: isRanged(table.keyspaceOfGroup(group)) ? 0 : shards,
+      shards: layout === undefined ? shards : layout.bySlot === true ? layout.homes! : 0,
       maxKeyBytes: limits.maxKeyBytes,
       mayPublish,
       isTransient,

@@ -21,6 +21,7 @@ import { commandById } from "../../data/shard/command-table.ts";
 import type { ChangeEvent, History } from "../../data/engine/history.ts";
 import type { WatchEvent, WatchHandle, WatchListener, WatchOptions } from "../../api/watch.ts";
 import { MERGES_NOW } from "../../core/migration.ts";
+import { RESHARDED } from "../../core/crossings.ts";
 
 export interface WatchRefusal {
   readonly error: ErrorCode;
@@ -38,6 +39,8 @@ export interface WatchesHost {
   isReplaced?(group: GroupId): boolean;
   /** Why the keys with this prefix are not in the group any more, or null. */
   handedOver?(group: GroupId, prefix: string): WatchRefusal | null;
+  /** The shards of the group's keyspace, retired ones included; 0 if it was never resharded. */
+  reshardedTo?(group: GroupId): number;
   /** The history of a working local replica that has state. */
   history(group: GroupId): History | null;
   /** Why the replica here may not hear of changes; null also where there is none. */
@@ -67,6 +70,8 @@ interface Watcher {
   readonly prefix: string;
   readonly causes: boolean;
   readonly crossings: boolean;
+  /** As in `WatchOptions`; infinite for a watcher of this shard alone. */
+  readonly shards: number;
   readonly listener: WatchListener;
   /** All events up to this revision were delivered; null until the start is known. */
   at: number | null;
@@ -107,6 +112,7 @@ export class Watches {
       prefix: options.prefix === undefined ? "" : binaryString(options.prefix),
       causes: options.causes === true,
       crossings: options.crossings === true,
+      shards: options.shards ?? Infinity,
       listener,
       at: options.from ?? null,
       started: false,
@@ -193,12 +199,21 @@ export class Watches {
         if (isReplaced) this.#end(watcher, "contradiction", MERGES_NOW, null);
         else if (left !== null) this.#end(watcher, left.error, left.detail, watcher.at);
         else if (gone) this.#end(watcher, "unknown-keyspace", "", watcher.at);
+        else if (this.#lacksShards(watcher)) this.#endAsResharded(watcher);
         else if (this.#isSilentTooLong(watcher, cutOff)) this.#endAsCutOff(watcher, cutOff, now);
         else if (here === null || !watcher.started || watcher.unanswered || isForgotten(here, watcher))
           this.#schedule(watcher);
       }
     }
     if (this.#count > 0) this.#tickSoon();
+  }
+
+  #lacksShards({ group, shards }: Watcher): boolean {
+    return shards < (this.#host.reshardedTo?.(group) ?? 0);
+  }
+
+  #endAsResharded(watcher: Watcher): void {
+    this.#end(watcher, RESHARDED.error, RESHARDED.detail, watcher.at);
   }
 
   /** Once for each tick. */
@@ -301,6 +316,12 @@ export class Watches {
 
   #tell(watcher: Watcher, { start, upTo, events, crossings }: ChangesPage): void {
     const at = watcher.at!;
+    // The shard's log may tell of resharding before this node's catalog does.
+    const meetsMove = watcher.shards === 0 && !watcher.crossings && crossings.length > 0;
+    if (meetsMove || this.#lacksShards(watcher)) {
+      this.#endAsResharded(watcher);
+      return;
+    }
     if (at < start) {
       const detail = `Revision ${at} is forgotten, or of another history; changes are known from ${start} on.`;
       this.#end(watcher, "compacted", detail, start);

@@ -40,6 +40,8 @@ export interface Commit {
   readonly decider: GroupId;
   readonly deadline: Millis;
   readonly ack: Ack | undefined;
+  /** As in `CallOptions`. */
+  readonly asCommand?: boolean | undefined;
   /** In place of the coordinator's own, to put the steps into the caller's trace. */
   readonly shards?: Shards | undefined;
 }
@@ -207,7 +209,7 @@ export class Attempt {
   #decide(): void {
     const { decider, groups, deadline } = this.#commit;
     const id = this.#id;
-    const receipt = this.#receipt(this.#rounds.replies, this.#own?.places ?? []);
+    const receipt = this.#receipt(this.#formed(this.#rounds.replies), this.#own?.places ?? []);
     const waits = decider === groups.at(-1);
     const step = { type: "decide", id, waits, participants: this.#participants, receipt } as const;
     this.#send(decider, step, this.#own?.calls ?? [], (answer, seen) => {
@@ -233,7 +235,7 @@ export class Attempt {
     const [verdict, own] = answer;
     if (verdict === VERDICT.done) {
       const others = { reply: this.#rounds.replies, places: this.#own?.places ?? [] };
-      const reply = own instanceof Failure ? own : completed(others, own as readonly Reply[]);
+      const reply = own instanceof Failure ? own : this.#formed(completed(others, own as readonly Reply[]));
       this.#end({ type: "committed", reply, seen, participants: this.#participants });
     } else {
       this.#abort();
@@ -255,11 +257,17 @@ export class Attempt {
     retryStep(this.#shards, decider, { type: "refuse", receipt }, done, deadline);
   }
 
+  #formed(replies: Reply): Reply {
+    return this.#commit.asCommand === true ? (replies as readonly Reply[])[0]! : replies;
+  }
+
   #receipt(whole: Reply, places: readonly number[]): Receipt | null {
-    const { transaction } = this.#commit;
+    const { transaction, asCommand } = this.#commit;
     const { envelope } = transaction;
     if (envelope === undefined) return null;
-    const digest = envelope.kind === "idempotency" ? digestOf(transaction) : "";
+    const request =
+      asCommand === true ? ({ kind: "command", ...transaction.calls[0]! } as const) : transaction;
+    const digest = envelope.kind === "idempotency" ? digestOf(request) : "";
     // What is too long to be remembered need not go through the decider's log.
     const reply = decodeKept(encodeKept("", whole), 0);
     return { envelope, digest, reply, places: Array.isArray(reply) ? places : [] };

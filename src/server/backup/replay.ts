@@ -18,7 +18,7 @@ import { EMPTY } from "../../data/engine/keys.ts";
 import { EMPTY_CONTEXT } from "../../data/merging/lattices/index.ts";
 import { spanOfKey } from "../../data/merging/address.ts";
 import { ITEMS } from "../../data/merging/items.ts";
-import { spansOf, stateOf } from "./cluster/cut.ts";
+import { keysOf, stateOf } from "./cluster/cut.ts";
 import { joinedChunks } from "./cluster/leaderless-chunks.ts";
 import { type Chunks, type Ranges, snapshotChunks } from "./cluster/snapshot-chunks.ts";
 import type { Amount } from "../../core/amount.ts";
@@ -143,7 +143,7 @@ class Replay {
       const state = states[at]!;
       const chunks: Chunks =
         spec.conflicts === null
-          ? snapshotChunks(ranges, { type: "keys", space: state.keySpace, spans: spansOf(state, states) })
+          ? snapshotChunks(ranges, keysOf(state, states))
           : joinedChunks([{ items: snapshotChunks(ranges, { type: "items" }), knows: EMPTY_CONTEXT }]);
       const hashes: string[] = [];
       for await (const chunk of chunks) {

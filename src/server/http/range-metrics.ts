@@ -18,7 +18,7 @@ export function rangeMetrics(registry: Registry): (keyspaces: readonly KeyspaceI
   return (keyspaces) => {
     reset();
     for (const { name: keyspace, layout } of keyspaces) {
-      if (layout === undefined) continue;
+      if (layout === undefined || layout.bySlot === true) continue;
       for (const { shard, figures } of layout.ranges) {
         count.inc({ keyspace, shard });
         bytes.inc({ keyspace, shard }, figures?.bytes ?? 0);

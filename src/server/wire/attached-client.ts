@@ -71,6 +71,9 @@ export interface ClientStream {
   destroy(): void;
 }
 
+/** A client is told of moved keys at most this often. */
+const MOVES_INTERVAL_MS = 100;
+
 export class AttachedClient implements FrameStreamOwner {
   readonly #host: AttachedHost;
   readonly #who: AttachedPeer;
@@ -82,6 +85,9 @@ export class AttachedClient implements FrameStreamOwner {
   #requestBytes = 0;
   #paused = false;
   #ending = false;
+  /** The steps of all layouts when the client was last told of them unasked. */
+  #toldSteps = 0;
+  #movesToldAt = -Infinity;
 
   constructor(host: AttachedHost, who: AttachedPeer, open: (owner: FrameStreamOwner) => ClientStream) {
     this.#host = host;
@@ -169,6 +175,7 @@ export class AttachedClient implements FrameStreamOwner {
     const { group, id } = request;
     runCall(this.#host.node, this.#who.access(), request, (reply, told) => {
       const seen = told ?? 0;
+      if (told === null) this.#tellMoves();
       this.#finish(bytes);
       const leader = nextToAsk(this.#host.node, group);
       const answer = encodeNodeMessage({ type: "reply", id, reply, seen, leader });
@@ -177,6 +184,16 @@ export class AttachedClient implements FrameStreamOwner {
       this.#settle();
       this.#closeWhenDone();
     });
+  }
+
+  /** An answer without a position may mean that the client has named a shard which the key has left. */
+  #tellMoves(): void {
+    const now = performance.now();
+    if (now < this.#movesToldAt + MOVES_INTERVAL_MS) return;
+    this.#movesToldAt = now;
+    const steps = this.#host.node.keyspaces().reduce((sum, { layout }) => sum + (layout?.step ?? 0), 0);
+    if (steps !== this.#toldSteps) this.#tellTopology();
+    this.#toldSteps = steps;
   }
 
   #onChannels(body: Uint8Array): void {

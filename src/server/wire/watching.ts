@@ -45,7 +45,7 @@ export class AttachedWatches {
   }
 
   /** A number that is in use goes over to the new watch. */
-  open({ number, group, from, prefix, crossings }: WatchRequest): void {
+  open({ number, group, from, prefix, crossings, shards = 0 }: WatchRequest): void {
     const { node } = this.#host;
     this.close(number);
     const keyspace = node.shards().find((shard) => shard.group === group)?.keyspace;
@@ -73,7 +73,7 @@ export class AttachedWatches {
     }
     const handle = node.watch(
       group,
-      { prefix, ...(from !== null && { from }), ...(crossings === true && { crossings }) },
+      { prefix, shards, ...(from !== null && { from }), ...(crossings === true && { crossings }) },
       {
         onStart: (revision) => {
           open.told = revision;

@@ -28,6 +28,7 @@ export function describeReplay(options: SimulationOptions): string {
   if (options.callAck !== undefined) parts.push(`--call-ack ${options.callAck}`);
   if (options.mesh !== undefined) parts.push(`--mesh ${options.mesh}`);
   if (options.placement !== undefined) parts.push(`--placement ${options.placement}`);
+  if (options.reshard === true) parts.push("--reshard");
   if (options.migrate !== undefined) parts.push(`--migrate ${options.migrate.join(",")}`);
   if (options.faults !== undefined) parts.push(`--faults ${options.faults.join(",")}`);
   if (options.schedule !== undefined) parts.push(`--crash-at ${describeCrash(options.schedule)}`);

@@ -32,6 +32,7 @@ import type { ShardContext } from "../../engine/shard-state.ts";
 import { inPieces, PIECE, type Work } from "../../engine/work.ts";
 import { restorePieces } from "../backup/commands.ts";
 import { numberArg } from "../ranges/define.ts";
+import { NOT_HERE } from "../../engine/ownership.ts";
 
 /** Size limit of a page. A page has at least one record, however large. */
 export const PAGE_BYTES = 1024 * 1024;
@@ -328,9 +329,13 @@ export const prefixCommands = (find: FindCommand): readonly CommandSpec[] => [
     arity: -3,
     housekeeping: false,
     frees: false,
-    run: (records, args, context) =>
-      [...(context.shard.prefixes?.states.values() ?? [])].every((state) => state === "closed")
+    run(records, args, context) {
+      const { ownership, prefixes } = context.shard;
+      const keys = everyOtherKey(args).slice(1);
+      if (keys.some((at) => ownership?.takesWrites(keyArg(args, at)) === false)) return NOT_HERE;
+      return [...(prefixes?.states.values() ?? [])].every((state) => state === "closed")
         ? restorePieces(records, args, context, { token: keyArg(args, 1) })
-        : BEING_HANDED_OVER,
+        : BEING_HANDED_OVER;
+    },
   }),
 ];

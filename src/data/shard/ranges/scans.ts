@@ -20,6 +20,7 @@ import {
 import { NOT_HERE } from "../../engine/ownership.ts";
 import { stepSize } from "../../engine/scan-steps.ts";
 import { numberArg, READ, spanArg } from "./define.ts";
+import { headersOf, orderedSpace } from "./order.ts";
 
 /** A page ends with the record that exceeds this. */
 export const SCAN_PAGE_BYTES = 512 * 1024;
@@ -83,15 +84,15 @@ const sizes = readCommand({
   arity: 4,
   ranges: (_records, args, { shard }) => [
     {
-      space: shard.keySpace,
+      space: orderedSpace(shard),
       ...spanArg(args, 0),
       reverse: true,
       limit: numberArg(args, 2),
       bytes: 2 * SCAN_PAGE_BYTES,
     },
   ],
-  run(_records, _args, { loaded }): Sizes {
-    const { entries, more } = loaded[0]!;
+  run(records, _args, { shard, loaded }): Sizes {
+    const { entries, more } = headersOf(records, shard, loaded[0]!, 2 * SCAN_PAGE_BYTES);
     return [
       Number(more),
       Number(entries.some(({ value }) => expireAt(value) !== 0)),

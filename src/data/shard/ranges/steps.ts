@@ -28,9 +28,13 @@ export const stepCommands: readonly CommandSpec[] = [
     cost: { work: "page", written: "arguments", reply: "small" },
     arity: 4,
     run(_records, args, context) {
-      const begun = begin(context, args);
+      const wanted = spanArg(args, 1);
+      const { ownership } = context.shard;
+      // Another mover may have begun the index anew since this one has built it.
+      const lacksIndex = ownership?.bySlot === true && ownership.index?.covers(wanted.from) !== true;
+      const begun = lacksIndex && !isEmpty(wanted) ? null : begin(context, args);
       if (begun !== null) {
-        begun.slice = spanArg(args, 1);
+        begun.slice = wanted;
         begun.phase = isEmpty(begun.slice) ? "idle" : "frozen";
       }
       const { step, slice } = context.shard.ownership!;

@@ -7,7 +7,7 @@ import { readList, writeList } from "../../../core/fields.ts";
 import { restOf } from "../../../core/placement/spans.ts";
 import type { LoadedRange, RangeRequest, RecordWriter } from "../../../core/records.ts";
 import { Failure, OK } from "../../../core/reply.ts";
-import { Line, linesWithin } from "../../commands/pops/line.ts";
+import { Line } from "../../commands/pops/line.ts";
 import { keyArg } from "../../engine/arguments.ts";
 import { writeRecord } from "../../engine/backup-pieces.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
@@ -20,10 +20,12 @@ import { removeKeyQuietly, storeKeyQuietly } from "../../engine/keys.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { inPieces, PIECE, type Work } from "../../engine/work.ts";
 import { begin, during, numberArg, READ, spanArg, STEP } from "./define.ts";
+import { headersOf, idAfter, linesOfSlice, orderedSpace, rangesOfLines } from "./order.ts";
 
 type Entries = LoadedRange["entries"];
 
 const MAX_RECORDS = 8 * PIECE;
+const MAX_PURGED_BYTES = 8 * 1024 * 1024;
 
 /** The kinds of part. A part's owner is nothing, the collection's key, or the wait queue's id. */
 const PART = { headers: 0, elements: 1, places: 2 } as const;
@@ -100,22 +102,24 @@ const exportKeys = readCommand({
     if (slice === undefined) return NOTHING_TO_LOAD;
     const rest = restOf(slice, keyArg(args, 2), false);
     const headers = {
-      space: context.shard.keySpace,
+      space: orderedSpace(context.shard),
       ...rest,
       limit: MAX_RECORDS,
       bytes: numberArg(args, 1),
     };
-    return [headers, ...(rest.from === slice.from ? linesWithin(slice) : [])];
+    return [headers, ...(rest.from === slice.from ? rangesOfLines(context.shard, slice) : [])];
   },
   run(records, args, context): ExportedKeys | Failure | null {
-    const [headers, ...lines] = context.loaded;
-    if (headers === undefined) return null;
+    const { shard, loaded } = context;
+    const [page, ...lines] = loaded;
+    if (page === undefined) return null;
     const held = refuseHeld(context);
     if (held !== null) return held;
     const keys = new Parcel(numberArg(args, 1));
-    const [taken, next] = keys.add(PART.headers, "", headers);
+    const [taken, left] = keys.add(PART.headers, "", headersOf(records, shard, page, numberArg(args, 1)));
+    const next = left === null ? null : idAfter(shard, taken.at(-1)!.id);
     const waiters = new Parcel(Infinity);
-    for (const { id } of lines.flatMap(({ entries }) => entries))
+    for (const id of linesOfSlice(shard, lines))
       waiters.add(PART.places, id, { entries: Line.named(records, id).places(), more: false });
     const collections = taken.filter(({ value }) => isCollection(value)).map(({ id }) => binaryBytes(id));
     return [[keys.finish(), waiters.finish()], next === null ? null : binaryBytes(next), collections];
@@ -192,21 +196,24 @@ function importPart(
 function rangesOfPurge(_records: unknown, args: Args, context: ShardContext): readonly RangeRequest[] {
   const slice = during(context, args, "released")?.slice;
   if (slice === undefined) return NOTHING_TO_LOAD;
-  return [{ space: context.shard.keySpace, ...slice, limit: MAX_RECORDS }, ...linesWithin(slice)];
+  const { shard } = context;
+  return [{ space: orderedSpace(shard), ...slice, limit: MAX_RECORDS }, ...rangesOfLines(shard, slice)];
 }
 
 /** `step` answers 1 while something is left. */
 function* purge(records: RecordWriter, _args: Args, context: ShardContext): Work {
-  const [headers, ...lines] = context.loaded;
-  if (headers === undefined) return 0;
-  const ownership = context.shard.ownership!;
+  const { shard, loaded } = context;
+  const [page, ...lines] = loaded;
+  if (page === undefined) return 0;
+  const ownership = shard.ownership!;
+  const headers = headersOf(records, shard, page, MAX_PURGED_BYTES);
   yield* inPieces(headers.entries, ({ id, value }) => {
     removeKeyQuietly(records, context, id, value);
     ownership.purged++;
   });
-  for (const { id } of lines.flatMap(({ entries }) => entries))
-    yield* Line.named(records, id).replace(records, []);
-  if (context.loaded.some(({ more }) => more)) return 1;
+  const purgedLines = linesOfSlice(shard, lines);
+  for (const id of purgedLines) yield* Line.named(records, id).replace(records, []);
+  if (headers.more || (purgedLines.length > 0 && lines.some(({ more }) => more))) return 1;
   ownership.phase = "idle";
   return 0;
 }

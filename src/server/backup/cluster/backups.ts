@@ -13,7 +13,7 @@ import { contextOfMeta } from "../../../data/merging/meta.ts";
 import type { KeyspaceInfo, ShardInfo } from "../../../api/keyspaces.ts";
 import { openHandovers } from "../../../node/catalog/handovers.ts";
 import { DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
-import { Cutter, feedOf, type OrderedSnapshot, type Snapshot, spansOf } from "./cut.ts";
+import { Cutter, feedOf, type OrderedSnapshot, type Snapshot, keysOf } from "./cut.ts";
 import { Feed } from "./feed.ts";
 import { type Holder, IDLE_MS, type Reader, readerOf } from "./holder.ts";
 import { agreedChunks, joinedChunks } from "./leaderless-chunks.ts";
@@ -155,7 +155,7 @@ export class Backups implements BackupEndpoint {
     );
     const checkKeyspaces = async (): Promise<void> => {
       if (shapeOf(await this.#choose(names)) !== shapeOf(chosen))
-        throw new Interruption("a keyspace was created, dropped or migrated");
+        throw new Interruption("a keyspace was created, dropped, migrated or given more shards");
     };
     await checkKeyspaces();
 
@@ -222,12 +222,11 @@ function originChunks(snapshot: OrderedSnapshot): Chunks {
     type: "origin",
     space: keySpace,
     arriving: ownership?.phase === "receiving" ? ownership.slice : null,
+    bySlot: ownership?.bySlot === true,
   });
 }
 
 function orderedChunks(snapshots: readonly OrderedSnapshot[]): Chunks[] {
   const states = snapshots.map(({ state }) => state);
-  return snapshots.map((snapshot) =>
-    snapshot.read({ type: "keys", space: snapshot.state.keySpace, spans: spansOf(snapshot.state, states) }),
-  );
+  return snapshots.map((snapshot) => snapshot.read(keysOf(snapshot.state, states)));
 }

@@ -13,7 +13,7 @@ import type { ShardInfo } from "../../../api/keyspaces.ts";
 import { joined, type Span } from "../../../core/placement/spans.ts";
 import type { Holder, Wanted } from "./holder.ts";
 import { replyOf, succeeded, titleOf } from "./shards.ts";
-import type { Chunks } from "./snapshot-chunks.ts";
+import type { Chunks, Content } from "./snapshot-chunks.ts";
 
 /** Well below the time after which a request fails. */
 const PAUSE_LIMITS_MS = [500, 1000, 2000] as const;
@@ -75,6 +75,14 @@ export function spansOf({ ownership }: ShardState, keyspace: readonly ShardState
   );
   return isReleased ? joined(ownership.owned ?? [], ownership.slice) : ownership.owned;
 }
+
+/** What a shard contributes to a backup, given the states of all shards of its keyspace. */
+export const keysOf = (state: ShardState, keyspace: readonly ShardState[]): Content => ({
+  type: "keys",
+  space: state.keySpace,
+  spans: spansOf(state, keyspace),
+  bySlot: state.ownership?.bySlot === true,
+});
 
 export class Cutter {
   readonly #holder: Holder;

@@ -10,6 +10,7 @@ import { SPACE as SCRIPTS } from "../../../data/scripts/sources.ts";
 import { rangeOf } from "../../../core/placement/ranges.ts";
 import { includes, type Span } from "../../../core/placement/spans.ts";
 import type { ShardSnapshot } from "../../../node/backup/access.ts";
+import { slotNameOf } from "../../../core/placement/slots.ts";
 
 export type Chunks = AsyncGenerator<Uint8Array, void>;
 
@@ -20,11 +21,18 @@ export interface Origin {
   readonly type: "origin";
   readonly space: string;
   readonly arriving: Span | null;
+  /** The spans are of slots. */
+  readonly bySlot?: boolean;
 }
 
 export type Content =
   /** `spans`: in order; null: all keys. */
-  | { readonly type: "keys"; readonly space: string; readonly spans: readonly Span[] | null }
+  | {
+      readonly type: "keys";
+      readonly space: string;
+      readonly spans: readonly Span[] | null;
+      readonly bySlot?: boolean;
+    }
   /** Each as a key of its own, to be joined with those of other replicas. */
   | { readonly type: "items" }
   | { readonly type: "code" };
@@ -80,11 +88,13 @@ export async function* snapshotChunks(ranges: Ranges, content: Content): Chunks 
   for (const space of spaces) {
     for await (const records of pages(ranges, space)) {
       if (content.type === "keys") {
-        const { spans } = content;
+        const { spans, bySlot } = content;
         yield* addKeys(
           ranges,
           chunker,
-          spans === null ? records : records.filter(({ id }) => isWithin(spans, id)),
+          spans === null
+            ? records
+            : records.filter(({ id }) => isWithin(spans, bySlot ? slotNameOf(id) : id)),
         );
       } else if (content.type === "items") for (const { id, value } of records) chunker.header(id, value);
       else for (const { id, value } of records) if (id.startsWith("s")) chunker.header(space, value);
@@ -98,7 +108,11 @@ export async function* snapshotChunks(ranges: Ranges, content: Content): Chunks 
  * Yields, as change chunks, the records that are not yet keys of the shard but that later changes may turn
  * into keys.
  */
-export async function* hiddenChunks(ranges: Ranges, group: number, { space, arriving }: Origin): Chunks {
+export async function* hiddenChunks(
+  ranges: Ranges,
+  group: number,
+  { space, arriving, bySlot }: Origin,
+): Chunks {
   const encoded = (name: string, records: readonly LoadedRecord[]) =>
     encodeChanges(
       group,
@@ -110,10 +124,10 @@ export async function* hiddenChunks(ranges: Ranges, group: number, { space, arri
   for await (const stages of pages(ranges, STAGES))
     for (const { value } of stages) yield* whole(stagedSpace(value));
   if (arriving === null) return;
-  for await (const records of pages(ranges, space, await page(ranges, space, arriving.from))) {
-    const headers = records.filter(({ id }) => includes(arriving, id));
+  for await (const records of pages(ranges, space, await page(ranges, space, bySlot ? "" : arriving.from))) {
+    const headers = records.filter(({ id }) => includes(arriving, bySlot ? slotNameOf(id) : id));
     yield* encoded(space, headers);
     for (const { value } of headers) if (isCollection(value)) yield* whole(elementSpace(value));
-    if (headers.length < records.length) return;
+    if (!bySlot && headers.length < records.length) return;
   }
 }

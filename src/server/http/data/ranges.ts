@@ -3,7 +3,7 @@ import { z } from "zod";
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import { scanArgs, type ScanPage } from "../../../api/scan-call.ts";
 import { notRanged } from "../../../node/catalog/ranges.ts";
-import { type Layout, spanOfRange } from "../../../core/placement/layout.ts";
+import { keyOrderOf, type Layout, spanOfRange } from "../../../core/placement/layout.ts";
 import { intersection, restOf, spanOfKeyspace, spanOfPrefix } from "../../../core/placement/spans.ts";
 import { problem } from "../problems.ts";
 import { malformed, readShard } from "./calls.ts";
@@ -14,8 +14,9 @@ import { type Incoming, route } from "./route.ts";
 
 const flag = (description: string) => z.stringbool().default(false).meta({ description });
 
-function layoutOf({ keyspace: { name, layout } }: Incoming): Layout {
-  if (layout === undefined) throw problem("contradiction", notRanged(name));
+function layoutOf({ keyspace }: Incoming): Layout {
+  const layout = keyOrderOf(keyspace);
+  if (layout === undefined) throw problem("contradiction", notRanged(keyspace.name));
   return layout;
 }
 

@@ -17,10 +17,11 @@ import { malformed } from "./calls.ts";
 import { bytesOut, jsonOf } from "./inputs.ts";
 import { formatPositions, parsePositions, type Positions } from "./positions.ts";
 import { check, type RouteInfo } from "./route.ts";
-import { CROSSING_RETRY_MS, deliverableUpTo } from "../../../core/crossings.ts";
+import { CROSSING_RETRY_MS, deliverableUpTo, isResharded } from "../../../core/crossings.ts";
 import { Failure } from "../../../core/reply.ts";
 import { internalCall } from "../../../data/shard/internal-call.ts";
 import { block, EVENT_STREAM, HEARTBEAT_MS, RETRY_MS } from "../event-stream.ts";
+import { following } from "../../../core/placement/layout.ts";
 
 /** The stream begins within this time, or with an error. */
 const START_LIMIT_MS = 10_000;
@@ -118,6 +119,8 @@ interface Shard {
 
 export class WatchStream {
   readonly #request: WatchRequest;
+  /** As it was when its shards were last chosen. */
+  #keyspace: KeyspaceInfo;
   readonly #prefix: Uint8Array;
   readonly #shards: Shard[] = [];
   readonly #positions = new Map<GroupId, number>();
@@ -135,6 +138,7 @@ export class WatchStream {
     opened: (failure: HttpProblem | null) => void,
   ) {
     this.#request = request;
+    this.#keyspace = request.keyspace;
     this.#prefix = request.addressing.insidePrefix(Buffer.from(prefix));
     this.#opened = opened;
     const { shardList, layout, replication } = request.keyspace;
@@ -160,8 +164,11 @@ export class WatchStream {
   }
 
   #begin(from: Positions | null): void {
-    for (const { shard: number, group } of this.#request.keyspace.shardList) {
-      const after = from?.get(group);
+    const { shardList, layout } = this.#keyspace;
+    const isOwn = from?.has(shardList[0]!.group) === true;
+    for (const { shard: number, group } of shardList) {
+      // A shard that resharding has added since is watched from its beginning.
+      const after = from?.get(group) ?? (isOwn && number >= (layout?.homes ?? Infinity) ? 0 : undefined);
       // The position belongs to another keyspace of this name, or to an earlier set of shards.
       if (from !== null && after === undefined) this.#tellCompacted(number, "There are other shards now.");
       this.#watch(number, group, after);
@@ -208,7 +215,7 @@ export class WatchStream {
   #watch(number: number, group: GroupId, from: number | undefined): void {
     const options = {
       prefix: this.#prefix,
-      ...(this.#request.keyspace.layout && { crossings: true }),
+      ...following(this.#keyspace),
       ...(from === undefined ? {} : { from }),
     };
     const handle = this.#request.node.watch(group, options, {
@@ -232,17 +239,34 @@ export class WatchStream {
           this.#positions.set(group, resumeFrom);
           this.#tellCompacted(number, detail);
           this.#watchAgain(shard, resumeFrom);
-        } else this.#fail(error, detail);
+        } else if (isResharded(error, detail)) this.#followNewShards();
+        else this.#fail(error, detail);
       },
     });
     const shard: Shard = { number, group, handle, started: false };
+    if (from !== undefined) this.#positions.set(group, from);
     this.#shards.push(shard);
     if (this.#response?.writableNeedDrain === true) handle.pause();
   }
 
   #watchAgain(shard: Shard, from: number): void {
-    this.#shards.splice(this.#shards.indexOf(shard), 1);
-    if (!this.#closed) this.#watch(shard.number, shard.group, from);
+    const at = this.#shards.indexOf(shard);
+    if (at < 0 || this.#closed) return;
+    this.#shards.splice(at, 1);
+    this.#watch(shard.number, shard.group, from);
+  }
+
+  #followNewShards(): void {
+    for (const { handle } of this.#shards.splice(0)) handle.close();
+    // The catalog of this node may have yet to show them.
+    setTimeout(() => {
+      if (this.#closed) return;
+      const first = this.#keyspace.shardList[0]!.group;
+      const present = this.#request.node.keyspaces().find(({ shardList }) => shardList[0]?.group === first);
+      if (present === undefined) return this.#fail("unknown-keyspace", "");
+      this.#keyspace = present;
+      return this.#begin(this.#positions.has(first) ? new Map(this.#positions) : null);
+    }, CROSSING_RETRY_MS);
   }
 
   #checkOpened(): void {

@@ -41,7 +41,7 @@ export const crossSlotOfTransaction = (
         transaction.keys(watches).map((key) => binaryBytes(key)),
       );
 
-/** A keyspace that is placed by range counts as one shard: the client cannot know where its keys are. */
+/** A keyspace whose keys move counts as one shard: the client cannot know which of them are together. */
 const crossSlot = ({ server: { node } }: Client, keys: Args): Failure | null =>
   new Set(keys.map((key) => node.keyspaceSpec(key)?.layout ?? node.groupOfKey(key))).size > 1
     ? CROSS_SLOT

@@ -5,6 +5,7 @@ import type { Args } from "../../../data/engine/contract.ts";
 import { hashSlot } from "../../../core/placement/hash-slot.ts";
 import { type Command, keyPositions, type Session } from "../session.ts";
 import { addressFor } from "./nodes.ts";
+import { keyOrderOf } from "../../../core/placement/layout.ts";
 
 type Client = Pick<Session, "cluster" | "consistency" | "server">;
 
@@ -30,7 +31,7 @@ export function redirection(client: Client, command: Command, args: Args, queued
   }
   if (first === null || group === null) return null;
   // No slot map can describe ranges.
-  if (server.node.keyspaceSpec(first)?.layout !== undefined) return null;
+  if (keyOrderOf(server.node.keyspaceSpec(first)) !== undefined) return null;
   const target = server.node.redirect(group);
   if (target === null) return null;
   const info = server.node.nodes().find(({ id }) => id === target);

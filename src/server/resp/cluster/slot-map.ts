@@ -6,6 +6,9 @@ import { promisesOf } from "../../../core/replications.ts";
 import type { NodeId } from "../../../core/ids.ts";
 import type { KeyspaceInfo, ShardInfo } from "../../../api/keyspaces.ts";
 import { slotsOfShard } from "../../../core/placement/hash-slot.ts";
+import { slotSpansOf } from "../../../core/placement/layout.ts";
+import { withSlotsAt } from "../../../core/placement/resharding.ts";
+import { slotNamed } from "../../../core/placement/slots.ts";
 
 /** A node as cluster-aware clients reach it, by its port of the same kind as the reporting endpoint. */
 export interface ClusterNode {
@@ -24,21 +27,20 @@ export interface SlotRange {
   readonly node: ClusterNode;
 }
 
+type ShardSlots = Omit<SlotRange, "node"> & { readonly info: ShardInfo };
+
 /**
  * Returns slot ranges in order, merging neighbours with the same node. A slot belongs to its shard's leader;
  * if no reachable leader is known, to a reachable replica, else to the reporting node, either of which
  * forwards. Replicas that merge share the slots equally. `nodes` are those that can be reported; a slot is
  * omitted only if even this node cannot be.
  */
-export function slotMap(
-  { replication, shards, shardList }: KeyspaceInfo,
-  nodes: readonly ClusterNode[],
-): readonly SlotRange[] {
+export function slotMap(keyspace: KeyspaceInfo, nodes: readonly ClusterNode[]): readonly SlotRange[] {
+  const { replication } = keyspace;
   const usable = new Map(nodes.filter(({ up }) => up).map((node) => [node.id, node]));
   const self = nodes.filter((node) => node.self);
   const ranges: SlotRange[] = [];
-  for (const info of shardList) {
-    const { first, last } = slotsOfShard(info.shard, shards);
+  for (const { first, last, info } of slotsByShard(keyspace)) {
     const replicas = usableReplicas(info, usable);
     const leader = info.leader === null ? undefined : usable.get(info.leader);
     const owners = !promisesOf(replication).leader
@@ -49,6 +51,19 @@ export function slotMap(
     share(first, last, owners.length > 0 ? owners : self, ranges);
   }
   return ranges;
+}
+
+/** In the order of slots. */
+function slotsByShard({ shards, shardList, layout }: KeyspaceInfo): ShardSlots[] {
+  if (layout?.bySlot !== true)
+    return shardList.slice(0, shards).map((info) => ({ ...slotsOfShard(info.shard, shards), info }));
+  const { ranges, move } = layout;
+  const arrived = move?.switched && withSlotsAt(ranges, { from: move.reached, to: move.to }, move.target);
+  return slotSpansOf({ ...layout, ranges: arrived || ranges }).map(({ from, to, shard }) => ({
+    first: slotNamed(from),
+    last: slotNamed(to) - 1,
+    info: shardList[shard]!,
+  }));
 }
 
 /** The preferred leader comes first. */

@@ -11,6 +11,7 @@ import { bulk, container, integer, mapReply } from "../values.ts";
 import { NO_KEY } from "../authorise.ts";
 import { callOptionsOf } from "./call-options.ts";
 import { eachPage } from "./pages.ts";
+import { listingShards } from "../../../core/placement/layout.ts";
 
 const INVALID_SLOT = new Failure("ERR Invalid slot");
 const INVALID_COUNT = new Failure("ERR Invalid slot or number of keys");
@@ -185,12 +186,12 @@ function visitSlot(
     done(slot === undefined ? NOT_AN_INTEGER : invalid);
     return;
   }
-  const { name, shards, shardList, layout } = view.keyspace;
+  const { name, shardList } = view.keyspace;
   if (session.access?.in(name, "read") !== true) {
     done(NO_KEY);
     return;
   }
-  const number = layout === undefined ? shardOfSlot(slot, shards) : 0;
+  const number = shardOfSlot(slot, listingShards(view.keyspace));
   const shard = shardList.find((other) => other.shard === number);
   if (shard === undefined) {
     done(NO_SHARDS);

@@ -7,13 +7,14 @@ import { Failure, type Reply } from "../../../core/reply.ts";
 import type { KvorumNode } from "../../../node/api.ts";
 import type { ShardInfo } from "../../../api/keyspaces.ts";
 import { onEach } from "../../../node/calls/on-each.ts";
-import { slotsOfShard } from "../../../core/placement/hash-slot.ts";
+import { SLOTS, slotsOfShard } from "../../../core/placement/hash-slot.ts";
 import type { SlotSet } from "../cluster/slot-set.ts";
 import { NO_SHARDS, ownSlots } from "../cluster/view.ts";
 import type { Session } from "../session.ts";
 import { callOptionsOf } from "./call-options.ts";
 import { type Page, eachPage } from "./pages.ts";
 import { firstFailure, onShard } from "./shards.ts";
+import { listingShards } from "../../../core/placement/layout.ts";
 
 /** A shard, or those of its keys that lie in some slots. */
 export interface Portion extends ShardInfo {
@@ -28,16 +29,18 @@ const EVERYTHING = { count: KEYS_PER_PAGE, match: null, type: new Uint8Array(0) 
 
 /** `slots`: null stands for all. */
 export function portionsWithin({ server, access }: Session, slots: SlotSet | null): readonly Portion[] {
-  return server.node.keyspaces().flatMap(({ name, shards: all, shardList, layout }) => {
+  return server.node.keyspaces().flatMap((keyspace) => {
+    const { name, shardList, layout } = keyspace;
     if (access?.in(name, "read") !== true) return [];
-    // Of a keyspace that is placed by range, the first shard answers for all.
-    const shards = layout === undefined ? all : 1;
+    const shards = listingShards(keyspace);
+    // Where keys move, the first shard counts and flushes for all, so a part has to be walked.
+    const isWalked = layout !== undefined && slots !== null && slots.size < SLOTS;
     return shardList.slice(0, shards).flatMap((shard) => {
       if (slots === null) return [{ ...shard, slots, share: 1 }];
       const { first, last } = slotsOfShard(shard.shard, shards);
       const wanted = slots.within(first, last);
       const share = wanted.size / (last - first + 1);
-      return share === 0 ? [] : [{ ...shard, slots: share === 1 ? null : wanted, share }];
+      return share === 0 ? [] : [{ ...shard, slots: share === 1 && !isWalked ? null : wanted, share }];
     });
   });
 }

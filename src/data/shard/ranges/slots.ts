@@ -1,0 +1,144 @@
+/** The commands that a shard needs, beyond those of any move, when its keys move by slot (SPEC.md). */
+import { binaryBytes } from "../../../core/bytes.ts";
+import { isEmpty } from "../../../core/placement/spans.ts";
+import type { RecordWriter } from "../../../core/records.ts";
+import { Failure, OK } from "../../../core/reply.ts";
+import { keyArg } from "../../engine/arguments.ts";
+import type { Args, CommandSpec } from "../../engine/contract.ts";
+import { readCommand, writeCommand } from "../../engine/define.ts";
+import { NOTHING_TO_LOAD } from "../../engine/elements.ts";
+import { expireAt, indexedTypeNamed, indexSpaceOf, typeName } from "../../engine/header.ts";
+import { Ownership } from "../../engine/ownership.ts";
+import { isLeftOver, matcher, matching, parseStep, stepSize } from "../../engine/scan-steps.ts";
+import type { ShardContext } from "../../engine/shard-state.ts";
+import { SlotIndex } from "../../engine/slot-index.ts";
+import { inPieces, type Work } from "../../engine/work.ts";
+import { countKeys, rangesOfCount } from "../shard-commands.ts";
+import { begin, numberArg, READ, RESHARDING_VERSION, spanArg, STEP } from "./define.ts";
+
+const INDEX_PAGE = { limit: 1000, bytes: 1024 * 1024 } as const;
+
+const SLOT_READ = { ...READ, peerVersion: RESHARDING_VERSION } as const;
+const SLOT_STEP = {
+  ...STEP,
+  peerVersion: RESHARDING_VERSION,
+  cost: { work: "page", written: "arguments", reply: "small" },
+} as const;
+
+/**
+ * The key from which `.slot-index step lowest` reads; null if it has nothing to do. Once its step has begun,
+ * the index must stay as it is: another mover may be exporting by it.
+ */
+function unreadFrom(args: Args, { shard: { ownership } }: ShardContext): string | null {
+  if (ownership?.bySlot !== true || numberArg(args, 0) <= ownership.step) return null;
+  const { index } = ownership;
+  return index === null || index.lowest > keyArg(args, 1) ? "" : index.unread;
+}
+
+function* buildIndex(records: RecordWriter, args: Args, context: ShardContext): Work {
+  const [page] = context.loaded;
+  if (page === undefined) return context.shard.ownership?.bySlot === true ? 0 : null;
+  const ownership = context.shard.ownership!;
+  const lowest = keyArg(args, 1);
+  if (ownership.index === null || ownership.index.lowest > lowest) {
+    ownership.dropIndex(records);
+    ownership.index = new SlotIndex(context.version, lowest, "");
+  }
+  const { index } = ownership;
+  yield* inPieces(page.entries, ({ id }) => index.add(records, id));
+  index.unread = page.more ? `${page.entries.at(-1)!.id}\0` : null;
+  return Number(page.more);
+}
+
+/** `owned`: the starts and ends of its spans of slots in turn; null if it still has those it began with. */
+export type SlotPage = readonly [next: Uint8Array | null, keys: Args, owned: Args | null];
+
+/** `from count pattern type` is `.scan` for the keys that the shard owns, and says which slots those are. */
+const scan = readCommand({
+  ...SLOT_READ,
+  id: 616,
+  name: ".slot-scan",
+  cost: { work: "page", written: "nothing", reply: "values" },
+  arity: 5,
+  ranges(_records, args, { shard }) {
+    const limit = stepSize(args[1]!);
+    if (limit instanceof Failure) return NOTHING_TO_LOAD;
+    const indexed = indexedTypeNamed(keyArg(args, 3));
+    const space = indexed === undefined ? shard.keySpace : indexSpaceOf(indexed, shard.epoch);
+    return [{ space, from: keyArg(args, 0), limit }];
+  },
+  *run(records, args, context): Work<SlotPage | Failure> {
+    const limit = parseStep(args[1]!, args[2]!);
+    if (limit instanceof Failure) return limit;
+    const { keySpace, ownership } = context.shard;
+    const { entries, more } = context.loaded[0]!;
+    const matches = matcher(args[2]!);
+    const type = keyArg(args, 3);
+    const isIndexed = indexedTypeNamed(type) !== undefined;
+    const found = yield* matching(entries, ({ id, value }) => {
+      if (ownership?.owns(id) === false || isLeftOver(context, id)) return false;
+      const header = isIndexed ? records.get(keySpace, id)! : value;
+      return !context.isDue(expireAt(header)) && (type === "" || typeName(header) === type) && matches(id);
+    });
+    return [
+      more ? binaryBytes(`${entries.at(-1)!.id}\0`) : null,
+      found.map(({ id }) => binaryBytes(id)),
+      ownership?.owned?.flatMap(({ from, to }) => [binaryBytes(from), binaryBytes(to)]) ?? null,
+    ];
+  },
+});
+
+export const slotCommands: readonly CommandSpec[] = [
+  /**
+   * `from to`: the slots that the shard has had so far; only the first call counts. Like `.range-expect`, it
+   * shows that the shard takes writes.
+   */
+  writeCommand({
+    ...SLOT_STEP,
+    id: 613,
+    name: ".slot-order",
+    arity: 3,
+    frees: false,
+    run(_records, args, { shard }) {
+      const ownership = (shard.ownership ??= new Ownership());
+      if (ownership.bySlot) return OK;
+      ownership.bySlot = true;
+      ownership.owned = [spanArg(args, 0)].filter((span) => !isEmpty(span));
+      return OK;
+    },
+  }),
+  /** `step lowest` adds a page of keys to the index, and answers 1 while some are left; null before `.slot-order`. */
+  writeCommand({
+    ...SLOT_STEP,
+    id: 614,
+    name: ".slot-index",
+    arity: 3,
+    ranges(_records, args, context) {
+      const from = unreadFrom(args, context);
+      return from === null ? NOTHING_TO_LOAD : [{ space: context.shard.keySpace, from, ...INDEX_PAGE }];
+    },
+    run: buildIndex,
+  }),
+  /** `step` drops the index. It is a step of its own, so that a late mover cannot begin another. */
+  writeCommand({
+    ...SLOT_STEP,
+    id: 615,
+    name: ".slot-unindex",
+    arity: 2,
+    run(records, args, context) {
+      begin(context, args)?.dropIndex(records);
+      return OK;
+    },
+  }),
+  scan,
+  /** Answers `.dbsize` and the shard's last step, by which a node can tell that it has asked all shards. */
+  readCommand({
+    ...SLOT_READ,
+    id: 617,
+    name: ".range-count",
+    cost: { work: "constant", written: "nothing", reply: "small" },
+    arity: 1,
+    ranges: rangesOfCount,
+    run: (records, args, context) => [countKeys(records, args, context), context.shard.ownership?.step ?? 0],
+  }),
+];
