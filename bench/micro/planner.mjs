@@ -22,7 +22,14 @@ const { plan } = await part("node/catalog/planner/planner.js");
 const NODES = unlessSmoke(100, 20);
 const SHARDS = unlessSmoke(10_000, 200);
 
-const nodeOf = (id, site) => ({ id, name: `n${id}`, peerVersion: 5, weight: 1 + (id % 3), ...site(id) });
+const nodeOf = (id, site) => ({
+  id,
+  name: `n${id}`,
+  peer: { host: `n${id}`, port: 7412 },
+  peerVersion: 5,
+  weight: 1 + (id % 3),
+  ...site(id),
+});
 const nodesOf = (count, site) => Array.from({ length: count }, (_, at) => nodeOf(at + 1, site));
 
 function placed(catalog, targets = plan(catalog)) {

@@ -44,6 +44,8 @@ export interface KeyspaceSpec extends ReplicationChoice, Locality {
   readonly name: string;
   /** The target for each shard, which has fewer while there are fewer nodes; the N of a quorum. */
   readonly replicas: number;
+  /** The number that it was created with, once `replicas` has been changed. */
+  readonly firstReplicas?: number;
   readonly shards: number;
   readonly limits: KeyspaceLimits;
   readonly placement: Placement;

@@ -89,6 +89,8 @@ export interface PlacementStatus {
   /** How many planned moves wait for their turn, and the first hundred of them. */
   readonly waiting: number;
   readonly next: readonly PlannedMove[];
+  /** The nodes that should vote in the system group, which changes its voters by itself. */
+  readonly systemVoters: readonly string[];
   /** Every keyspace that the cluster stores itself. */
   readonly keyspaces: readonly KeyspaceProgress[];
   readonly shortfalls: readonly Shortfall[];

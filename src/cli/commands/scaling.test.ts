@@ -148,6 +148,13 @@ describe("kvorum node remove, below a keyspace's replicas,", () => {
   });
 });
 
+it("kvorum status --wait also waits for the voters of the system group", async () => {
+  const { change, says } = await plannedCluster();
+  expect((await says("status --wait 0")).code).toBe(0);
+  change({ placement: fakePlacement({}, { systemVoters: ["n1"] }) });
+  expect((await says("status --wait 0")).err).toContain("changing the voters of the system group");
+});
+
 it("status, members and explain show regions, weights and what moves", async () => {
   const { node, change, says } = await plannedCluster();
   change({

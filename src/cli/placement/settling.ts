@@ -4,6 +4,7 @@ import type { AlterRequest } from "../../api/admin.ts";
 import type { KeyspaceInfo } from "../../api/keyspaces.ts";
 import type { NodeStatus } from "../../api/status.ts";
 import type { Amount } from "../../core/amount.ts";
+import { SYSTEM_GROUP } from "../../core/ids.ts";
 import { changesOf } from "../../node/report/changes.ts";
 import { listOf } from "../../node/report/phrases.ts";
 import { shortfallsOf, storesData } from "../../node/report/redundancy.ts";
@@ -34,8 +35,18 @@ export async function untilClusterSettled(
     total = Math.max(total, left);
     if (left > 0) return { task: "moving replicas", amount: { done: total - left, total, unit: "move" } };
     const [change] = changesOf(status);
-    return change === undefined ? null : { task: `${change.keyspace}: ${change.text}`, amount: change };
+    if (change !== undefined) return { task: `${change.keyspace}: ${change.text}`, amount: change };
+    return changesVoters(status) ? { task: "changing the voters of the system group" } : null;
   });
+}
+
+function changesVoters({ placement, replicas, nodes }: NodeStatus): boolean {
+  const system = replicas.find(({ group }) => group === SYSTEM_GROUP);
+  if (placement === undefined || system === undefined) return false;
+  const voters = system.voters.map((voter) => nodes.find(({ id }) => id === voter)?.name);
+  return (
+    system.outgoing !== undefined || !isDeepStrictEqual(new Set(voters), new Set(placement.systemVoters))
+  );
 }
 
 /** Until the keyspace has all that the nodes can give it of what `request` has asked for. */

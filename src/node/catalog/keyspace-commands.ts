@@ -149,7 +149,10 @@ function withPlacement(
   if (isExternal(replication))
     return contradiction(`"${name}" is stored in ${replication}: it has no replicas to place.`);
   const refusal = request.replicas === undefined ? null : checkReplicas(catalog, replicas);
-  return refusal ?? withLocality(catalog, { ...keyspace, replicas }, request, keyspace);
+  const first = replicas !== keyspace.replicas && {
+    firstReplicas: keyspace.firstReplicas ?? keyspace.replicas,
+  };
+  return refusal ?? withLocality(catalog, { ...keyspace, ...first, replicas }, request, keyspace);
 }
 
 function alterSystemGroup(catalog: Catalog, request: AlterRequest): Outcome {

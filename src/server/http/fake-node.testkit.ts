@@ -102,6 +102,7 @@ export function fakePlacement(
     moving: [],
     waiting: 0,
     next: [],
+    systemVoters: ["n1", "n2", "n3"],
     keyspaces: [{ ...settled, ...progress }],
     shortfalls: [],
     nodes: [],

@@ -5,6 +5,7 @@
 import { clusterTag } from "../../core/ids.ts";
 import { siteOf } from "../../core/mesh.ts";
 import type { KvorumNode } from "../../node/api.ts";
+import type { KeyspaceInfo } from "../../api/keyspaces.ts";
 import type { WireTopology } from "../../api/wire/messages.ts";
 import type { Access } from "../security/access.ts";
 import { visibleKeyspaces } from "../security/visible.ts";
@@ -17,6 +18,13 @@ export function topologyOf(node: KvorumNode, access: Access): WireTopology {
     clusterVersion: node.clusterVersion,
     ...(node.takesTraces === true && { takesTraces: true }),
     nodes: nodes.map(({ id, name, resp, ...rest }) => ({ id, name, resp, ...siteOf(rest) })),
-    keyspaces: visibleKeyspaces(node.keyspaces(), access),
+    keyspaces: visibleKeyspaces(node.keyspaces(), access).map(withFirstReplicas),
   };
 }
+
+/**
+ * Released clients refuse to start unless `replicas` is what they declare, and no client uses the number for
+ * anything else. So an operator's change of it is kept from them.
+ */
+const withFirstReplicas = (keyspace: KeyspaceInfo): KeyspaceInfo =>
+  keyspace.firstReplicas === undefined ? keyspace : { ...keyspace, replicas: keyspace.firstReplicas };

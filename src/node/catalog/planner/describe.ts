@@ -87,6 +87,7 @@ function describeProgress(catalog: Catalog, targets: Targets): PlacementStatus {
     moving,
     waiting: waiting.length,
     next: waiting.slice(0, MAX_LISTED_MOVES),
+    systemVoters: hostsAmong(hosts, catalog.systemVoters).map(({ name }) => name),
     keyspaces,
     shortfalls: allShortfalls(catalog, stuck, hosts),
     nodes: sharesOf(catalog, catalog, targets, hosts),

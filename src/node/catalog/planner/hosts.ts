@@ -12,6 +12,8 @@ export interface Host {
   readonly region: string;
   /** Numbers the zones of all regions. The nodes of a region that have no zone count as one. */
   readonly zone: number;
+  /** The same for nodes with one zone and one address, such as those of `kvorum serve --processes`. */
+  readonly machine: string;
   readonly leaving: boolean;
   readonly lost: boolean;
   /** It is not leaving, not lost and no proxy. */
@@ -29,9 +31,10 @@ export function hostsOf(catalog: Pick<Catalog, "nodes" | "groups">): Hosts {
       const key = `${region}/${node.zone ?? ""}`;
       const zone = zones.get(key) ?? zones.size;
       zones.set(key, zone);
+      const machine = node.zone === undefined ? name : `${key}/${node.peer.host}`;
       const lost = node.lost === true;
       const stores = storing.has(node) && !lost;
-      return [id, { id, index, name, weight, region, zone, leaving, lost, stores }];
+      return [id, { id, index, name, weight, region, zone, machine, leaving, lost, stores }];
     }),
   );
 }

@@ -11,25 +11,27 @@ export function shortfallsOf(spec: KeyspaceSpec, hosts: Hosts): Shortfall[] {
   const rules = new Rules(spec, hosts);
   const { candidates } = rules;
   const voters = rules.choose(candidates);
-  const alter = `kvorum keyspace alter ${name}`;
+  const alter = (flags: string): string => `\`kvorum keyspace alter ${name} ${flags}\``;
   const found: Shortfall[] = [];
   const note = (problem: Shortfall["problem"], text: string, advice: string): void =>
     void found.push({ keyspace: name, problem, shards, text, advice });
 
   const where = regions === undefined ? "" : ` in ${regions.join(", ")}`;
   if (voters.length < replicas) {
-    const lower = voters.length === 0 ? "" : `, or ask for fewer: ${alter} --replicas ${voters.length}`;
+    const lower =
+      voters.length === 0 ? "" : `, or ask for fewer with ${alter(`--replicas ${voters.length}`)}`;
     note(
       "replicas",
       `"${name}" wants ${plural(replicas, "replica")}, and has ${plural(voters.length, "node")}${where} for them.`,
       `Add ${plural(replicas - voters.length, "node")}${where}${lower}.`,
     );
   }
-  if (replicas === 1 && candidates.length > 1)
+  // Further copies on the same machine would be lost together with the first.
+  if (replicas === 1 && candidates.some(({ machine }) => machine !== candidates[0]!.machine))
     note(
       "single-copy",
       `"${name}" has one copy of its data, though ${candidates.length} nodes could hold one.`,
-      `Replicate it: ${alter} --replicas ${DEFAULT_REPLICAS}.`,
+      `Replicate it with ${alter(`--replicas ${DEFAULT_REPLICAS}`)}.`,
     );
   if (!rules.survives(voters)) {
     const domain = survives === "region" ? "region" : "zone";
@@ -37,7 +39,7 @@ export function shortfallsOf(spec: KeyspaceSpec, hosts: Hosts): Shortfall[] {
     note(
       "survives",
       `"${name}" cannot survive the loss of a ${domain} with ${plural(voters.length, "replica")} in ${plural(domains, domain)}${where}.`,
-      `No ${domain} may hold half of its replicas, which takes at least 3 in 3 ${domain}s. Add nodes or replicas, or ask for less: --survives node.`,
+      `No ${domain} may hold half of its replicas, which takes at least 3 in 3 ${domain}s. Add nodes or replicas, or ask for less with --survives node.`,
     );
   }
   if (leaderRegion !== undefined && !voters.some(({ region }) => region === leaderRegion))

@@ -1,0 +1,16 @@
+import { expect, test } from "vitest";
+import { PEER_VERSION } from "../../core/world.ts";
+import { Story } from "../../sim/stories.testkit.ts";
+import { FULL_ACCESS } from "../security/access.ts";
+import { topologyOf } from "./topology.ts";
+
+test("clients are told the replicas that a keyspace was created with, which released ones declare", () => {
+  const story = new Story({ nodes: 1, peerVersion: PEER_VERSION, defaultShards: 1 });
+  story.createKeyspace({ name: "carts", shards: 1, replicas: 1 });
+  const node = story.host("n1").node!;
+  for (const replicas of [3, 5]) {
+    story.admin("n1", { type: "keyspace-alter", name: "carts", limits: {}, replicas });
+    expect(node.keyspaces().at(-1)).toMatchObject({ name: "carts", replicas });
+    expect(topologyOf(node, FULL_ACCESS).keyspaces.at(-1)).toMatchObject({ name: "carts", replicas: 1 });
+  }
+});
