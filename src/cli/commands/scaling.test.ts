@@ -148,6 +148,19 @@ describe("kvorum node remove, below a keyspace's replicas,", () => {
   });
 });
 
+it("resharding shows in status, explain and a dry run, and is waited for", async () => {
+  const { node, change, says } = await plannedCluster();
+  const resharding = { from: 1, to: 2, unit: "slot", moved: 4096, total: 8192 } as const;
+  change({ keyspaces: node.state.keyspaces.map((each) => ({ ...each, resharding })) });
+  node.adminResult = { ok: true, detail: "done", plan: { ...PLAN, resharding } };
+  expect((await says("status")).out).toContain("default: going from 1 to 2 shards (4096 of 8192 slots done)");
+  for (const line of ["explain default", "keyspace alter default --shards 2 --dry-run"])
+    expect((await says(line)).out).toContain(
+      "From 1 to 2 shards: 4096 slots to move, about 25% of the keys.",
+    );
+  expect((await says("keyspace alter default --shards 2 --timeout 0")).err).toContain("going from 1 to 2");
+});
+
 it("kvorum status --wait also waits for the voters of the system group", async () => {
   const { change, says } = await plannedCluster();
   expect((await says("status --wait 0")).code).toBe(0);

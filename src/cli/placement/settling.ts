@@ -71,7 +71,9 @@ export async function untilKeyspaceSettled(
   const stuck = last.placement?.shortfalls.find((each) => each.keyspace === name && each.problem === "stuck");
   if (stuck !== undefined) throw new CliError(stuck.text, stuck.advice);
   if (progress === undefined) return;
-  const { shards, copies, wanted } = progress;
+  const { copies, wanted } = progress;
+  // The progress counts retired shards too.
+  const { shards } = last.keyspaces.find((each) => each.name === name)!;
   const has =
     copies < wanted ? `${copies} of the ${wanted} replicas that it wants` : plural(copies, "replica");
   context.stdout.write(okLine(context.style, `${name} has ${plural(shards, "shard")}, each with ${has}`));

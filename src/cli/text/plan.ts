@@ -1,6 +1,7 @@
 /** Plans on a terminal: what moves and why, what each node ends up with, and what is still missing then. */
-import type { KeyspaceInfo } from "../../api/keyspaces.ts";
+import type { KeyspaceInfo, Resharding } from "../../api/keyspaces.ts";
 import type { Move, MoveReason, PlacementStatus, Plan, PlannedMove, Shortfall } from "../../api/plan.ts";
+import { SLOTS } from "../../core/placement/hash-slot.ts";
 import { alike, listOf, sentence } from "../../node/report/phrases.ts";
 import { warningLine } from "./output.ts";
 import { printable } from "./printable.ts";
@@ -35,7 +36,17 @@ const shardsText = (moves: readonly Move[]): string =>
 export const shortfallLine = ({ text, advice }: Pick<Shortfall, "text" | "advice">): string =>
   warningLine(printable(`${sentence(text)} ${advice}`));
 
-export function planText({ moves, nodes }: Plan, style: Style): string {
+export function planText(plan: Plan, style: Style): string {
+  const keys = plan.resharding === undefined ? "" : `${reshardingText(plan.resharding)}\n`;
+  return keys + replicasText(plan, style);
+}
+
+function reshardingText({ from, to, moved, total, unit }: Resharding): string {
+  const share = unit === "slot" ? `, about ${Math.round((100 * (total - moved)) / SLOTS)}% of the keys` : "";
+  return `From ${from} to ${plural(to, "shard")}: ${plural(total - moved, unit)} to move${share}.`;
+}
+
+function replicasText({ moves, nodes }: Plan, style: Style): string {
   if (moves.length === 0) return "No replica would move.\n";
   const rows = sameMoves(moves).map((same) => [
     same[0].keyspace,
@@ -84,6 +95,7 @@ export function placementLines(info: KeyspaceInfo, placement: PlacementStatus | 
     `${same.length === 1 ? "shard" : "shards"} ${shardsText(same)}: ${moveText(same[0])}`;
   const unlisted = unsettled - new Set([...moving, ...next].map(({ group }) => group)).size;
   const steps = [
+    ...(info.resharding === undefined ? [] : [reshardingText(info.resharding)]),
     ...sameMoves(moving).map((same) => `Now, ${told(same)}.`),
     ...sameMoves<PlannedMove>(next).map((same) => `Next, ${told(same)} (${REASONS[same[0].reason]}).`),
     ...(unlisted > 0 ? [`Moves of ${plural(unlisted, "more shard")} wait for their turn.`] : []),

@@ -1,6 +1,8 @@
 /** The changes of keyspaces that are under way, with their progress, for the command line and the console. */
-import type { Move } from "../../api/plan.ts";
+import type { KeyspaceInfo } from "../../api/keyspaces.ts";
+import type { Move, PlacementStatus } from "../../api/plan.ts";
 import type { NodeStatus } from "../../api/status.ts";
+import { plural } from "../../core/plural.ts";
 import { alike, listOf } from "./phrases.ts";
 
 export interface Change {
@@ -14,7 +16,19 @@ export interface Change {
   readonly unit: string;
 }
 
-export function changesOf({ placement }: Pick<NodeStatus, "placement" | "keyspaces">): Change[] {
+/** Reshardings first, since they report in finer steps. */
+export function changesOf({ placement, keyspaces }: Pick<NodeStatus, "placement" | "keyspaces">): Change[] {
+  return [...keyspaces.flatMap(changeOfShards), ...changesOfReplicas(placement)];
+}
+
+function changeOfShards({ name, resharding }: KeyspaceInfo): Change[] {
+  if (resharding === undefined) return [];
+  const { from, to, moved, total, unit } = resharding;
+  const text = `going from ${from} to ${plural(to, "shard")}`;
+  return [{ keyspace: name, kind: "shards", text, done: moved, total, unit }];
+}
+
+function changesOfReplicas(placement: PlacementStatus | undefined): Change[] {
   if (placement === undefined) return [];
   const moving = new Map(
     alike(placement.moving, ({ keyspace }) => keyspace).map((moves) => [moves[0].keyspace, moves]),
