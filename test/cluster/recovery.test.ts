@@ -74,7 +74,7 @@ soakTest("two of three nodes are lost, return after the recovery, are fenced, an
   execSync(swap!.replaceAll("/var/lib/kvorum", n1.directory));
   n1.start();
   await says("kvorum get greeting", "hello");
-  await says(check!, "[replicas-missing]");
+  await says(check!, "[one-replica]");
   await says(check!, "[certificate-expiring]");
 
   for (const node of lost) node.start();

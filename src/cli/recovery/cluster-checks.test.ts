@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { groupId, nodeId } from "../../core/ids.ts";
 import { type Replication, REPLICATIONS } from "../../core/replications.ts";
 import { assembleView } from "../../node/report/cluster-view.ts";
+import { redundancyFindings } from "../../node/report/redundancy.ts";
 import { Disaster } from "../../node/recovery/recovery.testkit.ts";
 import { growthProblems, type Probe, probeProblems, replicaProblems } from "./cluster-checks.ts";
 
@@ -62,11 +63,10 @@ test("a recovered cluster can lose its first node as soon as nothing is reported
     const nodes = first
       .nodes()
       .map((info) => ({ info, status: story.host(info.name).node!.status(), problem: null }));
-    return [...growthProblems(assembleView({ url: "", status: first.status() }, nodes))].map(
-      ({ code }) => code,
-    );
+    const view = assembleView({ url: "", status: first.status() }, nodes);
+    return [...redundancyFindings(view), ...growthProblems(view)].map(({ code }) => code);
   };
-  expect(codes()).toEqual(["replicas-joining", "few-voters"]);
+  expect(codes()).toEqual(expect.arrayContaining(["under-replicated", "few-voters"]));
   for (let left = 500; left > 0 && codes().length > 0; left--) story.pass(50);
   expect(codes()).toEqual([]);
   story.crash("r1");

@@ -52,6 +52,7 @@ describe("the diagnosis", () => {
   test("accepts one copy on one node, and warns of too few among several until they are made", () => {
     const story = new Story({ nodes: 1, peerVersion: PEER_VERSION, defaultShards: 1 });
     story.createKeyspace({ name: "old", shards: 1, replicas: 1 });
+    story.pass(1000);
     expect(diagnose(viewOf(story))).toMatchObject({
       health: "healthy",
       summary: expect.stringContaining("single copy"),

@@ -38,10 +38,10 @@ const visiblePlacement = (placement: PlacementStatus, access: Access): Placement
   shortfalls: visibleAmong(placement.shortfalls, access),
 });
 
-export const visiblePlan = ({ moves, shortfalls, nodes }: Plan, access: Access): Plan => ({
-  moves: visibleAmong(moves, access),
-  shortfalls: visibleAmong(shortfalls, access),
-  nodes,
+export const visiblePlan = (plan: Plan, access: Access): Plan => ({
+  ...plan,
+  moves: visibleAmong(plan.moves, access),
+  shortfalls: visibleAmong(plan.shortfalls, access),
 });
 
 /**
