@@ -7,7 +7,7 @@
  */
 import { type GroupId, type NodeId, SYSTEM_GROUP, writeId } from "../core/ids.ts";
 import type { GroupMembers } from "../core/merging.ts";
-import { promisesOf } from "../core/replications.ts";
+import { isMerging } from "../core/replications.ts";
 import { DiskError } from "../core/world.ts";
 import type { ShardRecords } from "../io/storage/state/records.ts";
 import type { StateStore } from "../io/storage/state/state-store.ts";
@@ -148,28 +148,27 @@ export class ReplicaSet {
       const { id } = group;
       const keyspace = keyspaces.get(group.keyspace)!;
       const isMember = isPlacedAt(group, self) || group.settled.includes(self);
-      if (!isMember && !this.#handsOver(id, keyspace)) continue;
+      if (!isMember && !this.#lingers(group, keyspace)) continue;
       wanted.add(id);
       const isOpen = this.#replicas.has(id) || this.#deleting.has(id);
       if (isOpen || ++opened <= OPENED_AT_ONCE) this.#follow(catalog, group, keyspace);
       else this.#unopened.add(id);
     }
     if (this.#unopened.size > 0 && !wasOpening) this.#goOnOpening();
-    for (const group of this.#replicas.keys()) {
-      if (!wanted.has(group)) this.#delete(group, !catalog.groups.some((other) => other.id === group));
-    }
+    const isDropped = (group: GroupId): boolean => !catalog.groups.some(({ id }) => id === group);
+    for (const group of this.#replicas.keys()) if (!wanted.has(group)) this.#delete(group, isDropped(group));
     // Log records of groups that were dropped or moved while this node was away.
-    for (const group of this.#recovered.groups()) if (!wanted.has(group)) this.#forget(group, true);
+    for (const group of this.#recovered.groups()) if (!wanted.has(group)) this.#forget(group, isDropped(group));
   }
 
   /**
-   * For groups whose members the catalog names: a current or former stand-in runs until the holders have all
-   * its data.
+   * Whether a replica that is no longer wanted here must stay: a view may still count on it, or it merges
+   * and runs until the holders have all its data.
    */
-  #handsOver(group: GroupId, { replication }: CatalogKeyspace): boolean {
-    if (promisesOf(replication).perKey === true) return false;
-    if (PROTOCOLS[replication].format.standsAlone || this.#retired.has(group)) return false;
-    return this.#replicas.has(group) || this.#recovered.has(group);
+  #lingers({ id, view }: CatalogGroup, { replication }: CatalogKeyspace): boolean {
+    if (!this.#replicas.has(id) && !this.#recovered.has(id)) return false;
+    if (view === undefined) return isMerging(replication) && !this.#retired.has(id);
+    return [view.basis, view.members, view.learners].some((nodes) => nodes.includes(this.#host.self));
   }
 
   #goOnOpening(): void {
