@@ -306,8 +306,8 @@ const isEmpty = (fields: object): boolean => Object.keys(fields).length === 0;
 function addChange(keyspace: Command, context: CliContext): void {
   const spread = command(keyspace, "spread <name>")
     .description(
-      "Spread the shards of a keyspace evenly over all present nodes, for example after some joined. " +
-        "It keeps serving; `kvorum status --shards` shows the progress.",
+      "Spread the shards of a keyspace evenly over all present nodes while it serves. " +
+        "Once all nodes are upgraded, this happens by itself.",
     )
     .option(...DRY_RUN_OPTION)
     .option(...URL_OPTION)

@@ -239,7 +239,7 @@ const isSealed = ({ replicas, sealed }: CatalogGroup): boolean =>
 function switched(subject: Subject, step: number): Subject {
   const { ack: _ack, answer: _answer, order: _order, minInSync: _minimum, ...rest } = subject.keyspace;
   const { from, to } = rest.migration!;
-  const keyspace = { ...rest, ...to, formerly: [...new Set([...(rest.formerly ?? []), from])] };
+  const keyspace = { ...withoutLeaderRegion(rest, to), ...to, formerly: [...new Set([...(rest.formerly ?? []), from])] };
   const groups = subject.groups.map(({ view: _view, ...group }): CatalogGroup => {
     const { base, by } = group.sealed!;
     const founders = by.filter((node) => group.replicas.includes(node));
@@ -258,4 +258,10 @@ function switched(subject: Subject, step: number): Subject {
     };
   });
   return enter({ keyspace, groups }, { phase: "done", step });
+}
+
+/** A protocol without leaders has no use for one, and a later change of the keyspace would be refused for it. */
+function withoutLeaderRegion(keyspace: CatalogKeyspace, { replication }: ReplicationChoice): CatalogKeyspace {
+  const { leaderRegion: _region, ...leaderless } = keyspace;
+  return promisesOf(replication).leader ? keyspace : leaderless;
 }
