@@ -1,20 +1,22 @@
 #!/usr/bin/env bash
-# Installs the runtimes on which test/package/installed.test.ts tries the packed package, from conda-forge, with
-# micromamba. They go to ~/.cache/kvorum/runtimes, or to KVORUM_RUNTIMES, and not on the PATH.
+# Installs the runtimes on which test/package/installed.test.ts tries the packed package, and the S3 server of
+# test/backup/s3.test.ts, from conda-forge, with micromamba. They go to ~/.cache/kvorum/runtimes, or to
+# KVORUM_RUNTIMES, and not on the PATH.
 set -eu
 folder=${KVORUM_RUNTIMES:-$HOME/.cache/kvorum/runtimes}
 
 install() {
-  local name=$1 program=$2 package=$3
+  local name=$1 program=$2 package=$3 ask_version=${4:---version}
   if [ ! -x "$folder/$name/bin/$program" ]; then
     command -v micromamba >/dev/null || { echo "runtimes: micromamba is needed to install $package" >&2; exit 1; }
     micromamba create --yes --quiet --prefix "$folder/$name" --override-channels --channel conda-forge "$package"
   fi
   local version
-  version=$("$folder/$name/bin/$program" --version)
-  echo "runtimes: $program $version"
+  version=$("$folder/$name/bin/$program" "$ask_version")
+  echo "runtimes: $program ${version%%$'\n'*}"
 }
 
 install node22 node nodejs=22
 install node24 node nodejs=24
 install bun bun bun=1.3
+install seaweedfs weed seaweedfs=4.18 version

@@ -44,6 +44,7 @@ const PROGRAMS = {
   node22: () => runtime("node22", "node"),
   node24: () => runtime("node24", "node"),
   bun: () => runtime("bun", "bun"),
+  seaweedfs: () => runtime("seaweedfs", "weed"),
 } as const;
 
 export type Requirement = keyof typeof PROGRAMS;

@@ -50,7 +50,7 @@ is refused, with a message that shows the possible spellings.
 | address | \`host:port\`, \`[::1]:7412\`, also as a URL (\`tcp://host:7412\`) | \`::1:7412\` |
 | path | relative to the working directory; a leading \`~\` or \`$HOME\` is the home directory | other variables, URLs, Windows paths on other systems |
 
-- An empty variable counts as not set. White space and quotes around a value are stripped, except in \`KVORUM_PASSWORD\`.
+- An empty variable counts as not set, but an empty backup key is refused. White space and quotes around a value are stripped, except in \`KVORUM_PASSWORD\`.
 - A variable that looks like a misspelt option (\`KVORUM_RESPPORT\`) is refused. Other unknown \`KVORUM_\` variables are ignored with a warning, and so are those that
   Kubernetes sets for a Service named \`kvorum\`.
 - Files are UTF-8 or UTF-16, with any line endings. Text in another encoding is refused with its line number; this holds for configurations, histories, password files and certificates.

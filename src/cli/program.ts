@@ -138,12 +138,12 @@ const COMMANDS: Readonly<Record<string, readonly Row[]>> = {
   "Backup and transfer commands:": [
     [
       "backup <directory>",
-      "Back up a running cluster to a directory or to standard output (-); list, verify and prune backups.",
+      "Back up a running cluster to a directory, s3:// or standard output (-); list, verify, prune.",
       async () => (await import("./commands/backup.ts")).defineBackup,
     ],
     [
       "restore <source>",
-      "Restore a backup from a directory, a file or standard input (-) into a running cluster.",
+      "Restore a backup from a directory, s3://, a file or standard input (-) into a running cluster.",
       async () => (await import("./commands/restore.ts")).defineRestore,
     ],
     [

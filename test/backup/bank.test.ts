@@ -130,6 +130,7 @@ test("every backup and every moment after it balances, and is restored as it was
 
       await cluster.untilWhole();
       const manifest = await take({
+        key: null,
         put: (...chunk) => first.signal("SIGKILL").then(() => repository.put(...chunk)),
         commit: (finished) => repository.commit(finished),
       });

@@ -18,6 +18,7 @@ import { emptyTally } from "../../src/server/backup/endpoint.ts";
 import { BackupError } from "../../src/server/backup/errors.ts";
 import type { Manifest } from "../../src/server/backup/repository/manifest.ts";
 import { Repository } from "../../src/server/backup/repository/repository.ts";
+import { Folder } from "../../src/server/backup/storage/folder.ts";
 import { choosePoint, withPoint } from "../../src/cli/backup/choose.ts";
 import { fakeProcess } from "../../src/cli/context.testkit.ts";
 import { RECOVERY_LEAP } from "../../src/core/recovery-leap.ts";
@@ -194,6 +195,25 @@ test("streams; one that is cut short restores nothing", async () => {
   expect(await source.cli("keyspace list")).not.toContain("short");
 });
 
+test("encrypted directories and streams open with their key alone", async () => {
+  const keys = { "backups.key": "0123456789abcdef".repeat(4), "backups-other.key": `${"k".repeat(43)}=` };
+  for (const [file, key] of Object.entries(keys)) writeFileSync(join(root, file), `${key}\r\n`);
+  expect(await source.cli("backup backups-e --keyspace best --key-file backups.key --test")).toMatch(
+    /encrypted with key [0-9a-f]{16}\n.*all equal/,
+  );
+  await source.cli("backup - --keyspace best --key-file backups.key > sealed.kvorum");
+  for (const place of ["backups-e", "sealed.kvorum"]) {
+    const line = `restore ${place} --as opened`;
+    await expect(source.cli(line)).rejects.toThrow(/is encrypted, and no key was given[^]*--key-file/);
+    await expect(source.cli(`${line} --key-file backups-other.key`)).rejects.toThrow("wrong key");
+    expect(await source.cli(`${line} --key-file backups.key`)).toContain("1 key restored");
+    await source.cli("keyspace drop opened --yes");
+  }
+  await expect(source.cli("backup backups-e")).rejects.toThrow("no key was given");
+  for (const line of ["backup backups", "restore backups", "backup verify carts.kvorum"])
+    await expect(source.cli(`${line} --key-file backups.key`)).rejects.toThrow("is not encrypted");
+});
+
 test("later runs store only what changed; points in time; retention", async () => {
   const first = await backUp("backups-t --keyspace carts");
   await source.redis.sadd("carts:huge", "a new first member");
@@ -223,8 +243,8 @@ test("damage is found before anything is written, and the next backup does not i
   await source.cli("backup verify backups-d");
   writeFileSync(manifest!, readFileSync(manifest!, "utf8").replace("max", "min"));
   await expect(source.cli("backup prune backups-d --keep 1")).rejects.toThrow("checksum");
-  writeFileSync(manifest!, '{"format":2}');
-  await expect(source.cli("backup list backups-d")).rejects.toThrow("has format 2");
+  writeFileSync(manifest!, '{"format":3}');
+  await expect(source.cli("backup list backups-d")).rejects.toThrow("has format 3");
   writeFileSync(join(root, "backups-d/lock"), `${process.ppid} on ${hostname()}`);
   await expect(source.cli("backup backups-d")).rejects.toThrow("holds");
 });
@@ -306,10 +326,9 @@ test("every moment of --follow equals a backup taken then, and outlives a droppe
   const ended = run(...wordsOf(`${lines[0]!.replace("48", "1")} --resolution 100ms`));
   onTestFinished(() => signal("SIGTERM"));
   await printed(/^backup /);
-  const [followed, plain] = ["backups-f", "backups-p"].map((name) => new Repository(join(root, name))) as [
-    Repository,
-    Repository,
-  ];
+  const [followed, plain] = ["backups-f", "backups-p"].map(
+    (name) => new Repository(new Folder(join(root, name))),
+  ) as [Repository, Repository];
   const nextMoment = async (): Promise<string> => {
     const newest = async () => (await choosePoint(followed, [], undefined)).time;
     // Twice: replicas that merge are marked before a moment's time is read.

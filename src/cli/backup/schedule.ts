@@ -4,6 +4,7 @@
  */
 import { sleepUnlessAborted } from "../../server/backup/attempts.ts";
 import type { BackupEndpoint, Cut } from "../../server/backup/endpoint.ts";
+import { unlessUnavailable } from "../../server/backup/errors.ts";
 import { Follower } from "../../server/backup/follower.ts";
 import { type Manifest, timeText } from "../../server/backup/repository/manifest.ts";
 import type { Repository } from "../../server/backup/repository/repository.ts";
@@ -49,7 +50,8 @@ async function begin(following: Following): Promise<{ manifest: Manifest; follow
   const discard = async (): Promise<void> => {
     for (const { id, follower } of begun.splice(0)) {
       await follower.stop();
-      await repository.removeChanges(id);
+      // Pruning removes a log that has no backup.
+      await unlessUnavailable(repository.discardChanges(id));
     }
   };
   try {
@@ -83,7 +85,7 @@ export async function follow(following: Following, session: Session): Promise<vo
         if (signal.aborted) return;
         if (earlier === undefined) throw error;
         // Without the lock, no later attempt can succeed.
-        await following.repository.confirmLock();
+        await unlessUnavailable(following.repository.confirmLock());
         reportFailure(session, error);
       }
       if (current === undefined || current === earlier) {

@@ -1,18 +1,12 @@
-/** Code shared by `backup` and `restore`: sources, progress, signals, and conversion to CLI errors. */
-import { createReadStream } from "node:fs";
-import { stat } from "node:fs/promises";
-import { addAbortSignal } from "node:stream";
+/** Code shared by `backup` and `restore`: options, progress, signals, and conversion to CLI errors. */
 import type { Command } from "commander";
 import type { Supervision } from "../../server/backup/attempts.ts";
-import { BackupError, Interruption } from "../../server/backup/errors.ts";
-import { Repository } from "../../server/backup/repository/repository.ts";
-import { unpackStream } from "../../server/backup/repository/stream.ts";
+import { BackupError, Interruption, StorageError } from "../../server/backup/errors.ts";
 import { durationOf } from "../input/duration-flag.ts";
 import type { CliContext, Output } from "../context.ts";
-import { CliError, EXIT, usage, codeOf } from "../failure.ts";
+import { CliError, EXIT, codeOf } from "../failure.ts";
 import { URL_OPTION } from "../help.ts";
 import { nodeUrls } from "../remote/http-client.ts";
-import { typedPath } from "../input/text-file.ts";
 import { printable } from "../text/printable.ts";
 import { Progress } from "../progress/progress.ts";
 import { type Cluster, withCluster } from "./remote.ts";
@@ -31,7 +25,7 @@ export const withClusterOptions = (command: Command): Command =>
     .option("--keyspace <names>", "only these, without users and functions", collectNames)
     .option(
       "--retry-for <duration>",
-      "how long to keep trying after a node or a leader is lost (default: 2m)",
+      "how long to keep trying after a node, a leader or the S3 server is lost (default: 2m)",
     )
     .option("--json", "print JSON");
 
@@ -52,7 +46,8 @@ function collectNames(text: string, earlier: readonly string[] = []): string[] {
 /** Converts an expected failure to a `CliError`. Rethrows errors that are bugs. */
 export function failureOf(error: unknown): CliError {
   if (error instanceof CliError) return error;
-  if (error instanceof BackupError) return new CliError(error.message, error.advice, EXIT.failed, error);
+  if (error instanceof BackupError || error instanceof StorageError)
+    return new CliError(error.message, error.advice, EXIT.failed, error);
   if (error instanceof Interruption) return new CliError(error.message, "Try again.", EXIT.failed, error);
   if (error instanceof Error && error.name === "AbortError")
     return new CliError("interrupted", "Earlier backups are untouched.");
@@ -95,33 +90,4 @@ export async function inSession(
     progress.stop();
     stopListening();
   }
-}
-
-export async function existingRepository(directory: string): Promise<Repository> {
-  const repository = new Repository(typedPath(directory));
-  if ((await repository.ids()).length > 0) return repository;
-  throw new CliError(
-    `${directory} holds no finished backup`,
-    "Name the directory that was given to `kvorum backup`.",
-  );
-}
-
-/** `source`: a directory, a file with a stream, or `-`. */
-export async function withSource(
-  source: string,
-  { stdin }: CliContext,
-  { signal }: Session,
-  use: (repository: Repository) => Promise<void>,
-): Promise<void> {
-  if (source !== "-" && (await stat(typedPath(source))).isDirectory())
-    return use(await existingRepository(source));
-  if (source === "-" && stdin.isTTY === true)
-    throw usage("standard input is a terminal", "Pipe a backup in, or name its file.");
-  return Repository.temporary(async (repository) => {
-    const input = addAbortSignal(signal, source === "-" ? stdin : createReadStream(typedPath(source)));
-    await unpackStream(input, source === "-" ? "standard input" : source, repository).finally(() =>
-      input.destroy(),
-    );
-    await use(repository);
-  });
 }

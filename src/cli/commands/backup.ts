@@ -3,29 +3,30 @@ import type { Command } from "commander";
 import type { BackupEndpoint, Cut } from "../../server/backup/endpoint.ts";
 import { BackupError } from "../../server/backup/errors.ts";
 import { chunksOf, type Manifest, timeText } from "../../server/backup/repository/manifest.ts";
-import { Repository, type Sink } from "../../server/backup/repository/repository.ts";
+import type { Repository, Sink } from "../../server/backup/repository/repository.ts";
 import { streamSink } from "../../server/backup/repository/stream.ts";
 import { takeBackup } from "../../server/backup/take.ts";
 import { parseNumber } from "../../server/options/notation.ts";
 import { choosePinned, choosePoint, withPoint } from "../backup/choose.ts";
-import { follow, repeat } from "../backup/schedule.ts";
 import {
-  type ClusterFlags,
   existingRepository,
-  inSession,
-  type Session,
-  withClusterOptions,
+  KEY_OPTION,
+  type KeyFlag,
+  keyOf,
+  openRepository,
+  S3_HELP,
   withSource,
-} from "../backup/session.ts";
+} from "../backup/places.ts";
+import { follow, repeat } from "../backup/schedule.ts";
+import { type ClusterFlags, inSession, type Session, withClusterOptions } from "../backup/session.ts";
 import type { CliContext, Output } from "../context.ts";
 import { durationOf } from "../input/duration-flag.ts";
 import { CliError, usage } from "../failure.ts";
 import { addHelp, command } from "../help.ts";
-import { typedPath } from "../input/text-file.ts";
 import { table } from "../text/table.ts";
 import { bytes, duration, plural } from "../text/units.ts";
 
-interface Flags extends ClusterFlags {
+interface Flags extends ClusterFlags, KeyFlag {
   readonly every?: string;
   readonly follow?: true;
   readonly resolution?: string;
@@ -45,6 +46,7 @@ const EXAMPLES = [
   ["kvorum backup backups", "the whole cluster; the next run stores only what changed"],
   ["kvorum backup backups --every 1h --keep 48", "until it is stopped"],
   ["kvorum backup backups --follow --keep 48", "the same, and every second in between"],
+  ["kvorum backup s3://bucket/shop --key-file backup.key", "to S3, encrypted"],
   ["kvorum backup - --keyspace carts > carts.kvorum", "one keyspace, as a stream"],
   ["kvorum backup list backups", ""],
   ["kvorum backup verify backups --test", "checksums of all, and a test restore of the newest"],
@@ -64,7 +66,7 @@ export function defineBackup(backup: Command, context: CliContext): void {
     .option(...TEST_OPTION)
     .action(action((place, ...rest) => (place === "-" ? toStream(...rest) : toDirectory(place, ...rest))));
   command(backup, "list <source>")
-    .description("List the backups in a directory or file.")
+    .description("List the backups in a directory, a bucket or a file.")
     .option("--json", "print JSON")
     .action(action(list));
   command(backup, "verify <source>")
@@ -76,11 +78,13 @@ export function defineBackup(backup: Command, context: CliContext): void {
     .description("Remove old backups, and what unfinished ones left behind.")
     .requiredOption(...KEEP_OPTION)
     .action(action(prune));
-  addHelp(backup, EXAMPLES);
+  for (const each of [backup, ...backup.commands]) each.option(...KEY_OPTION);
+  addHelp(backup, EXAMPLES, S3_HELP);
   for (const sub of backup.commands)
     addHelp(
       sub,
       EXAMPLES.filter(([line]) => line.startsWith(`kvorum backup ${sub.name()}`)),
+      S3_HELP,
     );
 }
 
@@ -128,10 +132,12 @@ async function take(
   const summary = summaryOf(manifest);
   const content = `${plural(summary.keys, "key")} in ${plural(summary.keyspaces.length, "keyspace")}, ${bytes(summary.bytes)}`;
   const cost = `${bytes(addedBytes)} written in ${duration(performance.now() - start)}, writes paused for ${summary.pauseMilliseconds} ms`;
+  const encryptedWith = sink.key?.fingerprint;
+  const encryption = encryptedWith === undefined ? "" : `; encrypted with key ${encryptedWith}`;
   session.say(
     flags.json === true
-      ? JSON.stringify({ ...summary, addedBytes })
-      : `backup ${summary.id}: ${content}; ${cost}`,
+      ? JSON.stringify({ ...summary, addedBytes, encryptedWith })
+      : `backup ${summary.id}: ${content}; ${cost}${encryption}`,
     output,
   );
   for (const note of summary.notes) session.warn(`note: ${note}`);
@@ -150,10 +156,13 @@ async function toStream(flags: Flags, context: CliContext, session: Session): Pr
     );
   if (stdout.isTTY) throw usage("standard output is a terminal", "Redirect it to a file or a program.");
   stdout.mustBeRead?.();
-  const sink = streamSink(async (data) => {
-    stdout.write(data);
-    await stdout.drained?.();
-  });
+  const sink = streamSink(
+    async (data) => {
+      stdout.write(data);
+      await stdout.drained?.();
+    },
+    keyOf(flags, context),
+  );
   await session.withCluster((cluster) => take(cluster, sink, flags, session, stderr));
 }
 
@@ -163,13 +172,8 @@ async function toDirectory(
   context: CliContext,
   session: Session,
 ): Promise<void> {
-  if (directory.trim() === "" || /^\w+:\/\//.test(directory))
-    throw usage(
-      `"${directory}" is not a directory`,
-      "Name a local one, or pipe `kvorum backup -` into a program that uploads it.",
-    );
   const keep = flags.keep === undefined ? null : keepOf(flags.keep);
-  const repository = new Repository(typedPath(directory));
+  const repository = await openRepository(directory, flags, context, session);
   const aside = flags.json === true ? context.stderr : context.stdout;
   const every = durationOf("--every", flags.every, 1000);
   const period = every ?? FOLLOW_PERIOD_MS;
@@ -213,7 +217,7 @@ async function visitEach(
   let unusable = 0;
   for (const id of ids)
     await visit(id).catch(async (error: unknown) => {
-      if (!session.signal.aborted && !(await repository.has(id)))
+      if (!session.signal.aborted && (await repository.isRemoved(id)))
         return session.warn(`${id}: removed meanwhile`);
       if (!(error instanceof BackupError)) throw error;
       unusable++;
@@ -227,7 +231,7 @@ async function visitEach(
 }
 
 const list = (source: string, flags: Flags, context: CliContext, session: Session): Promise<void> =>
-  withSource(source, context, session, async (repository) => {
+  withSource(source, flags, context, session, async (repository) => {
     const all: (ReturnType<typeof summaryOf> & { until: string })[] = [];
     const failure = await visitEach(repository, await repository.ids(), session, async (id) => {
       const manifest = await repository.manifest(id);
@@ -248,8 +252,9 @@ const list = (source: string, flags: Flags, context: CliContext, session: Sessio
     if (failure !== null) throw failure;
   });
 
-const verify = (source: string, { at, test }: Flags, context: CliContext, session: Session): Promise<void> =>
-  withSource(source, context, session, async (repository) => {
+const verify = (source: string, flags: Flags, context: CliContext, session: Session): Promise<void> =>
+  withSource(source, flags, context, session, async (repository) => {
+    const { at, test } = flags;
     const ids =
       at === undefined ? await repository.ids() : [(await choosePoint(repository, [], at)).manifest.id];
     const sound = new Set<string>();
@@ -274,9 +279,9 @@ const verify = (source: string, { at, test }: Flags, context: CliContext, sessio
     session.say(await tested.finally(() => pin.remove()));
   });
 
-async function prune(directory: string, flags: Flags, _context: CliContext, session: Session): Promise<void> {
+async function prune(directory: string, flags: Flags, context: CliContext, session: Session): Promise<void> {
   const keep = keepOf(flags.keep!);
-  const repository = await existingRepository(directory);
+  const repository = await existingRepository(directory, flags, context, session);
   const removed = await repository.exclusively(() => repository.prune(keep, Infinity, notePinned(session)));
   session.say(`removed ${plural(removed.length, "backup")}`);
 }

@@ -1,5 +1,4 @@
 /** `kvorum restore`: a backup, or a part of it, into a running cluster. */
-import { resolve } from "node:path";
 import type { Command } from "commander";
 import { withRetries } from "../../server/backup/attempts.ts";
 import { floorAbove, floorOf } from "../../server/backup/fencing.ts";
@@ -10,20 +9,20 @@ import { DEFAULT_KEYSPACE } from "../../node/catalog/state.ts";
 import { parseNumber } from "../../server/options/notation.ts";
 import { Bookmark } from "../backup/bookmark.ts";
 import { choosePinned, choosePoint, type Point, withPoint } from "../backup/choose.ts";
+import { identityOf, KEY_OPTION, type KeyFlag, S3_HELP, withSource } from "../backup/places.ts";
 import {
   type ClusterFlags,
   failureOf,
   inSession,
   type Session,
   withClusterOptions,
-  withSource,
 } from "../backup/session.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT, usage } from "../failure.ts";
 import { addHelp } from "../help.ts";
 import { duration, plural } from "../text/units.ts";
 
-interface Flags extends ClusterFlags {
+interface Flags extends ClusterFlags, KeyFlag {
   readonly prefix?: string;
   readonly as?: string;
   readonly at?: string;
@@ -50,6 +49,7 @@ export function defineRestore(restore: Command, context: CliContext): void {
     .option("--no-users", "leave out the users")
     .option("--dry-run", "check the backup and the cluster, and write nothing")
     .option("--tokens-above <tokens>", "fencing tokens go on above these, separated by spaces")
+    .option(...KEY_OPTION)
     .action((source: string, flags: Flags) =>
       inSession(context, flags, (session) => run(source, flags, context, session)),
     );
@@ -60,8 +60,9 @@ export function defineRestore(restore: Command, context: CliContext): void {
       ['kvorum restore backups --keyspace carts --as old --at "2h ago"', "beside the live keyspace"],
       ["kvorum restore backups --prefix carts:eu: --merge", "keys that were deleted by mistake"],
       ["kvorum restore - < carts.kvorum", "from a stream"],
+      ["kvorum restore s3://bucket/shop --key-file backup.key", "from S3, encrypted"],
     ],
-    "A key that exists is never replaced. After an interruption, the same command continues.",
+    `A key that exists is never replaced. After an interruption, the same command continues.\n${S3_HELP}`,
   );
 }
 
@@ -92,11 +93,11 @@ function transfersOf(manifest: Manifest, flags: Flags): Transfer[] {
 
 const run = (source: string, flags: Flags, context: CliContext, session: Session): Promise<void> =>
   session.withCluster((cluster) =>
-    withSource(source, context, session, async (repository) => {
+    withSource(source, flags, context, session, async (repository) => {
       const { keyspace, prefix, as, at } = flags;
       const floors = flags.tokensAbove?.trim().split(/\s+/).map(floorOfToken) ?? [];
       const target = await withRetries(session, () => cluster.id());
-      const bookmark = new Bookmark(context.env, [target, resolve(source), keyspace, prefix, as, at]);
+      const bookmark = new Bookmark(context.env, [target, identityOf(source), keyspace, prefix, as, at]);
       const unfinished = await bookmark.read(repository);
       const choose = async (): Promise<Point> => unfinished ?? choosePoint(repository, keyspace ?? [], at);
       // A dry run has a pin of its own, so as not to remove that of a restore which is running.
@@ -152,7 +153,7 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
           report(result, textOf(result));
         });
       } catch (error) {
-        if (error instanceof CliError || (await repository.has(point.manifest.id))) throw error;
+        if (error instanceof CliError || !(await repository.isRemoved(point.manifest.id))) throw error;
         throw new CliError(
           `the backup ${point.manifest.id} was removed while it was being checked`,
           "Repeat the command, or choose another backup with --at.",
@@ -175,7 +176,7 @@ async function runResumably(
   const isMarked = await bookmark.write(point);
   const result = await restore.run().catch(async (error: unknown) => {
     const { message, advice, exitCode } = failureOf(error);
-    if (!(await repository.has(point.manifest.id)))
+    if (await repository.isRemoved(point.manifest.id))
       throw new CliError(
         `the restore is incomplete: the backup ${point.manifest.id} was removed while it was being read`,
         "To add the missing keys from the newest backup, repeat the command with --merge and without --at. " +

@@ -48,7 +48,14 @@ export interface LoadedOptions {
 
 const PREFIX = "KVORUM_";
 /** Variables that the command line itself reads. */
-const OTHER_VARIABLES = ["KVORUM_CONFIG", "KVORUM_DEBUG", SUPERVISED_VARIABLE, ...REMOTE_VARIABLES];
+const OTHER_VARIABLES = [
+  "KVORUM_CONFIG",
+  "KVORUM_DEBUG",
+  "KVORUM_BACKUP_KEY",
+  "KVORUM_BACKUP_KEY_FILE",
+  SUPERVISED_VARIABLE,
+  ...REMOTE_VARIABLES,
+];
 
 interface Given {
   readonly value: unknown;

@@ -59,3 +59,34 @@ export async function inParallel<T, R>(
   if (failures.length > 0) throw failures[0];
   return results;
 }
+
+const READ_AHEAD_BYTES = 8 * 1024 * 1024;
+
+/**
+ * Yields what `read` gives for each item, in order, with at most `width` reads under way. Sizes are not known
+ * beforehand, so it begins with one read, and keeps fewer under way after a large result.
+ */
+export async function* readAhead<T, R extends Uint8Array>(
+  items: readonly T[],
+  width: number,
+  read: (item: T) => Promise<R>,
+): AsyncGenerator<R> {
+  const reads: Promise<R>[] = [];
+  let next = 0;
+  const fill = (count: number): void => {
+    while (reads.length < count && next < items.length) {
+      reads.push(read(items[next++]!));
+      // A failure is thrown when its turn comes.
+      reads.at(-1)!.catch(() => undefined);
+    }
+  };
+  try {
+    for (fill(1); reads.length > 0;) {
+      const result = await reads.shift()!;
+      fill(Math.min(width, Math.ceil(READ_AHEAD_BYTES / result.length)));
+      yield result;
+    }
+  } finally {
+    await Promise.allSettled(reads);
+  }
+}

@@ -29,8 +29,8 @@ export async function digestOf(
   const digest = { keys: 0, sum: 0n };
   let hash = createHash("sha256");
   let hasItems = false;
-  for (const chunk of shards.flat()) {
-    for (const { key, elements, header } of decodeChunk(await repository.get(chunk))) {
+  for await (const chunk of repository.getAll(shards.flat())) {
+    for (const { key, elements, header } of decodeChunk(chunk)) {
       for (const element of elements) {
         const {
           value,

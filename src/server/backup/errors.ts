@@ -9,6 +9,23 @@ export class BackupError extends Error {
   }
 }
 
+/** A backup is encrypted with another key than the given one, or only one of the two has a key. */
+export class KeyMismatch extends BackupError {}
+
+/**
+ * A server that stores backups has refused a request, or has failed until the retries ran out. This is no
+ * `BackupError`, since it must never be taken for damage.
+ */
+export class StorageError extends Error {
+  override readonly name = "StorageError";
+  readonly advice: string;
+
+  constructor(message: string, advice: string) {
+    super(message);
+    this.advice = advice;
+  }
+}
+
 /** A node, a leader or a connection was lost: another attempt may succeed. */
 export class Interruption extends Error {
   override readonly name = "Interruption";
@@ -20,6 +37,10 @@ export const damaged = (what: string): BackupError =>
     "The backup is damaged or incomplete. `kvorum backup verify` shows which ones are sound.",
   );
 
+/** `unlessMissing` recognizes it. */
+export const missing = (place: string): BackupError =>
+  Object.assign(damaged(`${place} is missing`), { code: "ENOENT" });
+
 export const hasCode = (error: unknown, code: string): boolean =>
   (error as NodeJS.ErrnoException).code === code;
 
@@ -29,3 +50,14 @@ export const unlessMissing = <T>(work: Promise<T>): Promise<T | null> =>
     if (hasCode(error, "ENOENT")) return null;
     throw error;
   });
+
+/** Resolves to null if the storage fails or the command is interrupted. For steps that may be left undone. */
+export const unlessUnavailable = <T>(work: Promise<T>): Promise<T | null> =>
+  work.catch((error: unknown) => {
+    if (isUnavailable(error)) return null;
+    throw error;
+  });
+
+/** Whether an operation ended without telling anything about the files. */
+export const isUnavailable = (error: unknown): boolean =>
+  error instanceof StorageError || (error instanceof Error && error.name === "AbortError");

@@ -44,7 +44,7 @@ export function rehearse(
     return { saved, into, prefix: "" };
   });
   return Repository.temporary(async (scratch) => {
-    const options = readSettings({ dataDir: join(scratch.directory, "node") });
+    const options = readSettings({ dataDir: join(scratch.storage.place, "node") });
     const server = await startServer(options, SILENT, packageVersion(), { resp: false, http: false });
     let copy: Manifest;
     try {

@@ -67,13 +67,13 @@ async function load(
   shard: RebuiltShard,
   hashes: readonly string[],
   merges: boolean,
-  get: (hash: string) => Promise<Uint8Array>,
+  getAll: (hashes: readonly string[]) => AsyncIterable<Uint8Array>,
 ): Promise<void> {
   const { keySpace } = stateOf(shard.meta);
   let space = ITEMS;
-  for (const hash of hashes.toReversed()) {
+  for await (const chunk of getAll(hashes.toReversed())) {
     const changes: Change[] = [];
-    for (const { key, elements, header } of decodeChunk(await get(hash)).reverse()) {
+    for (const { key, elements, header } of decodeChunk(chunk).reverse()) {
       if (header !== null && !merges) {
         changes.push([keySpace, key, header]);
         if (elements.length > 0) space = elementSpace(header);
@@ -122,15 +122,20 @@ class Replay {
   async #rebuild(level: Level, { spec, shards, origins = [] }: SavedKeyspace): Promise<void> {
     const total = [...shards, ...origins.map(({ chunks }) => chunks)].flat().length;
     let done = 0;
-    const get = (hash: string): Promise<Uint8Array> => {
+    const source = this.#source;
+    const advance = (): void =>
       this.#progress(`reading ${spec.name}`, { done: done++, total, unit: "chunk" });
-      return this.#source.get(hash);
-    };
+    async function* getAll(hashes: readonly string[]): AsyncGenerator<Uint8Array> {
+      for await (const chunk of source.getAll(hashes)) {
+        advance();
+        yield chunk;
+      }
+    }
     for (const [at, { group, chunks }] of origins.entries()) {
       const shard = new RebuiltShard(level, group);
       this.#shards.set(group, shard);
-      for (const hash of chunks) await shard.apply(decodeChanges(await get(hash)));
-      await load(shard, shards[at]!, spec.conflicts !== null, get);
+      for await (const chunk of getAll(chunks)) await shard.apply(decodeChanges(chunk));
+      await load(shard, shards[at]!, spec.conflicts !== null, getAll);
     }
   }
 
@@ -158,7 +163,7 @@ class Replay {
   }
 
   async #copy(hashes: readonly string[]): Promise<void> {
-    for (const hash of hashes) await this.#into.put(hash, await this.#source.get(hash));
+    for await (const chunk of this.#source.getAll(hashes)) await this.#into.put(sha256(chunk), chunk);
   }
 
   #progress(task: string, amount?: Amount): void {
@@ -175,7 +180,7 @@ export async function replay(
   into: Repository,
   supervision: Supervision,
 ): Promise<Manifest> {
-  const directory = join(into.directory, "shards");
+  const directory = join(into.storage.place, "shards");
   const level: Level = new ClassicLevel(directory, { keyEncoding: "buffer", valueEncoding: "view" });
   try {
     await level.open();

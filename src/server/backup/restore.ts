@@ -169,9 +169,9 @@ export class Restore {
     hashes: readonly string[],
     total: Tally,
   ): Promise<void> {
-    const send = async (hash: string, isWanted: (key: string) => boolean) => {
+    const send = async (stored: Uint8Array, isWanted: (key: string) => boolean) => {
       this.#supervision.signal.throwIfAborted();
-      const pieces = decodeChunk(await this.#repository.get(hash)).filter(({ key }) => isWanted(key));
+      const pieces = decodeChunk(stored).filter(({ key }) => isWanted(key));
       if (pieces.length === 0) return { pieces, isBroken: false };
       const chunk = encodeChunk(pieces.map((piece) => ({ ...piece, key: renamed(transfer, piece.key) })));
       const tally = await this.#withRetries(() => this.#endpoint.keys(destination, chunk));
@@ -180,13 +180,15 @@ export class Restore {
     };
     /** The chunk in which the latest key began. */
     let start = 0;
-    for (const [at, hash] of hashes.entries()) {
-      const { pieces, isBroken } = await send(hash, (key) => key.startsWith(transfer.prefix));
+    let at = -1;
+    for await (const stored of this.#repository.getAll(hashes)) {
+      at++;
+      const { pieces, isBroken } = await send(stored, (key) => key.startsWith(transfer.prefix));
       // The earlier pieces were left behind, for example because the key's range has moved.
       if (isBroken) {
         const earlier = hashes.slice(start, at + 1);
         await this.#withRetries(async () => {
-          for (const again of earlier)
+          for await (const again of this.#repository.getAll(earlier))
             if ((await send(again, (key) => key === pieces[0]!.key)).isBroken)
               throw new Interruption(
                 `a collection of ${destination.keyspace} keeps moving, or another restore is writing it`,

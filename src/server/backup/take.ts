@@ -8,6 +8,8 @@ import { type Manifest, type SavedKeyspace, sha256 } from "./repository/manifest
 import type { Sink } from "./repository/repository.ts";
 
 const SHARDS_AT_ONCE = 4;
+/** How much of one shard may be on its way to the sink, which may be far away. */
+const MAX_PENDING = { chunks: 8, bytes: 4 * 1024 * 1024 } as const;
 
 export interface Taken {
   readonly manifest: Manifest;
@@ -54,15 +56,34 @@ export async function takeBackup(
   ): Promise<string[]> {
     if (part === null) return [];
     const hashes: string[] = [];
-    for (let chunk = await endpoint.chunk(cut.id, part, 0); chunk.length > 0;) {
-      supervision.signal.throwIfAborted();
-      onChunk?.(chunk);
-      const hash = sha256(chunk);
-      const steps = [sink.put(hash, chunk), endpoint.chunk(cut.id, part, hashes.push(hash))] as const;
-      await Promise.allSettled(steps);
-      const [added, next] = await Promise.all(steps);
+    const pending: { readonly bytes: number; readonly added: Promise<number> }[] = [];
+    const isFull = (): boolean =>
+      pending.length >= MAX_PENDING.chunks ||
+      pending.reduce((sum, { bytes }) => sum + bytes, 0) >= MAX_PENDING.bytes;
+    const finishOldest = async (): Promise<void> => {
+      const added = await pending.shift()!.added;
       addedBytes += added;
-      chunk = next;
+    };
+    try {
+      for (;;) {
+        const chunk = await endpoint.chunk(cut.id, part, hashes.length);
+        if (chunk.length === 0) break;
+        supervision.signal.throwIfAborted();
+        onChunk?.(chunk);
+        const hash = sha256(chunk);
+        hashes.push(hash);
+        const added = sink.put(hash, chunk);
+        // A failure is thrown when its turn comes.
+        added.catch(() => undefined);
+        pending.push({ bytes: chunk.length, added });
+        while (isFull()) await finishOldest();
+      }
+      while (pending.length > 0) await finishOldest();
+    } catch (error) {
+      // A failure of the sink comes first: a stream must not be retried as if it had the chunk.
+      await Promise.allSettled(pending.map(({ added }) => added));
+      while (pending.length > 0) await finishOldest();
+      throw error;
     }
     return hashes;
   }

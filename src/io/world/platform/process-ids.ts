@@ -1,5 +1,5 @@
 /** What can be told of another process by its id. Locks do not rely on this: see `folder-lock.ts`. */
-import { readFile } from "node:fs/promises";
+import { readFile, readlink } from "node:fs/promises";
 import { hostname } from "node:os";
 
 /**
@@ -21,3 +21,7 @@ export function isAnotherProcess(pid: number): boolean {
  */
 export const machineId = (): Promise<string> =>
   readFile("/proc/sys/kernel/random/boot_id", "utf8").then((id) => id.trim(), hostname);
+
+/** Equal for processes to which an id means the same process. Containers have ids of their own. */
+export const processIdScope = async (): Promise<string> =>
+  `${await machineId()}/${await readlink("/proc/self/ns/pid").catch(() => "")}`;

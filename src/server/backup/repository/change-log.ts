@@ -5,80 +5,122 @@
  *
  *     frame = length u32 | time u48 | checksum of the body (6) | checksum of these and the offset (6)
  *             | compressed chunk of changes
+ *
+ * With a key, the body is sealed and the last checksum is a signature (16). Both are bound to the log and the
+ * offset, so no frame can be moved, repeated or left out.
  */
-import { createHash } from "node:crypto";
-import { type FileHandle, open } from "node:fs/promises";
+import { createHash, timingSafeEqual } from "node:crypto";
+import { BackupError } from "../errors.ts";
+import { GrowingFile } from "../storage/growing-file.ts";
+import type { Appender, Storage } from "../storage/storage.ts";
+import { ByteSource } from "./byte-source.ts";
 import { compress, decompress } from "./compression.ts";
-import { BackupError, hasCode } from "../errors.ts";
+import type { BackupKey } from "./encryption.ts";
 
 const TIME_AT = 4;
 const BODY_SUM_AT = 10;
 const HEAD_SUM_AT = 16;
-const HEAD_BYTES = 22;
 const FIELD_BYTES = 6;
 
-const checksum = (bytes: Uint8Array, offset: number): number =>
-  createHash("sha256").update(`${offset} `).update(bytes).digest().readUIntBE(0, FIELD_BYTES);
+const checksum = (bytes: Uint8Array, offset: number): Buffer =>
+  createHash("sha256").update(`${offset} `).update(bytes).digest().subarray(0, FIELD_BYTES);
 
 interface Head {
   readonly length: number;
   readonly time: number;
-  readonly bodySum: number;
+  readonly bodySum: Buffer;
 }
 
-function decodeHead(head: Buffer, offset: number): Head | null {
-  const field = (at: number): number => head.readUIntBE(at, FIELD_BYTES);
-  if (field(HEAD_SUM_AT) !== checksum(head.subarray(0, HEAD_SUM_AT), offset)) return null;
-  return { length: head.readUInt32BE(), time: field(TIME_AT), bodySum: field(BODY_SUM_AT) };
-}
+/** The encoding of one log's frames. */
+class Framing {
+  readonly headBytes: number;
+  readonly #name: string;
+  readonly #key: BackupKey | null;
 
-const read = async (file: FileHandle, offset: number, length: number): Promise<Buffer> =>
-  (await file.read(Buffer.alloc(length), 0, length, offset)).buffer;
+  constructor(name: string, key: BackupKey | null) {
+    this.#name = name;
+    this.#key = key;
+    this.headBytes = HEAD_SUM_AT + this.#headSum(Buffer.alloc(0), 0).length;
+  }
+
+  /** `packed`: null for a moment. */
+  encode(time: number, packed: Buffer | null, offset: number): Buffer {
+    const body =
+      packed === null ? Buffer.alloc(0) : (this.#key?.seal(packed, this.#context(offset)) ?? packed);
+    const fields = Buffer.alloc(HEAD_SUM_AT);
+    fields.writeUInt32BE(body.length);
+    fields.writeUIntBE(time, TIME_AT, FIELD_BYTES);
+    checksum(body, offset).copy(fields, BODY_SUM_AT);
+    return Buffer.concat([fields, this.#headSum(fields, offset), body]);
+  }
+
+  /** Null: it is damaged. */
+  decodeHead(head: Buffer, offset: number): Head | null {
+    const fields = head.subarray(0, HEAD_SUM_AT);
+    if (!timingSafeEqual(head.subarray(HEAD_SUM_AT), this.#headSum(fields, offset))) return null;
+    const time = fields.readUIntBE(TIME_AT, FIELD_BYTES);
+    return { length: fields.readUInt32BE(), time, bodySum: fields.subarray(BODY_SUM_AT) };
+  }
+
+  /** Returns the compressed chunk. Null: it is damaged. */
+  decodeBody(body: Buffer, { bodySum }: Head, offset: number): Buffer | null {
+    if (!checksum(body, offset).equals(bodySum)) return null;
+    return this.#key === null ? body : this.#key.open(body, this.#context(offset));
+  }
+
+  #headSum(fields: Buffer, offset: number): Buffer {
+    return this.#key?.sign(fields, this.#context(offset)) ?? checksum(fields, offset);
+  }
+
+  #context(offset: number): string {
+    return `frame ${this.#name} ${offset}`;
+  }
+}
 
 export class ChangeLogWriter {
-  readonly #file: FileHandle;
+  readonly #file: Appender;
+  readonly #framing: Framing;
   #offset = 0;
   /** Frames are written in turn, and none after a failure. */
   #written = Promise.resolve();
 
-  constructor(file: FileHandle) {
+  constructor(file: Appender, name: string, key: BackupKey | null) {
     this.#file = file;
+    this.#framing = new Framing(name, key);
   }
 
   async add(chunk: Uint8Array): Promise<void> {
-    await this.#append(0, await compress(chunk));
+    await this.#write(0, await compress(chunk), "append");
   }
 
   /** Appends a moment. The changes that it covers are made durable first. */
-  async moment(time: number): Promise<void> {
-    await this.#file.datasync();
-    await this.#append(time, Buffer.alloc(0));
-    await this.#file.datasync();
+  moment(time: number): Promise<void> {
+    return this.#write(time, null, "commit");
   }
 
   close(): Promise<void> {
     return this.#file.close();
   }
 
-  #append(time: number, body: Buffer): Promise<void> {
-    const head = Buffer.alloc(HEAD_BYTES);
-    head.writeUInt32BE(body.length);
-    head.writeUIntBE(time, TIME_AT, FIELD_BYTES);
-    head.writeUIntBE(checksum(body, this.#offset), BODY_SUM_AT, FIELD_BYTES);
-    head.writeUIntBE(checksum(head.subarray(0, HEAD_SUM_AT), this.#offset), HEAD_SUM_AT, FIELD_BYTES);
-    this.#offset += HEAD_BYTES + body.length;
-    return (this.#written = this.#written.then(() => this.#file.appendFile(Buffer.concat([head, body]))));
+  #write(time: number, packed: Buffer | null, how: "append" | "commit"): Promise<void> {
+    const frame = this.#framing.encode(time, packed, this.#offset);
+    this.#offset += frame.length;
+    return (this.#written = this.#written.then(() => this.#file[how](frame)));
   }
 }
 
 /** Reads a change log, which may still be appended to. */
 export class ChangeLog {
-  readonly #path: string;
+  readonly #storage: Storage;
+  readonly #name: string;
+  readonly #framing: Framing;
   /** The time of its backup. */
   readonly #start: number;
 
-  constructor(path: string, start: number) {
-    this.#path = path;
+  constructor(storage: Storage, name: string, key: BackupKey | null, start: number) {
+    this.#storage = storage;
+    this.#name = name;
+    this.#framing = new Framing(name, key);
     this.#start = start;
   }
 
@@ -86,9 +128,10 @@ export class ChangeLog {
   async momentUpTo(limit: number): Promise<number> {
     let moment = this.#start;
     if (limit <= moment) return moment;
-    const last = await this.#closingMoment();
+    const file = await this.#open();
+    const last = await this.#closingMoment(file);
     if (last !== null && last <= limit) return last;
-    for await (const { length, time } of this.#frames()) {
+    for await (const { length, time } of this.#frames(file)) {
       if (length > 0) continue;
       if (time >= limit) return time === limit ? time : moment;
       moment = time;
@@ -101,8 +144,8 @@ export class ChangeLog {
   async *chunksUpTo(moment: number): AsyncGenerator<Uint8Array> {
     let reached = this.#start;
     if (moment === reached) return;
-    for await (const { length, time, body } of this.#frames()) {
-      if (length > 0) yield await body();
+    for await (const { length, time, chunk } of this.#frames(await this.#open())) {
+      if (length > 0) yield await chunk();
       else if (time === moment) return;
       else reached = time;
     }
@@ -114,54 +157,50 @@ export class ChangeLog {
   }
 
   /** Returns null if the file does not end with a moment. */
-  async #closingMoment(): Promise<number | null> {
-    const file = await this.#open();
-    try {
-      const offset = (await file.stat()).size - HEAD_BYTES;
-      const head = offset < 0 ? null : decodeHead(await read(file, offset, HEAD_BYTES), offset);
-      return head?.length === 0 ? head.time : null;
-    } finally {
-      await file.close();
-    }
+  async #closingMoment(file: GrowingFile): Promise<number | null> {
+    const tail = await file.tail(this.#framing.headBytes);
+    const head = tail === null ? null : this.#framing.decodeHead(tail.bytes, tail.offset);
+    return head?.length === 0 ? head.time : null;
   }
 
-  async *#frames(): AsyncGenerator<Head & { readonly body: () => Promise<Uint8Array> }> {
-    const file = await this.#open();
+  async *#frames(file: GrowingFile): AsyncGenerator<Head & { readonly chunk: () => Promise<Uint8Array> }> {
+    const framing = this.#framing;
     let reached = this.#start;
     const mismatch = (): BackupError => this.#damaged("does not match its checksum", reached);
-    const bodyAt = async (offset: number, { length, bodySum }: Head): Promise<Uint8Array> => {
-      const body = await read(file, offset + HEAD_BYTES, length);
-      if (checksum(body, offset) !== bodySum) throw mismatch();
-      return decompress(body);
-    };
+    const source = new ByteSource(file.blocks(() => this.#damaged("has a hole", reached)));
     try {
-      const { size } = await file.stat();
-      for (let next = 0; next + HEAD_BYTES <= size;) {
+      for (let next = 0; ;) {
         const offset = next;
-        const bytes = await read(file, offset, HEAD_BYTES);
+        const bytes = await source.upTo(framing.headBytes);
         // After a power failure, a file may be longer than what was written to it.
-        if (bytes.every((byte) => byte === 0)) return;
-        const head = decodeHead(bytes, offset);
+        if (bytes.length < framing.headBytes || bytes.every((byte) => byte === 0)) return;
+        const head = framing.decodeHead(bytes, offset);
         if (head === null) throw mismatch();
         if (head.length === 0) reached = head.time;
-        next += HEAD_BYTES + head.length;
-        yield { ...head, body: () => bodyAt(offset, head) };
+        const body = await source.upTo(head.length);
+        next += framing.headBytes + head.length;
+        const chunk = async (): Promise<Uint8Array> => {
+          const packed = framing.decodeBody(body, head, offset);
+          if (packed === null) throw mismatch();
+          return decompress(packed);
+        };
+        yield { ...head, chunk };
       }
     } finally {
-      await file.close();
+      await source.close();
     }
   }
 
-  #open(): Promise<FileHandle> {
-    return open(this.#path, "r").catch((error: unknown) => {
-      throw hasCode(error, "ENOENT") ? this.#damaged("is missing", this.#start) : error;
-    });
+  async #open(): Promise<GrowingFile> {
+    const file = await GrowingFile.open(this.#storage, this.#name);
+    if (file === null) throw this.#damaged("is missing", this.#start);
+    return file;
   }
 
   #damaged(how: string, reached: number): BackupError {
     const time = new Date(reached).toISOString();
     return new BackupError(
-      `${this.#path} ${how}: its changes after ${time} are lost`,
+      `${this.#storage.placeOf(this.#name)} ${how}: its changes after ${time} are lost`,
       `--at ${time} restores the last moment before the damage.`,
     );
   }

@@ -7,9 +7,12 @@ import { ACKS, ANSWERS, CONFLICTS, ORDERINGS, REPLICATIONS } from "../../../core
 import { FAILURE_DOMAINS, PLACEMENTS } from "../../../api/keyspaces.ts";
 import { ROLES } from "../../../api/users.ts";
 import { BackupError, damaged } from "../errors.ts";
+import { type BackupKey, requireKey } from "./encryption.ts";
 
 /** The format version of the manifest, the chunks and the records in them. */
 const FORMAT = 1;
+/** The same, encrypted. Versions without encryption refuse it by this number. */
+const ENCRYPTED_FORMAT = 2;
 
 const count = z.int().min(0);
 
@@ -105,22 +108,37 @@ export const chunksOf = ({ keyspaces, code }: Pick<Manifest, "keyspaces" | "code
   ...code,
 ];
 
-export const encodeManifest = (backup: Manifest): Buffer =>
-  Buffer.from(
-    `${JSON.stringify({ format: FORMAT, sha256: sha256(JSON.stringify(backup)), backup }, null, 1)}\n`,
-  );
+/** What stands in the file of an encrypted manifest, in place of the manifest. */
+const sealedSchema = z.object({ id: z.string(), key: z.string().regex(/^[0-9a-f]+$/), sealed: z.string() });
 
-export function decodeManifest(bytes: Buffer, name: string): Manifest {
+export function encodeManifest(manifest: Manifest, key: BackupKey | null): Buffer {
+  const { id } = manifest;
+  const sealed = key?.seal(Buffer.from(JSON.stringify(manifest)), `manifest ${id}`).toString("base64");
+  const [format, backup] =
+    key === null ? [FORMAT, manifest] : [ENCRYPTED_FORMAT, { id, key: key.fingerprint, sealed }];
+  return Buffer.from(
+    `${JSON.stringify({ format, sha256: sha256(JSON.stringify(backup)), backup }, null, 1)}\n`,
+  );
+}
+
+/** `id`: the one under which the manifest was found. An encrypted one opens under no other than its own. */
+export function decodeManifest(bytes: Buffer, name: string, key: BackupKey | null, id?: string): Manifest {
   try {
     const file = z.looseObject({ format: count }).parse(JSON.parse(bytes.toString()));
-    if (file.format > FORMAT)
+    if (file.format > ENCRYPTED_FORMAT)
       throw new BackupError(
-        `${name} has format ${file.format}, and this version reads up to ${FORMAT}`,
+        `${name} has format ${file.format}, and this version reads up to ${ENCRYPTED_FORMAT}`,
         "Use the version of Kvorum that made it, or a later one.",
       );
+    // The checksum needs no key, so it tells damage from a wrong key.
     if (file["sha256"] !== sha256(JSON.stringify(file["backup"] ?? null)))
       throw damaged(`${name} does not match its checksum`);
-    return manifestSchema.parse(file["backup"]);
+    const envelope = file.format === ENCRYPTED_FORMAT ? sealedSchema.parse(file["backup"]) : null;
+    requireKey(key, envelope?.key ?? null, name);
+    if (envelope === null) return manifestSchema.parse(file["backup"]);
+    const content = key!.open(Buffer.from(envelope.sealed, "base64"), `manifest ${id ?? envelope.id}`);
+    if (content === null) throw damaged(`${name} was changed or renamed after it was encrypted`);
+    return manifestSchema.parse(JSON.parse(content.toString()));
   } catch (error) {
     throw error instanceof SyntaxError || error instanceof z.ZodError
       ? damaged(`${name} is not a manifest`)

@@ -4,9 +4,11 @@ import { syncBuiltinESMExports } from "node:module";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import { afterEach, expect, test, vi } from "vitest";
+import { Folder } from "../storage/folder.ts";
 import { ChangeLog } from "./change-log.ts";
-import { encodeManifest, type Manifest, sha256, stampOf } from "./manifest.ts";
+import { encodeManifest, type Manifest, stampOf } from "./manifest.ts";
 import { Repository } from "./repository.ts";
+import { KEY, stored } from "./repository.testkit.ts";
 
 afterEach(() => {
   vi.restoreAllMocks();
@@ -16,18 +18,13 @@ afterEach(() => {
 const { signal } = new AbortController();
 const FULL = Object.assign(new Error("no space left"), { code: "ENOSPC" });
 
-async function stored(repository: Repository, time: number): Promise<Manifest> {
-  const chunk = Buffer.from(`of ${time}`);
-  await repository.put(sha256(chunk), chunk);
-  const moment = { id: `${stampOf(time)}-0`, time, cluster: "c", version: "1", whole: true };
-  return { ...moment, pauseMilliseconds: 0, notes: [], users: [], keyspaces: [], code: [sha256(chunk)] };
-}
-
 test("a second writer is refused; one that lost its lock neither commits, prunes nor unlocks", () =>
   Repository.temporary(async (repository) => {
-    const lock = join(repository.directory, "lock");
+    const lock = join(repository.storage.place, "lock");
     await repository.exclusively(async () => {
-      await expect(new Repository(repository.directory).exclusively(async () => 0)).rejects.toThrow("holds");
+      await expect(
+        new Repository(new Folder(repository.storage.place)).exclusively(async () => 0),
+      ).rejects.toThrow("holds");
       const manifest = await stored(repository, 1);
       rmSync(lock);
       writeFileSync(lock, "1 on elsewhere");
@@ -40,7 +37,7 @@ test("a second writer is refused; one that lost its lock neither commits, prunes
 
 test("the lock of a dead process is taken over at once, whoever has its id now; that of another machine is not", () =>
   Repository.temporary(async (repository) => {
-    const lock = join(repository.directory, "lock");
+    const lock = join(repository.storage.place, "lock");
     const after = (content: string): Promise<string> => {
       writeFileSync(lock, content);
       return repository.exclusively(async () => "taken").catch(String);
@@ -76,7 +73,7 @@ test("a pinned backup is not pruned until the pin is removed, or a day old", () 
     const yesterday = new Date(Date.now() - 86_400_001);
     utimesSync(pins.get(interrupted!)!, yesterday, yesterday);
     expect(await repository.prune(1)).toEqual([interrupted]);
-    expect(readdirSync(repository.directory).sort()).toEqual(["chunks", "manifests"]);
+    expect(readdirSync(repository.storage.place).sort()).toEqual(["chunks", "manifests"]);
   }));
 
 test("a backup that is pinned just before its manifest is removed is put back", () =>
@@ -103,7 +100,7 @@ test("a full disk leaves no half file, and can be pruned", () =>
       throw FULL;
     });
     await expect(repository.commit(third)).rejects.toThrow(FULL);
-    expect(readdirSync(join(repository.directory, "manifests"))).toHaveLength(2);
+    expect(readdirSync(join(repository.storage.place, "manifests"))).toHaveLength(2);
     open.mockImplementationOnce(async (...args) =>
       Object.assign(await files.open(...args), { writeFile: () => Promise.reject(FULL) }),
     );
@@ -138,7 +135,10 @@ test("a backup that an older version dated in the future is not taken for the ne
   Repository.temporary(async (repository) => {
     await repository.commit(await stored(repository, Date.now() - 1000));
     const future = await stored(repository, Date.now() + YEAR);
-    writeFileSync(join(repository.directory, "manifests", `${future.id}.json`), encodeManifest(future));
+    writeFileSync(
+      join(repository.storage.place, "manifests", `${future.id}.json`),
+      encodeManifest(future, null),
+    );
     await expect(repository.prune(1)).rejects.toThrow("dated in the future");
     const next = await stored(repository, Date.now());
     await repository.commit(next);
@@ -146,9 +146,12 @@ test("a backup that an older version dated in the future is not taken for the ne
     expect(await repository.ids()).toEqual([next.id]);
   }));
 
-test("a log that is cut anywhere ends at a whole moment, and a change of any byte is found", () =>
+test.each([
+  ["a plain", null],
+  ["an encrypted", KEY],
+])("%s log that is cut anywhere ends at a whole moment, and a change of any byte is found", (_, key) =>
   Repository.temporary(async (repository) => {
-    const path = join(repository.directory, "changes/id.log");
+    const path = join(repository.storage.place, "changes/id.log");
     const writer = await repository.beginChanges("id");
     const ends: number[] = [];
     for (const time of [10, 20]) {
@@ -158,7 +161,7 @@ test("a log that is cut anywhere ends at a whole moment, and a change of any byt
     }
     await writer.close();
     const whole = readFileSync(path);
-    const log = new ChangeLog(path, 1);
+    const log = new ChangeLog(repository.storage, "changes/id.log", key, 1);
     const upTo = async (limit: number): Promise<number[]> => {
       const found: number[] = [];
       for await (const chunk of log.chunksUpTo(await log.momentUpTo(limit))) found.push(...chunk);
@@ -166,6 +169,8 @@ test("a log that is cut anywhere ends at a whole moment, and a change of any byt
     };
     expect(await Promise.all([9, 10, 19, 20].map(upTo))).toEqual([[], [10], [10], [10, 20]]);
     for (const [at, byte] of whole.entries()) {
+      // encryption.test.ts changes every byte of a sealed body.
+      if (key !== null && at % 11 !== 0) continue;
       writeFileSync(path, whole.subarray(0, at));
       expect(await upTo(Infinity)).toEqual(at < ends[0]! ? [] : [10]);
       writeFileSync(path, whole.with(at, byte ^ 1));
@@ -174,8 +179,9 @@ test("a log that is cut anywhere ends at a whole moment, and a change of any byt
     }
     writeFileSync(path, Buffer.concat([whole, Buffer.alloc(100)]));
     expect(await upTo(Infinity)).toEqual([10, 20]);
-    writeFileSync(path, whole.fill(0, 0, 30));
+    writeFileSync(path, whole.fill(0, 0, 40));
     await expect(log.verify(signal)).rejects.toThrow("has a hole");
     rmSync(path);
     await expect(log.verify(signal)).rejects.toThrow("is missing");
-  }));
+  }, key),
+);

@@ -1,20 +1,26 @@
-/** A backup directory: `manifests/ID.json`, the shared `chunks/ab/SHA256.gz`, and `changes/ID.log`. */
+/**
+ * The backups in one storage: `manifests/ID.json`, the shared `chunks/ab/SHA256.gz`, and `changes/ID.log`.
+ * With a key, all three are encrypted, and chunks are `chunks/ab/HMAC.enc`.
+ */
 import { randomUUID } from "node:crypto";
-import { access, mkdir, mkdtemp, open, readdir, readFile, rm, writeFile } from "node:fs/promises";
+import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { basename, dirname, join } from "node:path";
-import { syncFolder } from "../../../io/world/platform/files.ts";
-import { rename } from "../../../io/world/platform/rename.ts";
-import { inParallel } from "../attempts.ts";
+import { join } from "node:path";
+import { inParallel, readAhead } from "../attempts.ts";
+import { BackupError, isUnavailable, KeyMismatch, missing, unlessUnavailable } from "../errors.ts";
+import { Folder } from "../storage/folder.ts";
+import { fileOfPiece } from "../storage/growing-file.ts";
+import type { Storage } from "../storage/storage.ts";
 import { ChangeLog, ChangeLogWriter } from "./change-log.ts";
-import { compress, decompress } from "./compression.ts";
-import { BackupError, damaged, unlessMissing } from "../errors.ts";
-import { withLock } from "./lock.ts";
-import { chunksOf, decodeManifest, encodeManifest, type Manifest, sha256, timeOfId } from "./manifest.ts";
+import { packChunk, storedName, unpackChunk } from "./chunk-file.ts";
+import type { BackupKey } from "./encryption.ts";
+import { chunksOf, decodeManifest, encodeManifest, type Manifest, timeOfId } from "./manifest.ts";
 import { type Pin, pinBackup, pinnedBackups } from "./pins.ts";
 
 /** Where a backup is written. */
 export interface Sink {
+  /** Null: the backup is not encrypted. */
+  readonly key: BackupKey | null;
   /** Stores a chunk. Returns the number of bytes added: 0 if the chunk was already present. */
   put(hash: string, chunk: Uint8Array): Promise<number>;
   commit(manifest: Manifest): Promise<void>;
@@ -27,48 +33,69 @@ interface Rank {
   readonly isRecorded: boolean;
 }
 
-const FILES_AT_ONCE = 4;
+const MANIFESTS_AT_ONCE = 4;
 /** How far a cluster's clock may be ahead of this machine's before it counts as wrong. */
 const MAX_AHEAD_MS = 60_000;
-const MANIFEST_FILE = /^\d{8}T\d{9}Z-\w+\.json$/;
-const CHUNK_FILE = /^[0-9a-f]{64}\.gz/;
-const LOG_FILE = /^\d{8}T\d{9}Z-\w+\.log$/;
+const MANIFEST_FILE = /^manifests\/(\d{8}T\d{9}Z-\w+)\.json$/;
+/** Also matches what an unfinished write has left. */
+const CHUNK_FILE = /^chunks\/[0-9a-f]{2}\/[0-9a-f]{64}\.(gz|enc)/;
+const LOG_FILE = /^changes\/\d{8}T\d{9}Z-\w+\.log$/;
 
-const namesIn = async (directory: string): Promise<string[]> =>
-  (await unlessMissing(readdir(directory, { recursive: true }))) ?? [];
-
-async function required<T>(path: string, use: (path: string) => Promise<T>): Promise<T> {
-  const result = await unlessMissing(use(path));
-  if (result === null) throw damaged(`${path} is missing`);
-  return result;
-}
+const manifestFile = (id: string): string => `manifests/${id}.json`;
+const logFile = (id: string): string => `changes/${id}.log`;
 
 export class Repository implements Sink {
-  readonly directory: string;
-  readonly #isDurable: boolean;
+  readonly storage: Storage;
+  readonly key: BackupKey | null;
+  /** A manifest never changes, and may be large and far away. */
+  readonly #recordedRanks = new Map<string, Rank>();
   #confirmLock: (() => Promise<void>) | null = null;
 
-  constructor(directory: string, isDurable = true) {
-    this.directory = directory;
-    this.#isDurable = isDurable;
+  constructor(storage: Storage, key: BackupKey | null = null) {
+    this.storage = storage;
+    this.key = key;
   }
 
-  static async temporary<T>(use: (repository: Repository) => Promise<T>): Promise<T> {
+  /** Its storage is a folder, in which `use` may keep other files too. */
+  static async temporary<T>(
+    use: (repository: Repository) => Promise<T>,
+    key: BackupKey | null = null,
+  ): Promise<T> {
     const directory = await mkdtemp(join(tmpdir(), "kvorum-backup-"));
     try {
-      return await use(new Repository(directory, false));
+      return await use(new Repository(new Folder(directory, false), key));
     } finally {
       await rm(directory, { recursive: true, force: true });
     }
   }
 
   /** Runs `work` under the writer lock. Required for all writes. */
-  async exclusively<T>(work: () => Promise<T>): Promise<T> {
-    await mkdir(join(this.directory, "chunks"), { recursive: true, mode: 0o700 });
-    return withLock(this.directory, (confirm) => {
+  exclusively<T>(work: () => Promise<T>): Promise<T> {
+    return this.storage.withLock(async (confirm) => {
+      await this.checkKey();
       this.#confirmLock = confirm;
       return work().finally(() => (this.#confirmLock = null));
     });
+  }
+
+  /** Throws if the backups here have another key than ours, so that keys are never mixed by mistake. */
+  async checkKey(): Promise<void> {
+    let mismatch: KeyMismatch | undefined;
+    for (const id of (await this.#idsByDate()).reverse()) {
+      try {
+        await this.manifest(id);
+        return;
+      } catch (error) {
+        if (isUnavailable(error)) throw error;
+        // Other errors surface when the backup is used.
+        if (error instanceof KeyMismatch) mismatch ??= error;
+      }
+    }
+    if (mismatch !== undefined) throw mismatch;
+  }
+
+  async isEmpty(): Promise<boolean> {
+    return (await this.#idsByDate()).length === 0;
   }
 
   async confirmLock(): Promise<void> {
@@ -99,28 +126,52 @@ export class Repository implements Sink {
     return ranks.map(({ id }) => id);
   }
 
+  async #idsByDate(): Promise<string[]> {
+    const ids: string[] = [];
+    for await (const name of this.storage.namesIn("manifests"))
+      ids.push(...(MANIFEST_FILE.exec(name)?.slice(1) ?? []));
+    return ids.sort();
+  }
+
   async #ranks(): Promise<Rank[]> {
-    const names = await namesIn(join(this.directory, "manifests"));
-    const ids = names.filter((name) => MANIFEST_FILE.test(name)).map((name) => basename(name, ".json"));
-    const ranks = await inParallel(ids.sort(), FILES_AT_ONCE, async (id): Promise<Rank> => {
-      // An unreadable manifest is ordered by its date. The error surfaces when the backup is used.
-      const manifest = await this.manifest(id).catch(() => null);
-      return { id, rank: manifest?.rank ?? (timeOfId(id) || 0), isRecorded: manifest?.rank !== undefined };
-    });
+    const ranks = await inParallel(await this.#idsByDate(), MANIFESTS_AT_ONCE, (id) => this.#rank(id));
     return ranks.sort((a, b) => a.rank - b.rank);
   }
 
+  async #rank(id: string): Promise<Rank> {
+    const known = this.#recordedRanks.get(id);
+    if (known !== undefined) return known;
+    // An unreadable manifest is ordered by its date. The error surfaces when the backup is used.
+    const manifest = await this.manifest(id).catch((error: unknown) => {
+      if (isUnavailable(error)) throw error;
+      return null;
+    });
+    const rank = {
+      id,
+      rank: manifest?.rank ?? (timeOfId(id) || 0),
+      isRecorded: manifest?.rank !== undefined,
+    };
+    if (rank.isRecorded) this.#recordedRanks.set(id, rank);
+    return rank;
+  }
+
   async manifest(id: string): Promise<Manifest> {
-    return decodeManifest(await readFile(this.#manifestPath(id)), this.#manifestPath(id));
+    const file = manifestFile(id);
+    return decodeManifest(await this.#read(file), this.storage.placeOf(file), this.key, id);
   }
 
   async has(id: string): Promise<boolean> {
-    return (await unlessMissing(access(this.#manifestPath(id)))) !== null;
+    return (await this.storage.check(manifestFile(id))) !== "missing";
+  }
+
+  /** For explaining another failure. False if the storage cannot tell. */
+  async isRemoved(id: string): Promise<boolean> {
+    return (await unlessUnavailable(this.has(id))) === false;
   }
 
   /** Keeps `prune` from removing the backup. Null: it is gone already. */
   async pin(id: string, name: string = randomUUID()): Promise<Pin | null> {
-    const pin = await pinBackup(this.directory, id, name);
+    const pin = await pinBackup(this.storage, id, name);
     // Check only after pinning. `#remove` does these steps in the opposite order, so one side always notices
     // the other.
     if (await this.has(id)) return pin;
@@ -131,7 +182,7 @@ export class Repository implements Sink {
   /** Null: the backup was not followed. */
   changes({ id, time, keyspaces }: Manifest): ChangeLog | null {
     return keyspaces.some(({ origins }) => origins !== undefined)
-      ? new ChangeLog(this.#logPath(id), time)
+      ? new ChangeLog(this.storage, logFile(id), this.key, time)
       : null;
   }
 
@@ -140,25 +191,25 @@ export class Repository implements Sink {
   }
 
   async beginChanges(id: string): Promise<ChangeLogWriter> {
-    const path = this.#logPath(id);
-    await this.#write(path, new Uint8Array(0));
-    await this.#sync([dirname(path)]);
-    return new ChangeLogWriter(await open(path, "a"));
+    return new ChangeLogWriter(await this.storage.beginAppending(logFile(id)), logFile(id), this.key);
   }
 
-  removeChanges(id: string): Promise<void> {
-    return rm(this.#logPath(id), { force: true });
+  /** Removes the log of a backup that has failed. A commit that has failed may still have arrived. */
+  async discardChanges(id: string): Promise<void> {
+    if (await this.has(id)) return;
+    const pieces = await this.storage.entries(logFile(id), /./);
+    await inParallel(pieces, this.storage.width, ({ name }) => this.storage.remove(name));
   }
 
   /** Reads a chunk. Throws unless it matches its checksum. */
   async get(hash: string): Promise<Uint8Array> {
-    const path = this.#chunkPath(hash);
-    const packed = await required(path, (file) => readFile(file));
-    const chunk = await decompress(packed).catch((error: Error) => {
-      throw damaged(`${path} cannot be unpacked (${error.message})`);
-    });
-    if (sha256(chunk) !== hash) throw damaged(`${path} does not match its checksum`);
-    return chunk;
+    const file = this.#chunkFile(hash);
+    return unpackChunk(hash, await this.#read(file), this.key, this.storage.placeOf(file));
+  }
+
+  /** Like `get`, for many chunks in order. */
+  getAll(hashes: readonly string[]): AsyncGenerator<Uint8Array> {
+    return readAhead(hashes, this.storage.width, (hash) => this.get(hash));
   }
 
   /** Checks chunks against their hashes. Skips those in `sound`, and adds the others to it. */
@@ -168,41 +219,52 @@ export class Repository implements Sink {
     sound = new Set<string>(),
     onChecked?: (chunks: number) => void,
   ): Promise<void> {
+    const unchecked = hashes.filter((hash) => !sound.has(hash));
     let checked = 0;
-    await inParallel(hashes, FILES_AT_ONCE, async (hash) => {
+    signal.throwIfAborted();
+    for await (const _chunk of this.getAll(unchecked)) {
       signal.throwIfAborted();
-      if (!sound.has(hash)) await this.get(hash);
-      sound.add(hash);
-      onChecked?.(++checked);
-    });
+      sound.add(unchecked[checked++]!);
+      onChecked?.(hashes.length - unchecked.length + checked);
+    }
   }
 
-  /** A chunk is read before it is reused, so that no new backup inherits damage. */
   async put(hash: string, chunk: Uint8Array): Promise<number> {
-    try {
-      await this.get(hash);
-      return 0;
-    } catch (error) {
-      if (!(error instanceof BackupError)) throw error;
-    }
-    const packed = await compress(chunk);
-    await this.putPacked(hash, packed);
+    if (await this.#isSound(hash)) return 0;
+    const packed = await packChunk(hash, chunk, this.key);
+    await this.storage.write(this.#chunkFile(hash), packed);
     return packed.length;
   }
 
-  putPacked(hash: string, packed: Uint8Array): Promise<void> {
-    return this.#write(this.#chunkPath(hash), packed);
+  /** Stores a chunk of a stream, by its stored name. */
+  putPacked(name: string, packed: Uint8Array): Promise<void> {
+    return this.storage.write(this.#fileOfName(name), packed);
+  }
+
+  /** A chunk is checked before it is reused, so that no new backup inherits damage. */
+  async #isSound(hash: string): Promise<boolean> {
+    const state = await this.storage.check(this.#chunkFile(hash));
+    if (state !== "present") return state === "intact";
+    try {
+      await this.get(hash);
+      return true;
+    } catch (error) {
+      if (error instanceof BackupError) return false;
+      throw error;
+    }
   }
 
   async commit(manifest: Manifest): Promise<void> {
-    const paths = chunksOf(manifest).map((hash) => this.#chunkPath(hash));
-    const path = this.#manifestPath(manifest.id);
-    await inParallel(paths, FILES_AT_ONCE, (chunk) => required(chunk, access));
-    await this.#sync([...new Set(paths.map(dirname)), join(this.directory, "chunks"), this.directory]);
-    await this.confirmLock();
+    const { storage } = this;
+    const chunks = chunksOf(manifest).map((hash) => this.#chunkFile(hash));
+    await inParallel(chunks, storage.width, async (file) => {
+      if ((await storage.check(file)) === "missing") throw missing(storage.placeOf(file));
+    });
+    await storage.sync(chunks);
     const rank = Math.max(manifest.time, ((await this.#ranks()).at(-1)?.rank ?? 0) + 1);
-    await this.#write(path, encodeManifest({ ...manifest, rank }));
-    await this.#sync([dirname(path), this.directory]);
+    await this.confirmLock();
+    await storage.write(manifestFile(manifest.id), encodeManifest({ ...manifest, rank }, this.key));
+    await storage.sync([manifestFile(manifest.id)]);
   }
 
   /**
@@ -220,8 +282,8 @@ export class Repository implements Sink {
     const reach = new Map<string, number>();
     const needed = new Set<string>();
     const need = (manifest: Manifest): void => {
-      needed.add(`${manifest.id}.log`);
-      for (const hash of chunksOf(manifest)) needed.add(`${hash}.gz`);
+      needed.add(logFile(manifest.id));
+      for (const hash of chunksOf(manifest)) needed.add(this.#chunkFile(hash));
     };
     const old: string[] = [];
     for (const id of (await this.idsInSureOrder()).reverse()) {
@@ -234,7 +296,7 @@ export class Repository implements Sink {
       reach.set(series, manifest.time);
     }
     await this.confirmLock();
-    const pinned = await pinnedBackups(this.directory);
+    const pinned = await pinnedBackups(this.storage);
     const removed: string[] = [];
     for (const id of old) {
       const pinFile = pinned.get(id) ?? (await this.#remove(id));
@@ -244,54 +306,50 @@ export class Repository implements Sink {
         onPinned?.(id, pinFile);
       }
     }
-    if (old.length > 0) await this.#sync([join(this.directory, "manifests")]);
-    for (const [folder, pattern] of [
-      ["changes", LOG_FILE],
-      ["chunks", CHUNK_FILE],
-    ] as const)
-      for (const name of await namesIn(join(this.directory, folder))) {
-        if (!pattern.test(basename(name)) || needed.has(basename(name))) continue;
-        await this.confirmLock();
-        await rm(join(this.directory, folder, name));
-      }
+    await this.storage.sync(old.map(manifestFile));
+    await this.#sweep(
+      "changes",
+      (name) => LOG_FILE.test(fileOfPiece(name)) && !needed.has(fileOfPiece(name)),
+    );
+    await this.#sweep("chunks", (name) => CHUNK_FILE.test(name) && !needed.has(name));
+    for (const folder of ["chunks", "manifests"]) await this.storage.removeUnfinished(folder);
     return removed;
+  }
+
+  async #sweep(folder: string, isGarbage: (name: string) => boolean): Promise<void> {
+    const { storage } = this;
+    const batch: string[] = [];
+    const removeBatch = async (): Promise<void> => {
+      await this.confirmLock();
+      await inParallel(batch.splice(0), storage.width, (name) => storage.remove(name));
+    };
+    for await (const name of storage.namesIn(folder))
+      if (isGarbage(name) && batch.push(name) === storage.width) await removeBatch();
+    if (batch.length > 0) await removeBatch();
   }
 
   /** Removes a manifest. If a reader has pinned it meanwhile, puts it back and returns the pin file. */
   async #remove(id: string): Promise<string | null> {
-    const path = this.#manifestPath(id);
-    const content = await readFile(path);
-    await rm(path);
-    const pinFile = (await pinnedBackups(this.directory)).get(id) ?? null;
-    if (pinFile !== null) await this.#write(path, content);
+    const file = manifestFile(id);
+    const content = await this.#read(file);
+    await this.storage.remove(file);
+    this.#recordedRanks.delete(id);
+    const pinFile = (await pinnedBackups(this.storage)).get(id) ?? null;
+    if (pinFile !== null) await this.storage.write(file, content);
     return pinFile;
   }
 
-  async #sync(directories: readonly string[]): Promise<void> {
-    if (this.#isDurable) await inParallel(directories, FILES_AT_ONCE, syncFolder);
+  async #read(file: string): Promise<Buffer> {
+    const content = await this.storage.read(file);
+    if (content === null) throw missing(this.storage.placeOf(file));
+    return content;
   }
 
-  async #write(path: string, bytes: Uint8Array): Promise<void> {
-    await mkdir(dirname(path), { recursive: true, mode: 0o700 });
-    const unfinished = `${path}.${randomUUID()}.part`;
-    try {
-      await writeFile(unfinished, bytes, { flag: "wx", mode: 0o600, flush: this.#isDurable });
-      await rename(unfinished, path);
-    } catch (error) {
-      await rm(unfinished, { force: true });
-      throw error;
-    }
+  #chunkFile(hash: string): string {
+    return this.#fileOfName(storedName(hash, this.key));
   }
 
-  #logPath(id: string): string {
-    return join(this.directory, "changes", `${id}.log`);
-  }
-
-  #chunkPath(hash: string): string {
-    return join(this.directory, "chunks", hash.slice(0, 2), `${hash}.gz`);
-  }
-
-  #manifestPath(id: string): string {
-    return join(this.directory, "manifests", `${id}.json`);
+  #fileOfName(name: string): string {
+    return `chunks/${name.slice(0, 2)}/${name}.${this.key === null ? "gz" : "enc"}`;
   }
 }

@@ -1,6 +1,5 @@
 /**
- * The writer lock of a backup directory. Without it, pruning would remove the chunks of a backup that has no
- * manifest yet.
+ * The writer lock of a backup directory.
  *
  * On one machine, the OS lock on `chunks` decides; it is released when its process exits. Other machines and
  * earlier versions see only the file `lock`, which its owner keeps touching. It contains "PID on HOST",
@@ -12,31 +11,25 @@ import { hostname } from "node:os";
 import { join } from "node:path";
 import { tryLockFolder } from "../../../io/world/platform/folder-lock.ts";
 import { isAnotherProcess, machineId } from "../../../io/world/platform/process-ids.ts";
-import { BackupError, hasCode, unlessMissing } from "../errors.ts";
-
-const TOUCH_MS = 10_000;
-const ABANDONED_MS = 120_000;
-/** The file is empty if its owner has not written it yet, or could not. */
-const CONTENT = /^(?:(\d+) on (.*?)(?: \[(.*)\])?)?$/;
-
-type Work<T> = (confirm: () => Promise<void>) => Promise<T>;
-
-function heldBy(content: string, file: string, advice: string): BackupError {
-  const [, pid, host] = CONTENT.exec(content) ?? [];
-  const owner = pid === undefined ? "another process" : `process ${pid} on ${host}`;
-  return new BackupError(`${owner} holds ${file}`, advice);
-}
+import { hasCode, unlessMissing } from "../errors.ts";
+import {
+  ABANDONED_MS,
+  heldBy,
+  LOCK,
+  lockContent,
+  lockLost,
+  ownerOf,
+  RENEW_MS,
+  WAIT_ADVICE,
+} from "./lock-owner.ts";
+import type { LockedWork } from "./storage.ts";
 
 /** `machine`: this one, if the system's lock is held for all of it. */
 async function removeIfAbandoned(file: string, machine: string | null): Promise<void> {
   const [content, { mtimeMs }] = await Promise.all([readFile(file, "utf8"), stat(file)]);
-  const owner = CONTENT.exec(content);
-  if (owner === null)
-    throw new BackupError(`${file} is not the lock of a backup`, "Give backups a directory of their own.");
-  const [, pid, host, ownersMachine] = owner;
-  const isDead = ownersMachine === machine || (host === hostname() && !isAnotherProcess(Number(pid)));
-  if (!isDead && Date.now() - mtimeMs < ABANDONED_MS)
-    throw heldBy(content, file, "Wait for it to end. A dead process loses the lock within two minutes.");
+  const { pid, host, detail } = ownerOf(content, file);
+  const isDead = detail === machine || (host === hostname() && !isAnotherProcess(pid));
+  if (!isDead && Date.now() - mtimeMs < ABANDONED_MS) throw heldBy(content, file, WAIT_ADVICE);
   await rm(file);
 }
 
@@ -51,8 +44,8 @@ async function acquire(file: string, machine: string | null, attempts = 3): Prom
 }
 
 /** A process that was suspended may have lost the lock to another machine. `confirm` throws then. */
-export async function withLock<T>(directory: string, work: Work<T>): Promise<T> {
-  const file = join(directory, "lock");
+export async function withFolderLock<T>(directory: string, work: LockedWork<T>): Promise<T> {
+  const file = join(directory, LOCK);
   // Do not lock the directory itself: a cron job may wrap the command in `flock DIRECTORY`.
   const lock = await tryLockFolder(join(directory, "chunks"));
   if (lock === null)
@@ -68,26 +61,21 @@ export async function withLock<T>(directory: string, work: Work<T>): Promise<T> 
   }
 }
 
-async function withLockFile<T>(file: string, machine: string | null, work: Work<T>): Promise<T> {
+async function withLockFile<T>(file: string, machine: string | null, work: LockedWork<T>): Promise<T> {
   const handle = await acquire(file, machine);
   // While it is open, no other file gets its inode.
   const isHeld = async (): Promise<boolean> =>
     (await unlessMissing(stat(file)))?.ino === (await handle.stat()).ino;
   // If this keeps failing, the lock may be taken over, which `confirm` notices.
   const touch = (): void => void handle.utimes(new Date(), new Date()).catch(() => undefined);
-  const timer = setInterval(touch, TOUCH_MS);
+  const timer = setInterval(touch, RENEW_MS);
   try {
-    const content = `${process.pid} on ${hostname()}${machine === null ? "" : ` [${machine}]`}`;
-    await handle.writeFile(content).catch((error: unknown) => {
+    await handle.writeFile(lockContent(machine)).catch((error: unknown) => {
       // Pruning has to work on a full disk.
       if (!hasCode(error, "ENOSPC") && !hasCode(error, "EDQUOT")) throw error;
     });
     return await work(async () => {
-      if (!(await isHeld()))
-        throw new BackupError(
-          `${file} was removed or taken over by another process`,
-          "Let one process write to a directory at a time.",
-        );
+      if (!(await isHeld())) throw lockLost(file);
     });
   } finally {
     clearInterval(timer);

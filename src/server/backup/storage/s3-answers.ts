@@ -1,0 +1,72 @@
+/** Interprets what an S3 server answers: its XML, and which failures may pass. */
+import type { IncomingHttpHeaders } from "node:http";
+
+export interface Answer {
+  readonly status: number;
+  readonly headers: IncomingHttpHeaders;
+  readonly body: Buffer;
+}
+
+const ENTITIES: Readonly<Record<string, string>> = { amp: "&", lt: "<", gt: ">", quot: '"', apos: "'" };
+
+/** The content of each element of a name. The XML of S3 has no CDATA, and no element inside its like. */
+export const elementsOf = (xml: string, name: string): string[] =>
+  [...xml.matchAll(new RegExp(`<${name}(?:\\s[^>]*)?>([^]*?)</${name}>`, "g"))].map((match) => match[1]!);
+
+/** The text of the first element of a name. */
+export const textOf = (xml: string, name: string): string | undefined =>
+  elementsOf(xml, name)[0]?.replace(
+    /&(?:#(x[\da-f]{1,5}|\d{1,6})|(\w+));/gi,
+    (all, code?: string, word = "") =>
+      code === undefined ? (ENTITIES[word as string] ?? all) : String.fromCodePoint(Number(`0${code}`)),
+  );
+
+/** A field of the error in an answer. */
+export const errorField = ({ body }: Answer, name: string): string | undefined =>
+  textOf(elementsOf(body.toString("utf8", 0, 65_536), "Error")[0] ?? "", name);
+
+/** By the server's clock, so that ours does not matter. NaN if `time` cannot be read. */
+export const ageOf = (time: string | undefined, { headers }: Answer): number =>
+  (Date.parse(headers.date ?? "") || Date.now()) - Date.parse(time ?? "");
+
+const TRANSIENT_STATUSES: ReadonlySet<number> = new Set([408, 429, 500, 502, 503, 504]);
+const TRANSIENT_CODES: ReadonlySet<string | undefined> = new Set([
+  "ConditionalRequestConflict",
+  "IncompleteBody",
+  "InternalError",
+  "OperationAborted",
+  "RequestTimeout",
+  "SlowDown",
+  // The body was damaged on its way.
+  "BadDigest",
+  "XAmzContentSHA256Mismatch",
+]);
+
+export const isTransient = (answer: Answer): boolean =>
+  TRANSIENT_STATUSES.has(answer.status) || TRANSIENT_CODES.has(errorField(answer, "Code"));
+
+export const ENDPOINT_ADVICE = "Check AWS_ENDPOINT_URL and AWS_REGION, and the server.";
+const CREDENTIALS_ADVICE = "Check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN.";
+
+const ADVICE: Readonly<Record<string, string>> = {
+  NoSuchBucket: "Create the bucket, or correct its name.",
+  InvalidAccessKeyId: `${CREDENTIALS_ADVICE} For another server than AWS, set AWS_ENDPOINT_URL.`,
+  SignatureDoesNotMatch: CREDENTIALS_ADVICE,
+  InvalidToken: CREDENTIALS_ADVICE,
+  ExpiredToken: "Start the command again with new credentials.",
+  RequestTimeTooSkewed: "Set the clock of this machine.",
+  InvalidObjectState: "Bring the object back from its archive, and keep backups in a class that can be read.",
+};
+
+/** What to do about a refusal. `region`: the one that the request was signed for. */
+export function adviceFor(answer: Answer, region: string): string {
+  const actual = answer.headers["x-amz-bucket-region"] ?? errorField(answer, "Region") ?? region;
+  if (actual !== region) return `Set AWS_REGION=${String(actual)}.`;
+  return (
+    ADVICE[errorField(answer, "Code") ?? ""] ??
+    (answer.status === 403
+      ? "Check the credentials. Reading needs s3:ListBucket and s3:GetObject; writing also s3:PutObject " +
+        "and s3:DeleteObject."
+      : ENDPOINT_ADVICE)
+  );
+}
