@@ -15,6 +15,8 @@ import { binaryBytes } from "../core/bytes.ts";
 import type { GroupId } from "../core/ids.ts";
 import type { Mesh } from "../core/mesh.ts";
 import { meshLayout } from "./world/meshes.ts";
+import { canSurviveRegion } from "./world/regions.ts";
+import { checkRegionsSurvived } from "./oracle/survival.ts";
 import { Clients } from "./actors/clients.ts";
 import { BoundedChecker } from "./checkers/bounded.ts";
 import { checkLiveness } from "./checkers/liveness.ts";
@@ -269,7 +271,7 @@ export function simulate(options: SimulationOptions): SimulationResult {
     scheduler.run(scheduler.now() + WATCHERS_LIMIT_MS);
   }
 
-  problems.push(...openTransactions(cluster));
+  problems.push(...openTransactions(cluster), ...checkRegionsSurvived(cluster));
   if (workload.comparesReplicas === true || migrator !== undefined || resharder !== undefined)
     problems.push(...compareReplicas(cluster));
 
@@ -327,6 +329,7 @@ function createKeyspace(
       shards,
       ...(quorum === undefined ? {} : { quorum }),
       ...(ack === undefined ? {} : { ack }),
+      ...(canSurviveRegion(cluster.hosts) && { survives: "region" }),
       ...(conflicts === undefined ? {} : { conflicts }),
       ...(placement === undefined ? {} : { placement, limits: SMALL_RANGES }),
     },

@@ -3,7 +3,7 @@
  */
 import type { ReachOptions } from "../client/machine/reach.ts";
 import type { Address, Logger } from "../core/world.ts";
-import type { NetworkFaults } from "./world/network-faults.ts";
+import type { LinkDelay, NetworkFaults } from "./world/network-faults.ts";
 import type { TcpOptions } from "../io/transport/options.ts";
 import { SimulatedNetwork } from "./world/simulated-network.ts";
 import type { ReplicaEvent } from "../node/options.ts";
@@ -20,6 +20,8 @@ export interface ClusterOptions extends HostOptions {
   /** Draws how a typed client connects. */
   readonly reachOf?: (random: SimulatedRandom) => ReachOptions;
   readonly network?: Partial<NetworkFaults>;
+  /** The one-way latency between machines whose sites are in different regions. */
+  readonly regionDelay?: LinkDelay;
   readonly tcp?: Partial<TcpOptions>;
   /** The order in which a host's list names the founding members. Default: by number. */
   readonly initialOrder?: (host: string, names: readonly string[]) => readonly string[];
@@ -157,7 +159,18 @@ export class SimulatedCluster {
       },
       this.#options,
     );
+    this.#separate(host);
     this.hosts.push(host);
     return host;
+  }
+
+  #separate({ name, site }: SimulatedHost): void {
+    const { regionDelay } = this.#options;
+    if (regionDelay === undefined) return;
+    for (const other of this.hosts) {
+      if (other.site.region === site.region) continue;
+      this.network.setDelay(name, other.name, regionDelay);
+      this.network.setDelay(other.name, name, regionDelay);
+    }
   }
 }

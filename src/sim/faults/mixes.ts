@@ -1,5 +1,6 @@
 /** Named fault mixes: which faults strike, how often, and in what environment. */
 import { type FaultName, faultsOf } from "./table.ts";
+import { threeRegions } from "../world/regions.ts";
 import type { ClusterOptions } from "../simulated-cluster.ts";
 
 interface Mix {
@@ -14,7 +15,10 @@ interface Mix {
   /** Clients pause so many times longer than usual, so that a long history costs no more than a short one. */
   readonly slowdown?: number;
   /** The environment's settings for the whole run. */
-  readonly world?: Pick<ClusterOptions, "network" | "disk" | "limits">;
+  readonly world?: Pick<
+    ClusterOptions,
+    "network" | "disk" | "limits" | "siteOf" | "regionDelay" | "requestTimeout"
+  >;
 }
 
 const CRASHES: readonly FaultName[] = [
@@ -119,6 +123,23 @@ export const MIXES = {
     knobs: false,
     duration: 50_000,
     slowdown: 4,
+  },
+  regions: {
+    meaning:
+      "three regions 40 ms apart: one at a time is lost, while machines crash and join and leaders move",
+    faults: [...faultsOf("region"), ...faultsOf("region"), "crash", "pause", "move-leaders", "add-node"],
+    interval: 2000,
+    knobs: false,
+    duration: 30_000,
+    world: threeRegions(40),
+  },
+  continents: {
+    meaning: "three regions 150 ms apart, of which one at a time is lost",
+    faults: faultsOf("region"),
+    interval: 4000,
+    knobs: false,
+    duration: 40_000,
+    world: threeRegions(150),
   },
 } as const satisfies Record<string, Mix>;
 

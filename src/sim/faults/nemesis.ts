@@ -10,6 +10,7 @@ import { leapOf } from "./clock-leaps.ts";
 import { MembershipFaults } from "./membership.ts";
 import { NetworkFaultInjector } from "./network.ts";
 import { shardHolders } from "./shard-holders.ts";
+import { regionAround } from "../world/regions.ts";
 import type { SimulatedCluster } from "../simulated-cluster.ts";
 import type { SimulatedHost } from "../simulated-host.ts";
 import type { SimulatedRandom } from "../simulated-random.ts";
@@ -31,9 +32,9 @@ const MOMENT_LIMIT_MS = 3000;
 const RESTART_RETRY_MS = 300;
 
 /**
- * At most a minority of the machines is faulty at a time, except in blackouts and outages (partitions come on
- * top). A second disk or member is lost only after the first has been replaced, since losing a majority's
- * disks loses data in any system. Strikes that would break these rules are skipped.
+ * At most a minority of the machines is faulty at a time, except in blackouts, outages and the loss of a
+ * region (partitions come on top). A second disk or member is lost only after the first has been replaced,
+ * since losing a majority's disks loses data in any system. Strikes that would break these rules are skipped.
  */
 export class Nemesis {
   readonly done: StrikeReport[] = [];
@@ -45,6 +46,7 @@ export class Nemesis {
   readonly #faulty = new Set<SimulatedHost>();
   #lastingPartitions = 0;
   #outages = 0;
+  #isRegionLost = false;
   #lostDisks = 0;
   #lastDiskLoss = Number.NEGATIVE_INFINITY;
   /** Machines with an injected write or sync failure that have not restarted since. */
@@ -102,7 +104,7 @@ export class Nemesis {
   }
 
   get hasLastingFault(): boolean {
-    return this.#lastingPartitions + this.#outages > 0;
+    return this.#lastingPartitions + this.#outages > 0 || this.#isRegionLost;
   }
 
   /** Whether frames are being delayed or lost on every link. */
@@ -293,6 +295,22 @@ export class Nemesis {
         victim.wipe();
         note(victim.name);
         if (!this.#faulty.has(victim)) this.#failFor(victim, lasts, () => this.#restart(victim));
+        return;
+      }
+      case "region-down":
+      case "region-cut": {
+        if (this.#isRegionLost || this.#faulty.size > 0) return;
+        const lost = regionAround(hosts, host);
+        const names = lost.map(({ name }) => name);
+        note(names.join(" "));
+        this.#isRegionLost = true;
+        scheduler.after(lasts, () => (this.#isRegionLost = false));
+        if (fault === "region-cut") this.#network.cutOff(names, lasts);
+        else
+          for (const each of lost) {
+            each.crash("power");
+            this.#failFor(each, lasts, () => this.#restart(each));
+          }
         return;
       }
       case "clock-jump":

@@ -88,6 +88,12 @@ export class NetworkFaultInjector {
     }
   }
 
+  /** These hosts and the others do not hear each other. A machine that joins meanwhile is not affected. */
+  cutOff(part: readonly string[], milliseconds: number): void {
+    const others = this.#cluster.hosts.flatMap(({ name }) => (part.includes(name) ? [] : name));
+    this.#cut(partitions.halves(part, others), milliseconds);
+  }
+
   #cut(links: readonly DirectedLink[], milliseconds: number): void {
     this.#cuts.add(links);
     this.#apply();

@@ -21,7 +21,8 @@ export type FaultArea =
   | "clock"
   | "cluster"
   | "lasting-partition"
-  | "lasting-outage";
+  | "lasting-outage"
+  | "region";
 
 interface FaultRow {
   readonly area: FaultArea;
@@ -248,6 +249,19 @@ export const FAULTS = {
     area: "lasting-outage",
     meaning: "a replica of that shard loses its disk while machines are down; once in a history",
     lasts: SHORT,
+    amount: NONE,
+  },
+  // Regions. A machine without a region counts as a region of its own.
+  "region-down": {
+    area: "region",
+    meaning: "all machines of one region lose their power",
+    lasts: { from: 500, to: 15_000 },
+    amount: NONE,
+  },
+  "region-cut": {
+    area: "region",
+    meaning: "one region silently loses its links to the others; its nodes still hear each other",
+    lasts: { from: 500, to: 15_000 },
     amount: NONE,
   },
   // Clocks
