@@ -120,7 +120,7 @@ export async function startServer(
         clock,
         random,
         log,
-        sockets: peerSockets(dev?.cable.carry(sockets) ?? sockets),
+        sockets: dev?.carry(sockets) ?? peerSockets(sockets),
         options: { maxAnonymous: budget.maxAnonymousPeers },
       }),
     };
@@ -364,7 +364,8 @@ function openHttp(
 ): Promise<HttpServer> {
   const { host, corsOrigins, openMetrics, limits: clientLimits } = options;
   const allowedHosts = [...options.allowedHosts, options.advertiseHost ?? host];
-  const console = { ...options.console, ...(dev && { dev: { port: dev.port, here: false } }) };
+  const devPort = dev?.port ?? null;
+  const console = { ...options.console, ...(devPort !== null && { dev: { port: devPort, here: false } }) };
   const http = { host, port, allowedHosts, corsOrigins, openMetrics, console, clientLimits, ...behind };
   return startHttpServer(node, { ...http, ...(dev && { tickets: dev.tickets }) }, log);
 }

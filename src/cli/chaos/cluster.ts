@@ -2,7 +2,7 @@
  * Manages the processes of the cluster that faults are injected into. Signals go only to processes started
  * here.
  */
-import type { CheckedChoice } from "../../sim/checkers/checked-choice.ts";
+import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
 import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -14,11 +14,16 @@ import { administer, fetchStatus } from "../remote/http-client.ts";
 import type { NodeStatus } from "../../api/status.ts";
 import type { Place } from "./place.ts";
 import { redundancyMissing } from "../launch/redundancy.ts";
+import { DEFAULT_DELAY_MS, regionInTurn, RegionLinks } from "../launch/regions.ts";
 import type { Volume } from "./volumes.ts";
 import type { Environment } from "../input/environment.ts";
 
 export interface ChaosClusterSettings {
   readonly nodes: number;
+  /** Nodes are dealt to these in turn. */
+  readonly regions?: readonly string[];
+  /** One way, between two regions. */
+  readonly delayMs?: number;
   readonly directory: string;
   /** How `kvorum` is started: the program and its first arguments. */
   readonly self: readonly [program: string, ...args: string[]];
@@ -37,25 +42,34 @@ const ASK_TIMEOUT_MS = 2000;
 const STOP_TIMEOUT_MS = 20_000;
 
 export class ChaosCluster {
+  readonly links: RegionLinks;
   readonly #processes: readonly NodeProcess[];
   readonly #volumes: readonly Volume[];
   #founded = false;
   #closed = false;
 
-  private constructor(processes: readonly NodeProcess[], volumes: readonly Volume[]) {
+  private constructor(processes: readonly NodeProcess[], volumes: readonly Volume[], delayMs: number) {
+    this.links = new RegionLinks(delayMs, () => processes);
+    this.links.announce();
     this.#processes = processes;
     this.#volumes = volumes;
   }
 
   static async create(settings: ChaosClusterSettings): Promise<ChaosCluster> {
-    const { nodes, directory, place, volumes } = settings;
+    const { nodes, directory, place, volumes, regions, delayMs = DEFAULT_DELAY_MS } = settings;
     mkdirSync(join(directory, "logs"), { recursive: true });
     const ports = await place.ports(nodes);
     const processes = ports.map((own, index) => {
       const files = filesOf(index + 1, directory);
       const { name } = files;
       const dataDir = join(volumes[index]?.path ?? directory, name);
-      const node: NodeLayout = { ...files, ...own, dataDir, host: place.host(index + 1) };
+      const node: NodeLayout = {
+        ...files,
+        ...own,
+        dataDir,
+        host: place.host(index + 1),
+        ...(regions && { region: regionInTurn(regions, index + 1) }),
+      };
       return new NodeProcess({
         node,
         self: place.command(index + 1, settings.self),
@@ -70,7 +84,7 @@ export class ChaosCluster {
         },
       });
     });
-    return new ChaosCluster(processes, volumes);
+    return new ChaosCluster(processes, volumes, delayMs);
   }
 
   get nodes(): readonly NodeLayout[] {
@@ -184,17 +198,17 @@ export class ChaosCluster {
     }
   }
 
-  async createKeyspace(name: string, choice: CheckedChoice, shards: number): Promise<void> {
+  async createKeyspace(spec: KeyspaceDeclaration): Promise<void> {
     const [first] = this.nodes;
     const url = `http://${hostOf(first!)}:${first!.http}`;
     for (let attempt = 1; ; attempt++) {
       try {
-        await administer(url, { type: "keyspace-create", spec: { name, ...choice, shards } });
+        await administer(url, { type: "keyspace-create", spec });
         return;
       } catch (error) {
         // An election or a stall may leave the outcome open.
         const known = (await this.statuses()).flatMap((status) => status?.keyspaces ?? []);
-        if (known.some((keyspace) => keyspace.name === name)) return;
+        if (known.some((keyspace) => keyspace.name === spec.name)) return;
         if (attempt === CREATE_ATTEMPTS) throw error;
       }
     }

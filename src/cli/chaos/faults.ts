@@ -16,9 +16,10 @@ interface ChaosFaultRow {
 }
 
 /**
- * Prerequisites: network namespaces; those and the kernel's netem; a file system per node. All require root.
+ * Prerequisites: network namespaces; those and the kernel's netem; a file system per node. These three require
+ * root. `regions`: the nodes are in regions.
  */
-export type Need = "namespaces" | "netem" | "volumes";
+export type Need = "namespaces" | "netem" | "volumes" | "regions";
 
 export const CHAOS_FAULTS = {
   kill: {
@@ -75,6 +76,20 @@ export const CHAOS_FAULTS = {
     needs: "volumes",
     alone: true,
   },
+  "region-down": {
+    meaning: "kill -9 of all nodes of one region; the other regions have to go on",
+    lasts: { from: 2000, to: 10_000 },
+    recovery: 3000,
+    needs: "regions",
+    alone: true,
+  },
+  "region-cut": {
+    meaning: "one region silently loses its links to the others, which have to go on; clients still reach it",
+    lasts: { from: 3000, to: 15_000 },
+    recovery: 3000,
+    needs: "regions",
+    alone: true,
+  },
 } as const satisfies Record<string, ChaosFaultRow>;
 
 export type ChaosFault = keyof typeof CHAOS_FAULTS;
@@ -86,5 +101,9 @@ export const isChaosFault = (name: string): name is ChaosFault => Object.hasOwn(
 const rowOf = (fault: ChaosFault): ChaosFaultRow => CHAOS_FAULTS[fault];
 
 export const needsOf = (fault: ChaosFault): Need | null => rowOf(fault).needs ?? null;
+
+/** Whether every shard has to take a write before the fault is healed. */
+export const demandsService = (fault: ChaosFault): boolean =>
+  fault === "long-cut" || needsOf(fault) === "regions";
 
 export const strikesAlone = (fault: ChaosFault): boolean => rowOf(fault).alone === true;

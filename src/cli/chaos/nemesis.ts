@@ -3,8 +3,9 @@
  * blackout.
  */
 import type { ChaosCluster } from "./cluster.ts";
-import { type ChaosFault, strikesAlone } from "./faults.ts";
+import { type ChaosFault, demandsService, needsOf, strikesAlone } from "./faults.ts";
 import type { NodeNetwork } from "./network.ts";
+import type { ChaosOperator } from "./operator.ts";
 import { minorityOf, type ChaosStrike } from "./schedule.ts";
 import { messageOf } from "../failure.ts";
 
@@ -12,6 +13,7 @@ export interface NemesisSettings {
   readonly cluster: ChaosCluster;
   /** Null: all nodes are on loopback, and the schedule holds no fault of the network. */
   readonly network: NodeNetwork | null;
+  readonly operator: Pick<ChaosOperator, "holdReplicas" | "releaseReplicas">;
   readonly schedule: readonly ChaosStrike[];
   /** Milliseconds since clients have begun. */
   readonly now: () => number;
@@ -57,16 +59,18 @@ export class ChaosNemesis {
 
   /** Resolves when the schedule is over, or `heal` was called, and every strike has ended. */
   async run(): Promise<void> {
-    const { schedule, now, tell, cluster } = this.#settings;
+    const { schedule, now, tell, cluster, operator } = this.#settings;
     const strikes: Promise<void>[] = [];
     for (const strike of schedule) {
       await this.#sleep(strike.at - now());
-      const name = cluster.names[strike.node - 1]!;
+      const { name: node, region } = cluster.nodes[strike.node - 1]!;
+      const name = needsOf(strike.fault) === "regions" ? region! : node;
       const blocker = await this.#untilAllowed(strike);
       if (this.#abort.signal.aborted) break;
       if (blocker !== null) tell(strike.fault, name, `left out: ${blocker}`);
       else if (strikesAlone(strike.fault)) await this.#strike(strike, name);
       else strikes.push(this.#strike(strike, name));
+      operator.releaseReplicas();
       this.#due.delete(strike.fault);
     }
     await Promise.all(strikes);
@@ -79,7 +83,7 @@ export class ChaosNemesis {
 
   /** Returns null once the fault may be injected, or else the reason to skip it. */
   async #untilAllowed(strike: ChaosStrike): Promise<string | null> {
-    const { cluster } = this.#settings;
+    const { cluster, operator } = this.#settings;
     const timeoutMs = this.struck.has(strike.fault) ? MAX_WAIT_MS : FIRST_MAX_WAIT_MS;
     const deadline = performance.now() + timeoutMs;
     for (;;) {
@@ -88,6 +92,8 @@ export class ChaosNemesis {
       if (this.#hurt.has(strike.node)) blocker = "it is not back yet";
       else if (hurt >= minorityOf(cluster.nodes.length)) blocker = "as many as may be are hurt";
       // A wipe must not destroy the last copy of any data.
+      else if (strike.fault === "wipe" && hurt === 0 && !(await operator.holdReplicas()))
+        blocker = "the keyspace may have too few replicas";
       else if (strikesAlone(strike.fault)) blocker = hurt > 0 ? "another is hurt" : await cluster.missing();
       if (blocker === null || performance.now() > deadline || this.#abort.signal.aborted) return blocker;
       await this.#sleep(POLL_MS);
@@ -103,7 +109,7 @@ export class ChaosNemesis {
       const { text, end } = await this.#begin(strike);
       tell(fault, fault === "blackout" ? "" : name, `${text}for ${(lasts / 1000).toFixed(1)} s`);
       await this.#sleep(lasts);
-      if (fault === "long-cut" && !this.#abort.signal.aborted) await this.#checkAvailability(name, text);
+      if (demandsService(fault) && !this.#abort.signal.aborted) await this.#checkAvailability(name, text);
       const endedAt = now();
       await end();
       const how = await this.#untilBack(strike);
@@ -158,6 +164,18 @@ export class ChaosNemesis {
       case "blackout":
         await cluster.cutPower(cluster.nodes.map(({ number }) => number));
         return { text: "unsynced data dropped at all nodes, down ", end: () => cluster.startAll() };
+      case "region-down": {
+        const { region } = cluster.nodes[node - 1]!;
+        const lost = cluster.nodes.filter((each) => each.region === region);
+        await Promise.all(lost.map(({ number }) => cluster.kill(number)));
+        const text = `kill -9 of ${lost.map(({ name }) => name).join(", ")}, down `;
+        return { text, end: () => cluster.startAll() };
+      }
+      case "region-cut": {
+        const region = cluster.nodes[node - 1]!.region!;
+        cluster.links.setCut(region, true);
+        return { text: "cut off from the other regions ", end: () => cluster.links.setCut(region, false) };
+      }
       case "partition":
       case "long-cut":
       case "delay": {

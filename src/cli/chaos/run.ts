@@ -18,9 +18,10 @@ import { unavailableShards } from "./availability.ts";
 import { words } from "./carry-out.ts";
 import { ChaosClients, type ClientConnection, type Endpoint } from "./clients.ts";
 import { ChaosCluster } from "./cluster.ts";
-import { type ChaosFault, needsOf } from "./faults.ts";
+import { type ChaosFault, demandsService, needsOf } from "./faults.ts";
 import { ChaosNemesis } from "./nemesis.ts";
 import { NodeNetwork } from "./network.ts";
+import { type ChaosChange, ChaosOperator } from "./operator.ts";
 import { LOOPBACK } from "./place.ts";
 import { drawChaosSchedule } from "./schedule.ts";
 import { acknowledgedBefore, exitCodeOf, judgeChaos, longestGap, type Gap } from "./verdict.ts";
@@ -37,6 +38,12 @@ export interface ChaosOptions {
   readonly answer?: Answer;
   readonly order?: Ordering;
   readonly faults: readonly ChaosFault[];
+  /** What an operator keeps changing of the keyspace meanwhile. Default: nothing. */
+  readonly changes?: readonly ChaosChange[];
+  /** Three or more. Nodes are dealt to them in turn. */
+  readonly regions?: readonly string[];
+  /** One way, between two regions. */
+  readonly delayMs?: number;
   readonly clients: number;
   /** Must be empty or absent. Receives data, logs and, unless `out` is set, the history. */
   readonly directory: string;
@@ -58,6 +65,8 @@ export interface ChaosResult {
   /** The path of the history file. */
   readonly history: string;
   readonly struck: ReadonlyMap<ChaosFault, number>;
+  /** How many changes of each kind the cluster has accepted. */
+  readonly changed: ReadonlyMap<ChaosChange, number>;
   /** The longest time without an acknowledged operation while faults were active. */
   readonly gap: Gap;
   /** When everything had healed, in the history's milliseconds; null: it never did. */
@@ -66,7 +75,7 @@ export interface ChaosResult {
 
 const KEYSPACE = "chaos";
 const SHARDS = 4;
-/** For the writes that try each shard during a long cut, which are no part of the history. */
+/** For the writes that try each shard during a long cut or the loss of a region, which are no part of the history. */
 const PROBES = { name: "probes", shards: SHARDS };
 /** A slow machine may need minutes; a node that does not run ends the waiting at once. */
 const START_LIMIT_MS = 600_000;
@@ -128,9 +137,10 @@ async function observe(
   cluster.startAll();
   const missing = await cluster.untilWhole(START_LIMIT_MS, signal);
   if (missing !== null) throw new Error(`the cluster did not start: ${[...problems, missing].join("; ")}`);
-  await cluster.createKeyspace(KEYSPACE, checkedChoice(options), SHARDS);
-  if (options.faults.includes("long-cut"))
-    await cluster.createKeyspace(PROBES.name, checkedChoice(options), PROBES.shards);
+  const choice = checkedChoice(options);
+  await cluster.createKeyspace({ name: KEYSPACE, ...choice, shards: SHARDS });
+  if (options.faults.some(demandsService))
+    await cluster.createKeyspace({ ...PROBES, ...choice, ...(options.regions && { survives: "region" }) });
   const incomplete = await cluster.untilWhole(START_LIMIT_MS, signal);
   if (incomplete !== null) throw new Error(`the keyspace did not come to life: ${incomplete}`);
 
@@ -146,8 +156,11 @@ async function observe(
     problems.push(sentence);
     say("PROBLEM", "", sentence);
   };
+  const { changes = [] } = options;
+  const operator = new ChaosOperator({ seed, cluster, keyspace: KEYSPACE, changes, tell: say, onProblem });
   const nemesis = new ChaosNemesis({
     cluster,
+    operator,
     network,
     schedule,
     now,
@@ -159,6 +172,7 @@ async function observe(
   clients.start();
   signal?.addEventListener("abort", () => nemesis.heal(), { once: true });
   const struck = nemesis.run();
+  operator.start();
   await sleep(duration, undefined, signal === undefined ? {} : { signal }).catch(() => undefined);
   await nemesis.untilEachHasStruck();
   const deadline = now() + OVERTIME_LIMIT_MS;
@@ -168,7 +182,7 @@ async function observe(
   }
   const endedAt = now();
   nemesis.heal();
-  await struck;
+  await Promise.all([struck, operator.stop()]);
   if (signal?.aborted === true) {
     await cluster.close();
     await clients.stop();
@@ -179,7 +193,8 @@ async function observe(
   // Keep the clients running for a moment: recovery must work under load.
   await sleep(1000);
   await clients.stop();
-  const lost = await cluster.untilWhole(HEAL_LIMIT_MS, signal);
+  const lost =
+    (await operator.untilSettled(HEAL_LIMIT_MS, signal)) ?? (await cluster.untilWhole(HEAL_LIMIT_MS, signal));
   let recoveredAt: number | null = null;
   if (lost === null) {
     say("", "", "all nodes are ready, all shards have all replicas");
@@ -204,6 +219,7 @@ async function observe(
     events,
     history,
     struck: nemesis.struck,
+    changed: operator.changed,
     gap: longestGap(events, endedAt),
     recoveredAt,
   };

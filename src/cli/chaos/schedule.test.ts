@@ -45,9 +45,9 @@ describe("a schedule of faults", () => {
 
   test("has every fault and every node in it, within its time", () => {
     for (const seed of SEEDS) {
-      const schedule = draw(seed);
+      const schedule = drawChaosSchedule(seed, { faults: CHAOS_FAULT_NAMES, nodes: 3, duration: 120_000 });
       expect(new Set(schedule.map(({ fault }) => fault))).toEqual(new Set(CHAOS_FAULT_NAMES));
-      expect(schedule.every(({ at, node }) => at < 90_000 && node >= 1 && node <= 3)).toBe(true);
+      expect(schedule.every(({ at, node }) => at < 120_000 && node >= 1 && node <= 3)).toBe(true);
       expect(schedule.length).toBeGreaterThan(5);
     }
   });

@@ -7,14 +7,16 @@ import { formatVerdict } from "../../sim/checkers/verdict.ts";
 import type { ChaosResult } from "./run.ts";
 
 export function summaryOf(result: ChaosResult, style: Style): string {
-  const { events, struck, gap, judgements, exitCode } = result;
+  const { events, struck, changed, gap, judgements, exitCode } = result;
   const count = (type: string): string =>
     `${events.filter((event) => event.type === type).length.toLocaleString("en")} ${type}`;
-  const faults = [...struck].map(([fault, times]) => `${fault} ${times}`).join(", ");
+  const listed = (counts: ReadonlyMap<string, number>): string =>
+    [...counts].map(([name, times]) => `${name} ${times}`).join(", ") || "none";
   const lines = [
     "",
     `operations  ${count("ok")}, ${count("fail")}, ${count("info")}`,
-    `faults      ${faults === "" ? "none" : faults}`,
+    `faults      ${listed(struck)}`,
+    `changes     ${listed(changed)}`,
     `longest time without an acknowledged operation: ${(gap.milliseconds / 1000).toFixed(2)} s ` +
       `(from ${duration(gap.at)} on)`,
   ];

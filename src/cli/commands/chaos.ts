@@ -1,7 +1,7 @@
 /**
  * `kvorum chaos`: injects faults into a real cluster on this machine, and checks what its clients observed.
  */
-import { isMerging, REPLICATIONS } from "../../core/replications.ts";
+import { isMerging, promisesOf, type Replication, REPLICATIONS } from "../../core/replications.ts";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
@@ -15,19 +15,22 @@ import {
   needsOf,
 } from "../chaos/faults.ts";
 import { whyNoNamespaces, whyNoNetem } from "../chaos/network.ts";
+import { CHAOS_CHANGES, type ChaosChange } from "../chaos/operator.ts";
 import { type ChaosOptions, type ChaosResult, runChaos } from "../chaos/run.ts";
 import { summaryOf } from "../chaos/summary.ts";
 import { whyNoVolumes } from "../chaos/volumes.ts";
 import { WORKLOADS, WORKLOAD_NAMES, isWorkloadName } from "../../sim/workloads/workloads.ts";
 import type { CliContext } from "../context.ts";
 import { isEmpty } from "../dev/directory.ts";
-import { CliError, EXIT, messageOf, usage } from "../failure.ts";
+import { CliError, EXIT, messageOf, oneOf, usage } from "../failure.ts";
 import {
   answerOption,
   frontEndChoice,
   type FrontEndFlags,
   ORDER_OPTION,
 } from "../keyspaces/front-end-flags.ts";
+import { defined } from "../input/defined.ts";
+import { DEFAULT_DELAY_MS, DELAY_OPTION, delayOf, regionsOf } from "../launch/regions.ts";
 import { addHelp } from "../help.ts";
 import { numberOf, refuseMisfit } from "./sim-flags.ts";
 import { table } from "../text/table.ts";
@@ -40,6 +43,9 @@ interface ChaosFlags extends FrontEndFlags {
   readonly workload: string;
   readonly replication: string;
   readonly faults: string;
+  readonly changes: string;
+  readonly regions?: string;
+  readonly delay?: string;
   readonly clients?: string;
   readonly directory?: string;
   readonly out?: string;
@@ -51,10 +57,16 @@ interface ChaosFlags extends FrontEndFlags {
 const PROTOCOLS = REPLICATIONS.filter((replication) => !isMerging(replication));
 
 const DEFAULTS = { nodes: 3, seconds: 90, clients: 8 };
+const MAX_NODES = 9;
+/** With fewer, one region would hold the majority. */
+const MIN_REGIONS = 3;
 
 export function defineChaos(chaos: Command, context: CliContext): void {
   chaos
-    .option("--nodes <count>", `processes, 3 to 9 (default: ${DEFAULTS.nodes})`)
+    .option(
+      "--nodes <count>",
+      `processes, 3 to ${MAX_NODES} (default: ${DEFAULTS.nodes}, or one for each region)`,
+    )
     .option(
       "--seconds <seconds>",
       `time under faults, longer if one has not struck by then (default: ${DEFAULTS.seconds})`,
@@ -65,6 +77,13 @@ export function defineChaos(chaos: Command, context: CliContext): void {
     .option(...answerOption("uniform"))
     .option(...ORDER_OPTION)
     .option("--faults <names>", `of ${CHAOS_FAULT_NAMES.join(",")}; or all, or none`, "all")
+    .option(
+      "--changes <names>",
+      `what an operator changes meanwhile: ${CHAOS_CHANGES.join(",")}; or all, or none`,
+      "all",
+    )
+    .option("--regions <names>", "deal the nodes to three or more regions in turn, such as eu,us,asia")
+    .option(...DELAY_OPTION)
     .option("--clients <count>", `clients (default: ${DEFAULTS.clients})`)
     .option("--directory <path>", "for data, logs and the history; stays (default: a temporary one)")
     .option("--out <file>", "where the history goes (default: into the directory)")
@@ -79,6 +98,7 @@ export function defineChaos(chaos: Command, context: CliContext): void {
     [
       ["kvorum chaos", "every fault that this machine allows"],
       ["kvorum chaos --faults kill,pause --workload counters", ""],
+      ["kvorum chaos --regions eu,us,asia --nodes 6", "whole regions are lost too"],
       ["kvorum chaos --nodes 5 --seconds 600 --out h.jsonl", "longer, and the history kept"],
       ["kvorum check h.jsonl --model register", "check that history again"],
     ],
@@ -97,7 +117,10 @@ async function run(flags: ChaosFlags, context: CliContext): Promise<void> {
       `Choose one of ${PROTOCOLS.join(", ")}.`,
     );
   refuseMisfit(workload, replication);
-  const nodes = numberOf("--nodes", flags.nodes, { least: 3, most: 9, whole: true }) ?? DEFAULTS.nodes;
+  const { regions, delayMs } = wideAreaOf(flags);
+  const least = regions?.length ?? DEFAULTS.nodes;
+  const nodes = numberOf("--nodes", flags.nodes, { least, most: MAX_NODES, whole: true }) ?? least;
+  const changes = wantedChanges(flags.changes, replication);
   const seconds =
     numberOf("--seconds", flags.seconds, { least: 1, most: 86_400, whole: false }) ?? DEFAULTS.seconds;
   const clients =
@@ -109,12 +132,14 @@ async function run(flags: ChaosFlags, context: CliContext): Promise<void> {
   const { directory, isTemporary } = directoryFor(flags.directory);
 
   const { stdout, style } = context;
+  const where = regions === undefined ? "" : ` in ${regions.length} regions ${delayMs} ms apart`;
   stdout.write(
-    `${plural(nodes, "node")}, ${replication}, ${workload}, ${plural(clients, "client")}, ` +
+    `${plural(nodes, "node")}${where}, ${replication}, ${workload}, ${plural(clients, "client")}, ` +
       `${seconds} s under ${faults.join(", ") || "no faults"}; ` +
       `seed ${seed}\n${style.dim(`data in ${directory}`)}\n`,
   );
   for (const line of leftOut) stdout.write(`${style.dim(`left out: ${line}`)}\n`);
+  const width = Math.max(2, ...(regions ?? []).map(({ length }) => length));
   const interruption = new AbortController();
   const release = context.onSignal((signal) => interruption.abort(signal));
   let result: ChaosResult | null = null;
@@ -127,6 +152,8 @@ async function run(flags: ChaosFlags, context: CliContext): Promise<void> {
       replication,
       ...frontEndChoice(flags),
       faults,
+      changes,
+      ...defined({ regions, delayMs }),
       clients,
       directory,
       ...(flags.out === undefined ? {} : { out: resolve(flags.out) }),
@@ -135,7 +162,7 @@ async function run(flags: ChaosFlags, context: CliContext): Promise<void> {
       signal: interruption.signal,
       tell(at, what, node, text) {
         const time = `${(at / 1000).toFixed(1)} s`;
-        stdout.write(`${style.dim(time.padStart(8))}  ${what.padEnd(9)}  ${node.padEnd(2)}  ${text}\n`);
+        stdout.write(`${style.dim(time.padStart(8))}  ${what.padEnd(11)}  ${node.padEnd(width)}  ${text}\n`);
       },
     };
     result = await runChaos(options);
@@ -165,6 +192,29 @@ async function run(flags: ChaosFlags, context: CliContext): Promise<void> {
   }
 }
 
+function wideAreaOf(flags: ChaosFlags): { readonly regions?: readonly string[]; readonly delayMs?: number } {
+  const regions = regionsOf(flags.regions);
+  const delayMs = delayOf(flags.delay);
+  if (regions === undefined && delayMs === undefined) return {};
+  if (regions === undefined)
+    throw usage("--delay applies between regions.", "Give --regions eu,us,asia too.");
+  if (regions.length < MIN_REGIONS || regions.length > MAX_NODES)
+    throw usage(
+      `--regions takes ${MIN_REGIONS} to ${MAX_NODES} regions, so that a majority outlives any one.`,
+      "Try --regions eu,us,asia.",
+    );
+  return { regions, delayMs: delayMs ?? DEFAULT_DELAY_MS };
+}
+
+function wantedChanges(text: string, replication: Replication): readonly ChaosChange[] {
+  const possible = CHAOS_CHANGES.filter((change) => change !== "shards" || promisesOf(replication).ordered);
+  if (text === "all") return possible;
+  if (text === "none") return [];
+  const wanted = [...new Set(text.split(",").map((name) => oneOf("--changes", CHAOS_CHANGES, name)!))];
+  if (wanted.every((change) => possible.includes(change))) return wanted;
+  throw usage(`A ${replication} keyspace cannot change its number of shards.`, "Give --changes replicas.");
+}
+
 function wantedFaults(text: string): readonly ChaosFault[] {
   if (text === "all") return CHAOS_FAULT_NAMES;
   if (text === "none") return [];
@@ -179,10 +229,11 @@ function wantedFaults(text: string): readonly ChaosFault[] {
   return [...new Set(names)];
 }
 
-const WHY_NOT: Readonly<Record<Need, () => string | null>> = {
+const WHY_NOT: Readonly<Record<Need, (flags: ChaosFlags) => string | null>> = {
   namespaces: whyNoNamespaces,
   netem: () => whyNoNamespaces() ?? whyNoNetem(),
   volumes: whyNoVolumes,
+  regions: ({ regions }) => (regions === undefined ? "--regions is not given" : null),
 };
 
 /** An unsupported fault is an error if it was named explicitly. Under `all` it is skipped with a notice. */
@@ -195,7 +246,7 @@ function possibleFaults(flags: ChaosFlags): {
   const leftOut: string[] = [];
   for (const fault of wantedFaults(flags.faults)) {
     const needs = needsOf(fault);
-    const why = needs === null ? null : WHY_NOT[needs]();
+    const why = needs === null ? null : WHY_NOT[needs](flags);
     if (all && fault === "blackout" && flags.answer === "first")
       leftOut.push(`${fault}, as --answer first may lose writes in one`);
     else if (why === null) faults.push(fault);
@@ -203,7 +254,9 @@ function possibleFaults(flags: ChaosFlags): {
     else
       throw usage(
         `The fault "${fault}" is not possible here: ${why}.`,
-        `Without root there are: ${CHAOS_FAULT_NAMES.filter((name) => needsOf(name) === null).join(", ")}.`,
+        needs === "regions"
+          ? "Give --regions eu,us,asia too."
+          : `Without root there are: ${CHAOS_FAULT_NAMES.filter((name) => needsOf(name) === null).join(", ")}.`,
       );
   }
   return { faults, leftOut };

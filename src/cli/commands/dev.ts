@@ -16,8 +16,9 @@ import {
 } from "../dev/control.ts";
 import { DEFAULT_BASE_PORT, DEFAULT_DIRECTORY, DEFAULT_NODES, prepareDirectory } from "../dev/directory.ts";
 import type { Gateway } from "../dev/gateway.ts";
-import { gatewayPort, portsFit } from "../launch/layout.ts";
+import { gatewayPort, MAX_NODES, portsFit } from "../launch/layout.ts";
 import { ignoredVariables, nodeEnvironment } from "../launch/environment.ts";
+import { DELAY_OPTION, delayOf, regionOf, regionsOf } from "../launch/regions.ts";
 import { eventText, nodesTable, summaryText, timestamp } from "../dev/report.ts";
 import { CliError, EXIT, usage } from "../failure.ts";
 import { addHelp, choice, command } from "../help.ts";
@@ -35,6 +36,8 @@ interface DevFlags {
   readonly nodes?: string;
   readonly basePort?: string;
   readonly defaultShards?: string;
+  readonly regions?: string;
+  readonly delay?: string;
   readonly fresh?: true;
   readonly logLevel: string;
 }
@@ -53,6 +56,8 @@ export function defineDev(dev: Command, context: CliContext): void {
       "--default-shards <count>",
       "shards of the keyspace default, when the cluster is new (default: 1, which behaves as one Redis does)",
     )
+    .option("--regions <names>", "deal the nodes to these regions in turn, such as eu,us,asia")
+    .option(...DELAY_OPTION)
     .option("--fresh", "delete the data of an earlier run first")
     .addOption(choice("--log-level <level>", "of the nodes' logs", LOG_LEVELS).default("info"))
     // Accepted only to be rejected with a better message than "too many arguments".
@@ -70,6 +75,8 @@ export function defineDev(dev: Command, context: CliContext): void {
       ["kvorum dev restart 2", "bring it back; all of them: kvorum dev restart all"],
       ["kvorum dev pause 1 && sleep 10 && kvorum dev resume 1", "a stall of ten seconds"],
       ["kvorum dev add", "a fourth node joins"],
+      ["kvorum dev --fresh --regions eu,us,asia --delay 40ms", "three regions"],
+      ["kvorum dev cut eu", "a region reaches no other; kill and stop take regions too"],
     ],
     "Ctrl-C stops all nodes gracefully; a second one, a second later, kills them.",
   );
@@ -80,7 +87,7 @@ export function defineDev(dev: Command, context: CliContext): void {
   ];
   const directoryOf = (flags: Partial<DevFlags>) => flags.dir ?? dev.opts<DevFlags>().dir;
   const verbs: [Verb, string, string][] = [
-    ["kill", "<nodes...>", "Kill nodes with SIGKILL: 2, n2 or all."],
+    ["kill", "<nodes...>", "Kill nodes with SIGKILL: 2, n2, a region or all."],
     [
       "restart",
       "<nodes...>",
@@ -93,8 +100,12 @@ export function defineDev(dev: Command, context: CliContext): void {
     ],
     ["pause", "<nodes...>", "Suspend nodes (SIGSTOP, where there is one), like a long pause of the machine."],
     ["resume", "<nodes...>", "Resume paused nodes."],
-    ["cut", "<nodes...>", "Cut nodes off from the other nodes; clients still reach them."],
-    ["heal", "<nodes...>", "Reconnect nodes that were cut off."],
+    [
+      "cut",
+      "<nodes...>",
+      "Cut nodes off from the other nodes, or a region from the other regions; clients still reach them.",
+    ],
+    ["heal", "<nodes...>", "Reconnect nodes or regions that were cut off."],
   ];
   for (const [verb, args, description] of verbs) {
     const sub = command(dev, `${verb} ${args}`)
@@ -110,8 +121,15 @@ export function defineDev(dev: Command, context: CliContext): void {
   const add = command(dev, "add")
     .description("Start another node, which joins the cluster.")
     .option(...sameDirectory)
-    .action((flags: Partial<DevFlags>) => tell(directoryOf(flags), { verb: "add", nodes: [] }, context));
-  addHelp(add, [["kvorum dev add", ""]]);
+    .option("--region <name>", "in a cluster with regions (default: the one whose turn it is)")
+    .action((flags: Partial<DevFlags> & { readonly region?: string }) => {
+      const region = flags.region === undefined ? undefined : regionOf("--region", flags.region);
+      return tell(directoryOf(flags), { verb: "add", nodes: [], region }, context);
+    });
+  addHelp(add, [
+    ["kvorum dev add", ""],
+    ["kvorum dev add --region us", ""],
+  ]);
   const status = command(dev, "status")
     .description("Show the processes of the cluster.")
     .option(...sameDirectory)
@@ -169,9 +187,17 @@ async function runDev(flags: DevFlags, context: CliContext): Promise<void> {
   const wanted = {
     directory: flags.dir,
     fresh: flags.fresh === true,
-    nodes: wholeNumber("--nodes", flags.nodes, 1, 32),
+    nodes: wholeNumber("--nodes", flags.nodes, 1, MAX_NODES),
     basePort: wholeNumber("--base-port", flags.basePort, 1, 65_000),
+    regions: regionsOf(flags.regions),
+    delayMs: delayOf(flags.delay),
   };
+  const regions = wanted.regions?.length ?? 0;
+  if (regions > (wanted.nodes ?? MAX_NODES))
+    throw usage(
+      `${regions} regions need ${regions} nodes`,
+      `Name fewer regions, or raise --nodes up to ${MAX_NODES}.`,
+    );
   if (!portsFit(wanted.nodes ?? DEFAULT_NODES, wanted.basePort ?? DEFAULT_BASE_PORT)) {
     throw usage(
       "the ports of the last node would be over 65535",
@@ -299,9 +325,18 @@ class DevRun {
   async #welcome(view: ClusterView, tookMs: number): Promise<void> {
     const { version, stdout, style } = this.#context;
     const nodes = await this.#cluster!.nodeViews();
+    const { delayMs } = this.#cluster!;
     stdout.write(
       summaryText(
-        { version, directory: this.#flags.dir, nodes, view, tookMs, gatewayPort: this.#gateway!.port },
+        {
+          version,
+          directory: this.#flags.dir,
+          nodes,
+          view,
+          tookMs,
+          delayMs,
+          gatewayPort: this.#gateway!.port,
+        },
         style,
       ),
     );
@@ -367,11 +402,12 @@ async function perform(cluster: DevCluster, request: ControlRequest): Promise<st
     case "restart":
     case "pause":
     case "resume":
-    case "cut":
     case "heal":
       return cluster[request.verb](cluster.select(request.nodes));
+    case "cut":
+      return cluster.cut(request.nodes);
     case "add":
-      return cluster.add();
+      return cluster.add(request.region);
     case "status":
     case "shutdown":
       throw new Error(`${request.verb} is answered elsewhere`);

@@ -1,6 +1,7 @@
 /** `kvorum serve`: one node of a real cluster. */
 import { Option, type Command } from "commander";
 import { OPTION_LEAVES, type OptionLeaf, type ServerOptions } from "../../server/options/table.ts";
+import type { RegionMap } from "../../io/transport/wide-area.ts";
 import { DevLink } from "../../server/processes/dev-link.ts";
 import type { ServerLogger } from "../../server/diagnostics/logger.ts";
 import { parseBoolean } from "../../server/options/notation.ts";
@@ -36,6 +37,7 @@ interface ServeFlags {
   readonly check?: true;
   readonly supervised?: string;
   readonly devPort?: string;
+  readonly devRegions?: string;
   readonly [attribute: string]: unknown;
 }
 
@@ -48,7 +50,9 @@ export function defineServe(serve: Command, context: CliContext): void {
     // lists.
     .addOption(new Option("--supervised <name>").hideHelp())
     // A node of `kvorum dev`, which listens there.
-    .addOption(new Option("--dev-port <port>").hideHelp());
+    .addOption(new Option("--dev-port <port>").hideHelp())
+    // A node of `kvorum dev` or `kvorum chaos` that delays its traffic to other regions.
+    .addOption(new Option("--dev-regions <json>").hideHelp());
   const options = OPTION_LEAVES.map((leaf) => ({ leaf, option: flagFor(leaf) }));
   for (const { option } of options) serve.addOption(option);
   serve.action(async (flags: ServeFlags) => {
@@ -116,12 +120,18 @@ function exitAfter(outcome: Outcome): void {
   if (outcome === "restart") process.exitCode = RESTART_EXIT_CODE;
 }
 
+function devLinkOf({ devPort, devRegions }: ServeFlags): DevLink | undefined {
+  if (devPort === undefined && devRegions === undefined) return undefined;
+  const regions = devRegions === undefined ? null : (JSON.parse(devRegions) as RegionMap);
+  return new DevLink(devPort === undefined ? null : Number(devPort), regions);
+}
+
 async function runSingle(
   { options, warnings }: LoadedOptions,
   flags: ServeFlags,
   context: CliContext,
 ): Promise<void> {
-  const dev = flags.devPort === undefined ? undefined : new DevLink(Number(flags.devPort));
+  const dev = devLinkOf(flags);
   const isSupervised = parseBoolean(context.env[SUPERVISED_VARIABLE] ?? "") === true;
   const serve = (within: CliContext, failure: string | null): Promise<Outcome> =>
     run(

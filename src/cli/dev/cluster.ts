@@ -9,7 +9,7 @@ import { fetchMembers, fetchStatus } from "../remote/http-client.ts";
 import type { NodeStatus } from "../../api/status.ts";
 import { HAS_SIGNALS } from "../../io/world/platform/signals.ts";
 import { lastWords } from "../launch/node-log.ts";
-import { isEmpty, nextNumber, writeMarker, type Marker } from "./directory.ts";
+import { isEmpty, nextNumber, regionOfNode, writeMarker, type Marker } from "./directory.ts";
 import { nodeLayout, HOST, nodeNumber, portsFit, type NodeLayout, type Entry } from "../launch/layout.ts";
 import {
   NodeProcess,
@@ -18,6 +18,7 @@ import {
   type ProcessState,
 } from "../launch/node-process.ts";
 import { waitForPorts } from "../launch/ports.ts";
+import { RegionLinks } from "../launch/regions.ts";
 import type { Environment } from "../input/environment.ts";
 
 export type DevEvent =
@@ -75,6 +76,7 @@ const sleep = (ms: number) => new Promise<void>((resolve) => setTimeout(resolve,
 export class DevCluster {
   readonly #settings: DevClusterSettings;
   readonly #processes = new Map<number, NodeProcess>();
+  readonly #links: RegionLinks;
   #marker: Marker;
   #closing = false;
   /** Newest first wins: an older watch for leaders ends when a newer one begins. */
@@ -88,6 +90,17 @@ export class DevCluster {
     this.#settings = settings;
     this.#marker = settings.marker;
     for (const number of settings.marker.nodes) this.#processes.set(number, this.#process(number));
+    this.#links = new RegionLinks(this.delayMs, () => [...this.#processes.values()]);
+    this.#links.announce();
+  }
+
+  /** One way, between two regions. */
+  get delayMs(): number {
+    return this.#marker.regions?.delayMs ?? 0;
+  }
+
+  get #regions(): readonly string[] {
+    return [...new Set(this.nodes.flatMap(({ region }) => region ?? []))];
   }
 
   get nodes(): readonly NodeLayout[] {
@@ -167,16 +180,22 @@ export class DevCluster {
 
   // Commands from other terminals
 
-  /** The nodes meant by 2, n2 or all. Throws when there is no such node. */
+  /** The nodes meant by 2, n2, a region or all. Throws when there is no such node. */
   select(words: readonly string[]): NodeProcess[] {
     if (words.length === 0) throw usage("which node?", "Name it by its number, such as 2, or say all.");
-    return words.flatMap((word) => {
-      if (word === "all") return [...this.#processes.values()];
+    const all = [...this.#processes.values()];
+    const regions = this.#regions;
+    const meant = words.flatMap((word) => {
+      if (word === "all") return all;
+      if (regions.includes(word)) return all.filter(({ node }) => node.region === word);
       const process = this.#processes.get(nodeNumber(word) ?? 0);
       if (process !== undefined) return [process];
       const names = this.nodes.map((node) => node.name).join(", ");
-      throw usage(`there is no node ${word}`, `The nodes are ${names}; 2 and n2 mean the same.`);
+      const advice = `The nodes are ${names}; 2 and n2 mean the same.`;
+      if (regions.length === 0) throw usage(`there is no node ${word}`, advice);
+      throw usage(`there is no node or region ${word}`, `${advice} The regions are ${regions.join(", ")}.`);
     });
+    return [...new Set(meant)];
   }
 
   async kill(processes: readonly NodeProcess[]): Promise<string> {
@@ -237,35 +256,52 @@ export class DevCluster {
     return `${list(paused)} running again`;
   }
 
-  cut(processes: readonly NodeProcess[]): string {
-    const victims = requireAlive(processes, "cut off");
-    for (const process of victims) {
-      process.setCut(true);
-      this.#emit({ type: "cut", node: process.node });
-    }
+  /** A node is cut off from all other nodes. A region is cut off as a whole, so its nodes stay in touch. */
+  cut(words: readonly string[]): string {
+    const meant = this.select(words);
+    const regions = this.#regions.filter((region) => words.includes(region));
+    const others = words.filter((word) => !regions.includes(word));
+    const single = others.length === 0 ? [] : requireAlive(this.select(others), "cut off");
+    for (const process of single) process.setCut(true);
+    for (const region of regions) this.#links.setCut(region, true);
+    for (const { node, isCut } of meant) if (isCut) this.#emit({ type: "cut", node });
     this.#watchLeaders();
-    return `${list(victims)} cut off from the other nodes. Reconnect: npx kvorum dev heal ${numbers(victims)}`;
+    const parts = [
+      ...(single.length === 0 ? [] : [`${list(single)} cut off from the other nodes`]),
+      ...regions.map((region) => `${region} is cut off from the other regions`),
+    ];
+    return `${parts.join("; ")}. Reconnect: npx kvorum dev heal ${[numbers(single), ...regions].join(" ").trim()}`;
   }
 
+  /** Healing a node heals its region too. */
   heal(processes: readonly NodeProcess[]): string {
-    const cut = processes.filter(({ isCut }) => isCut);
-    if (cut.length === 0)
+    const regions = this.#regions.filter(
+      (region) => this.#links.isCut(region) && processes.some(({ node }) => node.region === region),
+    );
+    const cut = this.select(["all"]).filter(({ isCut }) => isCut);
+    if (regions.length === 0 && !processes.some(({ isCut }) => isCut))
       throw usage(`${list(processes)} not cut off`, "Cut a node off with: npx kvorum dev cut 2");
-    for (const process of cut) {
-      process.setCut(false);
-      this.#emit({ type: "healed", node: process.node });
-    }
+    for (const region of regions) this.#links.setCut(region, false);
+    for (const process of processes) process.setCut(false);
+    const healed = cut.filter(({ isCut }) => !isCut);
+    for (const { node } of healed) this.#emit({ type: "healed", node });
     if (this.#leaderless) this.#watchLeaders();
-    return `${list(cut)} connected again`;
+    return `${list(healed.length === 0 ? processes : healed)} connected again`;
   }
 
-  /** One node more, which joins the cluster. */
-  async add(): Promise<string> {
+  /** One node more, which joins the cluster. Without `region` it goes to the one whose turn it is. */
+  async add(region?: string): Promise<string> {
     const number = nextNumber(this.#marker.nodes);
     if (nodeNumber(String(number)) === null || !portsFit(number, this.#marker.basePort)) {
       throw usage("there are no ports left for another node", "Use a lower --base-port.");
     }
-    const process = this.#process(number);
+    const { regions } = this.#marker;
+    if (regions === undefined && region !== undefined)
+      throw usage(
+        "this cluster has no regions",
+        "Start one that has: kvorum dev --fresh --regions eu,us,asia",
+      );
+    const process = this.#process(number, region);
     if (!isEmpty(process.node.dataDir)) {
       throw usage(
         `${process.node.dataDir} holds the data of an earlier node`,
@@ -274,7 +310,13 @@ export class DevCluster {
     }
     await waitForPorts([process.node], () => undefined);
     this.#processes.set(number, process);
-    this.#remember({ nodes: [...this.#marker.nodes, number] });
+    this.#remember({
+      nodes: [...this.#marker.nodes, number],
+      ...(regions && {
+        regions: { ...regions, chosen: { ...regions.chosen, [number]: process.node.region! } },
+      }),
+    });
+    this.#links.announce();
     this.#launch(process);
     await this.#untilReady(process);
     const { name, resp } = process.node;
@@ -320,9 +362,9 @@ export class DevCluster {
 
   // Internals
 
-  #process(number: number): NodeProcess {
+  #process(number: number, region = regionOfNode(this.#marker, number)): NodeProcess {
     const { directory, self, env, logLevel, link } = this.#settings;
-    const node = nodeLayout(number, this.#marker.basePort, directory);
+    const node = { ...nodeLayout(number, this.#marker.basePort, directory), ...(region && { region }) };
     return new NodeProcess({
       node,
       self,

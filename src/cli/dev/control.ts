@@ -36,8 +36,10 @@ export type Verb = (typeof VERBS)[number];
 
 export interface ControlRequest {
   readonly verb: Verb;
-  /** As typed: 2, n2 or all. Empty where the verb needs none. */
+  /** As typed: 2, n2, a region or all. Empty where the verb needs none. */
   readonly nodes: readonly string[];
+  /** Only with `add`. */
+  readonly region?: string | undefined;
 }
 
 export type ControlAnswer =
@@ -167,7 +169,8 @@ function parseRequest(line: string): ControlRequest {
       "Use the same version of Kvorum in both terminals.",
     );
   }
-  return { verb, nodes: request.nodes.map(String) };
+  const region = typeof request.region === "string" ? request.region : undefined;
+  return { verb, nodes: request.nodes.map(String), region };
 }
 
 function firstLine(socket: Socket): Promise<string> {

@@ -72,6 +72,45 @@ const isAlive = (pid: number) => {
   }
 };
 
+describe("regions", () => {
+  it("are dealt to the nodes, cut and killed as a whole, and remembered", async () => {
+    const states = async () =>
+      [...(await tell("status")).out.matchAll(/^(n\d) +(\w+) .* (ready|cut off|killed)/gm)].map((row) =>
+        row.slice(1).join(" "),
+      );
+    const cluster = await dev("--regions", "eu,us", "--delay", "15ms");
+    expect(cluster.out()).toContain("15 ms apart");
+    expect((await tell("add", "--region", "asia")).code).toBe(0);
+    expect((await tell("cut", "eu")).out).toContain("eu is cut off from the other regions");
+    await tell("kill", "us");
+    expect(await states()).toEqual(["n1 eu cut off", "n2 us killed", "n3 eu cut off", "n4 asia ready"]);
+    expect((await tell("heal", "1")).out).toBe("n1, n3 are connected again\n");
+    expect((await tell("stop", "mars")).err).toContain("The regions are eu, us, asia.");
+    await tell("stop");
+    await running[0]!.done;
+
+    expect(readMarker(directory)?.regions).toEqual({
+      names: ["eu", "us"],
+      chosen: { 4: "asia" },
+      delayMs: 15,
+    });
+    expect((await tell("--regions", "eu,asia")).err).toContain("has the regions eu,us");
+    expect((await tell("--fresh", "--delay", "5ms")).code).toBe(2);
+    expect(existsSync(join(directory, "n1"))).toBe(true);
+  });
+
+  it.each([
+    [["--regions", "eu,,us"], '"" is not the name of a region'],
+    [["--regions", "eu,n2"], "would be taken for a node"],
+    [["--regions", "eu,eu"], "named twice"],
+    [["--regions", "a,b,c", "--nodes", "2"], "3 regions need 3 nodes"],
+    [["--regions", "a,b", "--delay", "2s"], "from 0 to 500ms"],
+    [["--delay", "40ms"], "this cluster has none"],
+  ])("%j is refused", async (args, message) => {
+    expect(await tell(...args)).toMatchObject({ code: 2, err: expect.stringContaining(message) });
+  });
+});
+
 describe("a development cluster", () => {
   it("starts three nodes, shows them, and stops them on a signal", async () => {
     const cluster = await dev();

@@ -6,6 +6,7 @@ import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, wr
 import { join } from "node:path";
 import { renameSync } from "../../io/world/platform/rename.ts";
 import { CliError, messageOf, usage } from "../failure.ts";
+import { DEFAULT_DELAY_MS, regionInTurn } from "../launch/regions.ts";
 import { plural } from "../text/units.ts";
 
 /** The control socket's name in the directory. */
@@ -24,7 +25,19 @@ export interface Marker {
   readonly nodes: readonly number[];
   /** True once it was ready for the first time: from then on a node without data has to join. */
   readonly founded: boolean;
+  readonly regions?: DevRegions;
 }
+
+interface DevRegions {
+  /** Nodes are dealt to these in turn. */
+  readonly names: readonly string[];
+  /** By node number: the regions that were chosen with `kvorum dev add --region`. */
+  readonly chosen: Readonly<Record<number, string>>;
+  readonly delayMs: number;
+}
+
+export const regionOfNode = ({ regions }: Marker, node: number): string | undefined =>
+  regions && (regions.chosen[node] ?? regionInTurn(regions.names, node));
 
 export interface Wanted {
   readonly directory: string;
@@ -32,6 +45,8 @@ export interface Wanted {
   /** Undefined: as it was, else the default. */
   readonly nodes: number | undefined;
   readonly basePort: number | undefined;
+  readonly regions: readonly string[] | undefined;
+  readonly delayMs: number | undefined;
 }
 
 export const DEFAULT_DIRECTORY = ".kvorum";
@@ -48,8 +63,12 @@ export function prepareDirectory(wanted: Wanted): Marker {
       "Choose another directory with --dir.",
     );
   }
+  // Wrong options are refused before anything is deleted.
+  const marker = withDelay(
+    found === null || wanted.fresh ? newMarker(wanted) : continued(found, wanted),
+    wanted,
+  );
   if (found !== null && wanted.fresh) wipe(directory);
-  const marker = found === null || wanted.fresh ? newMarker(wanted) : continued(found, wanted);
   mkdirSync(join(directory, "logs"), { recursive: true, mode: 0o700 });
   restrictDirectory(directory);
   writeMarker(directory, marker);
@@ -57,9 +76,24 @@ export function prepareDirectory(wanted: Wanted): Marker {
 }
 
 function newMarker(wanted: Wanted): Marker {
-  const founders = wanted.nodes ?? DEFAULT_NODES;
+  const { regions: names } = wanted;
+  const founders = wanted.nodes ?? Math.max(DEFAULT_NODES, names?.length ?? 0);
   const basePort = wanted.basePort ?? DEFAULT_BASE_PORT;
-  return { format: FORMAT, basePort, founders, nodes: upTo(founders), founded: false };
+  const regions = names && { names, chosen: {}, delayMs: DEFAULT_DELAY_MS };
+  return {
+    format: FORMAT,
+    basePort,
+    founders,
+    nodes: upTo(founders),
+    founded: false,
+    ...(regions && { regions }),
+  };
+}
+
+function withDelay(marker: Marker, { delayMs }: Wanted): Marker {
+  if (delayMs === undefined) return marker;
+  if (marker.regions !== undefined) return { ...marker, regions: { ...marker.regions, delayMs } };
+  throw usage("--delay applies between regions, and this cluster has none", "Give --regions eu,us,asia too.");
 }
 
 function continued(found: Marker, wanted: Wanted): Marker {
@@ -67,6 +101,13 @@ function continued(found: Marker, wanted: Wanted): Marker {
     throw usage(
       `the cluster in ${wanted.directory} has base port ${found.basePort}; its nodes know each other by those ports`,
       `Leave --base-port out, or start over with --fresh, or keep a second cluster with --dir.`,
+    );
+  }
+  const regions = found.regions?.names.join(",");
+  if (wanted.regions !== undefined && wanted.regions.join(",") !== regions) {
+    throw usage(
+      `the cluster in ${wanted.directory} has ${regions === undefined ? "no regions" : `the regions ${regions}`}`,
+      "Leave --regions out, or start over with --fresh, or keep a second cluster with --dir and --base-port.",
     );
   }
   const count = wanted.nodes ?? found.nodes.length;

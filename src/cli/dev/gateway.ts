@@ -134,7 +134,8 @@ export class Gateway {
   async #carryOut({ action, node }: Fault): Promise<void> {
     const cluster = this.#cluster();
     try {
-      await cluster[action === "restart" ? "relaunch" : action](cluster.select([node]));
+      if (action === "cut") cluster.cut([node]);
+      else await cluster[action === "restart" ? "relaunch" : action](cluster.select([node]));
     } catch (error) {
       if (error instanceof CliError)
         throw httpProblem("bad-request", { message: `${error.message}.`, hint: error.advice });

@@ -16,6 +16,8 @@ export interface Summary {
   readonly view: ClusterView;
   readonly tookMs: number;
   readonly gatewayPort: number;
+  /** One way, between two regions. */
+  readonly delayMs: number;
 }
 
 /** The page that a start ends with. */
@@ -35,12 +37,16 @@ export function summaryText(summary: Summary, style: Style): string {
   // Lines that work when they are pasted, also where ports and directory are not the default ones.
   const url = nodes[0]!.node.resp === DEFAULT_BASE_PORT ? "" : ` --url ${HOST}:${nodes[0]!.node.http}`;
   const dir = summary.directory === DEFAULT_DIRECTORY ? "" : ` --dir ${summary.directory}`;
+  const { region } = nodes[0]!.node;
+  const cut = `npx kvorum dev cut ${region}${dir}   ${style.dim("then")}   npx kvorum dev heal ${region}${dir}`;
+  const regions = ["regions", `${cut}   ${style.dim(`(${summary.delayMs} ms apart, one way)`)}`] as const;
   const hints = [
     ["console", style.bold(`http://${HOST}:${nodes[0]!.node.http}/`)],
     ["talk", style.bold(`redis-cli -p ${first}`)],
     ["any node", `redis-cli -p ${writer} set a 1 && redis-cli -p ${reader} get a`],
     ["watch", `npx kvorum status --watch${url}`],
     ["break", `npx kvorum dev kill 2${dir}   ${style.dim("then")}   npx kvorum dev restart 2${dir}`],
+    ...(region === undefined ? [] : [regions]),
     ["by click", `http://${HOST}:${summary.gatewayPort}/#/break`],
     ["logs", `${FOLLOW_FILE} ${nodes[0]!.node.logFile}`],
     ["stop", `Ctrl-C ${style.dim("(data stays; --fresh starts over)")}`],
@@ -51,9 +57,20 @@ export function summaryText(summary: Summary, style: Style): string {
 
 /** `kvorum dev status`. */
 export function nodesTable(nodes: readonly DevNodeView[], view: ClusterView | null, style: Style): string {
-  const columns = ["NODE", "REDIS", "HTTP", "PEERS", right("PID"), "STATE", "LEADS"];
+  const hasRegions = nodes.some(({ node }) => node.region !== undefined);
+  const columns = [
+    "NODE",
+    ...(hasRegions ? ["REGION"] : []),
+    "REDIS",
+    "HTTP",
+    "PEERS",
+    right("PID"),
+    "STATE",
+    "LEADS",
+  ];
   const rows = nodes.map((entry) => [
     style.bold(entry.node.name),
+    ...(hasRegions ? [entry.node.region!] : []),
     `${HOST}:${entry.node.resp}`,
     `http://${HOST}:${entry.node.http}`,
     `${HOST}:${entry.node.peer}`,

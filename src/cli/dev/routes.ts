@@ -5,7 +5,7 @@ import type { RouteInfo } from "../../server/http/data/route.ts";
 
 export const faultSchema = z.strictObject({
   action: z.enum(["kill", "stop", "restart", "pause", "resume", "cut", "heal"]),
-  node: z.string().max(16).meta({ description: "`n2`, `2` or `all`." }),
+  node: z.string().max(63).meta({ description: "`n2`, `2`, a region or `all`." }),
 });
 
 const processesSchema = z.array(

@@ -6,7 +6,7 @@ import { join } from "node:path";
 
 export const HOST = "127.0.0.1";
 const PORTS_PER_NODE = 10;
-const MAX_NODES = 32;
+export const MAX_NODES = 32;
 
 export interface Ports {
   readonly resp: number;
@@ -22,6 +22,7 @@ export interface NodeLayout extends Ports {
   readonly name: string;
   /** Where it listens; `HOST` if absent. */
   readonly host?: string;
+  readonly region?: string;
   readonly dataDir: string;
   readonly logFile: string;
 }

@@ -4,6 +4,7 @@ import { closeSync, openSync } from "node:fs";
 import type { FromDevNode, ToDevNode } from "../../server/processes/dev-link.ts";
 import { RESTART_EXIT_CODE, SUPERVISED_VARIABLE } from "../../server/processes/restart.ts";
 import { askToStop, PAUSE_STDIO, pauseChild, resumeChild } from "../../io/world/platform/children.ts";
+import type { RegionMap } from "../../io/transport/wide-area.ts";
 import { rotateLog } from "./node-log.ts";
 import { nodeEnvironment } from "./environment.ts";
 import { entryArguments, HOST, hostOf, serveArguments, type NodeLayout, type Entry } from "./layout.ts";
@@ -36,6 +37,7 @@ export class NodeProcess {
   #since = performance.now();
   #expected = false;
   #isCut = false;
+  #regions: RegionMap | null = null;
   #hasStarted = false;
   #exited: Promise<void> = Promise.resolve();
   #lastExit: ExitInfo | null = null;
@@ -58,8 +60,9 @@ export class NodeProcess {
     return this.#state === "running" || this.#state === "paused";
   }
 
+  /** By itself, or with its region. */
   get isCut(): boolean {
-    return this.alive && this.#isCut;
+    return this.alive && (this.#isCut || this.#regions?.cut.includes(this.#regions.own) === true);
   }
 
   /** This process has been ready. */
@@ -88,6 +91,8 @@ export class NodeProcess {
       logLevel,
       ...(node.cluster === undefined ? [] : ["--cluster-port", String(node.cluster)]),
       ...(link === undefined ? [] : ["--dev-port", String(link.port)]),
+      ...(node.region === undefined ? [] : ["--region", node.region]),
+      ...(this.#regions === null ? [] : ["--dev-regions", JSON.stringify(this.#regions)]),
       // Any other host is on a network that only this machine has: between network namespaces.
       ...(hostOf(node) === HOST ? [] : ["--insecure"]),
     ];
@@ -153,6 +158,12 @@ export class NodeProcess {
   setCut(isCut: boolean): void {
     this.#isCut = isCut;
     this.tell({ isCut });
+  }
+
+  /** Holds for later processes too. */
+  setRegions(regions: RegionMap): void {
+    this.#regions = regions;
+    this.tell({ regions });
   }
 
   tell(message: ToDevNode): void {

@@ -1,11 +1,17 @@
-/** A node's end of the channel to the `kvorum dev` that started it. */
+/** A node's end of the channel to the `kvorum dev` or `kvorum chaos` that started it. */
 import type { KvorumNode } from "../../node/api.ts";
 import type { CatalogUser } from "../../node/catalog/users.ts";
 import { Cable } from "../../io/transport/cable.ts";
+import type { PeerSockets } from "../../io/transport/peer-socket.ts";
+import { peerSockets, type SocketFactory } from "../../io/transport/sockets.ts";
+import { type RegionMap, WideArea } from "../../io/transport/wide-area.ts";
 import { obeyParent } from "../../io/world/platform/children.ts";
 import { type Ticket, Tickets } from "../http/console/tickets.ts";
 
-export type ToDevNode = { readonly isCut: boolean } | { readonly tickets: readonly Ticket[] };
+export type ToDevNode =
+  | { readonly isCut: boolean }
+  | { readonly regions: RegionMap }
+  | { readonly tickets: readonly Ticket[] };
 
 /**
  * Sent when the node is ready and whenever the users change: `kvorum dev` must check logins even while no
@@ -19,18 +25,27 @@ export interface FromDevNode {
 const USERS_POLL_MS = 250;
 
 export class DevLink {
-  /** Where `kvorum dev` serves the console. */
-  readonly port: number;
+  /** Where `kvorum dev` serves the console; null under `kvorum chaos`. */
+  readonly port: number | null;
   readonly tickets = new Tickets();
-  readonly cable = new Cable();
+  readonly #cable = new Cable();
+  readonly #wideArea: WideArea | null;
 
-  constructor(port: number) {
+  constructor(port: number | null, regions: RegionMap | null) {
     this.port = port;
+    this.#wideArea = regions && new WideArea(regions);
     obeyParent();
     process.on("message", (message: ToDevNode) => {
-      if ("isCut" in message) this.cable.setCut(message.isCut);
+      if ("isCut" in message) this.#cable.setCut(message.isCut);
+      else if ("regions" in message) this.#wideArea?.update(message.regions);
       else if ("tickets" in message) this.tickets.merge(message.tickets);
     });
+  }
+
+  /** Sockets to peers that the parent can cut and delay. */
+  carry(factory: SocketFactory): PeerSockets {
+    const sockets = peerSockets(this.#cable.carry(factory));
+    return this.#wideArea?.carry(sockets) ?? sockets;
   }
 
   follow(node: KvorumNode): void {
