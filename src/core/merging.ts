@@ -19,6 +19,7 @@
  * - M3. `query` is answered by one `answer`, in any order; a failing disk stops the replica instead.
  * - M4. The machine's `Summary` reflects the state after the last `applied`; it never changes during a step.
  */
+import type { GossipSpec } from "./gossip.ts";
 import type { ErrorCode } from "./errors.ts";
 import type { Hash64 } from "./hash64.ts";
 import type { NodeId, RequestId, WriteId } from "./ids.ts";
@@ -89,6 +90,8 @@ export interface GroupMembers {
   /** Only in a shard that has begun a new history: its command numbers go on above this. */
   readonly floor?: number;
   readonly ack?: Ack;
+  /** Only for gossip, once its keyspace has chosen options. */
+  readonly gossip?: GossipSpec;
 }
 
 /**

@@ -13,7 +13,7 @@ soakTest("registers hold, and the other regions go on", async () => {
     changes: ["replicas", "shards"],
   });
   expect(problemsOf(run)).toEqual([]);
-  expect([...run.struck.keys(), ...run.changed.keys()].sort(), run.told).toEqual([
+  expect([...run.struck.keys(), ...run.changed.keys()].sort()).toEqual([
     "region-cut",
     "region-down",
     "replicas",

@@ -9,6 +9,7 @@
  * ```
  */
 import { unreachable } from "../../core/assert.ts";
+import { DEFAULT_GOSSIP, type GossipSpec } from "../../core/gossip.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { LogIndex, PlainData } from "../../core/machine.ts";
 import {
@@ -29,7 +30,7 @@ import {
 import type { MergingRecovered } from "../merging/records.ts";
 import type { RumorInput, RumorMessage, RumorTimer } from "./messages.ts";
 import { DEFAULT_RUMOR_OPTIONS } from "./options.ts";
-import type { RumorOptions } from "./options.ts";
+import type { RumorOptions, RumorStyle } from "./options.ts";
 import { RumorMonger } from "./rumor.ts";
 
 export type GossipMessage = RumorMessage | SharedMessage;
@@ -50,6 +51,12 @@ interface News {
   size: number;
 }
 
+const styleOf = ({ mode, fanout, stop, k, feedback }: GossipSpec): RumorStyle => ({
+  mode: mode === "both" ? "push-pull" : mode,
+  stop: { by: stop, k, feedback },
+  fanout,
+});
+
 /**
  * With these defaults a rumor reaches three nodes in one round and many in a few. A shard without writes
  * sends no rumors.
@@ -59,12 +66,12 @@ export const DEFAULT_GOSSIP_OPTIONS: Omit<GossipOptions, "id" | "seed"> = {
   ...DEFAULT_HANDOVER,
   rumors: {
     ...DEFAULT_RUMOR_OPTIONS,
-    stop: { by: "counter", k: 2, feedback: true },
+    ...styleOf(DEFAULT_GOSSIP),
     countHearers: true,
-    fanout: 2,
     roundMin: 15,
     roundMax: 25,
     firstRoundMax: 2,
+    idleDelay: 180,
     maxMessageBytes: 256 << 10,
   },
   maxRumorBytes: 128 << 10,
@@ -132,9 +139,10 @@ export class Gossip extends ReplicaMachine<RumorMessage, RumorTimer> {
     this.#rumor({ type: "timer", timer });
   }
 
-  /** Skip unreachable peers: they never answer "already known", so the rumor would never stop. */
   protected onPeersChanged(): void {
     const r = this.replica;
+    if (r.members.gossip !== undefined) this.#rumor({ type: "style", style: styleOf(r.members.gossip) });
+    // Skip unreachable peers: they never answer "already known", so the rumor would never stop.
     const all = r.holders.every((peer) => r.isReachable(peer));
     this.#rumor({ type: "peers", peers: r.reachableHolders(), all });
   }

@@ -1,6 +1,7 @@
 /** The inputs, effects and messages of the rumor-mongering machine, all plain data. */
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
+import type { RumorStyle } from "./options.ts";
 
 /** Identifies an update permanently across the group. The host chooses the format; ids must be unique. */
 export type RumorId = string;
@@ -36,6 +37,7 @@ export type RumorInput =
   | { readonly type: "start" }
   /** Replaces the set of reachable peers, which may include this node. `all`: they are the whole group. */
   | { readonly type: "peers"; readonly peers: readonly NodeId[]; readonly all: boolean }
+  | { readonly type: "style"; readonly style: RumorStyle }
   /** Schedules the next round, because there will be an update to spread by then. */
   | { readonly type: "expect" }
   /** An update of this node that all others shall hear of. An id that it remembers is ignored. */

@@ -23,7 +23,7 @@ export interface StopRule {
   readonly feedback: boolean;
 }
 
-/** Sizes are bytes. All sites of a group have the same `mode` and `stop`; the limits may differ. */
+/** Sizes are bytes. Sites of a group with different `mode` or `stop` work together, at another residue. */
 export interface RumorOptions {
   readonly id: NodeId;
   /** Push: sites with hot rumors send them. Pull: every site asks in every round. Push-pull: both. */
@@ -44,6 +44,8 @@ export interface RumorOptions {
    * `roundMax`.
    */
   readonly firstRoundMax: Millis;
+  /** A site that pulls, and has had no hot rumor for a round, lengthens its rounds by so much. */
+  readonly idleDelay: Millis;
   /** A rumor ends after this many rounds (2 or more) along any path, despite message loss or forgetting. */
   readonly maxRounds: number;
   /** The maximum number of infective rumors. Beyond it the oldest is removed. */
@@ -57,6 +59,9 @@ export interface RumorOptions {
   readonly maxMessageBytes: number;
 }
 
+/** The options that can change while a site runs. */
+export type RumorStyle = Pick<RumorOptions, "mode" | "stop" | "fanout">;
+
 /** Push with feedback and a counter of 3: with one contact per round, about 1% of sites are missed. */
 export const DEFAULT_RUMOR_OPTIONS: Omit<RumorOptions, "id"> = {
   mode: "push",
@@ -66,6 +71,7 @@ export const DEFAULT_RUMOR_OPTIONS: Omit<RumorOptions, "id"> = {
   roundMin: 90,
   roundMax: 110,
   firstRoundMax: 110,
+  idleDelay: 0,
   maxRounds: 64,
   maxInfective: 1024,
   maxRemembered: 16_384,

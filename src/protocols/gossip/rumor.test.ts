@@ -53,6 +53,31 @@ function toldIn(effects: readonly RumorEffect[]): readonly string[] {
   );
 }
 
+test("a site that pulls rests between idle rounds, and news ends the rest", () => {
+  const { round, spread } = site({ mode: "pull", firstRoundMax: 2, idleDelay: 500 });
+  expect(round().at(-1)).toMatchObject({ type: "set-timer", min: 590, max: 610 });
+  expect(spread("news")).toMatchObject([{ type: "set-timer", min: 0, max: 2 }]);
+  expect(spread("more")).toEqual([]);
+  expect(round().at(-1)).toMatchObject({ type: "set-timer", min: 90, max: 110 });
+});
+
+test("another style holds for a rumor that is hot already", () => {
+  const { spread, round, feedback, step, machine } = site();
+  spread("news");
+  for (let wasted = 0; wasted < 2; wasted++) {
+    round();
+    feedback([], ["news"]);
+  }
+  step({
+    type: "style",
+    style: { mode: "push-pull", fanout: 2, stop: { by: "counter", k: 1, feedback: true } },
+  });
+  expect(sends(round()).map(([, message]) => message)).toEqual(
+    [2, 3].map(() => ({ type: "rumors", rumors: [], asks: true })),
+  );
+  expect(machine.stateOf("news")).toBe("removed");
+});
+
 test("a rumor is told in the next round, once a round, to somebody else", () => {
   const { spread, round, machine } = site();
   expect(spread("news")).toEqual([{ type: "set-timer", timer: "round", min: 90, max: 110 }]);

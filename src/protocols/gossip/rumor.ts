@@ -27,7 +27,7 @@ import type {
   ToldRumor,
 } from "./messages.ts";
 import { checkRumorOptions } from "./options.ts";
-import type { RumorOptions } from "./options.ts";
+import type { RumorOptions, RumorStyle } from "./options.ts";
 import { Remembered } from "./remembered.ts";
 import { sampleBelow } from "./sampling.ts";
 
@@ -41,7 +41,7 @@ export type RumorState = "susceptible" | "infective" | "removed";
  * Keeps nothing on disk: after a restart it knows no rumor, and may be told of old ones again.
  */
 export class RumorMonger {
-  readonly #options: RumorOptions;
+  #options: RumorOptions;
   readonly #infective = new Map<RumorId, Infective>();
   readonly #removed: Remembered;
   #peers: readonly NodeId[] = [];
@@ -55,6 +55,8 @@ export class RumorMonger {
   #knowsAll = false;
   /** Nothing was infective when the present round began. */
   #idle = true;
+  /** The present round was lengthened by `idleDelay`. */
+  #isResting = false;
   #effects: RumorEffect[] = [];
 
   constructor(options: RumorOptions) {
@@ -123,6 +125,9 @@ export class RumorMonger {
         this.#self = input.peers.indexOf(this.#options.id);
         if (this.#self === -1) this.#self = input.peers.length;
         return;
+      case "style":
+        this.#restyle(input.style);
+        return;
       case "expect":
         this.#expecting = true;
         return;
@@ -142,18 +147,26 @@ export class RumorMonger {
     }
   }
 
-  /** Arms the round timer. A push-only site needs none while no rumor is hot. */
+  /** Hot rumors go on under the new rules, from the next round on. */
+  #restyle(style: RumorStyle): void {
+    this.#options = { ...this.#options, ...style };
+    checkRumorOptions(this.#options);
+    for (const it of this.#infective.values()) it.wasted = Math.min(it.wasted, style.stop.k - 1);
+  }
+
+  /** Arms the round timer. A push-only site needs none while no rumor is hot. News cuts a rest short. */
   #arm(): void {
-    if (this.#armed) return;
-    if (this.#options.mode === "push" && this.#infective.size === 0 && !this.#expecting) {
-      this.#idle = true;
-      return;
-    }
+    const { mode, roundMin, roundMax, firstRoundMax, idleDelay } = this.#options;
+    const hasNews = this.#infective.size > 0 || this.#expecting;
+    if (this.#armed && !(this.#isResting && hasNews)) return;
+    const wasIdle = this.#idle;
+    this.#idle = !hasNews;
+    if (mode === "push" && !hasNews) return;
     this.#armed = true;
-    const { roundMin, roundMax, firstRoundMax } = this.#options;
-    const isFirst = this.#idle && firstRoundMax < roundMin;
-    this.#idle = this.#infective.size === 0 && !this.#expecting;
-    const [min, max] = isFirst ? [0, firstRoundMax] : [roundMin, roundMax];
+    const rest = wasIdle && !hasNews ? idleDelay : 0;
+    this.#isResting = rest > 0;
+    const isFirst = wasIdle && hasNews && firstRoundMax < roundMin;
+    const [min, max] = isFirst ? [0, firstRoundMax] : [roundMin + rest, roundMax + rest];
     this.#effects.push({ type: "set-timer", timer: "round", min, max });
   }
 
