@@ -1,6 +1,6 @@
 /** Real processes in three regions, which are lost while the keyspace's replicas and shards change. */
 import { expect } from "vitest";
-import { soakTest } from "../extent.ts";
+import { soakTest } from "../soak.testkit.ts";
 import { chaos, problemsOf } from "./chaos.testkit.ts";
 
 soakTest("registers hold, and the other regions go on", async () => {
