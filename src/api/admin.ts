@@ -1,5 +1,6 @@
 /** Administrative requests, which the catalog or the leader of a shard decides, and their results. */
 import type { GroupId } from "../core/ids.ts";
+import type { GossipSpec } from "../core/gossip.ts";
 import type { Ack } from "../core/machine.ts";
 import type { MinInSync, Replication } from "../core/replications.ts";
 import type { UserDelete, UserSet } from "./users.ts";
@@ -19,6 +20,7 @@ export interface AlterRequest extends Omit<Locality, "leaderRegion">, DryRun {
   readonly limits: Partial<KeyspaceLimits>;
   readonly ack?: Ack;
   readonly minInSync?: MinInSync;
+  readonly gossip?: Partial<GossipSpec>;
   readonly replicas?: number;
   readonly shards?: number;
   readonly leaderRegion?: string | null;

@@ -1,5 +1,6 @@
 /** Keyspaces and their shards, as they are declared and as nodes describe them. */
 import type { GroupId, NodeId } from "../core/ids.ts";
+import type { GossipSpec } from "../core/gossip.ts";
 import type { Ack } from "../core/machine.ts";
 import type { MinInSync, QuorumSpec, ReplicationChoice } from "../core/replications.ts";
 import type { Layout } from "../core/placement/layout.ts";
@@ -49,6 +50,8 @@ export interface KeyspaceSpec extends ReplicationChoice, Locality {
   readonly shards: number;
   readonly limits: KeyspaceLimits;
   readonly placement: Placement;
+  /** Only with gossip. Absent: the defaults. */
+  readonly gossip?: GossipSpec;
   /** Only with placement `range`. */
   readonly layout?: Layout;
   /** The migration in progress, or else the last one. */
@@ -73,6 +76,7 @@ export interface KeyspaceDeclaration
   readonly name: string;
   readonly limits?: Partial<KeyspaceLimits>;
   readonly quorum?: Partial<QuorumSpec> | null;
+  readonly gossip?: Partial<GossipSpec>;
   readonly ack?: Ack;
   readonly minInSync?: MinInSync;
 }

@@ -69,8 +69,11 @@ function definitionOf(name: string, descriptor: Descriptor): KeyspaceDeclaration
   const shards =
     descriptor.options.shards ?? (descriptor.kind === "opened" ? descriptor.defaultShards : undefined);
   const options = { replication, replicas, shards, limits, quorum, conflicts, placement, ack, answer, order };
-  const { survives, leaderRegion, regions, readReplicas } = descriptor.options;
-  return { name, ...definedOf({ ...options, minInSync, survives, leaderRegion, regions, readReplicas }) };
+  const { survives, leaderRegion, regions, readReplicas, gossip } = descriptor.options;
+  return {
+    name,
+    ...definedOf({ ...options, minInSync, gossip, survives, leaderRegion, regions, readReplicas }),
+  };
 }
 
 /**

@@ -361,7 +361,7 @@ function membersOf(
   { id, replicas, readers, view, acceptors, numbers }: CatalogGroup,
   keyspace: CatalogKeyspace,
 ): GroupMembers {
-  const { ack } = keyspace;
+  const { ack, gossip } = keyspace;
   const others = nodes.flatMap((node) =>
     replicas.includes(node.id) || !allowsRegion(keyspace, node.region) ? [] : node.id,
   );
@@ -375,5 +375,6 @@ function membersOf(
     ...(numbers === undefined ? {} : { floor: numbers.floor }),
     ...(acceptors === undefined ? {} : { acceptors }),
     ...(ack === undefined ? {} : { ack }),
+    ...(gossip === undefined ? {} : { gossip }),
   };
 }

@@ -82,6 +82,7 @@ function explanationText(
     ...placementLines(info, placement),
     ["a write", acknowledged.text],
     ["a read", reads.text],
+    ...(explanation.gossip === undefined ? [] : [["rumors", explanation.gossip.text] as const]),
     ...(quorum === null ? [] : [["arithmetic", quorum.text] as const]),
     ...(staleness === null ? [] : [["staleness", staleness.text] as const]),
     ["survives", survives.text],

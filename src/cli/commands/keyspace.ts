@@ -28,6 +28,7 @@ import { rootsText } from "../text/shards.ts";
 import { migrate } from "../keyspaces/migrate.ts";
 import { promote } from "../keyspaces/promote.ts";
 import { migrationText } from "../text/migration.ts";
+import { addGossip, type GossipFlags, gossipOf } from "../keyspaces/gossip-flags.ts";
 import { handOver } from "../keyspaces/handover.ts";
 import { jsonText, okLine } from "../text/output.ts";
 import { defined } from "../input/defined.ts";
@@ -52,7 +53,7 @@ interface LimitFlags extends UrlFlag {
   readonly maxRangeLoad?: string;
 }
 
-interface CreateFlags extends LimitFlags, FrontEndFlags, LocalityFlags {
+interface CreateFlags extends LimitFlags, FrontEndFlags, GossipFlags, LocalityFlags {
   readonly replication?: string;
   readonly replicas?: string;
   readonly n?: string;
@@ -129,7 +130,7 @@ function addCreate(keyspace: Command, context: CliContext): void {
       "copies of each shard; it has fewer until there are enough nodes (default: 3)",
     )
     .option("--n <count>", "the same");
-  addChoices(addLocality(create))
+  addGossip(addChoices(addLocality(create)))
     .option(
       "--conflicts <policy>",
       `gossip, quorum: what concurrent writes become: ${CONFLICTS.join(", ")} (default: latest)`,
@@ -190,6 +191,7 @@ function declarationOf(name: string, flags: CreateFlags): KeyspaceDeclaration {
     replicas,
     shards,
     quorum: Object.keys(quorum).length === 0 ? undefined : quorum,
+    gossip: gossipOf(flags),
     conflicts: oneOf("--conflicts", CONFLICTS, flags.conflicts),
     placement: oneOf("--placement", PLACEMENTS, flags.placement),
     ack: oneOf("--ack", ACKS, flags.ack),
@@ -239,7 +241,7 @@ function addAlter(keyspace: Command, context: CliContext): void {
     .option("--timeout <duration>", "fail unless replicas and keys have moved by then; they go on moving")
     .option("--replication <protocol>", "migrate to this protocol")
     .option("--cancel", "call off the migration that is under way");
-  addChoices(alter)
+  addGossip(addChoices(alter))
     .option("--max-value-bytes <bytes>", "largest value, such as 1048576 or 1MiB")
     .option("--max-key-bytes <bytes>", "longest key, at most 64KiB")
     .option(...RANGE_BYTES)
@@ -252,6 +254,7 @@ function addAlter(keyspace: Command, context: CliContext): void {
     ["kvorum keyspace alter carts --shards 16 --dry-run", "what would move"],
     ["kvorum keyspace alter carts --survives region --leader-region eu", ""],
     ["kvorum keyspace alter carts --max-value-bytes 1MiB", ""],
+    ["kvorum keyspace alter likes --gossip-mode both --fanout 3 --stop-rule coin:4", ""],
     ["kvorum keyspace alter carts --replication chain", "while clients write"],
     ["kvorum keyspace alter carts --min-in-sync 1", "go on with a single replica, and risk its disk"],
   ]);
@@ -267,6 +270,7 @@ async function alterKeyspace(name: string, flags: AlterFlags, context: CliContex
     minInSync,
     replicas,
     shards,
+    gossip,
     ...others
   } = declarationOf(name, flags);
   const acks = defined({ ack, minInSync });
@@ -276,7 +280,11 @@ async function alterKeyspace(name: string, flags: AlterFlags, context: CliContex
       "--r, --w, --strict, --answer and --order are chosen by a migration",
       "Give --replication too.",
     );
-  const alters = !isEmpty(limits) || !isEmpty(placement) || (!isEmpty(acks) && replication === undefined);
+  const alters =
+    !isEmpty(limits) ||
+    gossip !== undefined ||
+    !isEmpty(placement) ||
+    (!isEmpty(acks) && replication === undefined);
   const changes = [alters, replication, flags.cancel].filter(Boolean).length;
   if (changes === 0)
     throw usage(
@@ -292,7 +300,14 @@ async function alterKeyspace(name: string, flags: AlterFlags, context: CliContex
     return migrate(context, urls, name, { replication, ...acks, ...others }, flags.wait);
   const reached = await reachNode(urls);
   if (!alters) return send(context, reached.url, { type: "migration-cancel", name });
-  const request = { type: "keyspace-alter", name, limits, ...acks, ...placement } as const;
+  const request = {
+    type: "keyspace-alter",
+    name,
+    limits,
+    ...acks,
+    ...defined({ gossip }),
+    ...placement,
+  } as const;
   if (flags.dryRun === true) return showPlan(context, reached, request);
   await send(context, reached.url, request);
   if (isEmpty(placement) || !flags.wait) return;

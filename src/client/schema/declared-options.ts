@@ -14,6 +14,7 @@ const KEYSPACE_OPTIONS: OptionNames<KeyspaceOptions> = {
   regions: "",
   readReplicas: "readers learners",
   quorum: "r w",
+  gossip: "fanout",
   conflicts: "",
   ack: "",
   answer: "",
@@ -34,6 +35,14 @@ const QUORUM: OptionNames<NonNullable<MergingOptions["quorum"]>> = {
   sloppy: "strict",
 };
 
+const GOSSIP: OptionNames<NonNullable<MergingOptions["gossip"]>> = {
+  mode: "",
+  fanout: "",
+  stop: "stopRule",
+  k: "",
+  feedback: "blind",
+};
+
 export const VALUE_OPTIONS: OptionNames<ValueOptions<unknown, unknown>> = {
   schema: "validator validate",
   codec: "encoding serializer",
@@ -44,4 +53,5 @@ export function checkDeclared(options: Partial<KeyspaceOptions>, own: AnyOptionN
   checkOptions(options, own, KEYSPACE_OPTIONS);
   checkOptions(options.limits, LIMITS);
   checkOptions(options.quorum, QUORUM);
+  checkOptions(options.gossip, GOSSIP);
 }

@@ -3,6 +3,7 @@
  * Only declared settings are compared with the cluster's catalog, and not those that belong to the operator.
  */
 import type { Ack } from "../../core/machine.ts";
+import type { GossipSpec } from "../../core/gossip.ts";
 import type {
   AckedReplication,
   Answer,
@@ -38,6 +39,7 @@ interface CommonOptions extends Locality {
 
 interface InOrder extends CommonOptions {
   readonly quorum?: never;
+  readonly gossip?: never;
   readonly conflicts?: never;
 }
 
@@ -89,8 +91,13 @@ export type MergingOptions = CommonOptions & {
   /** How concurrent writes of one value are resolved. Default: `latest`. */
   readonly conflicts?: Conflicts;
 } & (
-    | { readonly replication: "gossip"; readonly quorum?: never }
-    | { readonly replication: "quorum"; readonly quorum?: Partial<QuorumSpec> }
+    | {
+        readonly replication: "gossip";
+        readonly quorum?: never;
+        /** How writes spread. Applies only at creation: `connect` accepts a keyspace that was tuned since. */
+        readonly gossip?: Partial<GossipSpec>;
+      }
+    | { readonly replication: "quorum"; readonly quorum?: Partial<QuorumSpec>; readonly gossip?: never }
   );
 
 /** Each key is linearizable on its own, and a node's failure causes no pause. For registers and counters. */

@@ -6,6 +6,7 @@ import { isExternal, promisesOf } from "../../core/replications.ts";
 import type { KeyspaceDeclaration, KeyspaceSpec } from "../../api/keyspaces.ts";
 import { ackOf, checkLimits, keptMinInSync, keyspaceSpec, summaryOf, withMinInSync } from "./keyspace.ts";
 import { checkReplicas, localityOf, maxReplicas, mentionsLocality, withLocality } from "./locality.ts";
+import { withGossip } from "./gossip.ts";
 import { isByHash } from "./planner/hashing.ts";
 import { type Holders, placeNew } from "./planner/planner.ts";
 import { planSystemVoters } from "./planner/system-voters.ts";
@@ -122,7 +123,12 @@ export function alterKeyspace(catalog: Catalog, command: AlterRequest): Outcome 
   if (problem !== null) return badRequest(problem);
   const ack = wanted === undefined ? keyspace.ack : ackOf(wanted, keyspace.replication);
   if (typeof ack === "object") return ack;
-  const changed = { ...keyspace, limits, ...(ack === undefined ? {} : { ack }) };
+  const changed = withGossip(
+    { ...keyspace, limits, ...(ack === undefined ? {} : { ack }) },
+    command.gossip,
+    clusterVersion(catalog),
+  );
+  if ("code" in changed) return changed;
   const choosesAnew =
     clusterVersion(catalog) >= IN_SYNC_VERSION && (minInSync !== undefined || ack !== keyspace.ack);
   const altered = choosesAnew ? withMinInSync(changed, minInSync ?? keptMinInSync(keyspace)) : changed;
@@ -156,8 +162,8 @@ function withPlacement(
 }
 
 function alterSystemGroup(catalog: Catalog, request: AlterRequest): Outcome {
-  const { replicas, limits, ack, minInSync, shards } = request;
-  const asksMore = Object.keys(limits).length > 0 || (ack ?? minInSync ?? shards) !== undefined;
+  const { replicas, limits, ack, minInSync, shards, gossip } = request;
+  const asksMore = Object.keys(limits).length > 0 || (ack ?? minInSync ?? shards ?? gossip) !== undefined;
   if (replicas === undefined || asksMore || mentionsLocality(request))
     return contradiction("Of the system group, only the number of replicas can be changed.");
   const refusal = checkReplicas(catalog, replicas);

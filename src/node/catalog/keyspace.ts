@@ -26,6 +26,7 @@ import {
 } from "../../api/keyspaces.ts";
 import { MAX_VALUE_BYTES } from "../../core/sizes.ts";
 import { DEFAULT_KEYSPACE, DEFAULT_LIMITS, DEFAULT_REPLICAS, DEFAULT_SHARDS } from "./state.ts";
+import { gossipText, withGossip } from "./gossip.ts";
 import { DEFAULT_RANGE_LIMITS, firstLayout } from "./ranges.ts";
 import { keyspaceNameOf } from "../../core/keyspace-name.ts";
 import { plural } from "../../core/plural.ts";
@@ -108,7 +109,12 @@ export function keyspaceSpec(
     ...frontEnds,
     ...(placement === "range" && { layout: firstLayout(name, shards) }),
   };
-  const chosen = ack === undefined ? spec : { ...spec, ack };
+  const chosen = withGossip<KeyspaceSpec>(
+    ack === undefined ? spec : { ...spec, ack },
+    wanted.gossip,
+    version,
+  );
+  if ("code" in chosen) return chosen;
   return version < IN_SYNC_VERSION ? chosen : withMinInSync(chosen, wanted.minInSync);
 }
 
@@ -183,10 +189,12 @@ export function protocolText({
   answer,
   order,
   minInSync,
-}: ReplicationChoice): string {
+  gossip,
+}: ReplicationChoice & Pick<KeyspaceSpec, "gossip">): string {
   const choices = [
     ...(quorum === null ? [] : [`r ${quorum.r}`, `w ${quorum.w}`, quorum.sloppy ? "sloppy" : "strict"]),
     ...(conflicts === null || conflicts === "latest" ? [] : [conflicts]),
+    ...(gossip === undefined ? [] : [gossipText(gossip)]),
     ...(ack === undefined ? [] : [`ack ${ack}`]),
     ...(answer === undefined ? [] : [`answer ${answer}`, `order ${order}`]),
     ...(typeof minInSync === "number" ? [`min in sync ${minInSync}`] : []),

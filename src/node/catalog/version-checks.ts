@@ -50,6 +50,11 @@ export function askedOfPlanner(command: CatalogCommand): string | null {
   return mentionsLocality(asked) ? "Placing a keyspace by zones or regions" : null;
 }
 
+export function choosesGossip(command: CatalogCommand): boolean {
+  if (command.type === "keyspace-create") return command.spec.gossip !== undefined;
+  return command.type === "keyspace-alter" && command.gossip !== undefined;
+}
+
 /** The keyspace option that needs a version to which not all nodes have committed; null if there is none. */
 export function awaitedVersion(
   catalog: Catalog,

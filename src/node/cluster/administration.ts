@@ -14,10 +14,18 @@ import { encodeAdminFrame } from "../peers/frames.ts";
 import { askEach, Questions, type Silence } from "../peers/questions.ts";
 import type { OrderedReplica } from "../replication/log/ordered-replica.ts";
 import { Request, NO_OPERATION } from "../replication/request.ts";
+import { GOSSIP_OPTIONS_VERSION } from "../catalog/gossip.ts";
 import { dryRun } from "../catalog/dry-run.ts";
-import { askedOfPlanner, awaitedVersion, awaitsMinInSync, unknownTo } from "../catalog/version-checks.ts";
+import {
+  askedOfPlanner,
+  awaitedVersion,
+  awaitsMinInSync,
+  choosesGossip,
+  unknownTo,
+} from "../catalog/version-checks.ts";
 import { whyOverShardLimit, whyPlanOverShardLimit } from "../catalog/shard-limit.ts";
 import {
+  type Catalog,
   clusterVersion,
   DEFAULT_KEYSPACE,
   committedVersion,
@@ -96,6 +104,15 @@ const NEW_COMMANDS = [
 ] as const;
 
 const MIN_IN_SYNC = { version: IN_SYNC_VERSION, what: "minInSync" };
+
+/** What the command needs that older nodes do not know, if anything. */
+function requirementOf(catalog: Catalog, command: CatalogCommand): RequiredVersion | undefined {
+  if (awaitsMinInSync(catalog, command)) return MIN_IN_SYNC;
+  if (choosesGossip(command)) return { version: GOSSIP_OPTIONS_VERSION, what: "Choosing options of gossip" };
+  const placing = askedOfPlanner(command);
+  if (placing !== null) return { version: PLANNER_VERSION, what: placing };
+  return NEW_COMMANDS.find(({ prefix }) => command.type.startsWith(prefix));
+}
 
 export interface AdministrationParts {
   readonly deadlines: Pick<Deadlines, "watch">;
@@ -319,12 +336,7 @@ export class Administration {
   change(command: CatalogCommand, done: (result: CatalogResult) => void): void {
     const { catalog } = this.#node.table();
     // Checked by the asking node, because an older leader would log the command unchecked.
-    const placing = askedOfPlanner(command);
-    const requirement = awaitsMinInSync(catalog, command)
-      ? MIN_IN_SYNC
-      : placing !== null
-        ? { version: PLANNER_VERSION, what: placing }
-        : NEW_COMMANDS.find(({ prefix }) => command.type.startsWith(prefix));
+    const requirement = requirementOf(catalog, command);
     if (requirement !== undefined && clusterVersion(catalog) < requirement.version) {
       done(this.#notUpgraded(requirement));
       return;

@@ -87,7 +87,7 @@ export interface ReplicaHost {
   readonly timings: RaftTimings;
   readonly merging: MergingTuning;
   readonly snapshotChunkBytes: number;
-  readonly snapshotPace: BytePace;
+  readonly snapshotPace: Pick<BytePace, "admit">;
   createApplier(group: GroupId, records: ShardRecords): Applier;
 }
 

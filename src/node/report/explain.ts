@@ -18,6 +18,8 @@ import type { KeyspaceSpec } from "../../api/keyspaces.ts";
 import { DEFAULT_TIMINGS } from "../options.ts";
 import { ETCD_EXPLANATION, ETCD_REFUSES } from "./explain-etcd.ts";
 import { EXPLAIN_SLOTS, explainRanges, RANGES_REFUSE } from "./explain-ranges.ts";
+import { DEFAULT_GOSSIP, type GossipSpec } from "../../core/gossip.ts";
+import { explainGossip } from "./explain-gossip.ts";
 import { plural } from "../../core/plural.ts";
 import type { MeasuredLegs } from "../api.ts";
 import { keyOrderOf } from "../../core/placement/layout.ts";
@@ -25,6 +27,8 @@ import { keyOrderOf } from "../../core/placement/layout.ts";
 export interface Explanation {
   /** Only with placement `range`. */
   readonly ranges?: { readonly text: string };
+  /** Only with gossip: its options, including the defaults. */
+  readonly gossip?: GossipSpec & { readonly text: string };
   readonly keyspace: string;
   readonly replication: Replication;
   /**
@@ -377,9 +381,10 @@ function paxos(spec: KeyspaceSpec): Particular {
   };
 }
 
-function gossip({ replicas: n }: KeyspaceSpec): Particular {
+function gossip({ replicas: n, gossip: options = DEFAULT_GOSSIP }: KeyspaceSpec): Particular {
   const others = n - 1;
   return {
+    gossip: { ...options, text: explainGossip(options) },
     failover: NO_FAILOVER,
     summary: "Any replica takes a write on its own and spreads it to the others, where it is merged.",
     acknowledged: {

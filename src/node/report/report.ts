@@ -35,7 +35,7 @@ const NO_USERS: Finding = { problem: "no-users", reason: "the first administrato
 
 export class Report {
   readonly #placement = new PlacementReport();
-  readonly counters = { leaderChanges: 0, framesDropped: 0, writesLost: 0 };
+  readonly counters = { leaderChanges: 0, framesDropped: 0, snapshotBytes: 0, writesLost: 0 };
   /** The totals of the replicas that this node has deleted. */
   readonly gone = new LeaderlessTotals();
   readonly #state: Readonly<NodeState>;
@@ -192,6 +192,7 @@ export class Report {
         leader_moves_disk_full_total: totals?.leaderMoves["disk-full"] ?? 0,
         writes_repeated_total: running?.router.repeatedTotal ?? 0,
         requests_forwarded_total: running?.router.forwardedTotal ?? 0,
+        snapshot_bytes_total: this.counters.snapshotBytes,
         peer_frames_dropped_total: this.counters.framesDropped,
         mesh_relayed_total: this.#parts.transport.counters.relayed,
         mesh_resent_total: this.#parts.transport.counters.resent,

@@ -34,7 +34,12 @@ export interface NodeParts {
 
 export interface RunningHost extends NodeParts, Findings {
   readonly formation: Formation;
-  readonly counters: { leaderChanges: number; framesDropped: number; writesLost: number };
+  readonly counters: {
+    leaderChanges: number;
+    framesDropped: number;
+    snapshotBytes: number;
+    writesLost: number;
+  };
   /** The routing table of the newest locally known catalog. */
   table(): RoutingTable;
   onCatalog(catalog: Catalog): void;

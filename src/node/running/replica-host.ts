@@ -67,6 +67,7 @@ interface Parts extends RunningHost {
 export function openReplicas(parts: Parts): ReplicaSet {
   const { world, options, transport, requests, table, identity, storage, loop, persister, above } = parts;
   const { clock, random, log: logger } = world;
+  const pace = new BytePace(clock, options.placement.snapshotRateBytes);
   const host: ReplicaSetHost = {
     clock,
     random,
@@ -80,7 +81,12 @@ export function openReplicas(parts: Parts): ReplicaSet {
     timings: options.raft,
     merging: options.merging ?? {},
     snapshotChunkBytes: options.limits.snapshotChunkBytes,
-    snapshotPace: new BytePace(clock, options.placement.snapshotRateBytes),
+    snapshotPace: {
+      admit: (bytes, send) => {
+        parts.counters.snapshotBytes += bytes;
+        pace.admit(bytes, send);
+      },
+    },
     isUp: (node) => transport.isUp(node),
     followsCatalog: () => replicas.ordered(SYSTEM_GROUP)?.cutOff === null,
     versionOf: (node) => transport.versionOf(node),

@@ -3,6 +3,7 @@
  */
 import { ACKS, ANSWERS, ORDERINGS, CONFLICTS, ALL_REPLICATIONS } from "../../core/replications.ts";
 import { z } from "zod";
+import { GOSSIP_MODES, STOP_RULES } from "../../core/gossip.ts";
 import { groupId } from "../../core/ids.ts";
 import { FAILURE_DOMAINS, PLACEMENTS } from "../../api/keyspaces.ts";
 import { ROLES } from "../../api/users.ts";
@@ -26,6 +27,16 @@ const someLimits = z.strictObject({
 });
 
 const minInSync = z.union([count, z.literal("majority")]).exactOptional();
+
+const gossip = z
+  .strictObject({
+    mode: z.enum(GOSSIP_MODES).exactOptional(),
+    fanout: count.exactOptional(),
+    stop: z.enum(STOP_RULES).exactOptional(),
+    k: count.exactOptional(),
+    feedback: z.boolean().exactOptional(),
+  })
+  .exactOptional();
 
 const dryRun = z.boolean().exactOptional();
 
@@ -62,6 +73,7 @@ export const adminSchema = z.discriminatedUnion("type", [
       limits: someLimits.exactOptional(),
       conflicts: z.enum(CONFLICTS).nullable().exactOptional(),
       placement: z.enum(PLACEMENTS).exactOptional(),
+      gossip,
       ...choices,
       ...locality,
     }),
@@ -73,6 +85,7 @@ export const adminSchema = z.discriminatedUnion("type", [
     limits: someLimits,
     ack: z.enum(ACKS).exactOptional(),
     minInSync,
+    gossip,
     replicas: count.exactOptional(),
     shards: count.exactOptional(),
     ...locality,

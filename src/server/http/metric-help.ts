@@ -89,6 +89,7 @@ export const METRIC_HELP: Readonly<Record<string, string>> = {
   spans_exported_total: "Spans that the OpenTelemetry collector has accepted.",
   spans_dropped_total:
     "Spans lost because the collector is down, refuses them or is too slow. The log says which.",
+  snapshot_bytes_total: "Bytes of snapshots sent to replicas that are new, have moved or are far behind.",
   peer_frames_dropped_total:
     "Messages to other nodes discarded because the send queue was full. Protocols repeat them; steady growth means a slow link or an overloaded node.",
   watches: "Shards being watched, counted once per watcher. The limit is limits.maxWatches.",

@@ -99,6 +99,9 @@ const keyspaceInfo = z.looseObject({
   shards: z.int(),
   quorum: z.looseObject({ r: z.int(), w: z.int(), sloppy: z.boolean() }).nullable(),
   conflicts: z.string().nullable(),
+  gossip: z
+    .looseObject({ mode: z.string(), fanout: z.int(), stop: z.string(), k: z.int(), feedback: z.boolean() })
+    .optional(),
   answer: z.string().optional(),
   order: z.string().optional(),
   minInSync: z.union([z.int(), z.literal("majority")]).optional(),

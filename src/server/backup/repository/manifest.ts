@@ -5,6 +5,7 @@ import { createHash } from "node:crypto";
 import { z } from "zod";
 import { ACKS, ANSWERS, CONFLICTS, ORDERINGS, REPLICATIONS } from "../../../core/replications.ts";
 import { FAILURE_DOMAINS, PLACEMENTS } from "../../../api/keyspaces.ts";
+import { GOSSIP_MODES, STOP_RULES } from "../../../core/gossip.ts";
 import { ROLES } from "../../../api/users.ts";
 import { BackupError, damaged } from "../errors.ts";
 import { type BackupKey, requireKey } from "./encryption.ts";
@@ -30,6 +31,15 @@ export const specSchema = z.object({
   placement: z.enum(PLACEMENTS),
   quorum: z.object({ r: count, w: count, sloppy: z.boolean() }).nullable(),
   conflicts: z.enum(CONFLICTS).nullable(),
+  gossip: z
+    .object({
+      mode: z.enum(GOSSIP_MODES),
+      fanout: count,
+      stop: z.enum(STOP_RULES),
+      k: count,
+      feedback: z.boolean(),
+    })
+    .exactOptional(),
   ack: z.enum(ACKS).exactOptional(),
   answer: z.enum(ANSWERS).exactOptional(),
   order: z.enum(ORDERINGS).exactOptional(),

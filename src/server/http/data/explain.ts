@@ -35,6 +35,9 @@ const explanation = z.looseObject({
   failover: said,
   conflicts: said.extend({ policy: z.string().nullable() }),
   refused: z.array(z.looseObject({ what: z.string(), why: z.string() })),
+  gossip: said
+    .extend({ mode: z.string(), fanout: z.int(), stop: z.string(), k: z.int(), feedback: z.boolean() })
+    .optional(),
   ranges: said.optional(),
   risk: said.nullable(),
   staleness: said.nullable(),
