@@ -32,6 +32,7 @@ test("running replicas follow the options, and writes arrive as rumors in every 
   story.host("n3").crash();
   story.host("n3").start();
   story.ready();
+  story.pass(1000);
   expect(rumorsAt(story, "n3")).toMatchObject({ rumors: { fanout: 1, stop: "coin 4, blind" } });
   const spec = story.statusOf("n3").keyspaces.find(({ name }) => name === "likes")!;
   expect(explainKeyspace(spec, null).gossip?.text).toMatch(/up to 1 other \(push\).*probability 1\/4.*blind/);
@@ -44,8 +45,9 @@ test("running replicas follow the options, and writes arrive as rumors in every 
 
 test("the options are refused until all nodes are upgraded", () => {
   const story = new Story({ peerVersion: 4, defaultShards: 1 });
+  const refusal = { ok: false, message: expect.stringMatching(/options of gossip.*upgrade/) };
   const spec = { ...LIKES, gossip: { fanout: 1 } };
-  expect(story.admin("n1", { type: "keyspace-create", spec })).toMatchObject({ code: "upgrade-pending" });
+  expect(story.admin("n1", { type: "keyspace-create", spec })).toMatchObject(refusal);
   story.createKeyspace(LIKES);
-  expect(alter(story, { fanout: 1 })).toMatchObject({ code: "upgrade-pending" });
+  expect(alter(story, { fanout: 1 })).toMatchObject(refusal);
 });

@@ -1,7 +1,7 @@
 /** Five nodes in three regions, of which one at a time is lost. The oracle demands service meanwhile. */
 import { expect, test } from "vitest";
 import { extent, seeds } from "../../../test/extent.ts";
-import { REPLICATIONS } from "../../core/replications.ts";
+import { type Replication, REPLICATIONS } from "../../core/replications.ts";
 import type { Strike } from "../faults/schedule.ts";
 import { workloadsFor } from "../workloads/workloads.ts";
 import { judged, raftOptions } from "./seeded.testkit.ts";
@@ -12,7 +12,9 @@ const LOSSES: readonly Strike[] = [
   { at: 12_000, fault: "region-down", target: 0.2, lasts: 9000, amount: 0 },
 ];
 
-const cases = REPLICATIONS.flatMap((replication) =>
+const PROTOCOLS = extent<readonly Replication[]>({ gate: ["raft", "chain"], soak: REPLICATIONS });
+
+const cases = PROTOCOLS.flatMap((replication) =>
   seeds(extent({ gate: 1, soak: 3 })).map((seed) => ({ replication, seed })),
 );
 
