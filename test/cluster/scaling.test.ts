@@ -72,6 +72,7 @@ test("one node grows to three, gets more shards, loses a machine and shrinks", a
   expect(await next()).toMatch(/drop the replica at[^]*--replicas 3[^]*nothing was changed/);
   expect(await next()).toContain("default has 1 shard, each with 3 replicas");
 
+  expect(await next()).toMatch(/From 2 to 4 shards: 8192 slots to move, about 50% of the keys/);
   const [resharded] = await Promise.all([next(), addToAll()]);
   expect(resharded).toContain("carts has 4 shards, each with 3 replicas");
   expect(await next()).toContain("apples");

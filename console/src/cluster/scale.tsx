@@ -74,6 +74,12 @@ function ScaleDialog({ keyspace, onClose }: Props & { readonly onClose: () => vo
         value={shards ?? String(keyspace.shards)}
         onChange={setShards}
       />
+      {name === "default" && keyspace.shards === 1 && Number(shards) > 1 && (
+        <Notice tone="warn">
+          With one shard, default behaves like a single Redis. With more, scripts can use only the keys of one
+          shard, such as those with the same {"{tag}"}.
+        </Notice>
+      )}
     </WriteDialog>
   );
 }

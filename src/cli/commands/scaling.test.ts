@@ -114,7 +114,7 @@ describe("--dry-run", () => {
     const { node, says } = await plannedCluster();
     const { out } = await says(`${line} --dry-run`);
     expect(node.adminRequests).toMatchObject([{ dryRun: true }]);
-    expect(out).toMatch(/^default +0 and 1 +add a replica at n2 +to have the replicas wanted$/m);
+    expect(out).toMatch(/^default +0-1 +add a replica at n2 +to have the replicas wanted$/m);
     expect(out).toMatch(/^n2 +2 +0 +2$/m);
     expect(out).toContain(NO_ZONES.text);
   });

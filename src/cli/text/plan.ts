@@ -2,7 +2,7 @@
 import type { KeyspaceInfo, Resharding } from "../../api/keyspaces.ts";
 import type { Move, MoveReason, PlacementStatus, Plan, PlannedMove, Shortfall } from "../../api/plan.ts";
 import { SLOTS } from "../../core/placement/hash-slot.ts";
-import { alike, listOf, sentence } from "../../node/report/phrases.ts";
+import { alike, sentence } from "../../node/report/phrases.ts";
 import { warningLine } from "./output.ts";
 import { printable } from "./printable.ts";
 import type { Style } from "./style.ts";
@@ -10,6 +10,7 @@ import { right, table } from "./table.ts";
 import { plural } from "./units.ts";
 
 const MAX_ROWS = 30;
+const MAX_RUNS = 4;
 
 const REASONS: Readonly<Record<MoveReason, string>> = {
   repair: "its node is lost",
@@ -30,8 +31,19 @@ function moveText({ role, from, to }: Move): string {
 const sameMoves = <Each extends Move>(moves: readonly Each[]) =>
   alike(moves, ({ group: _group, shard: _shard, ...rest }) => JSON.stringify(rest));
 
-const shardsText = (moves: readonly Move[]): string =>
-  listOf(moves.map(({ shard }) => shard).sort((a, b) => a - b));
+/** Such as `0-3, 7`. */
+function shardsText(moves: readonly Move[]): string {
+  const runs: { first: number; last: number }[] = [];
+  for (const shard of moves.map((move) => move.shard).sort((a, b) => a - b)) {
+    const run = runs.at(-1);
+    if (run?.last === shard - 1) run.last = shard;
+    else runs.push({ first: shard, last: shard });
+  }
+  const shown = runs
+    .slice(0, MAX_RUNS)
+    .map(({ first, last }) => (first === last ? first : `${first}-${last}`));
+  return shown.join(", ") + (runs.length > MAX_RUNS ? `, … (${moves.length} in all)` : "");
+}
 
 export const shortfallLine = ({ text, advice }: Pick<Shortfall, "text" | "advice">): string =>
   warningLine(printable(`${sentence(text)} ${advice}`));
