@@ -142,6 +142,13 @@ export interface NodeStatus {
     /** How far the latest log time of the shards here is ahead of that time; 0: none is. */
     readonly logAheadMilliseconds: number;
   };
+  /** The measured round trips to the nodes that have answered. Absent in older versions. */
+  readonly roundTrips?: readonly { readonly node: NodeId; readonly milliseconds: number }[];
+  /**
+   * Only while the node reaches the system group's leader and yet gets no lease in time: for how long. It then
+   * serves no keyspace under views.
+   */
+  readonly leaseMissingMilliseconds?: number;
   /** Absent in older versions, and until the data directory is open. */
   readonly quarantine?: QuarantineInfo;
   /** Only while there are keyspaces in etcd. */

@@ -33,9 +33,12 @@ export class AnswerTime {
     this.#asked = null;
   }
 
-  /** Peers with the lowest ranks are not deferred. An open request counts once it takes longer than usual. */
-  rank(now: Millis, isDeferred: boolean): Millis {
+  /**
+   * Peers with the lowest ranks are not deferred. An open request counts once it takes longer than usual.
+   * Far peers (`roundTrip` above 0) rank without hysteresis, which would keep a much slower one.
+   */
+  rank(now: Millis, isDeferred: boolean, roundTrip: Millis): Millis {
     const time = this.#asked === null ? this.mean : Math.max(this.mean, now - this.#asked.at);
-    return isDeferred ? time : Math.max(0, time / 2 - HEAD_START_MS);
+    return isDeferred || roundTrip > 0 ? time : Math.max(0, time / 2 - HEAD_START_MS);
   }
 }

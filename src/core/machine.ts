@@ -20,6 +20,8 @@
  *   input arose (for a message: after it was received). Leases depend on that.
  * - H8. `unreachable` is a hint, except after `watch`: then it is reported for each watched peer when its
  *   connection ends, and at once if there is none. A quiesced machine relies on this alone.
+ * - H9. Between steps the host may set the round trip to the group's farthest member, which is 0 on a fast
+ *   network. It lengthens timeouts. It is a hint, differs between replicas, and no guarantee depends on it.
  */
 import type { ErrorCode } from "./errors.ts";
 import type { NodeId, RequestId, WriteId } from "./ids.ts";

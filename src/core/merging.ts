@@ -256,6 +256,8 @@ export interface MergingMachine<Message, Record, Timer extends string> {
   /** Null: no operation of this protocol waits for another replica. */
   readonly times: OperationTimes | null;
   readonly exchanges: ReadonlyMap<NodeId, LastExchange>;
+  /** See H9 of machine.ts. */
+  setRoundTrip(roundTrip: Millis): void;
   /** For transcripts, checkers, `kvorum status` and the console. */
   status(): PlainData;
   check(): void;

@@ -86,6 +86,13 @@ export interface OrderedMachine<V extends OrderedVocabulary = OrderedVocabulary>
   readonly log: LogView;
   /** The latest configuration in the log, committed or not. */
   readonly configuration: Members;
+  /** See H9 of machine.ts. */
+  roundTrip: Millis;
+  /**
+   * Only where a leader has a lease of its own: how long that should still last whenever it is asked for.
+   * Null, the default: some node may be too old to extend a lease.
+   */
+  setLeaseMargin?(margin: Millis | null): void;
   /** At the leader: how many entries each peer is behind, durably. Empty elsewhere. Omits readers. */
   peersLag(): ReadonlyMap<NodeId, number>;
   /** Like `peersLag`, for the read replicas. */
@@ -127,6 +134,8 @@ export interface OrderedProtocol {
    * reads are unaffected by pending entries.
    */
   readonly logsAreComplete: boolean;
+  /** The same holds for the leader alone. Used between far nodes, where waiting for an entry takes long. */
+  readonly leaderLogIsComplete?: boolean;
   /** Views assign the roles, and replies need a lease: rule V5 of views.ts. */
   readonly hasViews: boolean;
   /** The peer protocol version that introduced the message. It is not sent to older nodes. */

@@ -8,6 +8,7 @@ import type { CatalogCommand, CatalogResult } from "./catalog/commands.ts";
 import type { RoutingTable } from "./catalog/routing-table.ts";
 import type { MeshTransport } from "./mesh/mesh-transport.ts";
 import type { NodeOptions } from "./options.ts";
+import type { PeerRoundTrips } from "./peers/round-trips.ts";
 import type { ReplicaSet } from "./replica-set.ts";
 import { type Inquiries } from "./peers/inquiries.ts";
 
@@ -24,6 +25,7 @@ export interface NodeContext {
   readonly transport: MeshTransport;
   readonly replicas: ReplicaSet;
   readonly inquiries: Inquiries;
+  readonly roundTrips: PeerRoundTrips;
   /** The routing table of the newest locally known catalog. */
   table(): RoutingTable;
   isUp(node: NodeId): boolean;

@@ -81,7 +81,7 @@ export class Node implements KvorumNode {
     };
     this.#prefixes = new PrefixRouting({
       clock: world.clock,
-      requestTimeout: options.requestTimeout,
+      requestTimeout: () => this.#requests.defaultTimeout(),
       maxWaiting: options.limits.maxInFlight,
       table: () => this.#state.table,
       execute: (call, given, done) => this.#executeOnce(call, given, done),

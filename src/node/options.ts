@@ -135,6 +135,8 @@ export interface NodeOptions {
    * clocks.
    */
   readonly maxClockSkew?: number;
+  /** Times do not follow the round trips. Not a user option: the playground slows messages down to show them. */
+  readonly fixedTimes?: boolean;
   /** Bytes in the data directory; null while unknown. */
   readonly diskUsed?: () => number | null;
   /** Bytes of its volume; null while unknown. */

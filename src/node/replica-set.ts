@@ -280,6 +280,7 @@ export class ReplicaSet {
     this.#replicas.set(group, replica);
     this.#host.onOpened(replica);
     if (recovered === undefined) replica.writeCheckpoint();
+    replica.followRoundTrips();
     replica.start();
     if (shard !== null) replica.onMembers(shard.members);
     return replica;

@@ -68,7 +68,7 @@ export interface HostOptions {
   readonly realLink?: boolean;
   /** The number of shards of the keyspace `default`. */
   readonly defaultShards?: number;
-  readonly node?: Pick<NodeOptions, "defaultKeyspace" | "merging" | "tracer" | "maxClockSkew">;
+  readonly node?: Pick<NodeOptions, "defaultKeyspace" | "merging" | "tracer" | "maxClockSkew" | "fixedTimes">;
   /** Milliseconds that a request may take. Default: 2000. */
   readonly requestTimeout?: number;
 }

@@ -93,6 +93,11 @@ export const RUNS = {
       command: "tails.mjs --smoke --seconds 0.1 --rate 100 --port PORT",
       prints: /leader has a slow disk +\d/,
     },
+    {
+      command:
+        "wide-area.mjs --smoke --delay 15 --replication primary --seconds 0.3 --signals SIGKILL --port PORT",
+      prints: /primary +\d[^]*0 acknowledged writes lost/,
+    },
   ],
   load: [
     { command: "breakdown.mjs --smoke --seconds 0.5 --port PORT", prints: /asked +follower\n.* \d+\.\d\d/ },

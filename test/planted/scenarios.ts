@@ -5,6 +5,7 @@
 import { FuzzCluster as ActiveFuzz } from "../../src/protocols/active/fuzz.testkit.ts";
 import { FuzzCluster as ChainFuzz } from "../../src/protocols/chain/fuzz.testkit.ts";
 import { FuzzCluster as PrimaryFuzz } from "../../src/protocols/primary/fuzz.testkit.ts";
+import { farApart } from "../../src/protocols/raft/fuzz-mix.testkit.ts";
 import { FuzzCluster as RaftFuzz } from "../../src/protocols/raft/fuzz.testkit.ts";
 import { ProofFuzz } from "../../src/data/types/ledger/fuzz.testkit.ts";
 import { drawSchedule, type Strike } from "../../src/sim/faults/schedule.ts";
@@ -585,7 +586,7 @@ const TWO_LEADERS = {
   "cut-off-leader-far-away": {
     meaning: "links as slow as half a lease; the leader is cut off",
     trouble: "isolate",
-    cluster: { network: { delayMin: 50, delayMax: 65 }, raft: OVERLAP },
+    cluster: { network: { delayMin: 50, delayMax: 65 }, raft: OVERLAP, node: { fixedTimes: true } },
   },
   "paused-leader": {
     meaning: "the leader stands still and is cut off while others elect another",
@@ -611,6 +612,11 @@ export type ScenarioName =
 const FUZZERS = {
   proofs: ProofFuzz,
   raft: RaftFuzz,
+  "raft-far-apart": class extends RaftFuzz {
+    constructor(seed: number) {
+      super(seed, farApart(seed));
+    }
+  },
   primary: PrimaryFuzz,
   chain: ChainFuzz,
   active: ActiveFuzz,

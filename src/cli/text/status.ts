@@ -3,6 +3,7 @@
  * listed.
  */
 import { isUnderWay } from "../../core/migration.ts";
+import { FAR_MS } from "../../node/peers/round-trips.ts";
 import { type ClusterView, leadership, needsLeader, type NodeView } from "../../node/report/cluster-view.ts";
 import { changesOf } from "../../node/report/changes.ts";
 import { diagnose } from "../../node/report/diagnosis.ts";
@@ -163,7 +164,21 @@ function problemsOf(view: ClusterView, style: Style, { rows, columns }: Screen):
   });
 }
 
-/** Moves and migrations under way, ranges, and what a single node cannot give. */
+/** The longest round trip between each two regions, or nodes without one, where it lengthens timeouts. */
+function roundTripLines({ nodes }: ClusterView): string[] {
+  const placeOf = new Map(nodes.map(({ info }) => [info.id, info.region ?? info.name]));
+  const longest = new Map<string, number>();
+  for (const { info, status } of nodes) {
+    for (const { node, milliseconds } of status?.roundTrips ?? []) {
+      if (milliseconds < FAR_MS || !placeOf.has(node)) continue;
+      const pair = [placeOf.get(info.id)!, placeOf.get(node)!].sort().join(" to ");
+      longest.set(pair, Math.max(milliseconds, longest.get(pair) ?? 0));
+    }
+  }
+  return [...longest.keys()].sort().map((pair) => `round trip ${pair}: ${Math.round(longest.get(pair)!)} ms`);
+}
+
+/** Moves and migrations under way, ranges, distances, and what a single node cannot give. */
 function noteLines(view: ClusterView): string[] {
   const ready = view.nodes.find(({ status }) => status?.ready)?.status ?? null;
   if (ready === null) return [];
@@ -182,6 +197,7 @@ function noteLines(view: ClusterView): string[] {
     ...keyspaces.flatMap(({ name, layout }) =>
       layout === undefined || layout.bySlot === true ? [] : `${name}: ${summaryOfLayout(layout)}`,
     ),
+    ...roundTripLines(view),
   ];
 }
 

@@ -2,6 +2,7 @@
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/machine.ts";
 import type { Seen } from "../../core/seen.ts";
+import { AnswerTimes } from "./answer-times.ts";
 import type { Call } from "./call.ts";
 import { joinEvents, NO_EVENTS } from "./events.ts";
 import { Queue } from "./queue.ts";
@@ -35,6 +36,7 @@ export class Lane {
   unseenUpTo = 0;
   /** Calls that hold one of the lane's slots. */
   inFlight = 0;
+  readonly answerTimes = new AnswerTimes();
   /** Writes that need a session. */
   readonly #writes = new Queue<Call>();
   readonly #others = new Queue<Call>();

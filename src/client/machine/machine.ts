@@ -37,7 +37,10 @@ export interface MachineOptions extends ReachOptions {
   readonly maxCalls: number;
   /** Calls in flight to one shard; others wait. */
   readonly maxInFlight: number;
-  /** Milliseconds without an answer after which a call is sent again, to another node if there is one. */
+  /**
+   * Milliseconds without an answer after which a call is sent again, to another node if there is one. It grows
+   * where a shard's answers usually take more than a third of it.
+   */
   readonly attemptTimeout: Millis;
   readonly backoff: Backoff;
   /** Milliseconds for which a node that did not answer is avoided. */
@@ -87,11 +90,17 @@ export type Effect =
 /** Leader redirects that are followed at once, before backing off. */
 const MAX_REDIRECTS = 3;
 
+interface Attempt {
+  readonly call: Call;
+  readonly node: NodeId;
+  readonly sentAt: Millis;
+}
+
 export class ClientMachine {
   readonly #options: MachineOptions;
   readonly #random: () => number;
   readonly #calls = new PendingMap<number, Call>();
-  readonly #attempts = new PendingMap<number, { readonly call: Call; readonly node: NodeId }>();
+  readonly #attempts = new PendingMap<number, Attempt>();
   readonly #lanes = new Map<GroupId, Lane>();
   /** Calls made before the topology was known. */
   readonly #unrouted = new Set<Call>();
@@ -304,7 +313,7 @@ export class ClientMachine {
     call.attempts.add(attempt);
     call.current = attempt;
     call.currentNode = node;
-    this.#attempts.set(attempt, { call, node });
+    this.#attempts.set(attempt, { call, node, sentAt: this.#now });
     const request: ClientRequest = {
       group: lane.group,
       operation: spec.operation,
@@ -336,7 +345,7 @@ export class ClientMachine {
     const { repetition, hedgeAfter } = call.spec;
     // A retry could apply the write twice, so just wait.
     if (repetition === "at-most-once") return Infinity;
-    const timeout = this.#options.attemptTimeout;
+    const timeout = call.lane!.answerTimes.timeout(call.spec.write, this.#options.attemptTimeout);
     if (repetition === "read" && hedgeAfter !== null && !call.hedged) {
       return this.#now + Math.min(hedgeAfter, timeout);
     }
@@ -361,6 +370,7 @@ export class ClientMachine {
     // A call without a lane is being rerouted: the reply is from the shard that its key has left.
     if (call.lane !== null) {
       this.#learn(call.lane, node, reply, leader);
+      if (!(reply instanceof Failure)) call.lane.answerTimes.add(call.spec.write, this.#now - sent.sentAt);
       if (seen !== null) call.lane.note(seen);
       // Without a position, the node may have forwarded the call to the shard that the key has moved to.
       else if (this.#mayHaveMoved(call.lane.group, reply)) this.#refresh();

@@ -16,6 +16,7 @@ export const ONLY_PROCESS: Omit<ChannelsProcess, "change"> = {
   send: () => false,
   decides: () => true,
   isUp: () => true,
+  roundTrip: () => 0,
   isDead: () => null,
 };
 

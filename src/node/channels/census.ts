@@ -20,6 +20,8 @@ export interface CensusHost {
   readonly subscriptions: Subscriptions;
   /** Other nodes that can be reached. */
   peers(): readonly NodeId[];
+  /** The round trip to allow for, to any of them. Default 0. */
+  roundTrip?(): number;
   /** False: it was dropped. */
   send(to: NodeId, message: Uint8Array): boolean;
 }
@@ -109,7 +111,7 @@ export class Census {
       done();
       return;
     }
-    const timer = this.#host.clock.setTimer(ANSWER_TIMEOUT_MS, () => {
+    const timer = this.#host.clock.setTimer(ANSWER_TIMEOUT_MS + (this.#host.roundTrip?.() ?? 0), () => {
       for (const peer of missing) this.#late.add(peer);
       this.#answered(number);
     });

@@ -73,6 +73,7 @@ export class Channels implements ChannelsApi {
     this.#census = new Census({
       clock: context.clock,
       subscriptions: this.#subscriptions,
+      roundTrip: () => this.#process?.roundTrip() ?? 0,
       peers: () =>
         this.#process?.others().filter((node) => this.#process!.versionOf(node) >= CENSUS_VERSION) ?? [],
       send: (to, message) => this.#process!.send(to, encodeChannelFrame(CENSUS, message)),

@@ -31,6 +31,8 @@ export interface ChannelsProcess {
   versionOf(node: NodeId): number;
   /** The version that all nodes have committed to. */
   clusterVersion(): number;
+  /** The round trip to allow for, to any node. */
+  roundTrip(): number;
   /** The verdict of peer-to-peer membership; null if it has none. */
   isDead(node: NodeId): boolean | null;
 }

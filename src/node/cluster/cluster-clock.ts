@@ -13,6 +13,7 @@
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Clock, Logger, TimerHandle } from "../../core/world.ts";
+import type { PeerRoundTrips } from "../peers/round-trips.ts";
 
 /** Clocks within this distance of each other agree. */
 export const MAX_SKEW_MS = 1000;
@@ -21,7 +22,10 @@ export const MAX_SKEW_MS = 1000;
 const HOLD_FORWARD_MS = 10_000;
 const HOLD_BACKWARD_MS = 3000;
 
-/** A slower answer says too little about when the other clock was read. */
+/**
+ * A slower answer says too little about when the other clock was read. A far node gets its usual round trip on
+ * top, but no more than twice this: a reading is off by at most half of its round trip.
+ */
 const MAX_ROUND_TRIP_MS = 500;
 /** While all clocks agree, they are compared this often; otherwise at every `tend`. */
 const CALM_PERIOD_MS = 5000;
@@ -46,6 +50,8 @@ export interface ClockPeers {
   /** The node's peer protocol version; 0 if it is unreachable. */
   versionOf(node: NodeId): number;
   send(to: NodeId, message: ClockMessage): void;
+  /** Gets the round trips of the comparisons, and knows which ones are usual. */
+  readonly roundTrips: Pick<PeerRoundTrips, "onAnswer" | "to">;
   /** The latest log time of the shards here. */
   logTime(): Millis;
 }
@@ -179,7 +185,9 @@ export class ClusterClock implements Clock {
     }
     this.#lookAtMachine();
     const roundTrip = now - message.sent;
-    if (roundTrip < 0 || roundTrip > MAX_ROUND_TRIP_MS) return;
+    peers.roundTrips.onAnswer(from, message.sent);
+    const usual = Math.min(peers.roundTrips.to([from]), MAX_ROUND_TRIP_MS);
+    if (roundTrip < 0 || roundTrip > MAX_ROUND_TRIP_MS + usual) return;
     const read = now - roundTrip / 2;
     const used = message.used === null ? null : message.used - read;
     this.#readings.set(from, { at: now, machine: message.machine - read, used });

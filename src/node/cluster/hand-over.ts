@@ -7,8 +7,9 @@ import type { Replica } from "../replication/replica.ts";
 import { leaveViews } from "../views/stepping-down.ts";
 import type { Views } from "../views/views.ts";
 
-/** After this long the node closes even if transfers are unfinished. */
+/** After this long, and so many round trips, the node closes even if transfers are unfinished. */
 const TRANSFER_TIMEOUT_MS: Millis = 1000;
+const TRANSFER_ROUND_TRIPS = 6;
 
 /**
  * Transfers each leadership to a replica that can take it, and leaves all views. Calls `done` when that has
@@ -26,12 +27,16 @@ export function handOverEverything(
     replicas,
     views,
     clock,
-    inTime(clock, () => handOverLeaderships(replicas, isUp, clock, done)),
+    inTime(replicas, clock, () => handOverLeaderships(replicas, isUp, clock, done)),
   );
 }
 
 /** Wraps `done` so that it runs once: when the result is called, or on timeout. */
-function inTime(clock: Clock, done: () => void): () => void {
+function inTime(replicas: readonly Replica[], clock: Clock, done: () => void): () => void {
+  const roundTrip = replicas.reduce(
+    (most, replica) => (replica.kind === "ordered" ? Math.max(most, replica.machine.roundTrip) : most),
+    0,
+  );
   let over = false;
   const finish = (): void => {
     if (over) return;
@@ -39,7 +44,7 @@ function inTime(clock: Clock, done: () => void): () => void {
     timer.cancel();
     done();
   };
-  const timer = clock.setTimer(TRANSFER_TIMEOUT_MS, finish);
+  const timer = clock.setTimer(TRANSFER_TIMEOUT_MS + TRANSFER_ROUND_TRIPS * roundTrip, finish);
   return finish;
 }
 
@@ -50,7 +55,7 @@ function handOverLeaderships(
   done: () => void,
 ): void {
   let open = 1;
-  const finish = inTime(clock, done);
+  const finish = inTime(replicas, clock, done);
   const settle = (): void => {
     if (--open === 0) finish();
   };

@@ -94,6 +94,10 @@ export class Members {
     this.#timers.clear();
   }
 
+  setRoundTrip(roundTrip: Millis): void {
+    this.#swim.setRoundTrip(roundTrip);
+  }
+
   /** Null: not a member, as far as this node knows. */
   stateOf(node: NodeId): MemberStatus | null {
     return this.#swim.member(node)?.status ?? null;

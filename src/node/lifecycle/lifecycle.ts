@@ -288,6 +288,7 @@ export class Lifecycle {
   onFrames(from: NodeId, frames: readonly Uint8Array[]): void {
     const running = this.#state.running;
     if (running === null || this.#state.closing) return;
+    running.context.roundTrips.onFrames(from);
     for (const bytes of frames) {
       try {
         running.onFrame(from, bytes);

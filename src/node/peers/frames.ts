@@ -10,6 +10,7 @@
  *   load         the sender's event-loop lag
  *   room         the sender's free disk space, while it is near its reserve; from version 5 on
  *   clock        clock readings (cluster/cluster-clock.ts), as JSON; from version 5 on
+ *   echo         pings that measure round trips (round-trips.ts), as JSON; from version 5 on
  *   comparison   replica comparison (cluster/comparison.ts), as JSON
  *   quarantine   requests that harm processes (quarantine/messages.ts), as JSON
  *   lease        leases for serving in the views of groups (views/leases.ts), as JSON
@@ -44,6 +45,7 @@ const KIND = {
   quarantine: 30,
   clock: 38,
   room: 40,
+  echo: 47,
 } as const;
 
 /** Taken apart by src/node/mesh, before the node sees it. */
@@ -57,6 +59,7 @@ export const toleratesLoss = (frame: Uint8Array): boolean =>
   frame[0] === KIND.load ||
   frame[0] === KIND.clock ||
   frame[0] === KIND.room ||
+  frame[0] === KIND.echo ||
   // A crashing process's last message cannot wait for a handshake.
   frame[0] === KIND.quarantine ||
   frame[0] === KIND.lease;
@@ -101,7 +104,7 @@ export type PeerFrame =
   | { readonly kind: "channel"; readonly guarantee: number; readonly message: Uint8Array }
   | { readonly kind: "load"; readonly lag: Millis }
   | { readonly kind: "room"; readonly report: RoomReport }
-  | { readonly kind: "clock" | "comparison" | "lease" | "quarantine"; readonly message: unknown };
+  | { readonly kind: "clock" | "echo" | "comparison" | "lease" | "quarantine"; readonly message: unknown };
 
 /** The header that precedes a message of the group in its frame. */
 export function protocolFrameStart(group: GroupId, era = 0): Uint8Array {
@@ -146,7 +149,7 @@ export function encodeRoomFrame({ bytes, isOverloaded }: RoomReport): Uint8Array
 }
 
 export function encodeJsonFrame(
-  kind: "clock" | "comparison" | "lease" | "quarantine",
+  kind: "clock" | "echo" | "comparison" | "lease" | "quarantine",
   message: unknown,
 ): Uint8Array {
   const writer = new ByteWriter();
@@ -304,6 +307,8 @@ export function decodePeerFrame(bytes: Uint8Array): PeerFrame {
     }
     case KIND.clock:
       return { kind: "clock", message: parseJson(reader.raw(reader.remaining)) };
+    case KIND.echo:
+      return { kind: "echo", message: parseJson(reader.raw(reader.remaining)) };
     case KIND.room: {
       const report = { bytes: reader.varint(), isOverloaded: reader.u8() === 1 };
       reader.end();

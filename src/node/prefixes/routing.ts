@@ -29,7 +29,7 @@ import { keysOf } from "../transactions/rounds.ts";
 /** `execute` and `transaction` make a single attempt, routed by the current table. */
 export interface PrefixRoutingHost extends Pick<KvorumNode, "execute" | "transaction"> {
   readonly clock: Clock;
-  readonly requestTimeout: Millis;
+  requestTimeout(): Millis;
   readonly maxWaiting: number;
   table(): RoutingTable;
   askShard(group: GroupId, call: CommandCall, options: CallOptions, done: ReplyCallback): void;
@@ -148,7 +148,7 @@ export class PrefixRouting {
   }
 
   #routed(work: Routed["work"], isWrite: boolean, options: CallOptions, done: ReplyCallback): Routed {
-    const deadline = this.#host.clock.now() + (options.timeout ?? this.#host.requestTimeout);
+    const deadline = this.#host.clock.now() + (options.timeout ?? this.#host.requestTimeout());
     return { work, isWrite, options, done, table: this.#table, sequence: ++this.#sequence, deadline };
   }
 
@@ -233,7 +233,7 @@ export class PrefixRouting {
             { kind: "transaction", calls: [work], watched: [] },
           ];
     const call = internalCall(".prefix-recall", key, ...forms.map((form) => binaryBytes(digestOf(form))));
-    const timeout = options.timeout ?? this.#host.requestTimeout;
+    const timeout = options.timeout ?? this.#host.requestTimeout();
     return onEach(
       table.keyspace(DEFAULT_KEYSPACE)!.groups,
       (group, next) => this.#host.askShard(group, call, { timeout }, next),

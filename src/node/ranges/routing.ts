@@ -25,7 +25,7 @@ import { WriteLines } from "./write-lines.ts";
 /** `execute`, `executeOn` and `transaction` make a single attempt, routed by the current table. */
 export interface RoutingHost extends Pick<KvorumNode, "execute" | "executeOn" | "transaction"> {
   readonly clock: Clock;
-  readonly requestTimeout: Millis;
+  requestTimeout(): Millis;
   random(): number;
   table(): RoutingTable;
 }
@@ -258,7 +258,7 @@ export class RangeRouting {
     });
   }
 
-  #deadlineOf({ timeout = this.#host.requestTimeout }: CallOptions): Millis {
+  #deadlineOf({ timeout = this.#host.requestTimeout() }: CallOptions): Millis {
     return this.#host.clock.now() + timeout;
   }
 

@@ -244,7 +244,7 @@ export class WholeKeyspace {
 
   #flush(
     { name, groups }: RangedKeyspace,
-    { timeout = this.#host.requestTimeout }: CallOptions,
+    { timeout = this.#host.requestTimeout() }: CallOptions,
     done: Done,
   ): void {
     const { clock } = this.#host;

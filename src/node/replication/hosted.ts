@@ -49,6 +49,8 @@ export abstract class HostedReplica {
   abstract take(request: Request): void;
   /** Passes what the turn has collected to the machine. */
   abstract flushTurn(): void;
+  /** Tells the machine how far the other members are (H9 of core/machine.ts). */
+  abstract followRoundTrips(): void;
   abstract describe(): ReplicaDescription;
   /** Stops timers and queues. Waiting requests fail with `error`, or as `unknown` if they may take effect. */
   protected abstract stop(error: ErrorCode): void;

@@ -33,6 +33,10 @@ export interface ReplicaHost {
   readonly elections: Elections;
   /** The event-loop lag of this node and its peers, by which answers are delayed. */
   lateness(): Millis;
+  /** The round trip to allow for, to the farthest of these nodes; 0 if all are near. */
+  roundTrip(nodes: readonly NodeId[]): Millis;
+  /** See `OrderedMachine.setLeaseMargin`. */
+  leaseMargin(group: GroupId): Millis | null;
   isUp(node: NodeId): boolean;
   /** This node is in touch with the leader of the system group, and so hears of new views. */
   followsCatalog(): boolean;

@@ -12,6 +12,7 @@ export type Outage =
   | "no-current-replica"
   | "too-few-in-sync"
   | "no-lease"
+  | "late-lease"
   | "no-leader"
   | "held-write"
   | "no-etcd";
@@ -89,6 +90,8 @@ function outageOf(shard: ShardView, links: Links, hasLeases: boolean): Outage | 
   if (!shard.replicas.some(({ node, role }) => role !== "stand-in" && reachesEnough(node)))
     return "partitioned";
   if (shard.inSync?.takesWrites === false) return "too-few-in-sync";
+  const leased = links.withTimelyLease(usable);
+  if (promises.views && leased.size < usable.size && shortageOf(shard, leased) !== null) return "late-lease";
   // Without a term no replica has reported, and nothing is known about a leader.
   if (!promises.leader || shard.term === null) return null;
   // A quiesced leader does not know that it has lost its followers.

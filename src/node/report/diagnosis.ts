@@ -101,6 +101,7 @@ const CAUSES: Readonly<Record<Exclude<Outage, "held-write" | "no-etcd">, string>
   "no-current-replica": "the replicas that have the latest acknowledged writes are not available",
   "too-few-in-sync": "fewer replicas are in sync than the keyspace's minimum",
   "no-lease": "the system group, which grants the leases, has no leader",
+  "late-lease": "their nodes get no leases in time from the leader of the system group",
   "no-leader": "there is no leader",
 };
 
@@ -129,6 +130,10 @@ function unservedShards(view: ClusterView): Problem[] {
         : "Check the nodes' logs and the network between them.";
     const special: Partial<Record<Outage, () => string>> = {
       "no-leader": () => `A failover should end this within seconds. ${remedy}`,
+      "late-lease": () =>
+        "The nodes answer each other too slowly: check their load, and the round trips in `kvorum status`. " +
+        "Leases follow the round trips only once all nodes are upgraded; until then, raise " +
+        "raft.electionTimeoutMin and raft.electionTimeoutMax on all nodes to four and eight round trips.",
       "too-few-in-sync": () =>
         tooFewAdvice(
           shards,

@@ -12,11 +12,13 @@ export class Links {
   readonly #present: ReadonlySet<string>;
   /** For each node that reported: the nodes that it cannot reach. */
   readonly #unreached = new Map<string, ReadonlySet<string>>();
+  readonly #leaseless = new Set<string>();
   readonly #systemLeader: string | null;
 
   constructor({ nodes, shards }: ClusterView, present: ReadonlySet<string>) {
     this.#present = present;
     for (const { info, status } of nodes) {
+      if (status?.leaseMissingMilliseconds !== undefined) this.#leaseless.add(info.name);
       if (status !== null)
         this.#unreached.set(info.name, new Set(status.nodes.flatMap(({ name, up }) => (up ? [] : name))));
     }
@@ -37,6 +39,11 @@ export class Links {
   reachedBy(node: string, among: ReadonlySet<string>): ReadonlySet<string> {
     const misses = (from: string, to: string): boolean => this.#unreached.get(from)?.has(to) === true;
     return filtered(among, (other) => !misses(node, other) && !misses(other, node));
+  }
+
+  /** Without those that reach the system group's leader and yet get no lease in time. */
+  withTimelyLease(among: ReadonlySet<string>): ReadonlySet<string> {
+    return this.#leaseless.size === 0 ? among : filtered(among, (name) => !this.#leaseless.has(name));
   }
 
   /** Those that reach the system group's leader; all, where no report names one. */

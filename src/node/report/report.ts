@@ -116,11 +116,17 @@ export class Report {
     if (running === null) return status;
     const usesEngine = table.catalog.keyspaces.some(({ groups }) => table.isExternal(groups[0]!));
     const handovers = running.lastingHandovers();
+    const leaseMissing = running.leaseMissingFor();
     return {
       ...status,
       ...(handovers.length > 0 && { handovers }),
       ...(isPlanned(table.catalog) && { placement: this.#placement.of(table.catalog) }),
       clock: running.describeClock(),
+      roundTrips: status.nodes.flatMap(({ id: node }) => {
+        const time = running.context.roundTrips.measured(node);
+        return time === null ? [] : { node, milliseconds: Math.round(time * 10) / 10 };
+      }),
+      ...(leaseMissing !== null && { leaseMissingMilliseconds: Math.round(leaseMissing) }),
       quarantine: running.quarantine.describe(),
       ...(usesEngine && { external: running.external.status() }),
     };

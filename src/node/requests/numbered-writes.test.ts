@@ -114,7 +114,7 @@ test("a leader that is short of disk space takes the deletes between the writes 
 test("writes that time out while there is no leader are let go, although newer ones always wait", () => {
   const group = groupId(1);
   const writes = new NumberedWrites(
-    { clock: new VirtualClock(), self: nodeId(1), epoch: 1 },
+    { clock: new VirtualClock(), self: nodeId(1), epoch: 1, roundTrips: { farthest: 0 } },
     () => undefined,
   );
   const kept = new Set<number>();

@@ -28,6 +28,10 @@ const MIN_DROPPED = 64;
 /** Resends requests that may already have been executed. */
 type Repeat = (group: GroupId, requests: readonly Request[]) => void;
 
+interface Host extends Pick<NodeContext, "clock" | "self" | "epoch"> {
+  readonly roundTrips: Pick<NodeContext["roundTrips"], "farthest">;
+}
+
 interface Session {
   next: number;
   /** In the order of their numbers. Those before `head` are settled, and others may be. */
@@ -43,6 +47,7 @@ const isUnderWay = ({ isNumbered, settled, isParked }: Request): boolean =>
 export class NumberedWrites {
   readonly #clock: Clock;
   readonly #self: NodeId;
+  readonly #roundTrips: Host["roundTrips"];
   readonly #repeat: Repeat;
   /** Distinguishes these numbers from those of earlier incarnations. 31 bits, which V8 keeps unboxed. */
   readonly #epoch: number;
@@ -51,9 +56,10 @@ export class NumberedWrites {
   /** The sessions that are draining and hold back a write. */
   readonly #awaited = new Set<Session>();
 
-  constructor({ clock, self, epoch }: Pick<NodeContext, "clock" | "self" | "epoch">, repeat: Repeat) {
+  constructor({ clock, self, epoch, roundTrips }: Host, repeat: Repeat) {
     this.#clock = clock;
     this.#self = self;
+    this.#roundTrips = roundTrips;
     this.#repeat = repeat;
     this.#epoch = epoch >>> 1;
   }
@@ -106,7 +112,7 @@ export class NumberedWrites {
     const underWay = session.open.filter(isUnderWay);
     const { length } = underWay;
     if (length > 0 && length < countBefore) {
-      session.timer = this.#clock.setTimer(DRAIN_TIMEOUT_MS, () =>
+      session.timer = this.#clock.setTimer(DRAIN_TIMEOUT_MS + this.#roundTrips.farthest, () =>
         this.#awaitAnswers(group, session, length),
       );
       return;

@@ -76,6 +76,9 @@ interface SubmitFlags {
   readonly isStep?: boolean;
 }
 
+/** As many as a failover takes, so that a request outlasts one at any distance. */
+const TIMEOUT_ROUND_TRIPS = 6;
+
 const NO_FLAGS: SubmitFlags = {};
 
 export class Requests {
@@ -111,7 +114,7 @@ export class Requests {
     this.deadlines = new Deadlines(clock, (request) => expire(request, state.table));
     const once: RoutingHost = {
       clock,
-      requestTimeout: options.requestTimeout,
+      requestTimeout: () => this.defaultTimeout(),
       random: () => random.next(),
       table: () => state.table,
       execute: (call, options, done) => {
@@ -126,6 +129,12 @@ export class Requests {
     const change: NodeContext["change"] = (command, done) => state.running!.context.change(command, done);
     this.#whole = new WholeKeyspace({ ...once, change }, this.ranges);
     this.shards = this.#shardsFor({});
+  }
+
+  /** For a request without a timeout of its own. */
+  defaultTimeout(): Millis {
+    const roundTrip = this.#state.running?.context.roundTrips.farthest ?? 0;
+    return this.#requestTimeout + TIMEOUT_ROUND_TRIPS * roundTrip;
   }
 
   /**
@@ -255,7 +264,7 @@ export class Requests {
       });
       return;
     }
-    const deadline = this.#clock.now() + (options.timeout ?? this.#requestTimeout);
+    const deadline = this.#clock.now() + (options.timeout ?? this.defaultTimeout());
     this.#submit(
       group,
       { kind: "command", ...call },
@@ -331,7 +340,7 @@ export class Requests {
       return;
     }
     const { envelope, mode, ack, asCommand } = options;
-    const deadline = clock.now() + (options.timeout ?? this.#requestTimeout);
+    const deadline = clock.now() + (options.timeout ?? this.defaultTimeout());
     const left = (): CallOptions => ({ ...options, timeout: deadline - clock.now() });
     const groupOf = (key: Uint8Array): GroupId => table.groupOf(key);
     const mayRepeat = envelope === undefined && watched.some(({ version }) => isAbsentVersion(version));
@@ -469,7 +478,7 @@ export class Requests {
       return;
     }
     const { router } = this.#state.running!;
-    const timeout = options.timeout ?? this.#requestTimeout;
+    const timeout = options.timeout ?? this.defaultTimeout();
     const deadline = this.#clock.now() + timeout;
     const counts = !isStep && (operation.kind === "command" || operation.step === undefined);
     if (counts) this.inFlight++;
@@ -554,7 +563,7 @@ export class Requests {
       done(null);
       return;
     }
-    const timeout = this.#requestTimeout;
+    const timeout = this.defaultTimeout();
     const deadline = this.#clock.now() + timeout;
     const request = new Request({ ...wanted, write: true, deadline }, null, (reply, failure) =>
       done(failure === null ? reply : null),

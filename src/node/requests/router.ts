@@ -324,7 +324,8 @@ export class Router {
     if (lane === undefined || lane.peer === to || lane.open === 0 || request.forwarded) return false;
     const now = this.#node.clock.now();
     lane.blockedAt ??= now;
-    if (now - lane.blockedAt > EARLIER_WRITES_TIMEOUT_MS) return false;
+    if (now - lane.blockedAt > EARLIER_WRITES_TIMEOUT_MS + this.#node.roundTrips.to([lane.peer]))
+      return false;
     this.#park(request);
     return true;
   }

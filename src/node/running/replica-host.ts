@@ -21,6 +21,8 @@ import { MAX_SKEW_MS } from "../cluster/cluster-clock.ts";
 import { isSealLifted } from "../migration/migrations.ts";
 import { ReplicaSet, type ReplicaSetHost } from "../replica-set.ts";
 import { protocolFrameStart } from "../peers/frames.ts";
+import type { PeerRoundTrips } from "../peers/round-trips.ts";
+import { leaseMarginOf } from "../views/views.ts";
 import { ShardApplier, shardStateOf } from "../shard-applier.ts";
 import type { NodeLimits } from "../options.ts";
 import type { EstablishedIdentity } from "../cluster/identity.ts";
@@ -61,6 +63,7 @@ interface Parts extends RunningHost {
   readonly loop: TurnLoop;
   readonly persister: Persister;
   readonly elections: Elections;
+  readonly roundTrips: PeerRoundTrips;
   readonly above: ReplicaCallbacks;
 }
 
@@ -77,6 +80,12 @@ export function openReplicas(parts: Parts): ReplicaSet {
     activeGroups: new ActiveGroupCounter(clock, options.raft.sleepAfter ?? DEFAULT_RAFT_OPTIONS.sleepAfter),
     elections: parts.elections,
     lateness: () => parts.loads.lateness(clock.now()),
+    roundTrip: (nodes) => parts.roundTrips.to(nodes),
+    leaseMargin: (group) => {
+      // Older nodes neither answer a request for a promise, nor read the record of one.
+      if (table().clusterVersion < 5) return null;
+      return group === SYSTEM_GROUP ? leaseMarginOf(parts.roundTrips.farthest) : 0;
+    },
     self: identity.node,
     timings: options.raft,
     merging: options.merging ?? {},

@@ -8,7 +8,7 @@
 import type { AdminResult } from "../../api/admin.ts";
 import type { HandoverStatus } from "../../api/status.ts";
 import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
-import type { LogIndex } from "../../core/machine.ts";
+import type { LogIndex, Millis } from "../../core/machine.ts";
 import type { CatalogApplier } from "../catalog/applier.ts";
 import { type Catalog, committedVersion } from "../catalog/state.ts";
 import { Administration } from "../cluster/administration.ts";
@@ -27,6 +27,7 @@ import { type ExternalEngine, NO_ENGINE } from "../external.ts";
 import { TurnLoop } from "../loop.ts";
 import { Migrations } from "../migration/migrations.ts";
 import { decodePeerFrame, encodeLoadFrame, type PeerFrame, encodeJsonFrame } from "../peers/frames.ts";
+import { type EchoMessage, PeerRoundTrips } from "../peers/round-trips.ts";
 import { HandoverKeeper } from "../prefixes/keeper.ts";
 import type { QuarantineMessage } from "../quarantine/messages.ts";
 import { Quarantine } from "../quarantine/quarantine.ts";
@@ -98,8 +99,23 @@ export class Running {
       onFailed: (error) => host.storageFailed(error),
     });
     const elections = new Elections(clock, random, () => loads.lateness(clock.now()));
+    const roundTrips = new PeerRoundTrips({
+      clock,
+      isEnabled: options.fixedTimes !== true,
+      send: (to, message) => void loop.send(to, encodeJsonFrame("echo", message)),
+      onChange: () => this.#followRoundTrips(),
+    });
     const above = this.#replicaCallbacks();
-    const replicas = openReplicas({ ...host, identity, storage, loop, persister, elections, above });
+    const replicas = openReplicas({
+      ...host,
+      identity,
+      storage,
+      loop,
+      persister,
+      elections,
+      roundTrips,
+      above,
+    });
     const node: NodeContext = {
       clock,
       random,
@@ -110,6 +126,7 @@ export class Running {
       transport,
       replicas,
       inquiries,
+      roundTrips,
       table,
       isUp: (id) => id === self || transport.isUp(id),
       versionOf: (id) => (id === self ? Infinity : transport.versionOf(id)),
@@ -246,6 +263,7 @@ export class Running {
       isUp: (node) => transport.isUp(node),
       versionOf: (node) => transport.versionOf(node),
       clusterVersion: () => table().clusterVersion,
+      roundTrip: () => this.context.roundTrips.farthest,
       isDead: (node) => {
         const state = this.members?.stateOf(node) ?? null;
         return state === null ? null : state === "dead" || state === "left";
@@ -254,22 +272,26 @@ export class Running {
   }
 
   #joinClocks(): void {
-    const { self, table, versionOf, send } = this.context;
-    const members = (): NodeId[] => {
-      const { nodes } = table().catalog;
-      return (nodes.length > 0 ? nodes : this.identity.members).map(({ id }) => id);
-    };
+    const { self, versionOf, send, roundTrips } = this.context;
     this.#host.clusterClock.join({
       self,
-      members,
-      voters: () => {
-        const { systemVoters } = table().catalog;
-        return systemVoters.length > 0 ? systemVoters : members();
-      },
+      members: () => this.#nodes(),
+      voters: () => this.#systemVoters(),
       versionOf,
+      roundTrips,
       send: (to, message) => void send(to, encodeJsonFrame("clock", message)),
       logTime: () => this.#latestLogTime(),
     });
+  }
+
+  #nodes(): readonly NodeId[] {
+    const { nodes } = this.context.table().catalog;
+    return (nodes.length > 0 ? nodes : this.identity.members).map(({ id }) => id);
+  }
+
+  #systemVoters(): readonly NodeId[] {
+    const { systemVoters } = this.context.table().catalog;
+    return systemVoters.length > 0 ? systemVoters : this.#nodes();
   }
 
   // Events --------------------------------------------------------------------------------------------------
@@ -310,6 +332,9 @@ export class Running {
         break;
       case "clock":
         this.#host.clusterClock.onMessage(from, frame.message as ClockMessage);
+        break;
+      case "echo":
+        this.context.roundTrips.onMessage(from, frame.message as EchoMessage);
         break;
       case "room":
         this.space.onReport(from, frame.report);
@@ -399,9 +424,25 @@ export class Running {
     for (const replica of this.replicas.all()) replica.sweep();
     this.router.sweep();
     this.#host.clusterClock.tend();
+    this.#measureRoundTrips();
     this.#tendLogTimes();
     this.space.sweep();
     this.quarantine.sweep();
+  }
+
+  #measureRoundTrips(): void {
+    const { roundTrips, transport } = this.context;
+    const nodes = this.#nodes();
+    const reachable = nodes.filter((node) => transport.versionOf(node) >= 5);
+    // The comparison of clocks measures the round trips to the voters.
+    roundTrips.tend(nodes, reachable, this.#systemVoters());
+    // The members of groups change too.
+    if (roundTrips.farthest > 0) this.#followRoundTrips();
+  }
+
+  #followRoundTrips(): void {
+    for (const replica of this.replicas.all()) replica.followRoundTrips();
+    this.members?.setRoundTrip(this.context.roundTrips.farthest);
   }
 
   compareReplicas(): void {
@@ -439,6 +480,11 @@ export class Running {
 
   lastingHandovers(): readonly HandoverStatus[] {
     return this.#handovers.lasting();
+  }
+
+  /** For how long this node has asked in vain for the lease that views need; null: it has not for long. */
+  leaseMissingFor(): Millis | null {
+    return this.#views.leaseMissingFor();
   }
 
   describeClock(): { skewMilliseconds: number; logAheadMilliseconds: number } {

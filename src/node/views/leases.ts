@@ -64,8 +64,8 @@ export type Lease = Extract<LeaseMessage, { readonly type: "lease" }>;
 
 /** The maximum difference between the clock rates of two nodes. */
 const MAX_DRIFT = 0.05;
-/** Renewals without an answer that are remembered. */
-const MAX_PENDING_RENEWALS = 16;
+/** Renewals without an answer that are remembered: more than are under way at the longest round trip. */
+const MAX_PENDING_RENEWALS = 64;
 
 /** What a node knows of its own lease. */
 export class HeldLease {
@@ -84,6 +84,11 @@ export class HeldLease {
   untilFor(group: GroupId): Millis {
     const isGivenUp = this.#stops || this.#resigned.has(group) || this.#without.has(group);
     return isGivenUp ? -Infinity : this.#until;
+  }
+
+  /** Whether the node has a lease, if only for some groups. */
+  isValid(now: Millis): boolean {
+    return now <= this.#until;
   }
 
   resign(resignation: Resignation): void {
@@ -130,7 +135,8 @@ export class HeldLease {
 
 /** The system group leader's record of the leases that it has granted, and of the nodes that asked. */
 export class GivenLeases {
-  readonly #gracePeriod: Millis;
+  /** How long a reachable node may go without renewing before it counts as gone. */
+  gracePeriod: Millis;
   readonly #since: Millis;
   readonly #until = new Map<NodeId, Millis>();
   readonly #heard = new Map<NodeId, Millis>();
@@ -146,10 +152,9 @@ export class GivenLeases {
    */
   readonly #releases = new Map<NodeId, Map<GroupId, Millis>>();
 
-  /** `gracePeriod`: how long a reachable node may go without renewing before it counts as gone. */
   constructor(now: Millis, gracePeriod: Millis) {
     this.#since = now;
-    this.#gracePeriod = gracePeriod;
+    this.gracePeriod = gracePeriod;
   }
 
   /** Returns true if the node has given something up. */
@@ -237,7 +242,7 @@ export class GivenLeases {
   isGone(node: NodeId, now: Millis, isUp: boolean): boolean {
     if (this.#said.get(node)?.stops === true) return true;
     if (now <= (this.#until.get(node) ?? -Infinity)) return false;
-    const isSilent = now > (this.#heard.get(node) ?? this.#since) + this.#gracePeriod;
+    const isSilent = now > (this.#heard.get(node) ?? this.#since) + this.gracePeriod;
     return !isUp || (isSilent && !this.#sleeping.has(node));
   }
 }

@@ -28,6 +28,7 @@ function leader() {
     clock,
     logger: SILENT,
     self: LEADER,
+    roundTrips: { farthest: 0, to: () => 0, heardAt: () => 0 },
     catalog: () => catalog,
     systemLeader: () => LEADER,
     askLeadership: (done) => done(clock.now() + 250),

@@ -16,6 +16,8 @@ export interface Complaint {
 
 /** A node that has just started may be connected to the leader a moment before it is to the others. */
 const BROKEN_AFTER_MS = 1000;
+/** The handshakes of TCP, TLS and the peer protocol. */
+const CONNECTING_ROUND_TRIPS = 3;
 /**
  * How long a link has to work before views rely on it again. It doubles while the link breaks again and
  * again.
@@ -52,7 +54,12 @@ export class Links {
   }
 
   /** `complaints`: all current ones. While a node is gone, its links neither break nor recover. */
-  review(now: Millis, complaints: readonly Complaint[], isThere: (node: NodeId) => boolean): void {
+  review(
+    now: Millis,
+    complaints: readonly Complaint[],
+    isThere: (node: NodeId) => boolean,
+    roundTrip: Millis = 0,
+  ): void {
     this.#now = now;
     this.#areTroubled = false;
     const keys = new Set<string>();
@@ -67,7 +74,7 @@ export class Links {
       this.#links.set(key, link);
       link.since ??= now;
       link.lastComplaint = now;
-      if (link.isBroken || now - link.since < BROKEN_AFTER_MS) continue;
+      if (link.isBroken || now - link.since < BROKEN_AFTER_MS + CONNECTING_ROUND_TRIPS * roundTrip) continue;
       link.isBroken = true;
       link.probation = Math.min(2 * link.probation || MIN_PROBATION_MS, MAX_PROBATION_MS);
     }

@@ -20,6 +20,8 @@ export interface ViewFacts {
    * The node to which the first member, which has stopped answering, transfers its place; null if it stays.
    */
   readonly transferee: NodeId | null;
+  /** The member that gets the first place if its holder is left out. Default: the next in order. */
+  readonly successor?: NodeId | undefined;
 }
 
 /**
@@ -31,10 +33,9 @@ export function nextView(present: GroupView, facts: ViewFacts): View | "halt" | 
   const chosen = chooseMembers(present, facts);
   if (!present.established && mayBeEstablished(present, chosen, facts)) return null;
   if (chosen === null) return "halt";
+  const first = transferee ?? successorOf(present, chosen, facts);
   const members =
-    transferee !== null && chosen.includes(transferee)
-      ? [transferee, ...chosen.filter((node) => node !== transferee)]
-      : chosen;
+    first !== null && chosen.includes(first) ? [first, ...chosen.filter((node) => node !== first)] : chosen;
   const learners = wanted.filter((node) => !members.includes(node));
   const { barred: wereBarred = [] } = present;
   const barred = learners.filter((node) =>
@@ -56,6 +57,17 @@ export function nextView(present: GroupView, facts: ViewFacts): View | "halt" | 
     ...(recruits.length > 0 && { recruits }),
     ...(barred.length > 0 && { barred }),
   };
+}
+
+/** A recruit is never the first member. */
+function successorOf(
+  { members, basis }: GroupView,
+  chosen: readonly NodeId[],
+  { successor }: ViewFacts,
+): NodeId | null {
+  return successor !== undefined && !chosen.includes(members[0]!) && basis.includes(successor)
+    ? successor
+    : null;
 }
 
 /** Whether its members are live and connected, and no other view would have fewer recruits to wait for. */

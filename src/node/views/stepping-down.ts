@@ -71,6 +71,8 @@ function drain(replica: OrderedReplica, clock: Clock, done: (isDrained: boolean)
     // Deferred, because this may be called from within the replica's step.
     clock.defer(() => done(isDrained));
   };
-  const timer = clock.setTimer(DRAIN_TIMEOUT_MS, () => finish(false));
+  // A write may have to pass all members, as in a chain.
+  const travel = replica.configuration.voters.length * replica.machine.roundTrip;
+  const timer = clock.setTimer(DRAIN_TIMEOUT_MS + travel, () => finish(false));
   replica.drain(() => finish(true));
 }

@@ -10,6 +10,7 @@ import type { Clock, Logger, TimerHandle } from "../../core/world.ts";
 import type { CatalogCommand } from "../catalog/commands.ts";
 import { type Catalog, type CatalogGroup, isPlanned } from "../catalog/state.ts";
 import { type GroupView, isSame, type ViewCommand } from "../catalog/views.ts";
+import type { PeerRoundTrips } from "../peers/round-trips.ts";
 import {
   GivenLeases,
   HeldLease,
@@ -26,6 +27,7 @@ export interface ViewsHost {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly self: NodeId;
+  readonly roundTrips: Pick<PeerRoundTrips, "farthest" | "to" | "heardAt">;
   catalog(): Catalog;
   /** The system group's leader, as far as this node knows. */
   systemLeader(): NodeId | null;
@@ -48,8 +50,17 @@ export interface ViewsHost {
 const RENEW_MS = 75;
 /** After this long without requests to any group with views, lease renewal stops, as Raft groups quiesce. */
 const SLEEP_AFTER_MS = 2000;
-/** As long as the longest lease. */
+/** As long as the longest lease on a fast network. A far node gets a round trip more. */
 const RENEWAL_GRACE_MS = 300;
+/** A node that has asked a reachable leader for this long, and four round trips, reports that it has no lease. */
+const MISSING_AFTER_MS = 2000;
+
+/**
+ * How long the system group leader's own lease must still last when it answers a renewal. The node counts from
+ * when it asked, and has to hold out until the next answer. The rest allows for jitter and for clock drift.
+ */
+export const leaseMarginOf = (roundTrip: Millis): Millis =>
+  roundTrip === 0 ? 0 : 1.15 * (roundTrip + RENEW_MS);
 
 type Changes<Type extends ViewCommand["type"]> = Extract<
   ViewCommand,
@@ -98,6 +109,10 @@ export class Views {
   /** The lease was queried since the last renewal. */
   #isAsked = true;
   #askedAt: Millis = 0;
+  /** Since when this node has asked a reachable leader for a lease without getting one in time. */
+  #missingSince: Millis | null = null;
+  /** The last other node that led the system group. */
+  #formerLeader: NodeId | null = null;
   #closed = false;
 
   constructor(host: ViewsHost) {
@@ -133,6 +148,13 @@ export class Views {
     // Deferred, because a replica asks from within a step of its machine.
     if (isFirst && this.#timer === null) this.#host.clock.defer(() => this.wake());
     return this.#held.untilFor(group);
+  }
+
+  /** For how long renewals have failed although the leader is reachable; null: they have not for long. */
+  leaseMissingFor(): Millis | null {
+    const { clock, roundTrips } = this.#host;
+    const time = clock.now() - (this.#missingSince ?? Infinity);
+    return time > MISSING_AFTER_MS + 4 * roundTrips.farthest ? time : null;
   }
 
   /** Resumes lease renewals, so that nodes which fail to renew are detected. */
@@ -218,19 +240,22 @@ export class Views {
     if (lease.version > this.#followed) this.#early = lease;
     else {
       if (this.#held.onLease(lease)) this.#host.onLease();
-      if (lease.sleeps && !this.#isAsked) this.#sleep();
+      if (this.#held.isValid(this.#host.clock.now())) this.#missingSince = null;
+      if (lease.sleeps && !this.#isAsked && this.leaseMissingFor() === null) this.#sleep();
     }
   }
 
   #sleep(): void {
     this.#timer?.cancel();
     this.#timer = null;
+    this.#missingSince = null;
   }
 
   #tick(): void {
     const { clock, self } = this.#host;
     const groups = viewed(this.#host.catalog());
     this.#timer = null;
+    if (groups.length === 0) this.#missingSince = null;
     if (this.#closed || groups.length === 0) return;
     this.#timer = clock.setTimer(RENEW_MS, () => this.#tick());
     if (this.#isAsked) this.#askedAt = clock.now();
@@ -255,7 +280,9 @@ export class Views {
     const { clock, self, catalog, failed, systemLeader } = this.#host;
     const leader = systemLeader();
     // Learners renew too: the next view may need them.
-    if (leader === null || !viewed(catalog()).some((group) => takesPart(self, group))) return;
+    const renews = leader !== null && viewed(catalog()).some((group) => takesPart(self, group));
+    this.#missingSince = renews && this.#host.isUp(leader) ? (this.#missingSince ?? clock.now()) : null;
+    if (!renews) return;
     const renewal = this.#held.renew(clock.now(), failed(), this.#isIdle);
     const troubles = this.#troubles();
     this.#tell(leader, troubles === null ? renewal : { ...renewal, troubles });
@@ -282,9 +309,16 @@ export class Views {
    * one.
    */
   onSystemLeader(): void {
-    if (this.#closed || viewed(this.#host.catalog()).length === 0) return;
+    const { clock, self, catalog, systemLeader, roundTrips } = this.#host;
+    if (systemLeader() !== self) this.#formerLeader = systemLeader() ?? this.#formerLeader;
+    if (this.#closed || viewed(catalog()).length === 0) return;
     this.#renewNow();
     this.#answerRenewals();
+    if (roundTrips.farthest === 0) return;
+    // Views without the former leader then travel with this leader's first entry.
+    clock.defer(() => {
+      if (!this.#closed && systemLeader() === self) this.#lead(viewed(catalog()));
+    });
   }
 
   #onRenew(node: NodeId, renewal: Renewal): void {
@@ -361,7 +395,15 @@ export class Views {
 
   #beginLeading(now: Millis): GivenLeases {
     this.#links = new Links(now);
-    return new GivenLeases(now, RENEWAL_GRACE_MS);
+    const { roundTrips } = this.#host;
+    const given = new GivenLeases(now, RENEWAL_GRACE_MS + roundTrips.farthest);
+    const former = this.#formerLeader;
+    this.#formerLeader = null;
+    if (former === null || roundTrips.farthest === 0) return given;
+    // A leader that was replaced for its silence has had its grace period during the election.
+    const heardAt = roundTrips.heardAt(former);
+    if (now - heardAt > given.gracePeriod) given.expect([former], heardAt);
+    return given;
   }
 
   #awaken(given: GivenLeases, now: Millis): void {
@@ -374,7 +416,7 @@ export class Views {
 
   #reviewLinks(given: GivenLeases, now: Millis): void {
     const isThere = (node: NodeId): boolean => given.hasAsked(node) && !this.#isGone(given, node, now);
-    this.#links.review(now, given.complaints(), isThere);
+    this.#links.review(now, given.complaints(), isThere, this.#host.roundTrips.farthest);
     // A quiesced node's complaint may be outdated, and it would not learn that it loses a lease.
     if (this.#links.areTroubled) this.#awaken(given, now);
   }
@@ -383,6 +425,10 @@ export class Views {
     const now = this.#host.clock.now();
     const given = (this.#given ??= this.#beginLeading(now));
     if (this.#proposing) return;
+    const { farthest } = this.#host.roundTrips;
+    given.gracePeriod = RENEWAL_GRACE_MS + farthest;
+    // Between far nodes a renewal may wait for several round trips until this leader is sure of its lease.
+    if (farthest > 0) given.expect([...this.#asking.keys()], now);
     for (const { era, founders } of groups.filter((group) => (group.era?.number ?? 0) > this.#newestEra)) {
       given.expect(founders, now);
       this.#newestEra = Math.max(this.#newestEra, era!.number);
@@ -435,6 +481,8 @@ export class Views {
         hasRejoinedUnheard: (node) =>
           minimum !== undefined && members.includes(node) && given.isUnheard(node, group, epoch),
         transferee: given.transfereeOf(members[0]!, group, epoch),
+        // This node hears of a view first, and records it as established without asking another.
+        successor: this.#host.roundTrips.to(members) > 0 ? this.#host.self : undefined,
       });
       if (view === null) {
         if (halted !== undefined) halts.push({ group, epoch, halted: null });

@@ -22,7 +22,7 @@ import type { RelayRecovered } from "../relay/recovery.ts";
 import { checkRelay } from "../relay/status.ts";
 import { advanceCommit, announceProgress } from "./commit.ts";
 import { appendDelivered, isDiskBehind } from "./delivery.ts";
-import { markReads, onExecuted, onResult, propose, serveReads } from "./front-end.ts";
+import { markReads, onExecuted, onRead, onResult, propose, serveReads } from "./front-end.ts";
 import { Member } from "./member.ts";
 import type { ActiveInput, ActiveMessage } from "./messages.ts";
 import type { ActiveOptions } from "./options.ts";
@@ -105,7 +105,7 @@ function take(r: Member, input: ActiveInput): void {
       onExecuted(r, input.index, input.result);
       return;
     case "read":
-      r.questions.add(input.id);
+      onRead(r, input.id, input.clean);
       return;
     case "timer":
       r.timers.delete(input.timer);
@@ -165,5 +165,5 @@ function settle(r: Member): void {
   reportSynchronised(r);
   r.announceLeader();
   if (present.multicast?.needsRound === true || present.askedToRejoin || waitsForAnswer(r))
-    r.setTimer("retry", r.options.retryInterval);
+    r.setTimer("retry", r.retryInterval);
 }

@@ -45,6 +45,17 @@ export function onResult(r: Member, { number, index, result }: Result): void {
 }
 
 /**
+ * No member is ahead of the sequencer's log. So it serves a read at once if no unapplied entry changes its
+ * keys, which the host says by `clean`.
+ */
+export function onRead(r: Member, id: RequestId, clean: LogIndex | undefined): void {
+  const isSequencer = r.ready && r.isFrontEnd && r.options.order === "sequencer";
+  if (isSequencer && clean === r.log.lastIndex)
+    r.out.emit({ type: "read-ready", ids: [id], index: r.appliedIndex });
+  else r.questions.add(id);
+}
+
+/**
  * Orders linearizable reads: a mark sent now follows everything that any member has executed. One mark is in
  * flight at a time, and reads that arrive meanwhile share the next one.
  */

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { extent } from "../../../test/extent.ts";
+import { extent, seeds } from "../../../test/extent.ts";
 import { testFuzzer } from "../ordered/fuzz-tests.testkit.ts";
-import { FuzzCluster } from "./fuzz.testkit.ts";
+import { activeMixOf, FuzzCluster } from "./fuzz.testkit.ts";
 
 const HISTORIES = extent({ gate: 25, soak: 400 });
 
@@ -14,4 +14,11 @@ testFuzzer((seed) => new FuzzCluster(seed).run(), {
 // Rare: it takes two faults within one sync.
 test("a history in which a first answer is lost keeps them too", () => {
   expect(new FuzzCluster(168).run().counts.lost).toBeGreaterThan(0);
+});
+
+test("round trips that change keep every invariant", () => {
+  for (const seed of seeds(extent({ gate: 2, soak: 100 }))) {
+    const { counts } = new FuzzCluster(seed, { ...activeMixOf(seed), longestRoundTrip: 60 }).run();
+    expect(counts.acknowledged, `seed ${seed}`).toBeGreaterThan(0);
+  }
 });

@@ -26,7 +26,7 @@ interface Proposed {
 }
 
 /** Each fault ends a term here. So in most histories they are rarer than a primary's, and leave time for front ends to compete. */
-function activeMixOf(seed: number): ReturnType<typeof mixOf> {
+export function activeMixOf(seed: number): ReturnType<typeof mixOf> {
   const mix = { ...mixOf(seed), policy: "majority", duration: 3000 } as const;
   if (seed % 3 === 0) return mix;
   return {
@@ -62,8 +62,7 @@ export class FuzzCluster
   /** `answered`: by another replica first; `lost`: first answers; `overtaken`: by a barrier. */
   readonly #counts = { answered: 0, lost: 0, overtaken: 0, reads: 0, rejoins: 0 };
 
-  constructor(seed: number) {
-    const mix = activeMixOf(seed);
+  constructor(seed: number, mix = activeMixOf(seed)) {
     super(seed, mix);
     this.#mix = mix;
     this.#answer = this.pick(ANSWERS);

@@ -15,6 +15,7 @@ export const hosted = (options: ActiveOptions, recovered: RelayRecovered): Order
   codec: activeCodec,
   followersRead: true,
   logsAreComplete: false,
+  leaderLogIsComplete: options.order === "sequencer",
   hasViews: true,
   // One disk is enough for a first answer, as for a primary alone. A proposal that asks for more is uniform.
   ack: options.answer === "first" ? "primary" : "majority",

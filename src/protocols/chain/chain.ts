@@ -151,7 +151,7 @@ function settle(r: Link): void {
   if (r.isLinked) advanceChain(r);
   serveReads(r);
   r.announceLeader();
-  if (waitsForAnswer(r)) r.setTimer("retry", r.options.retryInterval);
+  if (waitsForAnswer(r)) r.setTimer("retry", r.retryInterval);
 }
 
 function waitsForAnswer(r: Link): boolean {

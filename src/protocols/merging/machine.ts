@@ -65,6 +65,10 @@ export abstract class ReplicaMachine<
   /** Runs at the end of each step. */
   protected settle?(): void;
 
+  setRoundTrip(roundTrip: Millis): void {
+    this.replica.roundTrip = roundTrip;
+  }
+
   step(
     now: Millis,
     input: MergingInput<M | SharedMessage, T | SharedTimer>,

@@ -45,6 +45,8 @@ export class MergingReplica<M, T extends string> {
   readonly chance: Chance;
   readonly summary: Summary;
   now: Millis = 0;
+  /** See H9 of core/machine.ts. */
+  roundTrip: Millis = 0;
   started = false;
   members: GroupMembers = { holders: [], fallbacks: [] };
   readonly #maxPendingBytes: number;

@@ -17,6 +17,8 @@ const MAX_STEPS = 400_000;
 
 /** What goes wrong in every history; chances are per event of their kind. */
 export interface WorldMix {
+  /** Replicas are told round trips up to this. Default: never any. */
+  readonly longestRoundTrip?: Millis;
   readonly drop: number;
   readonly duplicate: number;
   /** A message takes up to this long, now and then ten times as long. */
@@ -239,7 +241,19 @@ export abstract class FuzzWorld<V extends OrderedVocabulary, H extends OrderedHo
 
   // ---- what hosts ask for
 
+  /** Now and then a replica is told another round trip, which need not be the true one (H9). */
+  #changeRoundTrip({ machine }: OrderedHost<V>, input: Input<V>): void {
+    const { longestRoundTrip: longest } = this.#faults;
+    if (longest === undefined || machine === null) return;
+    if (input.type !== "start" && this.random() > 0.03) return;
+    const draw = (): Millis => (this.healed || this.random() < 0.2 ? 0 : Math.ceil(this.random() * longest));
+    machine.roundTrip = draw();
+    // A rare long lease stands out against the short ones that follow, and some replicas miss it.
+    machine.setLeaseMargin?.(this.random() < 0.3 ? 12 * draw() : 0);
+  }
+
   protected noteStep(host: OrderedHost<V>, input: Input<V>, effects: readonly Effect<V>[]): void {
+    this.#changeRoundTrip(host, input);
     if (++this.steps > MAX_STEPS) throw new InvariantError("livelock: too many steps");
     const what =
       input.type === "message"

@@ -1,6 +1,12 @@
 /** The window of unacknowledged appends, for flow control. */
 
-import type { LogIndex } from "../../core/machine.ts";
+import type { LogIndex, Millis } from "../../core/machine.ts";
+
+/** About as many entries as a busy leader appends: one for each turn of its event loop. */
+const ENTRIES_PER_MS = 8;
+
+/** The entries by which distance alone makes a peer lag. Windows and limits on lag are that much wider. */
+export const entriesUnderWay = (roundTrip: Millis): number => ENTRIES_PER_MS * roundTrip;
 
 /** Appends under way: the last index and the size of each, oldest first. */
 export class Inflight {

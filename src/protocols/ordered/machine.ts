@@ -41,6 +41,14 @@ export abstract class LogMachine<
   abstract check(): void;
   abstract checkpoint(): readonly V["record"][];
 
+  get roundTrip(): Millis {
+    return this.replica.roundTrip;
+  }
+
+  set roundTrip(roundTrip: Millis) {
+    this.replica.roundTrip = roundTrip;
+  }
+
   get term(): number {
     return this.replica.term;
   }

@@ -29,6 +29,10 @@ export class Outbox<V extends Vocabulary> {
     return this.#stateWrite <= this.#persistedWrite;
   }
 
+  isDurable(write: WriteId): boolean {
+    return write <= this.#persistedWrite;
+  }
+
   emit(effect: Effect<V>): void {
     if (this.#effects === null) this.#effects = [effect];
     else this.#effects.push(effect);

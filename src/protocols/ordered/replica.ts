@@ -50,6 +50,8 @@ export abstract class LogReplica<
   uncommittedBytes: number;
   readonly pending = new PendingEntries();
   now: Millis = 0;
+  /** See H9 of core/machine.ts. */
+  roundTrip: Millis = 0;
   started = false;
   #announced: { leader: NodeId | null; epoch: number; ready: boolean } | null = null;
 

@@ -62,6 +62,11 @@ export class Paxos<Command, Result> {
     this.#walks = new Walks(site, this.#polls, this.#proposer);
   }
 
+  /** See H9 of core/machine.ts. */
+  setRoundTrip(roundTrip: Millis): void {
+    this.#site.roundTrip = roundTrip;
+  }
+
   get acceptors(): Acceptors {
     return this.#site.journal.acceptors;
   }

@@ -58,7 +58,9 @@ export class Polls {
 
   /** The phase timeout: long enough for one phase of a healthy proposer. */
   get phaseTimeout(): Millis {
-    return Math.min(MAX_PHASE_TIMEOUT_MS, Math.max(MIN_PHASE_TIMEOUT_MS, 2 * this.#roundTrip));
+    const measured = Math.min(MAX_PHASE_TIMEOUT_MS, Math.max(MIN_PHASE_TIMEOUT_MS, 2 * this.#roundTrip));
+    // The own estimate takes many writes to grow, and says nothing of a rival that is farther away.
+    return Math.max(measured, 2 * this.#site.roundTrip);
   }
 
   /** Never calls back before it returns. */
@@ -157,8 +159,11 @@ export class Polls {
   }
 
   #askSilent(poll: Poll): void {
-    const { now, everyone } = this.#site;
-    const silence = Math.min(MAX_SILENCE_MS, FIRST_REPETITION * this.phaseTimeout + now - poll.openedAt);
+    const { now, everyone, roundTrip } = this.#site;
+    const silence = Math.min(
+      MAX_SILENCE_MS + roundTrip,
+      FIRST_REPETITION * this.phaseTimeout + now - poll.openedAt,
+    );
     poll.repeatAt = now + silence + sizeOf(poll.question) / BYTES_PER_MS;
     for (const node of everyone) if (!hasAnswered(poll, node)) this.#ask(node, poll.id, poll.question);
   }

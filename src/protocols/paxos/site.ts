@@ -57,6 +57,8 @@ export class Site {
   readonly unreachable = new Set<NodeId>();
   readonly isUp = (node: NodeId): boolean => !this.unreachable.has(node);
   now: Millis = 0;
+  /** See H9 of core/machine.ts. */
+  roundTrip: Millis = 0;
   /** The wall clock less `now`, at the last flush. */
   wallOffset = 0;
   readonly #prompt: Mail = new Map();

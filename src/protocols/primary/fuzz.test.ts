@@ -1,5 +1,7 @@
-import { extent } from "../../../test/extent.ts";
+import { expect, test } from "vitest";
+import { extent, seeds } from "../../../test/extent.ts";
 import { testFuzzer } from "../ordered/fuzz-tests.testkit.ts";
+import { mixOf } from "./fuzz-mix.testkit.ts";
 import { FuzzCluster } from "./fuzz.testkit.ts";
 
 const HISTORIES = extent({ gate: 40, soak: 5000 });
@@ -18,4 +20,11 @@ testFuzzer((seed) => new FuzzCluster(seed).run(), {
     "truncated",
     "undone",
   ],
+});
+
+test("round trips that change keep every invariant", () => {
+  for (const seed of seeds(extent({ gate: 2, soak: 500 }))) {
+    const { counts } = new FuzzCluster(seed, { ...mixOf(seed), longestRoundTrip: 60 }).run();
+    expect(counts.acknowledged, `seed ${seed}`).toBeGreaterThan(0);
+  }
 });

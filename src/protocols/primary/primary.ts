@@ -209,7 +209,7 @@ function settle(r: Replica): void {
   reportSynchronised(r);
   serveReads(r);
   r.announceLeader();
-  if (waitsForAnswer(r)) r.setTimer("retry", r.options.retryInterval);
+  if (waitsForAnswer(r)) r.setTimer("retry", r.retryInterval);
 }
 
 export function reportSynchronised(r: Replica): void {

@@ -6,7 +6,6 @@ import type { NodeId } from "../../core/ids.ts";
 import type { Ack } from "../../core/machine.ts";
 import type { Outlet } from "../ordered/outbox.ts";
 import type { Learners } from "../relay/learners.ts";
-import { STALLED_MEMBER_RETRIES } from "../relay/options.ts";
 import type { RelayRecovered } from "../relay/recovery.ts";
 import { Relay } from "../relay/relay.ts";
 import { ReplicationDelay } from "./replication-delay.ts";
@@ -52,7 +51,7 @@ export class Replica<Out extends Outlet<PrimaryVocabulary> = Outlet<PrimaryVocab
   override isStalled(node: NodeId): boolean {
     const { takeover } = this;
     if (takeover === null || takeover.shares) return super.isStalled(node);
-    if (node === this.id || takeover.retries <= STALLED_MEMBER_RETRIES) return false;
+    if (node === this.id || takeover.retries <= this.stalledAfter) return false;
     // Once the source replicates to us, it is the one that detects a stall.
     return takeover.source === null ? !takeover.answers.has(node) : takeover.source === node && !this.follows;
   }

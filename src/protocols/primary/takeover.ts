@@ -77,8 +77,19 @@ export function continueTakeover(r: Replica, takeover: Takeover): void {
     takeover.shares = true;
     r.incoming = null;
     replicateToAll(r);
+    if (r.roundTrip > 0) countEqualLogs(r, takeover);
   }
   if (r.view!.established) becomePrimary(r);
+}
+
+/** A member that told of the same last entry has our whole log durably. Knowing that saves a round trip. */
+function countEqualLogs(r: Replica, { answers }: Takeover): void {
+  for (const [member, { lastIndex, lastTerm }] of answers) {
+    const progress = r.peers.get(member);
+    if (progress === undefined || lastIndex !== r.log.lastIndex || lastTerm !== r.log.lastTerm) continue;
+    progress.match = lastIndex;
+    progress.next = lastIndex + 1;
+  }
 }
 
 function chooseSource(r: Replica, takeover: Takeover): void {

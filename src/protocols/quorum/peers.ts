@@ -19,6 +19,8 @@ import type { Millis } from "../../core/machine.ts";
 const LATE = 4;
 const SOONEST_MS = 2;
 const LATEST_MS = 10;
+/** A far peer gets this multiple of its round trip on top. */
+const FAR_LATE = 1.1;
 /**
  * A peer that compares its data with ours is not deferred for this long, so that it does not find held-back
  * writes missing.
@@ -42,6 +44,7 @@ interface Peer {
 export interface PeersHost {
   readonly id: NodeId;
   readonly now: Millis;
+  readonly roundTrip: Millis;
   readonly holders: readonly NodeId[];
   isReachable(peer: NodeId): boolean;
 }
@@ -71,11 +74,11 @@ export class Peers {
    * Ranks the peers by speed. Call only while nothing is held back, so that each holder gets writes in order.
    */
   rank(): void {
-    const { now, holders } = this.#host;
+    const { now, holders, roundTrip } = this.#host;
     for (const id of this.#peers.keys()) if (!holders.includes(id)) this.#peers.delete(id);
     this.#order = this.#sorted(({ late, isDeferred, store }) => [
       late.has("store"),
-      store.rank(now, isDeferred),
+      store.rank(now, isDeferred, roundTrip),
     ]);
   }
 
@@ -105,7 +108,8 @@ export class Peers {
   lateAfter(what: Question, asked: Iterable<NodeId>): Millis {
     let usual = 0;
     for (const id of asked) usual = Math.max(usual, this.#of(id)[what].mean);
-    return Math.min(Math.max(LATE * usual, SOONEST_MS), LATEST_MS);
+    const travel = FAR_LATE * Math.min(usual, this.#host.roundTrip);
+    return travel + Math.min(Math.max(LATE * usual, SOONEST_MS), LATEST_MS);
   }
 
   asked(what: Question, id: NodeId): void {

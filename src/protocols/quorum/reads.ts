@@ -137,7 +137,7 @@ export class PendingReads {
   sweep(): void {
     const { now } = this.#host;
     for (const read of this.#reads.values()) {
-      if (now - read.since >= this.#options.readTimeout) {
+      if (now - read.since >= this.#options.readTimeout + 2 * this.#host.roundTrip) {
         // A read that only waits for a local merge will finish by itself.
         if (read.phase === "deciding") continue;
         if (read.phase === "asking") this.#fail(read, "timeout");
@@ -180,7 +180,7 @@ export class PendingReads {
   #ask(read: Read, peer: NodeId): void {
     const { now } = this.#host;
     const before = read.asked.get(peer);
-    if (before !== undefined && now - before.sentAt < this.#options.hintAfter) return;
+    if (before !== undefined && now - before.sentAt < this.#options.hintAfter + this.#host.roundTrip) return;
     read.asked.set(peer, { sentAt: now, firstSentAt: before?.firstSentAt ?? now });
     this.#peers.asked("examine", peer);
     const { id, reading, digest } = read;

@@ -211,7 +211,7 @@ export class PendingWrites {
     const { now, holders, id: self } = this.#host;
     for (const write of this.#writes.values()) {
       if (write.spared.length > 0) continue;
-      if (now - write.since >= this.#options.writeTimeout) {
+      if (now - write.since >= this.#options.writeTimeout + 2 * this.#host.roundTrip) {
         this.#forget(write);
         continue;
       }
@@ -252,7 +252,7 @@ export class PendingWrites {
    */
   #look(write: Write, holder: NodeId, since = this.#host.now): void {
     if (this.#isCovered(write, holder)) return;
-    const { now } = this.#host;
+    const { now, roundTrip } = this.#host;
     const { hintAfter, sloppy } = this.#options;
     const { id, delta } = write;
     const isReachable = this.#host.isReachable(holder);
@@ -262,7 +262,7 @@ export class PendingWrites {
       this.#peers.asked("store", holder);
       this.#host.send(holder, write.message);
     }
-    if (!sloppy || (isReachable && now - write.since < hintAfter)) return;
+    if (!sloppy || (isReachable && now - write.since < hintAfter + roundTrip)) return;
     const hint = write.hint.get(holder);
     if (hint !== undefined && !this.#isDue(hint)) return;
     const to =
@@ -276,7 +276,7 @@ export class PendingWrites {
 
   #isDue(copy: Copy | undefined): boolean {
     if (copy === undefined) return true;
-    if (this.#host.now - copy.sentAt < this.#options.hintAfter) return false;
+    if (this.#host.now - copy.sentAt < this.#options.hintAfter + this.#host.roundTrip) return false;
     this.#counts.sentAgain++;
     return true;
   }

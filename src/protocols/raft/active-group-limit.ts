@@ -10,6 +10,7 @@
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Leadership } from "./leadership.ts";
+import { requestPromises } from "./promises.ts";
 import type { Replica } from "./replica.ts";
 import { openRound, sendHeartbeat } from "./replication.ts";
 import { hasEverything, isIdle, isQuiet, offer, wake } from "./quiescence.ts";
@@ -69,6 +70,7 @@ export function quiesceEarly(r: Replica, lead: Leadership): boolean {
 function offerInNewRound(r: Replica, lead: Leadership): void {
   lead.lastAppend = null;
   openRound(r, lead);
+  requestPromises(r, lead);
   // A returning peer lacks entries, so only its heartbeat response shows that it is back.
   for (const [peer, progress] of lead.progress) if (progress.absent) sendHeartbeat(r, lead, peer, progress);
   offer(r, lead);
@@ -116,5 +118,5 @@ export function confirmByOffer(r: Replica, lead: Leadership): boolean {
 
 /** A read was served by a lease that ends at `until`: the next ones should not have to wait for a round. */
 export function renewLease(r: Replica, lead: Leadership, until: Millis): void {
-  if (r.asleep && until - r.now < r.options.heartbeatInterval) confirmByOffer(r, lead);
+  if (r.asleep && until - r.now < r.options.heartbeatInterval + r.roundTrip) confirmByOffer(r, lead);
 }

@@ -43,6 +43,15 @@ const message: fc.Arbitrary<RaftMessage> = fc.oneof(
   }),
   fc.record({ type: type("vote-response"), term: number, pre: flag, granted: flag }),
   fc.record({
+    type: type("vote-response"),
+    term: number,
+    pre: flag,
+    granted: fc.constant(true),
+    promised: number,
+  }),
+  fc.record({ type: type("promise-request"), term: number, length: number, until: number }),
+  fc.record({ type: type("promise"), term: number, until: number }),
+  fc.record({
     type: type("append"),
     term: fc.constant(5),
     round: number,
@@ -99,6 +108,7 @@ const record: fc.Arbitrary<RaftRecord> = fc.oneof(
     vote: fc.option(fc.integer({ min: 1, max: 0xffffffff }).map(nodeId)),
     life: number,
   }),
+  fc.record({ type: type("promise"), length: number }),
   fc.record({ type: type("entries"), start: fc.integer({ min: 1 }), entries }),
   fc.record({ type: type("log-start"), index: number, term: number, configuration: config }),
 );

@@ -25,12 +25,17 @@ const MESSAGE_KIND = {
   "snapshot-response": 14,
   sleep: 15,
   asleep: 16,
+  "promise-request": 17,
+  promise: 18,
 } as const satisfies Record<RaftMessage["type"], number>;
 
-const RECORD_KIND = { "hard-state": 1, entries: 2, "log-start": 3 } as const satisfies Record<
+const RECORD_KIND = { "hard-state": 1, entries: 2, "log-start": 3, promise: 4 } as const satisfies Record<
   RaftRecord["type"],
   number
 >;
+
+/** In place of the flag `granted`: a granted vote, followed by `promised`. */
+const GRANTED_WITH_PROMISE = 2;
 
 export const raftCodec: Codec<RaftVocabulary> = codecOf({
   messageKinds: MESSAGE_KIND,
@@ -87,7 +92,18 @@ function writeMessage(w: ByteWriter, m: RaftMessage): void {
       return;
     case "vote-response":
       writeFlag(w, m.pre);
-      writeFlag(w, m.granted);
+      if (m.promised === undefined) writeFlag(w, m.granted);
+      else {
+        w.u8(GRANTED_WITH_PROMISE);
+        w.varint(m.promised);
+      }
+      return;
+    case "promise-request":
+      w.varint(m.length);
+      w.varint(m.until);
+      return;
+    case "promise":
+      w.varint(m.until);
       return;
     case "stale-term":
     case "timeout-now":
@@ -156,8 +172,16 @@ function readMessage(r: ByteReader, kind: number, term: number): RaftMessage {
       const transfer = readFlag(r);
       return { type: "vote-request", term, pre, transfer, lastIndex: r.varint(), lastTerm: r.varint() };
     }
-    case MESSAGE_KIND["vote-response"]:
-      return { type: "vote-response", term, pre: readFlag(r), granted: readFlag(r) };
+    case MESSAGE_KIND["vote-response"]: {
+      const [pre, answer] = [readFlag(r), r.u8()];
+      if (answer > GRANTED_WITH_PROMISE) throw new CodecError(`no answer to a vote request: ${answer}`);
+      const vote = { type: "vote-response", term, pre, granted: answer > 0 } as const;
+      return answer === GRANTED_WITH_PROMISE ? { ...vote, promised: r.varint() } : vote;
+    }
+    case MESSAGE_KIND["promise-request"]:
+      return { type: "promise-request", term, length: r.varint(), until: r.varint() };
+    case MESSAGE_KIND.promise:
+      return { type: "promise", term, until: r.varint() };
     case MESSAGE_KIND["stale-term"]:
       return { type: "stale-term", term };
     case MESSAGE_KIND["timeout-now"]:
@@ -190,6 +214,9 @@ function writeRecord(w: ByteWriter, record: RaftRecord): void {
       w.varint(record.vote ?? 0);
       w.varint(record.life);
       return;
+    case "promise":
+      w.varint(record.length);
+      return;
     case "entries":
       w.varint(record.start);
       writeEntries(w, record.entries);
@@ -211,6 +238,8 @@ function readRecord(r: ByteReader, kind: number): RaftRecord {
       const vote = r.varint();
       return { type: "hard-state", term, vote: vote === 0 ? null : checkedNodeId(vote), life: r.varint() };
     }
+    case RECORD_KIND.promise:
+      return { type: "promise", length: r.varint() };
     case RECORD_KIND.entries: {
       const start = r.varint();
       if (start === 0) throw new CodecError("entries start at index 0");

@@ -10,7 +10,6 @@
  * The commit rule does not change: this file only decides when an append is sent.
  */
 import type { NodeId } from "../../core/ids.ts";
-import type { Millis } from "../../core/machine.ts";
 import type { Leadership } from "./leadership.ts";
 import type { Progress } from "./progress.ts";
 import { voteOutcome } from "./quorum.ts";
@@ -44,7 +43,7 @@ function lookSoon(r: Replica, lead: Leadership): void {
 /** Chooses the deferred followers. Returns the peers that must be sent their missing entries now. */
 export function chooseDeferred(r: Replica, lead: Leadership): readonly (readonly [NodeId, Progress])[] {
   const { now, configuration } = r;
-  const ranked = rankPeers(lead, now);
+  const ranked = rankPeers(r, lead);
   const prompt = new Map<NodeId, boolean>().set(r.id, true);
   const due: (readonly [NodeId, Progress])[] = [];
   for (const { id, progress } of ranked) {
@@ -73,10 +72,10 @@ interface Ranked {
 }
 
 /** The quickest first. By insertion: a call of `sort` costs more than ordering so few. */
-function rankPeers(lead: Leadership, now: Millis): readonly Ranked[] {
+function rankPeers({ now, roundTrip }: Replica, lead: Leadership): readonly Ranked[] {
   const ranked: Ranked[] = [];
   for (const [id, progress] of lead.progress) {
-    const peer = { id, progress, rank: progress.answerTime.rank(now, progress.deferred) };
+    const peer = { id, progress, rank: progress.answerTime.rank(now, progress.deferred, roundTrip) };
     let at = ranked.length;
     for (; at > 0 && compare(peer, ranked[at - 1]!) < 0; at--) ranked[at] = ranked[at - 1]!;
     ranked[at] = peer;

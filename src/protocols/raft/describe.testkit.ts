@@ -13,6 +13,7 @@ function describeRecord(record: RaftRecord): string {
   if (record.type === "hard-state") {
     return `term ${record.term} vote ${record.vote ?? "-"}${record.life > 0 ? ` life ${record.life}` : ""}`;
   }
+  if (record.type === "promise") return `promise ${record.length}`;
   if (record.type === "log-start") {
     return `start ${record.index}/${record.term} [${describeConfiguration(record.configuration)}]`;
   }
@@ -30,6 +31,13 @@ function describeMessage(m: RaftMessage): string {
     case "vote-response":
       if (m.pre) words.push("pre");
       words.push(m.granted ? "granted" : "refused");
+      if (m.promised !== undefined) words.push(`promised ${m.promised}`);
+      break;
+    case "promise-request":
+      words.push(`for ${m.length} until ${m.until}`);
+      break;
+    case "promise":
+      words.push(`until ${m.until}`);
       break;
     case "append":
       words.push(`r${m.round} after ${m.prevIndex}/${m.prevTerm} commit ${m.commit}`);

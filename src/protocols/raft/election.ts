@@ -9,9 +9,17 @@ import type { NodeId } from "../../core/ids.ts";
 import { isVoter, members } from "./configuration.ts";
 import { becomeLeader } from "./leader.ts";
 import type { MessageOf } from "./messages.ts";
+import { inheritPromise, promiseLeft } from "./promises.ts";
 import { voteOutcome } from "./quorum.ts";
 import type { Replica } from "./replica.ts";
-import { becomeFollower, electionTimeoutIsOver, forgetLeader, setLeader, waitForElection } from "./roles.ts";
+import {
+  becomeFollower,
+  electionTimeoutIsOver,
+  forgetLeader,
+  setLeader,
+  waitForAnswer,
+  waitForElection,
+} from "./roles.ts";
 import { wake } from "./quiescence.ts";
 
 export function onElectionTimer(r: Replica): void {
@@ -52,14 +60,15 @@ export function campaign(r: Replica, transfer: boolean): void {
 
 function waitForVotes(r: Replica): void {
   r.electionPhase = "campaign";
-  r.setTimer("election", r.options.electionTimeoutMin, r.options.electionTimeoutMax);
+  const { electionTimeoutMin, electionTimeoutMax } = r.options;
+  r.setTimer("election", electionTimeoutMin + r.roundTrip, electionTimeoutMax + 2 * r.roundTrip);
 }
 
 function requestVotes(r: Replica, pre: boolean, transfer: boolean): void {
   const { lastIndex, lastTerm } = r.log;
   const term = pre ? r.term + 1 : r.term;
   for (const peer of members(r.configuration)) {
-    if (peer === r.id || !isVoter(r.configuration, peer)) continue;
+    if (peer === r.id || !isVoter(r.configuration, peer) || r.votes.has(peer)) continue;
     r.out.sendAfterState(peer, { type: "vote-request", term, pre, transfer, lastIndex, lastTerm });
   }
 }
@@ -95,14 +104,38 @@ export function onVoteRequest(r: Replica, from: NodeId, m: MessageOf<"vote-reque
   if (m.pre) {
     const term = granted ? m.term : r.term;
     r.out.sendAfterState(from, { type: "vote-response", term, pre: true, granted });
+    if (r.roundTrip > 0 && wouldVote) avoidSplitVote(r, from, m, granted);
     return;
   }
   if (granted) {
     if (r.role === "pre-candidate") becomeFollower(r, r.term, null);
     if (r.vote === null) r.setHardState(r.term, from);
-    waitForElection(r);
+    waitForAnswer(r);
   }
-  r.out.sendAfterState(from, { type: "vote-response", term: r.term, pre: false, granted });
+  const vote = { type: "vote-response", term: r.term, pre: false, granted } as const;
+  // A leader that hands over has waited for the end of all leases.
+  const promised = granted && !m.transfer ? promiseLeft(r) : 0;
+  r.out.sendAfterState(from, promised > 0 ? { ...vote, promised } : vote);
+}
+
+/**
+ * Between far nodes, random timeouts would have to span many round trips to keep candidates apart. So the
+ * pre-vote picks one: the longer log goes first, and of two pre-candidates with equal logs the lower id. A
+ * replica yields once, as its rival may be unable to win.
+ */
+function avoidSplitVote(r: Replica, from: NodeId, m: MessageOf<"vote-request">, granted: boolean): void {
+  if (r.role === "leader" || r.role === "candidate") return;
+  if (!granted) {
+    // Our log is ahead. The peer may have ignored our request while it stood by the leader.
+    if (r.role === "pre-candidate") requestVotes(r, true, false);
+    else if (r.promotable && !r.installing) campaignForPreVotes(r);
+    return;
+  }
+  const isEqual = m.lastIndex === r.log.lastIndex && m.lastTerm === r.log.lastTerm;
+  if (r.yieldedIn === r.term || (r.role === "pre-candidate" && isEqual && r.id < from)) return;
+  r.yieldedIn = r.term;
+  if (r.role === "pre-candidate") becomeFollower(r, r.term, null);
+  waitForAnswer(r);
 }
 
 /**
@@ -127,6 +160,7 @@ export function onVoteResponse(r: Replica, from: NodeId, m: MessageOf<"vote-resp
   }
   if (r.role !== (m.pre ? "pre-candidate" : "candidate")) return;
   if (m.term !== (grantedPreVote ? r.term + 1 : r.term)) return;
+  if (m.promised !== undefined) inheritPromise(r, m.promised);
   if (!r.votes.has(from)) r.votes.set(from, m.granted);
   countVotes(r);
 }
@@ -136,5 +170,7 @@ export function onTimeoutNow(r: Replica, from: NodeId, m: MessageOf<"timeout-now
   if (m.term !== r.term || r.role !== "follower" || r.leader !== from) return;
   if (!r.promotable || r.installing) return;
   wake(r);
+  // The leader has waited for the end of all leases, and grants no more.
+  r.promisedUntil = Number.NEGATIVE_INFINITY;
   campaign(r, true);
 }

@@ -5,7 +5,7 @@ import type { LogIndex } from "../../core/machine.ts";
 import type { MessageOf } from "./messages.ts";
 import { repeatQuestion } from "./reads.ts";
 import type { Replica } from "./replica.ts";
-import { followLeader, standByLeader } from "./roles.ts";
+import { followLeader, standByLeader, waitForAnswer } from "./roles.ts";
 import { quiesce, waitsForOutcome } from "./quiescence.ts";
 
 export function onAppend(r: Replica, from: NodeId, m: MessageOf<"append">): void {
@@ -94,6 +94,8 @@ export function onSleep(r: Replica, from: NodeId, m: MessageOf<"sleep">): void {
   if (sleepsOn) standByLeader(r);
   else {
     followLeader(r, from, m.term);
+    // The leader sends no heartbeats while it waits for the answers to its offer.
+    waitForAnswer(r);
     learnCommit(r, m.commit);
     repeatQuestion(r);
     if (r.log.lastIndex !== m.commit || r.matchedIndex < m.commit || r.appliedIndex < m.commit) return;

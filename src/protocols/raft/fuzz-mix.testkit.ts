@@ -106,6 +106,33 @@ function cutOffSleepers(seed: number): FuzzMix {
 }
 
 /** Deals every kind of trouble in proportions that the seed decides. */
+/** Leases that are extended to any length, while leaders are cut off, restart, hand over and change members. */
+export function farApart(seed: number): FuzzMix {
+  const random = seededRandom(seed);
+  const often = (chance: number, value: number): number => (random() < chance ? value * (0.5 + random()) : 0);
+  return {
+    ...calmCrowd(seed),
+    nodes: 5,
+    founders: 3,
+    duration: 8000,
+    drop: often(0.3, 0.05),
+    duplicate: often(0.3, 0.05),
+    maxDelay: 5 + random() * 40,
+    maxSync: 1 + random() * 40,
+    crashEvery: often(0.7, 700),
+    crashOnWrite: often(0.3, 0.01),
+    partitionEvery: often(0.8, 900),
+    changeEvery: often(0.5, 600),
+    transferEvery: often(0.3, 1000),
+    compactEvery: often(0.5, 300),
+    writeEvery: 100,
+    readEvery: 20,
+    drift: 0.045,
+    longestRoundTrip: 200,
+    options: { sleepAfter: 200, spareDelay: 10 },
+  };
+}
+
 export function mixOf(seed: number): FuzzMix {
   const random = seededRandom(seed ^ 0x5bd1e995);
   if (seed % 4 === 0) return churn(random);

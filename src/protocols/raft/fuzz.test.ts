@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { testFuzzer } from "../ordered/fuzz-tests.testkit.ts";
-import { calmCrowd } from "./fuzz-mix.testkit.ts";
+import { calmCrowd, farApart } from "./fuzz-mix.testkit.ts";
 import { FuzzCluster } from "./fuzz.testkit.ts";
 import { extent, seeds } from "../../../test/extent.ts";
 
@@ -10,6 +10,15 @@ testFuzzer((seed) => new FuzzCluster(seed).run(), {
   histories: HISTORIES,
   least: HISTORIES / 10,
   events: ["committed", "leaders", "reads", "leaseReads", "installs", "changes", "transfers", "sleeps"],
+});
+
+test("with round trips that change, no leader commits during the extended lease of an earlier one", () => {
+  const runs = seeds(extent({ gate: 4, soak: 1000 })).map((seed) =>
+    new FuzzCluster(seed, farApart(seed)).run(),
+  );
+  expect(runs.filter(({ counts }) => counts.leaders > 1 && counts.leaseReads > 0).length).toBeGreaterThan(
+    runs.length / 2,
+  );
 });
 
 test("in a crowd without faults, groups sleep between requests and nobody misses the leader", () => {

@@ -60,7 +60,7 @@ export class FuzzCluster extends FuzzWorld<RaftVocabulary, TestHost> implements 
   constructor(seed: number, mix: FuzzMix = mixOf(seed)) {
     super(seed, mix);
     this.mix = mix;
-    this.invariants = new Invariants((host) => this.clock(host.id));
+    this.invariants = new Invariants((host) => this.clock(host.id), mix.longestRoundTrip !== undefined);
     const founders = Array.from({ length: mix.founders }, (_, at) => nodeId(at + 1));
     for (let i = 1; i <= mix.nodes; i++) {
       const id = nodeId(i);

@@ -37,7 +37,7 @@ class Mirror {
       this.start = record.index;
       this.startTerm = record.term;
       this.startConfiguration = record.configuration;
-    } else {
+    } else if (record.type === "hard-state") {
       this.term = record.term;
       this.vote = record.vote;
     }
@@ -83,6 +83,12 @@ interface Seen {
   term: number;
 }
 
+interface Lease {
+  readonly host: TestHost;
+  readonly term: number;
+  readonly until: Millis;
+}
+
 export class Invariants {
   /** The log that is decided, from 1 on. */
   readonly committed: Line[] = [];
@@ -90,14 +96,15 @@ export class Invariants {
   readonly #entries = new Map<string, { readonly line: string; readonly before: number | undefined }>();
   readonly #seen = new Map<NodeId, Seen>();
   /** Leases that were promised: until when on whose clock. */
-  readonly #leases = new Map<
-    NodeId,
-    { readonly host: TestHost; readonly term: number; readonly until: Millis }
-  >();
+  readonly #leases = new Map<NodeId, Lease>();
+  /** The same, but not ended by a crash: a host may have passed its lease on to other nodes. */
+  readonly #passedOn = new Map<NodeId, Lease>();
   readonly #clock: (host: TestHost) => Millis;
+  readonly #extendsLeases: boolean;
 
-  constructor(clock: (host: TestHost) => Millis) {
+  constructor(clock: (host: TestHost) => Millis, extendsLeases = false) {
     this.#clock = clock;
+    this.#extendsLeases = extendsLeases;
   }
 
   get committedIndex(): LogIndex {
@@ -128,19 +135,20 @@ export class Invariants {
   promised(host: TestHost, until: Millis): void {
     const before = this.#leases.get(host.id)?.until ?? 0;
     this.#leases.set(host.id, { host, term: host.raft!.term, until: Math.max(before, until) });
+    this.#passedOn.set(host.id, this.#leases.get(host.id)!);
   }
 
   stepped(host: TestHost, _input: RaftInput, effects: readonly RaftEffect[]): void {
     const seen = this.#of(host);
     const raft = host.raft!;
-    const lastBefore = seen.memory.last;
+    if (raft.isReady) this.#checkEarlierLeases(host);
     const ledBefore = seen.role === "leader" && seen.term === raft.term && raft.role === "leader";
     for (const effect of effects) {
       if (effect.type !== "persist") continue;
       for (const record of effect.records) {
         if (record.type === "entries") {
           // Leader append-only: a leader never overwrites or deletes (5.3).
-          if (ledBefore && record.start !== lastBefore + 1)
+          if (ledBefore && record.start !== seen.memory.last + 1)
             fail(`leader ${host.id} rewrites ${record.start}`);
           if (ledBefore) this.#checkConfigurationStep(seen.memory, record.entries);
         }
@@ -179,6 +187,14 @@ export class Invariants {
       fail(`${host.id} votes for ${voted} in ${term}, and it is not durable`);
   }
 
+  /** No leader commits while one of an earlier term holds a lease (I20). */
+  #checkEarlierLeases(host: TestHost): void {
+    for (const [id, lease] of this.#passedOn) {
+      const left = lease.term < host.raft!.term ? lease.until - this.#clock(lease.host) : 0;
+      if (left > 0) fail(`lease: ${host.id} commits while ${id} holds a lease for ${left} ms more`);
+    }
+  }
+
   /** Election safety (5.2), leader completeness (5.4), and leases (thesis, 6.4.1). */
   #elected(host: TestHost, seen: Seen): void {
     const { term } = host.raft!;
@@ -202,6 +218,7 @@ export class Invariants {
       if (line.committedIn >= term) return;
       if (!seen.memory.has(at + 1, line.term)) fail(`leader completeness: leader ${host.id} lacks ${at + 1}`);
     });
+    if (this.#extendsLeases) return;
     for (const [id, lease] of this.#leases) {
       if (id === host.id || !lease.host.alive || lease.term > term) continue;
       const left = lease.until - this.#clock(lease.host);

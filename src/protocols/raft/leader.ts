@@ -14,6 +14,7 @@ import { Leadership } from "./leadership.ts";
 import type { MessageOf } from "./messages.ts";
 import { dropLeavers, leaveJoint, syncProgress } from "./membership.ts";
 import type { Progress } from "./progress.ts";
+import { requestPromises } from "./promises.ts";
 import { quorumValue } from "./quorum.ts";
 import { scheduleReaders } from "./readers.ts";
 import { finishConfirmation, startConfirmation } from "./reads.ts";
@@ -50,17 +51,21 @@ export function becomeLeader(r: Replica): void {
   invariant(r.role === "candidate" && r.vote === r.id, `a ${r.role} becomes leader`);
   r.role = "leader";
   r.incoming = null;
+  const electors = [...r.votes].flatMap(([id, granted]) => (granted ? id : []));
   r.votes.clear();
   r.selfVoteWrite = null;
   setLeader(r, r.id);
   r.electionPhase = "off";
   r.cancelTimer("election");
-  const lead = new Leadership(r.log.lastIndex + 1, r.now);
+  const lead = new Leadership(r.log.lastIndex + 1, r.now, r.promisedUntil);
   r.lead = lead;
   syncProgress(r, lead);
+  // A probe would hold the first proposals back for a round trip. If a log differs, the append is rejected.
+  if (r.roundTrip > 0) for (const id of electors) lead.progress.get(id)?.replicateUnprobed();
   r.append([{ kind: "noop", term: r.term }]);
   openRound(r, lead);
   broadcastAppends(r, lead);
+  requestPromises(r, lead);
   r.setTimer("heartbeat", r.options.heartbeatInterval, r.options.heartbeatInterval);
 }
 
@@ -139,7 +144,7 @@ export function onHeartbeatTimer(r: Replica, late: Millis, activeGroups: number)
   // After a local stall, process queued messages before treating the peers as silent.
   const stalled = r.now - lead.beatAt > electionTimeoutMax / 2;
   lead.beatAt = r.now;
-  const timeout = electionTimeoutMax + STEPS_OF_ANSWER * late;
+  const timeout = electionTimeoutMax + STEPS_OF_ANSWER * late + r.roundTrip;
   if (checkQuorum && !stalled && quorumHeardAt(r, lead) < r.now - timeout) {
     becomeFollower(r, r.term, null);
     return;
@@ -167,7 +172,7 @@ function awaitsQuiesceAcks(r: Replica, lead: Leadership, late: Millis): boolean 
   const { heartbeatInterval, electionTimeoutMin } = r.options;
   const timeout =
     lead.confirming === null ? electionTimeoutMin / 2 + STEPS_OF_ANSWER * late : heartbeatInterval;
-  return r.now - lead.busyAt < timeout;
+  return r.now - lead.busyAt < timeout + r.roundTrip;
 }
 
 /**
@@ -225,6 +230,7 @@ export function settle(r: Replica): void {
 
 /** Only entries of the own term are committed by counting; earlier ones along with them (5.4.2, figure 8). */
 function advanceCommit(r: Replica, lead: Leadership): void {
+  if (r.now < lead.commitsFrom) return;
   const index = quorumValue(r.configuration, (id) =>
     id === r.id ? r.out.durableIndex : (lead.progress.get(id)?.match ?? 0),
   );

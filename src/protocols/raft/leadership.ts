@@ -25,6 +25,10 @@ export interface Transfer {
 export class Leadership {
   /** The leader's first entry; once it is committed the leader knows what is committed, and is ready. */
   readonly termStart: LogIndex;
+  /** When it was elected. */
+  readonly since: Millis;
+  /** Until then an earlier leader may hold an extended lease, so nothing is committed (promises.ts). */
+  readonly commitsFrom: Millis;
   readonly progress = new Map<NodeId, Progress>();
   /**
    * The last append that was sent. Peers that are equally far get the same message, so that the host encodes
@@ -67,8 +71,11 @@ export class Leadership {
   isLoneWrite = false;
   hasSkippedBeat = false;
 
-  /** Until when leases were promised to readers. */
-  leasePromisedUntil: Millis = Number.NEGATIVE_INFINITY;
+  /** Until when leases were promised to readers, by this leader or earlier ones. */
+  leasePromisedUntil: Millis;
+  /** The same for this leader's extended leases alone, and the end of its own promises. */
+  extendedLeaseUntil: Millis = Number.NEGATIVE_INFINITY;
+  ownPromiseUntil: Millis = Number.NEGATIVE_INFINITY;
   transfer: Transfer | null = null;
   /** An election started by `timeout-now` ignores leases and may be late: no more leases in this term. */
   timeoutNowSent = false;
@@ -77,8 +84,11 @@ export class Leadership {
   waiting: ReadBatch = { local: [], remote: new Map() };
   confirming: (ReadBatch & { readonly round: number; readonly index: LogIndex }) | null = null;
 
-  constructor(termStart: LogIndex, now: Millis) {
+  constructor(termStart: LogIndex, now: Millis, commitsFrom: Millis) {
     this.termStart = termStart;
+    this.since = now;
+    this.commitsFrom = commitsFrom;
+    this.leasePromisedUntil = commitsFrom;
     // A new leader has had no requests, so it may quiesce at once.
     this.busyAt = Number.NEGATIVE_INFINITY;
     this.beatAt = now;

@@ -11,6 +11,7 @@ import type { Leadership } from "./leadership.ts";
 import { membersProblem } from "../ordered/members.ts";
 import { Progress } from "./progress.ts";
 import { broadcastAppends } from "./replication.ts";
+import { newVotersHavePromised } from "./promises.ts";
 import type { Replica } from "./replica.ts";
 import { abandonSnapshot } from "./snapshot-sender.ts";
 
@@ -50,6 +51,7 @@ export function requestChange(
 /** Appends C_new once the joint configuration is committed. */
 export function leaveJoint(r: Replica, lead: Leadership): void {
   if (!r.ready || !isJoint(r.configuration) || r.configurations.latestIndex > r.commitIndex) return;
+  if (!newVotersHavePromised(r, lead)) return;
   appendConfiguration(r, lead, configuration(r.configuration.voters, r.configuration.learners));
 }
 
@@ -97,7 +99,7 @@ export function dropLeavers(r: Replica, lead: Leadership, tick: boolean): void {
   for (const [id, progress] of lead.progress) {
     if (progress.leavingUntil === null) continue;
     if (tick && progress.leavingUntil === Number.POSITIVE_INFINITY) {
-      progress.leavingUntil = r.now + r.options.electionTimeoutMax;
+      progress.leavingUntil = r.now + r.options.electionTimeoutMax + 2 * r.roundTrip;
     }
     const told = progress.match >= removedAt && progress.sentCommit >= removedAt;
     if (!told && r.now < progress.leavingUntil) continue;

@@ -6,6 +6,7 @@ import type {
   Effect,
   Input,
   LogIndex,
+  Millis,
   RequestOutcome,
   SnapshotChunk,
   SnapshotId,
@@ -33,6 +34,26 @@ interface VoteResponse {
   readonly term: number;
   readonly pre: boolean;
   readonly granted: boolean;
+  /** Only with a granted vote: for so long an earlier leader may still hold a lease (promises.ts). */
+  readonly promised?: Millis;
+}
+
+/**
+ * The leader asks that no later leader commit for `length`. `until` is the end of the lease that it gains,
+ * counted from its election.
+ */
+interface PromiseRequest {
+  readonly type: "promise-request";
+  readonly term: number;
+  readonly length: Millis;
+  readonly until: Millis;
+}
+
+/** `until` repeats that of the request. */
+interface PromiseResponse {
+  readonly type: "promise";
+  readonly term: number;
+  readonly until: Millis;
 }
 
 interface Append {
@@ -166,6 +187,8 @@ interface SnapshotResponse {
 export type RaftMessage =
   | VoteRequest
   | VoteResponse
+  | PromiseRequest
+  | PromiseResponse
   | Append
   | AppendAccepted
   | AppendRejected
@@ -195,6 +218,8 @@ export type RaftRecord =
       readonly vote: NodeId | null;
       readonly life: number;
     }
+  /** No promise of this replica has more than `length` left, now or until the next such record. */
+  | { readonly type: "promise"; readonly length: Millis }
   /** Replaces everything from `start` on: truncation and append in one record. */
   | { readonly type: "entries"; readonly start: LogIndex; readonly entries: readonly Entry[] }
   /**

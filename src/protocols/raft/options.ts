@@ -73,6 +73,9 @@ export const DEFAULT_RAFT_OPTIONS: Omit<RaftOptions, "id"> = {
  */
 export const UNREACHABLE_SPREAD_MS = 50;
 
+/** The random part of the election timeout between far nodes, which settle ties by rule (election.ts). */
+export const FAR_SPREAD_MS = 100;
+
 /** A peer silent for this many election timeouts loses the snapshot that is held for it. */
 export const SNAPSHOT_HOLD_TIMEOUTS = 20;
 

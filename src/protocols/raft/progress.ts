@@ -46,6 +46,8 @@ export class Progress {
   absent = false;
   /** The highest round that the peer has answered. */
   ackedRound = 0;
+  /** Until when, on the leader's clock, the peer's promises extend the lease (promises.ts). */
+  promisedUntil: Millis = Number.NEGATIVE_INFINITY;
   /** The highest commit index sent. */
   sentCommit: LogIndex = 0;
   /** An answer to this round or a later one must show `sentUpTo` as matched, or an append got lost. */
@@ -81,6 +83,11 @@ export class Progress {
     this.lossCheck = null;
     this.inflight.clear();
     this.answerTime.forget();
+  }
+
+  /** Pipelines from `next` on, in the hope that the logs agree before it. */
+  replicateUnprobed(): void {
+    this.state = "replicate";
   }
 
   becomeReplicate(): void {

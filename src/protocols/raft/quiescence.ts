@@ -17,7 +17,7 @@ import type { MessageOf, RaftMessage } from "./messages.ts";
 import type { Progress } from "./progress.ts";
 import { voteOutcome } from "./quorum.ts";
 import type { Replica } from "./replica.ts";
-import { waitForElection } from "./roles.ts";
+import { waitForAnswer, waitForElection } from "./roles.ts";
 
 /** Notes a request to the group, and wakes the replica. */
 export function noteActivity(r: Replica): void {
@@ -61,7 +61,7 @@ export function wake(r: Replica): void {
   if (!r.asleep) return;
   const { lead } = r;
   if (lead === null) {
-    waitForElection(r);
+    waitForAnswer(r);
     return;
   }
   r.asleep = false;

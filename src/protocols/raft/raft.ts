@@ -41,12 +41,13 @@ import { requestChange } from "./membership.ts";
 import type { RaftInput, RaftMessage, RaftRecord, RaftVocabulary } from "./messages.ts";
 import { checkOptions } from "./options.ts";
 import type { RaftOptions } from "./options.ts";
+import { forgetPromises, onPromise, onPromiseRequest } from "./promises.ts";
 import { onReaders, onReadersTimer } from "./readers.ts";
 import { onReadIndex, onReadIndexResponse, requestRead } from "./reads.ts";
 import type { RaftRecovered } from "./recovery.ts";
 import { Replica } from "./replica.ts";
 import type { Role } from "./replica.ts";
-import { becomeFollower, onLeaderUnreachable, waitForElection } from "./roles.ts";
+import { becomeFollower, onLeaderUnreachable, waitForAnswer } from "./roles.ts";
 import { onInstallSnapshot, onSnapshotStored } from "./snapshot-receiver.ts";
 import { onPeerReachable, staysQuiesced, noteActivity, noteReadActivity } from "./quiescence.ts";
 import { onSnapshotChunk, onSnapshotFailed, onSnapshotResponse } from "./snapshot-sender.ts";
@@ -72,7 +73,12 @@ export class Raft extends LogMachine<RaftVocabulary, Replica> {
     if (!this.replica.started) start(this.replica);
     take(this.replica, input);
     settle(this.replica);
+    forgetPromises(this.replica);
     this.replica.announceLeader();
+  }
+
+  setLeaseMargin(margin: Millis | null): void {
+    this.replica.leaseMargin = margin;
   }
 
   get role(): Role {
@@ -147,6 +153,7 @@ export class Raft extends LogMachine<RaftVocabulary, Replica> {
         configuration: r.configurations.at(log.startIndex),
       },
     ];
+    if (r.promiseLength > 0) records.push({ type: "promise", length: r.promiseLength });
     if (log.entries.length > 0) {
       records.push({ type: "entries", start: log.startIndex + 1, entries: [...log.entries] });
     }
@@ -158,13 +165,14 @@ export class Raft extends LogMachine<RaftVocabulary, Replica> {
 function start(r: Replica): void {
   // Just before it stopped, this replica may have answered a leader, whose lease rests on that answer.
   if (r.term > 0) r.stickyUntil = r.now + r.options.electionTimeoutMin;
+  if (r.promiseLength > 0) r.promisedUntil = r.now + r.promiseLength;
   if (!r.promotable) return;
   if (r.term === 0 && r.configuration.voters.length === 1 && r.log.lastIndex === 0) {
     // A new single-node group need not wait for a timeout.
     campaign(r, false);
     return;
   }
-  waitForElection(r);
+  waitForAnswer(r);
 }
 
 function take(r: Replica, input: RaftInput): void {
@@ -288,6 +296,12 @@ function onAnswer(r: Replica, from: NodeId, m: Answer): void {
   const { lead } = r;
   switch (m.type) {
     case "stale-term":
+      return;
+    case "promise-request":
+      onPromiseRequest(r, from, m);
+      return;
+    case "promise":
+      if (lead !== null) onPromise(lead, from, m);
       return;
     case "asleep":
       if (lead !== null) onMemberQuiesced(r, lead, from, m);

@@ -13,6 +13,7 @@ import type { LogIndex, Millis } from "../../core/machine.ts";
 import { confirmByOffer, renewLease } from "./active-group-limit.ts";
 import type { Leadership } from "./leadership.ts";
 import type { MessageOf, ReadId } from "./messages.ts";
+import { extendedLeaseEnd } from "./promises.ts";
 import { quorumValue } from "./quorum.ts";
 import { broadcastHeartbeat, sendAppends } from "./replication.ts";
 import type { Replica } from "./replica.ts";
@@ -26,6 +27,8 @@ export function requestRead(r: Replica, id: RequestId, lease: boolean | "needed"
     const validUntil = lease === "needed" || (lease && r.options.lease) ? leaseEnd(r, lead) : null;
     if (validUntil !== null) {
       lead.leasePromisedUntil = Math.max(lead.leasePromisedUntil, validUntil);
+      if (r.now < lead.ownPromiseUntil)
+        lead.extendedLeaseUntil = Math.max(lead.extendedLeaseUntil, validUntil);
       r.out.emit({ type: "read-ready", ids: [id], index: r.commitIndex, validUntil });
       renewLease(r, lead, validUntil);
     } else if (
@@ -54,7 +57,7 @@ export function requestRead(r: Replica, id: RequestId, lease: boolean | "needed"
 export function leaseEnd(r: Replica, lead: Leadership): Millis | null {
   if (!r.ready || lead.timeoutNowSent) return null;
   const end = lead.confirmedAt + r.options.electionTimeoutMin * (1 - r.options.maxClockDrift);
-  const until = Math.min(end, lead.transfer?.readyAt ?? Infinity);
+  const until = Math.min(Math.max(end, extendedLeaseEnd(r, lead)), lead.transfer?.readyAt ?? Infinity);
   return r.now < until ? until : null;
 }
 
@@ -112,7 +115,7 @@ function sendQuestion(r: Replica): void {
 /** Repeats the read-index request if a live leader has not answered for a while: a message was lost. */
 export function repeatQuestion(r: Replica): void {
   const { asked } = r.forwarded;
-  if (asked !== null && r.now - asked.sentAt >= r.options.heartbeatInterval) sendQuestion(r);
+  if (asked !== null && r.now - asked.sentAt >= r.options.heartbeatInterval + r.roundTrip) sendQuestion(r);
 }
 
 export function onReadIndexResponse(

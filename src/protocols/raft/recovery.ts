@@ -1,7 +1,7 @@
 /** Rebuilds a replica's durable state from its records, and creates the initial records of a new group. */
 import { invariant, unreachable } from "../../core/assert.ts";
 import type { NodeId } from "../../core/ids.ts";
-import type { LogIndex } from "../../core/machine.ts";
+import type { LogIndex, Millis } from "../../core/machine.ts";
 import { membersProblem } from "../ordered/members.ts";
 import { NO_CONFIGURATION } from "./configuration.ts";
 import type { Configuration } from "./configuration.ts";
@@ -19,6 +19,8 @@ export interface RaftRecovered {
    * back.
    */
   readonly applied?: LogIndex;
+  /** The longest that a promise of the previous process may still last (promises.ts). Default 0. */
+  readonly promiseLength?: Millis;
 }
 
 /**
@@ -40,11 +42,15 @@ export function recover(records: readonly RaftRecord[]): RaftRecovered {
   let start: RaftRecovered["start"] = { index: 0, term: 0, configuration: NO_CONFIGURATION };
   let entries: Entry[] = [];
   let gap: string | null = null;
+  let promiseLength = 0;
   for (const record of records) {
     switch (record.type) {
       case "hard-state":
         invariant(record.term >= hardState.term, `term goes back from ${hardState.term} to ${record.term}`);
         hardState = { term: record.term, vote: record.vote, life: record.life };
+        break;
+      case "promise":
+        promiseLength = record.length;
         break;
       case "entries": {
         const keep = record.start - start.index - 1;
@@ -73,5 +79,5 @@ export function recover(records: readonly RaftRecord[]): RaftRecovered {
     }
   }
   invariant(gap === null, `gap in the log: ${gap}`);
-  return { hardState, start, entries };
+  return { hardState, start, entries, ...(promiseLength > 0 && { promiseLength }) };
 }

@@ -3,7 +3,7 @@
  * `raft.ts` is the entry point.
  */
 import { invariant } from "../../core/assert.ts";
-import type { NodeId, RequestId, WriteId } from "../../core/ids.ts";
+import { type NodeId, type RequestId, type WriteId, writeId } from "../../core/ids.ts";
 import type { LogIndex, Millis, SnapshotId } from "../../core/machine.ts";
 import { ConfigurationHistory, isJoint, isVoter } from "./configuration.ts";
 import type { Configuration } from "./configuration.ts";
@@ -54,6 +54,8 @@ export class Replica extends LogReplica<RaftOptions, Outbox<RaftVocabulary>> {
   // Durable, besides term and log.
   vote: NodeId | null;
   life: number;
+  /** No promise has more than this left, even after a restart (promises.ts). */
+  promiseLength: Millis;
   readonly configurations: ConfigurationHistory;
 
   // Volatile.
@@ -83,7 +85,17 @@ export class Replica extends LogReplica<RaftOptions, Outbox<RaftVocabulary>> {
   sleptIn = 0;
   /** Votes are refused until then: a leader was heard, or may have been before a restart (6.4.1). */
   stickyUntil: Millis = Number.NEGATIVE_INFINITY;
-  /** The start of the election timeout: the last message from a leader, or the last vote granted. */
+  /** Until then some leader may hold an extended lease; and the write that stored `promiseLength`. */
+  promisedUntil: Millis = Number.NEGATIVE_INFINITY;
+  promiseWrite: WriteId = writeId(0);
+  /** See `OrderedMachine.setLeaseMargin`. */
+  leaseMargin: Millis | null = null;
+  /** The term in which this replica let a rival campaign first, since it last knew a leader. */
+  yieldedIn: number | null = null;
+  /**
+   * The start of the election timeout: the last message from a leader, or the last vote granted. It lies
+   * ahead while the next message still has to make a round trip.
+   */
   quietSince: Millis = 0;
   /** `guard`: the fixed part of the timeout. `draw`: its random rest. `campaign`: a candidate's timeout. */
   electionPhase: "off" | "guard" | "draw" | "campaign" = "off";
@@ -93,6 +105,7 @@ export class Replica extends LogReplica<RaftOptions, Outbox<RaftVocabulary>> {
     super(options, new Outbox(), hardState.term, new Log(start.index, start.term, entries));
     this.vote = hardState.vote;
     this.life = hardState.life;
+    this.promiseLength = recovered.promiseLength ?? 0;
     this.configurations = new ConfigurationHistory(start.index, start.configuration);
     entries.forEach((entry, at) => {
       if (entry.kind === "configuration") {

@@ -2,9 +2,11 @@
 import type { NodeId } from "../../core/ids.ts";
 import type { LogIndex, Millis } from "../../core/machine.ts";
 import type { Leadership } from "./leadership.ts";
+import { entriesUnderWay } from "../ordered/inflight.ts";
 import { entryBytes } from "../ordered/log.ts";
 import type { Entry, MessageOf } from "./messages.ts";
 import type { Progress } from "./progress.ts";
+import { requestPromises } from "./promises.ts";
 import { quorumValue } from "./quorum.ts";
 import type { Replica } from "./replica.ts";
 import { abandonSnapshot, startSnapshot } from "./snapshot-sender.ts";
@@ -65,6 +67,7 @@ export function broadcastHeartbeat(r: Replica, lead: Leadership): void {
   // Drop the cached append: its entries may have been compacted.
   lead.lastAppend = null;
   openRound(r, lead);
+  requestPromises(r, lead);
   for (const [peer, progress] of lead.progress) sendHeartbeat(r, lead, peer, progress);
 }
 
@@ -144,7 +147,7 @@ function totalBytes(entries: readonly Entry[]): number {
 function windowIsFull(r: Replica, progress: Progress): boolean {
   const { inflight } = progress;
   return (
-    inflight.count >= r.options.maxInflightMessages ||
+    inflight.count >= r.options.maxInflightMessages + entriesUnderWay(r.roundTrip) ||
     (inflight.count > 0 && inflight.bytes >= r.options.maxInflightBytes)
   );
 }

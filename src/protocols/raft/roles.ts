@@ -2,7 +2,7 @@
 import { invariant } from "../../core/assert.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { Leadership, ReadBatch } from "./leadership.ts";
-import { UNREACHABLE_SPREAD_MS } from "./options.ts";
+import { FAR_SPREAD_MS, UNREACHABLE_SPREAD_MS } from "./options.ts";
 import type { Replica } from "./replica.ts";
 import { abandonSnapshot } from "./snapshot-sender.ts";
 
@@ -56,6 +56,7 @@ export function setLeader(r: Replica, leader: NodeId | null): void {
   if (r.leader === leader) return;
   r.leader = leader;
   r.halfAwake = false;
+  if (leader !== null) r.yieldedIn = null;
   failForwardedReads(r);
   if (r.handover !== null && leader !== null && r.term > r.handover.term) {
     const { id, to } = r.handover;
@@ -92,6 +93,14 @@ export function waitForElection(r: Replica): void {
   if (r.electionPhase !== "guard") armGuard(r);
 }
 
+/** Restarts the election timeout where the next message of a leader cannot arrive before a round trip. */
+export function waitForAnswer(r: Replica): void {
+  waitForElection(r);
+  if (r.roundTrip === 0) return;
+  r.quietSince += r.roundTrip;
+  armGuard(r);
+}
+
 function armGuard(r: Replica): void {
   r.electionPhase = "guard";
   const left = r.quietSince + r.options.electionTimeoutMin - r.now;
@@ -114,7 +123,8 @@ export function electionTimeoutIsOver(r: Replica): boolean {
   }
   if (r.electionPhase === "draw") return true;
   r.electionPhase = "draw";
-  r.setTimer("election", 0, electionTimeoutMax - electionTimeoutMin);
+  const spread = electionTimeoutMax - electionTimeoutMin;
+  r.setTimer("election", 0, r.roundTrip > 0 ? Math.min(spread, FAR_SPREAD_MS) : spread);
   return false;
 }
 

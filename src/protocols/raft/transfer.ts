@@ -27,7 +27,8 @@ export function requestTransfer(r: Replica, id: RequestId, to: NodeId): void {
 
 function startTransfer(r: Replica, lead: Leadership, to: NodeId, retiring: boolean): void {
   const readyAt = Math.max(r.now, lead.leasePromisedUntil);
-  const deadline = readyAt + r.options.electionTimeoutMax;
+  // The target catches up, is told, is elected, and says so.
+  const deadline = readyAt + r.options.electionTimeoutMax + 3 * r.roundTrip;
   lead.transfer = { to, readyAt, deadline, retiring, sent: false };
   flushDeferred(r, lead);
   const wait = (readyAt > r.now ? readyAt : deadline) - r.now;

@@ -4,6 +4,7 @@
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/machine.ts";
+import { entriesUnderWay } from "../ordered/inflight.ts";
 import { entryBytes } from "../ordered/log.ts";
 import type { MessageOf } from "./messages.ts";
 import { SNAPSHOT_HOLD_RETRIES } from "./options.ts";
@@ -51,8 +52,7 @@ export function onLost(r: Relay, from: NodeId): void {
   if (progress === undefined) return;
   progress.silence = 0;
   // Every message after a gap reports it, so probe only once.
-  const isAsked =
-    progress.answeredRound < progress.round && r.now < progress.askedAt + r.options.retryInterval;
+  const isAsked = progress.answeredRound < progress.round && r.now < progress.askedAt + r.retryInterval;
   if (isAsked) return;
   sendFollow(r, from, progress);
 }
@@ -146,7 +146,8 @@ export function feed(r: Relay, peer: NodeId, progress: Progress, shared: Shared 
 
 function windowIsFull(r: Relay, { inflight }: Progress): boolean {
   const { maxInflightMessages, maxInflightBytes } = r.options;
-  return inflight.count >= maxInflightMessages || (inflight.count > 0 && inflight.bytes >= maxInflightBytes);
+  const maxMessages = maxInflightMessages + entriesUnderWay(r.roundTrip);
+  return inflight.count >= maxMessages || (inflight.count > 0 && inflight.bytes >= maxInflightBytes);
 }
 
 function appendFrom(r: Relay, prevIndex: LogIndex, shared: Shared): MessageOf<"append"> {

@@ -4,6 +4,7 @@
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/machine.ts";
+import { entriesUnderWay } from "../ordered/inflight.ts";
 import { STALLED_LEARNER_RETRIES } from "./options.ts";
 import type { Relay } from "./relay.ts";
 
@@ -22,7 +23,8 @@ export function promoteLearners(r: Relay, learners: Learners, needed: LogIndex):
     const { state, match, silence, stalls } = r.peers.get(learner)!;
     if (state !== "replicate" || learners.reported.has(learner)) continue;
     if (stalls > STALLED_LEARNER_RETRIES || r.view!.barred?.includes(learner) === true) continue;
-    if (silence === 0 && r.log.lastIndex - match <= r.options.nearEntries) learners.counted.add(learner);
+    const near = r.options.nearEntries + entriesUnderWay(r.roundTrip);
+    if (silence === 0 && r.log.lastIndex - match <= near) learners.counted.add(learner);
     if (!learners.counted.has(learner) || match < needed) continue;
     learners.reported.add(learner);
     r.out.emit({ type: "caught-up", epoch: r.epoch, peer: learner });

@@ -38,6 +38,9 @@ export const DEFAULT_RELAY_OPTIONS: Omit<RelayOptions, "id"> = {
   maxUncommittedBytes: 64 << 20,
 };
 
+/** Between far nodes, a retry waits for so many round trips. */
+export const RETRY_ROUND_TRIPS = 1.25;
+
 /** The host releases the snapshot of a peer that has been silent for this many retries. */
 export const SNAPSHOT_HOLD_RETRIES = 100;
 

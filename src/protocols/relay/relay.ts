@@ -14,7 +14,12 @@ import { committedEntry, LogReplica } from "../ordered/replica.ts";
 import { History, type Run } from "./history.ts";
 import type { Learners } from "./learners.ts";
 import type { RelayTimer, RelayVocabulary } from "./messages.ts";
-import { type RelayOptions, STALLED_MEMBER_RETRIES } from "./options.ts";
+import {
+  type RelayOptions,
+  RETRY_ROUND_TRIPS,
+  STALLED_LEARNER_RETRIES,
+  STALLED_MEMBER_RETRIES,
+} from "./options.ts";
 import type { Progress } from "./progress.ts";
 import { Questions } from "./questions.ts";
 import type { RelayRecovered } from "./recovery.ts";
@@ -116,9 +121,20 @@ export abstract class Relay<Out extends Outlet<RelayVocabulary> = Outlet<RelayVo
     return !view.members.includes(node) && !view.learners.includes(node);
   }
 
+  /** Nothing is repeated before its answer can have arrived. */
+  get retryInterval(): Millis {
+    return Math.max(this.options.retryInterval, RETRY_ROUND_TRIPS * this.roundTrip);
+  }
+
+  /** The retries without progress after which a member is stalled: the same time, if they are enough. */
+  get stalledAfter(): number {
+    const inSameTime = STALLED_MEMBER_RETRIES * (this.options.retryInterval / this.retryInterval);
+    return Math.max(inSameTime, STALLED_LEARNER_RETRIES);
+  }
+
   /** Whether this node has made no progress for a long time. */
   isStalled(node: NodeId): boolean {
-    return (this.peers.get(node)?.stalls ?? 0) > STALLED_MEMBER_RETRIES;
+    return (this.peers.get(node)?.stalls ?? 0) > this.stalledAfter;
   }
 
   setTimer(timer: RelayTimer, delay: Millis): void {

@@ -85,6 +85,15 @@ export const PLAIN_SWIM = {
   buddy: false,
 } as const satisfies Partial<SwimOptions>;
 
+/** A direct ping gets at least so many round trips. */
+const DIRECT_ROUND_TRIPS = 1.5;
+
+/** Stretches the period, and so the suspicions, by as much as a direct ping to the farthest member needs. */
+export function stretched(options: SwimOptions, roundTrip: Millis): SwimOptions {
+  const factor = Math.max(1, (DIRECT_ROUND_TRIPS * roundTrip) / options.directTimeout);
+  return { ...options, period: factor * options.period, directTimeout: factor * options.directTimeout };
+}
+
 /** An envelope with the longest addresses and a record that must go with it. */
 const MIN_MESSAGE_BYTES = 1024;
 

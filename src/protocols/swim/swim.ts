@@ -32,7 +32,7 @@ import type {
   SwimTimer,
 } from "./messages.ts";
 import { News } from "./news.ts";
-import { checkOptions } from "./options.ts";
+import { checkOptions, stretched } from "./options.ts";
 import type { SwimOptions } from "./options.ts";
 import { digestOf, isActive, MAX_INCARNATION, supersedes } from "./record.ts";
 import { Rounds } from "./rounds.ts";
@@ -67,7 +67,9 @@ interface Relay {
  * Total and deterministic; throws only `InvariantError`. `random` chooses which members to probe and ask.
  */
 export class Swim {
-  readonly #options: SwimOptions;
+  readonly #configured: SwimOptions;
+  /** With the times that the round trip asks for. */
+  #options: SwimOptions;
   readonly #random: Pick<Random, "next">;
   readonly #rounds: Rounds;
   readonly #news = new News();
@@ -96,6 +98,7 @@ export class Swim {
   constructor(options: SwimOptions, random: Pick<Random, "next">) {
     checkOptions(options);
     const { id, address, incarnation } = options;
+    this.#configured = options;
     this.#options = options;
     this.#random = random;
     this.#rounds = new Rounds(random);
@@ -118,6 +121,11 @@ export class Swim {
     const effects = this.#effects;
     this.#effects = [];
     return effects;
+  }
+
+  /** The round trip to the farthest member. It lengthens the timers that are set from now on. */
+  setRoundTrip(roundTrip: Millis): void {
+    this.#options = stretched(this.#configured, roundTrip);
   }
 
   /** All remembered members, including dead and departed ones, with this member first. */

@@ -82,6 +82,11 @@ export function metricsPage(node: KvorumNode, loopDelays: LoopDelays | null, tls
     "Nodes that this node is connected to, itself included. Alert while it is below kvorum_nodes.",
   );
   const nodes = gauge("nodes", "Nodes that belong to the cluster.");
+  const roundTrip = gauge(
+    "peer_round_trip_seconds",
+    "Measured round trip to another node. From 0.025 on, timeouts and leases grow with it.",
+    ["peer"],
+  );
   const etcdFailing = gauge(
     "etcd_failing",
     "1 while this node cannot use the etcd that stores some keyspaces; `kvorum status` gives the reason.",
@@ -158,8 +163,11 @@ export function metricsPage(node: KvorumNode, loopDelays: LoopDelays | null, tls
     leads.set(status.replicas.filter((replica) => replica.role === "leader").length);
 
     // Replicas come and go; what is gone must not be reported for ever.
-    for (const metric of [term, last, commit, applied, failed, hasLeader, lag, readerLag]) metric.reset();
+    for (const metric of [term, last, commit, applied, failed, hasLeader, lag, readerLag, roundTrip])
+      metric.reset();
     const names = new Map(status.nodes.map((info) => [String(info.id), info.name]));
+    for (const { node: peer, milliseconds } of status.roundTrips ?? [])
+      roundTrip.set({ peer: names.get(String(peer)) ?? String(peer) }, milliseconds / 1_000);
     const reached = new Set(status.nodes.filter(({ up }) => up).map(({ id }) => id));
     const leaderless = new Set(
       status.keyspaces.filter(({ replication }) => !promisesOf(replication).leader).map(({ name }) => name),

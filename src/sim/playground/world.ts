@@ -66,7 +66,12 @@ export class World {
       placement: { leadersFollowWrites: false },
       integrity: { compareEvery: 0 },
       // Skew is exaggerated here, as all times are, and nodes have to go by it.
-      node: { defaultKeyspace: keyspaceOf(setup), merging: tuningOf(setup), maxClockSkew: Infinity },
+      node: {
+        defaultKeyspace: keyspaceOf(setup),
+        merging: tuningOf(setup),
+        maxClockSkew: Infinity,
+        fixedTimes: true,
+      },
     });
   }
 

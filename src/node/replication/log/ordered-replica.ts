@@ -110,7 +110,8 @@ export class OrderedReplica extends HostedReplica {
       this.#snapshots.storeWhatWaited();
       this.#writes.onApplied(entry, replies);
     });
-    const unapplied = protocol.logsAreComplete ? new UnappliedWrites(machine) : null;
+    const mayBeComplete = protocol.logsAreComplete || protocol.leaderLogIsComplete === true;
+    const unapplied = mayBeComplete ? new UnappliedWrites(machine) : null;
     this.#reads = new Reads(this, this.#queue, this.#gate, unapplied, () =>
       this.#snapshots.storeWhatWaited(),
     );
@@ -191,6 +192,11 @@ export class OrderedReplica extends HostedReplica {
     return (this.#protocol.followersRead && this.machine.frontEndFrom !== null) || this.isLeader;
   }
 
+  /** Whether to tell the machine which reads are unaffected by unapplied entries. */
+  get looksForCleanReads(): boolean {
+    return this.#protocol.logsAreComplete || (this.machine.roundTrip > 0 && this.isLeader);
+  }
+
   /** Whether the system group assigns membership and roles, rather than the group itself. */
   get hasViews(): boolean {
     return this.#protocol.hasViews;
@@ -243,6 +249,14 @@ export class OrderedReplica extends HostedReplica {
 
   start(): void {
     this.step({ type: "start" });
+  }
+
+  followRoundTrips(): void {
+    const { voters, outgoing, learners } = this.configuration;
+    // Raft waits for no learner, so a far one slows no failover. Under views a learner is soon a member.
+    const awaited = [...voters, ...outgoing, ...(this.hasViews ? learners : [])];
+    this.machine.roundTrip = this.host.roundTrip(awaited);
+    this.machine.setLeaseMargin?.(this.host.leaseMargin(this.group));
   }
 
   /** Whether the expiry of the election timeout would start an election. */
@@ -357,6 +371,7 @@ export class OrderedReplica extends HostedReplica {
     this.#writes.onView(view);
     this.#drain.onView(view);
     this.#gate.onView(view, this.#writes.frontEnd !== null);
+    this.machine.roundTrip = this.host.roundTrip([...view.members, ...view.learners]);
     this.step({ type: "view", view });
   }
 

@@ -170,6 +170,7 @@ export class Reads {
     const unapplied = this.#unapplied;
     if (unapplied === null || this.#replica.machine.lastIndex === applied || this.#replica.isReader)
       return reads;
+    if (!this.#replica.looksForCleanReads) return reads;
     unapplied.update(applied);
     const clean: Request[] = [];
     const others: Request[] = [];
@@ -412,7 +413,7 @@ export class Reads {
 
   /** A follower that catches up, by a snapshot for example, may take minutes: its leader can answer now. */
   #forwardLateReads(): void {
-    const before = this.#clock.now() - CATCH_UP_TIMEOUT_MS;
+    const before = this.#clock.now() - CATCH_UP_TIMEOUT_MS - this.#replica.machine.roundTrip;
     const isLate = (waiting: WaitingReads): boolean => !this.#isServable(waiting) && waiting.since < before;
     const late = this.#waiting.filter(isLate);
     if (late.length === 0) return;

@@ -1,5 +1,6 @@
 /** Decides which replicas are caught up enough to vote or to take over leadership. */
 import type { NodeId } from "../../../core/ids.ts";
+import { entriesUnderWay } from "../../../protocols/ordered/inflight.ts";
 import type { OrderedReplica } from "./ordered-replica.ts";
 
 /**
@@ -23,13 +24,13 @@ export function bestTransferee(replica: OrderedReplica, isUp: (node: NodeId) => 
 export const CAUGHT_UP_ENTRIES = 64;
 
 export const isCaughtUp = (replica: OrderedReplica, node: NodeId): boolean =>
-  isSmallLag(replica, replica.machine.peersLag().get(node));
+  isSmallLag(replica, node, replica.machine.peersLag().get(node));
 
 export const isReaderCaughtUp = (replica: OrderedReplica, node: NodeId): boolean =>
-  isSmallLag(replica, replica.machine.readersLag().get(node));
+  isSmallLag(replica, node, replica.machine.readersLag().get(node));
 
-function isSmallLag({ machine }: OrderedReplica, lag: number | undefined): boolean {
-  if (lag === undefined || lag > CAUGHT_UP_ENTRIES) return false;
+function isSmallLag({ machine, host }: OrderedReplica, node: NodeId, lag: number | undefined): boolean {
+  if (lag === undefined || lag > CAUGHT_UP_ENTRIES + entriesUnderWay(host.roundTrip([node]))) return false;
   // A peer that has never answered lags by the whole log, which may be short.
   return lag === 0 || lag < machine.lastIndex;
 }

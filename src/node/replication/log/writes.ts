@@ -241,7 +241,9 @@ export class Writes {
 
   inherit(writes: readonly Request[]): void {
     this.#inherited = [...writes];
-    this.#host.clock.setTimer(INHERITANCE_MS, () => this.releaseInherited());
+    this.#host.clock.setTimer(INHERITANCE_MS + 3 * this.#replica.machine.roundTrip, () =>
+      this.releaseInherited(),
+    );
   }
 
   releaseInherited(): void {

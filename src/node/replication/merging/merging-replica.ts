@@ -217,6 +217,10 @@ export class MergingReplica extends HostedReplica {
     };
   }
 
+  followRoundTrips(): void {
+    this.machine.setRoundTrip(this.host.roundTrip(this.members.holders));
+  }
+
   start(): void {
     this.records.load([this.state.opening], (error, loaded) => {
       if (this.isStopped) return;

@@ -90,6 +90,10 @@ export class PaxosReplica extends HostedReplica {
     return this.records.appliedIndex;
   }
 
+  followRoundTrips(): void {
+    this.machine.setRoundTrip(this.host.roundTrip(this.#members.holders));
+  }
+
   start(): void {
     this.guard(() => {
       for (const entry of unapplied(this.machine.checkpoint(), this.appliedIndex)) this.store.apply(entry);
