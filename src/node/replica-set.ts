@@ -158,7 +158,8 @@ export class ReplicaSet {
     const isDropped = (group: GroupId): boolean => !catalog.groups.some(({ id }) => id === group);
     for (const group of this.#replicas.keys()) if (!wanted.has(group)) this.#delete(group, isDropped(group));
     // Log records of groups that were dropped or moved while this node was away.
-    for (const group of this.#recovered.groups()) if (!wanted.has(group)) this.#forget(group, isDropped(group));
+    for (const group of this.#recovered.groups())
+      if (!wanted.has(group)) this.#forget(group, isDropped(group));
   }
 
   /**

@@ -239,7 +239,11 @@ const isSealed = ({ replicas, sealed }: CatalogGroup): boolean =>
 function switched(subject: Subject, step: number): Subject {
   const { ack: _ack, answer: _answer, order: _order, minInSync: _minimum, ...rest } = subject.keyspace;
   const { from, to } = rest.migration!;
-  const keyspace = { ...withoutLeaderRegion(rest, to), ...to, formerly: [...new Set([...(rest.formerly ?? []), from])] };
+  const keyspace = {
+    ...withoutLeaderRegion(rest, to),
+    ...to,
+    formerly: [...new Set([...(rest.formerly ?? []), from])],
+  };
   const groups = subject.groups.map(({ view: _view, ...group }): CatalogGroup => {
     const { base, by } = group.sealed!;
     const founders = by.filter((node) => group.replicas.includes(node));

@@ -271,6 +271,21 @@ export interface NodeSettings {
      * the reason for each. Off: it stays with the preferred node. Default: true.
      */
     readonly leadersFollowWrites?: boolean;
+    /**
+     * Moves of replicas that a node takes part in at a time; repairs get as many again. 0: none begins, not
+     * even for a repair or a removal. Use the same value on all nodes. Default: 4.
+     */
+    readonly movesPerNode?: number;
+    /**
+     * Bytes a second that a node sends as snapshots to new and lagging replicas, all together. Default:
+     * 33554432.
+     */
+    readonly snapshotRateBytes?: Size;
+    /**
+     * How long a node is down before its replicas are replaced on other nodes, if there are any; 0: never.
+     * Use the same value on all nodes. Default: 300000.
+     */
+    readonly replaceAfter?: Duration;
   };
   readonly integrity?: {
     /**
