@@ -357,7 +357,10 @@ const isPlacedAt = ({ replicas, readers }: CatalogGroup, node: NodeId): boolean 
 const isFounder = (group: CatalogGroup, self: NodeId): boolean =>
   group.era === undefined && group.founders.includes(self) && !group.departed.includes(self);
 
-/** Every other node in the keyspace's regions may stand in; each shard starts at a different one, to spread the load. */
+/**
+ * Every other node in the keyspace's regions may stand in; each shard starts at a different one, to spread
+ * the load.
+ */
 function membersOf(
   { nodes }: Catalog,
   { id, replicas, readers, view, acceptors, numbers }: CatalogGroup,

@@ -71,7 +71,7 @@ export function withLocality<Spec extends KeyspaceSpec>(
   return unmet === undefined ? changed : contradiction(`${unmet.text} ${unmet.advice}`);
 }
 
-/** The shortfalls for which a request is refused. The number of replicas is a target, and may be out of reach. */
+/** The shortfalls for which a request is refused. The number of replicas is only a target. */
 const OPTION_OF: Readonly<Partial<Record<Shortfall["problem"], keyof Locality>>> = {
   survives: "survives",
   "leader-region": "leaderRegion",

@@ -90,7 +90,7 @@ export interface RestoreEndpoint {
   /** `prefix`: of whole keys, as a binary string. */
   inspect(keyspace: string, prefix: string): Promise<Target>;
   /**
-   * Creates the keyspace unless it exists, with fewer replicas if the cluster refuses so many. Returns its actual
+   * Creates the keyspace unless it exists, with as many replicas as the cluster accepts. Returns its actual
    * spec.
    */
   create(spec: Spec): Promise<Spec>;

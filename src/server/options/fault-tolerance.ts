@@ -1,4 +1,4 @@
-/** Options for placing leaders and replicas, and for detecting failed nodes, damaged data and harmful requests. */
+/** Options for placement, and for detecting failed nodes, damaged data and harmful requests. */
 import { z } from "zod";
 import {
   DEFAULT_INTEGRITY,

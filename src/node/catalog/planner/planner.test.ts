@@ -1,5 +1,5 @@
 /** The planner and the catalog's commands, on paper: SPEC.md numbers the properties. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { tries } from "../../../../test/extent.ts";
 import { nodeId } from "../../../core/ids.ts";
@@ -226,9 +226,9 @@ describe("regions", () => {
     expect(cluster.alter("b", wishes).ok).toBe(true);
     cluster.settle();
     expect(layouts).toEqual(expect.arrayContaining(cluster.layouts("b")));
-    if ("leaderRegion" in wishes)
-      for (const { replicas } of cluster.groupsOf()) expect(cluster.node(replicas[0]!).region).toBe("eu");
-    if ("readReplicas" in wishes) expect(cluster.layouts("b", "readers")).toEqual(["ap ap ap"]);
+    const leaders = new Set(cluster.groupsOf().map(({ replicas }) => cluster.node(replicas[0]!).region));
+    expect([...leaders].join() === "eu").toBe("leaderRegion" in wishes || "regions" in wishes);
+    expect(cluster.layouts("b", "readers")).toEqual(["readReplicas" in wishes ? "ap ap ap" : ""]);
   });
 
   test.each([

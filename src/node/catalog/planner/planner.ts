@@ -59,8 +59,8 @@ export function plan(catalog: Planned): Targets {
 }
 
 /**
- * Places new, empty shards of a keyspace, and moves no others. Commands of the catalog call this, so all nodes
- * of one cluster version must compute the same.
+ * Places new, empty shards of a keyspace, and moves no others. Commands of the catalog call this, so all
+ * nodes of one cluster version must compute the same.
  */
 export function placeNew(catalog: Planned, spec: KeyspaceSpec, ids: readonly GroupId[]): readonly Holders[] {
   const board = new Board(catalog);

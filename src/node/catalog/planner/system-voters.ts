@@ -13,7 +13,7 @@ import {
 /** With fewer regions, some region holds half of the voters wherever they are. */
 const REGIONS_TO_SURVIVE_ONE = 3;
 
-/** Voters of which a majority survives any one region if possible, or else any one zone. Present ones win ties. */
+/** A majority survives any one region if possible, or else any one zone. Present voters win ties. */
 export function planSystemVoters(catalog: Catalog): readonly NodeId[] {
   const { systemVoters: present, systemReplicas: most = MAX_SYSTEM_VOTERS } = catalog;
   const storing = storingNodes(catalog);

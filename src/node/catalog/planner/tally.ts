@@ -8,8 +8,8 @@ export type Row = Int32Array;
 const KEYSPACE_WEIGHT = 3;
 
 /**
- * The unevenness is the sum, over all nodes, of `(total² + 3 · Σ count in a keyspace²) / weight`. It is lowest
- * when counts are proportional to weights. Balancing only takes moves that lower it, so it comes to an end.
+ * The unevenness is the sum, over all nodes, of `(total² + 3 · Σ count in a keyspace²) / weight`. It is
+ * lowest when counts are proportional to weights. Balancing only takes moves that lower it, so it ends.
  */
 export class Tally {
   readonly totals: Int32Array;
