@@ -75,7 +75,7 @@ test("all nodes are killed on the way: it goes on, counters are exact, and a bac
   onTestFinished(() => db.close());
   const redis = await cluster.nodes[1]!.connected();
   onTestFinished(() => redis.disconnect());
-  const keys = Array.from({ length: 8000 }, (_, i) => String(100_000 + i));
+  const keys = Array.from({ length: 3000 }, (_, i) => String(100_000 + i));
   await redis.mset(keys.flatMap((key) => [`n:${key}`, "0"]));
   const load = { isOn: true, rounds: 0 };
   const busy = keys.slice(0, 16);

@@ -45,6 +45,7 @@ interface Scenario {
   readonly quorum?: NonNullable<SimulationOptions["quorum"]>;
   readonly ack?: NonNullable<SimulationOptions["ack"]>;
   readonly placement?: "range";
+  readonly reshard?: true;
   readonly migrate?: NonNullable<SimulationOptions["migrate"]>;
   readonly callAck?: NonNullable<SimulationOptions["callAck"]>;
 }
@@ -279,8 +280,7 @@ const SCENARIOS = {
   "moving-scans": { ...MOVING, workload: "scans" },
   "moving-retries": { ...MOVING, workload: "retries" },
   "moving-leases": { ...MOVING, workload: "leases" },
-  "resharding-locks": { ...RESHARDING, workload: "locks" },
-  "resharding-retries": { ...RESHARDING, workload: "retries" },
+  "resharding-counters": { ...RESHARDING, workload: "counters" },
   "moving-sets": { ...MOVING, workload: "sets" },
   "bank-with-resets": {
     ...OVER_SHARDS,
@@ -686,6 +686,7 @@ export function runScenario(name: ScenarioName, seed: number): readonly string[]
     ...(ack === undefined ? {} : { ack }),
     ...(callAck === undefined ? {} : { callAck }),
     ...(scenario.migrate && { migrate: scenario.migrate }),
+    ...(scenario.reshard && { reshard: true }),
     ...(scenario.placement && { placement: scenario.placement }),
     shards,
     clients,

@@ -68,7 +68,7 @@ export function keyspaceTable(
     return [
       group === 0 ? style.dim(keyspace) : keyspace,
       replication,
-      String(shards.length),
+      String(shards.filter(({ retired }) => !retired).length),
       ...(placement ? [copiesText(placement, keyspace)] : []),
       healthText(shards, style) + where,
     ];
@@ -95,7 +95,7 @@ export function shardTable(shards: readonly ShardView[], style: Style): string {
   ];
   const rows = shards.map((shard) => [
     shard.group === 0 ? style.dim(shard.keyspace) : shard.keyspace,
-    String(shard.shard),
+    shard.retired ? style.dim(`${shard.shard} retired`) : String(shard.shard),
     String(shard.group),
     shard.leader === null ? (needsLeader(shard) ? style.red("none") : "-") : style.bold(shard.leader),
     shard.term === null ? "-" : String(shard.term),

@@ -3,10 +3,15 @@
  * slots away, so that no other shard pays for it.
  */
 import type { RecordWriter } from "../../core/records.ts";
-import { slotNameOf } from "../../core/placement/slots.ts";
+import { ALL_SLOTS, slotNameOf } from "../../core/placement/slots.ts";
 import { u64 } from "./header.ts";
+import type { Span } from "../../core/placement/spans.ts";
 
 const NO_VALUE = new Uint8Array(0);
+const STOP = Uint8Array.of(1);
+
+/** The record stands for no key: see `SlotIndex.noteGone`. */
+export const isStop = (value: Uint8Array): boolean => value.length > 0;
 
 export class SlotIndex {
   /** The number of the command that began it. A space that was dropped is never used again. */
@@ -37,5 +42,15 @@ export class SlotIndex {
   remove(records: RecordWriter, key: string): void {
     const slot = slotNameOf(key);
     if (slot >= this.lowest) records.delete(this.space, slot + key);
+  }
+
+  /**
+   * Leaves a record where these slots began. A store looks for the first record beyond a range, and would
+   * otherwise step over all deletions above the next slice. Only the empty key, in slot 0, has such an id.
+   */
+  noteGone(records: RecordWriter, { from, to }: Span): void {
+    if (from === ALL_SLOTS.from || from.length > ALL_SLOTS.from.length) return;
+    records.delete(this.space, to);
+    records.put(this.space, from, STOP);
   }
 }

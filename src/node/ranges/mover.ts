@@ -23,7 +23,7 @@ const SLICE = { bytes: 1024 * 1024, records: 4000, collections: 128 } as const;
 const COLLECTIONS_AT_A_TIME = 32;
 const RETRY_MS = 100;
 /** The longest rest after a piece of resharding. */
-const MAX_REST_MS = 250;
+const MAX_REST_MS = 500;
 /** Resharding tries again after this time when the target's disk is full. */
 const FULL_RETRY_MS = 1000;
 

@@ -36,6 +36,8 @@ export interface ShardView {
   readonly group: number;
   readonly keyspace: string;
   readonly shard: number;
+  /** As in `ShardInfo`. */
+  readonly retired?: true;
   readonly replication: Replication;
   readonly quorum: QuorumSpec | null;
   /** Its replicas merge: they have no leader, and need none. */
@@ -124,9 +126,10 @@ function shardViews(seen: NodeStatus, nodes: readonly NodeView[]): ShardView[] {
       group,
       keyspace,
       shard,
+      retired,
       inSync,
       readers = [],
-    }: Pick<ShardView, "group" | "keyspace" | "shard"> & Pick<ShardInfo, "inSync" | "readers">,
+    }: Pick<ShardView, "group" | "keyspace" | "shard"> & Pick<ShardInfo, "inSync" | "readers" | "retired">,
     members: readonly number[],
     replication: Replication = "raft",
     quorum: QuorumSpec | null = null,
@@ -169,6 +172,7 @@ function shardViews(seen: NodeStatus, nodes: readonly NodeView[]): ShardView[] {
       group,
       keyspace,
       shard,
+      ...(retired && { retired }),
       replication,
       quorum,
       merging,

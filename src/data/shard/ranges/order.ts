@@ -5,6 +5,7 @@ import type { LoadedRange, LoadedRecord, RangeRequest, RecordReader } from "../.
 import { linesWithin } from "../../commands/pops/line.ts";
 import { ALL_KEYS } from "../../engine/ownership.ts";
 import type { ShardState } from "../../engine/shard-state.ts";
+import { isStop } from "../../engine/slot-index.ts";
 
 const SLOT_BYTES = 2;
 
@@ -29,6 +30,7 @@ export function headersOf(
   let room = bytes;
   for (const entry of page.entries) {
     if (room < 0) return { entries, more: true };
+    if (isStop(entry.value)) continue;
     const id = entry.id.slice(SLOT_BYTES);
     const value = records.get(shard.keySpace, id)!;
     room -= id.length + value.length;

@@ -16,7 +16,7 @@ import { inPieces, type Work } from "../../engine/work.ts";
 import { countKeys, rangesOfCount } from "../shard-commands.ts";
 import { begin, numberArg, READ, RESHARDING_VERSION, spanArg, STEP } from "./define.ts";
 
-const INDEX_PAGE = { limit: 1000, bytes: 1024 * 1024 } as const;
+const INDEX_PAGE = { limit: 2000, bytes: 1024 * 1024 } as const;
 
 const SLOT_READ = { ...READ, peerVersion: RESHARDING_VERSION } as const;
 const SLOT_STEP = {

@@ -214,6 +214,7 @@ function* purge(records: RecordWriter, _args: Args, context: ShardContext): Work
   const purgedLines = linesOfSlice(shard, lines);
   for (const id of purgedLines) yield* Line.named(records, id).replace(records, []);
   if (headers.more || (purgedLines.length > 0 && lines.some(({ more }) => more))) return 1;
+  ownership.index?.noteGone(records, ownership.slice);
   ownership.phase = "idle";
   return 0;
 }
