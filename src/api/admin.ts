@@ -2,6 +2,7 @@
 import type { GroupId } from "../core/ids.ts";
 import type { GossipSpec } from "../core/gossip.ts";
 import type { Ack } from "../core/machine.ts";
+import type { Quorums } from "../core/quorum-sets.ts";
 import type { MinInSync, Replication } from "../core/replications.ts";
 import type { UserDelete, UserSet } from "./users.ts";
 import type { Finding, QuarantineOrder } from "./quarantine.ts";
@@ -22,6 +23,8 @@ export interface AlterRequest extends Omit<Locality, "leaderRegion">, DryRun {
   readonly minInSync?: MinInSync;
   readonly gossip?: Partial<GossipSpec>;
   readonly replicas?: number;
+  /** Left out, a majority stays a majority of `replicas`, and any other number stays as it is. */
+  readonly quorum?: Partial<Quorums>;
   readonly shards?: number;
   readonly leaderRegion?: string | null;
 }

@@ -86,6 +86,8 @@ export interface ShardInfo {
   readonly keyspace: string;
   readonly shard: number;
   readonly replicas: readonly NodeId[];
+  /** While replicas are added or moved: at least so many count for acknowledgements. Absent: all. */
+  readonly counted?: number;
   /** Its read replicas; absent if it has none. */
   readonly readers?: readonly NodeId[];
   readonly leader: NodeId | null;

@@ -31,8 +31,8 @@ function differencesOf(options: KeyspaceOptions, actual: KeyspaceInfo): string[]
     actual.formerly?.includes(replication) === true &&
     replication !== actual.replication &&
     promisesOf(actual.replication).ordered;
-  // Without minInSync, replicas, shards and regions: operators change them while the keyspace serves, and
-  // programs have to start afterwards.
+  // Without minInSync, replicas, R, W, shards and regions: operators change them while the keyspace serves,
+  // and programs have to start afterwards.
   const pairs = {
     ...(!hasMigrated && {
       replication: [replication, actual.replication],
@@ -44,8 +44,6 @@ function differencesOf(options: KeyspaceOptions, actual: KeyspaceInfo): string[]
     maxValueBytes: [limits?.maxValueBytes, actual.limits.maxValueBytes],
     maxRangeBytes: [limits?.maxRangeBytes, actual.limits.maxRangeBytes],
     maxRangeLoad: [limits?.maxRangeLoad, actual.limits.maxRangeLoad],
-    r: [quorum?.r, actual.quorum?.r],
-    w: [quorum?.w, actual.quorum?.w],
     sloppy: [quorum?.sloppy, actual.quorum?.sloppy],
     conflicts: [conflicts, actual.conflicts],
     placement: [placement, actual.placement],

@@ -6,10 +6,12 @@
 import type { NodeId } from "./ids.ts";
 import { IN_SYNC_VERSION, majorityOf, minInSyncOf, promisedDisks } from "./in-sync.ts";
 import type { Ack } from "./machine.ts";
+import { quorumsOf } from "./quorum-sets.ts";
 import { promisesOf, type ReplicationChoice } from "./replications.ts";
 
 export interface ShardSpec {
-  readonly choice: ReplicationChoice;
+  /** `replicas`: the number that the keyspace wants, if the shard may have another. */
+  readonly choice: ReplicationChoice & { readonly replicas?: number };
   /** The configured replicas, whether up or not. */
   readonly replicas: readonly NodeId[];
   readonly clusterVersion: number;
@@ -17,23 +19,28 @@ export interface ShardSpec {
   readonly lastView?: { readonly basis: readonly NodeId[]; readonly enough: number } | undefined;
 }
 
+const wantedBy = ({ choice, replicas }: ShardSpec): Parameters<typeof quorumsOf>[0] => ({
+  quorum: choice.quorum,
+  replicas: choice.replicas ?? replicas.length,
+});
+
 /** Until all nodes are upgraded, views shrink to a single member and take no account of broken links. */
 export const hasOldViews = ({ choice, clusterVersion }: ShardSpec): boolean =>
   promisesOf(choice.replication).needs === "view" && clusterVersion < IN_SYNC_VERSION;
 
 /**
  * The fewest disks that have a write when it is acknowledged, whatever has failed. `ack`: what the write asks
- * for.
+ * for. `count`: how many replicas count, where some are being added or dropped.
  */
-export function fewestDisks(shard: ShardSpec, ack?: Ack): number {
-  const { choice, replicas } = shard;
+export function fewestDisks(shard: ShardSpec, ack?: Ack, count = shard.replicas.length): number {
+  const { choice } = shard;
   switch (promisesOf(choice.replication).needs) {
     case "majority":
-      return majorityOf(replicas.length);
+      return majorityOf(count);
     case "view":
-      return hasOldViews(shard) ? 1 : promisedDisks(choice, replicas.length, ack);
+      return hasOldViews(shard) ? 1 : promisedDisks(choice, count, ack);
     case "quorum":
-      return choice.quorum!.w;
+      return quorumsOf(wantedBy(shard), count).w;
     case "one":
     case "engine":
       return 1;
@@ -74,7 +81,8 @@ export function mustServe(shard: ShardSpec, access: Access, world: Connectivity)
       return hasLinkedSet(current, Math.max(fewest, lastView.enough), world);
     }
     case "quorum": {
-      const { r, w, sloppy } = choice.quorum!;
+      const { r, w } = quorumsOf(wantedBy(shard), replicas.length);
+      const { sloppy } = choice.quorum!;
       return access === "read" ? hasLinkedSet(up, r, world) : hasLinkedSet(sloppy ? world.up : up, w, world);
     }
     case "one":

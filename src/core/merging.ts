@@ -26,6 +26,7 @@ import type { NodeId, RequestId, WriteId } from "./ids.ts";
 import type { Ack, LogIndex, Millis, PlainData } from "./machine.ts";
 import type { MerkleTree } from "./merkle/tree.ts";
 import type { Acceptors } from "./per-key.ts";
+import type { QuorumSets } from "./quorum-sets.ts";
 import type { View } from "./views.ts";
 
 /** Numbers the queries of one machine. Local to the process. */
@@ -77,12 +78,14 @@ export type StateAnswer =
 
 /** The group's membership according to the catalog. */
 export interface GroupMembers {
-  /** The N nodes that should hold the shard. */
+  /** The nodes that should hold the shard. Where replicas merge, also those that serve until a move ends. */
   readonly holders: readonly NodeId[];
   /** Nodes that may stand in for a holder that cannot be reached, the first choice first. */
   readonly fallbacks: readonly NodeId[];
   /** Only for ordered protocols: the read replicas. */
   readonly readers?: readonly NodeId[];
+  /** Only for quorums: the holders that count. Absent: all of them, with R and W of 1. */
+  readonly quorums?: QuorumSets;
   /** Only for protocols under views. */
   readonly view?: View;
   /** Only for per-key consensus (paxos). */
@@ -116,19 +119,24 @@ export type MergingInput<Message, Timer extends string> =
   /** Replaces the previous membership. Given once before `start`. */
   | { readonly type: "members"; readonly members: GroupMembers }
   /**
-   * A batch of commands. `w`: on how many replicas it has to be before it is acknowledged; gossip takes it as
-   * 1.
+   * A batch of commands. `w`: on how many replicas it has to be before it is acknowledged; null for the
+   * shard's own W. Gossip takes it as 1.
    */
-  | { readonly type: "propose"; readonly id: RequestId; readonly command: Uint8Array; readonly w: number }
+  | {
+      readonly type: "propose";
+      readonly id: RequestId;
+      readonly command: Uint8Array;
+      readonly w: number | null;
+    }
   /**
    * Asks whether a read may be served. `reading` names the items that it accessed, `digest` hashes their
-   * local values, and `r` is the number of replicas to ask, including this one. Answered by `read-ready`, or
-   * by a `reply` with an error.
+   * local values, and `r` is the number of replicas to ask, including this one; null for the shard's own R.
+   * Answered by `read-ready`, or by a `reply` with an error. After `config-change-pending` it is to be run anew.
    */
   | {
       readonly type: "read";
       readonly id: RequestId;
-      readonly r: number;
+      readonly r: number | null;
       readonly reading: Uint8Array;
       readonly digest: Hash64;
     }
@@ -249,6 +257,12 @@ export interface MergingMachine<Message, Record, Timer extends string> {
    * had. A new replica is not ready until its first anti-entropy exchange completes.
    */
   readonly isReady: boolean;
+  /** It has handed over all that it had, and does nothing any more. */
+  readonly isRetired: boolean;
+  /** The latest epoch of the quorum sets that it has entered. After a restart the catalog may be behind that. */
+  readonly epoch: number;
+  /** During a move: its epoch, once this replica has every write that was acknowledged in an earlier one. */
+  readonly caughtUpIn: number | null;
   /** Bytes of this replica's log that the state store does not have yet. */
   readonly logBytes: number;
   readonly lastIndex: LogIndex;

@@ -13,6 +13,7 @@ import type { ShardRecords } from "../io/storage/state/records.ts";
 import type { StateStore } from "../io/storage/state/state-store.ts";
 import type { WriteAheadLog } from "../io/storage/log/write-ahead-log.ts";
 import { allowsRegion } from "./catalog/planner/rules.ts";
+import { everyHolder, quorumSetsOf } from "./catalog/quorums.ts";
 import type { Catalog, CatalogGroup, CatalogKeyspace } from "./catalog/state.ts";
 import type { MergingReplica } from "./replication/merging/merging-replica.ts";
 import { invitesStandIn, type Opening, type Protocol, PROTOCOLS } from "./replication/protocols.ts";
@@ -191,7 +192,7 @@ export class ReplicaSet {
     if (catalog === null || group === undefined || keyspace?.quorum?.sloppy !== true) return null;
     const self = catalog.nodes.find((node) => node.id === this.#host.self);
     if (!allowsRegion(keyspace, self?.region)) return null;
-    this.#retired.delete(id);
+    if (this.#retired.has(id)) return null;
     const replica = this.#follow(catalog, group, keyspace);
     return replica?.kind === "merging" && replica.failure === null ? replica : null;
   }
@@ -205,7 +206,7 @@ export class ReplicaSet {
   onRetired(replica: MergingReplica): void {
     const group = this.#catalog?.groups.find((candidate) => candidate.id === replica.group);
     this.#retired.add(replica.group);
-    if (group === undefined || group.replicas.includes(this.#host.self)) return;
+    if (group === undefined) return;
     if (!group.settled.includes(this.#host.self)) this.#delete(replica.group, false);
   }
 
@@ -216,6 +217,11 @@ export class ReplicaSet {
     const era = eraOf(group);
     if ((this.ordered(group.id)?.era ?? this.#recovered.eraOf(group.id) ?? era) < era)
       return this.#enterEra(group, { keyspace, members });
+    // A replica that has retired does nothing any more. If it is wanted again, a new one begins.
+    if (present !== undefined && this.#retired.has(group.id) && isPlacedAt(group, this.#host.self)) {
+      this.#delete(group.id, false);
+      return null;
+    }
     if (present !== undefined) {
       present.onMembers(members);
       return present;
@@ -350,31 +356,31 @@ export class ReplicaSet {
 
 const eraOf = ({ era }: CatalogGroup): number => era?.number ?? 0;
 
-const isPlacedAt = ({ replicas, readers }: CatalogGroup, node: NodeId): boolean =>
-  replicas.includes(node) || readers?.includes(node) === true;
+const isPlacedAt = (group: CatalogGroup, node: NodeId): boolean =>
+  everyHolder(group).includes(node) || group.readers?.includes(node) === true;
 
 /** Whether this node founded the group and has kept its replica since. */
 const isFounder = (group: CatalogGroup, self: NodeId): boolean =>
   group.era === undefined && group.founders.includes(self) && !group.departed.includes(self);
 
 /**
- * Every other node in the keyspace's regions may stand in; each shard starts at a different one, to spread
- * the load.
+ * Every other node in the keyspace's regions may stand in; each shard starts at a different one, to spread the
+ * load.
  */
-function membersOf(
-  { nodes }: Catalog,
-  { id, replicas, readers, view, acceptors, numbers }: CatalogGroup,
-  keyspace: CatalogKeyspace,
-): GroupMembers {
+function membersOf({ nodes }: Catalog, group: CatalogGroup, keyspace: CatalogKeyspace): GroupMembers {
+  const { id, readers, view, acceptors, numbers } = group;
   const { ack, gossip } = keyspace;
+  const holders = everyHolder(group);
+  const { epoch, present, next } = quorumSetsOf(group, keyspace);
   const others = nodes.flatMap((node) =>
-    replicas.includes(node.id) || !allowsRegion(keyspace, node.region) ? [] : node.id,
+    holders.includes(node.id) || !allowsRegion(keyspace, node.region) ? [] : node.id,
   );
   const first = others.length === 0 ? 0 : id % others.length;
   const fallbacks = [...others.slice(first), ...others.slice(0, first)];
   return {
-    holders: replicas,
+    holders,
     fallbacks,
+    ...(keyspace.quorum !== null && { quorums: { epoch, present, next } }),
     ...(readers === undefined ? {} : { readers }),
     ...(view === undefined ? {} : { view }),
     ...(numbers === undefined ? {} : { floor: numbers.floor }),

@@ -32,6 +32,8 @@ import { judge } from "./checkers/judge.ts";
 import { turnKnobs } from "./faults/knobs.ts";
 import { type MixName, mixOf } from "./faults/mixes.ts";
 import { Nemesis, type StrikeReport } from "./faults/nemesis.ts";
+import { isScaling, REPLACE_AFTER_MS, siteOfScaled } from "./faults/scaling.ts";
+import { PlacementChecker } from "./oracle/placement.ts";
 import { type ClusterOptions, SimulatedCluster } from "./simulated-cluster.ts";
 import { CLOCK_DRIFT, type SimulatedHost } from "./simulated-host.ts";
 import { SimulatedRandom } from "./simulated-random.ts";
@@ -43,6 +45,7 @@ import { WORKLOADS, type WorkloadName } from "./workloads/workloads.ts";
 import type { Circumstances, Workload } from "./workloads/workload.ts";
 import { checkedChoice } from "./checkers/checked-choice.ts";
 import { compareReplicas } from "./oracle/compare-replicas.ts";
+import { PLANNER_VERSION } from "../node/catalog/state.ts";
 import { PEER_VERSION } from "../core/world.ts";
 import { Reshaper, SMALL_RANGES } from "./actors/reshaper.ts";
 import { Oracle, type OracleCounts } from "./oracle/oracle.ts";
@@ -157,19 +160,31 @@ export function simulate(options: SimulationOptions): SimulationResult {
   const { seed, nodes } = options;
   const mix = mixOf(options.mix);
   const random = new SimulatedRandom(seed);
-  const { turned, options: world } = mix.knobs
+  const { turned, options: world }: ReturnType<typeof turnKnobs> = mix.knobs
     ? turnKnobs(random.fork("knobs"), mix.world ?? {})
     : { turned: [], options: mix.world ?? {} };
   const workload: Workload = WORKLOADS[options.workload].make(`${KEYSPACE}:`);
   const placement = options.placement ?? workload.placement;
   // The watch checker assumes that keys never change shards.
   const prefixes = placement === undefined && options.reshard !== true ? workload.watched : undefined;
+  const schedule =
+    options.schedule ??
+    drawSchedule(random.fork("schedule"), {
+      faults: options.faults ?? mix.faults,
+      interval: mix.interval,
+      duration: options.duration,
+    });
+  const scales = isScaling(schedule);
   // The default keyspace is unused, so give it a single shard.
   const clusterOptions = {
     defaultShards: 1,
     peerVersion: PEER_VERSION,
     realLink: options.realLink ?? false,
     ...world,
+    ...(scales && {
+      siteOf: siteOfScaled,
+      placement: { ...world.placement, replaceAfter: REPLACE_AFTER_MS },
+    }),
     ...(options.mesh && meshLayout(options.mesh)),
     ...options.cluster,
     seed,
@@ -182,13 +197,6 @@ export function simulate(options: SimulationOptions): SimulationResult {
   const own = { ...checkedChoice(options), ...(options.ack && { ack: options.ack }) };
   const others = options.migrate?.map((replication) => checkedChoice({ replication }));
   const migrator = others && new Migrator(cluster, KEYSPACE, [own, ...others]);
-  const schedule =
-    options.schedule ??
-    drawSchedule(random.fork("schedule"), {
-      faults: options.faults ?? mix.faults,
-      interval: mix.interval,
-      duration: options.duration,
-    });
   const clients = new Clients(cluster, workload, {
     clients: options.clients,
     pause: workload.pause * (mix.slowdown ?? 1),
@@ -197,7 +205,7 @@ export function simulate(options: SimulationOptions): SimulationResult {
     onPlanned: (operation) => reshaper?.note(operation),
     onBegin: (operation) => oracle?.begin(operation),
   });
-  const nemesis = new Nemesis(cluster, schedule, options.keep);
+  const nemesis = new Nemesis(cluster, schedule, KEYSPACE, options.keep);
   const memory = new BoundedChecker(memoryLimits(clusterOptions, workload.valueBytes ?? SMALL_VALUE_BYTES));
   const problems: string[] = [];
   const sample = (): void => {
@@ -215,11 +223,16 @@ export function simulate(options: SimulationOptions): SimulationResult {
   createKeyspace(cluster, options, workload, problems);
   sample();
   const watchers = new Watchers(cluster, groupsOf(cluster), prefixes ?? []);
+  // Only upgraded clusters have a plan.
+  const placed =
+    scales && clusterOptions.peerVersion >= PLANNER_VERSION ? new PlacementChecker(cluster, KEYSPACE) : null;
+  placed?.start();
   const oracle: Oracle | null = Oracle.start(cluster, nemesis, {
     keyspace: KEYSPACE,
     ack: options.callAck ?? null,
     migratesTo: others ?? [],
-    hasFixedLayout: !placement && !resharder && !migrator && !options.mesh,
+    fewestReplicasSince: placed && ((since) => placed.fewestReplicasSince(since)),
+    hasFixedLayout: !scales && !placement && !resharder && !migrator && !options.mesh,
     startsCalm: Object.keys(world).length === 0 && options.cluster === undefined && !options.mesh,
   });
   watchers.start();
@@ -249,6 +262,7 @@ export function simulate(options: SimulationOptions): SimulationResult {
   if (!scheduler.runUntil(() => clients.idle, deadline))
     problems.push("some operations got no answer after everything had healed");
   scheduler.runUntil(() => nemesis.settled, deadline);
+  problems.push(...(placed?.settle(HEAL_LIMIT_MS) ?? []));
   const allReady = (): boolean => cluster.hosts.every((host) => host.node?.ready === true);
   if (!scheduler.runUntil(allReady, deadline)) problems.push(notReady(cluster));
   problems.push(...(reshaper?.settle(HEAL_LIMIT_MS) ?? []));
@@ -384,7 +398,8 @@ function circumstancesOf(
   const { early, late } = allowanceFor(schedule, cluster.hosts.length);
   return {
     // At most one disk is lost at a time: the nemesis waits until the first machine has fully recovered.
-    damage: { lostDisks: Math.min(1, lostDisks), copies: w },
+    // Scaling loses a disk only while three replicas count, whatever W is in the end.
+    damage: { lostDisks: Math.min(1, lostDisks), copies: Math.min(w, isScaling(schedule) ? 2 : w) },
     fresh: !sloppy && r + w > (keyspace?.replicas ?? 1),
     clocksApart: (at) => clocksApart(schedule) + at * CLOCK_DRIFT + early,
     lateness: (at) => clocksApart(schedule) + at * CLOCK_DRIFT + late,

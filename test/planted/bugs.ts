@@ -26,6 +26,7 @@ import { PROMISE_BUGS } from "./bugs/promises.ts";
 import { QUEUE_BUGS } from "./bugs/queues.ts";
 import { RANGE_BUGS } from "./bugs/ranges.ts";
 import { REPLICATION_BUGS } from "./bugs/replication.ts";
+import { SCALING_BUGS } from "./bugs/scaling.ts";
 import { SCRIPT_BUGS } from "./bugs/scripts.ts";
 import { STORAGE_BUGS } from "./bugs/storage.ts";
 import { TRANSACTION_BUGS } from "./bugs/transactions.ts";
@@ -50,6 +51,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...MIGRATION_BUGS,
   ...CONNECTION_BUGS,
   ...PREFIX_BUGS,
+  ...SCALING_BUGS,
   ...LOCK_BUGS,
   ...DIRECTORY_BUGS,
   ...POP_BUGS,

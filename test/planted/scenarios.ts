@@ -560,6 +560,23 @@ const SCENARIOS = {
     faults: PARTITIONS,
     cluster: UNEVEN_LINKS,
   },
+  "scaling-quorums": {
+    ...MERGING,
+    ...READS_SEE_ALL,
+    meaning: "R + W > N without stand-ins, while the number of replicas changes; partitions",
+    quorum: { sloppy: false },
+    duration: 6000,
+    interval: 400,
+    lasts: 1,
+    faults: ["set-replicas", "set-replicas", "isolate"],
+  },
+  pinning: {
+    ...USUAL,
+    meaning: "a keyspace is pinned to one of two regions",
+    clients: 1,
+    duration: 1500,
+    faults: ["pin"],
+  },
   "strict-quorums": {
     ...MERGING,
     ...READS_SEE_ALL,

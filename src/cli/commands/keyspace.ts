@@ -251,6 +251,7 @@ function addAlter(keyspace: Command, context: CliContext): void {
   addHelp(alter, [
     ["kvorum keyspace alter default --replicas 3", "waits until the copies are complete"],
     ["kvorum keyspace alter '(system)' --replicas 5", "the voters of the system group"],
+    ["kvorum keyspace alter likes --replicas 5 --r 2 --w 4", "of a quorum keyspace"],
     ["kvorum keyspace alter carts --shards 16 --dry-run", "what would move"],
     ["kvorum keyspace alter carts --survives region --leader-region eu", ""],
     ["kvorum keyspace alter carts --max-value-bytes 1MiB", ""],
@@ -274,12 +275,10 @@ async function alterKeyspace(name: string, flags: AlterFlags, context: CliContex
     ...others
   } = declarationOf(name, flags);
   const acks = defined({ ack, minInSync });
-  const placement = { ...defined({ replicas, shards }), ...localityChange(flags) };
-  if (replication === undefined && !isEmpty(others))
-    throw usage(
-      "--r, --w, --strict, --answer and --order are chosen by a migration",
-      "Give --replication too.",
-    );
+  const quorum = (replication === undefined && others.quorum) || undefined;
+  const placement = { ...defined({ replicas, shards, quorum }), ...localityChange(flags) };
+  if (replication === undefined && (flags.strict ?? others.answer ?? others.order) !== undefined)
+    throw usage("--strict, --answer and --order are chosen by a migration", "Give --replication too.");
   const alters =
     !isEmpty(limits) ||
     gossip !== undefined ||

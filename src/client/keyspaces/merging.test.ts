@@ -235,7 +235,7 @@ describe("a declaration", () => {
     );
   });
 
-  test("is compared with what is there, to the last number", async () => {
+  test("is compared with what is there, apart from R and W, which operators change", async () => {
     const cluster = new FakeCluster(1, {});
     cluster.createKeyspace({ name: "notes", replication: "quorum", quorum: { w: 3 } });
     const keyspaces = {
@@ -246,9 +246,7 @@ describe("a declaration", () => {
       }),
     };
     await expect(passing(cluster, cluster.open({ keyspaces }))).rejects.toEqual(
-      contradiction(
-        /r 2, declared is 1; .*w 3, declared is 2; .*sloppy true, .*false; .*conflicts latest, .*siblings/,
-      ),
+      contradiction(/sloppy true, .*false; .*conflicts latest, .*siblings/),
     );
   });
 

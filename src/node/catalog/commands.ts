@@ -24,6 +24,7 @@ import {
   settleReader,
   withoutLostHolders,
 } from "./placement-commands.ts";
+import { type HolderReady, withHolderReady, withHoldersMoved } from "./quorums.ts";
 import { changeView, preservedAck, type ViewCommand } from "./views.ts";
 import { deleteUser, setUser } from "./users.ts";
 import type { UserDelete, UserSet } from "../../api/users.ts";
@@ -76,6 +77,7 @@ export type CatalogCommand =
   | ViewCommand
   | Promotion
   | AcceptorsMoved
+  | HolderReady
   | RangeCommand
   | MigrationCommand
   | NumberReport
@@ -110,7 +112,10 @@ function conclude(catalog: Catalog, outcome: Outcome): CatalogChange {
   const groups = changes.groups === undefined ? catalog.groups : withMovesBegun(changes.groups);
   const changed = withMembersOnly({ ...catalog, ...changes, groups, version: catalog.version + 1 });
   return {
-    catalog: withNewHistories(catalog, withQuorums(catalog, withoutLostHolders(changed))),
+    catalog: withNewHistories(
+      catalog,
+      withQuorums(catalog, withoutLostHolders(withHoldersMoved(catalog, changed))),
+    ),
     result: { ok: true, ...answer },
   };
 }
@@ -195,6 +200,11 @@ function decide(catalog: Catalog, command: CatalogCommand): Outcome | CatalogCha
       return {
         changes: { groups: withMoveEnded(catalog.groups, command) },
         detail: "the acceptors of a group",
+      };
+    case "holder-ready":
+      return {
+        changes: { groups: withHolderReady(catalog.groups, command) },
+        detail: "the holders of a group",
       };
     case "group-counted":
       return { changes: { groups: withReport(catalog.groups, command) }, detail: "the numbers of a group" };

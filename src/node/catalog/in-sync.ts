@@ -2,6 +2,7 @@
  * Keeps the views in the catalog in step with how many replicas their keyspaces ask for (V7 of
  * src/core/views.ts).
  */
+import type { NodeId } from "../../core/ids.ts";
 import { IN_SYNC_VERSION, minInSyncOf, quorumOf } from "../../core/in-sync.ts";
 import { type Catalog, type CatalogKeyspace, clusterVersion } from "./state.ts";
 import { enoughOf, type GroupView, preservedAck, viewAnew } from "./views.ts";
@@ -16,11 +17,18 @@ export function withQuorums(before: Catalog, after: Catalog): Catalog {
   const epochs = new Map(before.groups.map(({ id, view }) => [id, view?.epoch]));
   const groups = after.groups.map((group) => {
     if (group.view === undefined) return group;
-    const isKnown = epochs.get(group.id) === group.view.epoch;
-    const view = withQuorum(group.view, group.replicas.length, keyspaces.get(group.keyspace)!, isKnown);
+    const wanted = withWantedLearners(group.view, group.replicas);
+    const isKnown = epochs.get(group.id) === wanted.epoch;
+    const view = withQuorum(wanted, group.replicas.length, keyspaces.get(group.keyspace)!, isKnown);
     return view === group.view ? group : { ...group, view };
   });
   return groups.every((group, at) => group === after.groups[at]) ? after : { ...after, groups };
+}
+
+/** A learner that is no longer wanted deletes its replica, so a report that it has caught up must not count. */
+function withWantedLearners(view: GroupView, wanted: readonly NodeId[]): GroupView {
+  const learners = view.learners.filter((node) => wanted.includes(node));
+  return learners.length === view.learners.length ? view : { ...viewAnew(view), learners };
 }
 
 /** `isKnown`: replicas may be in this view already, and its quorum must not change under them. */

@@ -4,7 +4,15 @@ import { firstAcceptors } from "../../core/per-key.ts";
 import { IN_SYNC_VERSION } from "../../core/in-sync.ts";
 import { isExternal, promisesOf } from "../../core/replications.ts";
 import type { KeyspaceDeclaration, KeyspaceSpec } from "../../api/keyspaces.ts";
-import { ackOf, checkLimits, keptMinInSync, keyspaceSpec, summaryOf, withMinInSync } from "./keyspace.ts";
+import {
+  ackOf,
+  checkLimits,
+  keptMinInSync,
+  keyspaceSpec,
+  summaryOf,
+  withMinInSync,
+  withReplicas,
+} from "./keyspace.ts";
 import { checkReplicas, localityOf, maxReplicas, mentionsLocality, withLocality } from "./locality.ts";
 import { withGossip } from "./gossip.ts";
 import { isByHash } from "./planner/hashing.ts";
@@ -130,7 +138,8 @@ export function alterKeyspace(catalog: Catalog, command: AlterRequest): Outcome 
   );
   if ("code" in changed) return changed;
   const choosesAnew =
-    clusterVersion(catalog) >= IN_SYNC_VERSION && (minInSync !== undefined || ack !== keyspace.ack);
+    clusterVersion(catalog) >= IN_SYNC_VERSION &&
+    (minInSync !== undefined || ack !== keyspace.ack || (isPlacing && keptMinInSync(keyspace) !== undefined));
   const altered = choosesAnew ? withMinInSync(changed, minInSync ?? keptMinInSync(keyspace)) : changed;
   if ("code" in altered) return altered;
   const keyspaces = catalog.keyspaces.map((other) => (other.name === name ? altered : other));
@@ -139,11 +148,12 @@ export function alterKeyspace(catalog: Catalog, command: AlterRequest): Outcome 
       ? group
       : { ...group, view: viewAnew(group.view) },
   );
-  return { changes: { keyspaces, groups }, detail: `${name} is changed` };
+  const quorums = isPlacing && altered.quorum !== null ? `: ${summaryOf(altered)}` : "";
+  return { changes: { keyspaces, groups }, detail: `${name} is changed${quorums}` };
 }
 
 export const movesReplicas = (request: AlterRequest): boolean =>
-  request.replicas !== undefined || mentionsLocality(request);
+  (request.replicas ?? request.quorum) !== undefined || mentionsLocality(request);
 
 function withPlacement(
   catalog: Catalog,
@@ -158,12 +168,14 @@ function withPlacement(
   const first = replicas !== keyspace.replicas && {
     firstReplicas: keyspace.firstReplicas ?? keyspace.replicas,
   };
-  return refusal ?? withLocality(catalog, { ...keyspace, ...first, replicas }, request, keyspace);
+  const resized = refusal ?? withReplicas({ ...keyspace, ...first }, replicas, request.quorum);
+  return "code" in resized ? resized : withLocality(catalog, resized, request, keyspace);
 }
 
 function alterSystemGroup(catalog: Catalog, request: AlterRequest): Outcome {
-  const { replicas, limits, ack, minInSync, shards, gossip } = request;
-  const asksMore = Object.keys(limits).length > 0 || (ack ?? minInSync ?? shards ?? gossip) !== undefined;
+  const { replicas, limits, ack, minInSync, shards, gossip, quorum } = request;
+  const asksMore =
+    Object.keys(limits).length > 0 || (ack ?? minInSync ?? shards ?? gossip ?? quorum) !== undefined;
   if (replicas === undefined || asksMore || mentionsLocality(request))
     return contradiction("Of the system group, only the number of replicas can be changed.");
   const refusal = checkReplicas(catalog, replicas);

@@ -17,6 +17,7 @@ import {
   isMerging,
   promisesOf,
 } from "../../core/replications.ts";
+import { overlap, type Quorums } from "../../core/quorum-sets.ts";
 import { SLOTS } from "../../core/placement/hash-slot.ts";
 import {
   type KeyspaceDeclaration,
@@ -137,6 +138,29 @@ export function withMinInSync<Spec extends KeyspaceSpec>(
       `minInSync = ${wanted} asks for more replicas than there are: choose up to ${replicas}.`,
     );
   return { ...spec, minInSync: wanted };
+}
+
+/**
+ * The keyspace with this number of replicas. R and W are `asked`, or else stay: a majority as a majority, and
+ * any other number as it is.
+ */
+export function withReplicas<Spec extends KeyspaceSpec>(
+  spec: Spec,
+  replicas: number,
+  asked: Partial<Quorums> = {},
+): Spec | Refusal {
+  const before = spec.quorum;
+  const kept = (value: number): number =>
+    value === majorityOf(spec.replicas) ? majorityOf(replicas) : value;
+  const wanted = { ...(before && { ...before, r: kept(before.r), w: kept(before.w) }), ...asked };
+  const quorum = quorumSpec(wanted, spec.replication, replicas);
+  if (quorum !== null && "code" in quorum) return quorum;
+  const isAsked = (asked.r ?? asked.w) !== undefined;
+  if (quorum !== null && !isAsked && overlap(before!, spec.replicas) && !overlap(quorum, replicas))
+    return contradiction(
+      `With r = ${quorum.r} and w = ${quorum.w}, reads of ${replicas} replicas could miss acknowledged writes: choose r and w as well (--r, --w).`,
+    );
+  return { ...spec, replicas, quorum };
 }
 
 /** A numeric `minInSync` survives a change of `ack` or protocol. Otherwise the new default applies. */

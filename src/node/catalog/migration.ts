@@ -13,6 +13,7 @@ import {
   type CatalogKeyspace,
   clusterVersion,
   DEFAULT_KEYSPACE,
+  isPlanned,
   keyspaceNamed,
 } from "./state.ts";
 import { firstView, preservedAck } from "./views.ts";
@@ -132,9 +133,9 @@ function start(catalog: Catalog, subject: Subject, target: MigrationTarget): Sub
   const moving = groups.find((group) => group.settled.some((node) => !group.replicas.includes(node)));
   if (moving !== undefined)
     return changePending(`Replicas of ${name}/${moving.shard} are moving to other nodes (kvorum status).`);
-  // After nodes were removed, or a recovery, shards have fewer replicas than the keyspace asks for.
+  // Shards may have fewer replicas than the keyspace asks for, and older nodes do not lower R and W for that.
   const holders = Math.min(...groups.map((group) => group.replicas.length));
-  if (to.quorum !== null && Math.max(to.quorum.r, to.quorum.w) > holders)
+  if (!isPlanned(catalog) && to.quorum !== null && Math.max(to.quorum.r, to.quorum.w) > holders)
     return contradiction(
       `"${name}" has only ${holders} of its ${replicas} replicas, too few for ${protocolText(to)}: add nodes, or lower R and W.`,
     );

@@ -11,6 +11,7 @@ import type { KeyspaceSpec } from "../../api/keyspaces.ts";
 import { type ChannelMembership, NO_CHANNEL_MEMBERS } from "./channels.ts";
 import type { Handovers, TakenOver } from "./handovers.ts";
 import type { DroppedNumbers, GroupNumbers } from "./numbers.ts";
+import type { GroupQuorums } from "./quorums.ts";
 import type { CatalogUser } from "./users.ts";
 import type { GroupView } from "./views.ts";
 import type { QuarantineState } from "../quarantine/state.ts";
@@ -76,6 +77,8 @@ export interface CatalogGroup {
   readonly view?: GroupView;
   /** Only under per-key consensus. The acceptors move towards `replicas`, and `settled` lists them. */
   readonly acceptors?: Acceptors;
+  /** Only where replicas merge, once they have changed. The sets move towards `replicas`. */
+  readonly quorums?: GroupQuorums;
   /**
    * The protocol generation, set by a migration: it began in this catalog version, from the state at `base`,
    * led by the first founder.

@@ -45,6 +45,7 @@ export function askedOfPlanner(command: CatalogCommand): string | null {
   if (command.type === "keyspace-alter" && command.replicas !== undefined)
     return "Changing the number of replicas";
   if (command.type === "keyspace-alter" && command.shards !== undefined) return "Resharding";
+  if (command.type === "keyspace-alter" && command.quorum !== undefined) return "Changing R and W";
   const asked =
     command.type === "keyspace-create" ? command.spec : command.type === "keyspace-alter" ? command : {};
   return mentionsLocality(asked) ? "Placing a keyspace by zones or regions" : null;

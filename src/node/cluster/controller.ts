@@ -25,6 +25,7 @@ import { bestTransferee, isCaughtUp, isReaderCaughtUp } from "../replication/log
 import type { Leaderships } from "./leaderships.ts";
 import type { Rebalancer } from "./rebalancer.ts";
 import type { OrderedReplica } from "../replication/log/ordered-replica.ts";
+import type { MergingReplica } from "../replication/merging/merging-replica.ts";
 import type { Replica } from "../replication/replica.ts";
 import type { NodeContext } from "../context.ts";
 import type { Space } from "../storage/space.ts";
@@ -110,7 +111,7 @@ export class Controller {
         continue;
       }
       if (replica.membersBy === "themselves") {
-        if (replica.isReady) this.#reportHeld(replica.group);
+        this.#tendHolder(replica);
         continue;
       }
       this.#reportReaders(replica);
@@ -195,15 +196,32 @@ export class Controller {
   #reportSettled(replica: OrderedReplica): void {
     const group = this.#node.table().group(replica.group);
     if (group === undefined || sameNodes(group.settled, group.replicas)) return;
-    this.#proposeOnce({ type: "group-settled", group: group.id, replicas: group.replicas });
+    // Nodes that the report leaves out delete their replicas. So the configuration must be committed, which a
+    // change to the same one confirms, and this replica must still lead.
+    const { voters, learners } = replica.configuration;
+    replica.administer({ type: "change", voters: [...voters], learners: [...learners] }, ({ ok }) => {
+      if (!ok) return;
+      replica.askLeadership((until) => {
+        if (until !== null)
+          this.#proposeOnce({ type: "group-settled", group: group.id, replicas: group.replicas });
+      });
+    });
   }
 
-  /** Reports that a new holder of a merging shard has caught up, and counts from now on. */
-  #reportHeld(id: GroupId): void {
-    const { self } = this.#node;
+  /** Reports how far this holder of a merging shard has come in a move, until the catalog knows. */
+  #tendHolder({ group: id, isReady, machine }: MergingReplica): void {
+    const { self: node } = this.#node;
+    if (machine.isRetired) return this.reportLeft(id);
     const group = this.#node.table().group(id);
-    if (group === undefined || !group.replicas.includes(self) || group.settled.includes(self)) return;
-    this.#proposeOnce({ type: "group-held", group: id, node: self, held: true });
+    if (!isReady || group === undefined || !group.replicas.includes(node)) return;
+    const { quorums, settled } = group;
+    if (quorums === undefined) {
+      if (!settled.includes(node)) this.#proposeOnce({ type: "group-held", group: id, node, held: true });
+      return;
+    }
+    const { epoch, present, next, ready } = quorums;
+    const isDue = next === null ? !present.members.includes(node) : machine.caughtUpIn === epoch;
+    if (isDue && !ready.includes(node)) this.#proposeOnce({ type: "holder-ready", group: id, node, epoch });
   }
 
   /** Reports the new read replicas that this one has brought up to date. */

@@ -79,6 +79,7 @@ test.each(SEEDS)("under faults nothing acknowledged is lost or done twice, seed 
   const nemesis = new Nemesis(
     story.cluster,
     schedule.map((strike) => ({ ...strike, lasts: strike.lasts / 10 })),
+    "c",
   );
   const increments: Asked[] = [];
   const doomed = new Map<number, Asked>();

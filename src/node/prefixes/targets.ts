@@ -21,6 +21,7 @@ import { eachBatch, type Page } from "./source.ts";
 import { asLosingWrite } from "./losing-writes.ts";
 import { typeNamed } from "../../api/types/table.ts";
 import { askCoverage } from "./coverage.ts";
+import { servingHolders } from "../catalog/quorums.ts";
 import type { NodeContext } from "../context.ts";
 
 /** The outcome for the keys of a page. Keys that expired meanwhile are in none of the fields. */
@@ -102,7 +103,8 @@ export class Target {
     for (const [group, context] of this.#written) {
       const events = toBytes(causalContexts, context);
       for (const deadline = node.clock.now() + STALL_LIMIT_MS; ; yield* sleep(SPREAD_POLL_MS)) {
-        const holders = node.table().group(group)?.replicas ?? [];
+        const shard = node.table().group(group);
+        const holders = shard === undefined ? [] : servingHolders(shard);
         const up = holders.filter(node.isUp);
         const answers = yield* awaited<ReadonlyMap<number, boolean>>((_, done) =>
           askEach(up, (peer, answer) => askCoverage(node, peer, group, events, answer), done),

@@ -9,7 +9,6 @@ import { critical, type Problem, warning } from "../report/diagnosis.ts";
 import { alike, listOf, shardsOf } from "../report/phrases.ts";
 import type { Examination, ShardReport } from "./examine.ts";
 import type { TransactionReport } from "./transactions.ts";
-import { plural } from "../../core/plural.ts";
 import { keyspaceNamed } from "../catalog/state.ts";
 
 type Findings = Pick<Examination, "survivors" | "catalog" | "shards" | "transactions">;
@@ -123,20 +122,13 @@ const canGoOn = ({ replication, left, replicas }: ShardReport): boolean =>
   promisesOf(replication).views ? left > 0 : 2 * left > replicas;
 
 function* ofCluster({ survivors, catalog, shards }: Findings): Iterable<Problem> {
-  for (const { name, replication, migration, quorum } of catalog.keyspaces) {
+  for (const { name, replication, migration } of catalog.keyspaces) {
     if (isShadow(name)) continue;
     if (isUnderWay(migration))
       yield warning(
         "migration",
         `The migration of ${name} is called off: it stays with ${replication}`,
         "Start it again afterwards.",
-      );
-    const needed = Math.max(quorum?.r ?? 1, quorum?.w ?? 1);
-    if (needed > 1)
-      yield warning(
-        "quorum-waits",
-        `The keyspace ${name} keeps its R and W, for which it needs ${plural(needed, "node")}`,
-        "It serves once so many are there.",
       );
   }
   for (const { name, phase } of openHandovers(catalog))

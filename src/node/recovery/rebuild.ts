@@ -117,6 +117,7 @@ function successorOf({ catalog, survivors, salvaged }: Examination, self: Catalo
     era: _era,
     readers: _readers,
     newReaders: _newReaders,
+    quorums: _quorums,
     sealed: _sealed,
     takenOver: _takenOver,
     ...group

@@ -42,7 +42,7 @@ describe("a recovered cluster", () => {
     story.pass(500);
 
     const found = await story.recover(["n3"]);
-    expect(codes(found)).toEqual(["recent-writes", "log-tail", "quorum-waits"]);
+    expect(codes(found)).toEqual(["recent-writes", "log-tail"]);
     expect(found.shards.slice(1)).toMatchObject(
       REPLICATIONS.map(() => ({ keys: 20, left: 1, replicas: 3, sources: ["n3"] })),
     );

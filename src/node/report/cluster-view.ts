@@ -1,4 +1,5 @@
 /** The state of a whole cluster, assembled from each node's own status. */
+import { quorumsOf } from "../../core/quorum-sets.ts";
 import { promisesOf, type QuorumSpec, type Replication } from "../../core/replications.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { InSyncInfo, ShardInfo } from "../../api/keyspaces.ts";
@@ -201,7 +202,11 @@ function shardViews(seen: NodeStatus, nodes: readonly NodeView[]): ShardView[] {
   return [
     ...(system === undefined ? [] : [view({ group: 0, keyspace: SYSTEM_KEYSPACE, shard: 0 }, systemMembers)]),
     ...seen.keyspaces.flatMap((keyspace) =>
-      keyspace.shardList.map((shard) => view(shard, shard.replicas, keyspace.replication, keyspace.quorum)),
+      keyspace.shardList.map((shard) => {
+        const { replication, quorum } = keyspace;
+        const { replicas, counted = replicas.length } = shard;
+        return view(shard, replicas, replication, quorum && { ...quorum, ...quorumsOf(keyspace, counted) });
+      }),
     ),
   ];
 }

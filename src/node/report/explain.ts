@@ -1,6 +1,6 @@
 /**
- * Explains a keyspace's guarantees, in sentences and as numbers. They follow from the declaration alone,
- * except for the staleness of a quorum, which is estimated from measurements.
+ * Explains a keyspace's guarantees, in sentences and as numbers. They follow from the declaration and from
+ * how many replicas there are, except for the staleness of a quorum, which is estimated from measurements.
  */
 import {
   type Conflicts,
@@ -14,7 +14,8 @@ import type { Millis } from "../../core/machine.ts";
 import type { TimeAlone } from "../../core/ordered.ts";
 import { SeededRandom } from "../../data/engine/random.ts";
 import { type Legs, drawFrom, estimateStaleness } from "../../protocols/quorum/staleness.ts";
-import type { KeyspaceSpec } from "../../api/keyspaces.ts";
+import { quorumsOf } from "../../core/quorum-sets.ts";
+import type { KeyspaceInfo, KeyspaceSpec } from "../../api/keyspaces.ts";
 import { DEFAULT_TIMINGS } from "../options.ts";
 import { ETCD_EXPLANATION, ETCD_REFUSES } from "./explain-etcd.ts";
 import { EXPLAIN_SLOTS, explainRanges, RANGES_REFUSE } from "./explain-ranges.ts";
@@ -103,7 +104,25 @@ export interface Staleness {
 }
 
 /** If `measured` is null or lacks a sample of some leg, the staleness is reported as unknown. */
-export function explainKeyspace(spec: KeyspaceSpec, measured: MeasuredLegs | null): Explanation {
+export function explainKeyspace(
+  keyspace: KeyspaceSpec & Partial<Pick<KeyspaceInfo, "shardList">>,
+  measured: MeasuredLegs | null,
+): Explanation {
+  const { replicas: wanted, quorum, shardList = [] } = keyspace;
+  const replicas = Math.min(wanted, ...shardList.map(({ counted, replicas }) => counted ?? replicas.length));
+  if (replicas === wanted) return explainSpec(keyspace, measured);
+  const present = {
+    ...keyspace,
+    replicas,
+    quorum: quorum && { ...quorum, ...quorumsOf(keyspace, replicas) },
+  };
+  const explanation = explainSpec(present, measured);
+  const { acknowledged } = explanation;
+  const note = `That holds while a shard has only ${replicas} of the ${wanted} replicas that the keyspace wants.`;
+  return { ...explanation, acknowledged: { ...acknowledged, text: `${acknowledged.text} ${note}` } };
+}
+
+function explainSpec(spec: KeyspaceSpec, measured: MeasuredLegs | null): Explanation {
   const { name: keyspace, replication, replicas } = spec;
   const particular = EXPLANATIONS[replication](spec, measured);
   const common = { keyspace, replication, replicas, risk: explainRisk(spec, []), ...particular };

@@ -43,12 +43,21 @@ function shardsOf(
 ): readonly ShardInfo[] {
   const hasLeaders = promisesOf(replication).leader;
   return groups.map((group, shard) => {
-    const { replicas = [], readers, view } = table.group(group) ?? {};
+    const found = table.group(group);
+    const { replicas = [], readers, view } = found ?? {};
+    const counted = found === undefined ? 0 : countedReplicas(found);
     const leader = hasLeaders ? leaderOf(group) : null;
     const info = { group, keyspace: name, shard, replicas, leader, ...(readers && { readers }) };
     if (shard >= shards) Object.assign(info, { retired: true });
+    if (counted < replicas.length) Object.assign(info, { counted });
     return view?.minimum === undefined ? info : { ...info, inSync: describeInSync(view) };
   });
+}
+
+/** The fewest replicas on which the shard's majorities and quorums may be based while it moves. */
+export function countedReplicas({ replicas, settled, view, quorums }: CatalogGroup): number {
+  const staying = Math.max(1, replicas.filter((node) => settled.includes(node)).length);
+  return Math.min(replicas.length, view?.replicas ?? quorums?.present.members.length ?? staying);
 }
 
 const describeInSync = (view: GroupView): InSyncInfo => ({

@@ -28,6 +28,7 @@ import type { Quarantine } from "../quarantine/quarantine.ts";
 import { refusalOf } from "../../data/merging/index.ts";
 import type { ShortShards } from "../views/short-shards.ts";
 import { MERGES_NOW } from "../../core/migration.ts";
+import { servingHolders } from "../catalog/quorums.ts";
 import type { NodeContext } from "../context.ts";
 import type { TurnLoop } from "../loop.ts";
 import type { Space } from "../storage/space.ts";
@@ -294,11 +295,14 @@ export class Router {
 
   /**
    * Picks a reachable holder, rotating per request to spread the load and to move on from one that is not
-   * ready.
+   * ready. Holders that are still getting their copy come last.
    */
   #otherHolder(group: GroupId): NodeId | null {
-    const holders = this.#node.table().group(group)?.replicas ?? [];
-    const others = holders.filter((node) => node !== this.#node.self && this.#node.transport.isUp(node));
+    const shard = this.#node.table().group(group);
+    if (shard === undefined) return null;
+    const isOther = (node: NodeId): boolean => node !== this.#node.self && this.#node.transport.isUp(node);
+    const serving = servingHolders(shard).filter(isOther);
+    const others = serving.length > 0 ? serving : shard.replicas.filter(isOther);
     return others.length === 0 ? null : others[this.forwardedTotal % others.length]!;
   }
 

@@ -57,6 +57,8 @@ interface Session {
   isPushing: boolean;
   /** A merge was refused, so the peer's context must not be adopted. */
   isBroken: boolean;
+  /** Called once all that a ready peer had and knew is durable here. */
+  readonly done: (() => void) | undefined;
 }
 
 export class AntiEntropy {
@@ -123,8 +125,8 @@ export class AntiEntropy {
     this.#arm();
   }
 
-  exchangeWith(peer: NodeId): void {
-    if (this.#session === null) this.#begin([peer]);
+  exchangeWith(peer: NodeId, done?: () => void): void {
+    if (this.#session === null) this.#begin([peer], done);
   }
 
   onTimer(timer: AntiEntropyTimer): void {
@@ -235,7 +237,7 @@ export class AntiEntropy {
 
   // ---- the side that asks
 
-  #begin(among = this.#host.holders): void {
+  #begin(among = this.#host.holders, done?: () => void): void {
     const host = this.#host;
     const peers = among.filter((peer) => this.#isPeer(peer));
     if (!host.isHolder || peers.length === 0 || host.isFull) return;
@@ -253,6 +255,7 @@ export class AntiEntropy {
       giving: [],
       isPushing: false,
       isBroken: false,
+      done,
     };
     this.#counts.exchanges++;
     host.send(peer, { type: "compare", session: this.#session.id, shape: tree.shape, root: tree.root });
@@ -300,7 +303,7 @@ export class AntiEntropy {
     if (isSame) {
       this.#counts.same++;
       this.#last.set(this.#session!.peer, { at: this.#host.now, same: true });
-      this.#adopt(message.context);
+      this.#adopt(message.context, message.ready ? this.#session!.done : undefined);
       if (message.ready) this.#host.becomeReady();
       this.#interval = Math.min(2 * this.#interval, this.#options.maxInterval);
     }
@@ -389,16 +392,16 @@ export class AntiEntropy {
       this.#last.set(session.peer, { at: this.#host.now, same: false });
     }
     if (this.#options.antiEntropy !== "push" && !session.isBroken) {
-      this.#adopt(session.context!);
+      this.#adopt(session.context!, session.isSourceReady ? session.done : undefined);
       if (session.isSourceReady) this.#host.becomeReady();
     }
     this.#end();
   }
 
-  #adopt(context: Uint8Array): void {
-    if (this.#host.summary.covers(context)) return;
+  #adopt(context: Uint8Array, done: (() => void) | undefined): void {
+    if (this.#host.summary.covers(context)) return done?.();
     this.#counts.adopted++;
-    this.#host.append({ type: "adopt", context }, () => {});
+    this.#host.append({ type: "adopt", context }, () => done?.());
   }
 
   #giveUp(): void {

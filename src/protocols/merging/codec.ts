@@ -83,6 +83,7 @@ const ENTRY_KIND = {
   merge: FIRST_MERGING_RECORD + 3,
   adopt: FIRST_MERGING_RECORD + 4,
 } as const satisfies Record<EntryKind, number>;
+const EPOCH = FIRST_MERGING_RECORD + 5;
 
 export function isSharedMessage(message: { readonly type: string }): message is SharedMessage {
   return message.type in KIND;
@@ -214,6 +215,10 @@ export function encodeMergingRecord(record: MergingRecord): Uint8Array {
     case "ready":
       w.u8(READY);
       break;
+    case "epoch":
+      w.u8(EPOCH);
+      w.varint(record.epoch);
+      break;
     case "entry":
       w.u8(ENTRY_KIND[record.kind]);
       w.varint(record.index);
@@ -231,6 +236,7 @@ function readRecord(r: ByteReader): MergingRecord {
   const kind = r.u8();
   if (kind === BORN) return { type: "born", replica: readReplica(r), founder: readFlag(r) };
   if (kind === READY) return { type: "ready" };
+  if (kind === EPOCH) return { type: "epoch", epoch: r.varint() };
   const index = r.varint();
   if (index === 0) throw new CodecError("an entry with index 0");
   for (const name of ["command", "merge", "adopt"] as const)

@@ -35,7 +35,7 @@ export abstract class ReplicaMachine<
 > implements MergingMachine<M | SharedMessage, MergingRecord, T | SharedTimer> {
   protected readonly replica: MergingReplica<M | SharedMessage, T | SharedTimer>;
   /** The replica has handed over all its data, and its host is deleting it. */
-  protected isRetired = false;
+  isRetired = false;
   readonly #antiEntropy: AntiEntropy;
   readonly #handover: Handover;
 
@@ -87,6 +87,15 @@ export abstract class ReplicaMachine<
     return this.replica.isReady && this.replica.isHolder;
   }
 
+  get epoch(): number {
+    return this.replica.epoch;
+  }
+
+  /** Only quorums wait for a move's next holders. */
+  get caughtUpIn(): number | null {
+    return null;
+  }
+
   get logBytes(): number {
     return this.replica.logBytes;
   }
@@ -118,6 +127,11 @@ export abstract class ReplicaMachine<
     return this.replica.checkpoint();
   }
 
+  /** Begins anti-entropy unless it is under way. `done` is called once all that a ready peer had is here. */
+  protected exchangeWith(peer: NodeId, done: () => void): void {
+    this.#antiEntropy.exchangeWith(peer, done);
+  }
+
   protected statusWith(protocol: string, own: Readonly<Record<string, PlainData>>): PlainData {
     const r = this.replica;
     return {
@@ -142,7 +156,7 @@ export abstract class ReplicaMachine<
         this.onStart?.();
         return this.#onMembers();
       case "members":
-        r.members = input.members;
+        r.onMembers(input.members);
         if (r.started) this.#onMembers();
         return;
       case "message":
@@ -167,7 +181,7 @@ export abstract class ReplicaMachine<
         else this.onTimer(input.timer);
         return;
       case "persisted":
-        return;
+        return r.onPersisted(input.upTo);
       case "unreachable":
       case "reachable":
         return this.#onReachable(input.peer, input.type === "reachable");

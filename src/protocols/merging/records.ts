@@ -20,12 +20,15 @@ export type MergingRecord =
   | { readonly type: "born"; readonly replica: ReplicaId; readonly founder: boolean }
   /** The replica has received everything that some other holder had. */
   | { readonly type: "ready" }
+  /** The replica has entered this epoch of its quorum sets. */
+  | { readonly type: "epoch"; readonly epoch: number }
   | EntryRecord;
 
 export interface MergingRecovered {
   readonly replica: ReplicaId;
   readonly founder: boolean;
   readonly ready: boolean;
+  readonly epoch: number;
   /** The host's state includes everything up to here. */
   readonly applied: LogIndex;
   /** Consecutive. Those above `applied` have to be applied again. */
@@ -49,6 +52,7 @@ export function born(replica: ReplicaId, founder: boolean): readonly MergingReco
 export function recover(records: readonly MergingRecord[], applied: LogIndex): MergingRecovered {
   let birth: { readonly replica: ReplicaId; readonly founder: boolean } | null = null;
   let ready = false;
+  let epoch = 0;
   let entries: EntryRecord[] = [];
   for (const record of records) {
     switch (record.type) {
@@ -62,6 +66,9 @@ export function recover(records: readonly MergingRecord[], applied: LogIndex): M
       case "ready":
         ready = true;
         break;
+      case "epoch":
+        epoch = Math.max(epoch, record.epoch);
+        break;
       case "entry":
         entries = withEntry(entries, record);
         break;
@@ -73,7 +80,7 @@ export function recover(records: readonly MergingRecord[], applied: LogIndex): M
   const first = entries[0]?.index ?? applied + 1;
   invariant(first <= applied + 1, `entries from ${first} on, the state ends at ${applied}`);
   const lastIndex = Math.max(applied, entries.at(-1)?.index ?? 0);
-  return { replica: birth.replica, founder: birth.founder, ready, applied, entries, lastIndex };
+  return { replica: birth.replica, founder: birth.founder, ready, epoch, applied, entries, lastIndex };
 }
 
 function withEntry(entries: EntryRecord[], record: EntryRecord): EntryRecord[] {

@@ -18,6 +18,7 @@ import type {
   StateQuery,
   Summary,
 } from "../../core/merging.ts";
+import type { QuorumSets } from "../../core/quorum-sets.ts";
 import { seededChance } from "./chance.ts";
 import type { Chance } from "./chance.ts";
 import type { MergingOptions } from "./options.ts";
@@ -49,6 +50,13 @@ export class MergingReplica<M, T extends string> {
   roundTrip: Millis = 0;
   started = false;
   members: GroupMembers = { holders: [], fallbacks: [] };
+  quorums: QuorumSets = allOf([]);
+  /** The latest epoch that this replica has entered, in this process or an earlier one. */
+  epoch: number;
+  /** The latest one that it cannot forget in a crash. */
+  durableEpoch: number;
+  /** The write that has `epoch`. */
+  #epochWrite: WriteId = writeId(0);
   readonly #maxPendingBytes: number;
   /** Until this index is applied, the previous incarnation's log is not fully replayed. */
   readonly #recoveredIndex: LogIndex;
@@ -86,6 +94,8 @@ export class MergingReplica<M, T extends string> {
     this.chance = seededChance(options.seed);
     this.#maxPendingBytes = options.maxPendingBytes;
     this.#ready = recovered.ready || recovered.founder;
+    this.epoch = recovered.epoch;
+    this.durableEpoch = recovered.epoch;
     this.#entries = [...recovered.entries];
     this.#lastIndex = recovered.lastIndex;
     this.#recoveredIndex = recovered.lastIndex;
@@ -212,6 +222,20 @@ export class MergingReplica<M, T extends string> {
       this.#effects.push({ type: "apply", entries: this.#entries.map((entry) => handedOut(entry, null)) });
   }
 
+  onMembers(members: GroupMembers): void {
+    this.members = members;
+    this.quorums = members.quorums ?? allOf(members.holders);
+    const { epoch } = this.quorums;
+    if (epoch <= this.epoch) return;
+    this.epoch = epoch;
+    this.#records.push({ type: "epoch", epoch });
+    this.#epochWrite = writeId(this.#lastWrite + 1);
+  }
+
+  onPersisted(upTo: WriteId): void {
+    if (upTo >= this.#epochWrite) this.durableEpoch = this.epoch;
+  }
+
   onReachable(peer: NodeId, reachable: boolean): void {
     if (reachable) this.#unreachable.delete(peer);
     else this.#unreachable.add(peer);
@@ -259,10 +283,11 @@ export class MergingReplica<M, T extends string> {
   }
 
   checkpoint(): readonly MergingRecord[] {
-    const { replica, founder } = this;
+    const { replica, founder, epoch } = this;
+    const entered: readonly MergingRecord[] = epoch > 0 ? [{ type: "epoch", epoch }] : [];
     const ready: readonly MergingRecord[] = this.#ready ? [{ type: "ready" }] : [];
     const before = this.#before === undefined ? [] : [this.#before];
-    return [{ type: "born", replica, founder }, ...ready, ...before, ...this.#entries];
+    return [{ type: "born", replica, founder }, ...ready, ...entered, ...before, ...this.#entries];
   }
 
   check(): void {
@@ -285,6 +310,12 @@ export class MergingReplica<M, T extends string> {
       invariant(index > this.#appliedIndex, `${index} is applied and waited for`);
   }
 }
+
+const allOf = (members: readonly NodeId[]): QuorumSets => ({
+  epoch: 0,
+  present: { members, r: 1, w: 1 },
+  next: null,
+});
 
 function bytesOf(change: Change): Uint8Array {
   switch (change.type) {

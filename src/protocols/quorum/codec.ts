@@ -20,6 +20,8 @@ const KIND = {
   examine: 36,
   examined: 37,
   repair: 38,
+  "ask-epoch": 39,
+  epoch: 40,
 } as const satisfies Record<OwnMessage["type"], number>;
 
 export const quorumCodec: MergingCodec<QuorumMessage> = mergingCodec(writeOwn, readOwn);
@@ -37,6 +39,9 @@ function writeOwn(w: ByteWriter, m: OwnMessage): void {
       w.bytes(m.delta);
       return;
     case "stored":
+      w.varint(m.id);
+      if (m.epoch !== undefined) w.varint(m.epoch);
+      return;
     case "refused":
       w.varint(m.id);
       return;
@@ -49,9 +54,15 @@ function writeOwn(w: ByteWriter, m: OwnMessage): void {
       w.varint(m.id);
       writeFlag(w, m.delta !== null);
       if (m.delta !== null) w.bytes(m.delta);
+      if (m.epoch !== undefined) w.varint(m.epoch);
       return;
     case "repair":
       w.bytes(m.delta);
+      return;
+    case "ask-epoch":
+      return;
+    case "epoch":
+      w.varint(m.epoch);
       return;
     default:
       unreachable(m);
@@ -64,17 +75,35 @@ function readOwn(r: ByteReader, kind: number): OwnMessage {
       return { type: "store", id: r.varint(), delta: r.bytes() };
     case KIND.hint:
       return { type: "hint", id: r.varint(), for: checkedNodeId(r.varint()), delta: r.bytes() };
-    case KIND.stored:
-      return { type: "stored", id: r.varint() };
+    case KIND.stored: {
+      const id = r.varint();
+      return r.remaining === 0 ? { type: "stored", id } : { type: "stored", id, epoch: readStamp(r) };
+    }
     case KIND.refused:
       return { type: "refused", id: r.varint() };
     case KIND.examine:
       return { type: "examine", id: r.varint(), reading: r.bytes(), digest: readHash(r) };
-    case KIND.examined:
-      return { type: "examined", id: r.varint(), delta: readFlag(r) ? r.bytes() : null };
+    case KIND.examined: {
+      const id = r.varint();
+      const delta = readFlag(r) ? r.bytes() : null;
+      return r.remaining === 0
+        ? { type: "examined", id, delta }
+        : { type: "examined", id, delta, epoch: readStamp(r) };
+    }
     case KIND.repair:
       return { type: "repair", delta: r.bytes() };
+    case KIND["ask-epoch"]:
+      return { type: "ask-epoch" };
+    case KIND.epoch:
+      return { type: "epoch", epoch: r.varint() };
     default:
       throw new CodecError(`no kind of message: ${kind}`);
   }
+}
+
+/** An answer in epoch 0 ends before this field, as those of older versions do. */
+function readStamp(r: ByteReader): number {
+  const epoch = r.varint();
+  if (epoch === 0) throw new CodecError("an answer that names epoch 0");
+  return epoch;
 }

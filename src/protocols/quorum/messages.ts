@@ -13,7 +13,8 @@ export type QuorumMessage =
   | { readonly type: "store"; readonly id: CallId; readonly delta: Uint8Array }
   /** Keep this write for a holder that does not answer. Answered like `store`. */
   | { readonly type: "hint"; readonly id: CallId; readonly for: NodeId; readonly delta: Uint8Array }
-  | { readonly type: "stored"; readonly id: CallId }
+  /** `epoch`: the latest that the sender has entered; absent for 0, which is all that older versions know. */
+  | { readonly type: "stored"; readonly id: CallId; readonly epoch?: number }
   /**
    * Refused: too much is pending here, or too many earlier writes are missing. For `examine`: the answer is
    * too large.
@@ -22,12 +23,20 @@ export type QuorumMessage =
   /** Asks for the items of a read, if they differ from the digest. */
   | { readonly type: "examine"; readonly id: CallId; readonly reading: Uint8Array; readonly digest: Hash64 }
   /** Null: the same as the digest. */
-  | { readonly type: "examined"; readonly id: CallId; readonly delta: Uint8Array | null }
+  | {
+      readonly type: "examined";
+      readonly id: CallId;
+      readonly delta: Uint8Array | null;
+      readonly epoch?: number;
+    }
   /** Read repair: a read has found this to be missing. Not answered. */
-  | { readonly type: "repair"; readonly delta: Uint8Array };
+  | { readonly type: "repair"; readonly delta: Uint8Array }
+  /** Sent only during a move. Answered with the latest epoch that the receiver has entered durably. */
+  | { readonly type: "ask-epoch" }
+  | { readonly type: "epoch"; readonly epoch: number };
 
 /**
  * `requests` sweeps the open requests. `spared` sends the batched writes to deferred holders. The `late-`
- * timers detect overdue answers.
+ * timers detect overdue answers. `catch-up` drives this replica's part in a move.
  */
-export type QuorumTimer = "requests" | "spared" | "late-writes" | "late-reads";
+export type QuorumTimer = "requests" | "spared" | "late-writes" | "late-reads" | "catch-up";

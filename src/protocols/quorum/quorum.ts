@@ -17,6 +17,7 @@ import type { MergingCounts, OperationTimes, Summary } from "../../core/merging.
 import { type InputOf, ReplicaMachine } from "../merging/machine.ts";
 import type { SharedMessage, SharedTimer } from "../merging/messages.ts";
 import type { MergingRecovered } from "../merging/records.ts";
+import { CatchUp } from "./catch-up.ts";
 import type { CallId, QuorumMessage as OwnMessage, QuorumTimer as OwnTimer } from "./messages.ts";
 import { checkQuorumOptions } from "./options.ts";
 import type { QuorumOptions } from "./options.ts";
@@ -35,14 +36,15 @@ const CALLS = 2 ** 26;
 
 /**
  * One replica: of a holder, or of a node that stands in for holders. An acknowledged write is durable at W
- * replicas. With R + W > N, without sloppy quorums and while the members stay the same, a read sees every
- * write that was acknowledged before it began.
+ * replicas. With R + W > N and without sloppy quorums, a read sees every write that was acknowledged before
+ * it began, also while the holders change.
  */
 export class Quorum extends ReplicaMachine<OwnMessage, OwnTimer> {
   readonly #options: QuorumOptions;
   readonly #roundTrips = new RoundTrips();
   readonly #writes: PendingWrites;
   readonly #reads: PendingReads;
+  readonly #catchUp: CatchUp;
   /** The base of this process's call ids, so that answers to an earlier process are not mistaken for ours. */
   readonly #calls: number;
   #lastCall = 0;
@@ -65,6 +67,11 @@ export class Quorum extends ReplicaMachine<OwnMessage, OwnTimer> {
     const peers = new Peers(r, options.spareDelay);
     this.#writes = new PendingWrites(r, options, peers, this.#roundTrips);
     this.#reads = new PendingReads(r, options, peers, this.#roundTrips);
+    this.#catchUp = new CatchUp(r, (peer, done) => this.exchangeWith(peer, done));
+  }
+
+  override get caughtUpIn(): number | null {
+    return this.#catchUp.doneIn;
   }
 
   override get counts(): MergingCounts {
@@ -109,6 +116,7 @@ export class Quorum extends ReplicaMachine<OwnMessage, OwnTimer> {
       this.#isArmed = false;
       this.#sweep();
     } else if (timer === "late-reads") this.#reads.onLateTimer();
+    else if (timer === "catch-up") this.#catchUp.onTimer();
     else this.#writes.onTimer(timer);
   }
 
@@ -117,6 +125,7 @@ export class Quorum extends ReplicaMachine<OwnMessage, OwnTimer> {
   }
 
   protected onPeersChanged(): void {
+    this.#catchUp.onMembers();
     this.#writes.sendHeld();
     this.#sweep();
   }
@@ -148,7 +157,7 @@ export class Quorum extends ReplicaMachine<OwnMessage, OwnTimer> {
   protected propose({ id, command, w }: InputOf<"propose">): void {
     const r = this.replica;
     const isFull = r.isFull || this.#writes.isFull || (!r.isHolder && this.#isFullOfHints);
-    if (isFull || this.#writes.reachable() < w) {
+    if (isFull || !this.#writes.canReach(w)) {
       if (!isFull) this.#withoutQuorum++;
       r.reply(id, { ok: false, error: isFull ? "overloaded" : "no-quorum" });
       return;
@@ -179,7 +188,7 @@ export class Quorum extends ReplicaMachine<OwnMessage, OwnTimer> {
         } else this.#store(from, message.id, message.delta);
         return;
       case "stored":
-        this.#writes.onStored(from, message.id);
+        this.#writes.onStored(from, message.id, message.epoch ?? 0);
         return;
       case "refused":
         this.#writes.onRefused(from, message.id);
@@ -189,12 +198,18 @@ export class Quorum extends ReplicaMachine<OwnMessage, OwnTimer> {
         this.#onExamine(from, message);
         return;
       case "examined":
-        this.#reads.onExamined(from, message.id, message.delta);
+        this.#reads.onExamined(from, message.id, message.delta, message.epoch ?? 0);
         return;
       case "repair":
         // A read found a stale replica, perhaps because writes are held back here.
         this.#writes.onCompares(r.holders);
         if (!r.isFull) r.append({ type: "merge", delta: message.delta }, () => {});
+        return;
+      case "ask-epoch":
+        r.send(from, { type: "epoch", epoch: r.durableEpoch });
+        return;
+      case "epoch":
+        this.#catchUp.onEpoch(from, message.epoch);
         return;
       default:
         unreachable(message);
@@ -210,7 +225,9 @@ export class Quorum extends ReplicaMachine<OwnMessage, OwnTimer> {
     if (!r.isHolder) this.#hintBytes += delta.length;
     r.append({ type: "merge", delta }, (_, taken) => {
       this.#storing.delete(call);
-      r.send(from, { type: taken ? "stored" : "refused", id });
+      const { epoch } = r;
+      if (!taken) r.send(from, { type: "refused", id });
+      else r.send(from, epoch === 0 ? { type: "stored", id } : { type: "stored", id, epoch });
     });
   }
 
@@ -228,7 +245,11 @@ export class Quorum extends ReplicaMachine<OwnMessage, OwnTimer> {
       if (answer.type !== "reading") return;
       if (answer.delta !== null) this.#writes.onCompares([from]);
       const fits = (answer.delta?.length ?? 0) <= this.#options.maxAnswerBytes;
-      this.replica.send(from, fits ? { type: "examined", id, delta: answer.delta } : { type: "refused", id });
+      const { delta } = answer;
+      const { epoch } = this.replica;
+      if (!fits) this.replica.send(from, { type: "refused", id });
+      else if (epoch === 0) this.replica.send(from, { type: "examined", id, delta });
+      else this.replica.send(from, { type: "examined", id, delta, epoch });
     });
   }
 }

@@ -4,9 +4,11 @@
  * that lack it (read repair).
  */
 import { invariant } from "../../core/assert.ts";
+import type { ErrorCode } from "../../core/errors.ts";
 import type { NodeId, RequestId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Hash64 } from "../../core/hash64.ts";
+import { isCounted, isQuorum, type QuorumSets } from "../../core/quorum-sets.ts";
 import type { Host } from "../merging/replica.ts";
 import type { CallId, QuorumMessage, QuorumTimer } from "./messages.ts";
 import type { QuorumOptions } from "./options.ts";
@@ -25,8 +27,12 @@ interface Read {
   readonly reading: Uint8Array;
   readonly digest: Hash64;
   readonly since: Millis;
-  /** How many others have to answer. */
-  readonly needed: number;
+  /** Null: the shard's own. */
+  readonly r: number | null;
+  /** The sets when it began. Its answers say nothing about the quorums of later ones. */
+  readonly quorums: QuorumSets;
+  /** This replica counts towards R only if it was ready when the read began. */
+  readonly countsItself: boolean;
   readonly asked: Map<NodeId, Question>;
   readonly answers: Map<NodeId, Uint8Array | null>;
   /** Deciding: merges wait to be applied. Done: only repairs are left. */
@@ -67,17 +73,21 @@ export class PendingReads {
     return this.#counts.repairs;
   }
 
-  begin(id: CallId, request: RequestId, r: number, reading: Uint8Array, digest: Hash64): void {
+  begin(id: CallId, request: RequestId, r: number | null, reading: Uint8Array, digest: Hash64): void {
     const host = this.#host;
-    // This replica counts towards R only if it is a holder and is ready.
-    const needed = host.isHolder && host.isReady ? r - 1 : r;
-    if (needed <= 0) {
+    const need = { r, countsItself: host.isReady && this.#isKnown(host.epoch) };
+    const first: NodeId[] = [];
+    const isEnough = (): boolean => this.#isQuorum(need, (peer) => first.includes(peer));
+    if (isEnough()) {
       this.#host.readReady(request, host.appliedIndex, false);
       return;
     }
-    const others = this.#peers.readers();
-    if (others.length < needed || this.#reads.size >= this.#options.maxPendingReads || host.isFull) {
-      const error = others.length < needed ? "no-quorum" : "overloaded";
+    const isReachable = this.#counted(this.#peers.readers()).some((peer) => {
+      first.push(peer);
+      return isEnough();
+    });
+    if (!isReachable || this.#reads.size >= this.#options.maxPendingReads || host.isFull) {
+      const error = isReachable ? "overloaded" : "no-quorum";
       this.#host.reply(request, { ok: false, error });
       return;
     }
@@ -87,7 +97,9 @@ export class PendingReads {
       reading,
       digest,
       since: host.now,
-      needed,
+      r,
+      quorums: host.quorums,
+      countsItself: need.countsItself,
       asked: new Map(),
       answers: new Map(),
       phase: "asking",
@@ -95,7 +107,7 @@ export class PendingReads {
       hasMerged: false,
     };
     this.#reads.set(id, read);
-    for (const peer of others.slice(0, needed)) this.#ask(read, peer);
+    for (const peer of first) this.#ask(read, peer);
     this.#arm(this.#peers.lateAfter("examine", read.asked.keys()));
   }
 
@@ -116,15 +128,15 @@ export class PendingReads {
     }
   }
 
-  onExamined(from: NodeId, id: CallId, delta: Uint8Array | null): void {
+  onExamined(from: NodeId, id: CallId, delta: Uint8Array | null, epoch: number): void {
     const read = this.#reads.get(id);
     const asked = read?.asked.get(from);
-    if (read === undefined || asked === undefined || read.answers.has(from)) return;
+    if (read === undefined || asked === undefined || read.answers.has(from) || !this.#isKnown(epoch)) return;
     this.#roundTrips.onExamined(from, this.#host.now - asked.firstSentAt);
     this.#peers.answered("examine", from, asked.sentAt);
     read.answers.set(from, delta);
     if (read.phase !== "asking") this.#onLate(read, from, delta);
-    else if (read.answers.size >= read.needed) this.#decide(read);
+    else if (this.#isAnswered(read)) this.#decide(read);
     this.#forgetIfDone(read);
   }
 
@@ -145,10 +157,14 @@ export class PendingReads {
         continue;
       }
       if (read.phase !== "asking") continue;
-      const hopeful = this.#peers.reachable().filter((peer) => !read.answers.has(peer));
+      if (read.quorums !== this.#host.quorums) {
+        this.#fail(read, "config-change-pending");
+        continue;
+      }
+      const hopeful = this.#counted(this.#peers.reachable()).filter((peer) => !read.answers.has(peer));
       const asked = hopeful.filter((peer) => read.asked.has(peer));
-      if (read.answers.size + hopeful.length < read.needed) this.#fail(read, "no-quorum");
-      else if (read.answers.size + asked.length < read.needed) this.#askAll(read);
+      if (!this.#isAnswered(read, hopeful)) this.#fail(read, "no-quorum");
+      else if (!this.#isAnswered(read, asked)) this.#askAll(read);
       else for (const peer of asked) this.#ask(read, peer);
     }
   }
@@ -161,9 +177,31 @@ export class PendingReads {
     invariant(this.#reads.size <= this.#options.maxPendingReads, `${this.#reads.size} reads are under way`);
     for (const read of this.#reads.values())
       invariant(
-        read.phase === "asking" ? read.answers.size < read.needed : read.answers.size >= read.needed,
-        `read ${read.id} is ${read.phase} with ${read.answers.size} of ${read.needed} answers`,
+        read.quorums !== this.#host.quorums || this.#isAnswered(read) === (read.phase !== "asking"),
+        `read ${read.id} is ${read.phase} with ${read.answers.size} answers`,
       );
+  }
+
+  /** A replica in a later epoch may miss writes that this coordinator's quorums would have to see (C3). */
+  #isKnown(epoch: number): boolean {
+    return this.#options.sloppy || epoch <= this.#host.quorums.epoch;
+  }
+
+  #counted(peers: readonly NodeId[]): readonly NodeId[] {
+    return peers.filter((peer) => isCounted(this.#host.quorums, peer));
+  }
+
+  #isQuorum(
+    { r, countsItself }: Pick<Read, "r" | "countsItself">,
+    counts: (peer: NodeId) => boolean,
+  ): boolean {
+    const { id, quorums } = this.#host;
+    return isQuorum(quorums, "r", r, (node) => (node === id ? countsItself : counts(node)));
+  }
+
+  /** Whether the read has enough answers, or would have with those of `others`. */
+  #isAnswered(read: Read, others: readonly NodeId[] = []): boolean {
+    return this.#isQuorum(read, (peer) => read.answers.has(peer) || others.includes(peer));
   }
 
   #arm(delay: Millis): void {
@@ -174,7 +212,8 @@ export class PendingReads {
 
   #askAll(read: Read): void {
     read.isWide = true;
-    for (const peer of this.#peers.reachable()) if (!read.answers.has(peer)) this.#ask(read, peer);
+    for (const peer of this.#counted(this.#peers.reachable()))
+      if (!read.answers.has(peer)) this.#ask(read, peer);
   }
 
   #ask(read: Read, peer: NodeId): void {
@@ -244,7 +283,7 @@ export class PendingReads {
     if (read.phase === "done" && read.answers.size === read.asked.size) this.#reads.delete(read.id);
   }
 
-  #fail(read: Read, error: "timeout" | "no-quorum" | "overloaded" | "too-large"): void {
+  #fail(read: Read, error: ErrorCode): void {
     this.#reads.delete(read.id);
     if (error === "timeout") this.#counts.timeouts++;
     this.#host.reply(read.request, { ok: false, error });

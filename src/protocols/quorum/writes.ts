@@ -11,6 +11,7 @@
 import { invariant } from "../../core/assert.ts";
 import type { NodeId, RequestId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
+import { isCounted, isQuorum } from "../../core/quorum-sets.ts";
 import type { Host } from "../merging/replica.ts";
 import type { CallId, QuorumMessage, QuorumTimer } from "./messages.ts";
 import type { QuorumOptions } from "./options.ts";
@@ -32,16 +33,17 @@ interface Write {
   readonly id: CallId;
   /** Null once it is answered. */
   request: RequestId | null;
-  readonly w: number;
+  /** Null: the shard's own. */
+  readonly w: number | null;
+  /** The latest epoch in which one of `stored` took it. */
+  epoch: number;
   readonly delta: Uint8Array;
   /** Shared by all holders, so that it is encoded once. */
   readonly message: QuorumMessage;
   readonly since: Millis;
   /** The deferred holders, which get the write later in a batch. */
   spared: readonly NodeId[];
-  /**
-   * The replicas that have it, this one included if it counts. Each counts once, however often it answers.
-   */
+  /** The replicas that have it, this one included. Each counts once, however often it answers. */
   readonly stored: Set<NodeId>;
   /** The fallbacks already used. A second hint for this write goes to a different node. */
   readonly used: Set<NodeId>;
@@ -90,10 +92,28 @@ export class PendingWrites {
     return this.#bytes >= this.#options.maxPendingBytes;
   }
 
-  /** How many replicas could take a write now, this one included. A fallback counts as one. */
-  reachable(): number {
+  /** Whether enough replicas could take a write now, this one included. A fallback counts as one. */
+  canReach(w: number | null): boolean {
     const host = this.#host;
-    return host.reachableHolders().length + (this.#countsItself ? 1 : 0) + this.#standIns(new Set()).length;
+    const standIns = this.#standIns(new Set()).length + Number(this.#options.sloppy && !host.isHolder);
+    return isQuorum(host.quorums, "w", w, (node) => host.isReachable(node), standIns);
+  }
+
+  /** A replica that is in a later epoch may have been fetched from already, and needs that epoch's quorum (C3). */
+  #hasQuorum({ w, stored, epoch }: Write): boolean {
+    const { quorums, holders } = this.#host;
+    let standIns = 0;
+    if (this.#options.sloppy) {
+      for (const node of stored) if (!holders.includes(node)) standIns++;
+    } else if (epoch > quorums.epoch) return false;
+    return isQuorum(quorums, "w", w, (node) => stored.has(node), standIns);
+  }
+
+  /** Nobody is deferred while the holders change, since they do not all count alike. */
+  #sparedFor(w: number | null): readonly NodeId[] {
+    const { holders, quorums } = this.#host;
+    if (quorums.next !== null || holders.length > quorums.present.members.length) return [];
+    return this.#peers.spared((w ?? quorums.present.w) - Number(this.#countsItself));
   }
 
   get #countsItself(): boolean {
@@ -101,7 +121,7 @@ export class PendingWrites {
   }
 
   /** The write is durable here and part of the state. */
-  begin(id: CallId, request: RequestId, w: number, delta: Uint8Array): void {
+  begin(id: CallId, request: RequestId, w: number | null, delta: Uint8Array): void {
     const { now, id: self, holders } = this.#host;
     if (this.#held.length === 0) this.#peers.rank();
     // Infrequent writes are not deferred: there would be nothing to batch.
@@ -111,11 +131,12 @@ export class PendingWrites {
       id,
       request,
       w,
+      epoch: this.#host.epoch,
       delta,
       message: { type: "store", id, delta },
       since: now,
-      spared: isAlone ? [] : this.#peers.spared(this.#countsItself ? w - 1 : w),
-      stored: new Set(this.#countsItself ? [self] : []),
+      spared: isAlone ? [] : this.#sparedFor(w),
+      stored: new Set([self]),
       used: new Set(),
       store: new Map(),
       hint: new Map(),
@@ -180,7 +201,7 @@ export class PendingWrites {
     this.#host.setTimer(timer, delay, delay);
   }
 
-  onStored(from: NodeId, id: CallId): void {
+  onStored(from: NodeId, id: CallId, epoch: number): void {
     const write = this.#writes.get(id);
     if (write === undefined || !(write.store.has(from) || write.used.has(from))) return;
     const sent = write.store.get(from);
@@ -189,6 +210,7 @@ export class PendingWrites {
       this.#peers.answered("store", from, sent.sentAt);
     }
     write.stored.add(from);
+    write.epoch = Math.max(write.epoch, epoch);
     this.#settle(write);
   }
 
@@ -229,7 +251,7 @@ export class PendingWrites {
     for (const write of this.#writes.values()) {
       bytes += write.delta.length + WRITE_OVERHEAD_BYTES;
       invariant(
-        write.request === null || write.stored.size < write.w,
+        write.request === null || !this.#hasQuorum(write),
         `write ${write.id} has its quorum and is not answered`,
       );
       const helpers = [...write.hint.values()].map(({ to }) => to);
@@ -263,6 +285,8 @@ export class PendingWrites {
       this.#host.send(holder, write.message);
     }
     if (!sloppy || (isReachable && now - write.since < hintAfter + roundTrip)) return;
+    // A holder that does not count yet needs no stand-in.
+    if (!isCounted(this.#host.quorums, holder)) return;
     const hint = write.hint.get(holder);
     if (hint !== undefined && !this.#isDue(hint)) return;
     const to =
@@ -288,7 +312,7 @@ export class PendingWrites {
   }
 
   #settle(write: Write): void {
-    if (write.request !== null && write.stored.size >= write.w) {
+    if (write.request !== null && this.#hasQuorum(write)) {
       this.#host.reply(write.request, { ok: true });
       write.request = null;
     }

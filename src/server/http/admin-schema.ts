@@ -87,6 +87,7 @@ export const adminSchema = z.discriminatedUnion("type", [
     minInSync,
     gossip,
     replicas: count.exactOptional(),
+    quorum: z.strictObject({ r: count.exactOptional(), w: count.exactOptional() }).exactOptional(),
     shards: count.exactOptional(),
     ...locality,
     leaderRegion: name.nullable().exactOptional(),

@@ -127,6 +127,7 @@ const keyspaceInfo = z.looseObject({
       group: z.int(),
       shard: z.int(),
       leader: z.int().nullable(),
+      counted: z.int().optional().describe("While replicas are added or moved: how many count at least."),
       readers: z.array(z.int()).optional().describe("The nodes with its read replicas."),
       inSync: z
         .looseObject({

@@ -2,6 +2,7 @@
  * The topology sent to a typed client: node addresses, and the shard placement of the keyspaces that it may
  * see.
  */
+import { quorumsOf } from "../../core/quorum-sets.ts";
 import { clusterTag } from "../../core/ids.ts";
 import { siteOf } from "../../core/mesh.ts";
 import type { KvorumNode } from "../../node/api.ts";
@@ -24,7 +25,10 @@ export function topologyOf(node: KvorumNode, access: Access): WireTopology {
 
 /**
  * Released clients refuse to start unless `replicas` is what they declare, and no client uses the number for
- * anything else. So an operator's change of it is kept from them.
+ * anything else. So an operator's change of it is kept from them, as are the R and W that follow it.
  */
-const withFirstReplicas = (keyspace: KeyspaceInfo): KeyspaceInfo =>
-  keyspace.firstReplicas === undefined ? keyspace : { ...keyspace, replicas: keyspace.firstReplicas };
+function withFirstReplicas(keyspace: KeyspaceInfo): KeyspaceInfo {
+  const { firstReplicas: replicas, quorum } = keyspace;
+  if (replicas === undefined) return keyspace;
+  return { ...keyspace, replicas, quorum: quorum && { ...quorum, ...quorumsOf(keyspace, replicas) } };
+}

@@ -32,6 +32,15 @@ const CRASHES: readonly FaultName[] = [
   "pause",
 ];
 
+/** Numbers of replicas change more often than machines come and go. */
+export const SCALING: readonly FaultName[] = [
+  ...faultsOf("scaling"),
+  ...Array.from({ length: 5 }, () => "set-replicas" as const),
+  "scale-out",
+  "scale-out",
+  "scale-in",
+];
+
 export const MIXES = {
   calm: { meaning: "no faults at all", faults: [], interval: 1000, knobs: false },
   crashes: {
@@ -140,6 +149,29 @@ export const MIXES = {
     knobs: false,
     duration: 40_000,
     world: threeRegions(150),
+  },
+  scaling: {
+    meaning: "replicas and nodes come and go, while machines crash and the network is partitioned",
+    faults: [...SCALING, ...SCALING, ...CRASHES, ...faultsOf("network")],
+    interval: 500,
+    knobs: false,
+    duration: 12_000,
+    slowdown: 3,
+  },
+  "scaling-everything": {
+    meaning:
+      "replicas and nodes come and go under every fault that is over within seconds, with knobs turned",
+    faults: [
+      ...SCALING,
+      ...SCALING,
+      ...SCALING,
+      ...faultsOf("process", "disk", "network", "clock"),
+      "move-leaders",
+    ],
+    interval: 500,
+    knobs: true,
+    duration: 12_000,
+    slowdown: 3,
   },
 } as const satisfies Record<string, Mix>;
 

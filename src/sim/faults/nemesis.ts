@@ -9,6 +9,7 @@ import { describeStrike, type Strike } from "./schedule.ts";
 import { leapOf } from "./clock-leaps.ts";
 import { MembershipFaults } from "./membership.ts";
 import { NetworkFaultInjector } from "./network.ts";
+import { isScaling, ScalingFaults } from "./scaling.ts";
 import { shardHolders } from "./shard-holders.ts";
 import { regionAround } from "../world/regions.ts";
 import type { SimulatedCluster } from "../simulated-cluster.ts";
@@ -43,6 +44,8 @@ export class Nemesis {
   readonly #random: SimulatedRandom;
   readonly #network: NetworkFaultInjector;
   readonly #membership: MembershipFaults;
+  /** Null unless the schedule changes the size of the cluster. */
+  readonly #scaling: ScalingFaults | null;
   readonly #faulty = new Set<SimulatedHost>();
   #lastingPartitions = 0;
   #outages = 0;
@@ -54,7 +57,12 @@ export class Nemesis {
   #running = false;
 
   /** `keep`: the numbers of the strikes to carry out, from 1; all of them when it is not given. */
-  constructor(cluster: SimulatedCluster, schedule: readonly Strike[], keep?: readonly number[]) {
+  constructor(
+    cluster: SimulatedCluster,
+    schedule: readonly Strike[],
+    keyspace: string,
+    keep?: readonly number[],
+  ) {
     this.#cluster = cluster;
     this.#schedule = schedule
       .map((strike, index) => ({ ...strike, number: index + 1 }))
@@ -62,6 +70,12 @@ export class Nemesis {
     this.#random = cluster.random.fork("nemesis");
     this.#network = new NetworkFaultInjector(cluster);
     this.#membership = new MembershipFaults(cluster);
+    const onLoss = ({ name }: SimulatedHost): void => {
+      this.#lostDisks++;
+      cluster.timeline.note({ time: cluster.scheduler.now(), host: null, text: `${name} dies for good` });
+    };
+    const isHealthy = (): boolean => this.#areAllWell() && this.#hasNoLearners();
+    this.#scaling = isScaling(schedule) ? new ScalingFaults(cluster, { keyspace, isHealthy, onLoss }) : null;
   }
 
   start(): void {
@@ -77,6 +91,7 @@ export class Nemesis {
   heal(): void {
     this.#running = false;
     this.#network.heal();
+    this.#scaling?.stop();
     for (const host of this.#cluster.hosts) {
       host.clock?.resume();
       host.leapBy(0);
@@ -100,7 +115,7 @@ export class Nemesis {
 
   /** Whether all nodes that were told to leave have left. */
   get settled(): boolean {
-    return this.#membership.settled;
+    return this.#membership.settled && (this.#scaling?.settled ?? true);
   }
 
   get hasLastingFault(): boolean {
@@ -345,6 +360,23 @@ export class Nemesis {
         if (this.#membership.churnKeyspace(host, `churn${strike.number}`, Math.floor(amount), lasts))
           note(`through ${host.name}`);
         return;
+      case "set-replicas":
+        note(this.#scaling!.setReplicas(strike.target, amount));
+        return;
+      case "scale-out": {
+        const added = this.#scaling!.add();
+        if (added !== null) note(added);
+        return;
+      }
+      case "scale-in":
+        if (this.#scaling!.drain(host)) note(host.name);
+        return;
+      case "lose-node":
+        if (this.#scaling!.lose(strike.target)) note("");
+        return;
+      case "pin":
+        if (this.#scaling!.pin()) note("");
+        return;
       default:
         unreachable(fault);
     }
@@ -376,11 +408,11 @@ export class Nemesis {
   }
 
   #isHealthy(): boolean {
-    return (
-      this.#faulty.size === 0 &&
-      this.#membership.settled &&
-      this.#cluster.hosts.every((host) => host.node?.ready === true)
-    );
+    return this.settled && this.#areAllWell();
+  }
+
+  #areAllWell(): boolean {
+    return this.#faulty.size === 0 && this.#cluster.hosts.every((host) => host.node?.ready === true);
   }
 
   /**
@@ -402,6 +434,7 @@ export class Nemesis {
     const now = this.#cluster.scheduler.now();
     if (!this.#isHealthy() || !this.#hasNoLearners() || now - this.#lastDiskLoss < DISK_LOSS_INTERVAL_MS)
       return false;
+    if (this.#scaling?.admitDiskLoss() === false) return false;
     this.#lastDiskLoss = now;
     this.#lostDisks++;
     return true;

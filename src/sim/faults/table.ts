@@ -20,6 +20,7 @@ export type FaultArea =
   | "network"
   | "clock"
   | "cluster"
+  | "scaling"
   | "lasting-partition"
   | "lasting-outage"
   | "region";
@@ -307,6 +308,38 @@ export const FAULTS = {
     meaning: "a keyspace is created and dropped again",
     lasts: { from: 100, to: 3000 },
     amount: { from: 1, to: 4, unit: "shards" },
+  },
+  // The size of the cluster
+  "set-replicas": {
+    area: "scaling",
+    meaning: "a keyspace, or the system group, is told to have another number of replicas",
+    lasts: MOMENT,
+    amount: { from: 1, to: 6, unit: "replicas, rounded down" },
+  },
+  "scale-out": {
+    area: "scaling",
+    meaning: "an empty machine joins, whatever else is going on",
+    lasts: MOMENT,
+    amount: NONE,
+  },
+  "scale-in": {
+    area: "scaling",
+    meaning: "a node is drained and switched off, down to a single one",
+    lasts: MOMENT,
+    amount: NONE,
+  },
+  "lose-node": {
+    area: "scaling",
+    meaning:
+      "once all shards have three replicas, a machine dies for good; it is removed after it was replaced",
+    lasts: MOMENT,
+    amount: NONE,
+  },
+  pin: {
+    area: "scaling",
+    meaning: "the keyspace is pinned to one of two regions",
+    lasts: MOMENT,
+    amount: NONE,
   },
 } as const satisfies Record<string, FaultRow>;
 

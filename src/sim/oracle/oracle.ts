@@ -2,7 +2,7 @@
  * Checks a simulated cluster against the table of guarantees (src/core/replications.ts) while its faults
  * last.
  */
-import type { Ack } from "../../core/machine.ts";
+import type { Ack, Millis } from "../../core/machine.ts";
 import { fewestDisks, type ShardSpec } from "../../core/availability.ts";
 import { waitsForAll } from "../../core/in-sync.ts";
 import type { ReplicationChoice } from "../../core/replications.ts";
@@ -34,6 +34,8 @@ export interface OracleOptions {
    * Each key stays in its shard, and nodes talk to each other directly. Otherwise only durability is checked.
    */
   readonly hasFixedLayout: boolean;
+  /** Where the number of replicas changes: the fewest that have counted since then. */
+  readonly fewestReplicasSince: ((since: Millis) => number) | null;
   /** Until the first fault no frame is lost or late, so that no replica can be taken for missing. */
   readonly startsCalm: boolean;
 }
@@ -49,8 +51,8 @@ export class Oracle {
   readonly #nemesis: Nemesis;
   readonly #node: Node;
   readonly #prefix: string;
-  /** The number of disks guaranteed to hold each write: under any faults, and before the first fault. */
-  readonly #disks: { readonly always: number; readonly withoutFaults: number };
+  /** The number of disks guaranteed to hold a write that began at this time. */
+  readonly #disksSince: (since: Millis) => number;
   readonly #truth: GroundTruth;
   readonly #durability: DurabilityChecker;
   readonly #service: ServiceChecker | null;
@@ -73,10 +75,13 @@ export class Oracle {
     const shard = shardSpecOf(table.catalog, table.keyspace(options.keyspace)!.groups[0]!);
     const others = options.migratesTo.map((other) => ({ quorum: null, conflicts: null, ...other }));
     const choices = [shard.choice, ...others];
-    const always = Math.min(
-      ...choices.map((choice) => fewestDisks({ ...shard, choice }, options.ack ?? undefined)),
-    );
-    this.#disks = { always, withoutFaults: isOnAllDisks(shard, options) ? shard.replicas.length : always };
+    this.#disksSince = (since) => {
+      const count = options.fewestReplicasSince?.(since) ?? shard.replicas.length;
+      if (nemesis.done.length === 0 && isOnAllDisks(shard, options)) return count;
+      return Math.min(
+        ...choices.map((choice) => fewestDisks({ ...shard, choice }, options.ack ?? undefined, count)),
+      );
+    };
     this.#truth = new GroundTruth(cluster, nemesis, table.catalog);
     this.#durability = new DurabilityChecker(choices);
     this.#service = options.hasFixedLayout
@@ -100,13 +105,13 @@ export class Oracle {
       // Other keyspaces make other promises.
       keysOf(call).every((key) => this.#isOwn(key)) ? this.#durability.begin(call) : null;
     const writes = watch === undefined ? calls.map(judged) : [];
+    const since = this.#cluster.scheduler.now();
     return (outcome) => {
       const isServed = outcome !== undefined && !outcome?.some((reply) => reply instanceof Failure);
       writes.forEach((write, at) => {
         if (write === null) return;
         const reply = isServed ? outcome?.[at] : undefined;
-        const disks = this.#nemesis.done.length === 0 ? this.#disks.withoutFaults : this.#disks.always;
-        this.#durability.end(write, reply, disks, this.#cluster.scheduler.now());
+        this.#durability.end(write, reply, this.#disksSince(since), this.#cluster.scheduler.now());
       });
       const [call] = calls;
       if (call === undefined || outcome === null || watch !== undefined || consistency !== undefined) return;

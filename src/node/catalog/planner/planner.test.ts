@@ -136,9 +136,9 @@ describe("nodes that come and go", () => {
   test("a lost holder of a merging shard is released once its successor has caught up, and not before", () => {
     const cluster = new PaperCluster(plainNodes(4)).create({ name: "a", shards: 1, replication: "gossip" });
     const { group } = cluster.setLost(1, true).begin()[0]!;
-    expect(cluster.groupsOf()[0]!.settled).toEqual([1, 2, 3]);
-    cluster.do({ type: "group-held", group, node: nodeId(4), held: true });
-    expect(cluster.groupsOf()[0]!.settled).toEqual([2, 3, 4]);
+    expect(cluster.groupsOf()[0]!.settled).toEqual([2, 3, 1]);
+    cluster.do({ type: "holder-ready", group, node: nodeId(4), epoch: 0 });
+    expect(cluster.groupsOf()[0]!.settled.toSorted((a, b) => a - b)).toEqual([2, 3, 4]);
   });
 });
 

@@ -77,16 +77,16 @@ function isSafe(change: Change, group: CatalogGroup, replication: Replication, {
   if (role === "reader")
     return !newReaders.some(isUp) || (from !== null && (!isUp(from.id) || newReaders.includes(from.id)));
   const after = swapped(replicas, from, to);
+  const canServe = after.filter(isUp).length >= (needsMajority(replication) ? majorityOf(after.length) : 1);
   // Replacing a replica that is down, or one that was still to come, takes no working copy away.
   if (from !== null && (!isUp(from.id) || (!settled.includes(from.id) && reason !== "balance")))
-    return after.some(isUp);
+    return canServe;
   const isMoving = [...replicas, ...settled].some(
     (node) => isUp(node) && replicas.includes(node) !== settled.includes(node),
   );
   if (isMoving) return false;
   if (from === null) return true;
-  if (reason !== "drain") return after.every(isUp);
-  return after.filter(isUp).length >= (needsMajority(replication) ? majorityOf(after.length) : 1);
+  return reason === "drain" ? canServe : after.every(isUp);
 }
 
 function changed(group: CatalogGroup, { role, from, to }: Change, target: Target): Holders {

@@ -22,6 +22,7 @@ import type {
   QueryId,
   StateQuery,
 } from "../../../core/merging.ts";
+import { isCounted, isQuorum } from "../../../core/quorum-sets.ts";
 import { decodeBatch } from "../../../data/shard/batch-codec.ts";
 import type { MergeRun, MergingShard } from "../../../data/merging/index.ts";
 import type { ShardRecords } from "../../../io/storage/state/records.ts";
@@ -54,12 +55,6 @@ export interface MergingProtocol {
   };
 }
 
-/** How many replicas a request has to reach where it does not say so itself. */
-export interface Quorums {
-  readonly r: number;
-  readonly w: number;
-}
-
 type Effect = MergingEffect<unknown, unknown, string>;
 type Input = MergingInput<unknown, string>;
 
@@ -73,7 +68,6 @@ export class MergingReplica extends HostedReplica {
   readonly neededFrom = Infinity;
   readonly machine: MergingProtocol["machine"];
   readonly state: MergingShard;
-  readonly #quorums: Quorums;
   /** The replica founded the group, or caught up in an earlier process. */
   readonly #opensComplete: boolean;
   readonly #stepper: Stepper<Input, Effect>;
@@ -100,7 +94,6 @@ export class MergingReplica extends HostedReplica {
     state: MergingShard,
     records: ShardRecords,
     members: GroupMembers,
-    quorums: Quorums,
     opensComplete: boolean,
   ) {
     super(group, host, records);
@@ -108,7 +101,6 @@ export class MergingReplica extends HostedReplica {
     this.state = state;
     this.#quarantineGuard = host.quarantineGuard(group);
     this.#members = members;
-    this.#quorums = quorums;
     this.#opensComplete = opensComplete;
     this.#appliedIndex = records.appliedIndex;
     this.#io = new MachineIo(group, host, protocol.codec, (upTo) => this.#onPersisted(upTo));
@@ -125,7 +117,8 @@ export class MergingReplica extends HostedReplica {
       state,
       access: this.#access,
       quarantineGuard: this.#quarantineGuard,
-      r: quorums.r,
+      isQuorumAlone: (r) => this.#isQuorumAlone(r),
+      epoch: () => this.#members.quorums?.epoch ?? 0,
       appliedIndex: () => this.#appliedIndex,
       mayShare: () => !this.#members.holders.some((node) => failsOnLongAnswers(host.versionOf(node))),
       newRequest: () => this.newRequest(),
@@ -195,6 +188,8 @@ export class MergingReplica extends HostedReplica {
     const { high, low } = this.state.summary.tree.root;
     const now = this.host.clock.now();
     const isHolder = members.holders.includes(this.host.self);
+    const counts = (node: NodeId): boolean =>
+      members.quorums === undefined || isCounted(members.quorums, node);
     const working = !isHolder ? "stand-in" : this.isReady ? "holder" : "catching up";
     return {
       role: this.failure === null ? working : "failed",
@@ -203,8 +198,8 @@ export class MergingReplica extends HostedReplica {
       lastIndex: machine.lastIndex,
       commitIndex: machine.lastIndex,
       appliedIndex: this.appliedIndex,
-      voters: members.holders,
-      learners: [],
+      voters: members.holders.filter(counts),
+      learners: members.holders.filter((node) => !counts(node)),
       lag: {},
       detail: machine.status(),
       merging: {
@@ -273,11 +268,19 @@ export class MergingReplica extends HostedReplica {
   }
 
   propose(request: Request): void {
-    this.#writes.add(request, request.quorum ?? this.#quorums.w);
+    this.#writes.add(request);
   }
 
   read(request: Request): void {
     this.#reads.read(request);
+  }
+
+  #isQuorumAlone(r: number | null): boolean {
+    const { quorums } = this.#members;
+    if (quorums === undefined) return true;
+    return (
+      this.machine.epoch <= quorums.epoch && isQuorum(quorums, "r", r, (node) => node === this.host.self)
+    );
   }
 
   noteExpiry(at: number): void {

@@ -22,7 +22,6 @@ export function openMerging(host: ReplicaHost, opening: Opening): MergingReplica
     ...(records.meta.length === 0 ? {} : { meta: records.meta }),
   });
   const protocol = protocolOf(host, keyspace, recovered, state.summary);
-  const quorums = keyspace.quorum ?? { r: 1, w: 1 };
   const replica: MergingReplica = new MergingReplica(
     group,
     host,
@@ -30,7 +29,6 @@ export function openMerging(host: ReplicaHost, opening: Opening): MergingReplica
     state,
     records,
     members,
-    quorums,
     recovered.ready || recovered.founder,
   );
   return replica;

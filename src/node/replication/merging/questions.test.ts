@@ -37,7 +37,7 @@ class Reading extends Story {
     const step = vi.spyOn(this.replica.machine, "step");
     const asked = commands.map((command, at) => this.ask("n1", command, { quorum: r(at) }));
     this.answers(asked);
-    const questions = step.mock.calls.flatMap(([, input]) => (input.type === "read" ? input.r : []));
+    const questions = step.mock.calls.flatMap(([, input]) => (input.type === "read" ? input.r! : []));
     step.mockRestore();
     return { answers: asked.map(({ answer }) => answer), questions };
   }

@@ -22,11 +22,13 @@ export interface QuestionParts {
   readonly state: MergingShard;
   readonly access: StateAccess;
   appliedIndex(): LogIndex;
+  /** The epoch of the quorum sets. */
+  epoch(): number;
   /** The other holders refuse an answer that is too long for a frame, instead of failing on it. */
   mayShare(): boolean;
   newRequest(): RequestId;
   /** Whether the others see the same: `onReady` or `settle` follows. */
-  ask(id: RequestId, r: number, reading: Uint8Array, digest: Hash64): void;
+  ask(id: RequestId, r: number | null, reading: Uint8Array, digest: Hash64): void;
 }
 
 /** A read that has run here, and waits for the other replicas to confirm it. */
@@ -35,17 +37,19 @@ export interface QuorumRead {
   /** Rounds so far. The set of items that the read accesses may grow with the other replicas' answers. */
   readonly rounds: number;
   readonly reading: Reading;
+  /** What this replica had in one epoch says nothing about the quorums of another. */
+  readonly epoch: number;
   /** Undefined if the reply is too large to keep while waiting. */
   reply: Reply | undefined;
   readonly seen: Seen;
 }
 
-/** `anew`: the shared question was refused as too large, so the read starts over and asks alone. */
+/** `anew`: the shared question was refused as too large, or the holders have changed, so the read starts over and asks alone. */
 type ReadAgain = (read: QuorumRead, anew: boolean) => void;
 
 /** Reads of one state, which have not been asked about yet. */
 interface Gathering {
-  readonly r: number;
+  readonly r: number | null;
   readonly index: LogIndex;
   readonly trace: Trace;
   readonly reads: QuorumRead[];
@@ -74,7 +78,7 @@ export class Questions {
   }
 
   /** Must be called while the state is as the read saw it. */
-  add(read: QuorumRead, r: number, trace: Trace, alone: boolean): void {
+  add(read: QuorumRead, r: number | null, trace: Trace, alone: boolean): void {
     const isShort = trace.scopes.length === 0 && trace.points.length <= MAX_ITEMS && trace.bytes <= MAX_BYTES;
     if (alone || !isShort || (this.#gathering === null && !this.#parts.mayShare())) {
       this.#ask([read], r, trace);
@@ -95,7 +99,8 @@ export class Questions {
       return;
     }
     for (const read of reads) {
-      if (merged || read.reply === undefined) this.#readAgain(read, false);
+      if (read.epoch !== this.#parts.epoch()) this.#readAgain(read, true);
+      else if (merged || read.reply === undefined) this.#readAgain(read, false);
       else read.request.succeed(read.reply, read.seen);
     }
   }
@@ -112,7 +117,8 @@ export class Questions {
   settle(id: RequestId, error: ErrorCode | null): boolean {
     const reads = this.#take(id);
     if (reads === undefined) return false;
-    if (error === "too-large" && reads.length > 1) for (const read of reads) this.#readAgain(read, true);
+    const beginsAnew = error === "config-change-pending" || (error === "too-large" && reads.length > 1);
+    if (beginsAnew) for (const read of reads) this.#readAgain(read, true);
     else if (error !== null) for (const { request } of reads) request.fail(error);
     return true;
   }
@@ -141,7 +147,7 @@ export class Questions {
     return reads;
   }
 
-  #gather(r: number): Gathering {
+  #gather(r: number | null): Gathering {
     const parts = this.#parts;
     // Ask after the reads that are queued now, so that they can join the question.
     parts.access.queueRead(null, () => this.#askGathered());
@@ -149,7 +155,7 @@ export class Questions {
   }
 
   /** One digest stands for one state. */
-  #fits(gathering: Gathering, r: number, { points, bytes }: Trace): boolean {
+  #fits(gathering: Gathering, r: number | null, { points, bytes }: Trace): boolean {
     return (
       gathering.r === r &&
       gathering.index === this.#parts.appliedIndex() &&
@@ -165,7 +171,7 @@ export class Questions {
     this.#ask(gathering.reads, gathering.r, gathering.trace);
   }
 
-  #ask(reads: readonly QuorumRead[], r: number, trace: Trace): void {
+  #ask(reads: readonly QuorumRead[], r: number | null, trace: Trace): void {
     const parts = this.#parts;
     const id = parts.newRequest();
     this.#asked.set(id, reads);

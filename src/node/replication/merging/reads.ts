@@ -18,8 +18,8 @@ import type { StateAccess } from "./state-access.ts";
 interface Parts extends QuestionParts {
   readonly clock: Clock;
   readonly quarantineGuard: QuarantineGuard;
-  /** The default read quorum. */
-  readonly r: number;
+  /** Whether this replica alone makes up the read quorum `r`, or the shard's own if that is null. */
+  isQuorumAlone(r: number | null): boolean;
 }
 
 /** Limits the rounds of a read that accesses new items after each answer. */
@@ -53,8 +53,8 @@ export class Reads {
       request.fail("overloaded", "Reads wait for the disk.");
       return;
     }
-    const r = request.quorum ?? this.#parts.r;
-    if (r <= 1) this.#access.queueRead(request, () => this.#readHere(request));
+    if (this.#parts.isQuorumAlone(request.quorum))
+      this.#access.queueRead(request, () => this.#readHere(request));
     else this.#access.queueRead(request, () => this.#readQuorum(request, null, false));
   }
 
@@ -138,6 +138,7 @@ export class Reads {
   #readQuorum(request: Request, before: QuorumRead | null, alone: boolean): void {
     if (request.settled || request.operation.kind !== "command") return;
     if (before === null && this.#isBehind(request)) return;
+    const epoch = this.#parts.epoch();
     this.#access.runRead(this.#startRead(request, request.operation, true), ({ reply, trace }) => {
       if (request.settled) return;
       invariant(trace !== null, "a traced read without a trace");
@@ -148,8 +149,8 @@ export class Reads {
       }
       // Without the trace's records, which may be large.
       const reading = { points: trace.points, scopes: trace.scopes };
-      const read = { request, rounds: (before?.rounds ?? 0) + 1, reading, reply, seen };
-      this.#questions.add(read, request.quorum ?? this.#parts.r, trace, alone);
+      const read = { request, rounds: (before?.rounds ?? 0) + 1, reading, epoch, reply, seen };
+      this.#questions.add(read, request.quorum, trace, alone);
     });
   }
 }

@@ -15,7 +15,7 @@ import type { MergingReplica } from "./merging-replica.ts";
 
 interface Parts {
   isOpen(): boolean;
-  propose(id: RequestId, command: Uint8Array, w: number): void;
+  propose(id: RequestId, command: Uint8Array, w: number | null): void;
   seenBy(request: Request): Seen;
 }
 
@@ -35,7 +35,7 @@ interface Gathering {
 export class Writes {
   readonly #replica: MergingReplica;
   readonly #parts: Parts;
-  readonly #gathering = new Map<number, Gathering>();
+  readonly #gathering = new Map<number | null, Gathering>();
   readonly #proposals = new PendingMap<RequestId, Proposal>();
 
   constructor(replica: MergingReplica, parts: Parts) {
@@ -82,9 +82,9 @@ export class Writes {
     return requests;
   }
 
-  /** Adds the write to this turn's batch for the write quorum `w`. */
-  add(request: Request, w: number): void {
-    const { operation } = request;
+  /** Adds the write to this turn's batch for its write quorum. */
+  add(request: Request): void {
+    const { operation, quorum: w } = request;
     let gathering = this.#gathering.get(w);
     if (gathering === undefined) {
       gathering = { batch: new BatchBuilder(), requests: [], operations: [] };
@@ -98,7 +98,7 @@ export class Writes {
       this.#proposeBatch(w, gathering);
   }
 
-  #proposeBatch(w: number, gathering: Gathering): void {
+  #proposeBatch(w: number | null, gathering: Gathering): void {
     const { group, host } = this.#replica;
     const { requests, operations } = gathering;
     gathering.requests = [];

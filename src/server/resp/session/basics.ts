@@ -144,7 +144,7 @@ export const BASIC_COMMANDS: readonly SessionCommand[] = [
           const { external, views, acks } = promisesOf(keyspace.replication);
           if (external === true) return [];
           const ack = (acks === true ? session.ack : null) ?? keyspace.ack;
-          return keyspace.shardList.map(({ replicas: { length }, inSync }) => {
+          return keyspace.shardList.map(({ replicas, counted: length = replicas.length, inSync }) => {
             if (views !== true) return majorityOf(length);
             // A keyspace that may go on with one replica has as many disks as are in sync now.
             const now =

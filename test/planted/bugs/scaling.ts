@@ -1,0 +1,37 @@
+/** Bugs that show while replicas and nodes come and go. */
+import type { PlantedBug } from "../bug.ts";
+
+export const SCALING_BUGS: readonly PlantedBug[] = [
+  {
+    name: "quorums-change-at-once",
+    breaks: "C2: the quorums of the next holders replace the present ones without a move.",
+    file: "catalog/quorums.ts",
+    find: `return isJoint ? entered(present, goal) : entered(goal, null);`,
+    replace: `return entered(goal, null);`,
+    scenarios: ["scaling-quorums"],
+  },
+  {
+    name: "quorums-of-the-target",
+    breaks: "R and W are those of the keyspace, however few replicas a shard has.",
+    file: "catalog/quorums.ts",
+    find: `...quorumsOf(keyspace, members.length),`,
+    replace: `...quorumsOf(keyspace, keyspace.replicas),`,
+    scenarios: ["scaling-quorums"],
+  },
+  {
+    name: "former-holder-stays-listed",
+    breaks: "A holder that has handed everything over never says so, and the plan is never reached.",
+    file: "controller.ts",
+    find: `node: self, held: false }`,
+    replace: `node: self, held: true }`,
+    scenarios: ["scaling-quorums"],
+  },
+  {
+    name: "pin-ignored",
+    breaks: "The planner leaves the replicas of a pinned keyspace in other regions.",
+    file: "planner/rules.ts",
+    find: `host.stores && allowsRegion(this.wishes, host.region)`,
+    replace: `host.stores`,
+    scenarios: ["pinning"],
+  },
+];
