@@ -217,6 +217,10 @@ describe("kvorum keyspace", () => {
       "Choose one of raft, primary, chain, active, gossip, quorum, paxos, etcd.",
     );
     expect(await created("--replication gossip --conflicts first")).toContain("one of latest, siblings");
+    expect(await created("--replication gossip --gossip-mode both --stop-rule coin:4:blind")).toMatchObject({
+      spec: { gossip: { mode: "both", stop: "coin", k: 4, feedback: false } },
+    });
+    expect(await created("--replication gossip --stop-rule coin")).toContain('"coin" is no rule');
     expect(await created("--n 3 --replicas 3")).toContain("--n and --replicas say the same");
   });
 
