@@ -30,7 +30,7 @@
  *   replaced if V4 and V7 allow it. A member removed for this reason first loses its lease for the group. It
  *   is a barred learner until its links to all members have worked for a while.
  * - V9. If too few members of the last established view are available for V4, an operator may promote one
- *   replica. It then counts as the only member of that view, and whatever it lacks is lost.
+ *   replica or read replica. It then counts as the only member of that view, and whatever it lacks is lost.
  */
 import type { NodeId } from "./ids.ts";
 

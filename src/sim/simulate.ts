@@ -51,6 +51,13 @@ import { Reshaper, SMALL_RANGES } from "./actors/reshaper.ts";
 import { Oracle, type OracleCounts } from "./oracle/oracle.ts";
 import { Migrator } from "./actors/migrator.ts";
 import { Resharder } from "./actors/resharder.ts";
+import {
+  READER_LAYOUT,
+  ReaderChanger,
+  type ReaderMode,
+  separateRegions,
+  WITH_READERS,
+} from "./actors/reader-changer.ts";
 
 export interface SimulationOptions {
   readonly seed: number;
@@ -84,6 +91,8 @@ export interface SimulationOptions {
   readonly reshard?: boolean;
   /** The keyspace migrates throughout the run, among these protocols and its own. */
   readonly migrate?: readonly Replication[];
+  /** Two of five nodes are distant, and hold read replicas. `changing`: they come, go and are promoted. */
+  readonly readers?: ReaderMode;
   /** Also puts nodes and typed clients into zones. */
   readonly mesh?: Mesh;
   /** Runs the real peer transport over simulated sockets. Default: a model of it. */
@@ -186,6 +195,7 @@ export function simulate(options: SimulationOptions): SimulationResult {
       placement: { ...world.placement, replaceAfter: REPLACE_AFTER_MS },
     }),
     ...(options.mesh && meshLayout(options.mesh)),
+    ...(options.readers && READER_LAYOUT),
     ...options.cluster,
     seed,
     nodes,
@@ -194,6 +204,8 @@ export function simulate(options: SimulationOptions): SimulationResult {
   const { scheduler } = cluster;
   const reshaper = placement && new Reshaper(cluster, KEYSPACE);
   const resharder = options.reshard === true ? new Resharder(cluster, KEYSPACE) : undefined;
+  if (options.readers !== undefined) separateRegions(cluster);
+  const readerChanger = options.readers === "changing" ? new ReaderChanger(cluster, KEYSPACE) : null;
   const own = { ...checkedChoice(options), ...(options.ack && { ack: options.ack }) };
   const others = options.migrate?.map((replication) => checkedChoice({ replication }));
   const migrator = others && new Migrator(cluster, KEYSPACE, [own, ...others]);
@@ -232,7 +244,7 @@ export function simulate(options: SimulationOptions): SimulationResult {
     ack: options.callAck ?? null,
     migratesTo: others ?? [],
     fewestReplicasSince: placed && ((since) => placed.fewestReplicasSince(since)),
-    hasFixedLayout: !scales && !placement && !resharder && !migrator && !options.mesh,
+    hasFixedLayout: !scales && !placement && !resharder && !migrator && !readerChanger && !options.mesh,
     startsCalm: Object.keys(world).length === 0 && options.cluster === undefined && !options.mesh,
   });
   watchers.start();
@@ -242,6 +254,7 @@ export function simulate(options: SimulationOptions): SimulationResult {
   nemesis.start();
   migrator?.start();
   resharder?.start();
+  readerChanger?.start();
   // Moves cost more than all else in a history: a workload that runs with every protocol gets fewer.
   reshaper?.start(options.placement === undefined ? 2000 : 300);
   scheduler.run(scheduler.now() + options.duration);
@@ -259,6 +272,7 @@ export function simulate(options: SimulationOptions): SimulationResult {
   reshaper?.stop();
   migrator?.stop();
   resharder?.stop();
+  readerChanger?.stop();
   if (!scheduler.runUntil(() => clients.idle, deadline))
     problems.push("some operations got no answer after everything had healed");
   scheduler.runUntil(() => nemesis.settled, deadline);
@@ -286,7 +300,7 @@ export function simulate(options: SimulationOptions): SimulationResult {
   }
 
   problems.push(...openTransactions(cluster), ...checkRegionsSurvived(cluster));
-  if (workload.comparesReplicas === true || migrator !== undefined || resharder !== undefined)
+  if (workload.comparesReplicas === true || (migrator ?? resharder ?? options.readers) !== undefined)
     problems.push(...compareReplicas(cluster));
 
   const operations = pairOperations(clients.events);
@@ -344,6 +358,7 @@ function createKeyspace(
       ...(quorum === undefined ? {} : { quorum }),
       ...(ack === undefined ? {} : { ack }),
       ...(canSurviveRegion(cluster.hosts) && { survives: "region" }),
+      ...(options.readers && WITH_READERS),
       ...(conflicts === undefined ? {} : { conflicts }),
       ...(placement === undefined ? {} : { placement, limits: SMALL_RANGES }),
     },

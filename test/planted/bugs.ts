@@ -25,6 +25,7 @@ import { PRIMARY_BUGS } from "./bugs/primary.ts";
 import { PROMISE_BUGS } from "./bugs/promises.ts";
 import { QUEUE_BUGS } from "./bugs/queues.ts";
 import { RANGE_BUGS } from "./bugs/ranges.ts";
+import { READER_BUGS } from "./bugs/readers.ts";
 import { REPLICATION_BUGS } from "./bugs/replication.ts";
 import { SCALING_BUGS } from "./bugs/scaling.ts";
 import { SCRIPT_BUGS } from "./bugs/scripts.ts";
@@ -49,6 +50,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...LEDGER_BUGS,
   ...RANGE_BUGS,
   ...MIGRATION_BUGS,
+  ...READER_BUGS,
   ...CONNECTION_BUGS,
   ...PREFIX_BUGS,
   ...SCALING_BUGS,

@@ -47,6 +47,7 @@ interface Scenario {
   readonly placement?: "range";
   readonly reshard?: true;
   readonly migrate?: NonNullable<SimulationOptions["migrate"]>;
+  readonly readers?: NonNullable<SimulationOptions["readers"]>;
   readonly callAck?: NonNullable<SimulationOptions["callAck"]>;
 }
 
@@ -127,6 +128,22 @@ const SCENARIOS = {
     faults: PARTITIONS,
     interval: 700,
     lasts: 0.6,
+  },
+  readers: {
+    ...USUAL,
+    meaning: "two distant read replicas; partitions, power failures",
+    nodes: 5,
+    readers: "fixed",
+    faults: [...PARTITIONS, "power-off"],
+  },
+  "chain-readers": {
+    ...USUAL,
+    meaning: "a chain with two distant read replicas; partitions",
+    nodes: 5,
+    readers: "fixed",
+    replication: "chain",
+    duration: 2000,
+    faults: PARTITIONS,
   },
   "real-link": {
     ...USUAL,
@@ -704,6 +721,7 @@ export function runScenario(name: ScenarioName, seed: number): readonly string[]
     ...(callAck === undefined ? {} : { callAck }),
     ...(scenario.migrate && { migrate: scenario.migrate }),
     ...(scenario.reshard && { reshard: true }),
+    ...(scenario.readers && { readers: scenario.readers }),
     ...(scenario.placement && { placement: scenario.placement }),
     shards,
     clients,

@@ -1,4 +1,5 @@
 /** `kvorum sim`: runs simulated clusters under faults, seed after seed, until a check fails or time is up. */
+import { READER_MODES } from "../../sim/actors/reader-changer.ts";
 import { MESHES } from "../../core/mesh.ts";
 import { ACKS, REPLICATIONS, isExternal, isReplication, promisesOf } from "../../core/replications.ts";
 import { availableParallelism } from "node:os";
@@ -57,6 +58,7 @@ interface SimFlags extends FrontEndFlags {
   readonly placement?: string;
   readonly reshard?: true;
   readonly migrate?: string;
+  readonly readers?: string;
   readonly shards?: string;
   readonly crashAt?: string;
   readonly every?: string;
@@ -109,6 +111,7 @@ export function defineSim(sim: Command, context: CliContext): void {
       "--migrate <protocols>",
       "it migrates all the time, among its own protocol and these, such as chain,active",
     )
+    .option("--readers <mode>", "fixed or changing: two of five nodes are distant, and hold read replicas")
     .option("--shards <count>", "of that keyspace (default: drawn from the seed)")
     .option("--mesh <mesh>", "full, subset or proxy: how nodes and typed clients connect, in three zones")
     // For the commands that replay a failure, and for work on the transport: docs/internals/testing.md.
@@ -155,6 +158,7 @@ function chosenFrom(flags: SimFlags): Chosen {
   const placement = oneOf("--placement", ["range"] as const, flags.placement);
   const callAck = oneOf("--call-ack", ACKS, flags.callAck);
   const mesh = oneOf("--mesh", MESHES, flags.mesh);
+  const readers = oneOf("--readers", READER_MODES, flags.readers);
   const link = oneOf("--link", ["real", "model"], flags.link);
   if (mesh === "proxy" && nodes !== undefined && nodes < 4)
     throw usage("--mesh proxy needs at least 4 nodes.", "Every fourth node is a proxy.");
@@ -167,6 +171,11 @@ function chosenFrom(flags: SimFlags): Chosen {
     );
   if (flags.reshard === true && !promisesOf(flags.replication).ordered)
     throw usage(`${flags.replication} cannot be resharded.`, `Choose one of ${ordered.join(", ")}.`);
+  if (readers !== undefined && (!ordered.includes(flags.replication) || mesh !== undefined))
+    throw usage(
+      "--readers needs a protocol with one log, and no --mesh.",
+      `Choose one of ${ordered.join(", ")}.`,
+    );
   if (workload !== undefined) refuseMisfit(workload, flags.replication);
   return {
     replication: flags.replication,
@@ -174,7 +183,7 @@ function chosenFrom(flags: SimFlags): Chosen {
     ...frontEndChoice(flags),
     ...defined({ callAck, reshard: flags.reshard }),
     ...(r === undefined && w === undefined && flags.strict === undefined ? {} : { quorum }),
-    ...defined({ mesh, migrate, placement, shards, workload, mix, nodes, clients }),
+    ...defined({ mesh, migrate, readers, placement, shards, workload, mix, nodes, clients }),
     ...(link === undefined ? {} : { realLink: link === "real" }),
     ...(seconds === undefined ? {} : { duration: seconds * 1000 }),
     ...defined({ keep, faults }),

@@ -1,6 +1,6 @@
 /** `kvorum keyspace promote`: shards that have lost their current replicas go on from the best one left. */
 import type { ReplicaStatus } from "../../api/status.ts";
-import { outagesOf } from "../../node/report/availability.ts";
+import { type Outage, outagesOf } from "../../node/report/availability.ts";
 import type { ClusterView, ShardView } from "../../node/report/cluster-view.ts";
 import { startingHolders } from "../../node/report/in-sync.ts";
 import { listOf } from "../../node/report/phrases.ts";
@@ -28,6 +28,11 @@ export function bestReplica({ nodes }: ClusterView, { group }: ShardView): Candi
   )[0]!;
 }
 
+/** A read replica counts for no outage, but a shard under views can go on from it. */
+const needsPromotion = ({ inSync, readers = [] }: ShardView, outage: Outage | undefined): boolean =>
+  outage === "no-current-replica" ||
+  (outage === "no-replica" && inSync !== undefined && readers.some(({ role }) => role === "reader"));
+
 function lossText({ keyspace, shard }: ShardView, { node, replica }: Candidate): string {
   return replica.lastIndex === 0
     ? `${keyspace}/${shard}: the best replica left, at ${node}, is empty. All keys of the shard are lost.`
@@ -47,7 +52,7 @@ export async function promote(
   const outages = outagesOf(view);
   const plans = view.shards
     .filter(({ keyspace, shard }) => keyspace === name && (only ?? shard) === shard)
-    .filter(({ group }) => outages.get(group) === "no-current-replica")
+    .filter((shard) => needsPromotion(shard, outages.get(shard.group)))
     .map((shard) => ({ shard, best: bestReplica(view, shard) }));
   if (plans.length === 0)
     throw new CliError(

@@ -4,8 +4,10 @@
  */
 import type { NodeId } from "../../core/ids.ts";
 import { IN_SYNC_VERSION, minInSyncOf, quorumOf } from "../../core/in-sync.ts";
-import { type Catalog, type CatalogKeyspace, clusterVersion } from "./state.ts";
+import { withReaders } from "./placement-commands.ts";
+import { type Catalog, type CatalogGroup, type CatalogKeyspace, clusterVersion } from "./state.ts";
 import { enoughOf, type GroupView, preservedAck, viewAnew } from "./views.ts";
+import type { NodeId } from "../../core/ids.ts";
 import type { Promotion } from "../../api/admin.ts";
 import { type Outcome, badRequest, contradiction, noKeyspace } from "./refusal.ts";
 
@@ -56,13 +58,25 @@ export function promote({ groups, keyspaces, nodes }: Catalog, { name, shard, no
       `${name}/${shard} has replicas with all its acknowledged writes: it needs no promotion.`,
     );
   const id = nodes.find((each) => each.name === node)?.id;
-  if (id === undefined || !halted.includes(id))
+  if (id === undefined || !(halted.includes(id) || group.readers?.includes(id) === true))
     return badRequest(`"${node}" has no working replica of ${name}/${shard}.`);
   // The members stay: the system group's leader replaces them once they have no lease.
   const anew = viewAnew(group.view);
   const view = { ...anew, basis: [id], enough: 1, promotedIn: anew.epoch + 1 };
   return {
-    changes: { groups: groups.map((each) => (each === group ? { ...group, view } : each)) },
+    changes: { groups: groups.map((each) => (each === group ? { ...withVoter(group, id), view } : each)) },
     detail: `${name}/${shard} goes on from the replica at ${node}`,
   };
+}
+
+/** Makes a read replica a full one. It is also settled, so that no later plan deletes the only copy. */
+function withVoter(group: CatalogGroup, node: NodeId): CatalogGroup {
+  const { replicas, settled, readers = [], newReaders = [] } = group;
+  if (!readers.includes(node)) return group;
+  const isOther = (other: NodeId): boolean => other !== node;
+  return withReaders(
+    { ...group, replicas: [node, ...replicas], settled: [...settled.filter(isOther), node] },
+    readers.filter(isOther),
+    newReaders.filter(isOther),
+  );
 }

@@ -150,12 +150,17 @@ function start(catalog: Catalog, subject: Subject, target: MigrationTarget): Sub
   return { keyspace: { ...keyspace, migration }, groups };
 }
 
-function whyNever({ name, replication, layout }: CatalogKeyspace, to: MigrationTarget): string | null {
+function whyNever(
+  { name, replication, readReplicas, layout }: CatalogKeyspace,
+  to: MigrationTarget,
+): string | null {
   const instead = "Create another keyspace and copy the keys.";
   if (!promisesOf(replication).ordered)
     return `"${name}" cannot migrate: ${replication} has no common log in which a last write could be fixed. ${instead}`;
   if (isMerging(to.replication) && layout?.bySlot === true)
     return `"${name}" cannot migrate to ${to.replication}: it was resharded. ${instead}`;
+  if (isMerging(to.replication) && readReplicas !== undefined)
+    return `"${name}" cannot migrate to ${to.replication}, which has no log for read replicas to follow. Drop them first: kvorum keyspace alter ${name} --no-read-replicas.`;
   if (isMerging(to.replication))
     return name === DEFAULT_KEYSPACE
       ? `"${name}" cannot migrate to ${to.replication}: it also holds scripts and functions. ${instead}`

@@ -252,7 +252,7 @@ export class Comparisons {
       return;
     }
     const readers = this.#node.table().group(group)?.readers ?? [];
-    const nodes = [...new Set([...voters, ...readers])];
+    const nodes = [...new Set([...voters, ...readers])].sort((a, b) => a - b);
     replica.mark((index) => {
       const snapshots = this.#gather(
         nodes,

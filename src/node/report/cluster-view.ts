@@ -168,7 +168,7 @@ function shardViews(seen: NodeStatus, nodes: readonly NodeView[]): ShardView[] {
     };
     const learners: readonly number[] = (leading?.replica ?? newest)?.learners ?? [];
     // A voter that becomes a reader counts until it has lost its vote.
-    const onlyReaders = readers.filter((node) => !everyone.includes(node));
+    const onlyReaders = readers.filter((node) => !everyone.includes(node)).sort((a, b) => a - b);
     return {
       group,
       keyspace,

@@ -1,4 +1,5 @@
 /** A campaign runs many simulations, one per seed. This file derives the options from a seed and runs it. */
+import { NODES_WITH_READERS } from "../actors/reader-changer.ts";
 import { NODES_OF_MESH } from "../world/meshes.ts";
 import type { Strike } from "../faults/schedule.ts";
 import type { CrashMoment } from "../simulated-host.ts";
@@ -23,7 +24,8 @@ export function optionsOfSeed(seed: number, chosen: Chosen): SimulationOptions {
     shards: random.pick([1, 2, 8]),
   };
   const { duration = drawn.duration } = mixOf(chosen.mix ?? drawn.mix);
-  return { seed, ...drawn, duration, ...(chosen.mesh && { nodes: NODES_OF_MESH[chosen.mesh] }), ...chosen };
+  const nodes = chosen.mesh ? NODES_OF_MESH[chosen.mesh] : chosen.readers ? NODES_WITH_READERS : drawn.nodes;
+  return { seed, ...drawn, duration, nodes, ...chosen };
 }
 
 /**

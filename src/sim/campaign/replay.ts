@@ -30,6 +30,7 @@ export function describeReplay(options: SimulationOptions): string {
   if (options.placement !== undefined) parts.push(`--placement ${options.placement}`);
   if (options.reshard === true) parts.push("--reshard");
   if (options.migrate !== undefined) parts.push(`--migrate ${options.migrate.join(",")}`);
+  if (options.readers !== undefined) parts.push(`--readers ${options.readers}`);
   if (options.faults !== undefined) parts.push(`--faults ${options.faults.join(",")}`);
   if (options.schedule !== undefined) parts.push(`--crash-at ${describeCrash(options.schedule)}`);
   if (keep !== undefined) parts.push(`--strikes ${keep.length === 0 ? "none" : keep.join(",")}`);
