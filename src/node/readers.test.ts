@@ -109,6 +109,7 @@ describe.each(["raft", "primary", "chain", "active"] as const)("the readers of %
     expect(story.forwardedBy("n4")! - forwarded!).toBe(replication === "active" ? 1 : 0);
     expect(story.do("n5", "incr c:a")).toBe(3);
 
+    story.pass(2 * FAR_MS);
     story.crash(...VOTERS);
     story.pass(3000);
     expect(READERS.map((name) => story.replicaAt(name)!.role)).toEqual(["reader", "reader"]);

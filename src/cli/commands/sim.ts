@@ -171,7 +171,7 @@ function chosenFrom(flags: SimFlags): Chosen {
     );
   if (flags.reshard === true && !promisesOf(flags.replication).ordered)
     throw usage(`${flags.replication} cannot be resharded.`, `Choose one of ${ordered.join(", ")}.`);
-  if (readers !== undefined && (!ordered.includes(flags.replication) || mesh !== undefined))
+  if (readers !== undefined && (!promisesOf(flags.replication).ordered || mesh !== undefined))
     throw usage(
       "--readers needs a protocol with one log, and no --mesh.",
       `Choose one of ${ordered.join(", ")}.`,

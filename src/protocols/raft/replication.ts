@@ -252,12 +252,13 @@ export function hasUnsentCommit(r: Replica, lead: Leadership): boolean {
 
 /**
  * Tells idle peers of a new commit index, so that they need not wait for the next heartbeat. A peer with
- * appends under way will answer one of them and is told then, or by the next append.
+ * appends under way will answer one of them and is told then, or by the next append. A distant reader
+ * would wait a round trip for that, and so is told at once.
  */
 export function spreadCommit(r: Replica, lead: Leadership): void {
   for (const [peer, progress] of lead.progress) {
     if (progress.sentCommit >= r.commitIndex || progress.state !== "replicate") continue;
-    if (progress.inflight.count > 0 || progress.next <= r.log.lastIndex) continue;
+    if ((progress.inflight.count > 0 && !progress.isReader) || progress.next <= r.log.lastIndex) continue;
     progress.sentCommit = r.commitIndex;
     r.out.send(peer, { type: "commit", term: r.term, commit: r.commitIndex });
   }

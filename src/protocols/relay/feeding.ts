@@ -163,11 +163,14 @@ export function feedAll(r: Relay): void {
   for (const [peer, progress] of r.peers) feed(r, peer, progress, shared);
 }
 
-/** Whether the peer lacks only the commit index, which no other message would carry. */
-const lacksOnlyCommit = (r: Relay, progress: Progress): boolean =>
+/**
+ * Whether the peer lacks only the commit index, which no other message would carry. A distant reader's
+ * acknowledgement is not waited for.
+ */
+const lacksOnlyCommit = (r: Relay, peer: NodeId, progress: Progress): boolean =>
   progress.state === "replicate" &&
   progress.sentCommit < r.commitIndex &&
-  progress.inflight.count === 0 &&
+  (progress.inflight.count === 0 || r.isReader(peer)) &&
   progress.next > r.log.lastIndex;
 
 /** Delays the commit notification, so that it does not wake backups in the middle of the next write. */
@@ -177,15 +180,15 @@ export function spreadCommitSoon(r: Relay): void {
     spreadCommit(r);
     return;
   }
-  for (const progress of r.peers.values()) {
-    if (lacksOnlyCommit(r, progress)) r.setTimer("commit", commitDelay);
+  for (const [peer, progress] of r.peers) {
+    if (lacksOnlyCommit(r, peer, progress)) r.setTimer("commit", commitDelay);
   }
 }
 
 export function spreadCommit(r: Relay): void {
   const { lastIndex: prevIndex, lastTerm: prevTerm } = r.log;
   for (const [peer, progress] of r.peers) {
-    if (!lacksOnlyCommit(r, progress)) continue;
+    if (!lacksOnlyCommit(r, peer, progress)) continue;
     progress.sentCommit = r.commitIndex;
     r.out.sendAfterState(peer, {
       type: "append",
