@@ -201,9 +201,8 @@ export class Controller {
     const { voters, learners } = replica.configuration;
     replica.administer({ type: "change", voters: [...voters], learners: [...learners] }, ({ ok }) => {
       if (!ok) return;
-      replica.askLeadership((until) => {
-        if (until !== null)
-          this.#proposeOnce({ type: "group-settled", group: group.id, replicas: group.replicas });
+      replica.askLeadership((_until, leads) => {
+        if (leads) this.#proposeOnce({ type: "group-settled", group: group.id, replicas: group.replicas });
       });
     });
   }

@@ -50,6 +50,9 @@ export type AdminOutcome = { readonly ok: true } | { readonly ok: false; readonl
 const asksForChanges = ({ operation }: Request): boolean =>
   operation.kind === "command" && operation.spec === changesCommand;
 
+/** `leads`: a lease or a majority has confirmed it. A round of heartbeats does so without giving a time. */
+type LeadershipAnswer = (until: Millis | null, leads: boolean) => void;
+
 export class OrderedReplica extends HostedReplica {
   readonly kind = "ordered";
   readonly machine: OrderedMachine;
@@ -73,7 +76,7 @@ export class OrderedReplica extends HostedReplica {
   readonly #snapshots: SnapshotTransfers;
   #turn = 0;
   readonly #admins = new Map<RequestId, (outcome: AdminOutcome) => void>();
-  readonly #leadershipQuestions = new Map<RequestId, (until: Millis | null) => void>();
+  readonly #leadershipQuestions = new Map<RequestId, LeadershipAnswer>();
   readonly #drain = new Drain();
   /** The group has gone on from another replica, which may have lacked acknowledged entries of this log. */
   #missedPromotion = false;
@@ -384,7 +387,7 @@ export class OrderedReplica extends HostedReplica {
    * Asks the group until when no other replica can lead. Yields null if this replica is not the leader, or is
    * not sure.
    */
-  askLeadership(done: (until: Millis | null) => void): void {
+  askLeadership(done: LeadershipAnswer): void {
     const id = this.newRequest();
     this.#leadershipQuestions.set(id, done);
     this.step({ type: "read", id, lease: "needed" });
@@ -479,7 +482,8 @@ export class OrderedReplica extends HostedReplica {
       case "read-ready":
         for (const id of effect.ids) {
           const { index, validUntil = null } = effect;
-          if (!this.#reads.onAnswer(id, index, validUntil)) this.#answerLeadership(id, validUntil);
+          if (!this.#reads.onAnswer(id, index, validUntil))
+            this.#answerLeadership(id, validUntil, this.isLeader);
         }
         break;
       case "reply":
@@ -559,7 +563,7 @@ export class OrderedReplica extends HostedReplica {
       admin(outcome.ok ? { ok: true } : { ok: false, error: outcome.error });
       return;
     }
-    this.#answerLeadership(id, null);
+    this.#answerLeadership(id, null, false);
     const reads = this.#reads.takeAsked(id);
     if (outcome.ok) {
       this.#proposals.delete(id);
@@ -597,7 +601,7 @@ export class OrderedReplica extends HostedReplica {
     // replica.
     for (const request of requests) request.fail(request.exposed ? "unknown" : error);
     for (const done of admins) done({ ok: false, error });
-    for (const done of questions) done(null);
+    for (const done of questions) done(null, false);
   }
 
   // Applying and reading
@@ -634,9 +638,9 @@ export class OrderedReplica extends HostedReplica {
     return !this.#protocol.hasViews || this.host.clock.now() <= this.host.leaseUntil(this.group);
   }
 
-  #answerLeadership(id: RequestId, until: Millis | null): void {
+  #answerLeadership(id: RequestId, until: Millis | null, leads: boolean): void {
     const done = this.#leadershipQuestions.get(id);
     this.#leadershipQuestions.delete(id);
-    done?.(until);
+    done?.(until, leads);
   }
 }
