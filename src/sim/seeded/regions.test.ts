@@ -2,7 +2,11 @@
 import { expect, test } from "vitest";
 import { extent, seeds } from "../../../test/extent.ts";
 import { type Replication, REPLICATIONS } from "../../core/replications.ts";
+import { PEER_VERSION } from "../../core/world.ts";
 import type { Strike } from "../faults/schedule.ts";
+import { Story } from "../stories.testkit.ts";
+import { partitions } from "../world/network-faults.ts";
+import { threeRegions } from "../world/regions.ts";
 import { workloadsFor } from "../workloads/workloads.ts";
 import { judged, raftOptions } from "./seeded.testkit.ts";
 
@@ -37,3 +41,12 @@ test.each(cases)(
     expect(acknowledged).toBeGreaterThan(50);
   },
 );
+
+test("a Raft keyspace that is pinned to a region goes on there while the region is cut off", () => {
+  const story = new Story({ nodes: 5, peerVersion: PEER_VERSION, defaultShards: 1, ...threeRegions(40) });
+  story.createKeyspace({ name: "site", shards: 1, replicas: 2, regions: ["eu"] });
+  expect(story.do("n2", "incr site:a")).toBe(1);
+  story.cluster.network.block(partitions.halves(["n1", "n4"], ["n2", "n3", "n5"]));
+  story.pass(20_000);
+  expect([story.do("n1", "incr site:a"), story.do("n4", "incr site:a")]).toEqual([2, 3]);
+});
