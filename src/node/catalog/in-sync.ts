@@ -7,7 +7,6 @@ import { IN_SYNC_VERSION, minInSyncOf, quorumOf } from "../../core/in-sync.ts";
 import { withReaders } from "./placement-commands.ts";
 import { type Catalog, type CatalogGroup, type CatalogKeyspace, clusterVersion } from "./state.ts";
 import { enoughOf, type GroupView, preservedAck, viewAnew } from "./views.ts";
-import type { NodeId } from "../../core/ids.ts";
 import type { Promotion } from "../../api/admin.ts";
 import { type Outcome, badRequest, contradiction, noKeyspace } from "./refusal.ts";
 
