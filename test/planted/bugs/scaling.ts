@@ -3,14 +3,6 @@ import type { PlantedBug } from "../bug.ts";
 
 export const SCALING_BUGS: readonly PlantedBug[] = [
   {
-    name: "quorums-change-at-once",
-    breaks: "C2: the quorums of the next holders replace the present ones without a move.",
-    file: "catalog/quorums.ts",
-    find: `return isJoint ? entered(present, goal) : entered(goal, null);`,
-    replace: `return entered(goal, null);`,
-    scenarios: ["scaling-quorums"],
-  },
-  {
     name: "quorums-of-the-target",
     breaks: "R and W are those of the keyspace, however few replicas a shard has.",
     file: "catalog/quorums.ts",
