@@ -297,7 +297,7 @@ const SCENARIOS = {
   "moving-scans": { ...MOVING, workload: "scans" },
   "moving-retries": { ...MOVING, workload: "retries" },
   "moving-leases": { ...MOVING, workload: "leases" },
-  "resharding-counters": { ...RESHARDING, workload: "counters" },
+  "resharding-registers": RESHARDING,
   "moving-sets": { ...MOVING, workload: "sets" },
   "bank-with-resets": {
     ...OVER_SHARDS,

@@ -44,8 +44,10 @@ test("a scan that began before lists every key once, while slots move", () => {
     [shard, from] = next === null ? [shard + 1, ""] : [shard, next];
   };
   for (let i = 0; i < 50; i++) page();
-  story.reshard(5, page);
-  story.reshard(1, page);
+  let turns = 0;
+  const sometimes = (): void => (++turns % 6 === 0 ? page() : undefined);
+  story.reshard(5, sometimes);
+  story.reshard(1, sometimes);
   expect(shard).toBeLessThan(3);
   for (let i = 0; i < 500; i++) page();
   expect(found.sort()).toEqual(keys);

@@ -64,6 +64,6 @@ export const RANGE_BUGS: readonly PlantedBug[] = [
     file: "ranges/slots.ts",
     find: `({ id }) => index.add(records, id)`,
     replace: `() => undefined`,
-    scenarios: ["resharding-counters"],
+    scenarios: ["resharding-registers"],
   },
 ];
