@@ -52,7 +52,7 @@ class ReaderStory extends Disaster {
     for (const { name } of this.cluster.hosts) this.until(`the role of ${name}`, () => isReached(name));
   }
 
-  alter(change: Pick<AlterRequest, "replicas" | "readReplicas">): void {
+  alter(change: Pick<AlterRequest, "replicas" | "readReplicas" | "regions">): void {
     const result = this.admin("n1", { type: "keyspace-alter", name: "c", limits: {}, ...change });
     expect(result).toMatchObject({ ok: true });
   }
@@ -155,7 +155,8 @@ describe.each(["raft", "primary", "chain", "active"] as const)("the readers of %
     expect(READERS.map((name, at) => story.machineAt(name) === machines[at])).toEqual([true, true]);
     expect(machines.map(({ logStart }) => logStart)).toEqual([0, 0]);
 
-    story.alter({ readReplicas: {} });
+    // Without the pin, the planner would spread the voters over both regions.
+    story.alter({ readReplicas: {}, regions: ["home"] });
     story.untilRoles(VOTERS, []);
     expect(story.do("n5", "get c:a", SEQUENTIAL)).toBe("2");
   });
