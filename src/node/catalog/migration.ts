@@ -11,6 +11,7 @@ import {
   type Catalog,
   type CatalogGroup,
   type CatalogKeyspace,
+  type CatalogNode,
   clusterVersion,
   DEFAULT_KEYSPACE,
   isPlanned,
@@ -87,6 +88,28 @@ export function changeMigration(catalog: Catalog, command: MigrationCommand): Ou
   };
 }
 
+/** A migration waits for every holder, and no replica moves meanwhile. So it fails when a holder is lost. */
+export function withoutStalledMigrations(catalog: Catalog): Pick<Catalog, "keyspaces" | "groups"> {
+  let { keyspaces, groups } = catalog;
+  for (const { name, migration } of catalog.keyspaces) {
+    const lost = isUnderWay(migration) ? lostHolderOf(catalog, name) : undefined;
+    if (lost === undefined) continue;
+    const finding = {
+      is: "impossible",
+      reason: `${lost.name} is lost, and its replicas have to be replaced`,
+    } as const;
+    const report = { type: "migration-report", name, step: migration!.step, node: lost.id, finding } as const;
+    const failed = changeMigration({ ...catalog, keyspaces, groups }, report);
+    if ("changes" in failed) ({ keyspaces = keyspaces, groups = groups } = failed.changes);
+  }
+  return { keyspaces, groups };
+}
+
+const lostHolderOf = ({ nodes, groups }: Catalog, name: string): CatalogNode | undefined =>
+  nodes.find(
+    ({ id, lost }) => lost && groups.some((group) => group.keyspace === name && group.replicas.includes(id)),
+  );
+
 /** Why something has to wait for a migration of one of these keyspaces; null: none is under way. */
 export function blockingMigration(keyspaces: readonly CatalogKeyspace[]): string | null {
   const found = keyspaces.find(({ migration }) => isUnderWay(migration));
@@ -130,6 +153,11 @@ function start(catalog: Catalog, subject: Subject, target: MigrationTarget): Sub
   const other = blockingMigration([keyspace]);
   if (other !== null) return changePending(other);
   if (never !== null) return contradiction(never);
+  const lost = lostHolderOf(catalog, name);
+  if (lost !== undefined)
+    return changePending(
+      `${lost.name} is lost, and has replicas of "${name}": start, replace or remove it first.`,
+    );
   const moving = groups.find((group) => group.settled.some((node) => !group.replicas.includes(node)));
   if (moving !== undefined)
     return changePending(`Replicas of ${name}/${moving.shard} are moving to other nodes (kvorum status).`);

@@ -2,6 +2,7 @@
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import { plural } from "../../core/plural.ts";
 import { isMerging } from "../../core/replications.ts";
+import { withoutStalledMigrations } from "./migration.ts";
 import { hostsOf } from "./planner/hosts.ts";
 import { holdersOf, sameHolders, staysPut } from "./planner/planner.ts";
 import { allowsRegion } from "./planner/rules.ts";
@@ -27,15 +28,14 @@ export function placeGroups(catalog: Catalog, steps: readonly Step[]): Outcome {
     if (step === undefined || !sameHolders(step.before, holdersOf(group))) return group;
     const keyspace = keyspaces.get(group.keyspace)!;
     const { before, after } = step;
-    const mayHold = (node: NodeId): boolean => {
+    const isAdmitted = (node: NodeId): boolean => {
       const host = hosts.get(node);
-      if (before.replicas.includes(node) || before.readers.includes(node)) return true;
       return host !== undefined && host.stores && allowsRegion(keyspace, host.region);
     };
+    const mayHold = (node: NodeId): boolean =>
+      before.replicas.includes(node) || before.readers.includes(node) || isAdmitted(node);
     // The operator may have raised the number again since a drop was planned.
-    const dropsWanted = before.replicas.some(
-      (node) => !after.replicas.includes(node) && hosts.get(node)?.stores,
-    );
+    const dropsWanted = before.replicas.some((node) => !after.replicas.includes(node) && isAdmitted(node));
     const isShort =
       dropsWanted && after.replicas.length < Math.min(before.replicas.length, keyspace.replicas);
     const isValid = !staysPut(keyspace) && !isShort && [...after.replicas, ...after.readers].every(mayHold);
@@ -94,7 +94,11 @@ export function markLost(catalog: Catalog, id: NodeId, lost: boolean): Outcome {
   const { lost: _before, ...rest } = found;
   const nodes = catalog.nodes.map((node) => (node === found ? { ...rest, ...(lost && { lost }) } : node));
   return {
-    changes: { nodes, systemVoters: planSystemVoters({ ...catalog, nodes }) },
+    changes: {
+      nodes,
+      systemVoters: planSystemVoters({ ...catalog, nodes }),
+      ...withoutStalledMigrations({ ...catalog, nodes }),
+    },
     detail: lost ? `${found.name} is lost: its replicas are replaced` : `${found.name} is back`,
   };
 }

@@ -256,9 +256,26 @@ describe("regions", () => {
       ok: false,
       code: "contradiction",
     });
-    cluster.do({ type: "migration-start", name: "a", to: { replication: "gossip" } });
+    cluster.setLost(1, false).do({ type: "migration-start", name: "a", to: { replication: "gossip" } });
     expect(cluster.catalog.keyspaces.at(-1)).toMatchObject({ name: "a:next", regions: ["eu"] });
     expect(plan(cluster.catalog).size).toBe(0);
+  });
+
+  test("a replica leaves the regions outside a pin, also if more replicas are wanted than fit inside", () => {
+    const cluster = new PaperCluster(inRegions("eu", "eu", "us")).create({ name: "a", shards: 1 });
+    cluster.alter("a", { regions: ["eu"], replicas: 2 });
+    cluster.alter("a", { replicas: 5 });
+    cluster.settle();
+    expect(cluster.layouts("a")).toEqual(["eu eu"]);
+  });
+
+  test("a migration fails when a holder is lost, so that the holder is replaced", () => {
+    const cluster = new PaperCluster(plainNodes(4)).create({ name: "a", shards: 1 });
+    const start = { type: "migration-start", name: "a", to: { replication: "gossip" } } as const;
+    cluster.do(start).setLost(1, true);
+    expect(cluster.catalog.keyspaces).toMatchObject([{ migration: { phase: "failed" } }]);
+    expect(cluster.try(start)).toMatchObject({ code: "config-change-pending" });
+    expect(cluster.settle()).toBe(1);
   });
 
   test("the last node of a region that must be survived is removed only once it is lost", () => {

@@ -2,7 +2,7 @@
 import type { MoveReason } from "../../../api/plan.ts";
 import type { GroupId, NodeId } from "../../../core/ids.ts";
 import type { Host } from "./hosts.ts";
-import type { Rules } from "./rules.ts";
+import { allowsRegion, type Rules } from "./rules.ts";
 import type { Row, Tally } from "./tally.ts";
 
 export interface Shard {
@@ -96,10 +96,11 @@ function mended(rules: Rules, present: readonly Host[], ranking: Ranking): Host[
 
 /**
  * A voter that should go stays while no node can take its place: a lost node may return with its data. Only
- * an operator's removal lowers the number of copies, and never to none that works.
+ * an operator's removal or pin lowers the number of copies, and never to none that works.
  */
 function withIrreplaceable(rules: Rules, chosen: readonly Host[], before: readonly Host[]): Host[] {
-  const kept = before.filter((host) => !chosen.includes(host) && (!host.leaving || chosen.length === 0));
+  const mayStay = ({ leaving, region }: Host): boolean => !leaving && allowsRegion(rules.wishes, region);
+  const kept = before.filter((host) => !chosen.includes(host) && (mayStay(host) || chosen.length === 0));
   kept.sort((a, b) => Number(a.lost) - Number(b.lost));
   return [...chosen, ...kept].slice(0, rules.wishes.replicas);
 }
