@@ -2,6 +2,7 @@
 import { expect, test } from "vitest";
 import { SYSTEM_GROUP } from "../../core/ids.ts";
 import { applyCatalogCommand } from "../catalog/commands.ts";
+import { rehashed } from "../catalog/placement.ts";
 import { MigrationStory } from "./migration.testkit.ts";
 
 const SOURCES = [
@@ -135,14 +136,14 @@ test.each(["before", "after"])("E6: a holder that left %s the switch comes back 
   let left = holders[0];
   for (let next = catalog; joiners.length === 0 || left === undefined;) {
     const name = `n${5 + joiners.length}`;
-    joiners.push(name);
+    expect(joiners.push(name)).toBeLessThan(20);
     next = applyCatalogCommand(next, {
       type: "node-join",
       name,
       instance: name,
       addresses: catalog.nodes[0]!,
     }).catalog;
-    const { replicas } = next.groups.find(({ id }) => id === group)!;
+    const { replicas } = rehashed(next, next.groups).find(({ id }) => id === group)!;
     left = holders.find(({ node }) => !replicas.includes(node!.running!.identity.node));
   }
   story.witness = holders.find((host) => host !== left)!.name;
