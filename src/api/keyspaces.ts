@@ -47,6 +47,8 @@ export interface KeyspaceSpec extends ReplicationChoice, Locality {
   readonly replicas: number;
   /** The number that it was created with, once `replicas` has been changed. */
   readonly firstReplicas?: number;
+  /** The quorums that it had before an operator first changed R or W. */
+  readonly firstQuorum?: QuorumSpec;
   readonly shards: number;
   readonly limits: KeyspaceLimits;
   readonly placement: Placement;

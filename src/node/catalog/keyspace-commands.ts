@@ -169,7 +169,13 @@ function withPlacement(
     firstReplicas: keyspace.firstReplicas ?? keyspace.replicas,
   };
   const resized = refusal ?? withReplicas({ ...keyspace, ...first }, replicas, request.quorum);
-  return "code" in resized ? resized : withLocality(catalog, resized, request, keyspace);
+  if ("code" in resized) return resized;
+  return withLocality(catalog, withFirstQuorum(resized, keyspace), request, keyspace);
+}
+
+function withFirstQuorum(after: CatalogKeyspace, { quorum }: CatalogKeyspace): CatalogKeyspace {
+  const isSame = quorum === null || (quorum.r === after.quorum?.r && quorum.w === after.quorum.w);
+  return isSame ? after : { firstQuorum: quorum, ...after };
 }
 
 function alterSystemGroup(catalog: Catalog, request: AlterRequest): Outcome {

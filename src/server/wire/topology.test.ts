@@ -14,3 +14,17 @@ test("clients are told the replicas that a keyspace was created with, which rele
     expect(topologyOf(node, FULL_ACCESS).keyspaces.at(-1)).toMatchObject({ name: "carts", replicas: 1 });
   }
 });
+
+test("clients are told the R and W that a keyspace was created with", () => {
+  const story = new Story({ nodes: 1, peerVersion: PEER_VERSION, defaultShards: 1 });
+  story.createKeyspace({ name: "likes", shards: 1, replication: "quorum", quorum: { r: 1, w: 3 } });
+  const node = story.host("n1").node!;
+  for (const quorum of [
+    { r: 2, w: 4 },
+    { r: 3, w: 3 },
+  ]) {
+    story.admin("n1", { type: "keyspace-alter", name: "likes", limits: {}, replicas: 5, quorum });
+    expect(node.keyspaces().at(-1)).toMatchObject({ quorum });
+    expect(topologyOf(node, FULL_ACCESS).keyspaces.at(-1)).toMatchObject({ quorum: { r: 1, w: 3 } });
+  }
+});

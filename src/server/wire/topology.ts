@@ -2,7 +2,6 @@
  * The topology sent to a typed client: node addresses, and the shard placement of the keyspaces that it may
  * see.
  */
-import { quorumsOf } from "../../core/quorum-sets.ts";
 import { clusterTag } from "../../core/ids.ts";
 import { siteOf } from "../../core/mesh.ts";
 import type { KvorumNode } from "../../node/api.ts";
@@ -19,16 +18,15 @@ export function topologyOf(node: KvorumNode, access: Access): WireTopology {
     clusterVersion: node.clusterVersion,
     ...(node.takesTraces === true && { takesTraces: true }),
     nodes: nodes.map(({ id, name, resp, ...rest }) => ({ id, name, resp, ...siteOf(rest) })),
-    keyspaces: visibleKeyspaces(node.keyspaces(), access).map(withFirstReplicas),
+    keyspaces: visibleKeyspaces(node.keyspaces(), access).map(withFirstNumbers),
   };
 }
 
 /**
- * Released clients refuse to start unless `replicas` is what they declare, and no client uses the number for
- * anything else. So an operator's change of it is kept from them, as are the R and W that follow it.
+ * Released clients refuse to start unless `replicas`, R and W are what they declare, and no client uses these
+ * numbers for anything else. So an operator's changes are kept from them.
  */
-function withFirstReplicas(keyspace: KeyspaceInfo): KeyspaceInfo {
-  const { firstReplicas: replicas, quorum } = keyspace;
-  if (replicas === undefined) return keyspace;
-  return { ...keyspace, replicas, quorum: quorum && { ...quorum, ...quorumsOf(keyspace, replicas) } };
+function withFirstNumbers(keyspace: KeyspaceInfo): KeyspaceInfo {
+  const { firstReplicas: replicas = keyspace.replicas, firstQuorum: quorum = keyspace.quorum } = keyspace;
+  return { ...keyspace, replicas, quorum };
 }
