@@ -197,9 +197,11 @@ export class Backups implements BackupEndpoint {
   /** Orders the reachable replicas: a complete one first, preferably the local one. */
   #reachable(shard: ShardInfo, self: NodeId | null, notes: Set<string>): NodeId[] {
     const { node } = this.#holder;
-    // While a shard moves, its data may exist only on the outgoing replicas.
-    const complete = accessOf(node).catalog.groups.find(({ id }) => id === shard.group)?.settled ?? [];
-    const nodes = node.nodes().filter(({ id }) => shard.replicas.includes(id) || complete.includes(id));
+    const { settled = [], quorums } =
+      accessOf(node).catalog.groups.find(({ id }) => id === shard.group) ?? {};
+    // An outgoing replica may have writes that no other has, and may have been dropped before it got its copy.
+    const complete = quorums?.present.members ?? settled;
+    const nodes = node.nodes().filter(({ id }) => shard.replicas.includes(id) || settled.includes(id));
     const reached = nodes.filter(({ up }) => up).map(({ id }) => id);
     if (!reached.some((id) => complete.includes(id)))
       throw new Interruption(`${titleOf(shard)}: no complete replica is up`);
