@@ -3,6 +3,8 @@ import { expect, test } from "vitest";
 import { nodeId } from "../../core/ids.ts";
 import { majorityOf } from "../../core/in-sync.ts";
 import type { QuorumSet, QuorumSets } from "../../core/quorum-sets.ts";
+import { quorumCodec } from "./codec.ts";
+import type { QuorumMessage } from "./quorum.ts";
 import { type QuorumCluster, quorums } from "./quorum.testkit.ts";
 
 const HOLDERS = [1, 2, 3, 4];
@@ -74,4 +76,16 @@ test("a coordinator that has not heard of the move gets no quorum from those who
   tell(group, MOVING, 3);
   expect(group.outcome(write)).toEqual({ ok: true });
   expect(group.reads.get(read)!.outcome).toEqual({ ok: false, error: "config-change-pending" });
+});
+
+test("before the first move, answers have the bytes that released nodes send and expect", () => {
+  const answers: readonly (readonly [QuorumMessage, readonly number[]])[] = [
+    [{ type: "stored", id: 7 }, [34, 7]],
+    [{ type: "examined", id: 7, delta: null }, [37, 7, 0]],
+    [{ type: "examined", id: 7, delta: Uint8Array.of(9) }, [37, 7, 1, 1, 9]],
+  ];
+  for (const [message, bytes] of answers) {
+    expect([...quorumCodec.encodeMessage(message)]).toEqual(bytes);
+    expect(quorumCodec.decodeMessage(Uint8Array.from(bytes))).toEqual(message);
+  }
 });

@@ -4,6 +4,8 @@
  */
 import { invariant } from "../../core/assert.ts";
 import { MapReply, SetReply } from "../../core/reply.ts";
+import { PEER_VERSION } from "../../core/world.ts";
+import type { AlterRequest } from "../../api/admin.ts";
 import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
 import type { ReplicaStatus } from "../../api/status.ts";
 import { DEFAULT_GOSSIP_OPTIONS } from "../../protocols/gossip/index.ts";
@@ -53,6 +55,11 @@ export const MERGING_STORIES = {
       "a node is removed: who held its shards beside it has everything, and so has who takes its place",
     kinds: BOTH,
     tell: tellMove,
+  },
+  "smaller-reads": {
+    meaning: "R is lowered, or a replica dropped, while every holder lacks a write: reads still see them all",
+    kinds: QUORUM,
+    tell: tellSmallerReads,
   },
   "deleted-counter": {
     meaning: "a counter is deleted on one side of a partition, and counted on both",
@@ -364,6 +371,38 @@ function tellMove(seed: number, kind: Kind): void {
   story.cluster.retire(story.host(gone!));
   story.pass(SETTLE_MS / 10);
   story.expectEverywhere({ "smembers m:set": ["b"], "get m:count": "110" });
+}
+
+/** Only a move brings a holder what it lacks. */
+const NO_ANTI_ENTROPY = { merging: { interval: 600_000, maxInterval: 600_000 } } as const;
+
+function tellSmallerReads(seed: number, replication: Kind): void {
+  const changes: readonly Pick<AlterRequest, "replicas" | "quorum">[] = [
+    { quorum: { r: 1, w: 3 } },
+    { replicas: 2, quorum: { r: 2, w: 1 } },
+  ];
+  for (const change of changes) {
+    const story = new MergingCluster(
+      { replication, quorum: { r: 3, w: 1, sloppy: false } },
+      { seed, peerVersion: PEER_VERSION, node: NO_ANTI_ENTROPY },
+    );
+    const { hosts } = story.cluster;
+    for (const { name } of hosts) {
+      story.split([name]);
+      story.all(name, `sadd m:set ${name}`);
+      story.pass(2 * DEFAULT_QUORUM_OPTIONS.writeTimeout);
+    }
+    story.cluster.network.heal();
+    const alter = { type: "keyspace-alter", name: "m", limits: {}, ...change } as const;
+    story.until("the change", () => story.admin("n1", alter).ok);
+    const setsAt = ({ node }: SimulatedHost) =>
+      node!.running!.context.table().catalog.groups.find(({ keyspace }) => keyspace === "m")!.quorums;
+    const hasMoved = (host: SimulatedHost): boolean =>
+      setsAt(host)?.next === null && setsAt(host)!.present.members.length === (change.replicas ?? 3);
+    story.until("the end of the move", () => hosts.every(hasMoved));
+    // At once, before a former holder has handed anything over.
+    story.expectEverywhere({ "smembers m:set": ["n1", "n2", "n3"] });
+  }
 }
 
 function tellDeletedCounter(seed: number, kind: Kind): void {

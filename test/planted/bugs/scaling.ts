@@ -11,6 +11,22 @@ export const SCALING_BUGS: readonly PlantedBug[] = [
     scenarios: ["scaling-quorums"],
   },
   {
+    name: "quorums-change-at-once",
+    breaks: "C2: the quorums of the next holders replace the present ones without a move.",
+    file: "catalog/quorums.ts",
+    find: `return isJoint ? entered(present, goal) : entered(goal, null);`,
+    replace: `return entered(goal, null);`,
+    scenarios: ["story: smaller-reads"],
+  },
+  {
+    name: "caught-up-with-too-few",
+    breaks: "C4: a next holder fetches from W present ones, which need not have every acknowledged write.",
+    file: "catch-up.ts",
+    find: `>= Math.max(present.r, present.w) ? epoch`,
+    replace: `>= present.w ? epoch`,
+    scenarios: ["story: smaller-reads"],
+  },
+  {
     name: "former-holder-stays-listed",
     breaks: "A holder that has handed everything over never says so, and the plan is never reached.",
     file: "controller.ts",
