@@ -70,6 +70,11 @@ describe("wrong options", () => {
   });
 });
 
+test("a node that is started by hand cannot be made to delay or cut its connections", async () => {
+  expect((await kvorum("serve", "--check")).code).toBe(0);
+  expect((await kvorum("serve", "--check", "--dev-regions", "{}")).code).toBe(2);
+});
+
 function kvorum(...args: readonly string[]): Promise<{ code: number; stdout: string }> {
   return new Promise((resolve) => {
     execFile(process.execPath, [...SHORT_LIVED, MAIN, ...args], { timeout: WAIT_LIMIT_MS }, (error, stdout) =>

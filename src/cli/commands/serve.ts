@@ -56,6 +56,12 @@ export function defineServe(serve: Command, context: CliContext): void {
   const options = OPTION_LEAVES.map((leaf) => ({ leaf, option: flagFor(leaf) }));
   for (const { option } of options) serve.addOption(option);
   serve.action(async (flags: ServeFlags) => {
+    // Without a parent to end a cut, the node would stay cut off.
+    if (flags.devRegions !== undefined && process.connected !== true)
+      throw usage(
+        "--dev-regions is only for nodes that kvorum dev or kvorum chaos starts",
+        "Name a node's region with --region.",
+      );
     if (flags.supervised !== undefined) {
       const supervision = await Supervision.begin();
       const check = (): Promise<string | null> => faultOfProcess(supervision.options, context);
