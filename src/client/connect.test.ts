@@ -99,6 +99,18 @@ describe("opening", () => {
     expect(cluster.topology().keyspaces[0]).toMatchObject({ name: "hits", replicas: 3, shards: 4 });
   });
 
+  test("the options of gossip are asked for at creation, and not compared afterwards", async () => {
+    const cluster = new FakeCluster(1, {});
+    const create = vi.spyOn(cluster, "createKeyspace");
+    for (const mode of ["pull", "both"] as const) {
+      const likes = counter({ replication: "gossip", gossip: { mode, k: 4 } });
+      await open(cluster, { keyspaces: { likes }, ensure: true });
+    }
+    expect(create.mock.calls).toEqual([
+      [{ name: "likes", replication: "gossip", gossip: { mode: "pull", k: 4 } }],
+    ]);
+  });
+
   test("takes declarations that a program has copied, or written itself", async () => {
     const cluster = new FakeCluster(1, {});
     const { values } = register<number>();

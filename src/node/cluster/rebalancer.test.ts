@@ -196,6 +196,7 @@ test("snapshots are sent no faster than the node's rate", () => {
   story.add("n2");
   story.settle();
   expect(story.cluster.scheduler.now() - began).toBeGreaterThan(5000);
+  expect(story.host("n1").node!.metrics().counters["snapshot_bytes_total"]).toBeGreaterThan(100_000);
 });
 
 test("a dry run changes nothing, and older clusters refuse it and all that is new", () => {

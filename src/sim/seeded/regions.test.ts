@@ -4,6 +4,7 @@ import { extent, seeds } from "../../../test/extent.ts";
 import { type Replication, REPLICATIONS } from "../../core/replications.ts";
 import { PEER_VERSION } from "../../core/world.ts";
 import type { Strike } from "../faults/schedule.ts";
+import { checkRegionsSurvived } from "../oracle/survival.ts";
 import { Story } from "../stories.testkit.ts";
 import { partitions } from "../world/network-faults.ts";
 import { threeRegions } from "../world/regions.ts";
@@ -49,4 +50,13 @@ test("a Raft keyspace that is pinned to a region goes on there while the region 
   story.cluster.network.block(partitions.halves(["n1", "n4"], ["n2", "n3", "n5"]));
   story.pass(20_000);
   expect([story.do("n1", "incr site:a"), story.do("n4", "incr site:a")]).toEqual([2, 3]);
+});
+
+test("the check of placement notices a shard with a majority in one region", () => {
+  const story = new Story({ nodes: 4, peerVersion: PEER_VERSION, defaultShards: 1, ...threeRegions(1) });
+  story.createKeyspace({ name: "far", shards: 2, survives: "region" });
+  expect(checkRegionsSurvived(story.cluster)).toEqual([]);
+  // The two nodes of eu hold one shard each, and n2 holds both.
+  story.host("n1").site = { region: "us" };
+  expect(checkRegionsSurvived(story.cluster)).toEqual([expect.stringMatching(/would not survive.*us.*us/)]);
 });
