@@ -18,7 +18,7 @@ import {
   type FrontEndFlags,
   ORDER_OPTION,
 } from "../keyspaces/front-end-flags.ts";
-import { administer, nodeUrls, reachNode } from "../remote/http-client.ts";
+import { administer, nodeUrls, reachNode, requestChange } from "../remote/http-client.ts";
 import { addHelp, command, URL_OPTION, type UrlFlag } from "../help.ts";
 import type { Style } from "../text/style.ts";
 import { right, table } from "../text/table.ts";
@@ -42,7 +42,7 @@ import {
   localityOf,
 } from "../keyspaces/locality-flags.ts";
 import { DRY_RUN_OPTION, showPlan } from "../placement/dry-run.ts";
-import { untilClusterSettled, untilKeyspaceSettled, warnOfShortfalls } from "../placement/settling.ts";
+import { untilKeyspaceSettled, untilVotersSettled, warnOfShortfalls } from "../placement/settling.ts";
 import { placementLines } from "../text/plan.ts";
 import { count } from "../input/count.ts";
 
@@ -308,11 +308,12 @@ async function alterKeyspace(name: string, flags: AlterFlags, context: CliContex
     ...placement,
   } as const;
   if (flags.dryRun === true) return showPlan(context, reached, request);
-  await send(context, reached.url, request);
+  const { detail, catalogVersion } = await requestChange(reached.url, request);
+  context.stdout.write(okLine(context.style, detail));
   if (isEmpty(placement) || !flags.wait) return;
   await (name === SYSTEM_KEYSPACE
-    ? untilClusterSettled(context, reached, timeoutMs)
-    : untilKeyspaceSettled(context, reached, request, timeoutMs));
+    ? untilVotersSettled(context, reached, { timeoutMs, catalogVersion })
+    : untilKeyspaceSettled(context, reached, name, { timeoutMs, catalogVersion }));
 }
 
 const isEmpty = (fields: object): boolean => Object.keys(fields).length === 0;

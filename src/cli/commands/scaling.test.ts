@@ -86,14 +86,18 @@ describe("kvorum keyspace create and alter", () => {
 
   it("wait until the node has heard of the change and the copies are complete", async () => {
     const { node, change, start, says } = await plannedCluster();
-    const withReplicas = (replicas: number) => node.state.keyspaces.map((each) => ({ ...each, replicas }));
-    change({ keyspaces: withReplicas(1), placement: fakePlacement({ wanted: 1, copies: 1 }) });
-    expect(await says("keyspace alter default --replicas 3 --timeout 0")).toMatchObject({
-      code: 1,
-      err: expect.stringContaining("not done in time: changing default"),
-    });
+    node.adminResult = { ok: true, detail: "done", catalogVersion: 8 };
+    change({ catalogVersion: 7 });
+    for (const what of ["default --replicas 3", "default --r 1 --w 3", "(system) --replicas 3"])
+      expect(await says(`keyspace alter ${what} --timeout 0`)).toMatchObject({
+        code: 1,
+        err: expect.stringContaining("not done in time: waiting for n1 to catch up"),
+      });
+    // Another operator has undone the change meanwhile.
+    change({ catalogVersion: 9 });
+    expect((await says("keyspace alter default --replicas 5 --timeout 0")).code).toBe(0);
     const copying = fakePlacement({ copies: 1, underReplicated: 1, unsettled: 1 }, { moving: [COPY] });
-    change({ keyspaces: withReplicas(3), placement: copying });
+    change({ placement: copying });
     const { exit, out, err } = start("keyspace alter default --replicas 3", fakeProcess({ isTTY: true }));
     await expect.poll(err).toMatch(/default: copying to n2 \(down: n3\) .* 50% {2}1 of 2 shards/);
     expect(out()).toBe("ok  done\n");

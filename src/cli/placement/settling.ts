@@ -1,7 +1,5 @@
 /** Waits until replicas and keys have moved, and shows the progress. The moves go on if this process exits. */
 import { isDeepStrictEqual } from "node:util";
-import type { AlterRequest } from "../../api/admin.ts";
-import type { KeyspaceInfo } from "../../api/keyspaces.ts";
 import type { NodeStatus } from "../../api/status.ts";
 import type { Amount } from "../../core/amount.ts";
 import { SYSTEM_GROUP } from "../../core/ids.ts";
@@ -22,6 +20,12 @@ interface Work {
   readonly amount?: Amount;
 }
 
+interface Wait {
+  readonly timeoutMs: number;
+  /** The version of the catalog that has the change. A node that is behind it would report nothing to do. */
+  readonly catalogVersion: number;
+}
+
 /** Until nothing moves or waits to move in the whole cluster. */
 export async function untilClusterSettled(
   context: CliContext,
@@ -29,41 +33,40 @@ export async function untilClusterSettled(
   timeoutMs: number,
 ): Promise<void> {
   let total = 0;
-  await settle(context, reached, timeoutMs, (status) => {
+  await settle(context, reached, { timeoutMs, catalogVersion: 0 }, (status) => {
     if (!status.ready) return { task: `waiting for ${status.name} to be ready` };
     const left = (status.placement?.moving.length ?? 0) + (status.placement?.waiting ?? 0);
     total = Math.max(total, left);
     if (left > 0) return { task: "moving replicas", amount: { done: total - left, total, unit: "move" } };
     const [change] = changesOf(status);
     if (change !== undefined) return { task: `${change.keyspace}: ${change.text}`, amount: change };
-    return changesVoters(status) ? { task: "changing the voters of the system group" } : null;
+    return workOfVoters(status);
   });
 }
 
-function changesVoters({ placement, replicas, nodes }: NodeStatus): boolean {
-  const system = replicas.find(({ group }) => group === SYSTEM_GROUP);
-  if (placement === undefined || system === undefined) return false;
-  const voters = system.voters.map((voter) => nodes.find(({ id }) => id === voter)?.name);
-  return (
-    system.outgoing !== undefined || !isDeepStrictEqual(new Set(voters), new Set(placement.systemVoters))
-  );
+export async function untilVotersSettled(context: CliContext, reached: Reached, wait: Wait): Promise<void> {
+  await settle(context, reached, wait, workOfVoters);
 }
 
-/** Until the keyspace has all that the nodes can give it of what `request` has asked for. */
+function workOfVoters({ placement, replicas, nodes }: NodeStatus): Work | null {
+  const system = replicas.find(({ group }) => group === SYSTEM_GROUP);
+  if (placement === undefined || system === undefined) return null;
+  const voters = system.voters.map((voter) => nodes.find(({ id }) => id === voter)?.name);
+  const isDone =
+    system.outgoing === undefined && isDeepStrictEqual(new Set(voters), new Set(placement.systemVoters));
+  return isDone ? null : { task: "changing the voters of the system group" };
+}
+
+/** Until the keyspace has all that the nodes can give it. */
 export async function untilKeyspaceSettled(
   context: CliContext,
   reached: Reached,
-  request: AlterRequest,
-  timeoutMs: number,
+  name: string,
+  wait: Wait,
 ): Promise<void> {
-  const { name } = request;
-  const before = reached.status.keyspaces.find((each) => each.name === name);
-  const last = await settle(context, reached, timeoutMs, (status) => {
-    const keyspace = status.keyspaces.find((each) => each.name === name);
-    if (keyspace === undefined && status.ready && before !== undefined)
+  const last = await settle(context, reached, wait, (status) => {
+    if (!status.keyspaces.some((each) => each.name === name))
       throw new CliError(`there is no keyspace ${name} any more`, "List them with: kvorum keyspace list");
-    // The node that is asked may hear of the change later than the one that made it.
-    if (keyspace === undefined || isOutdated(keyspace, before, request)) return { task: `changing ${name}` };
     const change = changesOf(status).find((each) => each.keyspace === name);
     return change === undefined ? null : { task: `${name}: ${change.text}`, amount: change };
   });
@@ -94,40 +97,17 @@ function writeShortfalls({ stderr }: CliContext, { placement, nodes }: NodeStatu
     if (shortfall.keyspace === name) stderr.write(shortfallLine(shortfall));
 }
 
-type Settings = Pick<
-  AlterRequest,
-  "replicas" | "shards" | "survives" | "leaderRegion" | "regions" | "readReplicas"
->;
-
-/** In one form, however a default or an absence was written. */
-const settingsOf = ({ replicas, shards, survives, leaderRegion, regions, readReplicas }: Settings) => ({
-  replicas,
-  shards,
-  survives: survives ?? "node",
-  leaderRegion: leaderRegion ?? null,
-  regions: new Set(regions),
-  readReplicas: new Map(Object.entries(readReplicas ?? {}).filter(([, count]) => count > 0)),
-});
-
-/** Whether the keyspace is still as it was, although the request changes it. */
-function isOutdated(now: KeyspaceInfo, before: KeyspaceInfo | undefined, request: AlterRequest): boolean {
-  if (before === undefined) return false;
-  const old = settingsOf(before);
-  return (
-    isDeepStrictEqual(settingsOf(now), old) && !isDeepStrictEqual(settingsOf({ ...before, ...request }), old)
-  );
-}
-
 /** Asks any node that answers until `workOf` finds nothing left, and returns the status that says so. */
 async function settle(
   context: CliContext,
   { url, status }: Reached,
-  timeoutMs: number,
+  { timeoutMs, catalogVersion }: Wait,
   workOf: (status: NodeStatus) => Work | null,
 ): Promise<NodeStatus> {
   const others = status.nodes.filter(({ id, http }) => id !== status.id && http !== "");
   let urls = [url, ...others.map(({ http }) => urlOfHost(http))];
   let last = status;
+  let newest = catalogVersion;
   const blocker = await withProgress(context, (progress) =>
     poll(async () => {
       const reached = await reachNode(urls).catch(messageOf);
@@ -139,7 +119,9 @@ async function settle(
       // A node that is cut off would show the same catalog for ever, so the next one is asked then.
       const rest = urls.filter((each) => each !== reached.url);
       urls = last.ready ? [reached.url, ...rest] : [...rest, reached.url];
-      const work = workOf(last);
+      const { catalogVersion: version = 0 } = last;
+      newest = Math.max(newest, version);
+      const work = version < newest ? { task: `waiting for ${last.name} to catch up` } : workOf(last);
       if (work === null) return null;
       const down = last.nodes.filter(({ up }) => !up).map(({ name }) => name);
       const task = down.length === 0 ? work.task : `${work.task} (down: ${listOf(down)})`;

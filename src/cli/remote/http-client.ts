@@ -1,5 +1,5 @@
 /** The HTTP client of the commands that inspect or administer a cluster. */
-import type { Verification } from "../../api/admin.ts";
+import type { AlterRequest, Verification } from "../../api/admin.ts";
 import type { Plan } from "../../api/plan.ts";
 import type { NodeStatus } from "../../api/status.ts";
 import type { GroupId } from "../../core/ids.ts";
@@ -173,6 +173,15 @@ function refusedLogin(message: string, body: unknown): CliError {
 export async function administer(url: string, request: AdminInput): Promise<string> {
   const movesKeys = request.type === "keyspace-create" || request.type === "keyspace-take-over";
   return (await carryOut(url, request, movesKeys ? HANDOVER_TIMEOUT_MS : ADMIN_TIMEOUT_MS)).detail;
+}
+
+/** A status shows the change from `catalogVersion` on. That is 0 until all nodes are upgraded. */
+export async function requestChange(
+  url: string,
+  request: AlterRequest,
+): Promise<{ readonly detail: string; readonly catalogVersion: number }> {
+  const { detail, catalogVersion = 0 } = await carryOut(url, request, ADMIN_TIMEOUT_MS);
+  return { detail, catalogVersion };
 }
 
 /** What the request would do. It is refused as it would be if it were meant. */

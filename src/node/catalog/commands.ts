@@ -97,7 +97,13 @@ export type CatalogCommand =
  * for.
  */
 export type CatalogResult =
-  | { readonly ok: true; readonly detail: string; readonly node?: NodeId; readonly handover?: number }
+  | {
+      readonly ok: true;
+      readonly detail: string;
+      readonly node?: NodeId;
+      readonly handover?: number;
+      readonly catalogVersion?: number;
+    }
   | { readonly ok: false; readonly code: ErrorCode; readonly message: string; readonly handover?: number };
 
 export interface CatalogChange {
@@ -160,7 +166,7 @@ function decide(catalog: Catalog, command: CatalogCommand): Outcome | CatalogCha
     case "handover-step":
       return stepHandover(catalog, command, IMMEDIATE_CHANGES);
     case "keyspace-alter":
-      return withResharding(catalog, command, alterKeyspace(catalog, command));
+      return withNextVersion(catalog, withResharding(catalog, command, alterKeyspace(catalog, command)));
     case "keyspace-drop":
       return ordersHandovers(catalog)
         ? beginHandover(catalog, command, IMMEDIATE_CHANGES)
@@ -233,6 +239,10 @@ function decide(catalog: Catalog, command: CatalogCommand): Outcome | CatalogCha
       return unreachable(command);
   }
 }
+
+/** Lets whoever waits for the change tell which nodes have applied it. */
+const withNextVersion = (catalog: Catalog, outcome: Outcome): Outcome =>
+  "code" in outcome || !isPlanned(catalog) ? outcome : { ...outcome, catalogVersion: catalog.version + 1 };
 
 /** The keyspaces that must not be migrating. */
 function disturbedBy(catalog: Catalog, command: CatalogCommand): readonly CatalogKeyspace[] {

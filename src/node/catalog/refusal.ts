@@ -11,7 +11,12 @@ export interface Refusal {
 
 /** What a command does to the catalog, with the text of its answer; or why it does nothing. */
 export type Outcome =
-  | { readonly changes: Partial<Catalog>; readonly detail: string; readonly node?: NodeId }
+  | {
+      readonly changes: Partial<Catalog>;
+      readonly detail: string;
+      readonly node?: NodeId;
+      readonly catalogVersion?: number;
+    }
   | Refusal;
 
 export const badRequest = (message: string): Refusal => ({ code: "bad-request", message });

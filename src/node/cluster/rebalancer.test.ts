@@ -199,6 +199,19 @@ test("snapshots are sent no faster than the node's rate", () => {
   expect(story.host("n1").node!.metrics().counters["snapshot_bytes_total"]).toBeGreaterThan(100_000);
 });
 
+test("a change names the first version of the catalog whose status shows it", () => {
+  const story = new Growth({});
+  const result = story.alter("default", { replicas: 1 });
+  const { catalogVersion = NaN } = result.ok ? result : {};
+  for (const { name } of story.cluster.hosts) {
+    story.until(`${name} to hear of it`, () => story.statusOf(name).keyspaces[0]!.replicas === 1);
+    expect(story.statusOf(name).catalogVersion).toBeGreaterThanOrEqual(catalogVersion);
+  }
+  story.settle();
+  const before = story.statusOf(story.witness).catalogVersion!;
+  expect(story.alter("default", { replicas: 3 })).toMatchObject({ catalogVersion: before + 1 });
+});
+
 test("a dry run changes nothing, and older clusters refuse it and all that is new", () => {
   const story = new Growth({});
   expect(story.alter("default", { replicas: 1, dryRun: true })).toMatchObject({

@@ -120,6 +120,7 @@ export class Report {
     return {
       ...status,
       ...(handovers.length > 0 && { handovers }),
+      catalogVersion: table.catalog.version,
       ...(isPlanned(table.catalog) && { placement: this.#placement.of(table.catalog) }),
       clock: running.describeClock(),
       roundTrips: status.nodes.flatMap(({ id: node }) => {

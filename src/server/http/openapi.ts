@@ -284,7 +284,15 @@ const OTHER_ROUTES: readonly RouteInfo[] = [
     answers: {
       200: {
         description: "Done. With `dryRun` nothing is done, and `plan` says what would move.",
-        schema: z.looseObject({ ok: z.literal(true), detail: z.string(), plan: planSchema.optional() }),
+        schema: z.looseObject({
+          ok: z.literal(true),
+          detail: z.string(),
+          plan: planSchema.optional(),
+          catalogVersion: z
+            .int()
+            .optional()
+            .describe("Of `keyspace-alter`: a status with at least this version shows the change."),
+        }),
       },
       409: { description: "It contradicts the current state.", schema: null },
     },
