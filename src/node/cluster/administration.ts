@@ -193,16 +193,30 @@ export class Administration {
     else this.#route(group, { type: "transfer", group, to: to.id }, done);
   }
 
-  /** Never leaves this node, so no other can mistake it for the request itself. */
+  /**
+   * Never leaves this node, so no other can mistake it for the request itself. It waits for a leader as long
+   * as the request would.
+   */
   #dryRun(command: CatalogCommand, done: (result: AdminResult) => void): void {
-    this.#node.replicas.ordered(SYSTEM_GROUP)?.wake();
-    this.readCatalog((isCurrent) => {
-      const { catalog } = this.#node.table();
-      if (!isCurrent)
+    const { clock, replicas, table } = this.#node;
+    const deadline = clock.now() + TIMEOUT_MS;
+    const answer = (isCurrent: boolean): void => {
+      const { catalog } = table();
+      if (!isCurrent && clock.now() < deadline) clock.setTimer(RETRY_MS, attempt);
+      else if (!isCurrent)
         done(failed("no-leader", "The catalog could not be read: is a majority of the nodes up?"));
       else if (!isPlanned(catalog)) done(this.#notUpgraded({ version: PLANNER_VERSION, what: "A dry run" }));
       else done(this.#whyNotPropose(command) ?? dryRun(catalog, command));
-    });
+    };
+    const attempt = (): void => {
+      if (this.#closed) {
+        done(UNANSWERED.closing);
+        return;
+      }
+      replicas.ordered(SYSTEM_GROUP)?.wake();
+      this.readCatalog(answer);
+    };
+    attempt();
   }
 
   #handOver(request: HandoverRequest, name: string, done: (result: AdminResult) => void): void {

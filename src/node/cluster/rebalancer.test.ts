@@ -212,6 +212,15 @@ test("a change names the first version of the catalog whose status shows it", ()
   expect(story.alter("default", { replicas: 3 })).toMatchObject({ catalogVersion: before + 1 });
 });
 
+test("a dry run waits for an election, as the removal that it precedes does", () => {
+  const story = new Growth({});
+  const leader = story.systemLeader!;
+  leader.crash();
+  const { name } = story.othersThan(leader)[0]!;
+  story.until("the leader to be missed", () => story.statusOf(name).replicas[0]!.leader === null);
+  expect(story.admin(name, { type: "node-remove", node: leader.name, dryRun: true }).ok).toBe(true);
+});
+
 test("a dry run changes nothing, and older clusters refuse it and all that is new", () => {
   const story = new Growth({});
   expect(story.alter("default", { replicas: 1, dryRun: true })).toMatchObject({
