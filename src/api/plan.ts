@@ -79,6 +79,8 @@ export interface KeyspaceProgress {
   readonly underReplicated: number;
   /** How many shards have a move under way or waiting. */
   readonly unsettled: number;
+  /** Requests of a `quorum` keyspace need the former R and W too, until replicas have exchanged their data. */
+  readonly changesQuorums?: true;
   readonly shards: number;
 }
 

@@ -1,5 +1,5 @@
 /** The changes of keyspaces that are under way, with their progress, for the command line and the console. */
-import type { KeyspaceInfo } from "../../api/keyspaces.ts";
+import type { KeyspaceInfo, ShardInfo } from "../../api/keyspaces.ts";
 import type { Move, PlacementStatus } from "../../api/plan.ts";
 import type { NodeStatus } from "../../api/status.ts";
 import { plural } from "../../core/plural.ts";
@@ -16,9 +16,12 @@ export interface Change {
   readonly unit: string;
 }
 
+type Status = Pick<NodeStatus, "placement" | "keyspaces" | "nodes">;
+
 /** Reshardings first, since they report in finer steps. */
-export function changesOf({ placement, keyspaces }: Pick<NodeStatus, "placement" | "keyspaces">): Change[] {
-  return [...keyspaces.flatMap(changeOfShards), ...changesOfReplicas(placement)];
+export function changesOf(status: Status): Change[] {
+  const { keyspaces, placement } = status;
+  return [...keyspaces.flatMap(changeOfShards), ...changesOfReplicas(placement), ...changesOfViews(status)];
 }
 
 function changeOfShards({ name, resharding }: KeyspaceInfo): Change[] {
@@ -35,14 +38,39 @@ function changesOfReplicas(placement: PlacementStatus | undefined): Change[] {
   );
   return placement.keyspaces
     .filter(({ unsettled }) => unsettled > 0)
-    .map(({ keyspace, unsettled, shards }) => ({
+    .map(({ keyspace, unsettled, changesQuorums, shards }) => ({
       keyspace,
       kind: "replicas",
-      text: movesText(moving.get(keyspace) ?? []),
+      text:
+        changesQuorums && !moving.has(keyspace) ? "changing R and W" : movesText(moving.get(keyspace) ?? []),
       done: shards - unsettled,
       total: shards,
       unit: "shard",
     }));
+}
+
+/**
+ * In the catalog, a replica that replaces a lost member of a view looks like a member that is down, and
+ * counts as no move. Only its node's being up tells that it is getting a copy.
+ */
+function changesOfViews({ placement, keyspaces, nodes }: Status): Change[] {
+  const up = new Map(nodes.flatMap(({ id, name, up }) => (up ? [[id, name]] : [])));
+  const arrivalsOf = ({ replicas, inSync }: ShardInfo): string[] =>
+    inSync?.takesWrites === true
+      ? replicas
+          .filter((node) => !inSync.replicas.includes(node) && !inSync.barred.includes(node))
+          .flatMap((node) => up.get(node) ?? [])
+      : [];
+  const short = (placement?.keyspaces ?? []).filter(
+    ({ unsettled, underReplicated }) => unsettled === 0 && underReplicated > 0,
+  );
+  return short.flatMap(({ keyspace, shards }): Change[] => {
+    const arrivals = keyspaces.find(({ name }) => name === keyspace)?.shardList.map(arrivalsOf) ?? [];
+    const left = arrivals.filter(({ length }) => length > 0).length;
+    if (left === 0) return [];
+    const text = `copying to ${listOf([...new Set(arrivals.flat())].sort())}`;
+    return [{ keyspace, kind: "replicas", text, done: shards - left, total: shards, unit: "shard" }];
+  });
 }
 
 function movesText(moves: readonly Move[]): string {

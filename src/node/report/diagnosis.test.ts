@@ -4,6 +4,7 @@ import { PEER_VERSION } from "../../core/world.ts";
 import { Story } from "../../sim/stories.testkit.ts";
 import type { NodeStatus } from "../../api/status.ts";
 import { outagesOf } from "./availability.ts";
+import { changesOf } from "./changes.ts";
 import { assembleView, type ClusterView } from "./cluster-view.ts";
 import { diagnose } from "./diagnosis.ts";
 import { whyBehind, whyNeeded } from "./maintenance.ts";
@@ -73,6 +74,44 @@ describe("the diagnosis", () => {
     expect(diagnose(viewOf(story)).problems[0]!.advice).toContain("`kvorum keyspace alter old --replicas 3`");
     expect(codesAfter(alter(2))).toEqual(["two-replicas"]);
     expect(codesAfter(alter(3))).toEqual([]);
+  });
+
+  test("is not healthy, and reports a change, until a view has replaced a lost member", () => {
+    const story = new Story({ nodes: 4, peerVersion: PEER_VERSION, defaultShards: 1 });
+    story.createKeyspace({ name: "carts", replication: "primary", shards: 1 });
+    const carts = () => story.statusOf("n1").keyspaces.at(-1)!.shardList[0]!;
+    const victim = story
+      .statusOf("n1")
+      .nodes.find(({ id, name }) => name !== "n1" && carts().replicas.includes(id))!;
+    story.host(victim.name).crash();
+    story.pass(5000);
+    expect(changesOf(story.statusOf("n1"))).toEqual([]);
+    story.admin("n1", { type: "node-remove", node: victim.name });
+    story.until("a replacement", () => !carts().replicas.includes(victim.id));
+    const copying = story.statusOf("n1");
+    expect(carts().inSync!.replicas).toHaveLength(2);
+    expect(changesOf(copying)).toContainEqual(
+      expect.objectContaining({
+        keyspace: "carts",
+        text: expect.stringMatching(/^copying to n\d$/) as string,
+      }),
+    );
+    story.pass(15_000);
+    expect(changesOf(story.statusOf("n1"))).toEqual([]);
+    expect(diagnose(viewOf(story)).problems).toEqual([]);
+    const keyspaces = copying.placement!.keyspaces.filter(({ keyspace }) => keyspace === "carts");
+    const short = viewOf(story, { placement: { ...story.statusOf("n1").placement!, keyspaces } });
+    expect(diagnose(short).problems).toMatchObject([{ code: "under-replicated" }]);
+  });
+
+  test("reports a change of R and W until the former ones no longer count", () => {
+    const story = new Story({ peerVersion: PEER_VERSION, defaultShards: 1 });
+    story.createKeyspace({ name: "carts", replication: "quorum", shards: 1, quorum: { r: 1, w: 1 } });
+    story.admin("n1", { type: "keyspace-alter", name: "carts", limits: {}, quorum: { r: 2, w: 2 } });
+    story.until("n1 to hear of it", () => story.statusOf("n1").keyspaces.at(-1)!.quorum!.r === 2);
+    expect(changesOf(story.statusOf("n1"))).toMatchObject([{ keyspace: "carts", text: "changing R and W" }]);
+    story.pass(10_000);
+    expect(changesOf(story.statusOf("n1"))).toEqual([]);
   });
 
   test("says once what holds for many shards, and whom to bring back", () => {

@@ -11,7 +11,7 @@ import { type Outage, outagesOf, presentNodes, worksAt } from "./availability.ts
 import { type ClusterView, needsLeader } from "./cluster-view.ts";
 import { noCurrentAdvice, reducedViews, tooFewAdvice } from "./in-sync.ts";
 import { Links } from "./links.ts";
-import { isSingleNode, redundancyFindings } from "./redundancy.ts";
+import { isSingleNode, redundancyFindings, unexplainedShortages } from "./redundancy.ts";
 import { alike, listOf, sentence, shardsOf, shardsIn } from "./phrases.ts";
 import { plural } from "../../core/plural.ts";
 
@@ -56,7 +56,7 @@ export function diagnose(
   }: { readonly ignored?: readonly string[]; readonly further?: readonly Problem[] } = {},
 ): Diagnosis {
   const statuses = view.nodes.flatMap(({ status }) => status ?? []);
-  const problems = [
+  const found = [
     ...unservedShards(view),
     ...etcdProblems(view, statuses),
     ...nobodyReady(statuses),
@@ -74,8 +74,10 @@ export function diagnose(
     ...laggingReaders(view),
     ...quarantinedRequests(view),
     ...mixedVersions(statuses),
-    ...further,
-  ].filter(({ code }) => !ignored.includes(code));
+  ];
+  if (found.length === 0)
+    found.push(...unexplainedShortages(view).map(({ code, text, advice }) => warning(code, text, advice)));
+  const problems = [...found, ...further].filter(({ code }) => !ignored.includes(code));
   if (problems.some(({ severity }) => severity === "critical"))
     return { health: "unavailable", summary: "Not all requests can be served.", problems };
   if (problems.length > 0)

@@ -1,5 +1,5 @@
 /** Health findings about keyspaces that have fewer copies than they want or should, or have them in the wrong places. */
-import type { Shortfall } from "../../api/plan.ts";
+import type { KeyspaceProgress, Shortfall } from "../../api/plan.ts";
 import type { NodeInfo } from "../../api/status.ts";
 import { plural } from "../../core/plural.ts";
 import type { ClusterView, ShardView } from "./cluster-view.ts";
@@ -36,7 +36,8 @@ export function* redundancyFindings(view: ClusterView): Iterable<Finding & { rea
     yield { keyspace, code: CODES[problem], text, advice };
   if (isSingle) return;
   const hasThirdNode = view.nodes.filter(({ info }) => storesData(info)).length >= 3;
-  for (const { keyspace, wanted, copies, underReplicated, unsettled } of view.placement.keyspaces) {
+  for (const progress of view.placement.keyspaces) {
+    const { keyspace, wanted, underReplicated, unsettled } = progress;
     if (wanted === 2 && hasThirdNode && needsBoth(view.shards.find((shard) => shard.keyspace === keyspace)))
       yield {
         keyspace,
@@ -45,17 +46,36 @@ export function* redundancyFindings(view: ClusterView): Iterable<Finding & { rea
         advice: `Run \`kvorum keyspace alter ${keyspace} --replicas 3\`.`,
       };
     // Without a move, the cause is a shortfall or an absent replica, which have findings of their own.
-    if (underReplicated === 0 || unsettled === 0) continue;
-    yield {
-      keyspace,
-      code: "under-replicated",
-      text:
-        `${plural(underReplicated, "shard")} of ${keyspace} ${underReplicated === 1 ? "has" : "have"} fewer ` +
-        `than the ${wanted} copies that it wants (the fewest: ${copies})`,
-      advice: "Copies are being made: stop no node meanwhile. `kvorum status --wait` shows the progress.",
-    };
+    if (underReplicated > 0 && unsettled > 0) yield { keyspace, ...fewerCopies(progress, BEING_MADE) };
   }
 }
+
+/**
+ * For a cluster without other findings, which is still not healthy while copies are missing: a replica under
+ * views may be catching up, and a keyspace gets no copies while it migrates.
+ */
+export function unexplainedShortages(view: ClusterView): Finding[] {
+  if (view.placement === undefined || isSingleNode(view)) return [];
+  const advice =
+    "Stop no node until it has them. `kvorum status` shows the copying or migration that it waits for.";
+  return view.placement.keyspaces
+    .filter(({ underReplicated }) => underReplicated > 0)
+    .map((progress) => fewerCopies(progress, advice));
+}
+
+const BEING_MADE =
+  "Copies are being made: stop no node meanwhile. `kvorum status --wait` shows the progress.";
+
+const fewerCopies = (
+  { keyspace, wanted, copies, underReplicated }: KeyspaceProgress,
+  advice: string,
+): Finding => ({
+  code: "under-replicated",
+  text:
+    `${plural(underReplicated, "shard")} of ${keyspace} ${underReplicated === 1 ? "has" : "have"} fewer ` +
+    `than the ${wanted} copies that it wants (the fewest: ${copies})`,
+  advice,
+});
 
 /** Whether a shard of two replicas takes no writes without one of them. */
 function needsBoth(shard: ShardView | undefined): boolean {

@@ -68,7 +68,10 @@ function describeProgress(catalog: Catalog, targets: Targets): PlacementStatus {
   const groups = new Map(catalog.groups.map((group) => [group.id, group]));
   const moving = catalog.groups.flatMap((group) => (stuck.has(group.id) ? [] : movesUnderWay(group, hosts)));
   const waiting = plannedMoves(catalog, targets, stuck, hosts, holdersOf);
-  const unsettled = new Set([...moving, ...waiting].map(({ group }) => group));
+  const joint = new Set(
+    catalog.groups.flatMap(({ id, quorums }) => (quorums?.next && !stuck.has(id) ? id : [])),
+  );
+  const unsettled = new Set([...joint, ...[...moving, ...waiting].map(({ group }) => group)]);
   const keyspaces = storedKeyspaces(catalog).map((keyspace): KeyspaceProgress => {
     const { name, replicas: wanted, groups: ids } = keyspace;
     const copies = ids.map(
@@ -80,6 +83,7 @@ function describeProgress(catalog: Catalog, targets: Targets): PlacementStatus {
       copies: Math.min(...copies),
       underReplicated: copies.filter((count) => count < wanted).length,
       unsettled: ids.filter((id) => unsettled.has(id)).length,
+      ...(ids.some((id) => joint.has(id)) && { changesQuorums: true }),
       shards: ids.length,
     };
   });
