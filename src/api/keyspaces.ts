@@ -7,7 +7,7 @@ import type { Layout } from "../core/placement/layout.ts";
 import type { Migration } from "../core/migration.ts";
 
 /**
- * How shards are placed on nodes. `spread`: on the least loaded nodes at creation, where they stay. `ring`
+ * How shards are placed on nodes. `spread`: evenly by the nodes' weights, also as nodes come and go. `ring`
  * (consistent hashing) and `rendezvous`: by hashes over the current nodes, so a joining node automatically
  * takes over about its share. These three assign keys to shards by hash. `range` places shards like `spread`,
  * and assigns contiguous key ranges to them.

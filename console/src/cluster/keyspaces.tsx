@@ -114,7 +114,11 @@ function ShardMap({ overview, keyspace: { name, shards, hasLeaders } }: Props): 
 }
 
 export function KeyspaceDetail({ overview, keyspace }: Props): ReactNode {
-  const explanation = useApi("GET /v1/keyspaces/{keyspace}/explain", { params: { keyspace: keyspace.name } });
+  const explanation = useApi(
+    "GET /v1/keyspaces/{keyspace}/explain",
+    { params: { keyspace: keyspace.name } },
+    { everyMs: 5000 },
+  );
   const settings = useApi("GET /v1/keyspaces", {}, { everyMs: 5000 }).data?.find(
     ({ name }) => name === keyspace.name,
   );

@@ -27,9 +27,9 @@ interface Props {
 const EXPLAIN_EVERY_MS = 5000;
 
 const PLACEMENTS: Readonly<Record<string, string>> = {
-  spread: "These nodes held the least when the shard was placed.",
+  spread: "The cluster spreads replicas over zones and regions, and over nodes by their weights.",
   range:
-    "These nodes held the least when the shard was placed. Ranges of keys move between shards by size and load.",
+    "The cluster spreads replicas over zones, regions and nodes. Ranges of keys move between shards by size and load.",
   ring: "Consistent hashing chose these nodes: they follow the shard on the ring.",
   rendezvous: "Rendezvous hashing chose these nodes: they score highest for the shard.",
 };

@@ -476,7 +476,7 @@ async function describeText(
   if (!promisesOf(info.replication).ordered)
     return `${style.bold(info.name)}\n${lines}\n${leaderlessTable(shards, style)}`;
   const rows = shards.map((shard) => [
-    String(shard.shard),
+    shard.retired ? style.dim(`${shard.shard} retired`) : String(shard.shard),
     String(shard.group),
     shard.leader ?? style.red("none"),
     shard.replicas.map((replica) => replica.node).join(" "),

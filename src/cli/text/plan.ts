@@ -102,7 +102,7 @@ type Fact = readonly [label: string, text: string];
 export function placementLines(info: KeyspaceInfo, placement: PlacementStatus | undefined): Fact[] {
   const plan = placement && planOf(placement, info.name);
   if (plan === undefined) return [];
-  const { wanted, copies, unsettled, moving, next, shortfalls } = plan;
+  const { wanted, copies, unsettled, changesQuorums, moving, next, shortfalls } = plan;
   const told = (same: readonly [Move, ...Move[]]): string =>
     `${same.length === 1 ? "shard" : "shards"} ${shardsText(same)}: ${moveText(same[0])}`;
   const unlisted = unsettled - new Set([...moving, ...next].map(({ group }) => group)).size;
@@ -110,12 +110,21 @@ export function placementLines(info: KeyspaceInfo, placement: PlacementStatus | 
     ...(info.resharding === undefined ? [] : [reshardingText(info.resharding)]),
     ...sameMoves(moving).map((same) => `Now, ${told(same)}.`),
     ...sameMoves<PlannedMove>(next).map((same) => `Next, ${told(same)} (${REASONS[same[0].reason]}).`),
-    ...(unlisted > 0 ? [`Moves of ${plural(unlisted, "more shard")} wait for their turn.`] : []),
+    ...(changesQuorums
+      ? [
+          "Requests need a quorum by the former replicas, R and W too. The promises below hold once that has ended.",
+        ]
+      : unlisted > 0
+        ? [`Moves of ${plural(unlisted, "more shard")} wait for their turn.`]
+        : []),
   ];
+  const most = info.shardList.reduce((count, { replicas }) => Math.max(count, replicas.length), 0);
   const has =
     copies < wanted
-      ? `It wants ${wanted} of each shard, and some have ${copies}. The promises below hold once all are there.`
-      : `Each shard has the ${wanted} that it wants.`;
+      ? `It wants ${wanted} of each shard, and some have ${copies}. The promises below are those of the weakest shard now.`
+      : most > wanted
+        ? `It wants ${wanted} of each shard, and some still have ${most}. The promises below do not count on the others.`
+        : `Each shard has the ${wanted} that it wants.`;
   const labelled = (label: string, texts: readonly string[]): Fact[] =>
     texts.map((text, at) => [at === 0 ? label : "", text]);
   return [

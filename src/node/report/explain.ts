@@ -118,7 +118,7 @@ export function explainKeyspace(
   };
   const explanation = explainSpec(present, measured);
   const { acknowledged } = explanation;
-  const note = `That holds while a shard has only ${replicas} of the ${wanted} replicas that the keyspace wants.`;
+  const note = `That is the least that holds while a shard can count on only ${replicas} of the ${wanted} replicas that the keyspace wants.`;
   return { ...explanation, acknowledged: { ...acknowledged, text: `${acknowledged.text} ${note}` } };
 }
 
@@ -187,7 +187,8 @@ const EXPLANATIONS: Readonly<
 const withRepeatedWrites = (failover: Explanation["failover"]): Explanation["failover"] => ({
   ...failover,
   text:
-    `${failover.text} A node that stays up repeats its clients' writes until their deadline, and none is done twice ` +
+    `${failover.text} Between distant nodes, these times grow with the round trips. ` +
+    "A node that stays up repeats its clients' writes until their deadline, and none is done twice " +
     "(for Redis and HTTP clients: once all nodes are upgraded).",
 });
 

@@ -89,6 +89,15 @@ describe("the status page", () => {
     expect(healthOf({ nodes: without(3), keyspaces: [quorum] })).toMatch(/^amber/);
   });
 
+  test("counts the replicas that there are, and no retired shards", () => {
+    const shard = { ...keyspace({}).shardList[0]!, replicas: [nodeId(1)] };
+    const shardList = [shard, { ...shard, group: groupId(2), shard: 1, retired: true as const }];
+    const page = statusPage(status({ keyspaces: [keyspace({ shardList })] }), "http");
+    expect(page).toContain(
+      "<td>default<td>raft<td>1 of 3<td>1<td>A write is acknowledged once 1 of 1 replica",
+    );
+  });
+
   test("shows names as text, whatever is in them", () => {
     const evil = `<script>alert("1")</script>`;
     const nodes = NODES.map((node) => ({ ...node, name: evil, http: `"onclick=x:1` }));

@@ -56,10 +56,14 @@ function nodeRow(node: NodeInfo, { id }: NodeStatus, scheme: string): string {
 }
 
 function keyspaceRow(keyspace: KeyspaceInfo, outages: ReadonlyMap<number, Outage>): string {
-  const { name, replication, replicas, shards } = keyspace;
-  const served = keyspace.shardList.filter(({ group }) => !outages.has(group)).length;
+  const { name, replication, replicas: wanted, shards, shardList } = keyspace;
+  const served = shardList.filter(({ group, retired }) => !retired && !outages.has(group)).length;
   const count = served === shards ? String(shards) : `<b class="red">${served} of ${shards}</b>`;
-  const { text } = explainKeyspace(keyspace, null).acknowledged;
+  const {
+    replicas: present,
+    acknowledged: { text },
+  } = explainKeyspace(keyspace, null);
+  const replicas = present < wanted ? `${present} of ${wanted}` : wanted;
   const path = `/v1/keyspaces/${encodeURIComponent(name)}/explain`;
   return `<tr><td>${escape(name)}<td>${replication}<td>${replicas}<td>${count}<td>${escape(text)} <a href="${escape(path)}">all guarantees</a></tr>`;
 }
