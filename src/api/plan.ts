@@ -79,7 +79,7 @@ export interface KeyspaceProgress {
   readonly underReplicated: number;
   /** How many shards have a move under way or waiting. */
   readonly unsettled: number;
-  /** Requests of a `quorum` keyspace need the former R and W too, until replicas have exchanged their data. */
+  /** In a `quorum` keyspace: requests need the former R and W too, until replicas have exchanged data. */
   readonly changesQuorums?: true;
   readonly shards: number;
 }

@@ -155,7 +155,7 @@ export interface NodeStatus {
   readonly external?: ExternalStatus;
   /** Only while creating or dropping a keyspace, or a take-over, has lasted a second or more. */
   readonly handovers?: readonly HandoverStatus[];
-  /** The version of the catalog that this status describes. It rises with every change. Absent in older versions. */
+  /** Rises with every change of the catalog that this node applies. Absent in older versions. */
   readonly catalogVersion?: number;
   /** Absent until all nodes are upgraded. */
   readonly placement?: PlacementStatus;

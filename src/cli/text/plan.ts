@@ -111,9 +111,7 @@ export function placementLines(info: KeyspaceInfo, placement: PlacementStatus | 
     ...sameMoves(moving).map((same) => `Now, ${told(same)}.`),
     ...sameMoves<PlannedMove>(next).map((same) => `Next, ${told(same)} (${REASONS[same[0].reason]}).`),
     ...(changesQuorums
-      ? [
-          "Requests need a quorum by the former replicas, R and W too. The promises below hold once that has ended.",
-        ]
+      ? ["Requests still need the former quorums too. The promises below hold once that has ended."]
       : unlisted > 0
         ? [`Moves of ${plural(unlisted, "more shard")} wait for their turn.`]
         : []),
@@ -121,9 +119,9 @@ export function placementLines(info: KeyspaceInfo, placement: PlacementStatus | 
   const most = info.shardList.reduce((count, { replicas }) => Math.max(count, replicas.length), 0);
   const has =
     copies < wanted
-      ? `It wants ${wanted} of each shard, and some have ${copies}. The promises below are those of the weakest shard now.`
+      ? `It wants ${wanted} of each shard, and some have ${copies}. The promises below are for those.`
       : most > wanted
-        ? `It wants ${wanted} of each shard, and some still have ${most}. The promises below do not count on the others.`
+        ? `It wants ${wanted} of each shard, and some still have ${most}. The promises below are for ${wanted}.`
         : `Each shard has the ${wanted} that it wants.`;
   const labelled = (label: string, texts: readonly string[]): Fact[] =>
     texts.map((text, at) => [at === 0 ? label : "", text]);

@@ -118,7 +118,7 @@ export function explainKeyspace(
   };
   const explanation = explainSpec(present, measured);
   const { acknowledged } = explanation;
-  const note = `That is the least that holds while a shard can count on only ${replicas} of the ${wanted} replicas that the keyspace wants.`;
+  const note = `That is the least while a shard can count on only ${replicas} of the ${wanted} replicas wanted.`;
   return { ...explanation, acknowledged: { ...acknowledged, text: `${acknowledged.text} ${note}` } };
 }
 

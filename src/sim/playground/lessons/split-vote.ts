@@ -81,7 +81,7 @@ function* script(scene: Scene): Script {
     answer: 0,
     explanation: `The tie in term ${tied} was never broken. Raft abandoned that term, and ${winner} won term ${term(winner)} by chance. One vote per node and term makes two winners impossible, and random timeouts make a long run of ties unlikely. A split vote costs time, but never data.`,
     inPractice:
-      "Elections work well when a message takes much less time than the timeouts vary. Kvorum's defaults suit nodes in one region; over longer distances, raise the election timeouts. Give requests enough time to outlast more than one election.",
+      "Elections work well when a message takes much less time than the timeouts vary. Kvorum measures the round trips, and waits longer for votes between distant nodes. Give requests enough time to outlast more than one election.",
     tryNext:
       "Go back to step 4 and leave the link slow. How many terms does it take? What if a round trip takes longer than the longest timeout?",
   };
