@@ -269,6 +269,14 @@ describe("regions", () => {
     expect(cluster.layouts("a")).toEqual(["eu eu"]);
   });
 
+  test("a replica leaves the regions outside a pin while another is lost and has no substitute", () => {
+    const cluster = new PaperCluster(inRegions("eu", "eu", "eu", "us"));
+    cluster.create({ name: "a", shards: 1, replicas: 4 }).join({ region: "eu" });
+    cluster.do({ type: "keyspace-alter", name: "a", limits: {}, regions: ["eu"] }).setLost(1, true);
+    cluster.settle();
+    expect(cluster.groupsOf()[0]!.replicas).not.toContain(4);
+  });
+
   test("a migration fails when a holder is lost, so that the holder is replaced", () => {
     const cluster = new PaperCluster(plainNodes(4)).create({ name: "a", shards: 1 });
     const start = { type: "migration-start", name: "a", to: { replication: "gossip" } } as const;

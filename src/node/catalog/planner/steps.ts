@@ -1,11 +1,11 @@
 /** Chooses the changes of a plan that may begin now: those that are safe, as many as the pace allows. */
 import type { GroupId, NodeId } from "../../../core/ids.ts";
 import { majorityOf } from "../../../core/in-sync.ts";
-import type { Replication } from "../../../core/replications.ts";
-import { type Catalog, type CatalogGroup, sameNodes } from "../state.ts";
+import { type Catalog, type CatalogGroup, type CatalogKeyspace, sameNodes } from "../state.ts";
 import { type Change, changesOf, isStuck, needsMajority, urgencyOf } from "./changes.ts";
 import { type Host, hostsOf } from "./hosts.ts";
 import { type Holders, holdersOf, sameHolders, type Target, type Targets } from "./planner.ts";
+import { allowsRegion } from "./rules.ts";
 
 /** It takes effect only if the group is still as `before` says. */
 export interface Step {
@@ -26,7 +26,7 @@ const MAX_STEPS = 256;
 export function nextSteps(catalog: Catalog, targets: Targets, pace: Pace): readonly Step[] {
   const { isUp, movesPerNode } = pace;
   const hosts = hostsOf(catalog);
-  const protocols = new Map(catalog.keyspaces.map(({ name, replication }) => [name, replication]));
+  const keyspaces = new Map(catalog.keyspaces.map((keyspace) => [keyspace.name, keyspace]));
   const moves = new Map<NodeId, number>();
   const occupy = (nodes: readonly NodeId[]): void => {
     for (const node of nodes) moves.set(node, (moves.get(node) ?? 0) + 1);
@@ -37,14 +37,14 @@ export function nextSteps(catalog: Catalog, targets: Targets, pace: Pace): reado
     const target = targets.get(group.id);
     const arriving = arrivalsOf(group).filter(isUp);
     if (target === undefined && arriving.length === 0) continue;
-    const replication = protocols.get(group.keyspace)!;
-    const stuck = isStuck(group, replication, hosts, ({ id }) => !isUp(id));
+    const keyspace = keyspaces.get(group.keyspace)!;
+    const stuck = isStuck(group, keyspace.replication, hosts, ({ id }) => !isUp(id));
     // A move that cannot go on must not hold up those that can.
     if (!stuck) for (const node of arriving) occupy([node, ...sourceOf(group, pace)]);
     const before = holdersOf(group);
     if (target === undefined || sameHolders(before, target)) continue;
     const changes = changesOf(before, target, hosts);
-    const change = stuck ? undefined : changes.find((each) => isSafe(each, group, replication, pace));
+    const change = stuck ? undefined : changes.find((each) => isSafe(each, group, keyspace, pace));
     if (change !== undefined) due.push({ group, target, change });
     else if (changes.length === 0) reordered.push({ group: group.id, before, after: holdersIn(target) });
   }
@@ -70,14 +70,15 @@ const arrivalsOf = ({ replicas, settled, newReaders = [] }: CatalogGroup): reado
 const sourceOf = ({ replicas, settled }: CatalogGroup, { isUp }: Pace): readonly NodeId[] =>
   [...replicas, ...settled].filter((node) => settled.includes(node) && isUp(node)).slice(0, 1);
 
-function isSafe(change: Change, group: CatalogGroup, replication: Replication, { isUp }: Pace): boolean {
+function isSafe(change: Change, group: CatalogGroup, keyspace: CatalogKeyspace, { isUp }: Pace): boolean {
   const { role, from, to, reason } = change;
   const { replicas, settled, newReaders = [] } = group;
   if (to !== null && !isUp(to.id)) return false;
   if (role === "reader")
     return !newReaders.some(isUp) || (from !== null && (!isUp(from.id) || newReaders.includes(from.id)));
   const after = swapped(replicas, from, to);
-  const canServe = after.filter(isUp).length >= (needsMajority(replication) ? majorityOf(after.length) : 1);
+  const canServe =
+    after.filter(isUp).length >= (needsMajority(keyspace.replication) ? majorityOf(after.length) : 1);
   // Replacing a replica that is down, or one that was still to come, takes no working copy away.
   if (from !== null && (!isUp(from.id) || (!settled.includes(from.id) && reason !== "balance")))
     return canServe;
@@ -86,7 +87,10 @@ function isSafe(change: Change, group: CatalogGroup, replication: Replication, {
   );
   if (isMoving) return false;
   if (from === null) return true;
-  return reason === "drain" ? canServe : after.every(isUp);
+  if (reason === "drain") return canServe;
+  // A replica outside a pin does not wait for a minority that is down, which may never return.
+  const needed = allowsRegion(keyspace, from.region) ? after.length : majorityOf(after.length);
+  return after.filter(isUp).length >= needed;
 }
 
 function changed(group: CatalogGroup, { role, from, to }: Change, target: Target): Holders {
