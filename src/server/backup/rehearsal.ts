@@ -34,11 +34,14 @@ export function rehearse(
   supervision: Supervision,
 ): Promise<number> {
   const transfers = manifest.keyspaces.map((saved): Transfer => {
-    const { name, conflicts } = saved.spec;
+    // The temporary node is alone, and in no region.
+    const { regions: _regions, ...spec } = saved.spec;
+    const { name, conflicts } = spec;
     // The node's own default keyspace is ordered.
     const into = {
-      ...saved.spec,
+      ...spec,
       name: name === DEFAULT_KEYSPACE && conflicts !== null ? "merging-default" : name,
+      replicas: 1,
       shards: 1,
     };
     return { saved, into, prefix: "" };
