@@ -38,7 +38,7 @@ export const releaseCut = (endpoint: BackupEndpoint, id: string): Promise<void> 
 
 /**
  * Takes a backup; of the whole cluster if no `keyspaces` are given. `follow` receives each cut before it is
- * copied, and must release its feed.
+ * copied, and must release its feed unless it throws.
  */
 export async function takeBackup(
   endpoint: BackupEndpoint,
@@ -117,7 +117,11 @@ export async function takeBackup(
   const manifest = await withRetries(supervision, async (attempt) => {
     const cut = await endpoint.cut({ keyspaces, attempt, ...(follow && { follow: true }) });
     try {
-      await follow?.(cut);
+      await follow?.(cut).catch(async (error: unknown) => {
+        // Otherwise the nodes would record changes for minutes, once for each attempt that has failed.
+        await releaseCut(endpoint, cut.feed!);
+        throw error;
+      });
       return await copy(cut);
     } finally {
       await releaseCut(endpoint, cut.id);
