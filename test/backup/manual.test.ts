@@ -1,4 +1,5 @@
 /** The commands of docs/operating/backups.md and their refusals, on single nodes in this process. */
+import { execFileSync, spawn } from "node:child_process";
 import {
   cpSync,
   mkdtempSync,
@@ -43,12 +44,13 @@ const wordsOf = (line: string): string[] =>
     .split(" ")
     .map((word) => (/^backups|\.kvorum$/.test(word) ? join(root, word) : word));
 
-async function start() {
+async function start(region: string | null = null) {
   const node = await createNode({
     dataDir: mkdtempSync(join(root, "node-")),
     respPort: 0,
     httpPort: 0,
     defaultShards: 4,
+    region,
   });
   await node.ready();
   const redis = new Redis(`redis://${node.addresses.resp}`);
@@ -212,6 +214,17 @@ test("encrypted directories and streams open with their key alone", async () => 
   await expect(source.cli("backup backups-e")).rejects.toThrow("no key was given");
   for (const line of ["backup backups", "restore backups", "backup verify carts.kvorum"])
     await expect(source.cli(`${line} --key-file backups.key`)).rejects.toThrow("is not encrypted");
+});
+
+test("the key may come through a pipe, which can be read only once", async () => {
+  const [file, pipe] = [join(root, "backups-once.key"), join(root, "backups-once.pipe")];
+  writeFileSync(file, "0123456789abcdef".repeat(4));
+  await source.cli("backup backups-k --keyspace best --key-file backups-once.key");
+  execFileSync("mkfifo", [pipe]);
+  // Later reads find it empty, as with `<(command)`.
+  const writer = spawn("sh", ["-c", 'cat "$0" > "$1"; while :; do : > "$1"; done', file, pipe]);
+  onTestFinished(() => void writer.kill());
+  expect(await source.cli("backup verify backups-k --key-file backups-once.pipe")).toContain("sound");
 });
 
 test("later runs store only what changed; points in time; retention", async () => {
@@ -389,6 +402,14 @@ test("a test restore notices keys that did not arrive", async () => {
   await expect(source.cli("backup backups-r --keyspace events --test")).rejects.toThrow(
     "differs from the backup in events",
   );
+});
+
+test("a test restore needs neither the regions nor the replicas of a keyspace", async () => {
+  const { cli, send } = await start("eu");
+  await cli("keyspace create local --shards 1 --replicas 3 --regions eu --leader-region eu");
+  await cli("keyspace create votes --shards 1 --replicas 3 --replication quorum");
+  for (const key of ["local:a", "votes:a"]) await send(`set ${key} 1`);
+  expect(await cli("backup backups-eu --test")).toContain("2 keys, all equal");
 });
 
 test("a schedule runs until it is stopped", async () => {

@@ -46,7 +46,7 @@ function keyInFile(file: string, source: string): BackupKey {
   throw usage(`${source} names no file that exists`, "Give the path of a file with the key, not the key.");
 }
 
-/** Null: backups are not encrypted. */
+/** Null: backups are not encrypted. Call it once: the file may be a pipe. */
 export function keyOf({ keyFile }: KeyFlag, { env }: CliContext): BackupKey | null {
   if (keyFile !== undefined) return keyInFile(keyFile, "--key-file");
   const names = ["KVORUM_BACKUP_KEY_FILE", "KVORUM_BACKUP_KEY"] as const;
@@ -94,11 +94,10 @@ export const identityOf = (source: string): string =>
 /** `place`: a directory or `s3://`, which may hold nothing yet. */
 export async function openRepository(
   place: string,
-  flags: KeyFlag,
+  key: BackupKey | null,
   context: CliContext,
   session: Session,
 ): Promise<Repository> {
-  const key = keyOf(flags, context);
   const storage = isS3Address(place)
     ? await openBucket(settingsOf(place, context), session)
     : new Folder(localPath(place));
@@ -108,11 +107,11 @@ export async function openRepository(
 /** Throws unless there are backups, and the key fits them. */
 export async function existingRepository(
   place: string,
-  flags: KeyFlag,
+  key: BackupKey | null,
   context: CliContext,
   session: Session,
 ): Promise<Repository> {
-  const repository = await openRepository(place, flags, context, session);
+  const repository = await openRepository(place, key, context, session);
   if (await repository.isEmpty())
     throw new CliError(
       `${place} holds no finished backup`,
@@ -160,7 +159,7 @@ export async function withSource(
 ): Promise<void> {
   const key = keyOf(flags, context);
   const input = await streamOf(source, context, session);
-  if (input === null) return use(await existingRepository(source, flags, context, session));
+  if (input === null) return use(await existingRepository(source, key, context, session));
   return Repository.temporary(async (repository) => {
     const name = source === "-" ? "standard input" : source;
     await unpackStream(addAbortSignal(session.signal, input), name, repository).finally(() =>

@@ -173,7 +173,7 @@ async function toDirectory(
   session: Session,
 ): Promise<void> {
   const keep = flags.keep === undefined ? null : keepOf(flags.keep);
-  const repository = await openRepository(directory, flags, context, session);
+  const repository = await openRepository(directory, keyOf(flags, context), context, session);
   const aside = flags.json === true ? context.stderr : context.stdout;
   const every = durationOf("--every", flags.every, 1000);
   const period = every ?? FOLLOW_PERIOD_MS;
@@ -281,7 +281,7 @@ const verify = (source: string, flags: Flags, context: CliContext, session: Sess
 
 async function prune(directory: string, flags: Flags, context: CliContext, session: Session): Promise<void> {
   const keep = keepOf(flags.keep!);
-  const repository = await existingRepository(directory, flags, context, session);
+  const repository = await existingRepository(directory, keyOf(flags, context), context, session);
   const removed = await repository.exclusively(() => repository.prune(keep, Infinity, notePinned(session)));
   session.say(`removed ${plural(removed.length, "backup")}`);
 }
