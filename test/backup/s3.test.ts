@@ -282,6 +282,23 @@ describe.skipIf(lacks("seaweedfs"))("S3", () => {
     await sound.verify(manifest.code, signal);
   });
 
+  test("an interruption ends pruning and committing, and the lock is still removed", async () => {
+    const bucket = bucketAt(server.env, "stop");
+    const manifest = await stored(new Repository(bucket), 1);
+    const garbage = Array.from({ length: 40 }, (_, at) => `chunks/00/${String(at).padStart(64, "0")}.gz`);
+    await inParallel(garbage, bucket.width, (name) => bucket.touch(name));
+    const stop = new AbortController();
+    const env = await proxied(server, ({ line, forward }) => {
+      if (line.startsWith("DELETE")) stop.abort();
+      return forward();
+    });
+    const repository = new Repository(bucketAt(env, "stop", { signal: stop.signal }));
+    await expect(repository.exclusively(() => repository.prune(1))).rejects.toThrow("aborted");
+    expect(await all(bucket.namesIn("chunks"))).toHaveLength(garbage.length + 1 - bucket.width);
+    expect(await bucket.check("lock")).toBe("missing");
+    await expect(repository.commit(manifest)).rejects.toThrow("aborted");
+  });
+
   test("a piece of a log that is missing, cut short or exchanged is found", async () => {
     const bucket = bucketAt(server.env, "log");
     const writer = await new Repository(bucket, KEY).beginChanges("id");

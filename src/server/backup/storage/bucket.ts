@@ -29,10 +29,13 @@ export class Bucket implements Storage {
   readonly width = 16;
   readonly #client: S3Client;
   readonly #lock: BucketLock;
+  /** Ends `check` and `namesIn`, which may run for all chunks. The rest still works, to clean up. */
+  readonly #signal: AbortSignal;
 
   constructor(settings: S3Settings, session: Retrying & { warn(text: string): void }) {
     this.#client = new S3Client(settings, session);
     this.#lock = new BucketLock(this.#client, (text) => session.warn(text));
+    this.#signal = session.signal;
     this.place = this.#client.placeOf(null);
   }
 
@@ -56,13 +59,17 @@ export class Bucket implements Storage {
   }
 
   async check(name: string): Promise<"missing" | "present" | "intact"> {
+    this.#signal.throwIfAborted();
     const { status, headers } = await this.#head(name);
     if (status === 404) return "missing";
     return headers[RECEIPT] === receiptOf(name, headers.etag ?? "") ? "intact" : "present";
   }
 
   async *namesIn(folder: string): AsyncGenerator<string> {
-    for await (const { name } of this.#list(`${folder}/`, {})) yield name;
+    for await (const { name } of this.#list(`${folder}/`, {})) {
+      this.#signal.throwIfAborted();
+      yield name;
+    }
   }
 
   async entries(prefix: string, pattern: RegExp): Promise<Entry[]> {
