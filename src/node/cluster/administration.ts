@@ -355,7 +355,20 @@ export class Administration {
       done(this.#notUpgraded(requirement));
       return;
     }
-    this.#route(SYSTEM_GROUP, { type: "change", command }, done);
+    const remote = { type: "change", command } as const;
+    if (command.type === "views-next") this.#decideInThisTerm(remote, done);
+    else this.#route(SYSTEM_GROUP, remote, done);
+  }
+
+  /**
+   * A view leaves out nodes that have no lease from this leader. A later leader may have given them one, so the
+   * proposal is neither forwarded nor repeated.
+   */
+  #decideInThisTerm(remote: Decided, done: (result: CatalogResult) => void): void {
+    const system = this.#node.replicas.ordered(SYSTEM_GROUP);
+    if (this.#closed) done(UNANSWERED.closing);
+    else if (system?.isLeader === true) this.#decide(system, remote, done);
+    else done(failed("not-leader", "This node does not lead the system group."));
   }
 
   /** A report that is lost makes a load seem lower for some seconds. */

@@ -125,3 +125,27 @@ test.each(Object.keys(KINDS))("%s: a replica that misses only the system leader 
   story.cluster.network.heal();
   story.untilInSync(3);
 });
+
+// 1. The system leader loses the first member, and proposes a view without it, which reaches nobody.
+// 2. The members elect another system leader, which gives the first member a lease.
+// 3. The former leader returns. Its view would let the second member take writes while the first serves reads.
+test("a view that a deposed system leader has planned is not made by the next one", () => {
+  const story = new ViewStory({ replication: "primary", ack: "primary", replicas: 2 }, 3);
+  const [first, second] = story.holders as Three;
+  const deposed = story.witness;
+  story.leadSystemGroupAt(deposed);
+  expect(story.do(first.name, "incr c:a")).toBe(1);
+  story.pass(200);
+  const termOf = ({ name }: SimulatedHost): number =>
+    story.statusOf(name).replicas.find(({ keyspace }) => keyspace === "c")!.term;
+  const term = termOf(second);
+  story.breakLink(deposed, first);
+  story.pass(200);
+  story.breakLink(deposed, second, false);
+  story.until("a view to be proposed", () => viewsMade(story) > 0, 500);
+  story.pass(1000);
+  expect(story.do(first.name, "incr c:a")).toBe(2);
+  story.cluster.network.heal();
+  story.pass(1000);
+  expect(termOf(second)).toBe(term);
+});
