@@ -5,10 +5,11 @@ import { PeerRoundTrips } from "./round-trips.ts";
 const [n2, n3] = [nodeId(2), nodeId(3)];
 
 function meter() {
-  const state = { now: 0, pinged: [] as NodeId[] };
+  const state = { now: 0, ownLag: 0, peerLag: 0, pinged: [] as NodeId[] };
   const roundTrips = new PeerRoundTrips({
     clock: { now: () => state.now },
     isEnabled: true,
+    loopLag: () => state.ownLag,
     send: (to) => void state.pinged.push(to),
     onChange: () => undefined,
   });
@@ -16,7 +17,7 @@ function meter() {
   const answer = (node: NodeId, ...times: number[]): number[] =>
     times.map((time) => {
       state.now += time;
-      roundTrips.onAnswer(node, state.now - time);
+      roundTrips.onMessage(node, { type: "pong", sent: state.now - time, lag: state.peerLag });
       return roundTrips.to([node]);
     });
   return { state, roundTrips, answer };
@@ -37,6 +38,32 @@ test("a slower network counts after three answers, each of which is checked at o
   expect(answer(n2, 298, 295, 299)).toEqual([0, 0, 300]);
   expect(state.pinged).toEqual([n2, n2]);
   expect(answer(n2, 270, 310, 80, 1)).toEqual([300, 300, 80, 0]);
+});
+
+test.each(["ownLag", "peerLag"] as const)(
+  "a busy event loop (%s) does not pass for distance, nor hide it",
+  (lag) => {
+    const { state, roundTrips, answer } = meter();
+    state[lag] = 60;
+    expect(answer(n2, 110, 90, 120, 100)).toEqual([0, 0, 0, 0]);
+    expect(answer(n3, 360)).toEqual([360]);
+    state.now += 1000;
+    state.pinged = [];
+    roundTrips.tend([n2], [n2], [n2]);
+    expect(state.pinged).toEqual([n2]);
+    state[lag] = 0;
+    expect(answer(n2, 80)).toEqual([80]);
+    state[lag] = 60;
+    expect(answer(n2, 85)).toEqual([80]);
+  },
+);
+
+test("a first answer that is late counts only once a ping has confirmed it", () => {
+  const { state, roundTrips, answer } = meter();
+  state.now = 1500;
+  roundTrips.onAnswer(n2, 0);
+  expect([roundTrips.farthest, state.pinged]).toEqual([0, [n2]]);
+  expect(answer(n2, 1)).toEqual([0]);
 });
 
 test("pings that have waited for one stall are one sample", () => {

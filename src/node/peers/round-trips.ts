@@ -4,21 +4,23 @@
  *
  * An estimate is the least of the last three samples: distance delays every answer, a stall or a queue only
  * some. A sample above the estimate is checked at once, so a slower network shows within three round trips.
+ * Event loops that stay busy delay every answer too, so a node becomes far only if their lag is not the cause.
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Clock } from "../../core/world.ts";
 
-/** `sent` is on the clock of the node that pings. */
-export interface EchoMessage {
-  readonly type: "ping" | "pong";
-  readonly sent: Millis;
-}
+/** `sent` is on the clock of the node that pings. `lag` is that of the answering node's event loop. */
+export type EchoMessage =
+  | { readonly type: "ping"; readonly sent: Millis }
+  | { readonly type: "pong"; readonly sent: Millis; readonly lag: Millis };
 
 export interface RoundTripsHost {
   readonly clock: Pick<Clock, "now">;
   /** False: nothing is probed, and every node counts as near. */
   readonly isEnabled: boolean;
+  /** The longest recent delay of this node's event loop. */
+  loopLag(): Millis;
   send(to: NodeId, message: EchoMessage): void;
   /** `to` or `farthest` would answer differently now. */
   onChange(): void;
@@ -29,6 +31,8 @@ export const FAR_MS = 25;
 /** Times grow no further: a connection that takes longer to answer is closed. */
 const MAX_ROUND_TRIP_MS = 2000;
 const SAMPLES = 3;
+/** A message waits for the turn of the event loop that is running, and its answer for the end of the next. */
+const TURNS_OF_ANSWER = 2;
 /** Times follow in steps, and down only by this factor, so that jitter does not change them. */
 const STEP_MS = 10;
 const CLEARLY_LESS = 0.8;
@@ -43,6 +47,8 @@ interface Peer {
   sampledAt: Millis;
   probedAt: Millis;
   heardAt: Millis;
+  /** The lag of its event loop at its last pong; infinite before the first. */
+  lag: Millis;
   /** What times allow for. */
   allowance: Millis;
 }
@@ -82,9 +88,14 @@ export class PeerRoundTrips {
     if (this.#farthest > 0) this.#of(from).heardAt = this.#host.clock.now();
   }
 
-  onMessage(from: NodeId, { type, sent }: EchoMessage): void {
-    if (type === "ping") this.#host.send(from, { type: "pong", sent });
-    else this.onAnswer(from, sent);
+  onMessage(from: NodeId, message: EchoMessage): void {
+    const { sent } = message;
+    if (message.type === "ping") {
+      this.#host.send(from, { type: "pong", sent, lag: Math.round(this.#host.loopLag()) });
+      return;
+    }
+    this.#of(from).lag = message.lag;
+    this.onAnswer(from, sent);
   }
 
   /** The node has answered, without delay, a message that was sent at `sent`. */
@@ -100,6 +111,8 @@ export class PeerRoundTrips {
     const estimate = Math.min(...peer.samples);
     const isInDoubt = peer.samples.length < SAMPLES || estimate < CLEARLY_LESS * sample;
     if (sample >= FAR_MS && isInDoubt) this.#probe(from);
+    const waited = TURNS_OF_ANSWER * Math.max(peer.lag, this.#host.loopLag());
+    if (peer.allowance === 0 && estimate - waited < FAR_MS) return;
     const allowance =
       estimate < FAR_MS ? 0 : Math.min(MAX_ROUND_TRIP_MS, Math.ceil(estimate / STEP_MS) * STEP_MS);
     if (allowance <= peer.allowance && allowance >= CLEARLY_LESS * peer.allowance) return;
@@ -120,8 +133,9 @@ export class PeerRoundTrips {
     const now = this.#host.clock.now();
     const isDue = (node: NodeId): boolean => {
       const { allowance, samples, probedAt } = this.#of(node);
-      if (allowance === 0 && sampled.includes(node)) return false;
-      return now - probedAt >= (allowance > 0 || samples.length === 0 ? PROBE_FAR_MS : PROBE_NEAR_MS);
+      const mayBeFar = allowance > 0 || (this.measured(node) ?? 0) >= FAR_MS;
+      if (!mayBeFar && sampled.includes(node)) return false;
+      return now - probedAt >= (mayBeFar || samples.length === 0 ? PROBE_FAR_MS : PROBE_NEAR_MS);
     };
     const due = reachable.filter(isDue).sort((a, b) => this.#of(a).probedAt - this.#of(b).probedAt || a - b);
     for (const node of due.slice(0, MAX_PROBES_AT_ONCE)) this.#probe(node);
@@ -141,7 +155,14 @@ export class PeerRoundTrips {
   #of(node: NodeId): Peer {
     let peer = this.#peers.get(node);
     if (peer === undefined) {
-      peer = { samples: [], sampledAt: -Infinity, probedAt: -Infinity, heardAt: -Infinity, allowance: 0 };
+      peer = {
+        samples: [],
+        sampledAt: -Infinity,
+        probedAt: -Infinity,
+        heardAt: -Infinity,
+        lag: Infinity,
+        allowance: 0,
+      };
       this.#peers.set(node, peer);
     }
     return peer;

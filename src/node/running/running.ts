@@ -102,6 +102,7 @@ export class Running {
     const roundTrips = new PeerRoundTrips({
       clock,
       isEnabled: options.fixedTimes !== true,
+      loopLag: options.loopLag,
       send: (to, message) => void loop.send(to, encodeJsonFrame("echo", message)),
       onChange: () => this.#followRoundTrips(),
     });
