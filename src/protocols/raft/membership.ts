@@ -80,6 +80,8 @@ export function syncProgress(r: Replica, lead: Leadership): void {
       const isReader = r.isReader(id);
       // A reader may have lost its log since it last answered, so it has to confirm it again (N3).
       if (progress.isReader && !isReader) progress.match = 0;
+      // For the same reason, what it promised as a voter does not count if it gets its vote back.
+      if (isReader) progress.promisedUntil = Number.NEGATIVE_INFINITY;
       progress.isReader = isReader;
     } else if (progress.isReader) {
       abandonSnapshot(r, id, progress);
