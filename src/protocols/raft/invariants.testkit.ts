@@ -150,7 +150,7 @@ export class Invariants {
           // Leader append-only: a leader never overwrites or deletes (5.3).
           if (ledBefore && record.start !== seen.memory.last + 1)
             fail(`leader ${host.id} rewrites ${record.start}`);
-          if (ledBefore) this.#checkConfigurationStep(seen.memory, record.entries);
+          if (ledBefore) this.#checkConfigurationStep(seen.memory, record.entries, raft.commitIndex);
         }
         seen.memory.apply(record);
         if (record.type === "entries") this.#checkLogMatching(seen.memory, record.start);
@@ -241,11 +241,16 @@ export class Invariants {
     }
   }
 
-  /** Neighbouring configurations have overlapping quorums: voters change by way of a joint one only (section 6). */
-  #checkConfigurationStep(log: Mirror, entries: readonly Entry[]): void {
+  /**
+   * Neighbouring configurations have overlapping quorums: voters change by way of a joint one only, and each
+   * configuration is committed before the next is appended (section 6).
+   */
+  #checkConfigurationStep(log: Mirror, entries: readonly Entry[], commitIndex: LogIndex): void {
     for (const entry of entries) {
       if (entry.kind !== "configuration") continue;
       const from = log.configurationAt(log.last);
+      if (from !== log.configurationAt(commitIndex))
+        fail(`configuration: ${describeConfiguration(from)} is left before it is committed`);
       const to = entry.configuration;
       const enters = !isJoint(from) && isJoint(to) && sameIds(to.outgoing, from.voters);
       const leaves = isJoint(from) && !isJoint(to) && sameIds(to.voters, from.voters);
