@@ -727,8 +727,15 @@ export function runScenario(name: ScenarioName, seed: number): readonly string[]
     clients,
     duration,
     schedule: scheduleOf(scenario, seed),
-    ...(cluster === undefined ? {} : { cluster }),
+    ...(cluster === undefined ? {} : { cluster: withFixedTimes(cluster) }),
   }).problems;
+}
+
+/** Slow links are there to open races, which timeouts that grow with them would make rare. */
+function withFixedTimes(cluster: NonNullable<Scenario["cluster"]>): NonNullable<Scenario["cluster"]> {
+  return cluster.network === undefined
+    ? cluster
+    : { ...cluster, node: { ...cluster.node, fixedTimes: true } };
 }
 
 function scheduleOf({ lasts, ...options }: Scenario, seed: number): readonly Strike[] {
