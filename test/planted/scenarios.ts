@@ -342,6 +342,13 @@ const SCENARIOS = {
     lasts: 0.3,
     cluster: { network: { delayMin: 1, delayMax: 30 } },
   },
+  "stale-reads-cut-off": {
+    ...USUAL,
+    meaning: "the typed client reads any replica; nodes are cut off for longer than the bound on staleness",
+    workload: "stale-reads",
+    faults: ["isolate"],
+    lasts: 1,
+  },
   watching: {
     ...USUAL,
     meaning: "watchers that wander from node to node; crashes, partitions, short logs and histories",

@@ -18,7 +18,7 @@ export const CLIENT_BUGS: readonly PlantedBug[] = [
     file: "read-routing.ts",
     find: `return replica.host.clock.now() - replica.freshAt > maxStaleness;`,
     replace: `return replica.host.clock.now() - replica.freshAt > maxStaleness + 60_000;`,
-    scenarios: ["stale-reads"],
+    scenarios: ["stale-reads-cut-off"],
   },
   {
     name: "reads-renew-themselves",
@@ -26,7 +26,7 @@ export const CLIENT_BUGS: readonly PlantedBug[] = [
     file: "reads.ts",
     find: `if (asked !== null && !clean) this.#freshAt = Math.max(this.#freshAt, asked);`,
     replace: `this.#freshAt = this.#clock.now() + 0 * (asked ?? 0);`,
-    scenarios: ["stale-reads"],
+    scenarios: ["stale-reads-cut-off"],
   },
   {
     name: "client-forgets-what-it-saw",
