@@ -13,7 +13,7 @@ export interface NemesisSettings {
   readonly cluster: ChaosCluster;
   /** Null: all nodes are on loopback, and the schedule holds no fault of the network. */
   readonly network: NodeNetwork | null;
-  readonly operator: Pick<ChaosOperator, "holdReplicas" | "releaseReplicas">;
+  readonly operator: Pick<ChaosOperator, "pause" | "resume" | "prepareWipe">;
   readonly schedule: readonly ChaosStrike[];
   /** Milliseconds since clients have begun. */
   readonly now: () => number;
@@ -70,7 +70,7 @@ export class ChaosNemesis {
       if (blocker !== null) tell(strike.fault, name, `left out: ${blocker}`);
       else if (strikesAlone(strike.fault)) await this.#strike(strike, name);
       else strikes.push(this.#strike(strike, name));
-      operator.releaseReplicas();
+      operator.resume();
       this.#due.delete(strike.fault);
     }
     await Promise.all(strikes);
@@ -91,10 +91,10 @@ export class ChaosNemesis {
       let blocker: string | null = null;
       if (this.#hurt.has(strike.node)) blocker = "it is not back yet";
       else if (hurt >= minorityOf(cluster.nodes.length)) blocker = "as many as may be are hurt";
+      else if (strikesAlone(strike.fault) && hurt > 0) blocker = "another is hurt";
       // A wipe must not destroy the last copy of any data.
-      else if (strike.fault === "wipe" && hurt === 0 && !(await operator.holdReplicas()))
-        blocker = "the keyspace may have too few replicas";
-      else if (strikesAlone(strike.fault)) blocker = hurt > 0 ? "another is hurt" : await cluster.missing();
+      else if (strike.fault === "wipe") blocker = (await operator.prepareWipe()) ?? (await cluster.missing());
+      else if (strikesAlone(strike.fault)) blocker = await cluster.missing();
       if (blocker === null || performance.now() > deadline || this.#abort.signal.aborted) return blocker;
       await this.#sleep(POLL_MS);
     }
@@ -102,7 +102,7 @@ export class ChaosNemesis {
 
   async #strike(strike: ChaosStrike, name: string): Promise<void> {
     const { fault, node, lasts } = strike;
-    const { tell, onProblem, cluster, now } = this.#settings;
+    const { tell, onProblem, cluster, operator, now } = this.#settings;
     this.#hurt.add(node);
     this.struck.set(fault, (this.struck.get(fault) ?? 0) + 1);
     try {
@@ -111,6 +111,8 @@ export class ChaosNemesis {
       await this.#sleep(lasts);
       if (demandsService(fault) && !this.#abort.signal.aborted) await this.#checkAvailability(name, text);
       const endedAt = now();
+      // The cluster has to become whole in time, which it need not while new changes keep coming.
+      if (strikesAlone(fault)) operator.pause();
       await end();
       const how = await this.#untilBack(strike);
       const took = `${((now() - endedAt) / 1000).toFixed(1)} s`;

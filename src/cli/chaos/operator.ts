@@ -37,10 +37,10 @@ export class ChaosOperator {
   readonly #random: SimulatedRandom;
   readonly #stop = new AbortController();
   #loop: Promise<void> = Promise.resolve();
-  #request: Promise<unknown> = Promise.resolve();
+  #request: Promise<void> = Promise.resolve();
   /** The last accepted numbers; none after a request that failed, which may have taken effect. */
   readonly #present = new Map<ChaosChange, number>([["replicas", DEFAULT_REPLICAS]]);
-  #holdsReplicas = false;
+  #isPaused = false;
 
   constructor(settings: OperatorSettings) {
     this.#settings = settings;
@@ -56,20 +56,30 @@ export class ChaosOperator {
     await this.#loop;
   }
 
-  /**
-   * Asks for enough replicas to lose a disk, and leaves their number alone until `releaseReplicas`. False: the
-   * request failed. The copies may still be under way.
-   */
-  async holdReplicas(): Promise<boolean> {
-    this.#holdsReplicas = true;
-    await this.#request;
-    return (
-      (this.#present.get("replicas") ?? 0) >= DEFAULT_REPLICAS || this.#alter("replicas", DEFAULT_REPLICAS)
-    );
+  /** Asks for no further change until `resume`. Those that were accepted go on. */
+  pause(): void {
+    this.#isPaused = true;
   }
 
-  releaseReplicas(): void {
-    this.#holdsReplicas = false;
+  resume(): void {
+    this.#isPaused = false;
+  }
+
+  /** Pauses, and asks for enough replicas to lose a disk. Returns null once it may be lost, or else why not. */
+  async prepareWipe(): Promise<string | null> {
+    const { cluster, keyspace, changes } = this.#settings;
+    if (!changes.includes("replicas")) return null;
+    this.pause();
+    await this.#request;
+    if ((this.#present.get("replicas") ?? 0) < DEFAULT_REPLICAS)
+      await this.#alter("replicas", DEFAULT_REPLICAS);
+    // Counting voters is not enough: a removal that was planned earlier may still take effect, and a shard
+    // that loses one of two disks has no majority.
+    const isSafe = (await cluster.statuses()).every((status) => {
+      const progress = status?.placement?.keyspaces.find((each) => each.keyspace === keyspace);
+      return progress?.unsettled === 0 && Math.min(progress.wanted, progress.copies) >= DEFAULT_REPLICAS;
+    });
+    return isSafe ? null : `the keyspace has not settled with ${DEFAULT_REPLICAS} replicas or more`;
   }
 
   /** Waits until no data moves any more and returns null, or returns what was still moving at the end. */
@@ -96,25 +106,25 @@ export class ChaosOperator {
     const { cluster, changes } = this.#settings;
     const { signal } = this.#stop;
     const most = { replicas: Math.min(MAX_REPLICAS, cluster.nodes.length), shards: MAX_SHARDS };
-    for (let turn = 0; ; turn++) {
+    for (let turn = 0; ;) {
       // It rejects only when the operator is stopped.
       await sleep(this.#random.between(REST_MS.from, REST_MS.to), undefined, { signal }).catch(
         () => undefined,
       );
       if (signal.aborted) return;
-      const change = changes[turn % changes.length]!;
-      if (change === "replicas" && this.#holdsReplicas) continue;
+      if (this.#isPaused) continue;
+      const change = changes[turn++ % changes.length]!;
       const counts = Array.from({ length: most[change] }, (_, at) => at + 1);
       const count = this.#random.pick(counts.filter((each) => each !== this.#present.get(change)));
       await (this.#request = this.#alter(change, count));
     }
   }
 
-  async #alter(change: ChaosChange, count: number): Promise<boolean> {
+  async #alter(change: ChaosChange, count: number): Promise<void> {
     const { cluster, keyspace, tell, onProblem } = this.#settings;
     const statuses = await cluster.statuses();
     const ready = cluster.nodes.filter((_, at) => statuses[at]?.ready === true);
-    if (ready.length === 0) return false;
+    if (ready.length === 0) return;
     const node = this.#random.pick(ready);
     const request = { type: "keyspace-alter", name: keyspace, limits: {}, [change]: count } as const;
     this.#present.delete(change);
@@ -124,11 +134,10 @@ export class ChaosOperator {
       const text = `${change} to ${count}: ${messageOf(error)}`;
       if (WRONG_REFUSALS.includes(codeOf(error) ?? "")) onProblem(text);
       else tell("alter", node.name, text);
-      return false;
+      return;
     }
     this.#present.set(change, count);
     this.changed.set(change, (this.changed.get(change) ?? 0) + 1);
     tell("alter", node.name, `${change} to ${count}`);
-    return true;
   }
 }

@@ -80,7 +80,7 @@ export function defineChaos(chaos: Command, context: CliContext): void {
     .option(
       "--changes <names>",
       `what an operator changes meanwhile: ${CHAOS_CHANGES.join(",")}; or all, or none`,
-      "all",
+      "none",
     )
     .option("--regions <names>", "deal the nodes to three or more regions in turn, such as eu,us,asia")
     .option(...DELAY_OPTION)
@@ -98,6 +98,7 @@ export function defineChaos(chaos: Command, context: CliContext): void {
     [
       ["kvorum chaos", "every fault that this machine allows"],
       ["kvorum chaos --faults kill,pause --workload counters", ""],
+      ["kvorum chaos --changes all", "replicas and shards change meanwhile"],
       ["kvorum chaos --regions eu,us,asia --nodes 6", "whole regions are lost too"],
       ["kvorum chaos --nodes 5 --seconds 600 --out h.jsonl", "longer, and the history kept"],
       ["kvorum check h.jsonl --model register", "check that history again"],
