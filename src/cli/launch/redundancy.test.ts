@@ -81,6 +81,15 @@ describe("redundancy", () => {
     expect(redundancyMissing(statuses)).toBe("n3 does not know the keyspace k yet");
   });
 
+  test("waits for a learner of the system group only if it is meant to vote", () => {
+    const statuses = cluster();
+    Object.assign(statuses[0]!.replicas[0]!, { voters: [1, 2], learners: [3] });
+    Object.assign(statuses[0]!, { placement: { systemVoters: ["n1", "n2", "n3"] } });
+    expect(redundancyMissing(statuses)).toMatch(/system group.*still learns/);
+    Object.assign(statuses[0]!, { placement: { systemVoters: ["n1", "n2"] } });
+    expect(redundancyMissing(statuses)).toBe(null);
+  });
+
   const cases: readonly (readonly [Told, RegExp])[] = [
     [{ led: false }, /shard 0 of k has no leader/],
     [{ voters: [1, 2] }, /2 of 3 voters/],

@@ -15,10 +15,15 @@ export function redundancyMissing(statuses: readonly NodeStatus[]): string | nul
   }
   const system = leaders.get(0);
   if (system === undefined) return "the system group has no leader";
-  const problem = faultOf(system, 1, present);
-  if (problem !== null) return `the system group ${problem}`;
   // A node that was down may have an old catalog; the leader of the system group has the newest.
   const catalog = statuses.find(({ id }) => id === system.leader) ?? statuses[0]!;
+  // Nodes that are not meant to vote in the system group follow it as learners for good.
+  const planned = catalog.placement?.systemVoters;
+  const learners = system.learners.filter((learner) =>
+    statuses.every(({ id, name }) => id !== learner || planned?.includes(name) !== false),
+  );
+  const fault = faultOf({ ...system, learners }, 1, present);
+  if (fault !== null) return `the system group ${fault}`;
   for (const { name, replication, replicas, shardList } of catalog.keyspaces) {
     // A node that does not know the keyspace would route its keys to the default one.
     const unaware = statuses.find(({ keyspaces }) => !keyspaces.some((known) => known.name === name));
