@@ -193,6 +193,22 @@ test.each(["primary", "chain"] as const)(
   },
 );
 
+test("a reader that shows writes which were lost with their primary starts over", () => {
+  const story = new ReaderStory({ replication: "primary", ack: "primary" });
+  const primary = story.leader;
+  const backups = VOTERS.filter((name) => name !== primary);
+  story.do(primary, "set c:a 1");
+  story.cut([primary], backups);
+  story.ask(primary, "set c:a lost");
+  story.pass(2 * FAR_MS);
+  expect(story.do("n4", "get c:a", SEQUENTIAL)).toBe("lost");
+  story.crash(primary);
+  story.pass(3000);
+  expect(READERS.map((name) => story.do(name, "get c:a"))).toEqual(["1", "1"]);
+  expect(READERS.map((name) => story.do(name, "get c:a", SEQUENTIAL))).toEqual(["1", "1"]);
+  expect(READERS.map((name) => story.replicaAt(name)?.role)).toEqual(["reader", "reader"]);
+});
+
 test("a shard under views goes on from a reader when an operator promotes it", () => {
   const story = new ReaderStory({ replication: "primary", replicas: 1, minInSync: 1 });
   story.crash(story.leader);

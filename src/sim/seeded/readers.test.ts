@@ -15,6 +15,8 @@ const HISTORIES: readonly Partial<SimulationOptions>[] = [
   { replication: "raft", workload: "registers", readers: "fixed", migrate: ["primary", "chain", "active"] },
   { replication: "primary", workload: "positions", mix: "partitions", readers: "fixed", ack: "primary" },
   { replication: "chain", workload: "stale-reads", mix: "disks", readers: "changing" },
+  { replication: "raft", workload: "stale-reads", mix: "crashes", readers: "changing", reshard: true },
+  { replication: "primary", workload: "watching", mix: "partitions", readers: "fixed", reshard: true },
   { replication: "active", workload: "sessions", mix: "everything", readers: "changing" },
 ];
 

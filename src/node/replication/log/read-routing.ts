@@ -6,6 +6,8 @@ import type { OrderedReplica } from "./ordered-replica.ts";
 
 export function placeOfRead(replica: OrderedReplica, request: Request, canLog: boolean): Place {
   if (replica.failure !== null || (request.leaderOnly && !replica.isLeader)) return "leader";
+  // A reader's first copy may take minutes, and each read would wait for it before it is forwarded.
+  if (replica.appliedIndex === 0 && replica.isReader) return "leader";
   if (!asksGroup(replica, request))
     return replica.appliedIndex > 0 || awaitsFirstEntry(replica, request) ? "here" : "leader";
   // A follower asks its leader for the read index and then serves the read from its own state.
