@@ -16,6 +16,7 @@ test("a replica that becomes the leader while a batch waits for the disk orders 
     clock,
     isLeader: () => true,
     quarantineGuard: {
+      unfedReaders: () => [],
       admits: () => true,
       apply: (_index, batch, state) => state.start(batch),
       read: (_read, run) => run,

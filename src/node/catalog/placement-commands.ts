@@ -3,6 +3,7 @@ import type { GroupId, NodeId } from "../../core/ids.ts";
 import { plural } from "../../core/plural.ts";
 import { isMerging } from "../../core/replications.ts";
 import { withoutStalledMigrations } from "./migration.ts";
+import { EMPTY_QUARANTINE, unfedIn } from "../quarantine/state.ts";
 import { hostsOf } from "./planner/hosts.ts";
 import { holdersOf, sameHolders, staysPut } from "./planner/planner.ts";
 import { allowsRegion } from "./planner/rules.ts";
@@ -38,7 +39,15 @@ export function placeGroups(catalog: Catalog, steps: readonly Step[]): Outcome {
     const dropsWanted = before.replicas.some((node) => !after.replicas.includes(node) && isAdmitted(node));
     const isShort =
       dropsWanted && after.replicas.length < Math.min(before.replicas.length, keyspace.replicas);
-    const isValid = !staysPut(keyspace) && !isShort && [...after.replicas, ...after.readers].every(mayHold);
+    // As a learner it would be sent a skipped write of which it may not know (Q4 of quarantine/state.ts).
+    const promotesUnfed = unfedIn(catalog.quarantine ?? EMPTY_QUARANTINE, group.id).some(
+      (node) => after.replicas.includes(node) && before.readers.includes(node),
+    );
+    const isValid =
+      !staysPut(keyspace) &&
+      !isShort &&
+      !promotesUnfed &&
+      [...after.replicas, ...after.readers].every(mayHold);
     return isValid ? stepped(group, keyspace, step) : group;
   });
   const taken = groups.filter((group, at) => group !== catalog.groups[at]).length;

@@ -1,6 +1,9 @@
 import { describe, expect, test } from "vitest";
 import { extent, seeds } from "../../../test/extent.ts";
 import { PEER_VERSION } from "../../core/world.ts";
+import { READER_GRACE_MS } from "../../core/read-replicas.ts";
+import { READER_LAYOUT, WITH_READERS } from "../../sim/actors/reader-changer.ts";
+import { link } from "../../sim/world/network-faults.ts";
 import { simulate } from "../../sim/simulate.ts";
 import { Outbreak } from "./outbreak.testkit.ts";
 import { Access } from "../../server/security/access.ts";
@@ -139,6 +142,42 @@ describe("a killer write in a log", () => {
     expect(outbreak.do("incr k:killer")).toMatch(/^UNKNOWN/);
     outbreak.story.pass(2000);
     expect(outbreak.do("incr k:other")).toBe(2);
+  });
+
+  test.each((["raft", "primary", "chain", "active"] as const).slice(0, extent({ gate: 1, soak: 4 })))(
+    "%s: is skipped without a read replica that was down, which is fed again once it knows that",
+    (replication) => {
+      const outbreak = new Outbreak("throw", { replication, ...WITH_READERS }, READER_LAYOUT);
+      const { story } = outbreak;
+      story.pass(1000);
+      story.host("n5").crash("power");
+      story.pass(READER_GRACE_MS + 2000);
+      outbreak.do("incr k:killer");
+      story.pass(2000);
+      for (const name of [...outbreak.holders, "n4"]) story.host(name).start();
+      story.pass(3000);
+      expect(outbreak.do("incr k:other")).toBe(2);
+
+      // From now on the write would succeed. The reader returns, and reaches only the shard's leader.
+      outbreak.kill = () => null;
+      const others = story.cluster.hosts.filter((host) => host !== story.leaderOf("k:other"));
+      story.cluster.network.block(others.flatMap(({ name }) => [link(name, "n5"), link("n5", name)]));
+      story.host("n5").start();
+      story.pass(3000);
+      story.cluster.network.heal();
+      story.pass(4000);
+      expect(story.do("n5", "mget k:killer k:other", { consistency: "stale" })).toEqual([null, "2"]);
+      expect(outbreak.differences()).toEqual([]);
+    },
+  );
+
+  test("waits for a read replica that may have got it", () => {
+    const outbreak = new Outbreak("throw", WITH_READERS, READER_LAYOUT);
+    outbreak.story.host("n5").crash("power");
+    outbreak.do("incr k:killer");
+    outbreak.story.pass(2000);
+    expect(outbreak.info.held).toMatchObject([{ awaited: ["n5"] }]);
+    expect(outbreak.order("skip")).toMatchObject({ ok: false, code: "contradiction" });
   });
 
   test("in a transaction over shards undoes all of it", () => {

@@ -9,7 +9,7 @@ import type { Failure } from "../../core/reply.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import type { Operation } from "../../data/engine/batch.ts";
 import type { Request } from "../replication/request.ts";
-import type { QuarantineReport, CatalogView } from "./state.ts";
+import { type QuarantineReport, type CatalogView, unfedOf } from "./state.ts";
 import { encodeJsonFrame } from "../peers/frames.ts";
 import { QuarantineStore } from "./store.ts";
 import { describeQuarantine } from "./describe.ts";
@@ -192,7 +192,20 @@ export class Quarantine {
       if (replica !== undefined) this.#parts.schedule(replica);
     }
     this.#reportApplied();
+    this.#pledgeLate();
     this.#store.submit();
+  }
+
+  /** Tells the replicas that this node knows of a write that they skipped without it, and may be fed (Q4). */
+  #pledgeLate(): void {
+    const { self: node } = this.#parts;
+    for (const hold of this.#store.committed.holds) {
+      if (hold.ruling !== "skip" || !unfedOf(hold).includes(node)) continue;
+      const { group, index, stamp, owner, fingerprint, round } = hold;
+      const write = { group, index, stamp, owner, fingerprint };
+      const pledge = { node, untouched: true, unfed: unfedOf(hold).filter((other) => other !== node) };
+      this.#store.add([{ type: "quarantine-pledge", write, round, pledge }]);
+    }
   }
 
   #reportApplied(): void {

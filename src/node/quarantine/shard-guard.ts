@@ -15,7 +15,7 @@ import type {
   Stepped,
 } from "../replication/hosting/quarantine-guard.ts";
 import type { Replica } from "../replication/replica.ts";
-import { type Hold, holdOf, type LoggedWrite, type QuarantineReport } from "./state.ts";
+import { type Hold, holdOf, type LoggedWrite, type QuarantineReport, unfedIn } from "./state.ts";
 import type { Applying, Site, Detector } from "./detector.ts";
 import { skipping, WatchedBatch, WatchedRead } from "./watched-runs.ts";
 import type { QuarantineParts } from "./context.ts";
@@ -54,6 +54,10 @@ export class ShardGuard implements QuarantineGuard {
 
   reconsider(): void {
     this.#stoppedAt = null;
+  }
+
+  unfedReaders(): readonly NodeId[] {
+    return unfedIn(this.#parts.store.expected, this.#group);
   }
 
   admits(index: LogIndex, command: Uint8Array): boolean {
@@ -130,7 +134,11 @@ export class ShardGuard implements QuarantineGuard {
       fingerprint,
     };
     const hold = holdOf(this.#parts.store.expected, write);
-    const pledge = { node: this.#parts.self, untouched: this.#isUntouched(index, batch) };
+    const replica = this.#parts.replica(this.#group);
+    const unfed =
+      replica?.kind === "ordered" && this.#isNew(index, batch) ? replica.readersWithout(index) : [];
+    const untouched = this.#isUntouched(index, batch);
+    const pledge = { node: this.#parts.self, untouched, ...(unfed.length > 0 && { unfed }) };
     return { type: "quarantine-pledge", write, round: hold === undefined ? 0 : runsOf(hold), pledge };
   }
 
@@ -138,13 +146,17 @@ export class ShardGuard implements QuarantineGuard {
     return this.#holdsOf(index, batch).reduce((sum, hold) => sum + runsOf(hold), 0);
   }
 
-  /** The time counts too, as a replica may apply an entry before its own disk has it. */
-  #isUntouched(index: LogIndex, { time }: Batch): boolean {
+  #isUntouched(index: LogIndex, batch: Batch): boolean {
     const crash = this.#crashSite();
-    return (
-      (crash?.untouched === true && index >= crash.index) ||
-      (index > this.#recoveredIndex && time > this.#openedAt)
-    );
+    return (crash?.untouched === true && index >= crash.index) || this.#isNew(index, batch);
+  }
+
+  /**
+   * Whether no earlier process had the entry. The time counts too, as a replica may apply or send an entry
+   * before its own disk has it.
+   */
+  #isNew(index: LogIndex, { time }: Batch): boolean {
+    return index > this.#recoveredIndex && time > this.#openedAt;
   }
 
   #crashSite(): Site | null {

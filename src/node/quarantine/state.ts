@@ -9,6 +9,8 @@
  * - Q2. `skip` is ruled only when every replica has pledged, and is final. So either no state shows the
  *   write, or all do. That includes read replicas, which show their state and may be promoted.
  * - Q3. Unless an operator asks, every pledge must be `untouched`. So no acknowledged write is dropped.
+ * - Q4. A read replica need not pledge if every pledge says that it was never sent the entry. No replica feeds
+ *   it then until it has pledged late, which it does once it has saved the ruling `skip`.
  */
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/machine.ts";
@@ -46,6 +48,8 @@ export interface Pledge {
   readonly node: NodeId;
   /** The replica knows that none of its processes has ever completed the entry. */
   readonly untouched: boolean;
+  /** The read replicas to which it has never sent the entry (Q4). Absent if none. */
+  readonly unfed?: readonly NodeId[];
 }
 
 export interface Hold extends LoggedWrite {
@@ -99,6 +103,23 @@ function replicasOf({ groups }: CatalogView, { group, owner }: LoggedWrite): rea
   return owner === null ? [...new Set([...replicas, ...settled, ...readers])] : [owner];
 }
 
+/** The read replicas from which the entry is kept, because they may not know of the hold (Q4). */
+export function unfedOf({ pledges, ruling }: Hold): readonly NodeId[] {
+  const named = ruling === "run" ? [] : (pledges[0]?.unfed ?? []);
+  return named.filter((node) => pledges.every(({ unfed }) => unfed?.includes(node)));
+}
+
+/** Like `unfedOf`, for all holds of the group. */
+export const unfedIn = ({ holds }: QuarantineState, group: GroupId): readonly NodeId[] =>
+  holds.flatMap((hold) => (hold.group === group ? unfedOf(hold) : []));
+
+/** Those of the nodes whose pledge is needed. A reader that is being promoted is fed in any case. */
+function neededAmong({ groups }: CatalogView, hold: Hold, nodes: readonly NodeId[]): readonly NodeId[] {
+  const { replicas = [], settled = [] } = groups.find(({ id }) => id === hold.group) ?? {};
+  const unfed = unfedOf(hold);
+  return nodes.filter((node) => !unfed.includes(node) || replicas.includes(node) || settled.includes(node));
+}
+
 /** Its keyspace was dropped, or the node that had the log is gone. An outdated catalog errs towards no. */
 export const isObsolete = (
   { groups, nextGroup, nodes, nextNode }: CatalogView,
@@ -109,7 +130,7 @@ export const isObsolete = (
 
 /** The names of the replicas that have not pledged. */
 export const awaitedBy = (catalog: CatalogView, hold: Hold): readonly string[] =>
-  replicasOf(catalog, hold)
+  neededAmong(catalog, hold, replicasOf(catalog, hold))
     .filter((id) => !hold.pledges.some(({ node }) => node === id))
     .map((id) => catalog.nodes.find((node) => node.id === id)?.name ?? `node ${id}`);
 
@@ -146,11 +167,11 @@ function pledged(
   const replicas = replicasOf(catalog, write);
   const isNew = known === undefined || (known.ruling === "run" && round > known.round);
   const hold: Hold = isNew ? { ...write, round, replicas, pledges: [], ruling: null } : known;
-  if (hold.ruling !== null || hold.round !== round || hold.pledges.some(({ node }) => node === pledge.node))
-    return hold;
+  if (hold.round !== round || hold.pledges.some(({ node }) => node === pledge.node)) return hold;
   const pledges = [...hold.pledges, pledge];
-  const isUntouched = [...hold.replicas, ...replicas].every((id) =>
-    pledges.some(({ node, untouched }) => node === id && untouched),
+  if (hold.ruling !== null) return unfedOf(hold).includes(pledge.node) ? { ...hold, pledges } : hold;
+  const isUntouched = neededAmong(catalog, { ...hold, pledges }, [...hold.replicas, ...replicas]).every(
+    (id) => pledges.some(({ node, untouched }) => node === id && untouched),
   );
   return { ...hold, pledges, ruling: isUntouched && maySkip ? "skip" : null };
 }

@@ -10,6 +10,7 @@ import { MAX_CASES, openCases, refusalOf } from "./rules/cases.ts";
 import {
   type QuarantineState,
   EMPTY_QUARANTINE,
+  holdOf,
   type QuarantineReport,
   withReport,
   type CatalogView,
@@ -145,7 +146,9 @@ export class QuarantineStore {
       this.expected = {
         ...next,
         holds: next.holds.map((hold) =>
-          this.committed.holds.includes(hold) ? hold : { ...hold, ruling: null },
+          this.committed.holds.includes(hold) || holdOf(this.committed, hold)?.ruling === "skip"
+            ? hold
+            : { ...hold, ruling: null },
         ),
       };
     }

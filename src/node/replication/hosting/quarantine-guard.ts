@@ -2,6 +2,7 @@
  * The guard through which a replica runs its commands, so that quarantine (`src/node/quarantine`) can
  * intervene.
  */
+import type { NodeId } from "../../../core/ids.ts";
 import type { LogIndex } from "../../../core/machine.ts";
 import type { LoadedRange } from "../../../core/records.ts";
 import type { Failure, Reply } from "../../../core/reply.ts";
@@ -22,6 +23,8 @@ export interface BatchState<Step> {
 }
 
 export interface QuarantineGuard {
+  /** The read replicas that must not get the log yet: they would apply a write that the others skip. */
+  unfedReaders(): readonly NodeId[];
   /**
    * If false, the entry and all later ones have to wait. The replica is scheduled when that may have changed.
    */

@@ -153,6 +153,11 @@ export class OrderedReplica extends HostedReplica {
     return this.machine.isReader;
   }
 
+  /** The read replicas to which this process has never sent the entry. */
+  readersWithout(index: LogIndex): readonly NodeId[] {
+    return this.#readers.without(index);
+  }
+
   /** Whether the group cannot serve requests yet. A reader without a leader forwards them. */
   get isWaiting(): boolean {
     return this.leader === null && !this.isReader;

@@ -1,6 +1,6 @@
 /** Tells a replica's machine which read replicas to feed, and guards its answers (core/read-replicas.ts). */
 import type { NodeId } from "../../../core/ids.ts";
-import type { Millis } from "../../../core/machine.ts";
+import type { LogIndex, Millis } from "../../../core/machine.ts";
 import { READER_GRACE_MS } from "../../../core/read-replicas.ts";
 import type { LeaseGate } from "./lease-gate.ts";
 import type { OrderedReplica } from "./ordered-replica.ts";
@@ -12,6 +12,8 @@ export class Readers {
   #listed = new Map<NodeId, Millis>();
   /** The list that the machine has. */
   #fed: readonly NodeId[] = [];
+  /** For each listed reader that is not fed: where the log ended when it was left out. */
+  #leftOutAt = new Map<NodeId, LogIndex>();
   /** Each reader's latest request for a read index, while this node has no lease. */
   readonly #held = new Map<NodeId, unknown>();
 
@@ -22,6 +24,15 @@ export class Readers {
 
   has(node: NodeId): boolean {
     return this.#listed.has(node);
+  }
+
+  /** The readers that have been left out since before the log had this entry. */
+  without(index: LogIndex): readonly NodeId[] {
+    const { voters, outgoing, learners } = this.#replica.configuration;
+    const members = [...voters, ...outgoing, ...learners];
+    return [...this.#leftOutAt].flatMap(([node, end]) =>
+      end < index && !members.includes(node) ? node : [],
+    );
   }
 
   /** `holders`: the desired voters. */
@@ -43,10 +54,18 @@ export class Readers {
 
   /** A reader that stays disconnected is left out, and then costs the group no timer, memory or log. */
   #update(): void {
-    const { self, isUp, clock } = this.#replica.host;
+    const { host, group, machine } = this.#replica;
+    const { self, isUp, clock } = host;
     const now = clock.now();
     for (const node of this.#listed.keys()) if (node === self || isUp(node)) this.#listed.set(node, now);
-    const readers = [...this.#listed].flatMap(([node, seen]) => (now - seen < READER_GRACE_MS ? node : []));
+    const unfed = host.quarantineGuard(group).unfedReaders();
+    const readers: NodeId[] = [];
+    const leftOutAt = new Map<NodeId, LogIndex>();
+    for (const [node, seen] of this.#listed) {
+      if (node === self || (now - seen < READER_GRACE_MS && !unfed.includes(node))) readers.push(node);
+      else leftOutAt.set(node, this.#leftOutAt.get(node) ?? machine.lastIndex);
+    }
+    this.#leftOutAt = leftOutAt;
     if (readers.join() === this.#fed.join()) return;
     this.#fed = readers;
     this.#replica.step({ type: "readers", readers });
