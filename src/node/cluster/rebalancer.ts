@@ -6,7 +6,7 @@ import type { NodeId } from "../../core/ids.ts";
 import { majorityOf } from "../../core/in-sync.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { PlacementCommand } from "../catalog/placement-commands.ts";
-import { holdersOf, plan, sameHolders, type Targets } from "../catalog/planner/planner.ts";
+import { askForSamePlan, holdersOf, plan, sameHolders, type Targets } from "../catalog/planner/planner.ts";
 import { nextSteps } from "../catalog/planner/steps.ts";
 import { type Catalog, type CatalogNode, isPlanned } from "../catalog/state.ts";
 import type { NodeContext } from "../context.ts";
@@ -110,8 +110,7 @@ export class Rebalancer {
 
 /** Whether a plan that was made for `basis` applies to `catalog` too, and was not completed in between. */
 function isStillOpen(basis: Catalog, targets: Targets, catalog: Catalog): boolean {
-  if (basis.nodes !== catalog.nodes || basis.keyspaces !== catalog.keyspaces) return false;
-  if (basis.groups.length !== catalog.groups.length) return false;
+  if (!askForSamePlan(basis, catalog)) return false;
   if (targets.size === 0)
     return basis.groups.every(({ replicas }, at) => replicas === catalog.groups[at]!.replicas);
   return catalog.groups.some((group) => {

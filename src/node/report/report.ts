@@ -117,11 +117,10 @@ export class Report {
     const usesEngine = table.catalog.keyspaces.some(({ groups }) => table.isExternal(groups[0]!));
     const handovers = running.lastingHandovers();
     const leaseMissing = running.leaseMissingFor();
-    return {
+    const whole: NodeStatus = {
       ...status,
       ...(handovers.length > 0 && { handovers }),
       catalogVersion: table.catalog.version,
-      ...(isPlanned(table.catalog) && { placement: this.#placement.of(table.catalog) }),
       clock: running.describeClock(),
       roundTrips: status.nodes.flatMap(({ id: node }) => {
         const time = running.context.roundTrips.measured(node);
@@ -130,6 +129,15 @@ export class Report {
       ...(leaseMissing !== null && { leaseMissingMilliseconds: Math.round(leaseMissing) }),
       quarantine: running.quarantine.describe(),
       ...(usesEngine && { external: running.external.status() }),
+    };
+    if (!isPlanned(table.catalog)) return whole;
+    const progress = this.#placement;
+    return {
+      ...whole,
+      // Computed when it is read: it costs a plan, and probes, `INFO` and the journal ask for a status often.
+      get placement() {
+        return progress.of(table.catalog);
+      },
     };
   }
 

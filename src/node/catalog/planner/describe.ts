@@ -16,7 +16,7 @@ import { isShadow } from "../shadow.ts";
 import { type Catalog, type CatalogGroup, SYSTEM_KEYSPACE } from "../state.ts";
 import { changesOf, isStuck, type Swap, swapsBetween, urgencyOf } from "./changes.ts";
 import { type Hosts, hostsAmong, hostsOf } from "./hosts.ts";
-import { type Holders, holdersOf, plan, type Targets } from "./planner.ts";
+import { askForSamePlan, type Holders, holdersOf, plan, type Targets } from "./planner.ts";
 import { shortfallsOf } from "./shortfalls.ts";
 
 const MAX_LISTED_MOVES = 100;
@@ -55,9 +55,7 @@ export class PlacementReport {
 }
 
 const isPlacedAlike = (a: Catalog, b: Catalog): boolean =>
-  a.nodes === b.nodes &&
-  a.keyspaces === b.keyspaces &&
-  a.groups.length === b.groups.length &&
+  askForSamePlan(a, b) &&
   a.groups.every(
     (group, at) => group.replicas === b.groups[at]!.replicas && group.readers === b.groups[at]!.readers,
   );

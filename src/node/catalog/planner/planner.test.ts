@@ -8,7 +8,7 @@ import { addresses, founded, founder } from "../catalog.testkit.ts";
 import { applyCatalogCommand, createKeyspace } from "../commands.ts";
 import { dryRun } from "../dry-run.ts";
 import { PlacementReport } from "./describe.ts";
-import { plan } from "./planner.ts";
+import { askForSamePlan, plan } from "./planner.ts";
 import { inRegions, PaperCluster, plainNodes } from "./planner.testkit.ts";
 
 const spreadOf = (loads: readonly number[]): number => Math.max(...loads) - Math.min(...loads);
@@ -198,6 +198,21 @@ describe("steps", () => {
     expect([cluster.begin(), cluster.groupsOf()[0]!.readers]).toEqual([[], [2, 3]]);
     cluster.do({ type: "reader-ready", group, node: nodeId(3) }).begin();
     expect(cluster.groupsOf()[0]!.readers).toEqual([3]);
+  });
+
+  test("a plan outlasts changes of a keyspace that do not bear on it", () => {
+    const cluster = new PaperCluster(inRegions("eu", "eu", "eu")).create({ name: "a" });
+    const outlasts = (changes: Parameters<PaperCluster["alter"]>[1]): boolean => {
+      const before = cluster.catalog;
+      expect(cluster.alter("a", changes).ok).toBe(true);
+      return askForSamePlan(before, cluster.catalog);
+    };
+    expect([{}, { replicas: 2 }, { regions: ["eu"] }, { shards: 9 }].map(outlasts)).toEqual([
+      true,
+      false,
+      false,
+      false,
+    ]);
   });
 
   test("a dry run names the moves that then happen", () => {

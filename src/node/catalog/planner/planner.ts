@@ -5,7 +5,7 @@ import type { GroupId, NodeId } from "../../../core/ids.ts";
 import { isUnderWay } from "../../../core/migration.ts";
 import { isExternal, promisesOf } from "../../../core/replications.ts";
 import { isShadow } from "../shadow.ts";
-import type { Catalog, CatalogGroup } from "../state.ts";
+import type { Catalog, CatalogGroup, CatalogKeyspace } from "../state.ts";
 import { balanceLeaders, balanceReplicas } from "./balance.ts";
 import { type ByHash, isByHash, type Preferences, preferences } from "./hashing.ts";
 import { type Host, type Hosts, hostsAmong, hostsOf, idsOf } from "./hosts.ts";
@@ -29,7 +29,7 @@ export type Targets = ReadonlyMap<GroupId, Target>;
 
 type Planned = Pick<Catalog, "nodes" | "keyspaces" | "groups">;
 
-/** A migration or a take-over relies on the replicas that it began with. */
+/** A migration relies on the replicas that it began with. */
 export const staysPut = ({ name, replication, migration }: KeyspaceSpec): boolean =>
   isExternal(replication) || isShadow(name) || isUnderWay(migration);
 
@@ -37,6 +37,21 @@ export const holdersOf = ({ replicas, readers = [] }: CatalogGroup): Holders => 
 
 export const sameHolders = (a: Holders, b: Holders): boolean =>
   a.replicas.join() === b.replicas.join() && a.readers.join() === b.readers.join();
+
+/**
+ * Whether nodes and keyspaces ask for the same plan. A keyspace also changes with every slice of keys that
+ * moves and every report of a migration, and planning anew each time would block a large cluster's nodes.
+ */
+export const askForSamePlan = (a: Planned, b: Planned): boolean =>
+  a.nodes === b.nodes &&
+  a.keyspaces.length === b.keyspaces.length &&
+  a.keyspaces.every((each, at) => each === b.keyspaces[at] || inputsOf(each) === inputsOf(b.keyspaces[at]!));
+
+const wishesOf = ({ replicas, survives, leaderRegion, regions, readReplicas }: KeyspaceSpec): string =>
+  JSON.stringify([replicas, survives, leaderRegion, regions, readReplicas]);
+
+const inputsOf = (keyspace: CatalogKeyspace): string =>
+  [wishesOf(keyspace), keyspace.replication, keyspace.placement, staysPut(keyspace), keyspace.groups].join();
 
 export function plan(catalog: Planned): Targets {
   const board = new Board(catalog);
@@ -121,8 +136,7 @@ class Board {
   #rulesFor(spec: KeyspaceSpec): Rules {
     let rules = this.#rulesOf.get(spec);
     if (rules !== undefined) return rules;
-    const { replicas, survives, leaderRegion, regions, readReplicas } = spec;
-    const key = JSON.stringify([replicas, survives, leaderRegion, regions, readReplicas]);
+    const key = wishesOf(spec);
     rules = this.#rules.get(key) ?? new Rules(spec, this.hosts);
     this.#rules.set(key, rules);
     this.#rulesOf.set(spec, rules);

@@ -89,8 +89,12 @@ export class ClusterObserver {
 }
 
 /** Strips what the requesting node has in its own catalog or does not show. */
-const briefly = (status: NodeStatus): NodeStatus => ({
-  ...status,
-  keyspaces: [],
-  replicas: status.replicas.map((replica) => ({ ...replica, detail: null })),
-});
+function briefly(status: NodeStatus): NodeStatus {
+  // Copying this getter would compute a plan, which the asking node has itself.
+  Reflect.deleteProperty(status, "placement");
+  return {
+    ...status,
+    keyspaces: [],
+    replicas: status.replicas.map((replica) => ({ ...replica, detail: null })),
+  };
+}
