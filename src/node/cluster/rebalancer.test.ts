@@ -103,6 +103,23 @@ test.each(REPLICATIONS)("%s: a dead node is replaced, and gets its share when it
   story.expectKept("a:");
 });
 
+test.each(["raft", "paxos", "quorum"] as const)(
+  "%s: a node that is lost before it has caught up does not keep the next one out",
+  (replication) => {
+    const story = new Growth({ nodes: 3, placement: { replaceAfter: 2000 } });
+    story.createKeyspace({ name: "a", shards: 1, replication, replicas: 5 });
+    story.write("a:");
+    const wanted = (): number => story.statusOf("n1").keyspaces.at(-1)!.shardList[0]!.replicas.length;
+    story.cluster.addHost("n4").start();
+    story.until("the move", () => wanted() === 4);
+    story.host("n4").crash();
+    story.add("n5");
+    story.eventually("the fourth copy", () => story.placement.keyspaces.at(-1)!.copies === 4);
+    expect(wanted()).toBe(4);
+    story.expectKept("a:");
+  },
+);
+
 test("moves go on after the node that directs them is killed, again and again", () => {
   const story = new Growth({ nodes: 3, defaultShards: 8, placement: { movesPerNode: 1 } });
   story.write("");

@@ -116,8 +116,11 @@ class Board {
     }
   }
 
-  shardOf(spec: KeyspaceSpec, group: Pick<CatalogGroup, "id" | "replicas" | "settled" | "readers">): Shard {
-    const { id, replicas, settled, readers = [] } = group;
+  shardOf(
+    spec: KeyspaceSpec,
+    group: Pick<CatalogGroup, "id" | "replicas" | "settled" | "readers" | "view">,
+  ): Shard {
+    const { id, replicas, settled, readers = [], view } = group;
     const { name, placement } = spec;
     return {
       id,
@@ -125,6 +128,8 @@ class Board {
       rules: this.#rulesFor(spec),
       row: this.replicas.rowOf(name),
       copies: [...new Set([...replicas, ...settled, ...readers])],
+      // A view also leaves out members that are down, so it does not tell who has never joined.
+      joined: view === undefined ? settled : replicas,
       order: isByHash(placement) ? () => this.#order(placement, id) : null,
       voters: hostsAmong(this.hosts, replicas),
       readers: hostsAmong(this.hosts, readers),

@@ -13,6 +13,8 @@ export interface Shard {
   readonly row: Row;
   /** The nodes that have its data, or are getting it. A replica there needs no copying. */
   readonly copies: readonly NodeId[];
+  /** The voters that are known to have caught up once. */
+  readonly joined: readonly NodeId[];
   /** With placement by hash: all storing nodes, the most preferred first. */
   readonly order: (() => Iterable<Host>) | null;
   /** The first is the preferred leader. */
@@ -38,7 +40,7 @@ export function conform(shard: Shard, tally: Tally, tieBreak: TieBreak = () => 0
     tieBreak(a) - tieBreak(b);
   const before = shard.voters;
   const chosen = shard.order === null ? mended(rules, before, ranking) : rules.choose(shard.order());
-  const voters = withIrreplaceable(rules, chosen, before);
+  const voters = withIrreplaceable(shard, chosen);
   if (before.some((host) => !voters.includes(host))) shard.reason = reasonOf(shard, voters);
   if (voters.length !== before.length || voters.some((host) => !before.includes(host))) shard.voters = voters;
   shard.readers = readersOf(shard, ranking);
@@ -96,11 +98,13 @@ function mended(rules: Rules, present: readonly Host[], ranking: Ranking): Host[
 
 /**
  * A voter that should go stays while no node can take its place: a lost node may return with its data. Only
- * an operator's removal or pin lowers the number of copies, and never to none that works.
+ * an operator's removal or pin lowers the number of copies, and never to none that works. A node that was lost
+ * before it had joined is no copy, and its group would wait for it before any other change of its members.
  */
-function withIrreplaceable(rules: Rules, chosen: readonly Host[], before: readonly Host[]): Host[] {
-  const mayStay = ({ leaving, region }: Host): boolean => !leaving && allowsRegion(rules.wishes, region);
-  const kept = before.filter((host) => !chosen.includes(host) && (mayStay(host) || chosen.length === 0));
+function withIrreplaceable({ rules, voters, joined }: Shard, chosen: readonly Host[]): Host[] {
+  const mayStay = ({ id, leaving, lost, region }: Host): boolean =>
+    !leaving && allowsRegion(rules.wishes, region) && (!lost || joined.includes(id));
+  const kept = voters.filter((host) => !chosen.includes(host) && (mayStay(host) || chosen.length === 0));
   kept.sort((a, b) => Number(a.lost) - Number(b.lost));
   return [...chosen, ...kept].slice(0, rules.wishes.replicas);
 }
