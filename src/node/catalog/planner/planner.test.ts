@@ -196,6 +196,9 @@ describe("steps", () => {
     });
     const { group } = cluster.join({ region: "us" }).do({ type: "node-remove", name: "n2" }).begin()[0]!;
     expect([cluster.begin(), cluster.groupsOf()[0]!.readers]).toEqual([[], [2, 3]]);
+    cluster.down.add(3);
+    expect(cluster.begin()).toEqual([]);
+    cluster.down.delete(3);
     cluster.do({ type: "reader-ready", group, node: nodeId(3) }).begin();
     expect(cluster.groupsOf()[0]!.readers).toEqual([3]);
   });

@@ -74,8 +74,11 @@ function isSafe(change: Change, group: CatalogGroup, keyspace: CatalogKeyspace, 
   const { role, from, to, reason } = change;
   const { replicas, settled, newReaders = [] } = group;
   if (to !== null && !isUp(to.id)) return false;
-  if (role === "reader")
-    return !newReaders.some(isUp) || (from !== null && (!isUp(from.id) || newReaders.includes(from.id)));
+  if (role === "reader") {
+    if (from !== null && (!isUp(from.id) || newReaders.includes(from.id))) return true;
+    // A working reader stays while its replacement is down.
+    return to === null ? newReaders.length === 0 : !newReaders.some(isUp);
+  }
   const after = swapped(replicas, from, to);
   const canServe =
     after.filter(isUp).length >= (needsMajority(keyspace.replication) ? majorityOf(after.length) : 1);
