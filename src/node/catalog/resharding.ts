@@ -47,6 +47,9 @@ function reshard(catalog: Catalog, keyspace: CatalogKeyspace, shards: number): O
 
   const before = keyspace.layout ?? firstSlotLayout(keyspace.shards);
   const added = newGroups(catalog, { ...keyspace, shards }, keyspace.groups.length);
+  // A group without founders could never begin, and keys would wait for it for ever.
+  if (added.some(({ replicas }) => replicas.length === 0))
+    return contradiction(`No working node may hold new shards of "${name}": start or add one first.`);
   const grown = {
     ...before,
     arrivals: [...before.arrivals, ...added.map(() => 0)],

@@ -304,6 +304,12 @@ describe("regions", () => {
     expect(cluster.settle()).toBe(1);
   });
 
+  test("a pinned keyspace gets no new shards while its region is lost", () => {
+    const cluster = new PaperCluster(inRegions("eu", "us", "us")).create({ name: "a", regions: ["eu"] });
+    expect(cluster.setLost(1, true).alter("a", { shards: 9 })).toMatchObject({ code: "contradiction" });
+    expect(cluster.setLost(1, false).alter("a", { shards: 9 }).ok).toBe(true);
+  });
+
   test("the last node of a region that must be survived is removed only once it is lost", () => {
     const cluster = new PaperCluster(inRegions("eu", "eu", "us", "ap")).create({
       name: "a",
