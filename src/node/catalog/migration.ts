@@ -158,7 +158,13 @@ function start(catalog: Catalog, subject: Subject, target: MigrationTarget): Sub
     return changePending(
       `${lost.name} is lost, and has replicas of "${name}": start, replace or remove it first.`,
     );
-  const moving = groups.find((group) => group.settled.some((node) => !group.replicas.includes(node)));
+  // The planner may not have begun to drain a removed node yet, and could not while the keyspace migrates.
+  const leaving = new Set(
+    isPlanned(catalog) ? catalog.nodes.flatMap((node) => (node.leaving ? node.id : [])) : [],
+  );
+  const moving = groups.find((group) =>
+    group.settled.some((node) => leaving.has(node) || !group.replicas.includes(node)),
+  );
   if (moving !== undefined)
     return changePending(`Replicas of ${name}/${moving.shard} are moving to other nodes (kvorum status).`);
   // Shards may have fewer replicas than the keyspace asks for, and older nodes do not lower R and W for that.

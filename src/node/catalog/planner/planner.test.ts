@@ -274,7 +274,8 @@ describe("regions", () => {
       ok: false,
       code: "contradiction",
     });
-    cluster.setLost(1, false).do({ type: "migration-start", name: "a", to: { replication: "gossip" } });
+    cluster.setLost(1, false).settle();
+    cluster.do({ type: "migration-start", name: "a", to: { replication: "gossip" } }).join({ region: "eu" });
     expect(cluster.catalog.keyspaces.at(-1)).toMatchObject({ name: "a:next", regions: ["eu"] });
     expect(plan(cluster.catalog).size).toBe(0);
   });
