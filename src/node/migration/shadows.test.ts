@@ -238,9 +238,13 @@ test.each(extent({ gate: [10], soak: [10, 70] }))(
   },
 );
 
-test("it is refused without room for the shadow, or without replicas for the quorum", () => {
+test("it is refused without room for the shadow", () => {
   const story = new MigrationStory({}, 3, { limits: { maxShards: 2 } });
   expect(story.start("gossip")).toMatchObject(refusal("would hold 3 shards"));
+});
+
+test("it is refused without replicas for the quorum, where nodes are too old to lower R and W", () => {
+  const story = new MigrationStory({}, 3, { peerVersion: 4 });
   story.admin("n1", { type: "node-remove", node: "n3" });
   story.pass(3000);
   const to = { replication: "quorum", quorum: { w: 3 } } as const;
