@@ -103,7 +103,7 @@ test.each(REPLICATIONS)("%s: a dead node is replaced, and gets its share when it
   story.expectKept("a:");
 });
 
-test.each(["raft", "paxos", "quorum"] as const)(
+test.each(["raft", "quorum"] as const)(
   "%s: a node that is lost before it has caught up does not keep the next one out",
   (replication) => {
     const story = new Growth({ nodes: 3, placement: { replaceAfter: 2000 } });

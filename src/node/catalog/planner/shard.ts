@@ -99,7 +99,7 @@ function mended(rules: Rules, present: readonly Host[], ranking: Ranking): Host[
 /**
  * A voter that should go stays while no node can take its place: a lost node may return with its data. Only
  * an operator's removal or pin lowers the number of copies, and never to none that works. A node that was lost
- * before it had joined is no copy, and its group would wait for it before any other change of its members.
+ * before it had joined is no copy, and its group may wait for it before any other change of its members.
  */
 function withIrreplaceable({ rules, voters, joined }: Shard, chosen: readonly Host[]): Host[] {
   const mayStay = ({ id, leaving, lost, region }: Host): boolean =>
