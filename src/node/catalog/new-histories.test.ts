@@ -121,6 +121,26 @@ describe("after a loss of acknowledged writes", () => {
   });
 });
 
+test("a primary that is cut off does not leap by itself for a write that needs a majority", () => {
+  const story = new HistoryStory({ replication: "primary" });
+  const first = story.leaderOf("c:a");
+  story.set(first.name, "before");
+  first.crash();
+  story.until("another primary", () => story.findLeader("c:a") !== undefined);
+  const second = story.leaderOf("c:a");
+  first.start();
+  story.ready();
+  story.until("the new primary to serve", () => story.do(second.name, "get c:a") === "before");
+  const primary = story.leaderOf("c:a");
+  const replica = primary.node!.running!.replicas.ordered(groupOf(story, primary.name, "c:a"))!;
+  story.isolate(primary);
+  story.ask(primary.name, "set c:a alone");
+  story.pass(50);
+  expect(replica.applier.floor).toBe(0);
+  story.cluster.network.heal();
+  expect(story.set(primary.name, "after")).toBeGreaterThan(HISTORY_LEAP);
+});
+
 test("every front end leaps before it writes in a view that may lack first answers", () => {
   const story = new HistoryStory({ replication: "active", answer: "first" });
   story.set("n1", "before");

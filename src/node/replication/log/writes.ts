@@ -175,8 +175,10 @@ export class Writes {
     const command = batch.finish({ time: 0, seed: 0, maxValueBytes: 0, clusterVersion });
     const id = this.#replica.newRequest();
     this.#proposals.add(id, { requests: [], operations: [operation] });
-    // The batch behind it waits for as many disks as it wants, and with it for this entry.
-    const choice = this.#protocol.ack === undefined ? {} : { ack: "primary" as const };
+    // It waits for as many disks as the batch behind it. A primary that applied it with fewer and was then
+    // replaced would have to give up its state, though no write was lost.
+    const { ack } = this.#protocol;
+    const choice = ack === undefined ? {} : { ack: this.#batchAck(ack) };
     this.#replica.step({ type: "propose", id, command, ...choice });
   }
 
