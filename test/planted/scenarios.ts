@@ -17,6 +17,11 @@ import {
   type MergingStory,
   tryMergingStory,
 } from "../../src/sim/stories/merging.testkit.ts";
+import {
+  RESHARDING_STORIES,
+  type ReshardingStory,
+  tryReshardingStory,
+} from "../../src/sim/stories/resharding.testkit.ts";
 import type { MixName } from "../../src/sim/faults/mixes.ts";
 import { type SimulationOptions, simulate } from "../../src/sim/simulate.ts";
 import { SimulatedRandom } from "../../src/sim/simulated-random.ts";
@@ -645,7 +650,7 @@ export type ScenarioName =
   | keyof typeof SCENARIOS
   | `brief: ${keyof typeof SCENARIOS}`
   | TwoLeadersName
-  | `story: ${MergingStory | DamageStory}`
+  | `story: ${StoryName}`
   | "members"
   | "pipelines"
   | keyof typeof FUZZERS;
@@ -668,11 +673,18 @@ const isFuzzer = (name: ScenarioName): name is keyof typeof FUZZERS => Object.ha
 
 const STORY = "story: ";
 
-const storyOf = (name: ScenarioName): MergingStory | DamageStory | null =>
-  name.startsWith(STORY) ? (name.slice(STORY.length) as MergingStory | DamageStory) : null;
+const STORIES = { ...MERGING_STORIES, ...DAMAGE_STORIES, ...RESHARDING_STORIES };
 
-const isDamage = (story: MergingStory | DamageStory): story is DamageStory =>
-  Object.hasOwn(DAMAGE_STORIES, story);
+type StoryName = keyof typeof STORIES;
+
+const storyOf = (name: ScenarioName): StoryName | null =>
+  name.startsWith(STORY) ? (name.slice(STORY.length) as StoryName) : null;
+
+function tryStory(story: StoryName, seed: number): readonly string[] {
+  if (story in DAMAGE_STORIES) return tryDamageStory(story as DamageStory, seed);
+  if (story in RESHARDING_STORIES) return tryReshardingStory(story as ReshardingStory, seed);
+  return tryMergingStory(story as MergingStory, seed);
+}
 
 /** The cheaper form of a scenario, if it has one. */
 export function briefOf(name: ScenarioName): ScenarioName | null {
@@ -692,7 +704,7 @@ export function describeScenario(name: ScenarioName): string {
   if (name === "pipelines")
     return "clients that pipeline through the RESP endpoint of simulated nodes, on uneven links";
   const story = storyOf(name);
-  if (story !== null) return (isDamage(story) ? DAMAGE_STORIES[story] : MERGING_STORIES[story]).meaning;
+  if (story !== null) return STORIES[story].meaning;
   return isTwoLeaders(name) ? TWO_LEADERS[name].meaning : scenarioOf(name).meaning;
 }
 
@@ -703,7 +715,7 @@ export function runScenario(name: ScenarioName, seed: number): readonly string[]
   if (name === "pipelines") return runPipelines(seed);
   if (isTwoLeaders(name)) return runTwoLeaders(TWO_LEADERS[name], seed);
   const story = storyOf(name);
-  if (story !== null) return isDamage(story) ? tryDamageStory(story, seed) : tryMergingStory(story, seed);
+  if (story !== null) return tryStory(story, seed);
   const scenario = scenarioOf(name);
   const {
     nodes,

@@ -1,8 +1,14 @@
 import { expect, test } from "vitest";
+import { extent, seeds } from "../../../test/extent.ts";
 import type { AdminRequest } from "../../api/admin.ts";
 import { sha1 } from "../../data/scripts/sha1.ts";
 import { compareReplicas } from "../../sim/oracle/compare-replicas.ts";
 import { type Asked, plain, Story } from "../../sim/stories.testkit.ts";
+import {
+  RESHARDING_STORIES,
+  type ReshardingStory,
+  tryReshardingStory,
+} from "../../sim/stories/resharding.testkit.ts";
 import { commandCall } from "../../sim/workloads/workload.ts";
 import { Resharded } from "./resharding.testkit.ts";
 
@@ -53,29 +59,8 @@ test("a scan that began before lists every key once, while slots move", () => {
   expect(found.sort()).toEqual(keys);
 });
 
-test("what a shard has remembered is recognized after its keys have left, also once it is retired", () => {
-  const story = new Resharded({ shards: 2 });
-  const { group: decider } = story.keyspace.shardList[1]!;
-  const node = story.host("n1").node!;
-  const key = ["k:a", "k:b", "k:c", "k:d"].find((each) => node.groupOfKey(Buffer.from(each)) === decider)!;
-  story.do("n1", `rpush ${key} 1 2 3 4 5 6 7 8 9`);
-  const session = {
-    kind: "session",
-    token: story.at(1, ".session-open") as number,
-    acknowledged: 1,
-  } as const;
-  const send = (sequence: number): unknown[] => [
-    story.do("n2", `lpop ${key} 2`, { decider, envelope: { ...session, sequence } }),
-    story.do("n3", `lpop ${key} 2`, {
-      envelope: { kind: "idempotency", key: Uint8Array.of(sequence), lifetime: 600_000 },
-    }),
-  ];
-  const first = send(1);
-  for (const shards of [1, 4, 2]) {
-    story.reshard(shards);
-    expect(send(1)).toEqual(first);
-    expect([...first, ...send(2)].join(" ")).toBe("1,2 3,4 5,6 7,8");
-  }
+test.each(Object.keys(RESHARDING_STORIES) as ReshardingStory[])("%s", (name) => {
+  for (const seed of seeds(extent({ gate: 1, soak: 10 }))) expect(tryReshardingStory(name, seed)).toEqual([]);
 });
 
 test("default follows with its scripts, waiters and prefixes", () => {

@@ -66,4 +66,20 @@ export const RANGE_BUGS: readonly PlantedBug[] = [
     replace: `() => undefined`,
     scenarios: ["resharding-registers"],
   },
+  {
+    name: "slot-index-misses-new-keys",
+    breaks: "R2: a key that is created after the index has passed it stays behind when its slot moves.",
+    file: "engine/keys.ts",
+    find: `shard.ownership?.index?.add(records, key);`,
+    replace: ``,
+    scenarios: ["story: keys-while-resharding"],
+  },
+  {
+    name: "resharded-command-remembered-as-transaction",
+    breaks: "R3: a command whose key has left its home is remembered in another form.",
+    file: "attempt.ts",
+    find: `this.#formed(this.#rounds.replies)`,
+    replace: `this.#rounds.replies`,
+    scenarios: ["story: repeated-after-resharding"],
+  },
 ];
