@@ -95,7 +95,7 @@ export function balanceLeaders(shards: readonly Shard[], leaders: Tally): void {
       const [first] = shard.voters;
       const eligible = mayLead(shard);
       if (first === undefined || eligible.length === 0) continue;
-      const row = leaders.rowOf(shard.keyspace);
+      const row = leaders.rowOf(shard.rowName);
       const best = eligible.reduce((a, b) =>
         leaders.costOfNext(row, b) < leaders.costOfNext(row, a) ? b : a,
       );

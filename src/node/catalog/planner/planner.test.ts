@@ -406,3 +406,24 @@ test("loads are within a tenth of the weights, for keyspaces of any size (P7)", 
     tries(2, 100),
   );
 });
+
+test.each([2, 3, 4])(
+  "%i shards that resharding has left are spread evenly, whatever the retired ones",
+  (shards) => {
+    const cluster = new PaperCluster(plainNodes(6)).create({ name: "a", shards: 12, placement: "range" });
+    // The shards that stay are on the same nodes, which is even as long as all twelve count.
+    const groups = cluster.catalog.groups.map((group) => {
+      const replicas = [0, 1, 2].map((at) => nodeId((group.shard < 6 ? 1 : 4) + ((at + group.shard) % 3)));
+      return group.keyspace === "a" ? { ...group, replicas, settled: replicas } : group;
+    });
+    cluster.catalog = { ...cluster.catalog, groups };
+    expect(cluster.alter("a", { shards })).toMatchObject({ ok: true });
+    cluster.settle();
+    const live = cluster.groupsOf("a").slice(0, shards);
+    const loads = cluster.catalog.nodes.map(
+      ({ id }) => live.filter(({ replicas }) => replicas.includes(id)).length,
+    );
+    expect(spreadOf(loads)).toBeLessThanOrEqual(1);
+    expect(spreadOf(cluster.loads("a"))).toBeLessThanOrEqual(1);
+  },
+);

@@ -54,7 +54,7 @@ const inputsOf = (keyspace: CatalogKeyspace): string =>
   [wishesOf(keyspace), keyspace.replication, keyspace.placement, staysPut(keyspace), keyspace.groups].join();
 
 export function plan(catalog: Planned): Targets {
-  const board = new Board(catalog);
+  const board = new Board(catalog, emptiedGroups(catalog));
   const specs = new Map(catalog.keyspaces.map((keyspace) => [keyspace.name, keyspace]));
   const groups = catalog.groups.filter((group) => !staysPut(specs.get(group.keyspace)!));
   const shards = groups.map((group) => board.shardOf(specs.get(group.keyspace)!, group));
@@ -62,8 +62,8 @@ export function plan(catalog: Planned): Targets {
   balanceReplicas(shards, [...board.hosts.values()], board.replicas);
   const led = shards.filter(({ keyspace }) => promisesOf(specs.get(keyspace)!.replication).leader);
   const leaders = new Tally(board.hosts.size);
-  for (const { keyspace, voters } of led)
-    if (voters.length > 0) leaders.add(leaders.rowOf(keyspace), voters[0]!, 1);
+  for (const { rowName, voters } of led)
+    if (voters.length > 0) leaders.add(leaders.rowOf(rowName), voters[0]!, 1);
   balanceLeaders(led, leaders);
   const targets = new Map<GroupId, Target>();
   for (const [at, { id, voters, readers, reason }] of shards.entries()) {
@@ -71,6 +71,15 @@ export function plan(catalog: Planned): Targets {
     if (!sameHolders(target, holdersOf(groups[at]!))) targets.set(id, target);
   }
   return targets;
+}
+
+/** The retired shards that resharding has emptied. */
+function emptiedGroups({ keyspaces }: Planned): ReadonlySet<GroupId> {
+  const emptied = keyspaces.flatMap(({ shards, groups, layout }) => {
+    const holding = new Set(layout?.ranges.map(({ shard }) => shard));
+    return groups.filter((_, shard) => shard >= shards && !holding.has(shard));
+  });
+  return new Set(emptied);
 }
 
 /**
@@ -106,12 +115,14 @@ class Board {
   readonly #rules = new Map<string, Rules>();
   readonly #rulesOf = new Map<KeyspaceSpec, Rules>();
   readonly #preferences = new Map<ByHash, Preferences>();
+  readonly #emptied: ReadonlySet<GroupId>;
 
-  constructor(catalog: Planned) {
+  constructor(catalog: Planned, emptied: ReadonlySet<GroupId> = new Set()) {
+    this.#emptied = emptied;
     this.hosts = hostsOf(catalog);
     this.replicas = new Tally(this.hosts.size);
-    for (const { keyspace, replicas, readers = [] } of catalog.groups) {
-      const row = this.replicas.rowOf(keyspace);
+    for (const { id, keyspace, replicas, readers = [] } of catalog.groups) {
+      const row = this.replicas.rowOf(this.#rowName(keyspace, id));
       for (const host of hostsAmong(this.hosts, [...replicas, ...readers])) this.replicas.add(row, host, 1);
     }
   }
@@ -122,11 +133,13 @@ class Board {
   ): Shard {
     const { id, replicas, settled, readers = [], view } = group;
     const { name, placement } = spec;
+    const rowName = this.#rowName(name, id);
     return {
       id,
       keyspace: name,
       rules: this.#rulesFor(spec),
-      row: this.replicas.rowOf(name),
+      rowName,
+      row: this.replicas.rowOf(rowName),
       copies: [...new Set([...replicas, ...settled, ...readers])],
       // A view also leaves out members that are down, so it does not tell who has never joined.
       joined: view === undefined ? settled : replicas,
@@ -135,6 +148,11 @@ class Board {
       readers: hostsAmong(this.hosts, readers),
       reason: "balance",
     };
+  }
+
+  /** Empty shards count apart, or a keyspace would seem evenly spread with all its keys on a few nodes. */
+  #rowName(keyspace: string, group: GroupId): string {
+    return this.#emptied.has(group) ? `${keyspace} retired` : keyspace;
   }
 
   /** Most keyspaces wish for the same, and share their rules. */

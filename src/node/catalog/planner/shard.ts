@@ -9,7 +9,9 @@ export interface Shard {
   readonly id: GroupId;
   readonly keyspace: string;
   readonly rules: Rules;
-  /** Its keyspace's row in the tally of replicas. */
+  /** Under which name tallies count it: its keyspace's, unless it is retired. */
+  readonly rowName: string;
+  /** Its row in the tally of replicas. */
   readonly row: Row;
   /** The nodes that have its data, or are getting it. A replica there needs no copying. */
   readonly copies: readonly NodeId[];
