@@ -20,10 +20,12 @@ export const lossesOf = (findings: Findings): Problem[] => [
 ];
 
 function* ofShards({ shards: all, catalog }: Findings): Iterable<Problem> {
-  // A shard that resharding has just added may not have started yet, and has had no keys.
+  // A shard that resharding has just added may not have started yet, and has had no keys. An earlier recovery
+  // has reset `arrivals`, so ranges count too.
   const shards = all.filter(({ keyspace, shard, sources }) => {
-    const { homes = Infinity, arrivals } = keyspaceNamed(catalog, keyspace)?.layout ?? {};
-    return sources.length > 0 || shard < homes || arrivals![shard]! > 0;
+    const { homes = Infinity, arrivals, ranges } = keyspaceNamed(catalog, keyspace)?.layout ?? {};
+    if (sources.length > 0 || shard < homes) return true;
+    return arrivals![shard]! > 0 || ranges!.some((range) => range.shard === shard);
   });
   const named = (is: (shard: ShardReport) => boolean): string[] =>
     alike(shards.filter(is), ({ keyspace }) => keyspace).map((same) =>
