@@ -297,7 +297,8 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
     const before = this.#watches;
     for (const watch of before) watch.close();
     const placement = await this.#refreshed();
-    if (placement === null) return;
+    // It may have started anew meanwhile, in another cluster.
+    if (placement === null || before !== this.#watches) return;
     const { shards } = placement;
     if (this.#isUntouched) this.#place(placement);
     else if (shards[0]!.group !== this.#shards[0]!.group)
