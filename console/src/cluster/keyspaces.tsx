@@ -48,10 +48,12 @@ export function Keyspaces({ overview }: Pick<Props, "overview">): ReactNode {
 }
 
 function Summary({ keyspace: { replication, shards, hasLeaders } }: Pick<Props, "keyspace">): ReactNode {
+  const retired = shards.filter((shard) => shard.retired).length;
   return (
     <>
       <span className="muted">
-        {replication} · {plural(shards.length, "shard")}
+        {replication} · {plural(shards.length - retired, "shard")}
+        {retired > 0 && ` and ${formatCount(retired)} retired`}
         {!hasLeaders && " · needs no leaders"}
       </span>
       {(["unavailable", "degraded"] as const).map((health) => {
@@ -85,7 +87,7 @@ function ShardMap({ overview, keyspace: { name, shards, hasLeaders } }: Props): 
             tabIndex={isDense ? -1 : undefined}
             data-node={colors.get(shard.leader ?? "")}
             data-health={shard.health}
-            title={`Shard ${shard.shard} of ${name}: ${shard.health}${shard.leader === null ? "" : `, led by ${shard.leader}`}`}
+            title={`Shard ${shard.shard} of ${name}${shard.retired ? " (retired)" : ""}: ${shard.health}${shard.leader === null ? "" : `, led by ${shard.leader}`}`}
           >
             {!isDense && (
               <>

@@ -74,6 +74,11 @@ function ScaleDialog({ keyspace, onClose }: Props & { readonly onClose: () => vo
         value={shards ?? String(keyspace.shards)}
         onChange={setShards}
       />
+      {shards !== null && Number(shards) !== keyspace.shards && (
+        <Notice tone="warn">
+          Typed clients of earlier versions cannot watch a keyspace that was resharded. Upgrade them first.
+        </Notice>
+      )}
       {name === "default" && keyspace.shards === 1 && Number(shards) > 1 && (
         <Notice tone="warn">
           With one shard, default behaves like a single Redis. With more, scripts can use only the keys of one

@@ -26,6 +26,7 @@ import { bytes, duration, plural } from "../text/units.ts";
 import { wrap } from "../text/wrap.ts";
 import { rootsText } from "../text/shards.ts";
 import { migrate } from "../keyspaces/migrate.ts";
+import { reshardingWarnings } from "../placement/first-resharding.ts";
 import { promote } from "../keyspaces/promote.ts";
 import { migrationText } from "../text/migration.ts";
 import { addGossip, type GossipFlags, gossipOf } from "../keyspaces/gossip-flags.ts";
@@ -307,9 +308,16 @@ async function alterKeyspace(name: string, flags: AlterFlags, context: CliContex
     ...defined({ gossip }),
     ...placement,
   } as const;
-  if (flags.dryRun === true) return showPlan(context, reached, request);
+  const before = reached.status.keyspaces.find((each) => each.name === name);
+  const warnings = reshardingWarnings(before, request.shards);
+  if (flags.dryRun === true) {
+    await showPlan(context, reached, request);
+    context.stderr.write(warnings);
+    return;
+  }
   const { detail, catalogVersion } = await requestChange(reached.url, request);
   context.stdout.write(okLine(context.style, detail));
+  context.stderr.write(warnings);
   if (isEmpty(placement) || !flags.wait) return;
   await (name === SYSTEM_KEYSPACE
     ? untilVotersSettled(context, reached, { timeoutMs, catalogVersion })

@@ -47,9 +47,10 @@ export function overviewOf({ own, nodes }: Reports, access: Access): Overview {
       replication: shards[0].replication,
       placement: placements.get(shards[0].keyspace) ?? null,
       hasLeaders: needsLeader(shards[0]),
-      shards: shards.map(({ shard, group, leader, term, commitIndex, equal, replicas }) => ({
+      shards: shards.map(({ shard, group, retired, leader, term, commitIndex, equal, replicas }) => ({
         shard,
         group,
+        ...(retired && { retired }),
         health: outages.has(group)
           ? "unavailable"
           : missing.has(group) || replicas.some(isImpaired)

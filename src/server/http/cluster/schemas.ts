@@ -62,6 +62,7 @@ const node = z.object({
 const shard = z.object({
   shard: z.int(),
   group: z.int(),
+  retired: z.literal(true).optional().meta({ description: "Resharding has given it up." }),
   health: diagnosisSchema.shape.health,
   leader: z.string().nullable(),
   term: z.int().nullable(),
