@@ -4,8 +4,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Cluster } from "ioredis";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { choosePoint, withPoint } from "../../src/cli/backup/choose.ts";
 import { fakeProcess } from "../../src/cli/context.testkit.ts";
 import { connect, counter } from "../../src/client/index.ts";
+import { decodeChunk } from "../../src/server/backup/chunks.ts";
+import { Repository } from "../../src/server/backup/repository/repository.ts";
+import { Folder } from "../../src/server/backup/storage/folder.ts";
 import { WAIT_LIMIT_MS } from "../timeout.ts";
 import { sleep, TestCluster, until } from "./cluster.testkit.ts";
 
@@ -106,4 +110,52 @@ test("all nodes are killed on the way: it goes on, counters are exact, and a bac
   const copies = await cluster.nodes[2]!.connected();
   onTestFinished(() => copies.disconnect());
   expect(await copies.keys("copy:*")).toHaveLength(keys.length);
+});
+
+test("moments that backup --follow keeps while shards come and go have each key once, and whole", async () => {
+  await cli("keyspace", "create", "f", "--shards", "1");
+  const redis = await cluster.nodes[1]!.connected();
+  onTestFinished(() => redis.disconnect());
+  const keys = Array.from({ length: 3000 }, (_, i) => `f:${i}`);
+  await redis.mset(keys.flatMap((key) => [key, "0"]));
+  const sets = ["f:a", "f:b", "f:c", "f:d"];
+  for (const set of sets) await redis.sadd(set, keys);
+  const folder = mkdtempSync(join(tmpdir(), "kvorum-resharding-"));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const { run, printed, signal } = fakeProcess({ env: { KVORUM_URL: http } });
+  const ended = run("backup", folder, "--keyspace", "f", "--follow", "--resolution", "100ms");
+  onTestFinished(() => signal("SIGTERM"));
+  await printed(/^backup /);
+
+  const repository = new Repository(new Folder(folder));
+  const newest = async (): Promise<number> => (await choosePoint(repository, [], undefined)).time;
+  const moments = new Set<number>();
+  for (const shards of [3, 2]) {
+    await alter("f", shards);
+    await until(async () => {
+      moments.add(await newest());
+      return (await keyspace("f"))?.resharding === undefined;
+    }, "resharding to end");
+  }
+  await redis.mset(keys.flatMap((key) => [key, "1"]));
+  const written = Date.now();
+  await until(async () => (await newest()) > written, "a moment after the last write");
+  signal("SIGTERM");
+  expect(await ended).toBe(0);
+
+  const quiet = { signal: new AbortController().signal, retryForMs: 0, onRetry() {}, onProgress() {} };
+  // Each replay builds a store, so a third of them has to do.
+  for (const moment of [...moments].filter((_, i) => i % 3 === 2)) {
+    const point = await choosePoint(repository, [], new Date(moment).toISOString());
+    const found = await withPoint(repository, point, quiet, async (source, { keyspaces }) => {
+      const pieces = [];
+      for await (const chunk of source.getAll(keyspaces[0]!.shards.flat()))
+        pieces.push(...decodeChunk(chunk));
+      const names = pieces.filter(({ header }) => header !== null).map(({ key }) => key);
+      return [names.length, new Set(names).size, pieces.flatMap(({ elements }) => elements).length];
+    });
+    expect(found).toEqual([3004, 3004, sets.length * keys.length]);
+  }
+  await cli("restore", folder, "--keyspace", "f", "--as", "g");
+  expect(await redis.mget(keys.map((key) => key.replace("f", "g")))).toEqual(keys.map(() => "1"));
 });
