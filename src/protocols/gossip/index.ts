@@ -1,7 +1,7 @@
 /** Gossip, a protocol for merging keyspaces. Rumor mongering is also exported on its own. */
 export { gossipCodec, readRumorMessage, writeRumorMessage } from "./codec.ts";
 export { DEFAULT_GOSSIP_OPTIONS, Gossip } from "./gossip.ts";
-export type { GossipEffect, GossipInput, GossipMessage, GossipOptions, GossipTimer } from "./gossip.ts";
+export type { GossipMessage, GossipOptions, GossipTimer } from "./gossip.ts";
 export type {
   Chance,
   RemovalReason,

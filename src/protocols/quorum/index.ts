@@ -3,4 +3,4 @@ export { quorumCodec } from "./codec.ts";
 export { DEFAULT_QUORUM_OPTIONS } from "./options.ts";
 export type { QuorumOptions } from "./options.ts";
 export { Quorum } from "./quorum.ts";
-export type { QuorumEffect, QuorumInput, QuorumMessage, QuorumTimer } from "./quorum.ts";
+export type { QuorumMessage, QuorumTimer } from "./quorum.ts";
