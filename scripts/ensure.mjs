@@ -23,7 +23,7 @@ export function fail(message, advice) {
 export function nodeProblem(version = process.versions.node) {
   const [major, minor] = version.split(".").map(Number);
   if (major > 22 || (major === 22 && minor >= 12) || (major === 20 && minor >= 19)) return null;
-  return `Node.js ${version} is too old: Kvorum needs 20.19 or a later 20, or 22.12 or newer`;
+  return `Node.js ${version} is too old to build Kvorum: that needs 20.19 or a later 20, or 22.12 or newer`;
 }
 
 /**
