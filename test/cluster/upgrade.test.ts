@@ -238,7 +238,7 @@ soakTest("the release is upgraded node by node, and back until the last one", as
   await expect.poll(() => logOf(n1)).toContain("written by a newer Kvorum");
 });
 
-soakTest("the release of version 4 is upgraded node by node, with all seven protocols", async ({ skip }) => {
+soakTest("the release 0.2.0 is upgraded node by node, with all seven protocols", async ({ skip }) => {
   skip(missing(RELEASE_IN_HISTORY, !hasRelease()));
   const folder = mkdtempSync(join(tmpdir(), "kvorum-release-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));

@@ -7,7 +7,7 @@ export const LOCK_KEEP: OrderedCommand = {
   name: "lock.keep",
   arity: 4,
   group: "lock",
-  since: "0.1.0",
+  since: "0.2.0",
   summary: "Hold a lock for as long as this connection is open: LOCK.KEEP <key> <token> <milliseconds>",
   flags: ["write"],
   key: 0,
