@@ -31,6 +31,7 @@ describe("kvorum check", () => {
     expect(output).toContain('violated: key "x" is not linearizable as a register');
     expect(output).toContain('- line 5-6: process 1 read "x" -> 1 [8 ms to 9 ms]');
     expect(output).toContain("p1                     |--3-|");
+    expect(output.split("\n").at(-1)).toBe("(3 operations, model register, linearizable)");
   });
 
   it("checks the promise that was asked for: the same history is sequentially consistent", () => {

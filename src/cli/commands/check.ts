@@ -87,7 +87,7 @@ export function checkText(content: string, name: string, options: CheckOptions):
   if (options.json === true)
     return { output: JSON.stringify(asJson(verdict, operations, options)), exitCode };
   const checked = `${plural(operations.length, "operation")}, model ${options.model}, ${options.consistency}`;
-  return { output: `${formatVerdict(verdict)}${verdict.ok === true ? "" : "\n"} (${checked})`, exitCode };
+  return { output: `${formatVerdict(verdict)}${verdict.ok === true ? " " : "\n"}(${checked})`, exitCode };
 }
 
 function exitCodeOf(verdict: Verdict): number {

@@ -10,7 +10,8 @@ export function migrationText(
   nodes: readonly NodeInfo[],
 ): string {
   const { from, to, phase, attempt, reported, reason, pause, keys } = migration!;
-  const way = `from ${from} to ${protocolText(to)}`;
+  // The former options are not recorded, so a change of options alone would read "from active to active".
+  const way = `${from === to.replication ? "" : `from ${from} `}to ${protocolText(to)}`;
   const why = printable(reason ?? "");
   if (phase === "cancelled") return `the migration of ${name} ${way} was called off`;
   if (phase === "failed") return `${name} could not migrate ${way}: ${why}`;
