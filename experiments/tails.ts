@@ -93,7 +93,7 @@ ${table(["", ...Object.keys(PROTOCOLS)], rows)}
 
 ![Latency of writes while one replica stalls](tails.svg)
 
-- **Another replica stalls.** Active replication has sent the write to all, and takes what comes first. Raft [spares a follower](../internals/architecture.md#spared-followers), and has to turn to it first.
+- **Another replica stalls.** Active replication has sent the write to all, and takes what comes first. Raft [defers a follower](../internals/requests.md#deferred-followers), and has to turn to it first.
 - **The leader stalls.** A sequencer holds up every write, just as Raft's leader does. Agreed priorities need only a majority, whichever it is.
 - **The leader has a slow disk.** Raft's leader answers what it has applied, and applies what it has on disk. A sequencer orders in memory, and another replica's answer comes first.
 - **The client's own node stalls.** No protocol helps. With agreed priorities, its open requests hold up those of other front ends too.
