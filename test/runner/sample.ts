@@ -77,8 +77,10 @@ export const IS_CI = process.env["TEST_CI"] !== undefined;
 /** Slow even with their fewest cases: CI runs them only when its share of the soak has them. */
 export const IN_SHARES_ONLY: readonly string[] = [
   "test/backup/bank.test.ts",
+  "test/chaos/changes.test.ts",
   "test/chaos/paxos-active.test.ts",
   "test/chaos/primary-chain.test.ts",
+  "test/chaos/regions.test.ts",
   "test/client/transfers.test.ts",
   "test/cluster/flips-running-log.test.ts",
   "test/cluster/flips-running-store.test.ts",
