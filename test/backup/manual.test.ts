@@ -404,12 +404,18 @@ test("a test restore notices keys that did not arrive", async () => {
   );
 });
 
-test("a test restore needs neither the regions nor the replicas of a keyspace", async () => {
+test("a test restore needs neither the regions nor the replicas of a keyspace, and a dry run checks its pin", async () => {
   const { cli, send } = await start("eu");
   await cli("keyspace create local --shards 1 --replicas 3 --regions eu --leader-region eu");
   await cli("keyspace create votes --shards 1 --replicas 3 --replication quorum");
   for (const key of ["local:a", "votes:a"]) await send(`set ${key} 1`);
   expect(await cli("backup backups-eu --test")).toContain("2 keys, all equal");
+  await expect(source.cli("restore backups-eu --keyspace local --dry-run")).rejects.toThrow(
+    "local is pinned to eu",
+  );
+  expect(await cli("restore backups-eu --keyspace local --as copy --dry-run")).toContain(
+    "would restore copy",
+  );
 });
 
 test("a schedule runs until it is stopped", async () => {

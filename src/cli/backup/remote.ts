@@ -78,7 +78,8 @@ export async function withCluster<T>(
       cut: (request) => post("backup/cut", request),
       chunk: (cut, part, index) => post("backup/chunk", { cut, part, index }),
       release: (cut) => post("backup/release", { cut }),
-      inspect: (keyspace, prefix) => post("restore/inspect", { keyspace, prefix }),
+      inspect: (keyspace, prefix, regions) =>
+        post("restore/inspect", { keyspace, prefix, ...(regions && { regions }) }),
       create: (spec) => post("restore/create", spec),
       settle: (destination) => post("restore/settle", destination),
       keys: (to, chunk) =>

@@ -115,6 +115,13 @@ function checkRegions(locality: Locality, hosts: Hosts): Refusal | null {
   return contradiction(`No node is in the region "${unknown}": ${advice}.`);
 }
 
+/** Why no keyspace can be created with this pin; null: one can. */
+export function whyPinUnmet(catalog: Catalog, regions: readonly string[]): string | null {
+  const hosts = hostsOf(catalog);
+  const hasRoom = new Rules({ replicas: 1, regions }, hosts).candidates.length > 0;
+  return checkRegions({ regions }, hosts)?.message ?? (hasRoom ? null : "No node there can hold replicas.");
+}
+
 /** Pinning must not leave a keyspace without a node, nor cost it copies that it still wants. */
 function checkRoom(spec: KeyspaceSpec, before: KeyspaceSpec | null, hosts: Hosts): Refusal | null {
   const room = new Rules(spec, hosts).candidates.length;

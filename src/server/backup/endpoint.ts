@@ -87,8 +87,11 @@ export interface BackupEndpoint {
 }
 
 export interface RestoreEndpoint {
-  /** `prefix`: of whole keys, as a binary string. */
-  inspect(keyspace: string, prefix: string): Promise<Target>;
+  /**
+   * `prefix`: of whole keys, as a binary string. `regions`: the pin of the keyspace to create. Throws if the
+   * keyspace is missing and the cluster cannot meet that.
+   */
+  inspect(keyspace: string, prefix: string, regions?: readonly string[]): Promise<Target>;
   /**
    * Creates the keyspace unless it exists, with as many replicas as the cluster accepts. Returns its actual
    * spec.

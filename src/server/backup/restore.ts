@@ -77,7 +77,7 @@ export class Restore {
     for (const transfer of transfers) {
       const { saved, into, prefix } = transfer;
       const { spec, hasKeys } = await this.#withRetries(() =>
-        this.#endpoint.inspect(into.name, renamed(transfer, prefix)),
+        this.#endpoint.inspect(into.name, renamed(transfer, prefix), into.regions),
       );
       const aside = `--keyspace ${saved.spec.name} --as NAME restores into a new keyspace.`;
       if (spec !== null && !fits(saved.spec, spec))

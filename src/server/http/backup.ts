@@ -96,9 +96,9 @@ export const BACKUP_ROUTES: readonly Route[] = [
   }),
   post("restore/inspect", {
     summary: "Whether a keyspace exists, and has keys with a prefix (one character for each byte)",
-    input: z.strictObject({ keyspace: z.string(), prefix: z.string() }),
+    input: z.strictObject({ keyspace: z.string(), prefix: z.string(), regions: specSchema.shape.regions }),
     answer: targetSchema,
-    run: ({ restores }, { keyspace, prefix }) => restores.inspect(keyspace, prefix),
+    run: ({ restores }, { keyspace, prefix, regions }) => restores.inspect(keyspace, prefix, regions),
   }),
   post("restore/create", {
     summary: "Create a keyspace of a backup unless it exists",

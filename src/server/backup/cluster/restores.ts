@@ -18,7 +18,7 @@ import type { AdminRequest, AdminResult } from "../../../api/admin.ts";
 import type { KvorumNode } from "../../../node/api.ts";
 import type { KeyspaceInfo, ShardInfo } from "../../../api/keyspaces.ts";
 import { ordersHandovers } from "../../../node/catalog/handovers.ts";
-import { localityOf, maxReplicas, withLocality } from "../../../node/catalog/locality.ts";
+import { localityOf, maxReplicas, whyPinUnmet, withLocality } from "../../../node/catalog/locality.ts";
 import { DEFAULT_KEYSPACE, isPlanned, storingNodes } from "../../../node/catalog/state.ts";
 import { shardOfKey } from "../../../core/placement/layout.ts";
 import { accessOf, ask, currentKeyspaces, errorOf, replyOf, scan, succeeded } from "./shards.ts";
@@ -37,13 +37,14 @@ export class Restores implements RestoreEndpoint {
     this.#node = node;
   }
 
-  async inspect(name: string, prefix: string): Promise<Target> {
+  async inspect(name: string, prefix: string, regions?: readonly string[]): Promise<Target> {
     const keyspace = (await currentKeyspaces(this.#node)).find((each) => each.name === name);
     if (keyspace !== undefined && promisesOf(keyspace.replication).external === true)
       throw new BackupError(
         `the data of ${name} is in ${keyspace.replication}`,
         "Restore under another name with --as.",
       );
+    if (keyspace === undefined && regions !== undefined) this.#checkPin(name, regions);
     // A keyspace that the restore creates takes over what `default` has with its prefix.
     const { shardList } = keyspace ?? this.#keyspace(DEFAULT_KEYSPACE);
     const found = await inParallel(shardList, CALLS_AT_ONCE, async (shard) => {
@@ -55,6 +56,16 @@ export class Restores implements RestoreEndpoint {
       spec: keyspace === undefined ? null : specSchema.parse(keyspace),
       hasKeys: found.includes(true),
     };
+  }
+
+  #checkPin(name: string, regions: readonly string[]): void {
+    const { catalog } = accessOf(this.#node);
+    const problem = isPlanned(catalog) ? whyPinUnmet(catalog, regions) : "Pins need all nodes upgraded.";
+    if (problem === null) return;
+    throw new BackupError(
+      `${name} is pinned to ${regions.join(", ")}; nothing was restored`,
+      `${problem} To restore it into other regions, first run \`kvorum keyspace create ${name}\` with the options that it should have.`,
+    );
   }
 
   async create(spec: Spec): Promise<Spec> {
