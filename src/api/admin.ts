@@ -55,7 +55,10 @@ export type MigrationRequest =
   | { readonly type: "migration-start"; readonly name: string; readonly to: MigrationTarget }
   | { readonly type: "migration-cancel"; readonly name: string };
 
-/** Continues a shard from the replica at `node`, although that may lack acknowledged writes (V9 in core/views.ts). */
+/**
+ * Continues a shard from the replica at `node`, although that may lack acknowledged writes (V9 in core/views.ts,
+ * C8 in protocols/merging/SPEC.md).
+ */
 export interface Promotion {
   readonly type: "shard-promote";
   readonly name: string;

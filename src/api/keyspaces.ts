@@ -95,6 +95,8 @@ export interface ShardInfo {
   readonly leader: NodeId | null;
   /** Beyond the keyspace's number of shards: it is empty, or its keys are leaving. */
   readonly retired?: true;
+  /** In a `gossip` or `quorum` keyspace: every complete copy is on a lost node, or gone. */
+  readonly orphaned?: true;
   /** Only in `primary`, `chain` and `active` keyspaces, once all nodes are upgraded. */
   readonly inSync?: InSyncInfo;
 }

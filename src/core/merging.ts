@@ -86,6 +86,8 @@ export interface GroupMembers {
   readonly readers?: readonly NodeId[];
   /** Only for quorums: the holders that count. Absent: all of them, with R and W of 1. */
   readonly quorums?: QuorumSets;
+  /** Only where replicas merge: an operator has declared this holder ready, since no ready one is left. */
+  readonly promoted?: NodeId;
   /** Only for protocols under views. */
   readonly view?: View;
   /** Only for per-key consensus (paxos). */

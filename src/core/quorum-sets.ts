@@ -1,6 +1,6 @@
 /**
  * The holders that count for R and W in a merging shard, also while they change
- * (protocols/merging/SPEC.md, C1 to C7).
+ * (protocols/merging/SPEC.md, C1 to C8).
  */
 import type { NodeId } from "./ids.ts";
 import { majorityOf } from "./in-sync.ts";

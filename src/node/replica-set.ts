@@ -371,7 +371,7 @@ function membersOf({ nodes }: Catalog, group: CatalogGroup, keyspace: CatalogKey
   const { id, readers, view, acceptors, numbers } = group;
   const { ack, gossip } = keyspace;
   const holders = everyHolder(group);
-  const { epoch, present, next } = quorumSetsOf(group, keyspace);
+  const { epoch, present, next, promoted } = quorumSetsOf(group, keyspace);
   const others = nodes.flatMap((node) =>
     holders.includes(node.id) || !allowsRegion(keyspace, node.region) ? [] : node.id,
   );
@@ -381,6 +381,7 @@ function membersOf({ nodes }: Catalog, group: CatalogGroup, keyspace: CatalogKey
     holders,
     fallbacks,
     ...(keyspace.quorum !== null && { quorums: { epoch, present, next } }),
+    ...(promoted === undefined ? {} : { promoted }),
     ...(readers === undefined ? {} : { readers }),
     ...(view === undefined ? {} : { view }),
     ...(numbers === undefined ? {} : { floor: numbers.floor }),

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { assembleView } from "../../node/report/cluster-view.ts";
 import { fakeNode } from "../../server/http/fake-node.testkit.ts";
-import { bestReplica } from "./promote.ts";
+import { bestReplica, choiceForOrphan } from "./promote.ts";
 
 test("the best replica ends in the latest term, is the longest of those, and has not stopped", () => {
   const { state } = fakeNode();
@@ -19,4 +19,22 @@ test("the best replica ends in the latest term, is the longest of those, and has
   }));
   const view = assembleView({ url: "", status: state }, nodes);
   expect(bestReplica(view, view.shards.find(({ group }) => group === replica.group)!).node).toBe("n3");
+});
+
+test("a merging shard goes on from an unfinished copy, or else empty, and the loss is named", () => {
+  const { state } = fakeNode();
+  const replica = state.replicas[1]!;
+  const choose = (...copies: readonly (number | null)[]) => {
+    const nodes = copies.map((lastIndex, at) => ({
+      info: { ...state.nodes[0]!, name: `n${at + 1}`, ...(at === 0 && { leaving: true as const }) },
+      status: { ...state, replicas: lastIndex === null ? [] : [{ ...replica, lastIndex }] },
+      problem: null,
+    }));
+    const view = assembleView({ url: "", status: state }, nodes);
+    return choiceForOrphan(view, view.shards.find(({ group }) => group === replica.group)!);
+  };
+  expect(choose(null, null, 7).node).toBe("n3");
+  expect(choose(9, null, 7).loss).toContain("only an unfinished copy is left, at n1 and n3");
+  expect(choose(null, null).loss).toContain("empty at n2: all its keys are lost");
+  expect(() => choose(9)).toThrow("no working node");
 });

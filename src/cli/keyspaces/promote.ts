@@ -4,6 +4,7 @@ import { type Outage, outagesOf } from "../../node/report/availability.ts";
 import type { ClusterView, ShardView } from "../../node/report/cluster-view.ts";
 import { startingHolders } from "../../node/report/in-sync.ts";
 import { listOf } from "../../node/report/phrases.ts";
+import { storesData } from "../../node/report/redundancy.ts";
 import { clusterView } from "../remote/cluster-status.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, usage } from "../failure.ts";
@@ -40,6 +41,43 @@ function lossText({ keyspace, shard }: ShardView, { node, replica }: Candidate):
         `Writes that were acknowledged after that entry, without ${node}, are lost.`;
 }
 
+/** Where a shard goes on, and what that loses. */
+interface Choice {
+  readonly shard: ShardView;
+  readonly node: string;
+  readonly loss: string;
+}
+
+function choiceUnderViews(view: ClusterView, shard: ShardView): Choice {
+  const best = bestReplica(view, shard);
+  return { shard, node: best.node, loss: lossText(shard, best) };
+}
+
+/** Unfinished copies of a merging shard are merged later, whichever node is chosen. The longest serves first. */
+export function choiceForOrphan({ nodes }: ClusterView, shard: ShardView): Choice {
+  const title = `${shard.keyspace}/${shard.shard}`;
+  const answers = nodes.flatMap(({ info, status }) => {
+    if (status === null) return [];
+    const replica = status.replicas.find(({ group }) => group === shard.group);
+    const { regions } = status.keyspaces.find(({ name }) => name === shard.keyspace) ?? {};
+    const mayHold = storesData(info) && info.lost !== true && (regions?.includes(info.region ?? "") ?? true);
+    return replica?.failed ? [] : { node: info.name, mayHold, entries: replica?.lastIndex ?? -1 };
+  });
+  const [best] = answers.filter(({ mayHold }) => mayHold).sort((a, b) => b.entries - a.entries);
+  if (best === undefined)
+    throw new CliError(`no working node may hold ${title}`, "Add one in the keyspace's regions.");
+  const partial = answers.filter(({ entries }) => entries > 0).map(({ node }) => node);
+  const loss =
+    partial.length === 0
+      ? `${title}: no node that is up has any of its data. It starts empty at ${best.node}: all its keys are lost`
+      : `${title}: only an unfinished copy is left, at ${listOf(partial)}. Whatever had not reached it is lost`;
+  return {
+    shard,
+    node: best.node,
+    loss: `${loss}. A lost node adds its data if it returns, unless it was removed.`,
+  };
+}
+
 /** `only`: the number of one shard; otherwise all of the keyspace that need it. */
 export async function promote(
   { stdout, style }: CliContext,
@@ -52,31 +90,33 @@ export async function promote(
   const outages = outagesOf(view);
   const plans = view.shards
     .filter(({ keyspace, shard }) => keyspace === name && (only ?? shard) === shard)
-    .filter((shard) => needsPromotion(shard, outages.get(shard.group)))
-    .map((shard) => ({ shard, best: bestReplica(view, shard) }));
+    .filter((shard) => shard.orphaned === true || needsPromotion(shard, outages.get(shard.group)))
+    .map((shard) => (shard.merging ? choiceForOrphan(view, shard) : choiceUnderViews(view, shard)));
   if (plans.length === 0)
     throw new CliError(
       `there is nothing to promote in ${only === undefined ? name : `${name}/${only}`}`,
-      "That is for shards that have lost the replicas with their latest writes, and have another one: see kvorum doctor.",
+      view.shards.some(({ keyspace, merging }) => keyspace === name && merging)
+        ? "That is for shards whose complete copies are all on lost nodes. A node that is down counts as lost soon after kvorum node remove."
+        : "That is for shards that have lost the replicas with their latest writes, and have another one: see kvorum doctor.",
     );
-  const starting = plans.flatMap(({ shard }) => startingHolders(view, [shard]));
+  const starting = plans.flatMap(({ shard }) => (shard.merging ? [] : startingHolders(view, [shard])));
   if (starting.length > 0)
     throw new CliError(
       `nothing was changed: the latest writes may be at ${listOf([...new Set(starting)])}, still starting`,
       "Wait for that. If a node never finishes starting, stop it and promote again.",
     );
-  for (const { shard, best } of plans) stdout.write(`${wrap(lossText(shard, best), 100).join("\n")}\n`);
+  for (const { loss } of plans) stdout.write(`${wrap(loss, 100).join("\n")}\n`);
   if (!isConfirmed)
     throw usage(
       "this may lose acknowledged writes, and nothing was changed",
       `Start every node that still has its data first. Then: kvorum keyspace promote ${name}${only === undefined ? "" : ` --shard ${only}`} --yes`,
     );
-  for (const { shard, best } of plans) {
+  for (const { shard, node } of plans) {
     const detail = await administer(view.askedUrl, {
       type: "shard-promote",
       name,
       shard: shard.shard,
-      node: best.node,
+      node,
     });
     stdout.write(okLine(style, detail));
   }

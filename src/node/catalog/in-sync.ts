@@ -4,8 +4,16 @@
  */
 import type { NodeId } from "../../core/ids.ts";
 import { IN_SYNC_VERSION, minInSyncOf, quorumOf } from "../../core/in-sync.ts";
+import { isMerging } from "../../core/replications.ts";
+import { promoteHolder } from "./orphans.ts";
 import { withReaders } from "./placement-commands.ts";
-import { type Catalog, type CatalogGroup, type CatalogKeyspace, clusterVersion } from "./state.ts";
+import {
+  type Catalog,
+  type CatalogGroup,
+  type CatalogKeyspace,
+  clusterVersion,
+  keyspaceNamed,
+} from "./state.ts";
 import { enoughOf, type GroupView, preservedAck, viewAnew } from "./views.ts";
 import type { Promotion } from "../../api/admin.ts";
 import { type Outcome, badRequest, contradiction, noKeyspace } from "./refusal.ts";
@@ -45,12 +53,15 @@ function withQuorum(view: GroupView, wanted: number, keyspace: CatalogKeyspace, 
 }
 
 /** Lets a halted shard go on from one replica that may lack acknowledged writes (V9). */
-export function promote({ groups, keyspaces, nodes }: Catalog, { name, shard, node }: Promotion): Outcome {
-  if (!keyspaces.some((keyspace) => keyspace.name === name)) return noKeyspace(name);
+export function promote(catalog: Catalog, { name, shard, node }: Promotion): Outcome {
+  const { groups, nodes } = catalog;
+  const keyspace = keyspaceNamed(catalog, name);
+  if (keyspace === undefined) return noKeyspace(name);
   const group = groups.find((each) => each.keyspace === name && each.shard === shard);
   if (group === undefined) return badRequest(`"${name}" has no shard ${shard}.`);
+  if (isMerging(keyspace.replication)) return promoteHolder(catalog, keyspace, group, node);
   if (group.view === undefined)
-    return contradiction("Only shards of primary, chain and active keyspaces are promoted.");
+    return contradiction("Only shards of primary, chain, active, gossip and quorum keyspaces are promoted.");
   const { halted, basis, enough } = group.view;
   if (halted === undefined || halted.filter((each) => basis.includes(each)).length >= enough)
     return contradiction(

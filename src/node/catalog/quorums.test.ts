@@ -1,4 +1,4 @@
-/** Changing the replicas of keyspaces that merge, in the catalog: C1 to C7 of protocols/merging/SPEC.md. */
+/** Changing the replicas of keyspaces that merge, in the catalog: C1 to C8 of protocols/merging/SPEC.md. */
 import { describe, expect, test } from "vitest";
 import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
 import { nodeId } from "../../core/ids.ts";
@@ -79,6 +79,21 @@ describe("a move", () => {
     report(cluster, 2);
     expect(servingHolders(groupOf(cluster))).toEqual([2]);
     expect(groupOf(cluster).settled).toEqual([2, 1]);
+  });
+
+  test("whose only holder is lost goes on once an operator has promoted a node that may hold it", () => {
+    const cluster = created(1, { replicas: 1 }).join().join();
+    const promote = (node: string) => cluster.try({ type: "shard-promote", name: "a", shard: 0, node });
+    cluster.do({ type: "node-remove", name: "n1" }).begin();
+    report(cluster, 2);
+    expect(promote("n2").ok).toBe(false);
+    expect(cluster.setLost(1, true).steps()).toEqual([]);
+    expect(["n1", "n9", "n2", "n3"].map((node) => promote(node).ok)).toEqual([false, false, true, false]);
+    expect(groupOf(cluster)).toMatchObject({
+      settled: [2],
+      quorums: { epoch: 2, present: { members: [2] }, next: null, promoted: 2 },
+    });
+    expect(cluster.try({ type: "node-forget", node: nodeId(1) }).ok).toBe(true);
   });
 
   test.each([

@@ -1,5 +1,5 @@
 /**
- * Moves the quorum sets of merging shards towards their placement (protocols/merging/SPEC.md, C1 to C7).
+ * Moves the quorum sets of merging shards towards their placement (protocols/merging/SPEC.md, C1 to C8).
  */
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import { type QuorumSet, type QuorumSets, quorumsOf } from "../../core/quorum-sets.ts";
@@ -16,6 +16,8 @@ import {
 export interface GroupQuorums extends QuorumSets {
   /** Who has reported in this epoch: before a move, new holders that have a copy; during it, see C4. */
   readonly ready: readonly NodeId[];
+  /** In the epoch of a promotion: the holder that is ready with whatever it has (C8). */
+  readonly promoted?: NodeId;
 }
 
 export interface HolderReady {
@@ -43,6 +45,30 @@ export const servingHolders = ({ quorums, replicas }: CatalogGroup): readonly No
 /** The wanted replicas, and in a merging shard those that serve until a move ends. */
 export const everyHolder = (group: CatalogGroup): readonly NodeId[] =>
   group.quorums === undefined ? group.replicas : union(group.replicas, servingHolders(group));
+
+/** Whether no holder that counts is left of a merging shard, so that none can give a new one its copy (C8). */
+export const isOrphaned = ({ quorums, replicas }: CatalogGroup, works: (node: NodeId) => boolean): boolean =>
+  !(quorums?.present.members ?? replicas).some(works);
+
+/** Lets an orphaned shard go on from `node`. New holders stay, and so add what they had been given. */
+export function withPromotedHolder(
+  group: CatalogGroup,
+  keyspace: CatalogKeyspace,
+  node: NodeId,
+  works: (node: NodeId) => boolean,
+): CatalogGroup {
+  const { replicas, departed } = group;
+  const epoch = quorumSetsOf(group, keyspace).epoch + 1;
+  return {
+    ...group,
+    replicas: union([node], replicas.filter(works)),
+    departed: union(
+      departed,
+      replicas.filter((each) => !works(each)),
+    ),
+    quorums: { epoch, present: setOf(keyspace, [node]), next: null, ready: [], promoted: node },
+  };
+}
 
 export const withHolderReady = (
   groups: readonly CatalogGroup[],

@@ -43,7 +43,12 @@ export interface CatalogNode extends NodeAddresses {
   readonly leaving: boolean;
   /** It has been down for so long that the planner replaces its replicas. Unset when it returns. */
   readonly lost?: true;
+  /** The planner sends further replicas elsewhere if it can. Unset when there is room again. */
+  readonly full?: Fullness;
 }
+
+/** `disk`: the node's free space is down to its reserve. `shards`: it holds `limits.maxShards` replicas. */
+export type Fullness = "disk" | "shards";
 
 export interface CatalogGroup {
   readonly id: GroupId;
@@ -146,6 +151,10 @@ export const keyspaceNamed = (
   { keyspaces }: Pick<Catalog, "keyspaces">,
   name: string,
 ): CatalogKeyspace | undefined => keyspaces.find((keyspace) => keyspace.name === name);
+
+/** Whether the node is a member that is not lost. */
+export const isWorking = ({ nodes }: Pick<Catalog, "nodes">, id: NodeId): boolean =>
+  nodes.some((node) => node.id === id && node.lost !== true);
 
 /** Equal as sets. */
 export const sameNodes = (a: readonly NodeId[], b: readonly NodeId[]): boolean =>

@@ -39,6 +39,7 @@ export interface ShardView {
   readonly shard: number;
   /** As in `ShardInfo`. */
   readonly retired?: true;
+  readonly orphaned?: true;
   readonly replication: Replication;
   readonly quorum: QuorumSpec | null;
   /** Its replicas merge: they have no leader, and need none. */
@@ -128,9 +129,11 @@ function shardViews(seen: NodeStatus, nodes: readonly NodeView[]): ShardView[] {
       keyspace,
       shard,
       retired,
+      orphaned,
       inSync,
       readers = [],
-    }: Pick<ShardView, "group" | "keyspace" | "shard"> & Pick<ShardInfo, "inSync" | "readers" | "retired">,
+    }: Pick<ShardView, "group" | "keyspace" | "shard"> &
+      Pick<ShardInfo, "inSync" | "orphaned" | "readers" | "retired">,
     members: readonly number[],
     replication: Replication = "raft",
     quorum: QuorumSpec | null = null,
@@ -174,6 +177,7 @@ function shardViews(seen: NodeStatus, nodes: readonly NodeView[]): ShardView[] {
       keyspace,
       shard,
       ...(retired && { retired }),
+      ...(orphaned && { orphaned }),
       replication,
       quorum,
       merging,

@@ -115,7 +115,7 @@ function unservedShards(view: ClusterView): Problem[] {
     .filter(({ group }) => outages.has(group))
     .sort((a, b) => Number(a.group === SYSTEM_GROUP) - Number(b.group === SYSTEM_GROUP));
   return alike(unserved, ({ group, keyspace }) => `${outages.get(group)!} ${keyspace}`).flatMap((shards) => {
-    const [{ group }] = shards;
+    const [{ group, keyspace, merging }] = shards;
     const outage = outages.get(group)!;
     if (outage === "held-write" || outage === "no-etcd") return [];
     const holders = new Set(shards.flatMap(({ replicas }) => replicas.map(({ node }) => node)));
@@ -131,6 +131,11 @@ function unservedShards(view: ClusterView): Problem[] {
         ? `Bring back ${listOf(missing)}.${lastResort}`
         : "Check the nodes' logs and the network between them.";
     const special: Partial<Record<Outage, () => string>> = {
+      "no-replica": () =>
+        merging && view.placement !== undefined
+          ? "Bring back the nodes that are down. If their data is gone, remove them; " +
+            `\`kvorum keyspace promote ${keyspace}\` then says what is lost, and with --yes goes on without it.`
+          : remedy,
       "no-leader": () => `A failover should end this within seconds. ${remedy}`,
       "late-lease": () =>
         "The nodes answer each other too slowly: check their load, and the round trips in `kvorum status`. " +

@@ -1,11 +1,18 @@
 /** Builds the parts of a node's status that describe itself and its cluster. */
-import { promisesOf } from "../../core/replications.ts";
+import { isMerging, promisesOf } from "../../core/replications.ts";
 import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
 import { majorityOf } from "../../core/in-sync.ts";
 import { siteOf } from "../../core/mesh.ts";
 import type { InSyncInfo, KeyspaceInfo, ShardInfo } from "../../api/keyspaces.ts";
 import type { MemberState, NodeInfo, NodeStatus, Obstacle, ReplicaStatus } from "../../api/status.ts";
-import type { CatalogGroup, CatalogKeyspace, CatalogNode } from "../catalog/state.ts";
+import { isOrphaned } from "../catalog/quorums.ts";
+import {
+  type CatalogGroup,
+  type CatalogKeyspace,
+  type CatalogNode,
+  isPlanned,
+  isWorking,
+} from "../catalog/state.ts";
 import { type GroupView, isShort } from "../catalog/views.ts";
 import type { Replica } from "../replication/replica.ts";
 import { isShadow } from "../catalog/shadow.ts";
@@ -42,6 +49,8 @@ function shardsOf(
   leaderOf: LeaderOf,
 ): readonly ShardInfo[] {
   const hasLeaders = promisesOf(replication).leader;
+  const { catalog } = table;
+  const canBeOrphaned = isMerging(replication) && isPlanned(catalog);
   return groups.map((group, shard) => {
     const found = table.group(group);
     const { replicas = [], readers, view } = found ?? {};
@@ -49,6 +58,8 @@ function shardsOf(
     const leader = hasLeaders ? leaderOf(group) : null;
     const info = { group, keyspace: name, shard, replicas, leader, ...(readers && { readers }) };
     if (shard >= shards) Object.assign(info, { retired: true });
+    if (canBeOrphaned && found !== undefined && isOrphaned(found, (node) => isWorking(catalog, node)))
+      Object.assign(info, { orphaned: true });
     if (counted < replicas.length) Object.assign(info, { counted });
     return view?.minimum === undefined ? info : { ...info, inSync: describeInSync(view) };
   });

@@ -224,6 +224,7 @@ export class MergingReplica<M, T extends string> {
 
   onMembers(members: GroupMembers): void {
     this.members = members;
+    if (members.promoted === this.id) this.becomeReady();
     this.quorums = members.quorums ?? allOf(members.holders);
     const { epoch } = this.quorums;
     if (epoch <= this.epoch) return;

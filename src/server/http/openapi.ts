@@ -129,6 +129,7 @@ const keyspaceInfo = z.looseObject({
       leader: z.int().nullable(),
       counted: z.int().optional().describe("While replicas are added or moved: how many count at least."),
       readers: z.array(z.int()).optional().describe("The nodes with its read replicas."),
+      orphaned: z.literal(true).optional().describe("It merges, and has lost every complete copy."),
       inSync: z
         .looseObject({
           replicas: z.array(z.int()),

@@ -2,7 +2,8 @@
 import { MOVE_REASONS, type Move, type MoveReason } from "../../../api/plan.ts";
 import type { NodeId } from "../../../core/ids.ts";
 import { majorityOf } from "../../../core/in-sync.ts";
-import { promisesOf, type Replication } from "../../../core/replications.ts";
+import { isMerging, promisesOf, type Replication } from "../../../core/replications.ts";
+import { isOrphaned } from "../quorums.ts";
 import type { CatalogGroup } from "../state.ts";
 import { type Host, type Hosts, hostsAmong } from "./hosts.ts";
 import type { Holders, Target } from "./planner.ts";
@@ -75,14 +76,16 @@ export const needsMajority = (replication: Replication): boolean =>
  * operator to say, by removing the nodes.
  */
 export function isStuck(
-  { replicas, settled }: CatalogGroup,
+  group: CatalogGroup,
   replication: Replication,
   hosts: Hosts,
   isMissing: (host: Host) => boolean,
 ): boolean {
+  const { replicas, settled } = group;
   const working = (nodes: readonly NodeId[]): number =>
     hostsAmong(hosts, nodes).filter((host) => !isMissing(host)).length;
   if (needsMajority(replication)) return working(settled) < majorityOf(settled.length);
+  if (isMerging(replication) && isOrphaned(group, (node) => working([node]) > 0)) return true;
   const missing = hostsAmong(hosts, replicas).filter((host) => isMissing(host) && !host.leaving).length;
   return working(settled) === 0 || 2 * missing > replicas.length;
 }

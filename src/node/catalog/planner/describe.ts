@@ -11,7 +11,8 @@ import type {
 } from "../../../api/plan.ts";
 import { type GroupId, SYSTEM_GROUP } from "../../../core/ids.ts";
 import { plural } from "../../../core/plural.ts";
-import { isExternal } from "../../../core/replications.ts";
+import { isExternal, isMerging } from "../../../core/replications.ts";
+import { isOrphaned } from "../quorums.ts";
 import { isShadow } from "../shadow.ts";
 import { type Catalog, type CatalogGroup, SYSTEM_KEYSPACE } from "../state.ts";
 import { changesOf, isStuck, type Swap, swapsBetween, urgencyOf } from "./changes.ts";
@@ -144,7 +145,8 @@ const storedKeyspaces = ({ keyspaces }: Catalog): Catalog["keyspaces"] =>
   keyspaces.filter(({ name, replication }) => !isShadow(name) && !isExternal(replication));
 
 function stuckGroups(catalog: Catalog, hosts: Hosts): ReadonlySet<GroupId> {
-  if (!catalog.nodes.some(({ lost }) => lost)) return new Set();
+  // A node that has returned without its data is not lost, and yet its copies are.
+  if (!catalog.nodes.some(({ lost }) => lost)) return orphanedGroups(catalog, hosts);
   const specs = new Map<string, KeyspaceSpec>(storedKeyspaces(catalog).map((spec) => [spec.name, spec]));
   const stuck = catalog.groups.filter((group) => {
     const spec = specs.get(group.keyspace);
@@ -153,15 +155,32 @@ function stuckGroups(catalog: Catalog, hosts: Hosts): ReadonlySet<GroupId> {
   return new Set(stuck.map(({ id }) => id));
 }
 
-const allShortfalls = (catalog: Catalog, stuck: ReadonlySet<GroupId>, hosts: Hosts): Shortfall[] =>
-  storedKeyspaces(catalog).flatMap((keyspace) => {
+function orphanedGroups(catalog: Catalog, hosts: Hosts): ReadonlySet<GroupId> {
+  const merging = new Set(
+    storedKeyspaces(catalog).flatMap(({ replication, groups }) => (isMerging(replication) ? groups : [])),
+  );
+  const orphaned = catalog.groups.filter(
+    (group) => merging.has(group.id) && isOrphaned(group, (node) => hosts.get(node)?.lost === false),
+  );
+  return new Set(orphaned.map(({ id }) => id));
+}
+
+function allShortfalls(catalog: Catalog, stuck: ReadonlySet<GroupId>, hosts: Hosts): Shortfall[] {
+  const orphaned = orphanedGroups(catalog, hosts);
+  return storedKeyspaces(catalog).flatMap((keyspace) => {
     const found = shortfallsOf(keyspace, hosts);
     const shards = keyspace.groups.filter((id) => stuck.has(id)).length;
     if (shards === 0) return found;
     const text = `"${keyspace.name}" has lost too many replicas of ${plural(shards, "shard")} to replace them.`;
-    const advice = "Start the lost nodes again. If their data is gone, `kvorum doctor` says how to go on.";
+    const lastResort = keyspace.groups.some((id) => orphaned.has(id))
+      ? `\`kvorum keyspace promote ${keyspace.name}\` says what is lost, and with --yes goes on without it`
+      : isMerging(keyspace.replication)
+        ? "remove them with `kvorum node remove`"
+        : "`kvorum doctor` says how to go on";
+    const advice = `Start the lost nodes again. If their data is gone, ${lastResort}.`;
     return [{ keyspace: keyspace.name, problem: "stuck", shards, text, advice }, ...found];
   });
+}
 
 function sharesOf(before: Catalog, after: Catalog, targets: Targets, hosts: Hosts): NodeShare[] {
   const count = (all: readonly Holders[]): Int32Array => {
