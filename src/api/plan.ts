@@ -4,9 +4,9 @@ import type { Resharding } from "./keyspaces.ts";
 
 /**
  * Why a replica moves. `replicas`: the shard has more or fewer than its keyspace wants. `repair`: its node is
- * lost. `drain`: its node is leaving. `region`: the keyspace's pinned regions, leader region or read replicas
- * ask for it. `survival`: too many replicas share a zone or a region. `balance`: its node holds more than its
- * share.
+ * lost, or has no room to finish its copy. `drain`: its node is leaving. `region`: the keyspace's pinned
+ * regions, leader region or read replicas ask for it. `survival`: too many replicas share a zone or a region.
+ * `balance`: its node holds more than its share.
  */
 export const MOVE_REASONS = ["repair", "drain", "replicas", "region", "survival", "balance"] as const;
 

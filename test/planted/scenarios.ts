@@ -18,6 +18,11 @@ import {
   tryMergingStory,
 } from "../../src/sim/stories/merging.testkit.ts";
 import {
+  PLACEMENT_STORIES,
+  type PlacementStory,
+  tryPlacementStory,
+} from "../../src/sim/stories/placement.testkit.ts";
+import {
   RESHARDING_STORIES,
   type ReshardingStory,
   tryReshardingStory,
@@ -673,7 +678,7 @@ const isFuzzer = (name: ScenarioName): name is keyof typeof FUZZERS => Object.ha
 
 const STORY = "story: ";
 
-const STORIES = { ...MERGING_STORIES, ...DAMAGE_STORIES, ...RESHARDING_STORIES };
+const STORIES = { ...MERGING_STORIES, ...DAMAGE_STORIES, ...RESHARDING_STORIES, ...PLACEMENT_STORIES };
 
 type StoryName = keyof typeof STORIES;
 
@@ -682,6 +687,7 @@ const storyOf = (name: ScenarioName): StoryName | null =>
 
 function tryStory(story: StoryName, seed: number): readonly string[] {
   if (story in DAMAGE_STORIES) return tryDamageStory(story as DamageStory, seed);
+  if (story in PLACEMENT_STORIES) return tryPlacementStory(story as PlacementStory, seed);
   if (story in RESHARDING_STORIES) return tryReshardingStory(story as ReshardingStory, seed);
   return tryMergingStory(story as MergingStory, seed);
 }

@@ -18,6 +18,7 @@ import {
   sameNodes,
 } from "./state.ts";
 import {
+  markFull,
   markLost,
   placeGroups,
   type PlacementCommand,
@@ -218,6 +219,8 @@ function decide(catalog: Catalog, command: CatalogCommand): Outcome | CatalogCha
       return placeGroups(catalog, command.steps);
     case "node-lost":
       return markLost(catalog, command.node, command.lost);
+    case "node-full":
+      return markFull(catalog, command.node, command.full);
     case "reader-ready":
       return settleReader(catalog, command.group, command.node);
     case "group-settled": {

@@ -10,12 +10,14 @@ import { allowsRegion } from "./planner/rules.ts";
 import type { Step } from "./planner/steps.ts";
 import { planSystemVoters } from "./planner/system-voters.ts";
 import { badRequest, type Outcome } from "./refusal.ts";
-import type { Catalog, CatalogGroup, CatalogKeyspace } from "./state.ts";
+import type { Catalog, CatalogGroup, CatalogKeyspace, Fullness } from "./state.ts";
 
 export type PlacementCommand =
   | { readonly type: "groups-place"; readonly steps: readonly Step[] }
   /** A node has been down for too long, or is back. */
   | { readonly type: "node-lost"; readonly node: NodeId; readonly lost: boolean }
+  /** A node has no room for further replicas, or (null) has again. */
+  | { readonly type: "node-full"; readonly node: NodeId; readonly full: Fullness | null }
   /** Proposed by a new read replica once it has caught up. */
   | { readonly type: "reader-ready"; readonly group: GroupId; readonly node: NodeId };
 
@@ -110,6 +112,14 @@ export function markLost(catalog: Catalog, id: NodeId, lost: boolean): Outcome {
     },
     detail: lost ? `${found.name} is lost: its replicas are replaced` : `${found.name} is back`,
   };
+}
+
+export function markFull(catalog: Catalog, id: NodeId, full: Fullness | null): Outcome {
+  const found = catalog.nodes.find((node) => node.id === id);
+  if (found === undefined) return badRequest(`Node ${id} is not a member of this cluster.`);
+  const { full: _before, ...rest } = found;
+  const nodes = catalog.nodes.map((node) => (node === found ? { ...rest, ...(full && { full }) } : node));
+  return { changes: { nodes }, detail: `${found.name} ${full === null ? "has room" : "is full"}` };
 }
 
 /**

@@ -1,5 +1,6 @@
 /** Clusters grow, shrink and repair themselves: stories in virtual time. */
 import { expect, test } from "vitest";
+import { extent, seeds } from "../../../test/extent.ts";
 import type { AlterRequest } from "../../api/admin.ts";
 import type { PlacementStatus } from "../../api/plan.ts";
 import { SYSTEM_GROUP } from "../../core/ids.ts";
@@ -8,6 +9,11 @@ import { PEER_VERSION } from "../../core/world.ts";
 import type { ClusterOptions } from "../../sim/simulated-cluster.ts";
 import type { SimulatedHost } from "../../sim/simulated-host.ts";
 import { Story } from "../../sim/stories.testkit.ts";
+import {
+  PLACEMENT_STORIES,
+  type PlacementStory,
+  tryPlacementStory,
+} from "../../sim/stories/placement.testkit.ts";
 
 const KEYS = Array.from({ length: 12 }, (_, i) => `k${i}`);
 
@@ -119,6 +125,53 @@ test.each(["raft", "quorum"] as const)(
     story.expectKept("a:");
   },
 );
+
+test.each(Object.keys(PLACEMENT_STORIES) as PlacementStory[])("%s", (name) => {
+  for (const seed of seeds(extent({ gate: 1, soak: 10 }))) expect(tryPlacementStory(name, seed)).toEqual([]);
+});
+
+test("a node that was down when it was removed is given up after seconds", () => {
+  const story = new Growth({ node: { defaultKeyspace: { replication: "gossip" } } });
+  story.host("n1").crash();
+  story.pass(3000);
+  expect(story.admin("n2", { type: "node-remove", node: "n1" }).ok).toBe(true);
+  const removedAt = story.cluster.scheduler.now();
+  story.settle();
+  expect(story.cluster.scheduler.now() - removedAt).toBeLessThan(12_000);
+});
+
+test.each([
+  ["gossip", "returns"],
+  ["quorum", "returns"],
+  ["quorum", "is wiped"],
+] as const)("%s: a shard whose only holder dies in a move is promoted; the holder %s", (replication, end) => {
+  const story = new Growth({
+    node: { defaultKeyspace: { replication, replicas: 1 } },
+    placement: { replaceAfter: 1000 },
+  });
+  const [name] = story.holders("default") as [string];
+  const { name: other } = story.othersThan(story.host(name))[0]!;
+  const promote = () => story.admin(other, { type: "shard-promote", name: "default", shard: 0, node: other });
+  story.do(name, "set old v");
+  expect(promote()).toMatchObject({ code: "contradiction" });
+  story.alter("default", { replicas: 2 });
+  story.until("the move", () => story.statusOf(name).placement!.moving.length > 0);
+  if (end === "returns") story.host(name).crash();
+  else {
+    story.host(name).wipe();
+    story.host(name).start();
+  }
+  story.eventually("the report", () => story.placement.shortfalls.some(({ problem }) => problem === "stuck"));
+  expect(story.placement.shortfalls[0]!.advice).toContain("kvorum keyspace promote default");
+  expect(story.statusOf(other).keyspaces[0]!.shardList[0]!.orphaned).toBe(true);
+  expect(promote().ok).toBe(true);
+  story.settle();
+  expect(story.placement).toMatchObject({ keyspaces: [{ copies: 2 }], shortfalls: [] });
+  expect([story.do(other, "set new v"), story.do(other, "get old")]).toEqual(["OK", null]);
+  if (end !== "returns") return;
+  story.host(name).start();
+  story.eventually("its data", () => story.do(other, "get old") === "v");
+});
 
 test("moves go on after the node that directs them is killed, again and again", () => {
   const story = new Growth({ nodes: 3, defaultShards: 8, placement: { movesPerNode: 1 } });

@@ -7,14 +7,26 @@ import { majorityOf } from "../../core/in-sync.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { PlacementCommand } from "../catalog/placement-commands.ts";
 import { askForSamePlan, holdersOf, plan, sameHolders, type Targets } from "../catalog/planner/planner.ts";
-import { nextSteps } from "../catalog/planner/steps.ts";
-import { type Catalog, type CatalogNode, isPlanned } from "../catalog/state.ts";
+import { nextSteps, replicaCounts } from "../catalog/planner/steps.ts";
+import { type Catalog, type CatalogNode, type Fullness, isPlanned } from "../catalog/state.ts";
 import type { NodeContext } from "../context.ts";
+import { Arrivals } from "./arrivals.ts";
 
 /** A node counts as back once it has been up for this long, so one that crashes at each start is lost too. */
 const STEADY_MS = 10_000;
 /** A node that was removed is not expected back, and is given up sooner. */
 const REMOVED_LOST_AFTER_MS = 60_000;
+/** If it was down when it was removed, the operator has given it up already. This allows for a restart. */
+const REMOVED_DOWN_LOST_AFTER_MS = 10_000;
+/** A disk has room again as soon as an unfinished copy is deleted, and would get the same one again. */
+const FULL_FOR_MS = 60_000;
+
+export interface Signs {
+  /** Other nodes vouch for it, whether or not this one reaches it. */
+  isAlive(node: NodeId): boolean;
+  /** Its disk is not full. */
+  hasRoom(node: NodeId): boolean;
+}
 
 interface Absence {
   readonly since: Millis;
@@ -23,18 +35,25 @@ interface Absence {
 
 export class Rebalancer {
   readonly #node: NodeContext;
-  readonly #isAlive: (node: NodeId) => boolean;
+  readonly #signs: Signs;
   readonly #absences = new Map<NodeId, Absence>();
+  /** The nodes that have not been connected since before any removal. */
+  readonly #downUnremoved = new Set<NodeId>();
+  /** When each node's disk was last known to be full. */
+  readonly #fullAt = new Map<NodeId, Millis>();
+  readonly #arrivals = new Arrivals();
+  #counted: { readonly catalog: Catalog; readonly held: ReadonlyMap<NodeId, number> } | null = null;
   /** Followed to its end unless nodes or keyspaces change: only a whole plan is sure to be an improvement. */
   #plan: { readonly basis: Catalog; readonly targets: Targets } | null = null;
+  /** The last catalog to which the plan was found to apply. */
+  #checked: Catalog | null = null;
   /** What the last search for steps that found none was based on. */
-  #idle: { readonly catalog: Catalog; readonly up: string } | null = null;
+  #idle: { readonly catalog: Catalog; readonly conditions: string } | null = null;
   #isProposing = false;
 
-  /** `isAlive`: other nodes vouch for it, whether or not this one reaches it. */
-  constructor(node: NodeContext, isAlive: (node: NodeId) => boolean) {
+  constructor(node: NodeContext, signs: Signs) {
     this.#node = node;
-    this.#isAlive = isAlive;
+    this.#signs = signs;
   }
 
   /** Called periodically on every node. */
@@ -49,6 +68,9 @@ export class Rebalancer {
       voters.filter(isUp).length < majorityOf(voters.length)
     ) {
       this.#absences.clear();
+      this.#downUnremoved.clear();
+      this.#fullAt.clear();
+      this.#arrivals.clear();
       this.#plan = null;
       return;
     }
@@ -62,10 +84,13 @@ export class Rebalancer {
     const { clock, isUp, options } = this.#node;
     const now = clock.now();
     const replaceAfter = options.placement.replaceAfter || Infinity;
-    const timeout = leaving ? Math.min(replaceAfter, REMOVED_LOST_AFTER_MS) : replaceAfter;
+    if (isUp(id)) this.#downUnremoved.delete(id);
+    else if (!leaving) this.#downUnremoved.add(id);
+    const grace = this.#downUnremoved.has(id) ? REMOVED_DOWN_LOST_AFTER_MS : REMOVED_LOST_AFTER_MS;
+    const timeout = leaving ? Math.min(replaceAfter, grace) : replaceAfter;
     const absence = this.#absences.get(id);
     // Only a connection shows that a lost node is back: a restarted node presumes all others alive.
-    if (isUp(id) || (!lost && this.#isAlive(id))) {
+    if (isUp(id) || (!lost && this.#signs.isAlive(id))) {
       if (absence !== undefined && now - absence.lastMissedAt < Math.min(STEADY_MS, timeout))
         return lost === true;
       this.#absences.delete(id);
@@ -83,21 +108,60 @@ export class Rebalancer {
   }
 
   #advance(catalog: Catalog): void {
-    const { isUp, options, logger } = this.#node;
-    const up = catalog.nodes.map(({ id }) => Number(isUp(id))).join("");
-    if (this.#plan !== null && this.#idle?.catalog === catalog && this.#idle.up === up) return;
+    const { clock, isUp, options, logger } = this.#node;
+    const { hasRoom } = this.#signs;
+    const arrivals = this.#arrivals;
+    arrivals.observe(catalog, clock.now());
     const targets = this.#targets(catalog);
-    const { movesPerNode } = options.placement;
-    const steps = targets.size === 0 ? [] : nextSteps(catalog, targets, { isUp, movesPerNode });
-    this.#idle = steps.length === 0 ? { catalog, up } : null;
+    if (this.#reportsRoom(catalog, targets.size + arrivals.size > 0) || targets.size === 0) return;
+    const states = catalog.nodes.map(({ id }) => Number(isUp(id)) + 2 * Number(hasRoom(id)));
+    const conditions = `${states.join("")} ${arrivals.overdueCount}`;
+    if (this.#idle?.catalog === catalog && this.#idle.conditions === conditions) return;
+    const steps = nextSteps(catalog, targets, {
+      isUp,
+      hasRoom,
+      isOverdue: (group, node) => arrivals.isOverdue(group, node),
+      movesPerNode: options.placement.movesPerNode,
+      maxShards: options.limits.maxShards,
+    });
+    this.#idle = steps.length === 0 ? { catalog, conditions } : null;
     if (steps.length === 0) return;
     logger.info({ shards: steps.length, first: steps[0] }, "moving replicas");
     this.#propose({ type: "groups-place", steps });
   }
 
+  /** Proposes to correct one node's mark, if that is due. Nodes are marked as full only while replicas move. */
+  #reportsRoom(catalog: Catalog, isMoving: boolean): boolean {
+    for (const node of catalog.nodes) {
+      if (!isMoving && node.full === undefined) continue;
+      const full = this.#fullnessOf(node, catalog);
+      if (full === (node.full ?? null)) continue;
+      const { logger } = this.#node;
+      if (full === null) logger.info({ node: node.name }, "a node has room for replicas again");
+      else logger.warn({ node: node.name, full }, "a node is full: replicas go to others where they can");
+      this.#propose({ type: "node-full", node: node.id, full });
+      return true;
+    }
+    return false;
+  }
+
+  #fullnessOf({ id, full }: CatalogNode, catalog: Catalog): Fullness | null {
+    const { clock, options } = this.#node;
+    const now = clock.now();
+    // A new leader does not know for how long a marked node has had room.
+    if (!this.#signs.hasRoom(id) || (full === "disk" && !this.#fullAt.has(id))) this.#fullAt.set(id, now);
+    if (now - (this.#fullAt.get(id) ?? -Infinity) < FULL_FOR_MS) return "disk";
+    if (this.#counted?.catalog !== catalog) this.#counted = { catalog, held: replicaCounts(catalog) };
+    return (this.#counted.held.get(id) ?? 0) >= options.limits.maxShards ? "shards" : null;
+  }
+
   #targets(catalog: Catalog): Targets {
-    if (this.#plan === null || !isStillOpen(this.#plan.basis, this.#plan.targets, catalog))
+    if (this.#plan !== null && this.#checked === catalog) return this.#plan.targets;
+    this.#checked = catalog;
+    if (this.#plan === null || !isStillOpen(this.#plan.basis, this.#plan.targets, catalog)) {
       this.#plan = { basis: catalog, targets: plan(catalog) };
+      this.#idle = null;
+    }
     return this.#plan.targets;
   }
 

@@ -194,7 +194,10 @@ export class Running {
       ranges: this.#ranges,
     });
     const founders = identity.founding ? identity.members : null;
-    const rebalancer = new Rebalancer(node, (id) => this.members?.stateOf(id) === "alive");
+    const rebalancer = new Rebalancer(node, {
+      isAlive: (id) => this.members?.stateOf(id) === "alive",
+      hasRoom: (id) => space.hasRoomAt(id),
+    });
     this.#controller = new Controller(node, this.#leaderships, rebalancer, space, founders);
     const { name, addresses, membership } = options;
     this.members = membership.enabled

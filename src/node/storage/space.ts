@@ -79,6 +79,11 @@ export class Space {
     return this.#persister.full || this.#own.isLow;
   }
 
+  /** Whether this or another node has free space above its reserve, as far as is known here. */
+  hasRoomAt(node: NodeId): boolean {
+    return node === this.#node.self ? !this.isFull : this.#peers.of(node) > 0;
+  }
+
   get takesWrites(): boolean {
     return !this.#own.isLow && this.refusesWrite(NO_OPERATION) === null;
   }

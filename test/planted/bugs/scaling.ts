@@ -42,4 +42,20 @@ export const SCALING_BUGS: readonly PlantedBug[] = [
     replace: `host.stores`,
     scenarios: ["pinning"],
   },
+  {
+    name: "copy-dropped-before-its-successor",
+    breaks: "P2: a step lets the former replica go before the new one has caught up.",
+    file: "placement-commands.ts",
+    find: `settled: [...new Set([...settled, ...mayVote])],`,
+    replace: `settled: settled.filter((node) => replicas.includes(node)),`,
+    scenarios: ["story: only-copy-moves"],
+  },
+  {
+    name: "full-node-planned",
+    breaks: "P8: a repair waits for a node with a full disk, although another has room.",
+    file: "planner/shard.ts",
+    find: `withRoom(shard, ideal, ranking));`,
+    replace: `ideal);`,
+    scenarios: ["story: repair-beside-full-disk"],
+  },
 ];

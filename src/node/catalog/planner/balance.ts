@@ -15,7 +15,7 @@ interface Aim {
 /** Spreads each keyspace by itself first and the totals second, so that few replicas move twice. */
 export function balanceReplicas(shards: readonly Shard[], hosts: readonly Host[], tally: Tally): void {
   const movable = shards.filter(({ order }) => order === null);
-  const takers = hosts.filter(({ stores }) => stores);
+  const takers = hosts.filter(({ stores, full }) => stores && full === null);
   const byKeyspace = new Map<Row, Shard[]>();
   for (const shard of movable) append(byKeyspace, shard.row, shard);
   const { totals } = tally;

@@ -1,6 +1,6 @@
 /** The nodes of a catalog in the form that the planner works with. */
 import type { NodeId } from "../../../core/ids.ts";
-import { type Catalog, storingNodes } from "../state.ts";
+import { type Catalog, type Fullness, storingNodes } from "../state.ts";
 
 export interface Host {
   readonly id: NodeId;
@@ -16,6 +16,7 @@ export interface Host {
   readonly machine: string;
   readonly leaving: boolean;
   readonly lost: boolean;
+  readonly full: Fullness | null;
   /** It is not leaving, not lost and no proxy. */
   readonly stores: boolean;
 }
@@ -27,14 +28,14 @@ export function hostsOf(catalog: Pick<Catalog, "nodes" | "groups">): Hosts {
   const zones = new Map<string, number>();
   return new Map(
     catalog.nodes.map((node, index) => {
-      const { id, name, weight = 1, region = "", leaving } = node;
+      const { id, name, weight = 1, region = "", leaving, full = null } = node;
       const key = `${region}/${node.zone ?? ""}`;
       const zone = zones.get(key) ?? zones.size;
       zones.set(key, zone);
       const machine = node.zone === undefined ? name : `${key}/${node.peer.host}`;
       const lost = node.lost === true;
       const stores = storing.has(node) && !lost;
-      return [id, { id, index, name, weight, region, zone, machine, leaving, lost, stores }];
+      return [id, { id, index, name, weight, region, zone, machine, leaving, lost, full, stores }];
     }),
   );
 }

@@ -151,6 +151,25 @@ describe("steps", () => {
     expect(cluster.steps(0)).toEqual([]);
   });
 
+  test("overdue copies hold up only further ones to the same node (P4)", () => {
+    const cluster = new PaperCluster(plainNodes(1)).create({ name: "a", shards: 30, replicas: 1 }).join();
+    const destinations = () => cluster.begin(2).map(({ after }) => after.replicas[0]);
+    expect(destinations()).toEqual([2, 2]);
+    cluster.join();
+    expect(destinations()).toEqual([]);
+    cluster.slow.add(2);
+    expect(destinations()).toEqual([3, 3]);
+  });
+
+  test("a new voter that waits for another that is down holds up no other move (P4)", () => {
+    const cluster = new PaperCluster(plainNodes(1)).create({ name: "a", shards: 2 }).join();
+    const [first] = cluster.begin(1);
+    cluster.down.add(2);
+    cluster.join();
+    const groups = () => cluster.begin(1).map(({ group }) => group);
+    expect([groups(), groups()]).toEqual([[first!.group], [first!.group + 1]]);
+  });
+
   test("fewer replicas: one that is down goes first, and a working one never in its place (P2)", () => {
     const cluster = new PaperCluster(plainNodes(3)).create({ name: "a", shards: 3 });
     cluster.down.add(2);
@@ -225,6 +244,38 @@ describe("steps", () => {
     expect(moves.filter(({ keyspace }) => keyspace === "(system)")).toMatchObject([{ from: "n2", to: null }]);
     expect(cluster.do({ type: "node-remove", name: "n2" }).settle()).toBe(moves.length - 1);
     expect(cluster.loads()).toEqual(nodes.map(({ after }) => after));
+  });
+});
+
+describe("nodes without room (P8)", () => {
+  const repairing = (placement: "spread" | "ring" = "spread"): PaperCluster =>
+    new PaperCluster(plainNodes(3))
+      .create({ name: "a", shards: 8, placement })
+      .join()
+      .join()
+      .setLost(3, true);
+
+  test.each(["spread", "ring"] as const)("get no repair while another has room: %s", (placement) => {
+    const cluster = repairing(placement).setFull(4, "disk");
+    cluster.settle();
+    expect([cluster.loads(), plan(cluster.catalog).size]).toEqual([[8, 8, 0, 0, 8], 0]);
+  });
+
+  test("give up the copies that a full disk keeps from ending", () => {
+    const cluster = repairing();
+    cluster.begin();
+    expect(cluster.loads()[3]).toBeGreaterThan(0);
+    cluster.setFull(4, "disk").settle();
+    expect(cluster.loads()).toEqual([8, 8, 0, 0, 8]);
+  });
+
+  test("are filled up to the limit of shards, and beyond it only if no other can take a repair", () => {
+    const cluster = repairing();
+    cluster.maxShards = 2;
+    cluster.settle();
+    expect(cluster.loads()).toEqual([8, 8, 4, 2, 2]);
+    cluster.setFull(4, "shards").setFull(5, "disk").settle();
+    expect(cluster.loads()).toEqual([8, 8, 0, 6, 2]);
   });
 });
 
@@ -338,6 +389,7 @@ const event = fc.oneof(
   fc.record({ join: site }),
   fc.record({ remove: fc.integer({ min: 1, max: 10 }) }),
   fc.record({ lose: fc.integer({ min: 1, max: 4 }) }),
+  fc.record({ fill: fc.integer({ min: 1, max: 4 }), full: fc.constantFrom("disk", "shards", null) }),
   fc.record({ alter: wishes, name: fc.constantFrom("spread", "ring") }),
 );
 
@@ -371,10 +423,12 @@ test("whatever happens, steps keep to the pins, change one voter each, and come 
         if ("join" in each) cluster.join(each.join);
         else if ("remove" in each) cluster.try({ type: "node-remove", name: `n${each.remove}` });
         else if ("lose" in each) cluster.setLost(each.lose, !cluster.down.has(each.lose));
+        else if ("fill" in each) cluster.setFull(each.fill, each.full);
         else cluster.alter(each.name, each.alter);
         cluster.settle({ replans });
       }
       for (const id of cluster.down) cluster.setLost(id, false);
+      for (const { id } of cluster.catalog.nodes) cluster.setFull(id, null);
       cluster.settle({ replans });
       expect(plan(cluster.catalog).size).toBe(0);
       for (const { id, replicas, readers = [] } of cluster.groupsOf()) {

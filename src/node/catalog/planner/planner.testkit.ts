@@ -6,7 +6,13 @@ import type { Site } from "../../../core/mesh.ts";
 import { addresses, founded, founder } from "../catalog.testkit.ts";
 import { applyCatalogCommand, type CatalogCommand, type CatalogResult, createKeyspace } from "../commands.ts";
 import { withReaders } from "../placement-commands.ts";
-import { type Catalog, type CatalogGroup, type CatalogNode, PLANNER_VERSION } from "../state.ts";
+import {
+  type Catalog,
+  type CatalogGroup,
+  type CatalogNode,
+  type Fullness,
+  PLANNER_VERSION,
+} from "../state.ts";
 import { plan } from "./planner.ts";
 import { nextSteps, type Step } from "./steps.ts";
 
@@ -17,6 +23,9 @@ export const plainNodes = (count: number): Site[] => Array.from({ length: count 
 export class PaperCluster {
   catalog: Catalog;
   readonly down = new Set<number>();
+  /** The nodes whose copies are all overdue. */
+  readonly slow = new Set<number>();
+  maxShards = Infinity;
   /** Sees each step that is taken. */
   onStep: (step: Step) => void = () => undefined;
 
@@ -61,8 +70,18 @@ export class PaperCluster {
     return this.do({ type: "node-lost", node: nodeId(id), lost });
   }
 
+  setFull(id: number, full: Fullness | null): this {
+    return this.do({ type: "node-full", node: nodeId(id), full });
+  }
+
   steps(movesPerNode = 4, targets = plan(this.catalog)): readonly Step[] {
-    return nextSteps(this.catalog, targets, { movesPerNode, isUp: (node) => !this.down.has(node) });
+    return nextSteps(this.catalog, targets, {
+      movesPerNode,
+      maxShards: this.maxShards,
+      isUp: (node) => !this.down.has(node),
+      isOverdue: (_group, node) => this.slow.has(node),
+      hasRoom: (node) => this.node(node).full !== "disk",
+    });
   }
 
   /** Begins the moves that may begin, and completes none. */

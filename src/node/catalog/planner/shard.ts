@@ -41,8 +41,8 @@ export function conform(shard: Shard, tally: Tally, tieBreak: TieBreak = () => 0
     tally.costOfNext(row, a) - tally.costOfNext(row, b) ||
     tieBreak(a) - tieBreak(b);
   const before = shard.voters;
-  const chosen = shard.order === null ? mended(rules, before, ranking) : rules.choose(shard.order());
-  const voters = withIrreplaceable(shard, chosen);
+  const ideal = shard.order === null ? mended(rules, before, ranking) : rules.choose(shard.order());
+  const voters = withIrreplaceable(shard, withRoom(shard, ideal, ranking));
   if (before.some((host) => !voters.includes(host))) shard.reason = reasonOf(shard, voters);
   if (voters.length !== before.length || voters.some((host) => !before.includes(host))) shard.voters = voters;
   shard.readers = readersOf(shard, ranking);
@@ -53,12 +53,13 @@ export function conform(shard: Shard, tally: Tally, tieBreak: TieBreak = () => 0
 type Ranking = (a: Host, b: Host) => number;
 
 /** A quick check that holds for nearly all shards nearly always. */
-function isConforming({ rules, order, voters, readers }: Shard): boolean {
+function isConforming(shard: Shard): boolean {
+  const { rules, order, voters, readers } = shard;
   return (
     order === null &&
     readers.length + rules.readers.size === 0 &&
     voters.length === Math.min(rules.wishes.replicas, rules.candidates.length) &&
-    voters.every((host) => rules.admits(host)) &&
+    voters.every((host) => rules.admits(host) && !lacksRoom(shard, host)) &&
     misplacedOf(rules, voters).length === 0
   );
 }
@@ -98,6 +99,30 @@ function mended(rules: Rules, present: readonly Host[], ranking: Ranking): Host[
   return voters;
 }
 
+/** A full node keeps what it has. A copy that it has not finished cannot end while its disk is full. */
+function lacksRoom({ voters, readers, joined }: Shard, host: Host): boolean {
+  if (host.full === null || readers.includes(host)) return false;
+  return !voters.includes(host) || (host.full === "disk" && !joined.includes(host.id));
+}
+
+/** Takes the next best nodes in the place of those that lack room, as far as there are any that have some. */
+function withRoom(shard: Shard, ideal: readonly Host[], ranking: Ranking): readonly Host[] {
+  const { rules } = shard;
+  const voters = ideal.filter((host) => !lacksRoom(shard, host));
+  if (voters.length === ideal.length) return ideal;
+  const isBetter = (a: Host, b: Host): boolean =>
+    (rules.cost(a, voters) - rules.cost(b, voters) || ranking(a, b)) < 0;
+  while (voters.length < ideal.length) {
+    const rest = rules.candidates.filter((host) => !voters.includes(host));
+    const free = rest.filter((host) => !lacksRoom(shard, host));
+    // A node can exceed its limit of shards, whereas a full disk has to wait.
+    const writable = rest.filter((host) => host.full !== "disk");
+    const choices = [free, writable, rest].find(({ length }) => length > 0)!;
+    voters.push(choices.reduce((a, b) => (isBetter(b, a) ? b : a)));
+  }
+  return voters;
+}
+
 /**
  * A voter that should go stays while no node can take its place: a lost node may return with its data. Only
  * an operator's removal or pin lowers the number of copies, and never to none that works. A node that was lost
@@ -111,12 +136,14 @@ function withIrreplaceable({ rules, voters, joined }: Shard, chosen: readonly Ho
   return [...chosen, ...kept].slice(0, rules.wishes.replicas);
 }
 
-function reasonOf({ rules, order, voters: before }: Shard, after: readonly Host[]): MoveReason {
+function reasonOf(shard: Shard, after: readonly Host[]): MoveReason {
+  const { rules, order, voters: before } = shard;
   const { leaderRegion } = rules.wishes;
   const named = (hosts: readonly Host[]): string =>
     [leaderRegion, ...rules.readers.keys()]
       .map((region) => hosts.filter((host) => host.region === region).length)
       .join();
+  if (before.some((host) => lacksRoom(shard, host) && !after.includes(host))) return "repair";
   if (before.some((host) => host.stores && !rules.admits(host))) return "region";
   if (!rules.survives(before)) return "survival";
   if (named(before) !== named(after)) return "region";
@@ -124,11 +151,13 @@ function reasonOf({ rules, order, voters: before }: Shard, after: readonly Host[
 }
 
 /** The present readers that may stay, and the best of the other nodes where too few are left. */
-function readersOf({ rules, voters, readers }: Shard, ranking: Ranking): Host[] {
+function readersOf(shard: Shard, ranking: Ranking): Host[] {
+  const { rules, voters, readers } = shard;
+  const rankOf = (host: Host): number => (readers.includes(host) ? 0 : host.full === null ? 1 : 2);
   const chosen = [...rules.readers].flatMap(([region, count]) =>
     rules.candidates
       .filter((host) => host.region === region && !voters.includes(host))
-      .sort((a, b) => Number(readers.includes(b)) - Number(readers.includes(a)) || ranking(a, b))
+      .sort((a, b) => rankOf(a) - rankOf(b) || ranking(a, b))
       .slice(0, count),
   );
   return [

@@ -18,29 +18,38 @@ export interface Pace {
   isUp(node: NodeId): boolean;
   /** How many moves a node takes part in at a time, as their source or their destination. */
   readonly movesPerNode: number;
+  /** Whether the node has been getting its copy of the group for so long that it may be stalled. */
+  isOverdue(group: GroupId, node: NodeId): boolean;
+  /** False: the node's disk is full. */
+  hasRoom(node: NodeId): boolean;
+  /** A step stops at this many replicas on a node, until the node is marked as full and the plan knows it. */
+  readonly maxShards: number;
 }
 
 /** Bounds one command of the catalog. */
 const MAX_STEPS = 256;
 
 export function nextSteps(catalog: Catalog, targets: Targets, pace: Pace): readonly Step[] {
-  const { isUp, movesPerNode } = pace;
+  const { isUp, movesPerNode, maxShards } = pace;
   const hosts = hostsOf(catalog);
   const keyspaces = new Map(catalog.keyspaces.map((keyspace) => [keyspace.name, keyspace]));
+  const held = replicaCounts(catalog);
   const moves = new Map<NodeId, number>();
-  const occupy = (nodes: readonly NodeId[]): void => {
-    for (const node of nodes) moves.set(node, (moves.get(node) ?? 0) + 1);
-  };
+  /** These count against further copies to their destination only, so that their sources go on. */
+  const overdue = new Map<NodeId, number>();
   const due: { readonly group: CatalogGroup; readonly target: Target; readonly change: Change }[] = [];
   const reordered: Step[] = [];
   for (const group of catalog.groups) {
     const target = targets.get(group.id);
-    const arriving = arrivalsOf(group).filter(isUp);
+    const arriving = activeArrivalsOf(group, pace);
     if (target === undefined && arriving.length === 0) continue;
     const keyspace = keyspaces.get(group.keyspace)!;
     const stuck = isStuck(group, keyspace.replication, hosts, ({ id }) => !isUp(id));
     // A move that cannot go on must not hold up those that can.
-    if (!stuck) for (const node of arriving) occupy([node, ...sourceOf(group, pace)]);
+    for (const node of stuck ? [] : arriving) {
+      if (pace.isOverdue(group.id, node)) count(overdue, [node]);
+      else count(moves, [node, ...sourceOf(group, pace)]);
+    }
     const before = holdersOf(group);
     if (target === undefined || sameHolders(before, target)) continue;
     const changes = changesOf(before, target, hosts);
@@ -50,30 +59,55 @@ export function nextSteps(catalog: Catalog, targets: Targets, pace: Pace): reado
   }
   const steps: Step[] = [];
   for (const { group, target, change } of due.sort((a, b) => urgencyOf(a.change) - urgencyOf(b.change))) {
-    const parties = [...(change.to === null ? [] : [change.to.id]), ...sourceOf(group, pace)];
+    const { to } = change;
+    const destination = to === null ? [] : [to.id];
+    const parties = [...destination, ...sourceOf(group, pace)];
     // Repairs have room of their own, so that slow moves of other kinds cannot delay them.
     const limit = change.reason === "repair" ? 2 * movesPerNode : movesPerNode;
-    if (parties.some((node) => (moves.get(node) ?? 0) >= limit)) continue;
-    occupy(parties);
+    const busy = (node: NodeId): number =>
+      (moves.get(node) ?? 0) + (node === to?.id ? (overdue.get(node) ?? 0) : 0);
+    if (parties.some((node) => busy(node) >= limit)) continue;
+    if (to?.full === null && (held.get(to.id) ?? 0) >= maxShards) continue;
+    count(moves, parties);
+    count(held, destination);
     steps.push({ group: group.id, before: holdersOf(group), after: changed(group, change, target) });
   }
   return movesPerNode === 0 ? [] : [...steps, ...reordered].slice(0, MAX_STEPS);
 }
 
+function count(counts: Map<NodeId, number>, nodes: readonly NodeId[]): void {
+  for (const node of nodes) counts.set(node, (counts.get(node) ?? 0) + 1);
+}
+
+/** By node: its replicas, with read replicas and those that it is still getting. */
+export function replicaCounts({ groups }: Catalog): Map<NodeId, number> {
+  const counts = new Map<NodeId, number>();
+  for (const { replicas, readers = [] } of groups) count(counts, [...replicas, ...readers]);
+  return counts;
+}
+
 /** The nodes that are still getting their copy. */
-const arrivalsOf = ({ replicas, settled, newReaders = [] }: CatalogGroup): readonly NodeId[] => [
+export const arrivalsOf = ({ replicas, settled, newReaders = [] }: CatalogGroup): readonly NodeId[] => [
   ...replicas.filter((node) => !settled.includes(node)),
   ...newReaders,
 ];
+
+/** Except under views, new voters join together, so none of them can while one is down. */
+function activeArrivalsOf(group: CatalogGroup, { isUp }: Pace): readonly NodeId[] {
+  const { replicas, settled, view, newReaders = [] } = group;
+  const isHeldUp = view === undefined && replicas.some((node) => !settled.includes(node) && !isUp(node));
+  return (isHeldUp ? newReaders : arrivalsOf(group)).filter(isUp);
+}
 
 /** The node that most likely sends the copy: the preferred leader, or else another that has one. */
 const sourceOf = ({ replicas, settled }: CatalogGroup, { isUp }: Pace): readonly NodeId[] =>
   [...replicas, ...settled].filter((node) => settled.includes(node) && isUp(node)).slice(0, 1);
 
-function isSafe(change: Change, group: CatalogGroup, keyspace: CatalogKeyspace, { isUp }: Pace): boolean {
+function isSafe(change: Change, group: CatalogGroup, keyspace: CatalogKeyspace, pace: Pace): boolean {
+  const { isUp, hasRoom } = pace;
   const { role, from, to, reason } = change;
   const { replicas, settled, newReaders = [] } = group;
-  if (to !== null && !isUp(to.id)) return false;
+  if (to !== null && !(isUp(to.id) && (hasRoom(to.id) || settled.includes(to.id)))) return false;
   if (role === "reader") {
     if (from !== null && (!isUp(from.id) || newReaders.includes(from.id))) return true;
     // A working reader stays while its replacement is down.
