@@ -69,6 +69,11 @@ const COMPILER_OPTIONS = {
  */
 export function runTypeScript(blocks: readonly Block[], folder: string): void {
   if (blocks.length === 0) return;
+  for (const program of compileTypeScript(blocks, folder)) run(process.execPath, [program], folder);
+}
+
+/** The first half of `runTypeScript`. Returns the path of each block's program. */
+export function compileTypeScript(blocks: readonly Block[], folder: string): readonly string[] {
   mkdirSync(join(folder, "node_modules"));
   for (const name of readdirSync(join(ROOT, "node_modules")))
     symlinkSync(join(ROOT, "node_modules", name), join(folder, "node_modules", name));
@@ -79,7 +84,7 @@ export function runTypeScript(blocks: readonly Block[], folder: string): void {
   // A block without an import is a module, too.
   blocks.forEach(({ code }, i) => writeFileSync(join(folder, `${names[i]}.ts`), `${code}\nexport {};\n`));
   run(join(ROOT, "node_modules/.bin/tsc"), ["-p", folder], folder);
-  for (const name of names) run(process.execPath, [join(folder, "out", `${name}.js`)], folder);
+  return names.map((name) => join(folder, "out", `${name}.js`));
 }
 
 /** What it printed. Throws when it fails, or takes longer than half a minute. */
