@@ -25,7 +25,7 @@ const cores = Math.min(8, availableParallelism());
 
 /** Tests with real sockets and timers spend much of their time waiting, so there is one worker more. The soak keeps its clusters busy. */
 const WORKERS: Readonly<Record<Kind, number>> = {
-  unit: cores + 1,
+  unit: cores,
   simulation: cores,
   alone: 1,
   processes: extent({ gate: cores + 1, soak: cores }),

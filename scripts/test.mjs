@@ -13,7 +13,7 @@
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { availableParallelism } from "node:os";
+import { availableParallelism, constants, setPriority } from "node:os";
 import { join } from "node:path";
 import { ensure, fail, ROOT } from "./ensure.mjs";
 import { toolCommand } from "./programs.mjs";
@@ -28,6 +28,8 @@ const CHECKS = [
   ["format", "oxfmt", "--check"],
   ["types of what must run anywhere", "tsc", "-p", "tsconfig.pure.json", "--checkers", "1"],
 ];
+/** knip and vitest make much short-lived garbage while they parse the sources. */
+const V8_FLAGS = ["--max-semi-space-size=64"];
 const RESULTS = join(ROOT, "test-results");
 const SOAK_SECONDS = join(ROOT, "test/runner/soak-seconds.json");
 const MIN_RECORDED_SECONDS = 6;
@@ -50,11 +52,12 @@ if (isSoak) {
   const { files } = await soak(share);
   if (records) recordSeconds(files);
 } else {
-  await checks();
+  const checked = checks();
   if (isCi) {
     await tests("tests", { TEST_CI: "1" });
     await soak(shareOfCommit());
   } else await tests("tests", args.length > 0 ? {} : { TEST_GATE: "1" });
+  await checked;
 }
 
 writeFileSync(join(RESULTS, "last-run.json"), `${JSON.stringify(steps, null, 2)}\n`);
@@ -98,13 +101,20 @@ async function step(name, work) {
   return done;
 }
 
-/** @type {(tool: string, args: string[], env: object, output: "pipe" | "inherit") => Promise<boolean>} */
-async function run(tool, toolArgs, env, output) {
-  const child = spawn(...toolCommand(ROOT, tool, toolArgs), {
+/**
+ * A tool in the background has the lowest priority, and prints when it has ended.
+ *
+ * @type {(tool: string, args: string[], env: object, place: "foreground" | "background") => Promise<boolean>}
+ */
+async function run(tool, toolArgs, env, place) {
+  const output = place === "background" ? "pipe" : "inherit";
+  const [node, command] = toolCommand(ROOT, tool, toolArgs);
+  const child = spawn(node, [...V8_FLAGS, ...command], {
     cwd: ROOT,
     env: { ...process.env, ...env },
     stdio: ["ignore", output, output],
   });
+  if (place === "background") setPriority(child.pid, constants.priority.PRIORITY_LOW);
   // Held back, so that the findings of checks that run side by side do not mix.
   const said = [];
   for (const stream of [child.stdout, child.stderr]) stream?.on("data", (chunk) => said.push(chunk));
@@ -114,13 +124,14 @@ async function run(tool, toolArgs, env, output) {
   return code === 0;
 }
 
+/** The checks run beside the tests, on the processor time that those leave while they wait. */
 async function checks() {
   const waiting = [...CHECKS];
   async function work() {
     for (let check = waiting.shift(); check !== undefined; check = waiting.shift()) {
       const [name, tool, ...toolArgs] = check;
       // tsc is a Go program: collecting its garbage less often saves it a fifth of its time.
-      await step(name, async () => ({ ok: await run(tool, toolArgs, { GOGC: "400" }, "pipe") }));
+      await step(name, async () => ({ ok: await run(tool, toolArgs, { GOGC: "400" }, "background") }));
     }
   }
   await Promise.all(Array.from({ length: availableParallelism() }, work));
@@ -132,7 +143,7 @@ function tests(name, env, repeat) {
     const results = join(RESULTS, `${process.pid}.json`);
     const shown = args.some((arg) => arg.startsWith("--reporter")) ? [] : ["--reporter=default"];
     const all = ["run", ...args, ...shown, "--reporter=./test/runner/reporter.ts"];
-    const ok = await run("vitest", all, { ...env, TEST_RESULTS: results }, "inherit");
+    const ok = await run("vitest", all, { ...env, TEST_RESULTS: results }, "foreground");
     const outcome = existsSync(results) ? JSON.parse(readFileSync(results, "utf8")) : { files: [] };
     rmSync(results, { force: true });
     return { ok, ...outcome, repeat };

@@ -24,14 +24,26 @@ export function filesIn(folder: string): string[] {
 
 /** Packages by their names and modules by their paths from the root. Imports of types run nothing, and are left out. */
 export function importsOf(file: string, found = new Set<string>()): Set<string> {
-  const source = readFileSync(ROOT + file, "utf8");
-  for (const [, specifier] of source.matchAll(/^import (?!type )[^";]*"([^"]+)";$/gm)) {
-    const name = specifier!.startsWith(".") ? posix.join(posix.dirname(file), specifier!) : specifier!;
+  for (const name of valueImportsOf(file)) {
     if (found.has(name)) continue;
     found.add(name);
     if (name.endsWith(".testkit.ts")) importsOf(name, found);
   }
   return found;
+}
+
+/** Hundreds of tests share the same testkits, so each file is read once. */
+const valueImports = new Map<string, readonly string[]>();
+
+function valueImportsOf(file: string): readonly string[] {
+  const known = valueImports.get(file);
+  if (known !== undefined) return known;
+  const found = readFileSync(ROOT + file, "utf8").matchAll(/^import (?!type )[^";]*"([^"]+)";$/gm);
+  const names = [...found].map(([, specifier]) =>
+    specifier!.startsWith(".") ? posix.join(posix.dirname(file), specifier!) : specifier!,
+  );
+  valueImports.set(file, names);
+  return names;
 }
 
 /** The modules that a file itself imports or re-exports, types included, by their paths from the root. */

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { testFiles } from "./imports.ts";
 import { kindOf } from "./kinds.ts";
 import { IN_SHARES_ONLY, SAMPLE } from "./sample.ts";
-import { deal, growsInSoak, RECORDED_SECONDS, shareOf } from "./shares.ts";
+import { deal, isInShares, RECORDED_SECONDS, shareOf } from "./shares.ts";
 
 const FILES = testFiles();
 
@@ -28,7 +28,8 @@ test("the sample has every kind but the unit tests, which all run", () => {
 
 describe("shares of the soak", () => {
   test("have the files that CI leaves to them, and those are not in the gate", () => {
-    expect(IN_SHARES_ONLY.filter((file) => !growsInSoak(file) || SAMPLE.includes(file))).toEqual([]);
+    const dealt = FILES.filter(isInShares);
+    expect(IN_SHARES_ONLY.filter((file) => !dealt.includes(file) || SAMPLE.includes(file))).toEqual([]);
   });
 
   test("are about equally long, and more of them when the soak grows", () => {
@@ -41,7 +42,7 @@ describe("shares of the soak", () => {
   });
 
   test("of successive numbers have every file that grows in the soak once", () => {
-    const growing = FILES.filter(growsInSoak);
+    const growing = FILES.filter(isInShares);
     const taken = deal(growing).flatMap((_, i) => shareOf(growing, 1000 + i));
     expect(taken.sort()).toEqual(growing);
     expect(growing).toContain("src/sim/seeded/chain.test.ts");

@@ -2,6 +2,7 @@
 import { readFileSync } from "node:fs";
 import { importsOf, ROOT } from "./imports.ts";
 import { kindOf } from "./kinds.ts";
+import { IN_SHARES_ONLY } from "./sample.ts";
 
 /** Seconds of one worker, of which two run side by side. As the soak grows, there are more shares, not longer ones. */
 const SHARE_SECONDS = 240;
@@ -18,8 +19,9 @@ export const soakSeconds = (file: string): number => RECORDED_SECONDS[file] ?? D
 /** A file that runs alone keeps the second worker idle. */
 const workerSeconds = (file: string): number => soakSeconds(file) * (kindOf(file) === "alone" ? 2 : 1);
 
-/** Whether the soak runs more of this file than other runs do. */
-export const growsInSoak = (file: string): boolean => importsOf(file).has("test/extent.ts");
+/** The shares have the files of which the soak runs more than CI does. */
+export const isInShares = (file: string): boolean =>
+  IN_SHARES_ONLY.includes(file) || importsOf(file).has("test/extent.ts");
 
 /** Deals the files into shares of about equal length: the longest first, each to the shortest share. */
 export function deal(files: readonly string[], secondsOf = workerSeconds): string[][] {
@@ -37,6 +39,6 @@ export function deal(files: readonly string[], secondsOf = workerSeconds): strin
 
 /** Any whole number names a share, so that CI can go by the commit without knowing how many there are. */
 export function shareOf(files: readonly string[], number: number): string[] {
-  const shares = deal(files.filter(growsInSoak));
+  const shares = deal(files.filter(isInShares));
   return shares[number % shares.length]!;
 }

@@ -26,12 +26,14 @@ describe("hash slots", () => {
     for (const shards of [1, 2, 3, 7, 8, 64, 1000]) {
       const counts = Array.from({ length: shards }, () => 0);
       let last = 0;
+      const outOfOrder: number[] = [];
       for (let s = 0; s < SLOTS; s++) {
         const shard = shardOfSlot(s, shards);
-        expect(shard).toBeGreaterThanOrEqual(last);
+        if (!(shard >= last)) outOfOrder.push(s);
         last = shard;
         counts[shard]!++;
       }
+      expect(outOfOrder).toEqual([]);
       expect(last).toBe(shards - 1);
       expect(Math.max(...counts) - Math.min(...counts)).toBeLessThanOrEqual(1);
     }
