@@ -51,6 +51,11 @@ export interface WatchOptions {
    * watch ends with `RESHARDED` (core/crossings.ts) once it would miss changes in others.
    */
   readonly shards?: number;
+  /**
+   * In place of `shards`, for a typed client that knows of no resharding: the watch follows the keys that the
+   * shard began with, wherever they move (node/ranges/home-watch.ts).
+   */
+  readonly asHome?: true;
 }
 
 export interface WatchListener {

@@ -36,5 +36,11 @@ export const RESHARDED = {
   detail: "The keyspace was resharded: watching it needs a newer client.",
 } as const;
 
+/**
+ * Added to the revisions of a watch that merges shards for a client that knows no resharding (R9). No shard
+ * counts so far, so any node recognizes such a revision, and newer clients take it for `RESHARDED`.
+ */
+export const MERGED_REVISIONS = 2 ** 52;
+
 export const isResharded = (code: ErrorCode, detail: string): boolean =>
   code === RESHARDED.error && detail === RESHARDED.detail;

@@ -11,6 +11,13 @@ import type { LogIndex } from "./machine.ts";
 
 export type Seen = LogIndex | Uint8Array;
 
+/**
+ * Sent to typed clients in place of a position when the answer is not from the shard that they named, in a
+ * keyspace whose slots move. Those that know no resharding keep it as the shard's highest position, and so
+ * ask every node for linearizable reads from then on (src/data/shard/ranges/SPEC.md, R10).
+ */
+export const SEEN_ELSEWHERE = 2 ** 52;
+
 /** The log position; 0 if the session's progress is that of a merging keyspace. */
 export const indexOf = (seen: Seen): LogIndex => (typeof seen === "number" ? seen : 0);
 

@@ -270,6 +270,8 @@ export interface KvorumNode {
    */
   redirect(group: GroupId): NodeId | null;
   keyspaces(): readonly KeyspaceInfo[];
+  /** Whether the group's keyspace is placed by hash, and has ever been resharded. */
+  hasMovingSlots(group: GroupId): boolean;
   /** The name of the keyspace that a key belongs to; null while there are none. */
   keyspaceOfKey(key: Uint8Array): string | null;
   /** The specification of a key's keyspace; null while there are no keyspaces. */

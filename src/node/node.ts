@@ -36,7 +36,8 @@ import type { Watches } from "./requests/watches.ts";
 import type { Running } from "./running/running.ts";
 import { LostFiles } from "./replication/log/lost-files.ts";
 import { settle } from "./transactions/settle.ts";
-import { openWatches } from "./lifecycle/open-watches.ts";
+import { openHomeWatches, openWatches } from "./lifecycle/open-watches.ts";
+import { HomeWatch, type HomeWatchHost } from "./ranges/home-watch.ts";
 import type { UsersKnowledge } from "./catalog/known-users.ts";
 import type { NodeParts } from "./running/host.ts";
 
@@ -47,6 +48,7 @@ export class Node implements KvorumNode {
   readonly #prefixes: PrefixRouting;
   readonly #scripts: Scripts;
   readonly #watches: Watches;
+  readonly #homeWatches: HomeWatchHost;
   readonly #blocked: BlockedCalls;
   readonly channels: Channels;
   readonly lost: LostFiles;
@@ -93,6 +95,7 @@ export class Node implements KvorumNode {
       this.#prefixes.retryPart(...part),
     );
     this.#watches = openWatches(world, options, this.#state, this.#requests);
+    this.#homeWatches = openHomeWatches(world, this.#state, this.#requests, this.#watches);
     const { clock, random, log: logger } = world;
     this.#blocked = new BlockedCalls(this, clock, () => random.next());
     this.lost = new LostFiles(world.disk);
@@ -218,7 +221,9 @@ export class Node implements KvorumNode {
   }
 
   watch(group: GroupId, options: WatchOptions, listener: WatchListener): WatchHandle {
-    return this.#watches.watch(group, options, listener);
+    return options.asHome === true
+      ? new HomeWatch(this.#homeWatches, group, options, listener)
+      : this.#watches.watch(group, options, listener);
   }
 
   tellWatchers(): void {
@@ -278,6 +283,11 @@ export class Node implements KvorumNode {
 
   leaderOf(group: GroupId): NodeId | null {
     return this.#state.running?.router.leaderOf(group) ?? null;
+  }
+
+  hasMovingSlots(group: GroupId): boolean {
+    const { table } = this.#state;
+    return table.hasRanges && table.keyspaceOfGroup(group)?.layout?.bySlot === true;
   }
 
   redirect(group: GroupId): NodeId | null {

@@ -231,7 +231,7 @@ function decodeClient<Operation>(
   }
 }
 
-type SentKeyspace = KeyspaceInfo & { readonly resharded?: Pick<KeyspaceInfo, "shards" | "layout"> };
+type SentKeyspace = KeyspaceInfo & { readonly resharded?: Partial<KeyspaceInfo> };
 
 /**
  * Clients that know no resharding see a keyspace with the number of shards that it began with. They go on
@@ -240,8 +240,15 @@ type SentKeyspace = KeyspaceInfo & { readonly resharded?: Pick<KeyspaceInfo, "sh
 function asBeforeResharding(keyspace: KeyspaceInfo): SentKeyspace {
   const { layout, ...rest } = keyspace;
   if (layout?.homes === undefined) return keyspace;
-  const resharded = { shards: keyspace.shards, layout };
-  return { ...(layout.bySlot === true ? rest : keyspace), shards: layout.homes, resharded };
+  const { homes } = layout;
+  const { shards, shardList } = keyspace;
+  if (layout.bySlot !== true) return { ...keyspace, shards: homes, resharded: { shards } };
+  return {
+    ...rest,
+    shards: homes,
+    shardList: shardList.slice(0, homes),
+    resharded: { shards, shardList, layout },
+  };
 }
 
 const asResharded = ({ resharded, ...keyspace }: SentKeyspace): KeyspaceInfo => ({

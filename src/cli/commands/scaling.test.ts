@@ -1,7 +1,6 @@
 /** What commands say and do about replicas, shards and regions. */
 import { Readable } from "node:stream";
 import { afterEach, describe, expect, it } from "vitest";
-import { firstSlotLayout } from "../../core/placement/resharding.ts";
 import type { Move, Plan, Shortfall } from "../../api/plan.ts";
 import type { NodeStatus } from "../../api/status.ts";
 import { groupId } from "../../core/ids.ts";
@@ -171,11 +170,11 @@ it("the first resharding warns of what stops working, also in a dry run", async 
   const warning = "typed clients of earlier versions cannot watch it";
   const { shards } = node.state.keyspaces.find(({ name }) => name === "default")!;
   const alter = async (flags: string) => (await says(`keyspace alter default ${flags}`)).err;
+  expect(await alter(`--shards ${shards + 1} --dry-run`)).not.toContain(warning);
+  change({ keyspaces: node.state.keyspaces.map((each) => ({ ...each, placement: "range" })) });
   for (const flag of ["--dry-run", "--no-wait"])
     expect(await alter(`--shards ${shards + 1} ${flag}`)).toContain(warning);
   expect(await alter(`--shards ${shards} --no-wait`)).not.toContain(warning);
-  change({ keyspaces: node.state.keyspaces.map((each) => ({ ...each, layout: firstSlotLayout(shards) })) });
-  expect(await alter(`--shards ${shards + 1} --no-wait`)).not.toContain(warning);
 });
 
 it("kvorum status --wait also waits for the voters of the system group", async () => {

@@ -1,8 +1,10 @@
 /** The client protocol over one channel to one node: requests, replies and watches. It never retries. */
 import { CodecError } from "../../core/bytes.ts";
+import { MERGED_REVISIONS, RESHARDED } from "../../core/crossings.ts";
 import { ERRORS } from "../../core/errors.ts";
 import type { GroupId } from "../../core/ids.ts";
 import { Failure } from "../../core/reply.ts";
+import { SEEN_ELSEWHERE } from "../../core/seen.ts";
 import type { AdminResult } from "../../api/admin.ts";
 import type { WatchHandle, WatchListener, WatchOptions } from "../../api/watch.ts";
 import type { ShardRequest } from "../../api/request.ts";
@@ -53,6 +55,11 @@ type WatchMessage = Extract<NodeMessage, { type: "watch-start" | "watch-events" 
 type Phase = "connecting" | "attached" | "closed";
 
 const NO_PREFIX = new Uint8Array(0);
+
+function revisionOf(message: WatchMessage): number {
+  if (message.type === "watch-start") return message.revision;
+  return message.type === "watch-events" ? message.upTo : (message.resumeFrom ?? 0);
+}
 
 export class Link {
   readonly #where: string;
@@ -219,7 +226,7 @@ export class Link {
       case "reply": {
         const done = this.#pending.get(message.id);
         this.#pending.delete(message.id);
-        done?.(message.reply, message.leader, message.seen);
+        done?.(message.reply, message.leader, message.seen === SEEN_ELSEWHERE ? 0 : message.seen);
         break;
       }
       case "topology":
@@ -248,6 +255,13 @@ export class Link {
     if (watch === undefined) return;
     if (watch.paused) {
       watch.held.push(message);
+      return;
+    }
+    // The node takes the client for one that cannot follow resharding. Following it is cheaper.
+    if (revisionOf(message) >= MERGED_REVISIONS) {
+      this.#watches.delete(number);
+      this.#send({ type: "unwatch", number });
+      watch.listener.onEnd(RESHARDED.error, RESHARDED.detail, watch.told);
       return;
     }
     switch (message.type) {

@@ -17,7 +17,7 @@ import { ShardWatch } from "./shard-watch.ts";
 import { isTransient } from "./waiting.ts";
 import type { OptionNames } from "../calls/check-options.ts";
 import { BOUNDS } from "../calls/options.ts";
-import { isResharded } from "../../core/crossings.ts";
+import { isResharded, MERGED_REVISIONS } from "../../core/crossings.ts";
 import { following, type Layout } from "../../core/placement/layout.ts";
 
 export interface WatchOptions {
@@ -122,7 +122,8 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
   /** The cluster of these positions; undefined while only older nodes have answered. */
   #cluster: number | undefined;
   /**
-   * Set if `from` belongs to another cluster. The watch then only fetches the current revision for its error.
+   * Set if `from` belongs to another cluster, or was merged for an older client. The watch then only fetches
+   * the current revision for its error.
    */
   #isForeign = false;
   #bytes = 0;
@@ -161,10 +162,13 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
     const options = this.#options;
     this.#cluster = clusterTagFor(this.#driver.topology, shards);
     this.#isForeign = options.from !== undefined && isOfAnotherCluster(options.from, this.#cluster);
-    const from =
+    const given =
       options.from === undefined || this.#isForeign
         ? null
         : decodeRevision(shards, options.from, layout?.homes);
+    // The merged revisions of older clients say nothing of single shards.
+    this.#isForeign ||= given?.some((position) => position >= MERGED_REVISIONS) === true;
+    const from = this.#isForeign ? null : given;
     this.#present = from === null ? present : undefined;
     this.#taken = shards.map((_, i) => from?.[i] ?? null);
     this.#waiting = shards.map(() => 0);
@@ -372,7 +376,12 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
     if (--this.#notStarted > 0) return;
     if (this.#isForeign) {
       const present = this.#encode(this.#watches.map(({ position }) => position));
-      this.#end(new CompactedError(`"${this.#options.from}" is a revision of another cluster.`, present));
+      this.#end(
+        new CompactedError(
+          `"${this.#options.from}" is a revision of another cluster, or of an older client.`,
+          present,
+        ),
+      );
       return;
     }
     const { revision } = this;

@@ -37,6 +37,8 @@ export class Ownership {
   /** Its spans are of slots, not of keys. */
   bySlot = false;
   index: SlotIndex | null = null;
+  /** With `bySlot`: up to this revision the shard had no slots but its first ones. */
+  unmixedUpTo = 0;
 
   /** What stands for the key in spans. */
   placeOf(key: string): string {
@@ -94,6 +96,7 @@ export class Ownership {
       writer.binary(to);
     }
     if (!this.bySlot) return;
+    writer.varint(this.unmixedUpTo);
     const { index } = this;
     writer.u8(index === null ? INDEX.none : index.unread === null ? INDEX.complete : INDEX.growing);
     if (index === null) return;
@@ -113,6 +116,7 @@ export class Ownership {
     const [slice, ...owned] = readList(reader, () => ({ from: reader.binary(), to: reader.binary() }));
     if (phase === undefined || slice === undefined) throw new CodecError("shard meta has a malformed move");
     ownership.bySlot = spans === SPANS.ofSlots;
+    if (ownership.bySlot) ownership.unmixedUpTo = reader.varint();
     const index = ownership.bySlot ? reader.u8() : INDEX.none;
     if (index !== INDEX.none)
       ownership.index = new SlotIndex(

@@ -30,7 +30,9 @@ export const changesCommand: CommandSpec = readCommand({
     const { history } = shard;
     const after = parseInteger(args[0]!);
     if (after === undefined) return NOT_AN_INTEGER;
-    if (after < 0) return [history.start, history.revision, []];
+    // A crossing at the present tells a node with an older catalog that slots move.
+    const moves = shard.ownership?.bySlot === true ? [[history.revision]] : [];
+    if (after < 0) return [history.start, history.revision, [], ...moves];
     // Events before the start may be lost; the caller detects that from the returned start.
     const start = history.startFor(Number(after));
     if (after < start) return [start, after, []];

@@ -5,6 +5,8 @@ import type { History } from "../../data/engine/history.ts";
 import { DEFAULT_KEYSPACE } from "../catalog/state.ts";
 import type { NodeState } from "../running/node-state.ts";
 import type { NodeOptions } from "../options.ts";
+import type { HomeWatchHost } from "../ranges/home-watch.ts";
+import { Levels } from "../ranges/levels.ts";
 import type { Requests } from "../requests/requests.ts";
 import { Watches, type WatchRefusal } from "../requests/watches.ts";
 import { shardStateOf } from "../shard-applier.ts";
@@ -22,10 +24,7 @@ export function openWatches(
     exists: (group) => !state.catalogCurrent || state.table.group(group) !== undefined,
     isReplaced: (group) => state.table.successorOf(group) !== undefined,
     handedOver: (group, prefix) => handedOver(state, group, prefix),
-    reshardedTo(group) {
-      const keyspace = state.table.hasRanges ? state.table.keyspaceOfGroup(group) : undefined;
-      return keyspace?.layout?.homes === undefined ? 0 : keyspace.groups.length;
-    },
+    reshardedTo: (group) => reshardedTo(state, group),
     history: (group) => historyOf(state, group),
     cutOff: (group) =>
       (state.table.isExternal(group)
@@ -34,6 +33,30 @@ export function openWatches(
     ask: (group, after, prefix, done) => requests.askForChanges(group, after, prefix, done),
     askPresent: (group, done) => requests.askForPresent(group, done),
   });
+}
+
+export function openHomeWatches(
+  { clock }: World,
+  state: Readonly<NodeState>,
+  requests: Requests,
+  watches: Watches,
+): HomeWatchHost {
+  const levels = new Levels({
+    clock,
+    keyspaceOf: (group) => state.table.keyspaceOfGroup(group),
+    ask: (group, call, done) => requests.askShard(group, call, {}, done),
+  });
+  return { clock, levels, watch: (group, options, listener) => watches.watch(group, options, listener) };
+}
+
+function reshardedTo({ table, running }: Readonly<NodeState>, group: GroupId): number {
+  const keyspace = table.hasRanges ? table.keyspaceOfGroup(group) : undefined;
+  // The replica here may know of the first resharding before the catalog does.
+  if (keyspace?.layout === undefined)
+    return shardStateOf(running?.replicas.get(group))?.ownership?.bySlot === true ? 1 : 0;
+  const { groups, layout } = keyspace;
+  // Watchers of ranges follow keys from shard to shard anyway, and can only lack added ones.
+  return layout.bySlot === true || groups.length > (layout.homes ?? Infinity) ? groups.length : 0;
 }
 
 function refusesWatches(state: Readonly<NodeState>): WatchRefusal | null {

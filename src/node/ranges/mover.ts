@@ -9,6 +9,7 @@ import { indexOf } from "../../core/seen.ts";
 import type { Args } from "../../data/engine/contract.ts";
 import { EMPTY } from "../../data/engine/keys.ts";
 import { NO_KEYS } from "../../data/engine/ownership.ts";
+import type { Advanced } from "../../data/shard/ranges/slots.ts";
 import type { ExportedElements, ExportedKeys } from "../../data/shard/ranges/transfer.ts";
 import type { Move } from "../../core/placement/layout.ts";
 import { intersection, isEmpty, type Span, unitOf } from "../../core/placement/spans.ts";
@@ -43,8 +44,10 @@ export function* takeStep(keyspace: RangedKeyspace): BackgroundTask {
   const { step, move, flushes, bySlot = false, resharding } = layout;
   const pace = <T>(task: BackgroundTask<T>): BackgroundTask<T> =>
     resharding === undefined ? task : paced(task, MAX_REST_MS);
-  if (flushes[0] === step) for (const group of groups) yield* askUntilAnswered(group, ".range-flush", step);
-  else if (move === null) {
+  if (flushes[0] === step) {
+    for (const group of groups) yield* askUntilAnswered(group, ".range-flush", step);
+    if (bySlot) yield* levelRevisions(groups);
+  } else if (move === null) {
     if (bySlot) for (const group of groups) yield* askUntilAnswered(group, ".slot-unindex", step);
   } else if (move.switched) {
     yield* pace(untilDone(groups[move.source]!, ".range-purge", step));
@@ -78,6 +81,14 @@ function* moveSlice(
   if (slice === null || index === null) yield* sleep(RETRY_MS);
   else yield* change({ type: "range-switched", name, group: groups[0]!, step, reached: slice.from, index });
   return false;
+}
+
+/** A watch that merges the shards by revision (R9) must report later writes after the flushes of them all. */
+function* levelRevisions(groups: readonly GroupId[]): BackgroundTask {
+  let highest = 0;
+  // The first pass finds the highest revision, and the second brings it to the shards before its own.
+  for (const group of [...groups, ...groups])
+    [[highest]] = yield* askUntilAnswered<Advanced>(group, ".slot-advance", highest);
 }
 
 /** Repeats a command while it answers that something is left. */

@@ -2,6 +2,7 @@
 import { expect } from "vitest";
 import type { KeyspaceDeclaration, KeyspaceInfo } from "../../api/keyspaces.ts";
 import { PEER_VERSION } from "../../core/world.ts";
+import type { ClusterOptions } from "../../sim/simulated-cluster.ts";
 import { plain, Story } from "../../sim/stories.testkit.ts";
 import { commandCall } from "../../sim/workloads/workload.ts";
 import { shardStateOf } from "../shard-applier.ts";
@@ -9,8 +10,11 @@ import { shardStateOf } from "../shard-applier.ts";
 export class Resharded extends Story {
   readonly name: string;
 
-  constructor({ name = "k", ...spec }: Partial<KeyspaceDeclaration> = {}) {
-    super({ defaultShards: 1, peerVersion: PEER_VERSION });
+  constructor(
+    { name = "k", ...spec }: Partial<KeyspaceDeclaration> = {},
+    options: Partial<ClusterOptions> = {},
+  ) {
+    super({ defaultShards: 1, peerVersion: PEER_VERSION, ...options });
     this.name = name;
     this.pass(1500);
     if (name !== "default") this.createKeyspace({ name, shards: 1, ...spec });

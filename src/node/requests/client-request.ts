@@ -5,6 +5,7 @@
  */
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Failure } from "../../core/reply.ts";
+import { SEEN_ELSEWHERE } from "../../core/seen.ts";
 import { callOfWrongArity } from "../../data/shard/batch-codec.ts";
 import { callsOf, type Operation } from "../../data/engine/batch.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
@@ -34,6 +35,10 @@ export function runClientRequest(node: KvorumNode, request: ClientRequest, done:
     traceparent: request.traceparent,
     timeout: Math.min(timeout, MAX_TIMEOUT_MS),
   };
+  if (atLeast === SEEN_ELSEWHERE) {
+    options.consistency = "linearizable";
+    options.atLeast = 0;
+  }
   if (envelope !== undefined) options.envelope = envelope;
   if (maxStaleness !== null) options.maxStaleness = maxStaleness;
   if (quorum !== null) options.quorum = quorum;

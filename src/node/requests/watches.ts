@@ -39,7 +39,7 @@ export interface WatchesHost {
   isReplaced?(group: GroupId): boolean;
   /** Why the keys with this prefix are not in the group any more, or null. */
   handedOver?(group: GroupId, prefix: string): WatchRefusal | null;
-  /** The shards of the group's keyspace, retired ones included; 0 if it was never resharded. */
+  /** The shards of the group's keyspace, retired ones included; 0 if watchers need not know of resharding. */
   reshardedTo?(group: GroupId): number;
   /** The history of a working local replica that has state. */
   history(group: GroupId): History | null;

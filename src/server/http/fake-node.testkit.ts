@@ -144,6 +144,7 @@ export function fakeNode(changes: Partial<NodeStatus> = {}): FakeNode {
     groupOfKey: () => groupId(1),
     leaderOf: () => null,
     redirect: () => null,
+    hasMovingSlots: () => false,
     shards: () => node.state.keyspaces.flatMap((keyspace) => keyspace.shardList),
     keyspaces: () => node.state.keyspaces,
     status: () => node.state,

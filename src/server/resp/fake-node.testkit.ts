@@ -211,6 +211,10 @@ export class FakeNode implements KvorumNode {
     return this.shards().find((shard) => shard.group === group)?.leader ?? null;
   }
 
+  hasMovingSlots(): boolean {
+    return false;
+  }
+
   redirect(group: GroupId): NodeId | null {
     const leader = this.leaders.get(group);
     return leader !== undefined && this.others.some(({ id, up }) => id === leader && up) ? leader : null;

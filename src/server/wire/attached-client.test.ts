@@ -1,7 +1,8 @@
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import type { Failure } from "../../core/reply.ts";
+import { SEEN_ELSEWHERE } from "../../core/seen.ts";
 import type { GroupId } from "../../core/ids.ts";
 import type { Operation } from "../../data/engine/batch.ts";
 import { call } from "../../data/data.testkit.ts";
@@ -126,6 +127,15 @@ test("what was asked as RESP before is answered as RESP, then frames begin", asy
   client.command(1, node.groupOf("a"), "get", "a");
   await client.until(() => client.received.length > 0);
   expect(replies(client)).toMatchObject([{ id: 1, reply: Uint8Array.of(50), seen: 7 }]);
+});
+
+test("an answer without a position in the named shard says so where slots move", async () => {
+  const client = await attach();
+  vi.spyOn(node, "execute").mockImplementation((_call, _options, done) => done(null, null));
+  vi.spyOn(node, "hasMovingSlots").mockReturnValueOnce(false).mockReturnValueOnce(true);
+  for (const id of [1, 2]) client.command(id, node.groupOf("a"), "get", "a");
+  await client.until(() => replies(client).length === 2);
+  expect(replies(client).map(({ seen }) => seen)).toEqual([0, SEEN_ELSEWHERE]);
 });
 
 test("requests are answered as they are done: one that waits holds up nobody", async () => {

@@ -6,6 +6,7 @@
  */
 import { CodecError } from "../../core/bytes.ts";
 import type { Failure } from "../../core/reply.ts";
+import { SEEN_ELSEWHERE } from "../../core/seen.ts";
 import type { Logger } from "../../core/world.ts";
 import type { AdminResult } from "../../api/admin.ts";
 import type { KvorumNode } from "../../node/api.ts";
@@ -174,7 +175,7 @@ export class AttachedClient implements FrameStreamOwner {
     this.#begin(bytes);
     const { group, id } = request;
     runCall(this.#host.node, this.#who.access(), request, (reply, told) => {
-      const seen = told ?? 0;
+      const seen = told || (this.#host.node.hasMovingSlots(group) ? SEEN_ELSEWHERE : 0);
       if (told === null) this.#tellMoves();
       this.#finish(bytes);
       const leader = nextToAsk(this.#host.node, group);

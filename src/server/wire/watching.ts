@@ -71,9 +71,10 @@ export class AttachedWatches {
       );
       return;
     }
+    const following = crossings === true ? { crossings, shards } : ({ asHome: true } as const);
     const handle = node.watch(
       group,
-      { prefix, shards, ...(from !== null && { from }), ...(crossings === true && { crossings }) },
+      { prefix, ...(from !== null && { from }), ...following },
       {
         onStart: (revision) => {
           open.told = revision;

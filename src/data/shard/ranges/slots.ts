@@ -88,6 +88,9 @@ const scan = readCommand({
   },
 });
 
+/** `unmixedUpTo`: up to this revision the shard had no slots but its first ones. */
+export type Advanced = readonly [revision: number, step: number, unmixedUpTo: number];
+
 export const slotCommands: readonly CommandSpec[] = [
   /**
    * `from to`: the slots that the shard has had so far; only the first call counts. Like `.range-expect`, it
@@ -103,6 +106,7 @@ export const slotCommands: readonly CommandSpec[] = [
       const ownership = (shard.ownership ??= new Ownership());
       if (ownership.bySlot) return OK;
       ownership.bySlot = true;
+      ownership.unmixedUpTo = shard.version;
       ownership.owned = [spanArg(args, 0)].filter((span) => !isEmpty(span));
       return OK;
     },
@@ -140,5 +144,17 @@ export const slotCommands: readonly CommandSpec[] = [
     arity: 1,
     ranges: rangesOfCount,
     run: (records, args, context) => [countKeys(records, args, context), context.shard.ownership?.step ?? 0],
+  }),
+  /** `revision`: the shard's later changes are beyond it. */
+  writeCommand({
+    ...SLOT_STEP,
+    id: 618,
+    name: ".slot-advance",
+    arity: 2,
+    run(_records, args, { shard }): Advanced {
+      shard.version = Math.max(shard.version, numberArg(args, 0));
+      const { version, ownership } = shard;
+      return [version, ownership?.step ?? 0, ownership?.bySlot === true ? ownership.unmixedUpTo : version];
+    },
   }),
 ];

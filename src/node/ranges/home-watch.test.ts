@@ -1,0 +1,205 @@
+/** What nodes do for typed clients that know no resharding (src/data/shard/ranges/SPEC.md, R9 and R10). */
+import { expect, test, vi } from "vitest";
+import { extent, seeds } from "../../../test/extent.ts";
+import type { WatchHandle } from "../../api/watch.ts";
+import { binaryString } from "../../core/bytes.ts";
+import { MERGED_REVISIONS } from "../../core/crossings.ts";
+import { type GroupId, SYSTEM_GROUP } from "../../core/ids.ts";
+import { SEEN_ELSEWHERE } from "../../core/seen.ts";
+import { compareReplicas } from "../../sim/oracle/compare-replicas.ts";
+import { type Asked, plain } from "../../sim/stories.testkit.ts";
+import { commandCall } from "../../sim/workloads/workload.ts";
+import { runClientRequest } from "../requests/client-request.ts";
+import { Resharded } from "./resharding.testkit.ts";
+
+const NODES = ["n1", "n2", "n3"];
+const KEYS = Array.from({ length: 12 }, (_, i) => `k:${i}`);
+
+/** Like a released client: one position for a home, from which it goes on at any node. */
+class Watcher {
+  readonly heard: string[] = [];
+  position: number | undefined;
+  started = false;
+  end: { readonly error: string; readonly resumeFrom: number | null } | null = null;
+  handle: WatchHandle | null = null;
+  readonly #story: Resharded;
+  readonly #home: GroupId;
+
+  constructor(story: Resharded, home: number, from?: number) {
+    this.#story = story;
+    this.#home = story.keyspace.shardList[home]!.group;
+    this.position = from;
+  }
+
+  at(host: string): this {
+    this.handle?.close();
+    this.end = null;
+    const options = { asHome: true, ...(this.position !== undefined && { from: this.position }) } as const;
+    this.handle = this.#story.host(host).node!.watch(this.#home, options, {
+      onStart: (revision) => {
+        this.started = true;
+        this.position ??= revision;
+      },
+      onEvents: (events, upTo) => {
+        for (const { revision, changes } of events) {
+          expect(revision).toBeGreaterThan(this.position!);
+          this.position = revision;
+          for (const change of changes)
+            this.heard.push(
+              change.kind === "set"
+                ? `${binaryString(change.key)}=${binaryString(change.value!)}`
+                : change.kind,
+            );
+        }
+        this.position = upTo;
+      },
+      onEnd: (error, _detail, resumeFrom) => void (this.end = { error, resumeFrom }),
+    });
+    return this;
+  }
+}
+
+const heardBy = (watchers: readonly Watcher[]): string[] => watchers.flatMap(({ heard }) => heard);
+const keysIn = (story: Resharded, shard: number): string[] =>
+  KEYS.filter(
+    (key) => story.host("n1").node!.groupOfKey(Buffer.from(key)) === story.keyspace.shardList[shard]!.group,
+  );
+
+/** Returns a node that goes on reaching all shards, and hears nothing more of the catalog until `resume`. */
+function outdate(story: Resharded): { readonly away: string; resume(): void } {
+  const away = ["n2", "n3"].find(
+    (name) => !story.host(name).node!.running!.replicas.ordered(SYSTEM_GROUP)!.isLeader,
+  )!;
+  const { replicas } = story.host(away).node!.running!;
+  const deliver = replicas.deliver.bind(replicas);
+  const spy = vi.spyOn(replicas, "deliver").mockImplementation((...message) => {
+    if (message[1] !== SYSTEM_GROUP) deliver(...message);
+  });
+  return { away, resume: () => spy.mockRestore() };
+}
+
+test.each(seeds(extent({ gate: 1, soak: 20 })))(
+  "watchers that roam and pause get each key's changes once and in order, while shards come and go and a node is cut off (seed %i)",
+  (seed) => {
+    const story = new Resharded({ shards: 2 }, { seed });
+    const random = story.cluster.random.fork("watchers");
+    const watchers = [0, 1].map((home) => new Watcher(story, home).at("n2"));
+    story.until("the start", () => watchers.every(({ started }) => started));
+    const asked: Asked[] = [];
+    let turns = 0;
+    const meanwhile = (): void => {
+      // The shards count at different speeds.
+      asked.push(story.ask("n1", `incr ${random.chance(0.5) ? KEYS[0] : random.pick(KEYS)}`));
+      const watcher = random.pick(watchers);
+      expect(watcher.end?.error ?? "no-leader").toBe("no-leader");
+      if (watcher.end !== null || random.chance(0.04)) watcher.at(random.pick(NODES));
+      else if (random.chance(0.1)) watcher.handle!.pause();
+      else watcher.handle!.resume();
+      if (++turns === 60) story.isolate(story.host(random.pick(NODES.slice(1))));
+      if (turns === 200) story.cluster.network.heal();
+    };
+    for (const shards of [5, 1, 3]) story.reshard(shards, meanwhile);
+    story.cluster.network.heal();
+    story.answers(asked);
+    for (const watcher of watchers) watcher.at("n1");
+    const counts = (story.do("n1", `mget ${KEYS.join(" ")}`) as string[]).map(Number);
+    story.pass(2000);
+
+    for (const [i, key] of KEYS.entries())
+      expect(heardBy(watchers).filter((change) => change.startsWith(`${key}=`))).toEqual(
+        Array.from({ length: counts[i]! }, (_, n) => `${key}=${n + 1}`),
+      );
+    expect(compareReplicas(story.cluster)).toEqual([]);
+  },
+);
+
+test("an idle home's watcher resumes although a busy shard has forgotten that far back; its own is told", () => {
+  const story = new Resharded({ shards: 2 }, { limits: { watchHistoryChanges: 50 } });
+  const watchers = [0, 1].map((home) => new Watcher(story, home).at("n2"));
+  story.pass(100);
+  for (const { handle } of watchers) handle!.close();
+  const [idle, [busy]] = [keysIn(story, 0), keysIn(story, 1)];
+  story.answers(Array.from({ length: 200 }, () => story.ask("n1", `incr ${busy}`)));
+  story.reshard(1);
+  story.reshard(4);
+  for (const key of idle) story.do("n1", `set ${key} v`);
+  for (const watcher of watchers) watcher.at("n3");
+  story.pass(300);
+  expect(watchers[0]!.heard.sort()).toEqual(idle.map((key) => `${key}=v`).sort());
+  expect(watchers[1]!.end).toMatchObject({ error: "compacted" });
+
+  story.do("n1", `set ${busy} later`);
+  const resumed = new Watcher(story, 1, watchers[1]!.end!.resumeFrom!).at("n1");
+  const foreign = new Watcher(story, 1, MERGED_REVISIONS + 1e9).at("n1");
+  story.pass(300);
+  expect(resumed.heard).toEqual([`${busy}=later`]);
+  expect(foreign.end).toMatchObject({ error: "compacted" });
+  expect(foreign.end!.resumeFrom).toBeLessThan(MERGED_REVISIONS + 1e6);
+});
+
+test("writes after a flush come after that of every shard, and an idle watch writes nothing", () => {
+  const story = new Resharded();
+  story.reshard(3);
+  const watcher = new Watcher(story, 0).at("n2");
+  story.until("the start", () => watcher.started);
+  watcher.handle!.pause();
+  story.answers(Array.from({ length: 100 }, () => story.ask("n1", `incr ${keysIn(story, 1)[0]}`)));
+  expect(story.at(0, ".flush")).toBe("OK");
+  story.do("n1", `set ${keysIn(story, 0)[0]} v`);
+  watcher.handle!.resume();
+  story.pass(300);
+  expect(watcher.heard.at(-1)).toBe(`${keysIn(story, 0)[0]}=v`);
+  expect(watcher.heard.filter((change) => change === "flush")).toHaveLength(3);
+  const revisions = story.at(0, ".range-revisions");
+  story.pass(1000);
+  expect(story.at(0, ".range-revisions")).toEqual(revisions);
+});
+
+test.each([1, 2])("a node that still knows %i shards lets no watcher pass changes in a new one", (known) => {
+  const story = new Resharded();
+  if (known > 1) story.reshard(known);
+  const { away, resume } = outdate(story);
+  const early = new Watcher(story, 0).at(away);
+  story.until("the start", () => early.started);
+  story.reshard(3);
+  const late = new Watcher(story, 0).at(away);
+  const [[kept], [moved]] = [keysIn(story, 0), keysIn(story, 2)];
+  story.pass(200);
+  const hadStarted = late.started;
+  story.do("n1", `set ${moved} v`);
+  for (let i = 0; i < 20; i++) story.do("n1", `incr ${kept}`);
+  story.pass(200);
+  resume();
+  for (const watcher of [early, late]) watcher.at("n1");
+  story.pass(300);
+  expect(early.heard).toContain(`${moved}=v`);
+  expect(early.heard).toHaveLength(21);
+  expect(hadStarted).toBe(false);
+});
+
+test("a node that has not heard of resharding gives no old value to a client that has had an answer from elsewhere", () => {
+  const story = new Resharded();
+  for (const key of KEYS) story.do("n1", `set ${key} old`);
+  story.pass(100);
+  const { group } = story.keyspace.shardList[0]!;
+  const away = story.othersThan(story.leaderOf("k:0"), story.host("n1"))[0]!;
+  story.isolate(away);
+  story.pass(3000);
+  story.reshard(2);
+  const [moved] = keysIn(story, 1);
+  story.do("n1", `set ${moved} new`);
+  const replies: unknown[] = [];
+  const read = (atLeast: number): void => {
+    const operation = { kind: "command", ...commandCall("get", moved!) } as const;
+    const rest = { write: false, maxStaleness: null, quorum: null, ack: null, timeout: 1000 };
+    const request = { group, operation, consistency: "sequential", atLeast, ...rest } as const;
+    runClientRequest(away.node!, request, (reply) => replies.push(plain(reply)));
+    story.pass(1500);
+  };
+  read(0);
+  read(SEEN_ELSEWHERE);
+  story.cluster.network.heal();
+  story.pass(5000);
+  read(SEEN_ELSEWHERE);
+  expect(replies).toEqual(["old", expect.stringContaining("It was not done"), "new"]);
+});

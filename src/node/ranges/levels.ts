@@ -1,0 +1,104 @@
+/**
+ * Raises the revisions of all shards of a keyspace to a common level, for watches that merge them
+ * (`home-watch.ts`). The watches at a node share each round, so their number does not add to the writes.
+ */
+import type { GroupId } from "../../core/ids.ts";
+import { Failure, type Reply } from "../../core/reply.ts";
+import type { Clock } from "../../core/world.ts";
+import type { CommandCall } from "../../data/engine/contract.ts";
+import { internalCallOf } from "../../data/shard/internal-call.ts";
+import type { Advanced } from "../../data/shard/ranges/slots.ts";
+import { onEach } from "../calls/on-each.ts";
+import type { CatalogKeyspace } from "../catalog/state.ts";
+import type { WatchRefusal } from "../requests/watches.ts";
+
+export interface LevelsHost {
+  readonly clock: Clock;
+  keyspaceOf(group: GroupId): CatalogKeyspace | undefined;
+  ask(group: GroupId, call: CommandCall, done: (reply: Reply) => void): void;
+}
+
+/** A keyspace's shards after a round. No other shard has a change up to the lowest of their revisions. */
+export interface Level {
+  readonly keyspace: CatalogKeyspace;
+  readonly shards: readonly Advanced[];
+}
+
+type Done = (level: Level | WatchRefusal) => void;
+
+interface Round {
+  revision: number;
+  readonly waiting: Done[];
+}
+
+const REST_MS = 20;
+/** For so many rounds a node waits for its catalog. Then the watchers had better ask another. */
+const MAX_OUTDATED_ROUNDS = 100;
+const OUTDATED: WatchRefusal = {
+  error: "no-leader",
+  detail: "This node has yet to learn where keys have moved.",
+};
+const DROPPED: WatchRefusal = { error: "unknown-keyspace", detail: "" };
+
+export class Levels {
+  readonly #host: LevelsHost;
+  /** By the first group of each keyspace whose round is under way or resting: the next one. */
+  readonly #next = new Map<GroupId, Round>();
+
+  constructor(host: LevelsHost) {
+    this.#host = host;
+  }
+
+  /** Answers in a later turn, when all shards of the group's keyspace are at `revision` or beyond. */
+  raise(group: GroupId, revision: number, done: Done): void {
+    const first = this.#host.keyspaceOf(group)?.groups[0] ?? group;
+    let round = this.#next.get(first);
+    if (round === undefined) {
+      round = { revision, waiting: [] };
+      this.#next.set(first, round);
+      this.#host.clock.defer(() => this.#begin(first));
+    }
+    round.revision = Math.max(round.revision, revision);
+    round.waiting.push(done);
+  }
+
+  #begin(first: GroupId): void {
+    const { revision, waiting } = this.#next.get(first)!;
+    if (waiting.length === 0) {
+      this.#next.delete(first);
+      return;
+    }
+    this.#next.set(first, { revision: 0, waiting: [] });
+    this.#run(first, revision, MAX_OUTDATED_ROUNDS, (level) => {
+      this.#host.clock.setTimer(REST_MS, () => this.#begin(first));
+      for (const done of waiting) done(level);
+    });
+  }
+
+  #run(first: GroupId, revision: number, roundsLeft: number, done: Done): void {
+    const host = this.#host;
+    const groups = host.keyspaceOf(first)?.groups;
+    if (groups === undefined) {
+      done(DROPPED);
+      return;
+    }
+    const call = internalCallOf(".slot-advance", [revision]);
+    const ask = (group: GroupId, next: (reply: Reply) => void): void => host.ask(group, call, next);
+    onEach(groups, ask, (replies) => {
+      const keyspace = host.keyspaceOf(first);
+      if (keyspace === undefined) return done(DROPPED);
+      const failure = replies.find((reply) => reply instanceof Failure);
+      // Whatever the reason, the client is to go on trying.
+      if (failure !== undefined) return done({ error: "no-leader", detail: failure.message });
+      const shards = replies as readonly Advanced[];
+      // A shard that is beyond this node's layout may have given keys to one that the node has not heard of.
+      const isKnown =
+        keyspace.layout?.bySlot === true &&
+        keyspace.groups.length === groups.length &&
+        shards.every(([, step]) => step <= keyspace.layout!.step);
+      if (isKnown) return done({ keyspace, shards });
+      if (roundsLeft === 0) return done(OUTDATED);
+      return void host.clock.setTimer(REST_MS, () => this.#run(first, revision, roundsLeft - 1, done));
+    });
+  }
+}
