@@ -120,6 +120,10 @@ export class ShardApplier implements Applier {
     return this.#machine.history;
   }
 
+  get movesSlots(): boolean {
+    return this.#machine.movesSlots;
+  }
+
   get prefixes(): Prefixes | null {
     return this.#machine.prefixes;
   }

@@ -75,6 +75,7 @@ export const IN_SHARES_ONLY: readonly string[] = [
   "test/cluster/flips-running-store.test.ts",
   "test/cluster/quarantine.test.ts",
   "test/cluster/ranges.test.ts",
+  "test/cluster/released-clients.test.ts",
   "test/console/coordination.test.ts",
   "test/console/playground.test.ts",
   "test/differential/shards.test.ts",

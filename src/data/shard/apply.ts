@@ -136,6 +136,11 @@ export class ShardMachine {
     return this.#state.history;
   }
 
+  /** Whether the shard has taken part in resharding by hash. */
+  get movesSlots(): boolean {
+    return this.#state.ownership?.bySlot === true;
+  }
+
   get prefixes(): Prefixes | null {
     return this.#state.prefixes;
   }

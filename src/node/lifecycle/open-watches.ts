@@ -53,7 +53,7 @@ function reshardedTo({ table, running }: Readonly<NodeState>, group: GroupId): n
   const keyspace = table.hasRanges ? table.keyspaceOfGroup(group) : undefined;
   // The replica here may know of the first resharding before the catalog does.
   if (keyspace?.layout === undefined)
-    return shardStateOf(running?.replicas.get(group))?.ownership?.bySlot === true ? 1 : 0;
+    return shardStateOf(running?.replicas.get(group))?.movesSlots === true ? 1 : 0;
   const { groups, layout } = keyspace;
   // Watchers of ranges follow keys from shard to shard anyway, and can only lack added ones.
   return layout.bySlot === true || groups.length > (layout.homes ?? Infinity) ? groups.length : 0;

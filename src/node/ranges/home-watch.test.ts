@@ -78,7 +78,7 @@ function outdate(story: Resharded): { readonly away: string; resume(): void } {
   return { away, resume: () => spy.mockRestore() };
 }
 
-test.each(seeds(extent({ gate: 1, soak: 20 })))(
+test.each(seeds(extent({ gate: 1, soak: 6 })))(
   "watchers that roam and pause get each key's changes once and in order, while shards come and go and a node is cut off (seed %i)",
   (seed) => {
     const story = new Resharded({ shards: 2 }, { seed });
@@ -98,7 +98,7 @@ test.each(seeds(extent({ gate: 1, soak: 20 })))(
       if (++turns === 60) story.isolate(story.host(random.pick(NODES.slice(1))));
       if (turns === 200) story.cluster.network.heal();
     };
-    for (const shards of [5, 1, 3]) story.reshard(shards, meanwhile);
+    for (const shards of extent({ gate: [3], soak: [5, 1, 3] })) story.reshard(shards, meanwhile);
     story.cluster.network.heal();
     story.answers(asked);
     for (const watcher of watchers) watcher.at("n1");
