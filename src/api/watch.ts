@@ -58,6 +58,12 @@ export interface WatchOptions {
   readonly asHome?: true;
 }
 
+/** Why a watch cannot begin, or go on. */
+export interface WatchRefusal {
+  readonly error: ErrorCode;
+  readonly detail: string;
+}
+
 export interface WatchListener {
   /** Once, before all events: they begin after this revision. */
   onStart(revision: number): void;

@@ -1,4 +1,5 @@
 /** Connects the watches, which outlive the open storage, to the replicas that run at the moment. */
+import type { WatchRefusal } from "../../api/watch.ts";
 import type { GroupId } from "../../core/ids.ts";
 import type { World } from "../../core/world.ts";
 import type { History } from "../../data/engine/history.ts";
@@ -8,7 +9,7 @@ import type { NodeOptions } from "../options.ts";
 import type { HomeWatchHost } from "../ranges/home-watch.ts";
 import { Levels } from "../ranges/levels.ts";
 import type { Requests } from "../requests/requests.ts";
-import { Watches, type WatchRefusal } from "../requests/watches.ts";
+import { Watches } from "../requests/watches.ts";
 import { shardStateOf } from "../shard-applier.ts";
 
 export function openWatches(

@@ -2,6 +2,7 @@
  * Raises the revisions of all shards of a keyspace to a common level, for watches that merge them
  * (`home-watch.ts`). The watches at a node share each round, so their number does not add to the writes.
  */
+import type { WatchRefusal } from "../../api/watch.ts";
 import type { GroupId } from "../../core/ids.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { Clock } from "../../core/world.ts";
@@ -10,7 +11,6 @@ import { internalCallOf } from "../../data/shard/internal-call.ts";
 import type { Advanced } from "../../data/shard/ranges/slots.ts";
 import { onEach } from "../calls/on-each.ts";
 import type { CatalogKeyspace } from "../catalog/state.ts";
-import type { WatchRefusal } from "../requests/watches.ts";
 
 export interface LevelsHost {
   readonly clock: Clock;

@@ -19,14 +19,9 @@ import type { Clock } from "../../core/world.ts";
 import { CHANGES_PAGE_BYTES, changesOf, type ChangesPage } from "../../data/shard/changes.ts";
 import { commandById } from "../../data/shard/command-table.ts";
 import type { ChangeEvent, History } from "../../data/engine/history.ts";
-import type { WatchEvent, WatchHandle, WatchListener, WatchOptions } from "../../api/watch.ts";
+import type { WatchEvent, WatchHandle, WatchListener, WatchOptions, WatchRefusal } from "../../api/watch.ts";
 import { MERGES_NOW } from "../../core/migration.ts";
 import { RESHARDED } from "../../core/crossings.ts";
-
-export interface WatchRefusal {
-  readonly error: ErrorCode;
-  readonly detail: string;
-}
 
 export interface WatchesHost {
   readonly clock: Clock;
