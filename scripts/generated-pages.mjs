@@ -1,4 +1,4 @@
-/** `npm run errors`: writes the files that are made from tables in the source. */
+/** `npm run errors`: writes the files that are made from tables in the source and the manual. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { ensureInstalled, ROOT } from "./ensure.mjs";
@@ -11,6 +11,7 @@ for (const [file, source, make] of [
   ["docs/reference/commands.md", "commands", "commandPage"],
   ["docs/reference/errors.md", "errors", "errorPage"],
   ["docs/reference/configuration.md", "configuration", "configurationPage"],
+  ["docs/reference/performance.svg", "performance", "comparisonPlot"],
   ["src/server/embedded/settings.ts", "settings", "settingsSource"],
 ]) {
   writeFileSync(join(ROOT, file), (await loadSource(`scripts/pages/${source}.ts`))[make]());

@@ -1,7 +1,7 @@
 /**
  * An in-memory index from key hash to the first byte of the stored record. An overwrite needs only the
  * record's kind, which a header's first byte gives. A LevelDB look-up costs ten times as much as one here,
- * and triggers compactions (docs/reference/performance.md, "What limits it").
+ * and triggers compactions (docs/reference/performance.md, "Limits").
  *
  * An entry is 12 bytes: 88 bits of a keyed hash and the first byte. Two records that collide in all 88 bits
  * would be confused. With ten million records the probability is 10^-13, and collisions cannot be crafted

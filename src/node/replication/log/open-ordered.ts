@@ -24,7 +24,10 @@ import type { ReplicaHost } from "../replica.ts";
 import { OrderedReplica } from "./ordered-replica.ts";
 import { PeerSnapshots } from "./peer-snapshots.ts";
 
-/** Followers learn of a commit this much later, unless another message carries it: a new write goes first. */
+/**
+ * Followers learn of a commit this much later, unless another message carries it: a new write goes first.
+ * Applying only every 10 to 50 ms would save 2 to 8% of the CPU, but delay the followers' watchers as long.
+ */
 const COMMIT_DELAY_MS = 5;
 
 /** How far, approximately, a deferred follower (one not needed for the majority) lags behind. */
