@@ -14,6 +14,7 @@ import {
   type PlacementStory,
   tryPlacementStory,
 } from "../../sim/stories/placement.testkit.ts";
+import { link } from "../../sim/world/network-faults.ts";
 
 const KEYS = Array.from({ length: 12 }, (_, i) => `k${i}`);
 
@@ -128,6 +129,21 @@ test.each(["raft", "quorum"] as const)(
 
 test.each(Object.keys(PLACEMENT_STORIES) as PlacementStory[])("%s", (name) => {
   for (const seed of seeds(extent({ gate: 1, soak: 10 }))) expect(tryPlacementStory(name, seed)).toEqual([]);
+});
+
+test("a destination that its source cannot reach holds up no moves to others", () => {
+  const story = new Growth({
+    defaultShards: 12,
+    node: { defaultKeyspace: { replicas: 1 } },
+    placement: { movesPerNode: 1 },
+  });
+  const [source, cutOff] = story.othersThan(story.systemLeader!) as [SimulatedHost, SimulatedHost];
+  const held = (): number => story.placement.nodes.find(({ node }) => node === source.name)!.before;
+  story.cluster.network.block([link(source.name, cutOff.name), link(cutOff.name, source.name)]);
+  story.admin(story.systemLeader!.name, { type: "node-remove", node: source.name });
+  // Of its four shards, one is on its way to the node that is cut off, and one waits for that node.
+  story.eventually("the moves to the third node", () => held() === 1 && story.placement.moving.length === 1);
+  expect(story.placement).toMatchObject({ moving: [{ to: cutOff.name }], next: [{ to: cutOff.name }] });
 });
 
 test("a node that was down when it was removed is given up after seconds", () => {
