@@ -1,7 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { extent, seeds } from "../../../test/extent.ts";
 import { PEER_VERSION } from "../../core/world.ts";
-import { READER_GRACE_MS } from "../../core/read-replicas.ts";
 import { READER_LAYOUT, WITH_READERS } from "../../sim/actors/reader-changer.ts";
 import { link } from "../../sim/world/network-faults.ts";
 import { simulate } from "../../sim/simulate.ts";
@@ -145,13 +144,13 @@ describe("a killer write in a log", () => {
   });
 
   test.each((["raft", "primary", "chain", "active"] as const).slice(0, extent({ gate: 1, soak: 4 })))(
-    "%s: is skipped without a read replica that was down, which is fed again once it knows that",
+    "%s: is skipped without a read replica that had just died, which is fed again once it knows that",
     (replication) => {
       const outbreak = new Outbreak("throw", { replication, ...WITH_READERS }, READER_LAYOUT);
       const { story } = outbreak;
       story.pass(1000);
-      story.host("n5").crash("power");
-      story.pass(READER_GRACE_MS + 2000);
+      story.host("n5").crash("process");
+      story.pass(100);
       outbreak.do("incr k:killer");
       story.pass(2000);
       for (const name of [...outbreak.holders, "n4"]) story.host(name).start();
@@ -173,7 +172,7 @@ describe("a killer write in a log", () => {
 
   test("waits for a read replica that may have got it", () => {
     const outbreak = new Outbreak("throw", WITH_READERS, READER_LAYOUT);
-    outbreak.story.host("n5").crash("power");
+    outbreak.story.isolate(outbreak.story.host("n5"));
     outbreak.do("incr k:killer");
     outbreak.story.pass(2000);
     expect(outbreak.info.held).toMatchObject([{ awaited: ["n5"] }]);

@@ -399,6 +399,7 @@ export class OrderedReplica extends HostedReplica {
   }
 
   onUnreachable(peer: NodeId): void {
+    this.#readers.tend();
     this.step({ type: "unreachable", peer });
     // An active leader would step down. A quiesced one would let the followers on its side of a partition
     // believe that all is well.
@@ -546,6 +547,7 @@ export class OrderedReplica extends HostedReplica {
 
   #send(to: NodeId, message: unknown): void {
     if (this.host.versionOf(to) < this.#protocol.sinceVersion(message)) return;
+    if (this.#readers.isLeftOut(to)) return;
     this.#io.send(to, message);
   }
 

@@ -12,7 +12,7 @@ export class Readers {
   #listed = new Map<NodeId, Millis>();
   /** The list that the machine has. */
   #fed: readonly NodeId[] = [];
-  /** For each listed reader that is not fed: where the log ended when it was left out. */
+  /** For each listed reader that is disconnected or must not be fed: where the log ended when that began. */
   #leftOutAt = new Map<NodeId, LogIndex>();
   /** Each reader's latest request for a read index, while this node has no lease. */
   readonly #held = new Map<NodeId, unknown>();
@@ -28,11 +28,14 @@ export class Readers {
 
   /** The readers that have been left out since before the log had this entry. */
   without(index: LogIndex): readonly NodeId[] {
+    return [...this.#leftOutAt].flatMap(([node, end]) => (end < index && this.isLeftOut(node) ? node : []));
+  }
+
+  /** Nothing may be sent to such a reader, which the machine may still try: a pledge relies on that. */
+  isLeftOut(node: NodeId): boolean {
+    if (!this.#leftOutAt.has(node)) return false;
     const { voters, outgoing, learners } = this.#replica.configuration;
-    const members = [...voters, ...outgoing, ...learners];
-    return [...this.#leftOutAt].flatMap(([node, end]) =>
-      end < index && !members.includes(node) ? node : [],
-    );
+    return !voters.includes(node) && !outgoing.includes(node) && !learners.includes(node);
   }
 
   /** `holders`: the desired voters. */
@@ -47,12 +50,12 @@ export class Readers {
     this.#update();
   }
 
-  /** Called when a node connects, and periodically. */
+  /** Called when a node connects or disconnects, and periodically. */
   tend(): void {
     if (this.#listed.size > 0) this.#update();
   }
 
-  /** A reader that stays disconnected is left out, and then costs the group no timer, memory or log. */
+  /** The machine forgets a reader that stays disconnected, which then costs the group no timer, memory or log. */
   #update(): void {
     const { host, group, machine } = this.#replica;
     const { self, isUp, clock } = host;
@@ -63,7 +66,8 @@ export class Readers {
     const leftOutAt = new Map<NodeId, LogIndex>();
     for (const [node, seen] of this.#listed) {
       if (node === self || (now - seen < READER_GRACE_MS && !unfed.includes(node))) readers.push(node);
-      else leftOutAt.set(node, this.#leftOutAt.get(node) ?? machine.lastIndex);
+      if (node !== self && (!isUp(node) || unfed.includes(node)))
+        leftOutAt.set(node, this.#leftOutAt.get(node) ?? machine.lastIndex);
     }
     this.#leftOutAt = leftOutAt;
     if (readers.join() === this.#fed.join()) return;
