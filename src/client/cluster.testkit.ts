@@ -149,6 +149,8 @@ export class FakeCluster {
   readonly scheduler = new Scheduler();
   readonly random: SimulatedRandom;
   faults: Faults = NO_FAULTS;
+  /** Milliseconds that every request takes longer. */
+  latency = 0;
   /** With another one, it is another cluster for clients. */
   tag = 1;
   /** Requests as they reached a node, in order. */
@@ -309,7 +311,7 @@ export class FakeCluster {
     }
     if (random.chance(faults.dropRequest)) return;
     const delay = random.chance(faults.delayRequest) ? random.between(0, faults.longDelay) : this.#delay();
-    this.scheduler.after(delay, () => this.#arrive(node, request, done));
+    this.scheduler.after(delay + this.latency, () => this.#arrive(node, request, done));
   }
 
   #arrive(node: NodeId, request: ClientRequest, done: ReplyListener): void {

@@ -203,6 +203,27 @@ describe("the client's machine", () => {
     expect([read.result, write.result]).toEqual(["ok", "ok"]);
   });
 
+  test("reads of a far shard are not all hedged, but an overdue one is, and soon again once it is near", () => {
+    const cluster = new FakeCluster(12, { default: 1, hits: 1 });
+    const driver = cluster.driver({ attemptTimeout: 5_000 });
+    /** How many requests one read takes within `time`. */
+    const attempts = (faults: Partial<typeof NO_FAULTS>, time: number): number => {
+      const [before, now] = [cluster.seen.length, cluster.scheduler.now()];
+      cluster.faults = { ...NO_FAULTS, ...faults };
+      const read = new Watched(driver, readOf("hits:a", now, { hedgeAfter: 30 }));
+      cluster.scheduler.run(now + time);
+      expect(read.result).toBe(faults.dropReply === 1 ? "open" : "ok");
+      return cluster.seen.length - before;
+    };
+    cluster.scheduler.run(10);
+    cluster.latency = 300;
+    const far = Array.from({ length: 20 }, () => attempts({}, 1000));
+    expect([far[0], far.at(-1)]).toEqual([2, 1]);
+    expect(attempts({ dropReply: 1 }, 1000)).toBe(2);
+    cluster.latency = 0;
+    expect([attempts({}, 50), attempts({ dropReply: 1 }, 50)]).toEqual([1, 2]);
+  });
+
   test("keys of two shards in one operation are refused before anything is sent", () => {
     const cluster = new FakeCluster(13);
     const driver = cluster.driver();

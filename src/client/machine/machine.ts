@@ -342,12 +342,13 @@ export class ClientMachine {
 
   /** The time at which the current attempt times out. */
   #attemptDeadline(call: Call): Millis {
-    const { repetition, hedgeAfter } = call.spec;
+    const { repetition, hedgeAfter, write, consistency } = call.spec;
     // A retry could apply the write twice, so just wait.
     if (repetition === "at-most-once") return Infinity;
-    const timeout = call.lane!.answerTimes.timeout(call.spec.write, this.#options.attemptTimeout);
+    const { answerTimes } = call.lane!;
+    const timeout = answerTimes.timeout(write, this.#options.attemptTimeout);
     if (repetition === "read" && hedgeAfter !== null && !call.hedged) {
-      return this.#now + Math.min(hedgeAfter, timeout);
+      return this.#now + Math.min(answerTimes.hedgeDelay(consistency, hedgeAfter), timeout);
     }
     return this.#now + timeout;
   }
@@ -370,7 +371,7 @@ export class ClientMachine {
     // A call without a lane is being rerouted: the reply is from the shard that its key has left.
     if (call.lane !== null) {
       this.#learn(call.lane, node, reply, leader);
-      if (!(reply instanceof Failure)) call.lane.answerTimes.add(call.spec.write, this.#now - sent.sentAt);
+      if (!(reply instanceof Failure)) this.#noteTime(call.lane, call.spec, this.#now - sent.sentAt);
       if (seen !== null) call.lane.note(seen);
       // Without a position, the node may have forwarded the call to the shard that the key has moved to.
       else if (this.#mayHaveMoved(call.lane.group, reply)) this.#refresh();
@@ -403,6 +404,11 @@ export class ClientMachine {
       call.redirects++;
       this.#resume(call);
     } else this.#again(call, verdict.error);
+  }
+
+  #noteTime({ answerTimes }: Lane, { write, hedgeAfter, consistency }: CallSpec, time: Millis): void {
+    answerTimes.add(write, time);
+    if (!write && hedgeAfter !== null) answerTimes.addHedgeable(consistency, time);
   }
 
   #mayHaveMoved(group: GroupId, reply: Reply): boolean {
