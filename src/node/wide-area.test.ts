@@ -58,10 +58,7 @@ describe.each([40, 150])("%i ms one way", (delay) => {
       story.pass(3000);
       expect(story.systemLeader).toBe(victim);
       const times = story.lose(victim, how, keyspace);
-      // A chain's new head is in time. The answer takes half a round trip more to the other node.
-      expect(keyspace === "chain" ? Math.min(...times) : Math.max(...times)).toBeLessThan(
-        1000 + 6 * roundTrip,
-      );
+      expect(Math.max(...times)).toBeLessThan(1000 + 6 * roundTrip);
       expect(story.cluster.violations()).toEqual([]);
     },
   );

@@ -8,7 +8,7 @@ import { invariant, unreachable } from "../../core/assert.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { PlainData } from "../../core/machine.ts";
 import { probeSilentPeers, dismissPeers, isLagging, onLost, spreadCommit } from "../relay/feeding.ts";
-import { onAppend, onFollow } from "../relay/following.ts";
+import { onFollow } from "../relay/following.ts";
 import { takeCommon } from "../relay/inputs.ts";
 import { RelayMachine } from "../relay/machine.ts";
 import { repeatReports } from "../relay/learners.ts";
@@ -17,13 +17,13 @@ import type { RelayRecovered } from "../relay/recovery.ts";
 import { onSnapshot } from "../relay/snapshot-receiver.ts";
 import { onSnapshotResponse } from "../relay/snapshot-sender.ts";
 import { epochOf } from "../relay/terms.ts";
-import { onHeld, onReceiver, advanceChain } from "./commit.ts";
+import { onReceiver, advanceChain } from "./commit.ts";
 import { propose } from "./head.ts";
 import { Link } from "./link.ts";
 import type { ChainInput, ChainMessage } from "./messages.ts";
 import { askAgain, onAnswer, onQuestion, onRead, serveReads } from "./reads.ts";
 import { checkLink, linkStatus, type Role, roleOf } from "./status.ts";
-import { requestFollow, onView, waitsForSource } from "./view.ts";
+import { requestFollow, onForwarded, onView, waitsForSource } from "./view.ts";
 
 /** One replica of a group whose members stand in a chain, in the order of their view (core/views.ts). */
 export class Chain extends RelayMachine<ChainMessage, Link> {
@@ -97,13 +97,11 @@ function onMessage(r: Link, from: NodeId, m: ChainMessage): void {
   switch (m.type) {
     case "follow":
       if (r.isInView) onFollow(r, from, m);
-      else r.early = { from, message: m };
+      else r.early = { from, message: m, behind: [] };
       return;
     case "append":
-      onAppend(r, from, m);
-      return;
     case "held":
-      onHeld(r, from, m);
+      onForwarded(r, from, m);
       return;
     case "have":
       onReceiver(r, from, m);

@@ -35,6 +35,19 @@ function startForwarding(r: Link): void {
   r.isForwarding = true;
   const others = r.headState === null ? [] : nonMembersOf(r);
   setReceivers(r, r.next === null ? others : [r.next, ...others]);
+  if (r.roundTrip > 0 && r.next !== null && r.view!.recruits?.includes(r.next) !== true) sendAhead(r, r.next);
+}
+
+/**
+ * A member has all that is committed, so the rest can be sent before it has answered the `follow`. That saves
+ * a round trip for each link. If the guess is wrong, its answer says where to go on.
+ */
+function sendAhead(r: Link, next: NodeId): void {
+  const progress = r.peers.get(next)!;
+  if (progress.state !== "meet") return;
+  progress.state = "replicate";
+  progress.next = Math.max(r.commitIndex, r.log.startIndex) + 1;
+  progress.sentBefore = r.log.lastIndex;
 }
 
 function passHeld(r: Link): void {

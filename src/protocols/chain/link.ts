@@ -11,12 +11,19 @@ import type { RelayOptions } from "../relay/options.ts";
 import type { RelayRecovered } from "../relay/recovery.ts";
 import { Relay } from "../relay/relay.ts";
 import { epochOf } from "../relay/terms.ts";
-import type { ChainVocabulary } from "./messages.ts";
+import type { ChainMessage, ChainVocabulary } from "./messages.ts";
 
 /** State that only the head keeps. */
 interface HeadState {
   /** The index of this term's first entry. Committing it commits all earlier ones. */
   readonly start: LogIndex;
+}
+
+/** A `follow` that arrived before its view did, and what its sender has sent behind it. */
+interface Early {
+  readonly from: NodeId;
+  readonly message: MessageOf<"follow">;
+  readonly behind: Extract<ChainMessage, { readonly type: "append" | "held" }>[];
 }
 
 export class Link extends Relay<Outbox<ChainVocabulary>> {
@@ -34,8 +41,8 @@ export class Link extends Relay<Outbox<ChainVocabulary>> {
    * Null until then.
    */
   joinedAt: LogIndex | null = null;
-  /** A `follow` that arrived before its view did. It is handled once we know our position. */
-  early: { readonly from: NodeId; readonly message: MessageOf<"follow"> } | null = null;
+  /** Handled once we know our position. */
+  early: Early | null = null;
   /** Whether our receivers in this term have been sent `follow`. */
   isForwarding = false;
   /** The learners that the head catches up. */

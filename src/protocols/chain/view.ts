@@ -1,11 +1,17 @@
 /** Entering a view, and finding one's place in the chain. */
+import type { NodeId } from "../../core/ids.ts";
 import type { View } from "../../core/views.ts";
 import { dismissPeers } from "../relay/feeding.ts";
-import { onFollow } from "../relay/following.ts";
+import { onAppend, onFollow } from "../relay/following.ts";
 import { meetNonMembers } from "../relay/readers.ts";
 import { firstTermOf } from "../relay/terms.ts";
+import { onHeld } from "./commit.ts";
 import { beginTerm } from "./head.ts";
 import type { Link } from "./link.ts";
+import type { MessageOf } from "./messages.ts";
+
+/** Further ones are dropped, and sent again when the `follow` has been answered. */
+const MAX_EARLY_MESSAGES = 16;
 
 export function onView(r: Link, view: View): void {
   if (view.epoch < r.epoch) return;
@@ -28,8 +34,21 @@ export function onView(r: Link, view: View): void {
   r.leader = view.members[0]!;
   const { early } = r;
   r.early = null;
-  if (early?.message.term === r.term && r.acceptsSource(early.from)) onFollow(r, early.from, early.message);
-  else requestFollow(r);
+  if (early?.message.term === r.term && r.acceptsSource(early.from)) {
+    onFollow(r, early.from, early.message);
+    for (const m of early.behind) onForwarded(r, early.from, m);
+  } else requestFollow(r);
+}
+
+/** A far predecessor sends these right behind its `follow`, so they too may arrive before their view. */
+export function onForwarded(r: Link, from: NodeId, m: MessageOf<"append"> | MessageOf<"held">): void {
+  const { early } = r;
+  if (r.isInView) {
+    if (m.type === "append") onAppend(r, from, m);
+    else onHeld(r, from, m);
+  } else if (r.roundTrip > 0 && early?.from === from && early.message.term === m.term) {
+    if (early.behind.length < MAX_EARLY_MESSAGES) early.behind.push(m);
+  }
 }
 
 /** Whether we know our position but have not yet received our predecessor's `follow`. */
