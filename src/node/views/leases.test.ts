@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { groupId, nodeId } from "../../core/ids.ts";
+import { type GroupId, groupId, nodeId } from "../../core/ids.ts";
 import { GivenLeases, HeldLease } from "./leases.ts";
 
 const [NODE, OTHER] = [nodeId(1), nodeId(2)];
@@ -88,4 +88,14 @@ test("where a node is not wanted it gets no lease any more, and is released when
     sleeps: false,
   });
   expect([held.untilFor(UNWANTED), held.untilFor(GROUP)]).toEqual([-Infinity, 75 + 250 * 0.95]);
+});
+
+test("a node answers where it is not wanted until its last lease there is over, and no later one extends that", () => {
+  const held = new HeldLease();
+  const renewed = (now: number, without: readonly GroupId[]): number => {
+    held.onLease({ type: "lease", id: idOf(held, now), left: 200, version: 1, without, sleeps: false });
+    return held.untilFor(UNWANTED);
+  };
+  expect([renewed(0, []), renewed(75, [UNWANTED]), renewed(150, [UNWANTED])]).toEqual([190, 190, 190]);
+  expect(renewed(225, [])).toBe(225 + 190);
 });

@@ -70,7 +70,11 @@ const MAX_PENDING_RENEWALS = 64;
 /** What a node knows of its own lease. */
 export class HeldLease {
   #until: Millis = -Infinity;
-  #without: ReadonlySet<GroupId> = new Set();
+  /**
+   * The groups that the newest lease leaves out, and the end of the last one that did not. The leader waits for
+   * that end in any case, so to stop sooner would only hold requests for longer.
+   */
+  #without: ReadonlyMap<GroupId, Millis> = new Map();
   #lastId = 0;
   /** The newest renewal that was answered; answers to earlier ones are obsolete. */
   #newest = 0;
@@ -82,8 +86,8 @@ export class HeldLease {
 
   /** This node may answer clients of the group until then. */
   untilFor(group: GroupId): Millis {
-    const isGivenUp = this.#stops || this.#resigned.has(group) || this.#without.has(group);
-    return isGivenUp ? -Infinity : this.#until;
+    const isGivenUp = this.#stops || this.#resigned.has(group);
+    return isGivenUp ? -Infinity : (this.#without.get(group) ?? this.#until);
   }
 
   /** Whether the node has a lease, if only for some groups. */
@@ -125,7 +129,7 @@ export class HeldLease {
     this.#asked.delete(id);
     if (asked === undefined || id < this.#newest) return false;
     this.#newest = id;
-    this.#without = new Set(without);
+    this.#without = new Map(without.map((group) => [group, this.#without.get(group) ?? this.#until]));
     const until = asked + left * (1 - MAX_DRIFT);
     if (until <= this.#until) return false;
     this.#until = until;

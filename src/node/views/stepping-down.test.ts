@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { extent, seeds } from "../../../test/extent.ts";
 import { PEER_VERSION } from "../../core/world.ts";
 import type { SimulatedHost } from "../../sim/simulated-host.ts";
-import { Story } from "../../sim/stories.testkit.ts";
+import { plain, Story } from "../../sim/stories.testkit.ts";
 import { commandCall } from "../../sim/workloads/workload.ts";
 
 const PROTOCOLS = ["primary", "chain", "active"] as const;
@@ -175,4 +175,27 @@ test("given a stopped node whose disk alone has acknowledged writes, then it has
   leader.stop(() => undefined);
   story.until("it to stop", () => !leader.isUp);
   expect(story.do(other!.name, "get k:a")).toBe("19");
+});
+
+test("members whose replicas are dropped hold a read only from the end of their lease to the next view", () => {
+  const story = withCounter("chain");
+  const { scheduler } = story.cluster;
+  let longest = 0;
+  const read = (host: SimulatedHost): void => {
+    const asked = scheduler.now();
+    host.node!.execute(commandCall("get", "k:a"), {}, (reply) => {
+      expect(plain(reply)).toBe("0");
+      longest = Math.max(longest, scheduler.now() - asked);
+      scheduler.after(10, () => read(host));
+    });
+  };
+  story.cluster.hosts.forEach(read);
+  story.pass(300);
+  expect(story.admin("n1", { type: "keyspace-alter", name: "k", limits: {}, replicas: 1 }).ok).toBe(true);
+  story.pass(2000);
+  const holders = story.cluster.hosts.filter(({ name }) =>
+    story.statusOf(name).replicas.some(({ keyspace }) => keyspace === "k"),
+  );
+  expect(holders).toHaveLength(1);
+  expect(longest).toBeLessThan(130);
 });
