@@ -125,7 +125,7 @@ export function defineSim(sim: Command, context: CliContext): void {
       else await run(flags, context);
     });
   addHelp(sim, [
-    ["kvorum sim", `${DEFAULT_MINUTES} minutes of everything, from a random seed on`],
+    ["kvorum sim", `${DEFAULT_MINUTES} minutes of Raft, with random workloads and faults`],
     ["kvorum sim --seed 7", "one history, drawn if it is wrong"],
     ["kvorum sim --mix disks --seeds 1-100", "a hundred histories with broken disks"],
     ["kvorum sim --workload counters --minutes 30", "a soak"],
