@@ -74,9 +74,10 @@ function ScaleDialog({ keyspace, onClose }: Props & { readonly onClose: () => vo
         value={shards ?? String(keyspace.shards)}
         onChange={setShards}
       />
-      {shards !== null && Number(shards) !== keyspace.shards && (
+      {keyspace.placement === "range" && Number(shards) > keyspace.shards && (
         <Notice tone="warn">
-          Typed clients of earlier versions cannot watch a keyspace that was resharded. Upgrade them first.
+          Typed clients of earlier versions cannot watch a range keyspace that has gained shards. Upgrade them
+          first.
         </Notice>
       )}
       {name === "default" && keyspace.shards === 1 && Number(shards) > 1 && (
