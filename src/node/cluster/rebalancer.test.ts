@@ -285,6 +285,24 @@ test("snapshots are sent no faster than the node's rate", () => {
   expect(story.host("n1").node!.metrics().counters["snapshot_bytes_total"]).toBeGreaterThan(100_000);
 });
 
+test.each(["gossip", "quorum", "paxos"] as const)(
+  "%s: a copy keeps to its share of the rate",
+  (replication) => {
+    const story = new Growth({
+      nodes: 1,
+      placement: { snapshotRateBytes: 40_000, movesPerNode: 2 },
+      node: { defaultKeyspace: { replication } },
+    });
+    story.write("", 12_000);
+    const began = story.cluster.scheduler.now();
+    story.add("n2");
+    story.settle();
+    // Longer than the timeout of an exchange, which a rest must not run into.
+    expect(story.cluster.scheduler.now() - began).toBeGreaterThan(7000);
+    expect(story.do("n2", "strlen k0")).toBe(12_000);
+  },
+);
+
 test("a change names the first version of the catalog whose status shows it", () => {
   const story = new Growth({});
   const result = story.alter("default", { replicas: 1 });

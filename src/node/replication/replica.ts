@@ -92,6 +92,8 @@ export interface ReplicaHost {
   readonly merging: MergingTuning;
   readonly snapshotChunkBytes: number;
   readonly snapshotPace: Pick<BytePace, "admit">;
+  /** Bytes a second for each copy that is made without a snapshot. */
+  readonly copyBytesPerSecond: number;
   createApplier(group: GroupId, records: ShardRecords): Applier;
 }
 

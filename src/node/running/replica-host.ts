@@ -96,6 +96,7 @@ export function openReplicas(parts: Parts): ReplicaSet {
         pace.admit(bytes, send);
       },
     },
+    copyBytesPerSecond: options.placement.snapshotRateBytes / Math.max(1, options.placement.movesPerNode),
     isUp: (node) => transport.isUp(node),
     followsCatalog: () => replicas.ordered(SYSTEM_GROUP)?.cutOff === null,
     versionOf: (node) => transport.versionOf(node),

@@ -17,6 +17,7 @@
  * ```
  */
 import { unreachable } from "../../core/assert.ts";
+import { CopyPace } from "../../core/copy-pace.ts";
 import type { Hash64 } from "../../core/hash64.ts";
 import type { NodeId, ReplicaId } from "../../core/ids.ts";
 import type { Millis, PlainData } from "../../core/machine.ts";
@@ -55,6 +56,9 @@ interface Session {
   readonly giving: number[];
   /** Sent, not yet answered. */
   isPushing: boolean;
+  readonly pace: CopyPace;
+  /** Nothing is asked: the timer of the timeout ends a rest instead. */
+  isResting: boolean;
   /** A merge was refused, so the peer's context must not be adopted. */
   isBroken: boolean;
   /** Called once all that a ready peer had and knew is durable here. */
@@ -131,7 +135,8 @@ export class AntiEntropy {
 
   onTimer(timer: AntiEntropyTimer): void {
     if (timer === "exchange-timeout") {
-      if (this.#session !== null) this.#giveUp();
+      if (this.#session?.isResting === true) this.#advance(this.#session);
+      else if (this.#session !== null) this.#giveUp();
       return;
     }
     this.#isArmed = false;
@@ -254,6 +259,8 @@ export class AntiEntropy {
       fetching: new Set(),
       giving: [],
       isPushing: false,
+      pace: new CopyPace(this.#options.copyBytesPerSecond, host.now),
+      isResting: false,
       isBroken: false,
       done,
     };
@@ -324,7 +331,7 @@ export class AntiEntropy {
 
   /** Exchanges the known differences before asking for more, which keeps the session's state small. */
   #advance(session: Session): void {
-    if (session !== this.#session) return;
+    if (session !== this.#session || this.#rests(session)) return;
     this.#wait();
     const { peer, id, walk, differing, fetching, giving } = session;
     if (giving.length > 0) {
@@ -348,10 +355,24 @@ export class AntiEntropy {
     else this.#complete(session);
   }
 
+  /**
+   * Begins a rest if the exchange fills a new replica too fast. The side that asks keeps the pace, since a
+   * delayed answer would run into its timeout.
+   */
+  #rests(session: Session): boolean {
+    const host = this.#host;
+    const isCopy = !host.isReady || !session.isSourceReady || session.done !== undefined;
+    const rest = isCopy ? session.pace.rest(host.now) : 0;
+    session.isResting = rest > 0;
+    if (session.isResting) host.setTimer("exchange-timeout", rest, rest);
+    return session.isResting;
+  }
+
   #onLeaves(session: Session, leaves: readonly number[], delta: Uint8Array): void {
     const taken = leaves.filter((leaf) => session.fetching.has(leaf));
     if (taken.length === 0) return;
     session.fetching.clear();
+    session.pace.add(delta.length);
     this.#received.leaves += taken.length;
     this.#received.bytes += delta.length;
     this.#host.append({ type: "merge", delta }, (_, isTaken) => {
@@ -375,6 +396,7 @@ export class AntiEntropy {
       const given = new Set(answer.leaves);
       session.giving.splice(0, session.giving.length, ...session.giving.filter((leaf) => !given.has(leaf)));
       session.isPushing = true;
+      session.pace.add(answer.delta.length);
       this.#host.send(session.peer, { type: "push", session: session.id, delta: answer.delta });
       this.#wait();
     });

@@ -5,6 +5,7 @@
  */
 import { unreachable } from "../../core/assert.ts";
 import { delayAfter } from "../../core/backoff.ts";
+import { CopyPace } from "../../core/copy-pace.ts";
 import type { NodeId, ReplicaId } from "../../core/ids.ts";
 import type { LogIndex, Millis, PlainData } from "../../core/machine.ts";
 import { drawSession } from "./messages.ts";
@@ -33,6 +34,9 @@ interface Giving {
   page: (HandoverMessage & { readonly type: "handover" }) | null;
   next: string | null;
   attempts: number;
+  readonly pace: CopyPace;
+  /** The next page is read when the timer fires. */
+  isResting: boolean;
 }
 
 interface Given {
@@ -86,6 +90,10 @@ export class Handover {
     const giving = this.#giving;
     if (giving === null) {
       this.#beginNext();
+      return;
+    }
+    if (giving.isResting) {
+      this.#readPage(giving);
       return;
     }
     if (giving.page !== null) {
@@ -161,6 +169,8 @@ export class Handover {
       page: null,
       next: "",
       attempts: 0,
+      pace: new CopyPace(this.#options.copyBytesPerSecond, host.now),
+      isResting: false,
     };
     this.#readPage(this.#giving);
   }
@@ -186,6 +196,7 @@ export class Handover {
   #readPage(giving: Giving): void {
     giving.page = null;
     giving.attempts = 0;
+    giving.isResting = false;
     const { maxMessageBytes: maxBytes } = this.#options;
     this.#host.query({ type: "page", from: giving.next!, maxBytes }, (answer) => {
       if (giving !== this.#giving || answer.type !== "page") return;
@@ -214,7 +225,12 @@ export class Handover {
     giving.receiver = message.source;
     if (giving.next !== null) {
       giving.number++;
-      this.#readPage(giving);
+      giving.pace.add(giving.page.delta.length);
+      giving.page = null;
+      const rest = giving.pace.rest(this.#host.now);
+      giving.isResting = rest > 0;
+      if (giving.isResting) this.#arm(rest);
+      else this.#readPage(giving);
       return;
     }
     const times = (this.#given.get(from)?.times ?? 0) + 1;

@@ -26,7 +26,7 @@ import {
 } from "./ballot.ts";
 import { heapOf, type Holding, type Outcome, type Slot, type Value } from "./messages.ts";
 import type { Polls } from "./polls.ts";
-import type { Site } from "./site.ts";
+import { type Site, sizeOf } from "./site.ts";
 
 export interface Job<Command, Result> {
   readonly command: Command;
@@ -39,7 +39,8 @@ export interface Job<Command, Result> {
 
 interface Refresh {
   readonly deadline: Millis;
-  readonly done: (decided: Ballot | null) => void;
+  /** `bytes`: the size of the value that was decided. */
+  readonly done: (decided: Ballot | null, bytes: number) => void;
 }
 
 export interface Refresher {
@@ -227,7 +228,8 @@ export class Proposer<Command, Result> implements Refresher {
       lane.mustWrite = false;
       this.#again(lane);
       for (const job of jobs) settle(lane, job, { ok: true, result: job.attempts.at(-1)!.result });
-      for (const refresh of refreshes) if (lane.refreshes.delete(refresh)) refresh.done(ballot);
+      for (const refresh of refreshes)
+        if (lane.refreshes.delete(refresh)) refresh.done(ballot, sizeOf(question));
     });
   }
 
@@ -281,7 +283,7 @@ export class Proposer<Command, Result> implements Refresher {
       if (now >= job.deadline)
         settle(lane, job, { ok: false, error: job.attempts.length === 0 ? "no-quorum" : "timeout" });
     for (const refresh of lane.refreshes)
-      if (now >= refresh.deadline && lane.refreshes.delete(refresh)) refresh.done(null);
+      if (now >= refresh.deadline && lane.refreshes.delete(refresh)) refresh.done(null, 0);
     if (lane.jobs.size + lane.refreshes.size > 0) return true;
     if (lane.poll !== null) this.#polls.cancel(lane.poll);
     this.#lanes.delete(lane.key);

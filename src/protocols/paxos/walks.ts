@@ -2,6 +2,7 @@
  * Going through all keys of a shard, page by page: to list them, to catch up, and to move to other acceptors
  * (M1 to M4 of SPEC.md).
  */
+import { CopyPace } from "../../core/copy-pace.ts";
 import type { Millis } from "../../core/machine.ts";
 import { newcomers } from "../../core/per-key.ts";
 import { compare, isSame, NO_BALLOT } from "./ballot.ts";
@@ -130,24 +131,31 @@ export class Walks {
     const need = purpose === "level" ? "all" : "quorum-with-self";
     this.page(from, options.pageKeys, need, now + BACKGROUND_TIMEOUT_MS, (page) => {
       if (page === null) return this.#walk(purpose, epoch, from, tries + 1, done);
+      const pace = new CopyPace(options.copyBytesPerSecond, now);
       together(
         page.keys.filter(({ expires }) => purpose === "move" || expires === null),
-        ({ key }, refreshed) => this.#refresh(key, need, refreshed),
+        ({ key }, refreshed) => this.#refresh(key, need, pace, refreshed),
         (ok) => {
-          if (!ok) this.#walk(purpose, epoch, from, tries + 1, done);
-          else if (page.next === null) done(true);
-          else if (purpose !== "catch-up") this.#walk(purpose, epoch, page.next, 1, done);
-          else {
-            this.#afterRest = () => this.#walk(purpose, epoch, page.next!, 1, done);
-            this.#site.setTimer("page", Math.min(MAX_REST_MS, 2 * (this.#site.now - now)));
-          }
+          if (!ok) return this.#walk(purpose, epoch, from, tries + 1, done);
+          const { next } = page;
+          const goOn = (): void => (next === null ? done(true) : this.#walk(purpose, epoch, next, 1, done));
+          const rest = purpose === "move" ? pace.rest(this.#site.now) : 0;
+          if (rest > 0) this.#rest(rest, goOn);
+          else if (purpose !== "catch-up" || next === null) goOn();
+          else this.#rest(Math.min(MAX_REST_MS, 2 * (this.#site.now - now)), goOn);
         },
       );
     });
   }
 
-  #refresh(key: string, need: Need, done: (ok: boolean) => void): void {
-    this.#proposer.refresh(key, (decided) => {
+  #rest(time: Millis, goOn: () => void): void {
+    this.#afterRest = goOn;
+    this.#site.setTimer("page", time);
+  }
+
+  #refresh(key: string, need: Need, pace: CopyPace, done: (ok: boolean) => void): void {
+    this.#proposer.refresh(key, (decided, bytes) => {
+      pace.add(bytes);
       if (decided === null || need !== "all") return done(decided !== null);
       this.#polls.open({ type: "inspect", key }, "all", this.#site.now + BACKGROUND_TIMEOUT_MS, (answers) =>
         done(answers?.every(({ accepted }) => compare(accepted, decided) >= 0) ?? false),

@@ -277,8 +277,8 @@ export interface NodeSettings {
      */
     readonly movesPerNode?: number;
     /**
-     * Bytes a second that a node sends as snapshots to new and lagging replicas, all together. Default:
-     * 33554432.
+     * Bytes a second that a node sends as snapshots to new and lagging replicas, all together. Each copy of a
+     * `gossip`, `quorum` or `paxos` shard gets this divided by `placement.movesPerNode`. Default: 33554432.
      */
     readonly snapshotRateBytes?: Size;
     /**

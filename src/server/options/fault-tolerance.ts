@@ -49,7 +49,7 @@ export const placement = z.strictObject({
   snapshotRateBytes: byteCount(
     DEFAULT_PLACEMENT.snapshotRateBytes,
     64 * KIB,
-    "Bytes a second that a node sends as snapshots to new and lagging replicas, all together.",
+    "Bytes a second that a node sends as snapshots to new and lagging replicas, all together. Each copy of a `gossip`, `quorum` or `paxos` shard gets this divided by `placement.movesPerNode`.",
   ),
   replaceAfter: duration(
     DEFAULT_PLACEMENT.replaceAfter,

@@ -104,8 +104,8 @@ export const PAXOS_BUGS: readonly PlantedBug[] = [
     name: "paxos-move-ends-early",
     breaks: "A move ends after the first page of keys.",
     file: "walks.ts",
-    find: `page.next === null`,
-    replace: `true`,
+    find: `const { next } = page;`,
+    replace: `const next = null;`,
     scenarios,
   },
   {

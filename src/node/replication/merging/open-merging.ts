@@ -46,20 +46,13 @@ function protocolOf(
   recovered: MergingRecovered,
   summary: Summary,
 ): MergingProtocol {
-  const identity = { id: host.self, seed: Math.floor(host.random.next() * 2 ** 32) };
+  const { self: id, merging, copyBytesPerSecond } = host;
+  const own = { ...merging, copyBytesPerSecond, id, seed: Math.floor(host.random.next() * 2 ** 32) };
   if (replication === "gossip") {
-    const machine = new Gossip(
-      { ...DEFAULT_GOSSIP_OPTIONS, ...host.merging, ...identity },
-      recovered,
-      summary,
-    );
+    const machine = new Gossip({ ...DEFAULT_GOSSIP_OPTIONS, ...own }, recovered, summary);
     return { machine, codec: gossipCodec } as MergingProtocol;
   }
   const sloppy = quorum?.sloppy ?? false;
-  const machine = new Quorum(
-    { ...DEFAULT_QUORUM_OPTIONS, ...host.merging, ...identity, sloppy },
-    recovered,
-    summary,
-  );
+  const machine = new Quorum({ ...DEFAULT_QUORUM_OPTIONS, ...own, sloppy }, recovered, summary);
   return { machine, codec: quorumCodec } as MergingProtocol;
 }

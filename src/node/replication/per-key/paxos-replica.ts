@@ -65,7 +65,12 @@ export class PaxosReplica extends HostedReplica {
     this.store = new SlotStore(records);
     this.#interpreter = interpreterOf(host, group, () => this.#members.floor ?? 0);
     this.machine = new Paxos(
-      { ...DEFAULT_PAXOS_OPTIONS, id: host.self, life: Math.floor(host.random.next() * 2 ** 32) },
+      {
+        ...DEFAULT_PAXOS_OPTIONS,
+        id: host.self,
+        life: Math.floor(host.random.next() * 2 ** 32),
+        copyBytesPerSecond: host.copyBytesPerSecond,
+      },
       recovered?.map((bytes) => paxosCodec.decodeRecord(bytes)) ?? born(this.#members.acceptors!),
       this.store,
       this.#interpreter,

@@ -1,0 +1,26 @@
+/** The pace of a copy that is made page by page, by a machine that sets its own timers. */
+import type { Millis } from "./machine.ts";
+
+export class CopyPace {
+  readonly #bytesPerSecond: number;
+  #pageBegan: Millis;
+  #pageBytes = 0;
+
+  constructor(bytesPerSecond: number, now: Millis) {
+    this.#bytesPerSecond = bytesPerSecond;
+    this.#pageBegan = now;
+  }
+
+  add(bytes: number): void {
+    this.#pageBytes += bytes;
+  }
+
+  /** Ends a page, and returns the whole milliseconds to wait before the next one begins. */
+  rest(now: Millis): Millis {
+    const due = this.#pageBegan + (1000 * this.#pageBytes) / this.#bytesPerSecond;
+    const rest = Math.max(0, Math.floor(due - now));
+    this.#pageBegan = now + rest;
+    this.#pageBytes = 0;
+    return rest;
+  }
+}
