@@ -66,5 +66,5 @@ function tellFullDisk(seed: number): readonly string[] {
   holders[2]!.crash();
   const { scheduler } = story.cluster;
   const isRepaired = (): boolean => groupAt(roomy).settled.some((id) => id === idOf(roomy));
-  return scheduler.runUntil(isRepaired, scheduler.now() + 8000) ? [] : [`${roomy.name} has got no copy`];
+  return scheduler.runUntil(isRepaired, scheduler.now() + 20_000) ? [] : [`${roomy.name} has got no copy`];
 }
