@@ -30,7 +30,6 @@ const SIGNALS = flags.signals.split(",");
 const RELAY_HOST = "127.0.0.2";
 const PAUSE_MS = 50;
 const MAX_WAIT_MS = 30_000;
-const MAX_TRANSFER_ATTEMPTS = 5;
 
 async function startRelay(port, delay) {
   const relay = createServer({ noDelay: true }, (near) => {
@@ -107,25 +106,14 @@ async function underLoad(cluster, during) {
   return clients;
 }
 
-/** A transfer is refused while the group changes its view, or hands over to its preferred leader. */
-async function transfer(cluster, group, node) {
-  for (let attempt = 1; ; attempt++) {
-    try {
-      return await cluster.admin({ type: "transfer-leader", group, to: node.name });
-    } catch (error) {
-      if (attempt === MAX_TRANSFER_ATTEMPTS) throw error;
-      console.error(`trying again: ${error.message}`);
-      await sleep(500);
-    }
-  }
-}
-
 /** By keyspace: the times until the other nodes acknowledge a write, sorted. */
 async function loseLeader(cluster, signal, clients) {
   const leaders = await leadersOf(cluster);
   const victim = leaders.get("system").node;
   const moved = PROTOCOLS.flatMap((keyspace) => leaders.get(keyspace) ?? []);
-  await Promise.all(moved.map(({ group }) => transfer(cluster, group, victim)));
+  await Promise.all(
+    moved.map(({ group }) => cluster.admin({ type: "transfer-leader", group, to: victim.name })),
+  );
   // Long enough for the new leaders to serve, and too short for the preferred ones to take over again.
   await sleep(1000);
   const probes = clients

@@ -4,6 +4,7 @@ import type { GroupId } from "../../core/ids.ts";
 import type { SimulatedHost } from "../../sim/simulated-host.ts";
 import { Story } from "../../sim/stories.testkit.ts";
 import type { AdminResult } from "../../api/admin.ts";
+import { WideStory } from "../wide-area.testkit.ts";
 
 function busyShard(): { story: Story; group: GroupId; leader: SimulatedHost; others: SimulatedHost[] } {
   const story = new Story({ defaultShards: 1 });
@@ -44,3 +45,25 @@ test("one that does not come back is given up within 2.5 s, and the shard takes 
   expect(story.cluster.scheduler.now() - from).toBeLessThan(2500);
   expect(story.do(leader.name, "set a 2")).toBe("OK");
 });
+
+test.each(["the target", "a third node"])(
+  "between regions, one outlasts the views that a stall of %s causes",
+  (who) => {
+    const story = new WideStory(150, ["primary"]);
+    story.startClients();
+    story.pass(1000);
+    const leader = story.leaderIn("primary")!;
+    const group = leader.node!.groupOfKey(new TextEncoder().encode("primary:"))!;
+    const stalled = story.othersThan(leader).find((host) => host !== story.systemLeader)!;
+    const transferee =
+      who === "the target" ? stalled : story.othersThan(leader).find((host) => host !== stalled)!;
+    stalled.clock!.pause();
+    story.cluster.scheduler.after(1200, () => stalled.clock!.resume());
+    story.pass(1300);
+    expect(story.admin(leader.name, { type: "transfer-leader", group, to: transferee.name })).toMatchObject({
+      ok: true,
+    });
+    story.pass(1500);
+    expect(story.leaderIn("primary")).toBe(transferee);
+  },
+);
