@@ -38,3 +38,15 @@ test("a merging shard goes on from an unfinished copy, or else empty, and the lo
   expect(choose(null, null).loss).toContain("empty at n2: all its keys are lost");
   expect(() => choose(9)).toThrow("no working node");
 });
+
+test("a merging shard is not promoted while its holder is back, and still counts as lost", () => {
+  const { state } = fakeNode();
+  const replica = state.replicas[1]!;
+  const info = state.nodes[0]!;
+  const view = assembleView({ url: "", status: state }, [
+    { info: { ...info, name: "n1", leaving: true, lost: true }, status: state, problem: null },
+    { info: { ...info, name: "n2" }, status: { ...state, replicas: [] }, problem: null },
+  ]);
+  const shard = view.shards.find(({ group }) => group === replica.group)!;
+  expect(() => choiceForOrphan(view, shard)).toThrow("may be at n1, up again");
+});

@@ -56,6 +56,19 @@ function choiceUnderViews(view: ClusterView, shard: ShardView): Choice {
 /** Unfinished copies of a merging shard are merged later, whichever node is chosen. The longest serves first. */
 export function choiceForOrphan({ nodes }: ClusterView, shard: ShardView): Choice {
   const title = `${shard.keyspace}/${shard.shard}`;
+  // A node counts as lost for some seconds after its return. If it was removed, a promotion would expel it.
+  const returned = nodes.filter(
+    ({ info, status }) =>
+      info.lost === true &&
+      status?.id === info.id &&
+      (shard.replicas.some(({ node }) => node === info.name) ||
+        status.replicas.some(({ group }) => group === shard.group)),
+  );
+  if (returned.length > 0)
+    throw new CliError(
+      `nothing was changed: the data of ${title} may be at ${listOf(returned.map(({ info }) => info.name))}, up again`,
+      "The shard goes on by itself 10 s after that node has rejoined. If it cannot rejoin, stop it and promote again.",
+    );
   const answers = nodes.flatMap(({ info, status }) => {
     if (status === null) return [];
     const replica = status.replicas.find(({ group }) => group === shard.group);
