@@ -261,6 +261,15 @@ describe("nodes without room (P8)", () => {
     expect([cluster.loads(), plan(cluster.catalog).size]).toEqual([[8, 8, 0, 0, 8], 0]);
   });
 
+  test("get no repair either where they have a read replica", () => {
+    const cluster = new PaperCluster(inRegions("eu", "eu", "eu", "eu"))
+      .create({ name: "a", shards: 1, readReplicas: { eu: 1 } })
+      .join({ region: "eu" });
+    const { replicas, readers } = cluster.groupsOf()[0]!;
+    cluster.setFull(readers![0]!, "disk").setLost(replicas[2]!, true).settle();
+    expect(cluster.groupsOf()[0]).toMatchObject({ replicas: [replicas[0], replicas[1], 5], readers });
+  });
+
   test("give up the copies that a full disk keeps from ending", () => {
     const cluster = repairing();
     cluster.begin();

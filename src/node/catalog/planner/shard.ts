@@ -101,7 +101,9 @@ function mended(rules: Rules, present: readonly Host[], ranking: Ranking): Host[
 
 /** A full node keeps what it has. A copy that it has not finished cannot end while its disk is full. */
 function lacksRoom({ voters, readers, joined }: Shard, host: Host): boolean {
-  if (host.full === null || readers.includes(host)) return false;
+  if (host.full === null) return false;
+  // A read replica that becomes a voter adds no replica to its node, but no step leads to a full disk.
+  if (readers.includes(host)) return host.full === "disk";
   return !voters.includes(host) || (host.full === "disk" && !joined.includes(host.id));
 }
 
