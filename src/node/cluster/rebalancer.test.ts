@@ -185,6 +185,8 @@ test.each([
   expect(story.placement).toMatchObject({ keyspaces: [{ copies: 2 }], shortfalls: [] });
   expect([story.do(other, "set new v"), story.do(other, "get old")]).toEqual(["OK", null]);
   if (end !== "returns") return;
+  // A deletion removes only what it has seen.
+  story.do(other, "del old");
   story.host(name).start();
   story.eventually("its data", () => story.do(other, "get old") === "v");
 });
