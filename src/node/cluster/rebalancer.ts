@@ -11,6 +11,7 @@ import { nextSteps, replicaCounts } from "../catalog/planner/steps.ts";
 import { type Catalog, type CatalogNode, type Fullness, isPlanned } from "../catalog/state.ts";
 import type { NodeContext } from "../context.ts";
 import { Arrivals } from "./arrivals.ts";
+import { FullDisks } from "./full-disks.ts";
 
 /** A node counts as back once it has been up for this long, so one that crashes at each start is lost too. */
 const STEADY_MS = 10_000;
@@ -18,8 +19,6 @@ const STEADY_MS = 10_000;
 const REMOVED_LOST_AFTER_MS = 60_000;
 /** If it was down when it was removed, the operator has given it up already. This allows for a restart. */
 const REMOVED_DOWN_LOST_AFTER_MS = 10_000;
-/** A disk has room again as soon as an unfinished copy is deleted, and would get the same one again. */
-const FULL_FOR_MS = 60_000;
 
 export interface Signs {
   /** Other nodes vouch for it, whether or not this one reaches it. */
@@ -39,8 +38,7 @@ export class Rebalancer {
   readonly #absences = new Map<NodeId, Absence>();
   /** The nodes that have not been connected since before any removal. */
   readonly #downUnremoved = new Set<NodeId>();
-  /** When each node's disk was last known to be full. */
-  readonly #fullAt = new Map<NodeId, Millis>();
+  readonly #disks = new FullDisks();
   readonly #arrivals = new Arrivals();
   #counted: { readonly catalog: Catalog; readonly held: ReadonlyMap<NodeId, number> } | null = null;
   /** Followed to its end unless nodes or keyspaces change: only a whole plan is sure to be an improvement. */
@@ -69,7 +67,7 @@ export class Rebalancer {
     ) {
       this.#absences.clear();
       this.#downUnremoved.clear();
-      this.#fullAt.clear();
+      this.#disks.clear();
       this.#arrivals.clear();
       this.#plan = null;
       return;
@@ -133,7 +131,10 @@ export class Rebalancer {
   /** Proposes to correct one node's mark, if that is due. Nodes are marked as full only while replicas move. */
   #reportsRoom(catalog: Catalog, isMoving: boolean): boolean {
     for (const node of catalog.nodes) {
-      if (!isMoving && node.full === undefined) continue;
+      if (!isMoving && node.full === undefined) {
+        this.#disks.forget(node.id);
+        continue;
+      }
       const full = this.#fullnessOf(node, catalog);
       if (full === (node.full ?? null)) continue;
       const { logger } = this.#node;
@@ -149,8 +150,8 @@ export class Rebalancer {
     const { clock, options } = this.#node;
     const now = clock.now();
     // A new leader does not know for how long a marked node has had room.
-    if (!this.#signs.hasRoom(id) || (full === "disk" && !this.#fullAt.has(id))) this.#fullAt.set(id, now);
-    if (now - (this.#fullAt.get(id) ?? -Infinity) < FULL_FOR_MS) return "disk";
+    if (!this.#signs.hasRoom(id) || (full === "disk" && !this.#disks.knows(id))) this.#disks.note(id, now);
+    if (this.#disks.isAvoided(id, now)) return "disk";
     if (this.#counted?.catalog !== catalog) this.#counted = { catalog, held: replicaCounts(catalog) };
     return (this.#counted.held.get(id) ?? 0) >= options.limits.maxShards ? "shards" : null;
   }
