@@ -1,5 +1,5 @@
 /** What nodes do for typed clients that know no resharding (src/data/shard/ranges/SPEC.md, R9 and R10). */
-import { expect, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { extent, seeds } from "../../../test/extent.ts";
 import type { WatchHandle } from "../../api/watch.ts";
 import { binaryString } from "../../core/bytes.ts";
@@ -10,6 +10,7 @@ import { compareReplicas } from "../../sim/oracle/compare-replicas.ts";
 import { type Asked, plain } from "../../sim/stories.testkit.ts";
 import { commandCall } from "../../sim/workloads/workload.ts";
 import { runClientRequest } from "../requests/client-request.ts";
+import { Levels } from "./levels.ts";
 import { Resharded } from "./resharding.testkit.ts";
 
 const NODES = ["n1", "n2", "n3"];
@@ -79,7 +80,7 @@ function outdate(story: Resharded): { readonly away: string; resume(): void } {
 }
 
 test.each(seeds(extent({ gate: 1, soak: 6 })))(
-  "watchers that roam and pause get each key's changes once and in order, while shards come and go and a node is cut off (seed %i)",
+  "watchers that roam and pause get each key's changes once and in order, while shards come and go, a node is cut off and one crashes (seed %i)",
   (seed) => {
     const story = new Resharded({ shards: 2 }, { seed });
     const random = story.cluster.random.fork("watchers");
@@ -97,6 +98,12 @@ test.each(seeds(extent({ gate: 1, soak: 6 })))(
       else watcher.handle!.resume();
       if (++turns === 60) story.isolate(story.host(random.pick(NODES.slice(1))));
       if (turns === 200) story.cluster.network.heal();
+      if (turns === 30) {
+        const host = story.host(random.pick(NODES.slice(1)));
+        host.crash();
+        host.start();
+        for (const each of watchers) each.at("n1");
+      }
     };
     for (const shards of extent({ gate: [3], soak: [5, 1, 3] })) story.reshard(shards, meanwhile);
     story.cluster.network.heal();
@@ -150,9 +157,43 @@ test("writes after a flush come after that of every shard, and an idle watch wri
   story.pass(300);
   expect(watcher.heard.at(-1)).toBe(`${keysIn(story, 0)[0]}=v`);
   expect(watcher.heard.filter((change) => change === "flush")).toHaveLength(3);
-  const revisions = story.at(0, ".range-revisions");
+  new Watcher(story, 0).at("n3");
+  story.pass(1500);
+  const raise = vi.spyOn(Levels.prototype, "raise");
+  onTestFinished(() => raise.mockRestore());
+  story.pass(2500);
+  expect(raise).not.toHaveBeenCalled();
+});
+
+test("idle watchers resume after all nodes have restarted, also that of a home without changes", () => {
+  const story = new Resharded({ shards: 2 });
+  const [[idle], [busy]] = [keysIn(story, 0), keysIn(story, 1)];
+  story.reshard(3);
+  const watchers = [0, 1].map((home) => new Watcher(story, home).at("n2"));
+  story.until("the start", () => watchers.every(({ started }) => started));
+  story.do("n1", `set ${busy} before`);
+  story.pass(1500);
+  for (const name of NODES) {
+    const host = story.host(name);
+    let stopped = false;
+    host.stop(() => (stopped = true));
+    story.until("the node to stop", () => stopped);
+    host.start();
+    story.ready();
+  }
+  for (const watcher of watchers) watcher.at("n1");
   story.pass(1000);
-  expect(story.at(0, ".range-revisions")).toEqual(revisions);
+  for (const key of [idle, busy]) story.do("n1", `set ${key} after`);
+  story.pass(300);
+  expect(watchers.map(({ end }) => end)).toEqual([null, null]);
+  expect(heardBy(watchers)).toEqual([`${idle}=after`, `${busy}=before`, `${busy}=after`]);
+});
+
+test("a merged revision is of another history in a keyspace that was never resharded", () => {
+  const story = new Resharded();
+  const watcher = new Watcher(story, 0, MERGED_REVISIONS + 5).at("n2");
+  story.until("the end", () => watcher.end !== null);
+  expect(watcher.end).toMatchObject({ error: "compacted" });
 });
 
 test.each([1, 2])("a node that still knows %i shards lets no watcher pass changes in a new one", (known) => {

@@ -15,7 +15,7 @@ import { isResharded, MERGED_REVISIONS } from "../../core/crossings.ts";
 import type { ErrorCode } from "../../core/errors.ts";
 import type { GroupId } from "../../core/ids.ts";
 import { homeOfKey } from "../../core/placement/layout.ts";
-import type { Clock } from "../../core/world.ts";
+import type { Clock, TimerHandle } from "../../core/world.ts";
 import { CHANGES_PAGE_BYTES } from "../../data/shard/changes.ts";
 import type { Level, Levels } from "./levels.ts";
 
@@ -35,6 +35,8 @@ interface FollowedShard {
 
 /** Without events, shards are raised when one is so far ahead, so that the position stays one to resume from. */
 const QUIET_REVISIONS = 500;
+/** Or after this time: a replica that restarts forgets its history, and serves only positions at its present. */
+const QUIET_MS = 1000;
 
 export class HomeWatch implements WatchHandle {
   readonly #host: HomeWatchHost;
@@ -50,6 +52,7 @@ export class HomeWatch implements WatchHandle {
   #lowest = 0;
   #highest = 0;
   #isRaising = false;
+  #quietTimer: TimerHandle | null = null;
   /** Grows whenever the shards are let go, so that the answers of earlier rounds are ignored. */
   #attempt = 0;
   #started = false;
@@ -78,6 +81,7 @@ export class HomeWatch implements WatchHandle {
   close(): void {
     this.#attempt++;
     this.#isRaising = false;
+    this.#cancelQuietTimer();
     this.#alone?.close();
     this.#alone = null;
     for (const { handle } of this.#shards) handle.close();
@@ -129,6 +133,7 @@ export class HomeWatch implements WatchHandle {
   #raise(revision: number, then: (level: Level) => void): void {
     const attempt = this.#attempt;
     this.#isRaising = true;
+    this.#cancelQuietTimer();
     this.#host.levels.raise(this.#home, revision, (level) => {
       if (attempt !== this.#attempt) return undefined;
       this.#isRaising = false;
@@ -193,9 +198,23 @@ export class HomeWatch implements WatchHandle {
       this.#listener.onEvents(events, MERGED_REVISIONS + upTo);
     }
     if (this.#paused || this.#isRaising || shards !== this.#shards) return;
-    const furthest = Math.max(this.#highest, ...shards.map(({ upTo }) => upTo));
+    const lag = this.#furthest - this.#lowest;
     const isHeldUp = shards.some(({ events }) => (events.at(-1)?.revision ?? 0) > this.#lowest);
-    if (isHeldUp || furthest - this.#lowest >= QUIET_REVISIONS) this.#raise(furthest, () => this.#deliver());
+    if (isHeldUp || lag >= QUIET_REVISIONS) this.#catchUp();
+    else if (lag > 0) this.#quietTimer ??= this.#host.clock.setTimer(QUIET_MS, () => this.#catchUp());
+  }
+
+  get #furthest(): number {
+    return Math.max(this.#highest, ...this.#shards.map(({ upTo }) => upTo));
+  }
+
+  #catchUp(): void {
+    this.#raise(this.#furthest, () => this.#deliver());
+  }
+
+  #cancelQuietTimer(): void {
+    this.#quietTimer?.cancel();
+    this.#quietTimer = null;
   }
 
   #endAsCompacted(detail: string): void {

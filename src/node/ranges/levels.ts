@@ -38,6 +38,11 @@ const OUTDATED: WatchRefusal = {
   error: "no-leader",
   detail: "This node has yet to learn where keys have moved.",
 };
+/** The watcher has its merged revision from elsewhere, such as a cluster that this one has replaced. */
+const NEVER_RESHARDED: WatchRefusal = {
+  error: "compacted",
+  detail: "The revision is of another history: no keys have moved in this keyspace.",
+};
 const DROPPED: WatchRefusal = { error: "unknown-keyspace", detail: "" };
 
 export class Levels {
@@ -97,7 +102,8 @@ export class Levels {
         keyspace.groups.length === groups.length &&
         shards.every(([, step]) => step <= keyspace.layout!.step);
       if (isKnown) return done({ keyspace, shards });
-      if (roundsLeft === 0) return done(OUTDATED);
+      const hasMoved = keyspace.layout !== undefined || shards.some(([, step]) => step > 0);
+      if (roundsLeft === 0) return done(hasMoved ? OUTDATED : NEVER_RESHARDED);
       return void host.clock.setTimer(REST_MS, () => this.#run(first, revision, roundsLeft - 1, done));
     });
   }

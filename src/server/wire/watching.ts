@@ -7,6 +7,7 @@
  *   watch ──▶ watch-start ──▶ watch-events ──▶ (watch-more) ──▶ watch-events … ──▶ watch-end
  * ```
  */
+import { MERGED_REVISIONS } from "../../core/crossings.ts";
 import { ERRORS, type ErrorCode } from "../../core/errors.ts";
 import type { KvorumNode } from "../../node/api.ts";
 import type { WatchHandle } from "../../api/watch.ts";
@@ -82,7 +83,9 @@ export class AttachedWatches {
         },
         onEvents: (events, upTo) => {
           if (this.#endIfRefused(number, open)) return;
-          if (events.length === 0 && upTo - (open.told ?? 0) < QUIET_REVISIONS) return;
+          // A watch that merges shards limits its own reports of progress (node/ranges/home-watch.ts).
+          const isDue = upTo >= MERGED_REVISIONS || upTo - (open.told ?? 0) >= QUIET_REVISIONS;
+          if (events.length === 0 && !isDue) return;
           open.told = upTo;
           handle.pause();
           this.#host.send({ type: "watch-events", number, upTo, events });

@@ -145,14 +145,17 @@ export const slotCommands: readonly CommandSpec[] = [
     ranges: rangesOfCount,
     run: (records, args, context) => [countKeys(records, args, context), context.shard.ownership?.step ?? 0],
   }),
-  /** `revision`: the shard's later changes are beyond it. */
+  /**
+   * `revision`: the shard's later changes are beyond it. The command takes no number of its own, so that idle
+   * shards stay at the position of their watchers.
+   */
   writeCommand({
     ...SLOT_STEP,
     id: 618,
     name: ".slot-advance",
     arity: 2,
     run(_records, args, { shard }): Advanced {
-      shard.version = Math.max(shard.version, numberArg(args, 0));
+      shard.version = Math.max(shard.version - 1, numberArg(args, 0));
       const { version, ownership } = shard;
       return [version, ownership?.step ?? 0, ownership?.bySlot === true ? ownership.unmixedUpTo : version];
     },
