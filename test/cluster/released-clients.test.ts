@@ -21,11 +21,18 @@ beforeAll(async () => {
 });
 afterAll(() => cluster.end());
 
+/** The folders of the releases that are built, by commit. */
+const built = new Map<string, string>();
+afterAll(() => built.forEach((folder) => rmSync(folder, { recursive: true })));
+
 /** The tests use only what has kept its types since. */
 async function clientOf(commit: string): Promise<typeof today> {
-  const folder = mkdtempSync(join(tmpdir(), "kvorum-release-"));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  buildRelease(folder, commit);
+  let folder = built.get(commit);
+  if (folder === undefined) {
+    folder = mkdtempSync(join(tmpdir(), "kvorum-release-"));
+    built.set(commit, folder);
+    buildRelease(folder, commit);
+  }
   return (await import(pathToFileURL(join(folder, "dist/client/index.js")).href)) as typeof today;
 }
 
@@ -46,6 +53,16 @@ async function valuesIn(changes: AsyncIterable<today.Change<number>>): Promise<n
   return values;
 }
 
+async function reshardWhile(name: string, shards: number, meanwhile?: () => Promise<void>): Promise<void> {
+  const node = cluster.nodes[0]!;
+  expect(await node.admin({ type: "keyspace-alter", name, limits: {}, shards })).toMatchObject({ ok: true });
+  await until(async () => {
+    await meanwhile?.();
+    const found = (await node.status())?.keyspaces.find((each) => each.name === name);
+    return found?.shards === shards && found.resharding === undefined;
+  }, "resharding to end");
+}
+
 test.for([RELEASES[4], RELEASES[1]].slice(0, extent({ gate: 1, soak: 2 })))(
   "the client of %s watches, resumes and reads its writes while shards come and go",
   async (commit, { skip }) => {
@@ -63,17 +80,7 @@ test.for([RELEASES[4], RELEASES[1]].slice(0, extent({ gate: 1, soak: 2 })))(
       const read = await Promise.all(KEYS.map((key) => keyspace.get(key, { consistency: "sequential" })));
       expect(read).toEqual(KEYS.map(() => value));
     };
-    const reshard = async (shards: number): Promise<void> => {
-      const node = cluster.nodes[0]!;
-      expect(await node.admin({ type: "keyspace-alter", name, limits: {}, shards })).toMatchObject({
-        ok: true,
-      });
-      await until(async () => {
-        await write(written.length);
-        const found = (await node.status())?.keyspaces.find((each) => each.name === name);
-        return found?.shards === shards && found.resharding === undefined;
-      }, "resharding to end");
-    };
+    const reshard = (shards: number) => reshardWhile(name, shards, () => write(written.length));
 
     await write(0);
     await reshard(4);
@@ -105,3 +112,44 @@ test.for([RELEASES[4], RELEASES[1]].slice(0, extent({ gate: 1, soak: 2 })))(
     expect(await valuesIn(resumed)).toEqual(KEYS.map(() => [-1]));
   },
 );
+
+test("a released client watches a range keyspace that loses shards, and waits for locks that move", async ({
+  skip,
+}) => {
+  skip(missing(RELEASE_IN_HISTORY, !hasRelease()));
+  const { connect, register, lock } = await clientOf(RELEASES[4]);
+  const keyspaces = {
+    ranged: register<number>({ placement: "range", shards: 2 }),
+    locks: lock({ shards: 1 }),
+  };
+  const db = await connect(cluster.url, { keyspaces, ensure: true, timeout: WAIT_LIMIT_MS });
+  onTestFinished(() => db.close());
+  const watch = db.ranged.watch();
+  const from = await watch.started();
+  const live = valuesIn(watch);
+  const written: number[] = [];
+  const write = async (value = written.length): Promise<void> => {
+    written.push(value);
+    await Promise.all(KEYS.map((key) => db.ranged.set(key, value)));
+  };
+  const node = cluster.nodes[0]!;
+  const split = await node.admin({ type: "range-split", name: "ranged", key: "key4", shard: 1 });
+  expect(split).toMatchObject({ ok: true });
+  await until(async () => {
+    await write();
+    const layout = (await node.status())?.keyspaces.find(({ name }) => name === "ranged")?.layout;
+    return layout?.move === null && layout.totals.moves > 0;
+  }, "the range to move");
+  await reshardWhile("ranged", 1, write);
+  await write(-1);
+  expect(await live).toEqual(KEYS.map(() => written));
+  expect(await valuesIn(db.ranged.watch({ from }))).toEqual(KEYS.map(() => written));
+
+  // The leases outlast the test, so only a release can end a wait.
+  const options = { ttl: 600_000 };
+  const held = await Promise.all(KEYS.map((key) => db.locks.acquire(key, options)));
+  const waiting = Promise.all(KEYS.map((key) => db.locks.acquire(key, options)));
+  await reshardWhile("locks", 3);
+  expect(await Promise.all(held.map((each) => each.release()))).not.toContain(false);
+  for (const [i, { token }] of (await waiting).entries()) expect(token).toBeGreaterThan(held[i]!.token);
+});
