@@ -25,6 +25,8 @@ import type { KeyspaceInfo } from "../api/keyspaces.ts";
 export interface ClientRuntime {
   readonly clock: Pick<Clock, "now" | "setTimer"> & Partial<Pick<Clock, "defer">>;
   readonly random: Pick<Random, "next">;
+  /** Names the process as the owner of locks. Default: its host and process id. */
+  readonly name?: string;
 }
 
 export type OutcomeListener = (outcome: Outcome) => void;
@@ -35,6 +37,7 @@ const CLOSE_GRACE_MS = 1_000;
 export class ClientDriver {
   readonly clock: ClientRuntime["clock"];
   readonly random: ClientRuntime["random"];
+  readonly name: string | undefined;
   /** Exposed for watches and channels, which do their own routing. */
   readonly transport: ClientTransport;
   readonly #machine: ClientMachine;
@@ -54,11 +57,12 @@ export class ClientDriver {
 
   constructor(
     transport: ClientTransport,
-    { clock, random }: ClientRuntime,
+    { clock, random, name }: ClientRuntime,
     options?: Partial<MachineOptions>,
   ) {
     this.clock = clock;
     this.random = random;
+    this.name = name;
     this.transport = transport;
     this.#machine = new ClientMachine(() => random.next(), { ...DEFAULT_MACHINE_OPTIONS, ...options });
     transport.listen({

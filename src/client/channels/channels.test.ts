@@ -4,7 +4,7 @@ import { z } from "zod";
 import { soakTest } from "../../../test/soak.testkit.ts";
 import { nodeId } from "../../core/ids.ts";
 import { PEER_VERSION } from "../../core/world.ts";
-import { ChannelSession } from "../../server/wire/channel-session.ts";
+import { ChannelSession } from "../../node/requests/channel-session.ts";
 import { Story } from "../../sim/stories.testkit.ts";
 import { partitions } from "../../sim/world/network-faults.ts";
 import { passing } from "../cluster.testkit.ts";

@@ -86,7 +86,7 @@ export class Leases extends Keyspace<KeyOperations> {
       keyspace: this.name,
       key: this.operations.names.inside(key),
       owner: encodeText(
-        `${nameText(options.owner ?? defaults.owner ?? processName(), "An owner")}#${unique}`,
+        `${nameText(options.owner ?? defaults.owner ?? this.driver.name ?? processName(), "An owner")}#${unique}`,
       ),
       ttl,
       margin,

@@ -18,7 +18,7 @@ import type { AdminResult } from "../../api/admin.ts";
 import type { KvorumNode } from "../../node/api.ts";
 import type { WatchHandle, WatchListener, WatchOptions } from "../../api/watch.ts";
 import { runClientRequest } from "../../node/requests/client-request.ts";
-import { ChannelSession } from "../wire/channel-session.ts";
+import { ChannelSession } from "../../node/requests/channel-session.ts";
 
 export class NodeTransport implements ClientTransport {
   readonly #node: KvorumNode;

@@ -28,7 +28,7 @@ import type { Access, Need } from "../security/access.ts";
 import { administer } from "../security/administer.ts";
 import type { Security } from "../security/security.ts";
 import { runCall } from "./call.ts";
-import { ChannelSession } from "./channel-session.ts";
+import { ChannelSession } from "../../node/requests/channel-session.ts";
 import { topologyOf } from "./topology.ts";
 import { AttachedWatches } from "./watching.ts";
 import { UNDECIDED_ACCESS } from "../security/starting.ts";
@@ -206,6 +206,10 @@ export class AttachedClient implements FrameStreamOwner {
       },
       unsentBytes: () => this.#stream.unsentBytes,
       refusal: (role) => this.#refusal({ type: "everywhere", role }),
+      repeat: (interval, task) => {
+        const timer = setInterval(task, interval).unref();
+        return { cancel: () => clearInterval(timer) };
+      },
     });
     this.#begin(body.length);
     this.#channels.onRequest(body, () => {

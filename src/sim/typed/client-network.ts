@@ -22,6 +22,8 @@ export interface ClientNetworkFaults {
   readonly outage: Millis;
   /** The fraction of lost replies after which the shard also ends the session, as it does on eviction. */
   readonly endSession: number;
+  /** As over TCP, a loss also breaks the connection, within this time. Default: the connection stays. */
+  readonly lossBreaksWithin?: Millis;
   /** The one-way latency to a host. Default: random. */
   readonly distance?: (host: string) => Millis;
 }

@@ -11,6 +11,7 @@ import { toForwarded } from "../../api/transport.ts";
 import { topologyFrom } from "../../client/topology.ts";
 import { commandNamed } from "../../data/shard/command-table.ts";
 import type {
+  ChannelLinkListener,
   ClientRequest,
   ClientTransport,
   ReplyListener,
@@ -19,6 +20,7 @@ import type {
 import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
 import type { AdminResult } from "../../api/admin.ts";
 import type { WatchHandle, WatchListener, WatchOptions } from "../../api/watch.ts";
+import { ChannelSession } from "../../node/requests/channel-session.ts";
 import { nextToAsk, runClientRequest } from "../../node/requests/client-request.ts";
 import type { Node } from "../../node/node.ts";
 import type { SimulatedClock } from "../simulated-clock.ts";
@@ -53,6 +55,7 @@ interface Connection {
   /** The process at the other end. */
   clock: SimulatedClock | null;
   readonly pending: Set<Pending>;
+  /** Ends each of its watches, and its link for channels. */
   readonly watches: Set<WatchListener["onEnd"]>;
 }
 
@@ -67,6 +70,7 @@ export class SimulatedClientTransport implements ClientTransport {
   readonly #unreachableUntil = new Map<string, Millis>();
   #asking = false;
   #closed = false;
+  #isCutOff = false;
 
   /** `process`: set for a client that can be paused or killed, and then receives nothing. */
   constructor(
@@ -89,6 +93,21 @@ export class SimulatedClientTransport implements ClientTransport {
   heal(): void {
     this.#faults = NO_CLIENT_FAULTS;
     this.#unreachableUntil.clear();
+  }
+
+  /** Applies to requests from now on. */
+  setFaults(faults: ClientNetworkFaults): void {
+    this.#faults = faults;
+  }
+
+  /** Breaks all connections, and lets no new one open until `reconnect`. */
+  cutOff(): void {
+    this.#isCutOff = true;
+    for (const connection of this.#connections.values()) this.#break(connection);
+  }
+
+  reconnect(): void {
+    this.#isCutOff = false;
   }
 
   listen(listener: TransportListener): void {
@@ -119,23 +138,33 @@ export class SimulatedClientTransport implements ClientTransport {
     if (connection.state === "open") this.#transmit(connection, pending);
   }
 
-  createKeyspace(_definition: KeyspaceDeclaration, done: (result: AdminResult) => void): void {
-    const message = "The simulator creates its keyspaces itself.";
-    this.#later(0, () => done({ ok: false, code: "forbidden", message }));
+  createKeyspace(spec: KeyspaceDeclaration, done: (result: AdminResult) => void): void {
+    const { name } = this.#random.pick(this.#cluster.hosts);
+    let isAnswered = false;
+    const answer = (result: AdminResult): void => {
+      if (isAnswered) return;
+      isAnswered = true;
+      this.#later(this.#delay(name), () => this.#deliver(() => done(result)));
+    };
+    this.#later(this.#delay(name), () => {
+      const { node, clock } = this.#hostOf(name) ?? {};
+      if (!node?.ready || !clock || !this.#isReachable(name))
+        answer({ ok: false, code: "unreachable", message: ERRORS.unreachable.sentence });
+      else clock.deliver(() => node.admin({ type: "keyspace-create", spec }, answer));
+    });
+    this.#later(MAX_SILENCE_MS, () =>
+      answer({ ok: false, code: "unknown", message: ERRORS.unknown.sentence }),
+    );
   }
 
   /** As over TCP: in order, and ended with its connection. */
   watch(id: NodeId, group: GroupId, options: WatchOptions, listener: WatchListener): WatchHandle {
-    const { scheduler } = this.#cluster;
     const connection = this.#connections.get(id) ?? this.#connect(id, this.#names.get(id) ?? "");
     const { node, clock } = this.#hostOf(connection.name) ?? {};
     let handle: WatchHandle | undefined;
     let open = true;
-    let arrival = 0;
-    const tell = (task: () => void): void => {
-      arrival = Math.max(arrival, scheduler.now() + this.#delay(connection.name));
-      scheduler.at(arrival, () => this.#deliver(() => (open ? task() : undefined)));
-    };
+    const toClient = this.#inOrder(connection);
+    const tell = (task: () => void): void => toClient(() => this.#deliver(() => (open ? task() : undefined)));
     const close = (): void => {
       open = false;
       connection.watches.delete(end);
@@ -162,6 +191,42 @@ export class SimulatedClientTransport implements ClientTransport {
         });
     });
     return { pause: () => handle?.pause(), resume: () => handle?.resume(), close };
+  }
+
+  /** As over TCP: in order in both directions, and ended with its connection. */
+  channels(id: NodeId, listener: ChannelLinkListener): void {
+    const connection = this.#connections.get(id) ?? this.#connect(id, this.#names.get(id) ?? "");
+    const { node, clock } = this.#hostOf(connection.name) ?? {};
+    const [toNode, toClient] = [this.#inOrder(connection), this.#inOrder(connection)];
+    let open = true;
+    const tell = (task: () => void): void => toClient(() => this.#deliver(() => (open ? task() : undefined)));
+    if (!node || !clock) {
+      tell(() => listener.onEnd("unreachable", ""));
+      return;
+    }
+    const session = new ChannelSession({
+      channels: node.channels,
+      send: (notice) => tell(() => listener.onNotice(notice)),
+      unsentBytes: () => 0,
+      refusal: () => null,
+    });
+    const ask = (task: () => void): void => toNode(() => clock.deliver(task));
+    const close = (): void => {
+      open = false;
+      connection.watches.delete(end);
+      ask(() => session.close());
+    };
+    const end = (): void => {
+      tell(() => listener.onEnd("unreachable", ""));
+      toClient(() => this.#deliver(close));
+      // A client that was killed hears of nothing, but the node still drops its subscriptions.
+      ask(() => session.close());
+    };
+    const send = (request: Uint8Array): void => {
+      if (open && connection.state !== "closed") ask(() => session.onRequest(request, () => undefined));
+    };
+    connection.watches.add(end);
+    ask(() => tell(() => listener.onOpen({ send, close })));
   }
 
   close(): void {
@@ -249,7 +314,22 @@ export class SimulatedClientTransport implements ClientTransport {
   }
 
   #isReachable(name: string): boolean {
-    return this.#cluster.scheduler.now() >= (this.#unreachableUntil.get(name) ?? 0);
+    return !this.#isCutOff && this.#cluster.scheduler.now() >= (this.#unreachableUntil.get(name) ?? 0);
+  }
+
+  /** Returns a function that carries tasks in one direction of the connection, none overtaking another. */
+  #inOrder({ name }: Connection): (task: () => void) => void {
+    const { scheduler } = this.#cluster;
+    let arrival = 0;
+    return (task) => {
+      arrival = Math.max(arrival, scheduler.now() + this.#delay(name));
+      scheduler.at(arrival, task);
+    };
+  }
+
+  #afterLoss(connection: Connection): void {
+    const within = this.#faults.lossBreaksWithin;
+    if (within !== undefined) this.#later(this.#random.between(0, within), () => this.#break(connection));
   }
 
   // Requests and replies
@@ -266,7 +346,8 @@ export class SimulatedClientTransport implements ClientTransport {
       });
     }
     const delay = this.#delay(connection.name);
-    if (!random.chance(dropRequest)) this.#later(delay, () => this.#arrive(connection, pending));
+    if (random.chance(dropRequest)) this.#afterLoss(connection);
+    else this.#later(delay, () => this.#arrive(connection, pending));
     const mayRepeat = !request.write || request.envelope !== null;
     if (random.chance(repeatRequest) && mayRepeat)
       this.#later(delay + random.between(0, longDelay), () => this.#arrive(connection, pending));
@@ -297,6 +378,7 @@ export class SimulatedClientTransport implements ClientTransport {
       const { envelope } = pending.request;
       if (this.#random.chance(this.#faults.endSession) && envelope?.kind === "session")
         this.#endSession(connection, pending.request, envelope.token);
+      this.#afterLoss(connection);
       return;
     }
     this.#later(this.#delay(connection.name), () => {

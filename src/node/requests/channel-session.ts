@@ -1,9 +1,11 @@
 /** The publications and subscriptions of one typed client at this node, whatever carries its messages. */
 import { ERRORS, type ErrorCode } from "../../core/errors.ts";
+import type { Millis } from "../../core/machine.ts";
 import { Failure } from "../../core/reply.ts";
+import type { TimerHandle } from "../../core/world.ts";
 import { refuseGlobs } from "../../data/engine/glob.ts";
-import type { ChannelListener, Channels } from "../../node/api.ts";
-import { GUARANTEES, guaranteeOf, isBestEffort } from "../../node/channels/guarantees.ts";
+import type { ChannelListener, Channels } from "../api.ts";
+import { GUARANTEES, guaranteeOf, isBestEffort } from "../channels/guarantees.ts";
 import {
   type ChannelNotice,
   type ChannelRequest,
@@ -21,6 +23,8 @@ export interface ChannelSessionHost {
   unsentBytes(): number;
   /** Why the client does not have this role in every keyspace now; null: it has. */
   refusal(role: "read" | "write"): "unauthenticated" | "forbidden" | "no-leader" | null;
+  /** Runs the task periodically, until it is cancelled. Only needed if `refusal` can change. */
+  repeat?(interval: Millis, task: () => void): TimerHandle;
 }
 
 type Request<Type> = Extract<ChannelRequest, { readonly type: Type }>;
@@ -38,7 +42,7 @@ export class ChannelSession {
   readonly #host: ChannelSessionHost;
   /** Cancel functions by subscription id. */
   readonly #subscriptions = new Map<number, () => void>();
-  #recheck: NodeJS.Timeout | null = null;
+  #recheck: TimerHandle | null = null;
   #unanswered = 0;
   #isClosing = false;
 
@@ -123,7 +127,7 @@ export class ChannelSession {
     const listener = this.#listener(id, name);
     const cancel = (): void => channels[isPattern ? "unsubscribePattern" : "unsubscribe"](name, listener);
     this.#subscriptions.set(id, cancel);
-    this.#recheck ??= setInterval(() => this.#checkRole(), RECHECK_MS).unref();
+    this.#recheck ??= this.#host.repeat?.(RECHECK_MS, () => this.#checkRole()) ?? null;
     channels.join(name, (failure) => {
       if (this.#subscriptions.get(id) !== cancel) return;
       if (failure !== null) {
@@ -184,7 +188,7 @@ export class ChannelSession {
     this.#subscriptions.get(id)?.();
     this.#subscriptions.delete(id);
     if (this.#subscriptions.size > 0 || this.#recheck === null) return;
-    clearInterval(this.#recheck);
+    this.#recheck.cancel();
     this.#recheck = null;
   }
 
