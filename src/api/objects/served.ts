@@ -1,0 +1,90 @@
+/** The keys of served objects, and the summary that operators see (src/client/objects/passive/SPEC.md). */
+import { KvorumError } from "../../core/errors.ts";
+import { type Call, call } from "../types/call.ts";
+import { arrayOf, bytesOrNull } from "../types/replies.ts";
+
+/** All keys here lack the prefix of their keyspace. An object is one hash, whose key begins with this. */
+export const SERVED_PREFIX = "served/{";
+/** The directory that places the objects. Its keys are their names. */
+export const SERVERS_KEY = "servers";
+/** A sorted set that tells the servers when to wake which object. */
+export const ALARMS_KEY = "alarms";
+
+export const servedKey = (name: string): string => `${SERVED_PREFIX}${name}}`;
+
+/** The name of the object that has this key; null for any other key. */
+export const servedName = (key: string): string | null =>
+  key.startsWith(SERVED_PREFIX) && key.endsWith("}") ? key.slice(SERVED_PREFIX.length, -1) : null;
+
+export const mailboxKey = (address: string): string => `mail/{${address}}`;
+
+export const SERVED_FORMAT = 1;
+export const CLAIM_FIELD = "o";
+export const PROGRESS_FIELD = "m";
+
+/** Written by each new owner. */
+export interface Claim {
+  readonly format: number;
+  /** The version of the class that the state belongs to. */
+  readonly version: number;
+  /** The directory's token. */
+  readonly token: number;
+  /** The server's name in the directory. */
+  readonly server: string;
+}
+
+/** Written by each commit. */
+export interface Progress {
+  /** Calls, alarms and events of sockets that have run, including those that threw. */
+  readonly calls: number;
+  /** Bytes of the state. */
+  readonly size: number;
+  /** The highest stamp of a call whose reply was forgotten. */
+  readonly horizon: number;
+  readonly alarm: Alarm | null;
+}
+
+export interface Alarm {
+  /** Milliseconds since 1970. */
+  readonly at: number;
+  /** Unique to one setting of the alarm. */
+  readonly id: string;
+  readonly failures: number;
+}
+
+export interface ServedSummary {
+  readonly version: number;
+  /** Bytes of the state. */
+  readonly size: number;
+  readonly calls: number;
+  /** When the alarm is due, in milliseconds since 1970. */
+  readonly alarm: number | null;
+  /** The server that loaded it last. Only the directory knows whether that server still owns it. */
+  readonly lastOwner: string;
+  readonly token: number;
+}
+
+const parse = (bytes: Uint8Array): unknown => JSON.parse(new TextDecoder().decode(bytes));
+
+/** Throws `contradiction` for a format of a later release. */
+export function claimOf(bytes: Uint8Array): Claim {
+  const claim = parse(bytes) as Claim;
+  if (claim.format === SERVED_FORMAT) return claim;
+  throw new KvorumError(
+    "contradiction",
+    `The object is stored in format ${claim.format}, and this release of Kvorum reads ${SERVED_FORMAT}.`,
+    "Upgrade Kvorum in this program.",
+  );
+}
+
+export const progressOf = (bytes: Uint8Array): Progress => parse(bytes) as Progress;
+
+/** A read of `servedKey(name)`. Answers null if the object does not exist. */
+export const servedSummary = (): Call<ServedSummary | null, "hmget"> =>
+  call("hmget", [CLAIM_FIELD, PROGRESS_FIELD], (reply) => {
+    const [claim, progress] = arrayOf(reply).map(bytesOrNull);
+    if (!claim || !progress) return null;
+    const { version, server, token } = claimOf(claim);
+    const { size, calls, alarm } = progressOf(progress);
+    return { version, size, calls, alarm: alarm?.at ?? null, lastOwner: server, token };
+  });
