@@ -318,6 +318,19 @@ export const ERRORS = {
     sentence: "A ledger does not fit its hashes, or a head that was trusted.",
     hint: "Keep your heads and receipts, and run `kvorum ledger verify`.",
   },
+  outdated: {
+    definite: true,
+    status: 409,
+    sentence: "The object has a newer version of its class than this program.",
+    hint: "Update the program, or reload the page.",
+  },
+  nondeterministic: {
+    definite: true,
+    status: 422,
+    sentence: "A replicated method used the clock or the random source of its process.",
+    hint: "Take both from context().",
+    generalHint: "",
+  },
 } as const satisfies Record<string, ErrorRow>;
 
 export type ErrorCode = keyof typeof ERRORS;

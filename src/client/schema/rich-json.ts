@@ -12,7 +12,7 @@ import { canonicalJson, isPlain, richKindOf } from "./canonical-json.ts";
 import { type Codec, decodeText, encodeText } from "./codec.ts";
 import { parseJson } from "./exact-json.ts";
 
-const TAG = /^\$+(date|bigint|bytes|number|map|set|undefined)$/;
+export const TAG = /^\$+(date|bigint|bytes|number|map|set|undefined)$/;
 
 /**
  * A codec for JSON plus, at any depth, `Date`, `Map`, `Set`, `bigint`, `Uint8Array`, `NaN`, the infinities
@@ -60,7 +60,7 @@ function taggedMember(value: object): readonly [string, unknown] | null {
 }
 
 /** Throws for a tag with contents that `tagged` does not write. */
-function restored(json: unknown): unknown {
+export function restored(json: unknown): unknown {
   if (typeof json !== "object" || json === null) return json;
   if (Array.isArray(json)) return json.map(restored);
   const member = taggedMember(json);

@@ -39,7 +39,7 @@ export function valuesOf<In, Out>({ schema, codec = json<Out>() }: ValueOptions<
   };
 }
 
-function accepted<Out>(result: StandardResult<Out>): Out {
+export function accepted<Out>(result: StandardResult<Out>): Out {
   if (result.issues === undefined) return result.value;
   throw new InvalidValueError(result.issues.map(({ message, path }) => ({ message, path: plain(path) })));
 }

@@ -1,0 +1,176 @@
+/** A class with its version, migration, schemas and limits: what `replicated` and `served` are given. */
+import { KvorumError } from "../../core/errors.ts";
+import type { OptionNames } from "../calls/check-options.ts";
+import type { StandardSchema } from "../schema/standard-schema.ts";
+import { accepted } from "../schema/values.ts";
+import { DEFAULT_MAX_ARGUMENT_BYTES, decodeValue, encodeArguments, tooLarge } from "./encoding.ts";
+import { refusal } from "./errors.ts";
+import { isDevelopment } from "./state/guard.ts";
+import { checkClass, type Method, methodsOf } from "./state/inspect.ts";
+import { unstorable, utf8Length } from "./state/storable.ts";
+import type { ObjectClass, Schemas } from "./types.ts";
+
+export interface ClassOptions<T> {
+  /** A whole number from 1. Raise it when the fields change, or what a replicated method does. Default 1. */
+  readonly version?: number;
+  /**
+   * Turns the fields that version `from` stored into those of this version. It returns them, or changes `old`
+   * and returns nothing. Fields that are missing then get their initial values. Default: keeps all fields.
+   */
+  // oxlint-disable-next-line typescript/no-explicit-any -- The types of earlier versions no longer exist.
+  readonly migrate?: (old: any, from: number) => Partial<T> | void;
+  /** For some methods, a Standard Schema of the array of their arguments. A method gets its output. */
+  readonly schemas?: Schemas<T>;
+  /** A call that would make the encoded state larger is refused. Default 16 MiB. */
+  readonly maxStateBytes?: number;
+  /** Of the encoded arguments of one call. Default 256 KiB. */
+  readonly maxArgumentBytes?: number;
+  /** Of the encoded result of one call. Default 256 KiB. */
+  readonly maxResultBytes?: number;
+  /**
+   * Whether a replicated method fails if it uses `Date.now`, `Math.random` and the like. Default: true unless
+   * `NODE_ENV` is "production".
+   */
+  readonly guard?: boolean;
+}
+
+/** For `checkDeclared`. */
+export const CLASS_OPTIONS: OptionNames<ClassOptions<object>> = {
+  version: "",
+  migrate: "migration migrations upgrade",
+  schemas: "schema validators",
+  maxStateBytes: "maxStateSize",
+  maxArgumentBytes: "maxArgumentSize maxArgsBytes",
+  maxResultBytes: "maxResultSize",
+  guard: "",
+};
+
+/** Returns the options that are left for the keyspace. */
+export const withoutClassOptions = <O extends object>(options: O): Omit<O, keyof ClassOptions<object>> =>
+  Object.fromEntries(Object.entries(options).filter(([name]) => !Object.hasOwn(CLASS_OPTIONS, name))) as O;
+
+/** How the class is run. */
+export interface Way {
+  /** Every copy runs each call, so methods must be synchronous and deterministic. */
+  readonly replicated: boolean;
+  /** Methods that only Kvorum calls. `ObjectState` runs them, and `checkMethod` refuses them. */
+  readonly hooks?: readonly string[];
+}
+
+const DEFAULT_MAX_STATE_BYTES = 16 * 1024 * 1024;
+const DEFAULT_MAX_RESULT_BYTES = 256 * 1024;
+
+export class Definition<T extends object = object> {
+  readonly Class: ObjectClass<T>;
+  /** The name of the class, for messages only: minifiers change it. */
+  readonly name: string;
+  readonly version: number;
+  readonly migrate: ClassOptions<T>["migrate"];
+  readonly maxStateBytes: number;
+  readonly maxArgumentBytes: number;
+  readonly maxResultBytes: number;
+  readonly guard: boolean;
+  /** The names of the methods that callers may call. */
+  readonly methods: readonly string[];
+  readonly #functions: ReadonlyMap<string, Method>;
+  readonly #schemas: ReadonlyMap<string, StandardSchema | undefined>;
+
+  /** Throws `bad-request` or `invalid-value` for a class or an option that cannot work. */
+  constructor(Class: ObjectClass<T>, options: ClassOptions<T>, { replicated, hooks = [] }: Way) {
+    checkClass(Class, replicated);
+    this.Class = Class;
+    this.name = Class.name || "The class";
+    this.version = wholeNumber(options, "version", 1);
+    this.maxStateBytes = wholeNumber(options, "maxStateBytes", DEFAULT_MAX_STATE_BYTES);
+    this.maxArgumentBytes = wholeNumber(options, "maxArgumentBytes", DEFAULT_MAX_ARGUMENT_BYTES);
+    this.maxResultBytes = wholeNumber(options, "maxResultBytes", DEFAULT_MAX_RESULT_BYTES);
+    const { migrate, guard = isDevelopment(), schemas = {} } = options;
+    if (typeof guard !== "boolean") throw badRequest("guard is true or false.");
+    if (migrate !== undefined && typeof migrate !== "function")
+      throw badRequest("migrate is a function of the old state and its version.");
+    if (migrate !== undefined && options.version === undefined)
+      throw badRequest("migrate runs when the version rises, so it needs the option version.");
+    this.migrate = migrate;
+    this.guard = replicated && guard;
+    this.#functions = methodsOf(Class);
+    this.methods = [...this.#functions.keys()].filter((name) => !hooks.includes(name));
+    if (typeof schemas !== "object" || schemas === null || "~standard" in schemas)
+      throw badRequest("schemas is an object with a schema for each method: { bid: z.tuple([…]) }.");
+    this.#schemas = new Map(Object.entries(schemas));
+    for (const [method, schema] of this.#schemas) {
+      this.checkMethod(method);
+      if (schema !== undefined && typeof schema?.["~standard"]?.validate !== "function")
+        throw badRequest(`schemas.${method} is not a Standard Schema, such as z.tuple([…]).`);
+    }
+  }
+
+  /** Whether the class has this method or hook. */
+  has(method: string): boolean {
+    return this.#functions.has(method);
+  }
+
+  /** Throws a definite `bad-request` unless callers may call the method. */
+  checkMethod(method: string): void {
+    if (!this.methods.includes(method)) throw this.#unknown(method);
+  }
+
+  /** Returns a method or a hook, or throws a definite `bad-request`. */
+  functionOf(method: string): Method {
+    const found = this.#functions.get(method);
+    if (found === undefined) throw this.#unknown(method);
+    return found;
+  }
+
+  /**
+   * Encodes the arguments of a call as they were given. Throws a definite error for an unknown method, and for
+   * arguments that are too large, cannot be stored, or fail a synchronous schema.
+   */
+  encodeCall(method: string, args: readonly unknown[]): string {
+    this.checkMethod(method);
+    const text = encodeArguments(args, this.maxArgumentBytes);
+    const checked = this.#schemas.has(method) ? this.argumentsOf(method, text) : null;
+    // An asynchronous schema gives its verdict where the method runs.
+    if (checked instanceof Promise) checked.catch(() => undefined);
+    return text;
+  }
+
+  /** Decodes and checks arguments, whoever encoded them. Returns a promise only for an asynchronous schema. */
+  argumentsOf(method: string, text: string): unknown[] | Promise<unknown[]> {
+    const limit = this.maxArgumentBytes;
+    if (text.length * 3 > limit && utf8Length(text) > limit) throw tooLarge("arguments", limit);
+    const args = decodeValue(text);
+    if (!Array.isArray(args)) throw unstorable("The arguments of a call are an array.", []);
+    const result = this.#schemas.get(method)?.["~standard"].validate(args);
+    if (result === undefined) return args;
+    return result instanceof Promise ? result.then(outputOf) : outputOf(result);
+  }
+
+  #unknown(method: string): KvorumError {
+    const known = this.methods.join(", ") || "none";
+    return badRequest(`${this.name} has no method "${method}" that can be called. It has: ${known}.`);
+  }
+}
+
+const badRequest = (problem: string): KvorumError => refusal(new KvorumError("bad-request", problem));
+
+function outputOf(result: Parameters<typeof accepted>[0]): unknown[] {
+  let output: unknown;
+  try {
+    output = accepted(result);
+  } catch (error) {
+    throw refusal(error as KvorumError);
+  }
+  if (Array.isArray(output)) return output;
+  throw badRequest("The schema of a method must yield the array of its arguments, as z.tuple([…]) does.");
+}
+
+function wholeNumber<Name extends string>(
+  options: { readonly [name in NoInfer<Name>]?: number },
+  name: Name,
+  byDefault: number,
+): number {
+  const value = options[name] ?? byDefault;
+  if (Number.isSafeInteger(value) && value >= 1) return value;
+  const given = typeof value === "string" ? `"${value}"` : String(value);
+  throw badRequest(`${name} is a whole number from 1, not ${given}.`);
+}

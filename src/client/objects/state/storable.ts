@@ -1,0 +1,63 @@
+/** Which values a state, an argument or a result may hold, and the text of those that are not objects. */
+import { invalidValue, type InvalidValueError } from "../../errors.ts";
+import { isPlain, richKindOf } from "../../schema/canonical-json.ts";
+import { refusal } from "../errors.ts";
+
+/** A dictionary is an object without a prototype. */
+export type Kind = "object" | "dictionary" | "array" | "map" | "set" | "date" | "bytes";
+
+export type Path = readonly PropertyKey[];
+
+/** The deepest value that one call may pass, return or add to a state. */
+export const MAX_DEPTH = 200;
+
+const RICH_KINDS = { Date: "date", Map: "map", Set: "set", Uint8Array: "bytes" } as const;
+
+export const unstorable = (cause: string, path: Path): InvalidValueError =>
+  refusal(invalidValue(cause, [...path]));
+
+export const tooDeep = (path: Path): InvalidValueError =>
+  unstorable(`This is nested deeper than ${MAX_DEPTH} levels.`, path.slice(0, 3));
+
+/** Throws `invalid-value` for an instance of any other class. */
+export function kindOf(value: object, path: Path): Kind {
+  const prototype = Object.getPrototypeOf(value) as object | null;
+  if (prototype === null) return "dictionary";
+  // `Array.prototype` is an array in every realm, and the prototype of a subclass is not.
+  if (Array.isArray(value) && Array.isArray(prototype)) return "array";
+  if (isPlain(value)) return "object";
+  const rich = richKindOf(value);
+  if (rich !== null) return RICH_KINDS[rich];
+  const name = prototype.constructor?.name || "a class";
+  const advice = name === "Promise" ? "Await it first." : "Use plain objects, arrays, Map, Set, Date or Uint8Array.";
+  throw unstorable(`An instance of ${name} cannot be stored. ${advice}`, path);
+}
+
+/** JSON, with the tags of `richJson`. Throws `invalid-value` for a function or a symbol. */
+export function scalarText(value: unknown, path: Path = []): string {
+  switch (typeof value) {
+    case "number":
+      if (!Number.isFinite(value)) return `{"$number":"${value}"}`;
+      return Object.is(value, -0) ? "-0" : String(value);
+    case "bigint":
+      return `{"$bigint":"${value}"}`;
+    case "undefined":
+      return '{"$undefined":null}';
+    case "function":
+    case "symbol":
+      throw unstorable(`A ${typeof value} cannot be stored.`, path);
+    default:
+      return JSON.stringify(value);
+  }
+}
+
+/** The bytes of well-formed text in UTF-8. */
+export function utf8Length(text: string): number {
+  let bytes = text.length;
+  if (!/[\u0080-\uffff]/.test(text)) return bytes;
+  for (let at = 0; at < text.length; at++) {
+    const unit = text.charCodeAt(at);
+    if (unit >= 0x80) bytes += unit < 0x800 || (unit & 0xf800) === 0xd800 ? 1 : 2;
+  }
+  return bytes;
+}

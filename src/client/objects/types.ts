@@ -1,0 +1,50 @@
+/** The types by which callers see a class: its methods as calls, and its state as read-only data. */
+import type { StandardSchema } from "../schema/standard-schema.ts";
+
+type AnyFunction = (...args: never[]) => unknown;
+
+/** A class whose constructor needs no arguments. */
+export type ObjectClass<T extends object = object> = new () => T;
+
+/** The names of the methods that can be called. Those that start with `_` are the class's own business. */
+export type MethodName<T> = Exclude<
+  { [Name in keyof T]-?: T[Name] extends AnyFunction ? Name : never }[keyof T] & string,
+  `_${string}` | keyof typeof Object.prototype
+>;
+
+/** The public methods of `T`, each returning a promise of a copy of its result. */
+export type Calls<T> = {
+  readonly [Name in MethodName<T>]: T[Name] extends (...args: infer Args) => infer Result
+    ? (...args: Args) => Promise<Awaited<Result>>
+    : never;
+};
+
+/** The fields and getters of `T`, read-only at every depth. */
+export type StateOf<T> = {
+  readonly [Name in keyof T as T[Name] extends AnyFunction ? OnlyIfAny<T[Name], Name> : Name]: DeepReadonly<
+    T[Name]
+  >;
+};
+
+type OnlyIfAny<Value, Name> = 0 extends 1 & Value ? Name : never;
+
+export type DeepReadonly<T> = T extends string | number | bigint | boolean | null | undefined
+  ? T
+  : T extends Date
+    ? Omit<Date, `set${string}`>
+    : T extends Uint8Array
+      ? Readonly<Uint8Array>
+      : T extends ReadonlyMap<infer Key, infer Value>
+        ? ReadonlyMap<DeepReadonly<Key>, DeepReadonly<Value>>
+        : T extends ReadonlySet<infer Member>
+          ? ReadonlySet<DeepReadonly<Member>>
+          : T extends object
+            ? { readonly [Name in keyof T]: DeepReadonly<T[Name]> }
+            : T;
+
+/** For some methods, a schema of the array of their arguments, such as `z.tuple([z.string()])`. */
+export type Schemas<T> = {
+  readonly [Name in MethodName<T>]?: T[Name] extends (...args: infer Args) => unknown
+    ? StandardSchema<unknown, Readonly<Args>>
+    : never;
+};
