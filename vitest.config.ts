@@ -65,7 +65,13 @@ function project(kind: Kind, groupOrder: number): TestProjectInlineConfiguration
 export default defineConfig({
   plugins: [plainExports],
   // The package's own name, as the examples import it: its sources, as everywhere else in the tests.
-  resolve: { alias: { "kvorum/client": `${ROOT}src/client/index.ts`, kvorum: `${ROOT}src/index.ts` } },
+  resolve: {
+    alias: {
+      "kvorum/client": `${ROOT}src/client/index.ts`,
+      "kvorum/testing": `${ROOT}src/sim/testing/index.ts`,
+      kvorum: `${ROOT}src/index.ts`,
+    },
+  },
   test: {
     projects: KINDS.map(project),
     sequence: { sequencer: LongestFirst },

@@ -17,7 +17,12 @@ const GLOBALS = fileURLToPath(new URL("commonjs-globals.mjs", import.meta.url));
 
 /** The name of each entry's bundle, and its module in `dist`. */
 export const CLIENT_ENTRIES = { client: "client/index", browser: "client/browser" };
-const ENTRIES = { index: "index", postgres: "client/postgres/index", ...CLIENT_ENTRIES };
+const ENTRIES = {
+  index: "index",
+  postgres: "client/postgres/index",
+  testing: "sim/testing/index",
+  ...CLIENT_ENTRIES,
+};
 
 const INJECTED = Object.keys(await import("./commonjs-globals.mjs"));
 const BUILT_IN_CLASS = /\binstanceof (Uint8Array|Error|RangeError|TypeError)\b/g;

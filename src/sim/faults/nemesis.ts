@@ -87,6 +87,13 @@ export class Nemesis {
     }
   }
 
+  /** Carries out a strike that is not in the schedule. Reports nothing if the strike is skipped. */
+  strikeNow(strike: Strike & { readonly number: number }): readonly StrikeReport[] {
+    const before = this.done.length;
+    if (this.#running) this.#strike(strike);
+    return this.done.slice(before);
+  }
+
   /** Ends every fault: links heal and lose nothing any more, disks work, machines run. */
   heal(): void {
     this.#running = false;

@@ -5,7 +5,7 @@ import { counter, createNode } from "kvorum";
 import { connect, KvorumError } from "kvorum/client";
 
 const require = createRequire(import.meta.url);
-for (const entry of ["kvorum", "kvorum/client", "kvorum/postgres"]) {
+for (const entry of ["kvorum", "kvorum/client", "kvorum/postgres", "kvorum/testing"]) {
   const exports = Object.entries(await import(entry));
   for (const [name, value] of exports) assert.equal(require(entry)[name], value, `${name} of ${entry}`);
 }

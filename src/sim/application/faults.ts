@@ -1,0 +1,171 @@
+/**
+ * Draws the faults of an application while it runs. A fault comes after some turns of the application's code,
+ * or after some time if that is sooner: by time alone, nearly all would miss a test that is busy for 100 ms.
+ */
+import type { Millis } from "../../core/machine.ts";
+import type { Nemesis } from "../faults/nemesis.ts";
+import { FAULTS, type FaultName } from "../faults/table.ts";
+import type { ScheduledEvent } from "../scheduler.ts";
+import type { SimulatedRandom } from "../simulated-random.ts";
+import { type ClientNetworkFaults, NO_CLIENT_FAULTS } from "../typed/client-network.ts";
+import type { Application } from "./application.ts";
+import type { FaultKind } from "./fault-kinds.ts";
+import type { Faultable } from "./process.ts";
+
+type ProcessFault = "kill" | "pause" | "cutOff";
+
+const OF_NODES: Readonly<Partial<Record<FaultKind, readonly FaultName[]>>> = {
+  "node-crashes": ["crash", "crash", "power-off", "stop", "pause", "blackout"],
+  partitions: ["isolate", "isolate", "halves", "one-way", "bridge"],
+};
+
+/** Crashes count twice, since they are what an application most often gets wrong. */
+const OF_PROCESSES: Readonly<Partial<Record<FaultKind, readonly ProcessFault[]>>> = {
+  partitions: ["cutOff"],
+  "process-crashes": ["kill", "kill"],
+  "process-pauses": ["pause"],
+};
+
+const WORDS: Readonly<Record<ProcessFault, string>> = { kill: "kill", pause: "pause", cutOff: "cut off" };
+
+/** The longest fault of a process is drawn from these, so that some end within a lease and others outlast it. */
+const MAX_DURATIONS_MS: readonly Millis[] = [100, 1_000, 3_000, 6_000];
+/** Each run draws one as its mean number of turns before a fault. */
+const MEAN_TURNS: readonly number[] = [10, 40, 160];
+const MEAN_WAIT_MS: Millis = 1_000;
+/** The longest time after a fault has begun in which no other begins. */
+const MAX_RESPITE_MS: Millis = 1_000;
+
+export class ApplicationFaults {
+  /** The faults so far, such as `1.204 s: kill for 830 ms, worker`. */
+  readonly told: string[] = [];
+  readonly #application: Application;
+  readonly #kinds: readonly FaultKind[];
+  readonly #nemesis: Nemesis | null;
+  readonly #random: SimulatedRandom;
+  readonly #meanTurns: number;
+  readonly #processes: Faultable[] = [];
+  /** The processes with a drawn fault, and the events that end these. */
+  readonly #ends = new Map<Faultable, ScheduledEvent>();
+  #next: ScheduledEvent | null = null;
+  #turnsLeft = Infinity;
+  #strikes = 0;
+  #isHealed = false;
+
+  /** Without a nemesis, only the application's processes and their connections are affected. */
+  constructor(application: Application, kinds: readonly FaultKind[], nemesis: Nemesis | null) {
+    this.#application = application;
+    this.#kinds = kinds;
+    this.#nemesis = nemesis;
+    this.#random = application.random.fork("faults");
+    this.#meanTurns = this.#random.pick(MEAN_TURNS);
+  }
+
+  get isHealed(): boolean {
+    return this.#isHealed;
+  }
+
+  add(process: Faultable): void {
+    this.#processes.push(process);
+  }
+
+  /** Leaves the process as it is, for a test that injects a fault itself or ends one. */
+  forgetFaultOf(process: Faultable): void {
+    this.#ends.get(process)?.cancel();
+    this.#ends.delete(process);
+  }
+
+  start(): void {
+    if (this.#kinds.includes("lost-replies")) this.#application.network = lossyNetwork(this.#random);
+    this.#nemesis?.start();
+    this.#application.afterTurn.add(() => {
+      if (--this.#turnsLeft <= 0) this.#strike();
+    });
+    this.#arm();
+  }
+
+  /** Ends the drawn faults for good. */
+  heal(): void {
+    if (this.#isHealed) return;
+    this.#isHealed = true;
+    this.#disarm();
+    this.#application.network = NO_CLIENT_FAULTS;
+    this.#nemesis?.heal();
+    for (const process of this.#ends.keys()) this.#restore(process);
+  }
+
+  #arm(): void {
+    const exponential = (mean: number): number => -Math.log(1 - this.#random.next()) * mean;
+    this.#turnsLeft = exponential(this.#meanTurns);
+    this.#next = this.#application.cluster.scheduler.after(exponential(MEAN_WAIT_MS), () => this.#strike());
+  }
+
+  #disarm(): void {
+    this.#next?.cancel();
+    this.#turnsLeft = Infinity;
+  }
+
+  #strike(): void {
+    this.#disarm();
+    const random = this.#random;
+    const healthy = this.#processes.filter(({ isHealthy }) => isHealthy);
+    const choices = this.#kinds.flatMap((kind) => {
+      const ofNodes = this.#nemesis === null ? undefined : OF_NODES[kind];
+      const ofProcesses = healthy.length === 0 ? [] : (OF_PROCESSES[kind] ?? []);
+      return [
+        ...(ofNodes === undefined ? [] : [() => this.#strikeNodes(random.pick(ofNodes))]),
+        ...ofProcesses.map((fault) => () => this.#strikeProcess(fault, random.pick(healthy))),
+      ];
+    });
+    if (choices.length > 0) random.pick(choices)();
+    // Squared, so that faults often come close together.
+    const respite = MAX_RESPITE_MS * random.next() ** 2;
+    this.#next = this.#application.cluster.scheduler.after(respite, () => this.#arm());
+  }
+
+  #strikeNodes(fault: FaultName): void {
+    const random = this.#random;
+    const { lasts, amount } = FAULTS[fault];
+    const reports = this.#nemesis!.strikeNow({
+      number: ++this.#strikes,
+      at: this.#application.elapsed,
+      fault,
+      target: random.next(),
+      lasts: random.between(lasts.from, lasts.to),
+      amount: random.between(amount.from, amount.to),
+    });
+    this.told.push(...reports.map(({ text }) => text));
+  }
+
+  #strikeProcess(fault: ProcessFault, process: Faultable): void {
+    const { cluster, elapsed } = this.#application;
+    const { scheduler, timeline } = cluster;
+    const lasts = this.#random.between(0, this.#random.pick(MAX_DURATIONS_MS));
+    const text = `${(elapsed / 1000).toFixed(3)} s: ${WORDS[fault]} for ${Math.round(lasts)} ms, ${process.name}`;
+    this.told.push(text);
+    timeline.note({ time: scheduler.now(), host: null, text });
+    process[fault]();
+    this.#ends.set(
+      process,
+      scheduler.after(lasts, () => this.#restore(process)),
+    );
+  }
+
+  #restore(process: Faultable): void {
+    this.forgetFaultOf(process);
+    process.restore();
+  }
+}
+
+function lossyNetwork(random: SimulatedRandom): ClientNetworkFaults {
+  const loss = random.pick([0.005, 0.02, 0.06]);
+  return {
+    ...NO_CLIENT_FAULTS,
+    dropRequest: loss / 2,
+    dropReply: loss,
+    repeatRequest: loss,
+    slow: loss,
+    longDelay: 300,
+    lossBreaksWithin: 300,
+  };
+}

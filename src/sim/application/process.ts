@@ -1,0 +1,109 @@
+/** A process of an application, which runs its function anew after each crash. */
+import type { ClientOptions, Database, Keyspaces } from "../../client/connect.ts";
+import type { Application } from "./application.ts";
+import { Incarnation } from "./incarnation.ts";
+
+export interface ProcessSetup<K extends Keyspaces, T> {
+  readonly name: string;
+  readonly client: ClientOptions<K>;
+  /** Its second argument counts the process's starts, from 1. */
+  readonly main: (db: Database<K>, incarnation: number) => T | PromiseLike<T>;
+  /** Whether the process closes its client and exits when `main` returns. Otherwise it stays, as servers do. */
+  readonly exits: boolean;
+}
+
+/** The faults of a process. Each lasts until `restore`. */
+export interface Faultable {
+  readonly name: string;
+  /** False while a fault lasts, and after the process has exited. */
+  readonly isHealthy: boolean;
+  kill(): void;
+  pause(): void;
+  cutOff(): void;
+  restore(): void;
+}
+
+/** The time that a closed client takes to release its leases. */
+const EXIT_GRACE_MS = 1_000;
+
+export class ApplicationProcess<K extends Keyspaces, T> implements Faultable {
+  readonly name: string;
+  readonly #application: Application;
+  readonly #setup: ProcessSetup<K, T>;
+  #incarnation: Incarnation;
+  #starts = 0;
+  #returned: { readonly value: T } | null = null;
+  #waiting: ((value: T) => void)[] = [];
+  #isFaulty = false;
+  #hasExited = false;
+
+  constructor(application: Application, setup: ProcessSetup<K, T>) {
+    this.name = setup.name;
+    this.#application = application;
+    this.#setup = setup;
+    this.#incarnation = this.#start();
+  }
+
+  get isHealthy(): boolean {
+    return !this.#isFaulty && !this.#hasExited;
+  }
+
+  /** What `main` has returned since the last start. */
+  get value(): T | undefined {
+    return this.#returned?.value;
+  }
+
+  get hasReturned(): boolean {
+    return this.#returned !== null;
+  }
+
+  /** Resolves to `value` as soon as there is one. */
+  ready(): Promise<T> {
+    const returned = this.#returned;
+    if (returned !== null) return Promise.resolve(returned.value);
+    return new Promise((resolve) => this.#waiting.push(resolve));
+  }
+
+  kill(): void {
+    this.#isFaulty = true;
+    this.#returned = null;
+    this.#incarnation.kill();
+  }
+
+  pause(): void {
+    this.#isFaulty = true;
+    this.#incarnation.clock.pause();
+  }
+
+  cutOff(): void {
+    this.#isFaulty = true;
+    this.#incarnation.transport.cutOff();
+  }
+
+  restore(): void {
+    const { clock, transport } = this.#incarnation;
+    this.#isFaulty = false;
+    transport.reconnect();
+    clock.resume();
+    if (clock.killed && !this.#hasExited) this.#incarnation = this.#start();
+  }
+
+  #start(): Incarnation {
+    const { name, client, main, exits } = this.#setup;
+    const number = ++this.#starts;
+    const incarnation = new Incarnation(this.#application, name, number, `The process "${name}"`);
+    incarnation.start(async () => {
+      const db = await incarnation.connect(client);
+      const value = await main(db, number);
+      // A promise of another process can wake code that is dead.
+      if (incarnation.clock.killed) return;
+      this.#returned = { value };
+      for (const resolve of this.#waiting.splice(0)) resolve(value);
+      if (!exits) return;
+      this.#hasExited = true;
+      db.close();
+      incarnation.clock.setTimer(EXIT_GRACE_MS, () => incarnation.kill());
+    });
+    return incarnation;
+  }
+}
