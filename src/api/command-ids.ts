@@ -209,6 +209,7 @@ const WRITES = {
   ".xgroup-createconsumer": 389,
   ".xgroup-delconsumer": 390,
   ".xgroup-ensure": 391,
+  ".xadd-after": 392,
   ".turn-take": 404,
   ".turn-end": 405,
   "lock.acquire": 417,

@@ -41,7 +41,7 @@ const GIVEN: Readonly<Record<number, string>> = {
   // Streams
   368: "xadd .xadd-trim xtrim xdel xsetid xlen xrange xrevrange xread xreadgroup .xread .xreadgroup",
   380: "xack xpending xclaim xautoclaim xinfo xgroup .xgroup-create .xgroup-setid .xgroup-destroy",
-  389: ".xgroup-createconsumer .xgroup-delconsumer .xgroup-ensure",
+  389: ".xgroup-createconsumer .xgroup-delconsumer .xgroup-ensure .xadd-after",
 
   // Transactions
   400: ".versioned .export .import .part .turn-take .turn-end",

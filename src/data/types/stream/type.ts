@@ -5,6 +5,7 @@ import type { DataType } from "../descriptor.ts";
 import { addingCommands } from "./adding.ts";
 import { entryCommands } from "./entries.ts";
 import { infoCommand } from "./info.ts";
+import { linkingCommands } from "./linking.ts";
 import { managingCommands } from "./managing.ts";
 import { pendingCommands } from "./pending.ts";
 import { readingCommands } from "./reading.ts";
@@ -18,6 +19,7 @@ export const streamType: DataType<"stream"> = {
     ...pendingCommands,
     infoCommand,
     ...managingCommands,
+    ...linkingCommands,
   ],
   whole: {
     read: (records, context, _key, header) => unlessRefused(wholeStream(records, context, header)),

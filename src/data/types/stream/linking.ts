@@ -1,0 +1,95 @@
+/**
+ * `.xadd-after`, the append of a writer that also follows its stream. One round trip tells the writer all that
+ * precedes its entry, and other followers get the entry in a watch event, without a read.
+ */
+import { encodeLatest, linkedFields } from "../../../api/types/stream/linked.ts";
+import { binaryString } from "../../../core/bytes.ts";
+import type { RecordWriter } from "../../../core/records.ts";
+import type { Reply } from "../../../core/reply.ts";
+import { failureOrNull } from "../../engine/arguments.ts";
+import { because } from "../../engine/cannot-merge.ts";
+import type { Args, CommandSpec } from "../../engine/contract.ts";
+import { firstTwoKeys, writeCommand } from "../../engine/define.ts";
+import { storedFailure } from "../../engine/failures.ts";
+import { findKeyToReplace, storeString } from "../../engine/keys.ts";
+import { failureOf, orFailure, refuse } from "../../engine/refusal.ts";
+import type { ShardContext } from "../../engine/shard-state.ts";
+import type { Work } from "../../engine/work.ts";
+import { CAUSE } from "./causes.ts";
+import { decodeId, firstIdAt, type Id, idArg, idReply, LAST_ID } from "./ids.ts";
+import { type Stream, Streams } from "./stream.ts";
+import { collect, countBefore } from "./walks.ts";
+
+/** A writer that has missed more than this must read the stream first. */
+const MAX_MISSED_ENTRIES = 1000;
+const MAX_MISSED_BYTES = 8 * 1024 * 1024;
+/** Watch events carry values of up to 64 KiB. */
+const MAX_LATEST_BYTES = 60 * 1024;
+
+const refuseWriter = (why: string): never => refuse(storedFailure("conflict", why));
+
+function parse([key, latest, after]: Args): Id {
+  if (binaryString(key!) === binaryString(latest!)) refuse("The two keys must differ");
+  return idArg(after!);
+}
+
+function* missedAfter(stream: Stream, after: Id): Work<Reply[]> {
+  const { entries } = stream;
+  if (after === 0n ? stream.entriesAdded !== entries.size : !stream.has(after))
+    refuseWriter("The stream does not reach back to the writer's last entry.");
+  if (after === stream.lastId) return [];
+  const tooFar = "The writer is too far behind the end of the stream.";
+  if (entries.size - countBefore(entries, after + 1n) > MAX_MISSED_ENTRIES) refuseWriter(tooFar);
+  let bytes = 0;
+  return yield* collect(entries, { start: after + 1n }, (at) => {
+    if (bytes > MAX_MISSED_BYTES) refuseWriter(tooFar);
+    const value = at.value();
+    bytes += value.length;
+    return stream.entryReply(decodeId(at.key()), value);
+  });
+}
+
+function* addAfter(records: RecordWriter, args: Args, context: ShardContext): Work {
+  try {
+    const after = parse(args);
+    const streams = new Streams(records, context);
+    const stream = streams.open(args[0]!);
+    const missed = yield* missedAfter(stream, after);
+    if (stream.lastId === LAST_ID) refuse("The stream has exhausted the last possible ID");
+    const now = firstIdAt(context.time);
+    const id = now > stream.lastId ? now : stream.lastId + 1n;
+    const [text, previous, value] = [idReply(id), idReply(stream.lastId), args[3]!];
+    stream.append(id, linkedFields(previous, value));
+    stream.cause = CAUSE.add;
+    yield* streams.save(records);
+    const fits = value.length <= Math.min(MAX_LATEST_BYTES, context.maxValueBytes - 128);
+    const latest = binaryString(args[1]!);
+    const old = findKeyToReplace(records, context, latest);
+    storeString(records, context, latest, old, encodeLatest(text, previous, fits ? value : null), 0);
+    return [text, previous, missed];
+  } catch (error) {
+    return failureOf(error);
+  }
+}
+
+export const linkingCommands: readonly CommandSpec[] = [
+  /**
+   * `key latest after value` appends an entry that names its predecessor, and stores a copy in the string
+   * `latest`. Answers its id, that of its predecessor, and the entries between `after` and it. Refused as a
+   * `conflict` unless the stream has the entry `after`, or, for `0-0`, all entries that it ever had.
+   */
+  writeCommand({
+    id: 392,
+    name: ".xadd-after",
+    arity: 5,
+    cost: { work: "linear", written: "arguments", reply: "values" },
+    peerVersion: 5,
+    forClients: true,
+    guard: true,
+    keys: firstTwoKeys,
+    keyFlags: ["RW access update", "OW update"],
+    cannotMerge: because("the entries of a stream need one order"),
+    validate: (args) => failureOrNull(orFailure(() => parse(args))),
+    run: addAfter,
+  }),
+];
