@@ -16,7 +16,7 @@ const STARTS_PROCESSES =
   /^node:child_process$|^src\/index\.ts$|\/(start-server|create-node|test-environment)\.ts$/;
 /** Whole clusters in virtual time, and the protocols' fuzzers. */
 const STARTS_SIMULATION =
-  /\/(simulate|simulated-cluster|campaign|playground)\.ts$|^src\/protocols\/.*\/fuzz\.testkit\.ts$|^experiments\//;
+  /\/(simulate|simulate-application|simulated-cluster|campaign|playground)\.ts$|^kvorum\/testing$|^src\/sim\/testing\/index\.ts$|^src\/protocols\/.*\/fuzz\.testkit\.ts$|^experiments\//;
 
 export function kindOf(file: string): Kind {
   if (ALONE.test(file)) return "alone";

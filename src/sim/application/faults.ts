@@ -76,6 +76,7 @@ export class ApplicationFaults {
   }
 
   start(): void {
+    if (this.#isHealed) return;
     if (this.#kinds.includes("lost-replies")) this.#application.network = lossyNetwork(this.#random);
     this.#nemesis?.start();
     this.#application.afterTurn.add(() => {

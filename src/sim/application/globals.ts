@@ -33,6 +33,9 @@ export function runAs(runtime: Runtime, task: () => void): void {
   });
 }
 
+/** The process whose code is running. */
+export const currentRuntime = (): Runtime | undefined => current.getStore();
+
 /** Has the methods of Node's `Timeout`, which programs call without asking. */
 class VirtualTimer {
   readonly #arm: () => TimerHandle;

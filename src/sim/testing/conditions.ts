@@ -1,7 +1,7 @@
 /** The invariants of a test, and the conditions that it waits for. */
 import { KvorumError, mayPass } from "../../core/errors.ts";
 import type { Application } from "../application/application.ts";
-import { runAs } from "../application/globals.ts";
+import { currentRuntime, runAs } from "../application/globals.ts";
 import type { Incarnation } from "../application/incarnation.ts";
 
 interface Named {
@@ -57,6 +57,7 @@ export class Conditions {
 
   async until(name: string, condition: () => unknown): Promise<void> {
     const awaited = { name };
+    const { clock } = currentRuntime() ?? this.#test;
     this.#awaited.add(awaited);
     try {
       for (let result = condition(); !(await result); result = condition())
@@ -64,6 +65,8 @@ export class Conditions {
     } finally {
       this.#awaited.delete(awaited);
     }
+    // A process that was paused or killed meanwhile must not go on.
+    if (clock.paused || clock.killed) await new Promise<void>((resolve) => clock.deliver(resolve));
   }
 
   /** Resolves after the first turn after which the condition holds, or after a while: it may read the time. */

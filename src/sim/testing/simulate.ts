@@ -3,7 +3,7 @@ import type { Keyspaces } from "../../client/connect.ts";
 import { KvorumError } from "../../core/errors.ts";
 import { withVirtualGlobals } from "../application/globals.ts";
 import { describeFailure } from "./report.ts";
-import { SeededRun } from "./seeded-run.ts";
+import { runWithSeed } from "./seeded-run.ts";
 import { settingsOf } from "./settings.ts";
 import { SimulationError } from "./simulation-error.ts";
 import type { SimulateOptions, Simulation } from "./types.ts";
@@ -25,14 +25,14 @@ export async function simulate<const K extends Keyspaces = Record<never, never>>
   const settings = settingsOf(options);
   await withVirtualGlobals(async () => {
     for (let seed = settings.firstSeed; seed <= settings.lastSeed; seed++) {
-      const outcome = await new SeededRun(settings, seed).run(test);
+      const outcome = await runWithSeed(settings, seed, test);
       const { failure, duration, faults, fingerprint } = outcome;
       if (failure === null) {
         options.onRun?.({ seed, duration, faults, fingerprint });
         continue;
       }
       // A seed is only worth printing if it repeats the failure.
-      const again = settings.isReplay ? outcome : await new SeededRun(settings, seed).run(test);
+      const again = settings.isReplay ? outcome : await runWithSeed(settings, seed, test);
       const repeats = again.fingerprint === fingerprint && again.failure?.what === failure.what;
       throw new SimulationError(describeFailure(outcome, failure, repeats), seed, failure.cause);
     }

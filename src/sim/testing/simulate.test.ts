@@ -1,0 +1,185 @@
+/** `simulate` itself, with ordinary keyspaces. test/testing/guide.test.ts has objects. */
+import { randomUUID } from "node:crypto";
+import { setTimeout as delay } from "node:timers/promises";
+import { afterEach, expect, test, vi } from "vitest";
+import { channel, counter, lock, queue, register } from "../../client/index.ts";
+import { type Run, simulate, type Simulation, SimulationError } from "./index.ts";
+
+const keyspaces = { hits: counter({ shards: 1 }) };
+const CALM = { keyspaces, faults: [], seeds: 1, nodes: 1 } as const;
+
+afterEach(() => void vi.unstubAllEnvs());
+
+async function failureOf(simulation: Promise<void>): Promise<SimulationError> {
+  const error: unknown = await simulation.catch((thrown: unknown) => thrown);
+  expect(error).toBeInstanceOf(SimulationError);
+  return error as SimulationError;
+}
+
+test("all kinds of keyspaces work under faults, and a seed always gives the same run", async () => {
+  const all = {
+    ...keyspaces,
+    names: register<string>({ shards: 2, replication: "chain" }),
+    locks: lock({ shards: 1, ttl: 500 }),
+    jobs: queue<number>({ shards: 1 }),
+    news: channel<number>(),
+  };
+  const runs: Run[] = [];
+  const seen: unknown[] = [];
+  const twice = async (): Promise<void> =>
+    simulate({ keyspaces: all, seeds: 2, onRun: (run) => runs.push(run) }, async (simulation) => {
+      const { db, spawn, run, until, heal } = simulation;
+      const worked = new Set<number>();
+      spawn("worker", async (own) => {
+        for await (const job of own.jobs.consume({ lease: 1000, onError: () => undefined }))
+          await job.run((data) => void worked.add(data));
+      });
+      await run("locker", async (own) => (await own.locks.acquire("door")).release());
+      for (let i = 0; i < 10; i++) {
+        await db.transaction(async (tx) => {
+          tx.hits.increment("home");
+          tx.names.set("last", randomUUID());
+          tx.jobs.enqueue(i);
+        });
+        await delay(Math.random() * 100);
+      }
+      await until("all jobs are done", () => worked.size === 10);
+      await heal();
+      const subscription = db.news.subscribe();
+      await subscription.started();
+      await db.news.publish(7);
+      expect((await subscription.next()).value).toMatchObject({ value: 7 });
+      expect(await db.hits.get("home")).toBe(10);
+      seen.push([await db.names.get("last"), Date.now(), [...worked]]);
+    });
+  await twice();
+  await twice();
+  expect(runs.slice(2)).toEqual(runs.slice(0, 2));
+  expect(seen.slice(2)).toEqual(seen.slice(0, 2));
+  expect(runs[0]!.fingerprint).not.toBe(runs[1]!.fingerprint);
+  expect(runs.flatMap(({ faults }) => faults).length).toBeGreaterThan(2);
+});
+
+/** Wrong on purpose: a crash between the two calls counts the same visit again. */
+async function countVisits({ db, run, heal }: Simulation<typeof keyspaces>): Promise<void> {
+  await run("counter", async ({ hits }) => {
+    while ((await hits.get("done")) < 20) {
+      await hits.increment("visits");
+      await hits.increment("done");
+    }
+  });
+  await heal();
+  expect(await db.hits.get("visits")).toBe(20);
+}
+
+test("a failure names its seed and its faults, and the seed repeats it", async () => {
+  const options = { keyspaces, faults: ["process-crashes"], nodes: 1 } as const;
+  const { seed, message, cause } = await failureOf(simulate(options, countVisits));
+  expect(message).toMatch(/^The test threw \(seed \d+, after .* s of virtual time\): expected 2\d to be 20/);
+  expect(message).toMatch(/s: kill for \d+ ms, counter/);
+  expect(message).toContain(`KVORUM_SEED=${seed}`);
+  expect(cause).toMatchObject({ expected: 20 });
+
+  vi.stubEnv("KVORUM_SEED", String(seed));
+  expect((await failureOf(simulate({ ...options, seed: 99 }, countVisits))).message).toBe(message);
+  await simulate({ ...options, faults: ["lost-replies"] }, countVisits);
+});
+
+test("a failure that its seed does not repeat says so", async () => {
+  let runs = 0;
+  const { message } = await failureOf(simulate(CALM, () => expect(++runs).toBe(2)));
+  expect(message).toContain("A second run with this seed went differently");
+});
+
+test("an invariant fails even if it is broken for one event only", async () => {
+  const simulation = simulate(CALM, async ({ always, sleep }) => {
+    let balance = 0;
+    always("never negative", () => balance >= 0);
+    balance--;
+    await sleep(1);
+    balance++;
+  });
+  expect((await failureOf(simulation)).message).toMatch(/^The invariant "never negative" does not hold/);
+});
+
+test.each([0, 500])("an async invariant is checked while the test runs, and at its end: %i", async (rest) => {
+  const simulation = simulate(CALM, async ({ db, always, sleep }) => {
+    always("no hits", async () => expect(await db.hits.get("home")).toBe(0));
+    await sleep(10);
+    await db.hits.increment("home");
+    if (rest > 0) await sleep(rest).then(() => db.hits.increment("home", -1));
+  });
+  expect((await failureOf(simulation)).message).toMatch(/"no hits" does not hold .*: expected 1 to be/);
+});
+
+test("a test that hangs says what it waits for", async () => {
+  const simulation = simulate({ ...CALM, timeLimit: 5000 }, async ({ run, until }) => {
+    await Promise.all([run("stuck", () => new Promise(() => undefined)), until("pigs fly", () => false)]);
+  });
+  const { message } = await failureOf(simulation);
+  expect(message).toMatch(/^The test hangs \(seed 1, after 5.000 s/);
+  expect(message).toContain('It waits until "pigs fly".\nThe function of the process "stuck" has not');
+});
+
+test.each([
+  ["its function", () => Promise.reject(new Error("oops"))],
+  ["a timer", () => setTimeout(() => expect.fail("oops"), 5)],
+  ["a microtask", () => queueMicrotask(() => expect.fail("oops"))],
+])("an error of a process fails the test: in %s", async (_, main) => {
+  const simulation = simulate(CALM, ({ spawn, sleep }) => (spawn<unknown>("a", main), sleep(1000)));
+  expect((await failureOf(simulation)).message).toMatch(/^The process "a" threw .*: oops/);
+});
+
+test("the timers of a process stop and die with it, and it starts anew", () =>
+  simulate(CALM, async ({ spawn, sleep }) => {
+    let ticks = 0;
+    const ticksIn = async (milliseconds: number): Promise<number> => {
+      const before = ticks;
+      await sleep(milliseconds);
+      return ticks - before;
+    };
+    const process = spawn(
+      "ticker",
+      (db, incarnation) => (setInterval(() => ticks++, 100), { db, incarnation }),
+    );
+    const { db } = await process.ready();
+    expect(await ticksIn(1050)).toBe(10);
+    process.pause();
+    expect(await ticksIn(1000)).toBe(0);
+    process.restore();
+    process.cutOff();
+    await expect(db.hits.get("home", { timeout: 500 })).rejects.toMatchObject({ name: "KvorumError" });
+    process.restore();
+    expect(await db.hits.get("home")).toBe(0);
+    process.kill();
+    expect([await ticksIn(1000), process.value]).toEqual([0, undefined]);
+    process.restore();
+    expect((await process.ready()).incarnation).toBe(2);
+  }));
+
+test("globals are virtual only within a simulation, also while several run at once", async () => {
+  const globals = () => [Date, Date.now, Math.random, setTimeout, performance.now, crypto.randomUUID];
+  const before = globals();
+  const wait = (): Promise<void> =>
+    simulate(CALM, async ({ sleep }) => {
+      const began = new Date();
+      await sleep(10_000);
+      expect(began.toISOString()).toMatch(/^2026-01-01T00:00/);
+      expect(Math.round((Date.now() - began.getTime()) / 100)).toBe(100);
+    });
+  const both = Promise.all([wait(), wait()]);
+  expect(Date.now()).toBeGreaterThanOrEqual(performance.timeOrigin);
+  expect(await new Promise((resolve) => setTimeout(resolve, 1, "real"))).toBe("real");
+  await both;
+  expect(globals()).toEqual(before);
+});
+
+test.each([
+  [{ seeds: 0 }, "seeds must be a whole number from 1, not 0."],
+  [{ seed: "7" }, 'seed must be a whole number from 0, not "7".'],
+  [{ nodes: 10 }, "nodes must be a whole number from 1 to 9"],
+  [{ faults: ["crashes"] }, "faults is a list of node-crashes, "],
+  [{ runs: 5 }, "did you mean seeds?"],
+])("wrong options are refused: %j", async (options, message) => {
+  await expect(simulate(options as object, () => undefined)).rejects.toThrow(message);
+});

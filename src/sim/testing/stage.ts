@@ -1,0 +1,155 @@
+/** Puts a test on a simulated cluster: gives it a `Simulation`, and keeps track of what it starts. */
+import type { ClientOptions, Database, Keyspaces } from "../../client/connect.ts";
+import { KvorumError } from "../../core/errors.ts";
+import { Application } from "../application/application.ts";
+import type { FaultKind } from "../application/fault-kinds.ts";
+import { ApplicationFaults } from "../application/faults.ts";
+import { Incarnation } from "../application/incarnation.ts";
+import { ApplicationProcess, type ProcessSetup } from "../application/process.ts";
+import type { Nemesis } from "../faults/nemesis.ts";
+import type { SimulatedCluster } from "../simulated-cluster.ts";
+import { Conditions } from "./conditions.ts";
+import type { SimulatedProcess, Simulation } from "./types.ts";
+
+export type Test<K extends Keyspaces> = (simulation: Simulation<K>) => unknown;
+
+export interface StageOptions<K extends Keyspaces> {
+  readonly seed: number;
+  readonly client: ClientOptions<K>;
+  readonly faults: readonly FaultKind[];
+  /** Null if something else injects the faults of nodes. */
+  readonly nemesis: Nemesis | null;
+}
+
+export class Stage<K extends Keyspaces> {
+  readonly application: Application;
+  readonly faults: ApplicationFaults;
+  readonly #seed: number;
+  readonly #client: ClientOptions<K>;
+  readonly #test: Incarnation;
+  readonly #conditions: Conditions;
+  readonly #processes = new Map<string, { readonly hasReturned: boolean }>();
+  #clients = 0;
+  #db: Database<K> | null = null;
+  #hasEnded = false;
+
+  /** Begins to create the keyspaces. */
+  constructor(cluster: SimulatedCluster, { seed, client, faults, nemesis }: StageOptions<K>) {
+    this.#seed = seed;
+    this.#client = client;
+    this.application = new Application(cluster);
+    this.faults = new ApplicationFaults(this.application, faults, nemesis);
+    this.#test = new Incarnation(this.application, "test", 0, "The test");
+    this.#conditions = new Conditions(this.application, this.#test);
+    this.#test.start(async () => void (this.#db = await this.#test.connect(client)));
+  }
+
+  get isReady(): boolean {
+    return this.#db !== null;
+  }
+
+  get hasEnded(): boolean {
+    return this.#hasEnded;
+  }
+
+  /** Starts the faults and the test, if the stage is ready. */
+  begin(test: Test<K>): void {
+    const db = this.#db;
+    if (db === null) return;
+    this.faults.start();
+    this.#test.start(async () => {
+      await test(this.#simulation(db));
+      if (this.#conditions.hasAsyncInvariants) {
+        await this.#heal();
+        await this.#conditions.checkAsyncInvariants();
+      }
+      this.#hasEnded = true;
+    });
+  }
+
+  #simulation(db: Database<K>): Simulation<K> {
+    const optionsWith = <Other extends Keyspaces>(options?: ClientOptions<Other>): ClientOptions<Other> =>
+      ({ ...this.#client, ...options }) as ClientOptions<Other>;
+    return {
+      seed: this.#seed,
+      db,
+      connect: (options) => {
+        const name = `client ${++this.#clients}`;
+        return new Incarnation(this.application, name, 0, "The test").connect(optionsWith(options));
+      },
+      spawn: (name, main, options) =>
+        this.#handleOf(this.#start({ name, main, client: optionsWith(options), exits: false })),
+      run: (name, main, options) =>
+        this.#start({ name, main, client: optionsWith(options), exits: true }).ready(),
+      always: (name, check) => {
+        demandNamedFunction("always", name, check);
+        this.#conditions.always(name, check);
+      },
+      until: (name, condition) => {
+        demandNamedFunction("until", name, condition);
+        return this.#conditions.until(name, condition);
+      },
+      sleep: (milliseconds) => {
+        if (milliseconds >= 0) return sleepAsCaller(milliseconds);
+        throw new KvorumError("bad-request", `sleep takes milliseconds from 0, not ${milliseconds}.`);
+      },
+      heal: () => this.#heal(),
+    };
+  }
+
+  #start<Other extends Keyspaces, T>(setup: ProcessSetup<Other, T>): ApplicationProcess<Other, T> {
+    const { name, main, exits } = setup;
+    demandNamedFunction(exits ? "run" : "spawn", name, main);
+    if (this.#processes.has(name))
+      throw new KvorumError("bad-request", `There is already a process named "${name}".`);
+    const process = new ApplicationProcess(this.application, setup);
+    this.#processes.set(name, process);
+    this.faults.add(process);
+    return process;
+  }
+
+  #handleOf<Other extends Keyspaces, T>(process: ApplicationProcess<Other, T>): SimulatedProcess<T> {
+    /** The test's fault takes the place of a drawn one, whose end would otherwise end it too. */
+    const byTest = (action: "kill" | "pause" | "cutOff" | "restore") => (): void => {
+      this.faults.forgetFaultOf(process);
+      process[action]();
+    };
+    return {
+      name: process.name,
+      get value() {
+        return process.value;
+      },
+      ready: () => process.ready(),
+      kill: byTest("kill"),
+      pause: byTest("pause"),
+      cutOff: byTest("cutOff"),
+      restore: byTest("restore"),
+    };
+  }
+
+  #heal(): Promise<void> {
+    const { hosts } = this.application.cluster;
+    this.faults.heal();
+    return this.#conditions.until("all nodes serve", () => hosts.every(({ node }) => node?.ready === true));
+  }
+
+  /** What has not ended, as sentences. */
+  pending(): readonly string[] {
+    const busy = [...this.#processes].filter(([, { hasReturned }]) => !hasReturned);
+    const calling = [...this.application.incarnations].filter(({ openCalls }) => openCalls > 0);
+    return [
+      ...this.#conditions.awaited.map((name) => `It waits until "${name}".`),
+      ...busy.map(([name]) => `The function of the process "${name}" has not returned.`),
+      ...calling.map(({ name, openCalls }) => `Open calls of "${name}": ${openCalls}.`),
+    ];
+  }
+}
+
+/** The virtual `setTimeout` belongs to the calling process, so a process that was killed never wakes. */
+const sleepAsCaller = (milliseconds: number): Promise<void> =>
+  new Promise((resolve) => void setTimeout(resolve, milliseconds));
+
+function demandNamedFunction(method: string, name: unknown, value: unknown): void {
+  if (typeof name !== "string" || typeof value !== "function")
+    throw new KvorumError("bad-request", `${method} takes a name and a function.`);
+}
