@@ -5,6 +5,7 @@ import type { StandardSchema } from "../schema/standard-schema.ts";
 import { accepted } from "../schema/values.ts";
 import { DEFAULT_MAX_ARGUMENT_BYTES, decodeValue, encodeArguments, tooLarge } from "./encoding.ts";
 import { refusal } from "./errors.ts";
+import { tryOut } from "./state/construct.ts";
 import { isDevelopment } from "./state/guard.ts";
 import { checkClass, type Method, methodsOf } from "./state/inspect.ts";
 import { unstorable, utf8Length } from "./state/storable.ts";
@@ -102,6 +103,7 @@ export class Definition<T extends object = object> {
       if (schema !== undefined && typeof schema?.["~standard"]?.validate !== "function")
         throw badRequest(`schemas.${method} is not a Standard Schema, such as z.tuple([…]).`);
     }
+    tryOut(this);
   }
 
   /** Whether the class has this method or hook. */

@@ -38,7 +38,9 @@ const isDeeper = (json: unknown, levels: number): boolean =>
 
 export function tooLarge(what: "arguments" | "result", maxBytes: number): KvorumError {
   const [subject, option] =
-    what === "result" ? ["The result exceeds", "maxResultBytes"] : ["The arguments exceed", "maxArgumentBytes"];
+    what === "result"
+      ? ["The result exceeds", "maxResultBytes"]
+      : ["The arguments exceed", "maxArgumentBytes"];
   return refusal(new KvorumError("too-large", `${subject} ${option} (${maxBytes}). Nothing was changed.`));
 }
 
@@ -89,7 +91,9 @@ function encode(root: unknown, what: "arguments" | "result", maxBytes: number): 
       case "dictionary": {
         const entries = Object.entries(value);
         const escape = entries.length === 1 && TAG.test(entries[0]![0]) ? "$" : "";
-        const members = entries.map(([name, each]) => `${JSON.stringify(escape + name)}:${member(name, each)}`);
+        const members = entries.map(
+          ([name, each]) => `${JSON.stringify(escape + name)}:${member(name, each)}`,
+        );
         return `${counted("{")}${members.join(",")}}`;
       }
     }

@@ -18,8 +18,11 @@ export function methodsOf(Class: ObjectClass): Map<string, Method> {
   const members = new Map<string, unknown>();
   for (const prototype of prototypesOf(Class))
     for (const [name, { value }] of Object.entries(Object.getOwnPropertyDescriptors(prototype)))
-      if (!members.has(name) && !name.startsWith("_") && !(name in Object.prototype)) members.set(name, value);
-  return new Map([...members].filter((member): member is [string, Method] => typeof member[1] === "function"));
+      if (!members.has(name) && !name.startsWith("_") && !(name in Object.prototype))
+        members.set(name, value);
+  return new Map(
+    [...members].filter((member): member is [string, Method] => typeof member[1] === "function"),
+  );
 }
 
 const COMMENTS_AND_STRINGS = /\/\/.*|\/\*[^]*?\*\/|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'/g;
@@ -27,7 +30,10 @@ const COMMENTS_AND_STRINGS = /\/\/.*|\/\*[^]*?\*\/|"(?:\\.|[^"\\\n])*"|'(?:\\.|[
 /** Throws `bad-request`. */
 export function checkClass(Class: ObjectClass, replicated: boolean): void {
   if (typeof Class !== "function" || typeof Class.prototype !== "object")
-    throw new KvorumError("bad-request", "Pass the class itself, such as Auction, and not an instance of it.");
+    throw new KvorumError(
+      "bad-request",
+      "Pass the class itself, such as Auction, and not an instance of it.",
+    );
   const refuse = (problem: string): never => {
     throw new KvorumError("bad-request", `${Class.name || "The class"} ${problem}`);
   };
@@ -42,7 +48,8 @@ export function checkClass(Class: ObjectClass, replicated: boolean): void {
   for (const [name, method] of methodsOf(Class)) {
     const kind = (method as { [Symbol.toStringTag]?: string })[Symbol.toStringTag] ?? "";
     if (name === "then") refuse("has a method then, which would make its objects look like promises.");
-    if (kind.includes("Generator")) refuse(`has the generator ${name}. Return an array, or name it _${name}.`);
+    if (kind.includes("Generator"))
+      refuse(`has the generator ${name}. Return an array, or name it _${name}.`);
     if (replicated && kind === "AsyncFunction")
       refuse(`has the async method ${name}, but a replicated method cannot await. Use served() for that.`);
   }

@@ -1,4 +1,5 @@
 /** Which values a state, an argument or a result may hold, and the text of those that are not objects. */
+import { KvorumError } from "../../../core/errors.ts";
 import { invalidValue, type InvalidValueError } from "../../errors.ts";
 import { isPlain, richKindOf } from "../../schema/canonical-json.ts";
 import { refusal } from "../errors.ts";
@@ -8,7 +9,7 @@ export type Kind = "object" | "dictionary" | "array" | "map" | "set" | "date" | 
 
 export type Path = readonly PropertyKey[];
 
-/** The deepest value that one call may pass, return or add to a state. */
+/** The deepest argument or result. */
 export const MAX_DEPTH = 200;
 
 const RICH_KINDS = { Date: "date", Map: "map", Set: "set", Uint8Array: "bytes" } as const;
@@ -18,6 +19,17 @@ export const unstorable = (cause: string, path: Path): InvalidValueError =>
 
 export const tooDeep = (path: Path): InvalidValueError =>
   unstorable(`This is nested deeper than ${MAX_DEPTH} levels.`, path.slice(0, 3));
+
+export const stateTooLarge = (what: string, maxBytes: number): KvorumError =>
+  refusal(
+    new KvorumError("too-large", `${what}, more than maxStateBytes (${maxBytes}). Nothing was changed.`),
+  );
+
+/** Refuses an array before its holes are walked, as after `list[userId] = user`. */
+export function checkLength(length: number, maxBytes: number): void {
+  if (2 * length > maxBytes)
+    throw stateTooLarge(`An array of length ${length} takes at least ${2 * length} bytes`, maxBytes);
+}
 
 /** Throws `invalid-value` for an instance of any other class. */
 export function kindOf(value: object, path: Path): Kind {
@@ -29,7 +41,8 @@ export function kindOf(value: object, path: Path): Kind {
   const rich = richKindOf(value);
   if (rich !== null) return RICH_KINDS[rich];
   const name = prototype.constructor?.name || "a class";
-  const advice = name === "Promise" ? "Await it first." : "Use plain objects, arrays, Map, Set, Date or Uint8Array.";
+  const advice =
+    name === "Promise" ? "Await it first." : "Use plain objects, arrays, Map, Set, Date or Uint8Array.";
   throw unstorable(`An instance of ${name} cannot be stored. ${advice}`, path);
 }
 
