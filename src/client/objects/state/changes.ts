@@ -92,8 +92,11 @@ export function undo(changes: readonly Change[]): void {
   for (const [part, first] of firstMoved) {
     const { ranks } = part;
     if (ranks === null) continue;
-    const moved = part.keys().filter((key) => ranks.get(key)! >= first);
-    for (const key of moved.sort((a, b) => ranks.get(a)! - ranks.get(b)!)) {
+    // Wrapped, because `sort` puts an undefined key last without asking.
+    const moved = part
+      .keys()
+      .flatMap((key) => (ranks.get(key)! < first ? [] : { key, rank: ranks.get(key)! }));
+    for (const { key } of moved.sort((a, b) => a.rank - b.rank)) {
       const value = part.get(key);
       part.remove(key);
       part.put(key, value);

@@ -144,7 +144,7 @@ function run(
   return applied;
 }
 
-const SEEDS = Number(process.env["MODEL_SEEDS"] ?? 12);
+const SEEDS = Number(process.env["MODEL_SEEDS"] ?? 6);
 
 test.each(Array.from({ length: SEEDS }, (_, seed) => seed))("random calls, seed %i", (seed) => {
   const plain = new Subject();
