@@ -20,6 +20,7 @@ export const CLIENT_ENTRIES = { client: "client/index", browser: "client/browser
 const ENTRIES = {
   index: "index",
   postgres: "client/postgres/index",
+  react: "client/react/index",
   testing: "sim/testing/index",
   ...CLIENT_ENTRIES,
 };

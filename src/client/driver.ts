@@ -23,7 +23,7 @@ import type { KeyspaceInfo } from "../api/keyspaces.ts";
 
 /** The client's clock and random source. Those of a `World` fit. */
 export interface ClientRuntime {
-  readonly clock: Pick<Clock, "now" | "setTimer"> & Partial<Pick<Clock, "defer">>;
+  readonly clock: Pick<Clock, "now" | "setTimer"> & Partial<Pick<Clock, "defer" | "wall">>;
   readonly random: Pick<Random, "next">;
   /** Names the process as the owner of locks. Default: its host and process id. */
   readonly name?: string;

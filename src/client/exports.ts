@@ -160,3 +160,6 @@ export { type CallContext, context } from "./objects/context.ts";
 export type { ClassOptions } from "./objects/definition.ts";
 export { MethodError } from "./objects/errors.ts";
 export type { Calls, DeepReadonly, ObjectClass, StateOf } from "./objects/types.ts";
+export type { Copy } from "./objects/active/copy.ts";
+export { replicated, type ReplicatedOf, type ReplicatedOptions } from "./objects/active/declare.ts";
+export type { OpenOptions, ReplicatedKeyspace } from "./objects/active/keyspace.ts";

@@ -324,6 +324,18 @@ export const ERRORS = {
     sentence: "The object has a newer version of its class than this program.",
     hint: "Update the program, or reload the page.",
   },
+  diverged: {
+    definite: true,
+    status: 409,
+    sentence: "A copy of an object computed another state than the others, and has stopped.",
+    hint: "Let the method depend only on the state, its arguments and context(). Then open the object again.",
+  },
+  deleted: {
+    definite: true,
+    status: 410,
+    sentence: "The object was deleted while this copy was open.",
+    hint: "Open it again to begin anew, or wait until it is restored.",
+  },
   nondeterministic: {
     definite: true,
     status: 422,

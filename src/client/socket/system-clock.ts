@@ -6,6 +6,7 @@ const MAX_TIMEOUT_MS = 2 ** 31 - 1;
 
 export const systemClock: ClientRuntime["clock"] = {
   now: () => performance.now(),
+  wall: () => Date.now(),
   // Web pages have no `setImmediate`.
   defer: (task) => void (globalThis.setImmediate === undefined ? setTimeout(task, 0) : setImmediate(task)),
   setTimer(delay, fire) {

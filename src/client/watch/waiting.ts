@@ -1,4 +1,5 @@
 /** Waiting for a key in the typed client: `core/key-waits.ts` over the client's watches. */
+import type { WatchEvent } from "../../api/watch.ts";
 import { KvorumError, mayPass } from "../../core/errors.ts";
 import { KeyWaits, type NotYet, SOON } from "../../core/key-waits.ts";
 import type { Millis } from "../../core/machine.ts";
@@ -15,7 +16,19 @@ const WAITS = new WeakMap<ClientDriver, KeyWaits>();
 export function waitsOf(driver: ClientDriver): KeyWaits {
   const known = WAITS.get(driver);
   if (known !== undefined) return known;
-  const waits = new KeyWaits({
+  const waits = newWaits(driver);
+  WAITS.set(driver, waits);
+  if (driver.closed) waits.close();
+  else driver.onClose(() => waits.close());
+  return waits;
+}
+
+/** Waits with watches of their own. `sift` sees all events first, and returns those that may wake a waiter. */
+export function newWaits(
+  driver: ClientDriver,
+  sift?: (events: readonly WatchEvent[]) => readonly WatchEvent[],
+): KeyWaits {
+  return new KeyWaits({
     clock: driver.clock,
     groupOf: (key) => driver.groupOfKey(key),
     reachOf: (group) => rangedShards(driver.topology?.keyspaces, group),
@@ -25,16 +38,13 @@ export function waitsOf(driver: ClientDriver): KeyWaits {
       const shard = { group, following: known, atLeader: true, requireLeader: true };
       const watch = new ShardWatch(driver, shard, prefix, null, {
         ...listener,
+        onEvents: (events) => listener.onEvents(sift?.(events) ?? events),
         onFailed: ({ code, message }) => listener.onEnd(code, message),
       });
       watch.start();
       return watch;
     },
   });
-  WAITS.set(driver, waits);
-  if (driver.closed) waits.close();
-  else driver.onClose(() => waits.close());
-  return waits;
 }
 
 /** How long a stop waits for a reply that it can do without. Longer than a failover. */

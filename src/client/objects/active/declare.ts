@@ -1,0 +1,71 @@
+/** Declares a keyspace of replicated objects. */
+import { KvorumError } from "../../../core/errors.ts";
+import type { OptionNames } from "../../calls/check-options.ts";
+import { checkDeclared } from "../../schema/declared-options.ts";
+import type { Opened, OrderedOptions } from "../../schema/keyspaces.ts";
+import { openedBy } from "../../schema/opened.ts";
+import { CLASS_OPTIONS, type ClassOptions, Definition, withoutClassOptions } from "../definition.ts";
+import type { ObjectClass } from "../types.ts";
+import { ReplicatedKeyspace } from "./keyspace.ts";
+import type { Classes } from "./replica.ts";
+import { DEFAULT_SNAPSHOT_EVERY } from "./snapshots.ts";
+
+export interface ReplicatedOf<T extends object> extends Opened<ReplicatedKeyspace<T>> {
+  /** The class, and those of the earlier versions. */
+  readonly classes: Classes<T>;
+}
+
+interface OwnOptions {
+  /**
+   * The declaration of the version before, such as `replicated(LobbyV1)`. It runs the calls that were made
+   * since an object's last snapshot. Without it, such an object opens only while an old copy is running.
+   */
+  readonly previous?: { readonly classes: readonly { readonly version: number }[] };
+  /** The number of calls after which a snapshot of a small state is written. Default 1000. */
+  readonly snapshotEvery?: number;
+}
+
+export type ReplicatedOptions<T> = OrderedOptions & ClassOptions<T> & OwnOptions;
+
+const OWN_OPTIONS: OptionNames<OwnOptions> = {
+  previous: "old earlier",
+  snapshotEvery: "snapshotInterval snapshotAfter",
+};
+
+const WITHOUT_LOG: readonly unknown[] = ["gossip", "quorum", "paxos", "etcd"];
+/** A snapshot is written in one request. */
+const MAX_STATE_BYTES = 40 * 1024 * 1024;
+
+/**
+ * Declares a keyspace with named objects of a class. Every process or web page that opens an object holds a
+ * copy, and runs all its calls in the order of one log. Methods must be synchronous and deterministic.
+ */
+export function replicated<T extends object>(
+  Class: ObjectClass<T>,
+  given: ReplicatedOptions<NoInfer<T>> = {},
+): ReplicatedOf<T> {
+  checkDeclared(given, { ...CLASS_OPTIONS, ...OWN_OPTIONS });
+  const { previous, snapshotEvery = DEFAULT_SNAPSHOT_EVERY, ...others } = given;
+  const definition = new Definition(Class, given, { replicated: true });
+  const earlier: readonly unknown[] | undefined = previous === undefined ? [] : previous?.classes;
+  if (!Array.isArray(earlier) || !earlier.every((each) => each instanceof Definition))
+    refuse("previous is the declaration of the version before, such as replicated(LobbyV1).");
+  if (earlier.some(({ version }) => version >= definition.version))
+    refuse(`previous must have a lower version than this class, which has ${definition.version}.`);
+  if (!Number.isSafeInteger(snapshotEvery) || snapshotEvery < 1)
+    refuse(`snapshotEvery is a number of calls from 1, not ${snapshotEvery}.`);
+  if (definition.maxStateBytes > MAX_STATE_BYTES)
+    refuse(`maxStateBytes of a replicated class is at most ${MAX_STATE_BYTES}.`);
+  if (WITHOUT_LOG.includes(given.replication))
+    refuse(`Objects need a log, which ${given.replication} lacks: use raft, primary, chain or active.`);
+  const classes: Classes<T> = [definition, ...earlier];
+  const options = withoutClassOptions(others) as OrderedOptions;
+  return {
+    ...openedBy(options, (caller, names) => new ReplicatedKeyspace(caller, names, classes, snapshotEvery)),
+    classes,
+  };
+}
+
+function refuse(problem: string): never {
+  throw new KvorumError("bad-request", problem);
+}

@@ -1,0 +1,187 @@
+/** The requests that read and write the keys of one object. */
+import {
+  latestKey,
+  logKey,
+  REPLICATED_FORMAT,
+  type ReplicatedSummary,
+  replicatedSummary,
+  snapshotKey,
+  SUMMARY_FIELD,
+  summaryOf,
+} from "../../../api/objects/replicated.ts";
+import type { ClientCommand, ClientOperation } from "../../../api/transport.ts";
+import { type Call, call } from "../../../api/types/call.ts";
+import * as hashCalls from "../../../api/types/hash/calls.ts";
+import * as keyCalls from "../../../api/types/key/calls.ts";
+import { countOf } from "../../../api/types/replies.ts";
+import * as streamCalls from "../../../api/types/stream/calls.ts";
+import {
+  appendAfter,
+  BEGINNING,
+  type LinkedEntry,
+  linkedEntriesOf,
+} from "../../../api/types/stream/linked.ts";
+import { binaryString } from "../../../core/bytes.ts";
+import { KvorumError } from "../../../core/errors.ts";
+import type { Reply } from "../../../core/reply.ts";
+import type { Caller } from "../../calls/caller.ts";
+import type { Names } from "../../keyspaces/names.ts";
+import { damaged } from "./errors.ts";
+import type { Snapshot } from "./replica.ts";
+
+const PAGE_ENTRIES = 512;
+const MAX_PIECE_BYTES = 1024 * 1024;
+/** What a node stores with the value of an entry. */
+const ENTRY_OVERHEAD_BYTES = 64;
+const SNAPSHOT_TIMEOUT_MS = 30_000;
+
+export interface Page {
+  readonly entries: readonly LinkedEntry[];
+  readonly isLast: boolean;
+}
+
+/** The stored snapshot that a new one replaces. */
+export interface Replaced {
+  /** The version of its key. */
+  readonly version: number;
+  readonly summary: ReplicatedSummary | null;
+}
+
+export const isConflict = (error: unknown): boolean =>
+  error instanceof KvorumError && error.code === "conflict";
+
+export class ObjectStore {
+  readonly name: string;
+  /** Full keys. */
+  readonly log: Uint8Array;
+  readonly latest: Uint8Array;
+  readonly #snapshot: Uint8Array;
+  readonly #caller: Caller;
+  readonly #keyspace: string;
+
+  constructor(caller: Caller, names: Names, name: string) {
+    this.name = name;
+    this.log = names.inside(logKey(name));
+    this.latest = names.inside(latestKey(name));
+    this.#snapshot = names.inside(snapshotKey(name));
+    this.#caller = caller;
+    this.#keyspace = names.keyspace;
+  }
+
+  get maxEntryBytes(): number {
+    return this.#maxValueBytes - ENTRY_OVERHEAD_BYTES;
+  }
+
+  get #maxValueBytes(): number {
+    return this.#caller.driver.keyspace(this.#keyspace)?.limits.maxValueBytes ?? MAX_PIECE_BYTES;
+  }
+
+  exists(): Promise<boolean> {
+    return this.#read(this.log, keyCalls.exists());
+  }
+
+  async delete(): Promise<boolean> {
+    const args = [this.log, this.latest, this.#snapshot];
+    return countOf(await this.#write({ kind: "command", name: "del", args })) > 0;
+  }
+
+  /**
+   * Reads entries after `id`. Returns null if the log lacks that entry: it was trimmed, or the object was
+   * deleted or restored.
+   */
+  async entriesAfter(id: string, count = PAGE_ENTRIES): Promise<Page | null> {
+    let entries: LinkedEntry[];
+    try {
+      entries = await this.#read(this.log, call("xrange", [id, "+", "count", count], linkedEntriesOf));
+    } catch (error) {
+      // The limit of a reply is in bytes, which only the node knows.
+      if (!(error instanceof KvorumError && error.code === "too-large") || count <= 2) throw error;
+      return this.entriesAfter(id, count / 4);
+    }
+    const isLast = entries.length < count;
+    if (id !== BEGINNING) return entries[0]?.id === id ? { entries: entries.slice(1), isLast } : null;
+    // Only a snapshot trims the log. If there is none now, the read began at the first entry.
+    return entries.length > 0 && (await this.summary()) !== null ? null : { entries, isLast };
+  }
+
+  async lastId(): Promise<string> {
+    return (await this.#read(this.log, streamCalls.range(["-", "+"], 1, true)))[0]?.id ?? BEGINNING;
+  }
+
+  /** Returns all entries after `after`, up to the new one. Throws `conflict` if the writer must read first. */
+  async append(after: string, value: Uint8Array): Promise<LinkedEntry[]> {
+    const { name, args, decode } = appendAfter(this.log, this.latest, after, value);
+    return decode(await this.#write({ kind: "command", name, args }));
+  }
+
+  summary(): Promise<ReplicatedSummary | null> {
+    return this.#read(this.#snapshot, replicatedSummary());
+  }
+
+  async snapshot(): Promise<Snapshot | null> {
+    const pairs = await this.#read(this.#snapshot, hashCalls.getAll());
+    if (pairs.length === 0) return null;
+    const fields = new Map(pairs.map(([field, value]) => [binaryString(field), value]));
+    const { entry, version, calls } = summaryOf(fields.get(SUMMARY_FIELD) ?? new Uint8Array());
+    try {
+      const decoder = new TextDecoder("utf-8", { fatal: true });
+      let text = "";
+      for (let at = 0; fields.has(`${at}`); at++)
+        text += decoder.decode(fields.get(`${at}`), { stream: true });
+      const end = text.indexOf("\n");
+      const writers = [...new Map(JSON.parse(text.slice(0, end)) as Snapshot["writers"])];
+      return { entry, version, calls, writers, state: text.slice(end + 1) };
+    } catch {
+      throw damaged(this.name, "its snapshot is malformed");
+    }
+  }
+
+  async replaced(): Promise<Replaced> {
+    const version = await this.#read(this.#snapshot, keyCalls.version());
+    return { version, summary: await this.summary() };
+  }
+
+  /**
+   * Stores a snapshot, appends `marker` and trims the log, all or nothing. Throws `conflict` if the stored
+   * snapshot has changed, or if the log lacks the entry `after`. The entries since the replaced snapshot stay,
+   * so that copies which lag a little need not load this one.
+   */
+  async replace(replaced: Replaced, snapshot: Snapshot, after: string, marker: Uint8Array): Promise<void> {
+    const { entry, version, calls, writers, state } = snapshot;
+    const head = new TextEncoder().encode(`${JSON.stringify(writers)}\n`).length;
+    const bytes = new TextEncoder().encode(`${JSON.stringify(writers)}\n${state}`);
+    const size = bytes.length - head;
+    const summary: ReplicatedSummary = { format: REPLICATED_FORMAT, version, size, calls, entry };
+    const length = Math.min(MAX_PIECE_BYTES, this.#maxValueBytes);
+    const pieces = Array.from(
+      { length: Math.ceil(bytes.length / length) },
+      (_, at) => [at, bytes.subarray(at * length, (at + 1) * length)] as const,
+    );
+    const { name, args } = appendAfter(this.log, this.latest, after, marker);
+    const commands = [
+      commandOf(this.#snapshot, keyCalls.remove()),
+      commandOf(this.#snapshot, hashCalls.set([[SUMMARY_FIELD, JSON.stringify(summary)], ...pieces])),
+      { name, args },
+      commandOf(this.log, streamCalls.removeBefore(replaced.summary?.entry ?? BEGINNING)),
+    ];
+    const watched = [{ key: this.#snapshot, version: replaced.version }];
+    await this.#write({ kind: "transaction", mode: "atomic", watched, calls: commands }, SNAPSHOT_TIMEOUT_MS);
+  }
+
+  async #read<R>(key: Uint8Array, read: Call<R>): Promise<R> {
+    const target = { kind: "keys", keyspace: this.#keyspace, keys: [key] } as const;
+    const operation = { kind: "command", ...commandOf(key, read) } as const;
+    return read.decode(await this.#caller.read(target, operation, { consistency: "linearizable" }));
+  }
+
+  /** All keys have one tag, so the log's shard is that of the others. */
+  #write(operation: ClientOperation, timeout = this.#caller.defaultTimeout): Promise<Reply> {
+    const target = { kind: "keys", keyspace: this.#keyspace, keys: [this.log] } as const;
+    return this.#caller.write(target, operation, "conditional", { delivery: "exactly-once", timeout });
+  }
+}
+
+const commandOf = (key: Uint8Array, { name, rest }: Call<unknown>): ClientCommand => ({
+  name,
+  args: [key, ...rest],
+});

@@ -1,0 +1,71 @@
+/** Immutable pictures of a state that changes in place. React compares by identity, and keeps what it has read. */
+
+type Fields = Record<string, unknown>;
+
+const tagOf = (value: object): string => Object.prototype.toString.call(value).slice(8, -1);
+
+const areSame = (a: readonly unknown[], b: readonly unknown[]): boolean =>
+  a.length === b.length && a.every((item, at) => Object.is(item, b[at]));
+
+/**
+ * Returns a deep copy of `value`. Every part that equals its counterpart in `last`, an earlier result, is that
+ * counterpart, so that memoized components skip it.
+ */
+export function pictureOf<T>(value: T, last: unknown): T {
+  if (typeof value !== "object" || value === null) return value;
+  const kind = kindOf(value);
+  const isAlike = typeof last === "object" && last !== null && kindOf(last) === kind;
+  return copyOf(kind, value, isAlike ? last : undefined) as T;
+}
+
+function kindOf(value: object): string {
+  if (Array.isArray(value)) return "Array";
+  // The tag of a date does not show through a proxy.
+  return value instanceof Date ? "Date" : tagOf(value);
+}
+
+function copyOf(kind: string, value: object, last: object | undefined): object {
+  switch (kind) {
+    case "Array": {
+      const old = last as unknown[] | undefined;
+      const items = Array.from(value as unknown[], (item, at) => pictureOf(item, old?.[at]));
+      return old !== undefined && areSame(items, old) ? old : items;
+    }
+    case "Set": {
+      const old = last === undefined ? undefined : [...(last as Set<unknown>)];
+      const members = pictureOf([...(value as Set<unknown>)], old);
+      return members === old ? last! : new Set(members);
+    }
+    case "Map": {
+      const old = last as Map<unknown, unknown> | undefined;
+      const oldKeys = old === undefined ? undefined : [...old.keys()];
+      const keys = pictureOf([...(value as Map<unknown, unknown>).keys()], oldKeys);
+      const values = Array.from((value as Map<unknown, unknown>).values(), (item, at) =>
+        pictureOf(item, old?.get(keys[at])),
+      );
+      const isSame = keys === oldKeys && areSame(values, [...old!.values()]);
+      return isSame ? old! : new Map(keys.map((key, at) => [key, values[at]]));
+    }
+    case "Date": {
+      const time = (value as Date).getTime();
+      return Object.is(time, (last as Date | undefined)?.getTime()) ? last! : new Date(time);
+    }
+    case "Uint8Array": {
+      const bytes = Uint8Array.from(value as Uint8Array);
+      const old = last as Uint8Array | undefined;
+      return old?.length === bytes.length && bytes.every((byte, at) => byte === old[at]) ? old : bytes;
+    }
+    default:
+      return copyOfFields(value as Fields, last as Fields | undefined);
+  }
+}
+
+/** Keeps the prototype, and so the getters of the class. */
+function copyOfFields(value: Fields, old: Fields | undefined): object {
+  const names = Object.keys(value);
+  const values = names.map((name) => pictureOf(value[name], old?.[name]));
+  if (old !== undefined && areSame(names, Object.keys(old)) && areSame(values, Object.values(old)))
+    return old;
+  const fields = Object.fromEntries(names.map((name, at) => [name, values[at]]));
+  return Object.setPrototypeOf(fields, Object.getPrototypeOf(value) as object | null) as object;
+}
