@@ -1,0 +1,280 @@
+/**
+ * Mail between the callers and servers of a keyspace (SPEC.md, "Mail"), and the cluster's time.
+ *
+ * ```
+ * value = format u8 | sender | packet varint | index varint | pieces varint | a piece of the packet
+ * ```
+ */
+import { mailboxKey } from "../../../api/objects/served.ts";
+import type { ClientCommand } from "../../../api/transport.ts";
+import { arrayOf, countOf } from "../../../api/types/replies.ts";
+import type { WatchEvent } from "../../../api/watch.ts";
+import { ByteReader, ByteWriter, CodecError, sameBytes } from "../../../core/bytes.ts";
+import { isResharded } from "../../../core/crossings.ts";
+import type { KvorumError } from "../../../core/errors.ts";
+import type { GroupId, NodeId } from "../../../core/ids.ts";
+import type { Millis } from "../../../core/machine.ts";
+import { following, rangedKeyspace } from "../../../core/placement/layout.ts";
+import type { Caller } from "../../calls/caller.ts";
+import { word } from "../../calls/operation.ts";
+import { accepted } from "../../calls/replies.ts";
+import type { ClientDriver } from "../../driver.ts";
+import type { Names } from "../../keyspaces/names.ts";
+import { ShardWatch } from "../../watch/shard-watch.ts";
+import { isTransient } from "../../watch/waiting.ts";
+import { NO_BYTES, textOf, writeText } from "./messages.ts";
+
+const FORMAT = 1;
+/** The events of a watch carry values up to this size. */
+const MAX_VALUE_BYTES = 64 * 1024;
+/** Room for what precedes a piece, with the longest address. */
+const HEADER_BYTES = 300;
+/** A packet of this size takes no further message, so that most packets are one piece. */
+const FULL_PACKET_BYTES = 48 * 1024;
+/** Well below the history of a shard, which a watcher must not fall out of. */
+const MAX_FLYING_BYTES = 512 * 1024;
+/** Further packets are dropped, as a network would. */
+const MAX_UNSENT_BYTES = 256 * 2 ** 20;
+const MAX_PARTIAL_PACKETS = 64;
+const LIFETIME_MS = 10_000;
+const CLOCK_PERIOD_MS = 60_000;
+
+export interface MailListener {
+  /** The mailbox has begun to receive, and knows the time. Called again after a gap in which mail was lost. */
+  onOpen(): void;
+  /** Reads one message. A `CodecError` discards the rest of its packet. */
+  onMessage(from: string, reader: ByteReader): void;
+  /** The mailbox goes on trying at each `check`. */
+  onError(error: KvorumError): void;
+}
+
+/** An identifier of about 100 random bits, and of a fixed length. */
+export function uniqueId({ random }: ClientDriver): string {
+  const half = (): string =>
+    Math.floor(random.next() * 36 ** 10)
+      .toString(36)
+      .padStart(10, "0");
+  return half() + half();
+}
+
+export class Mailbox {
+  readonly address: string;
+  readonly #caller: Caller;
+  readonly #names: Names;
+  readonly #key: Uint8Array;
+  readonly #listener: MailListener;
+  readonly #stopFollowing: () => void;
+  /** This turn's packets, by recipient. */
+  readonly #packets = new Map<string, ByteWriter>();
+  readonly #unsent: { readonly key: Uint8Array; readonly value: Uint8Array }[] = [];
+  readonly #partial = new Map<string, Map<number, Uint8Array>>();
+  #watched: { readonly watch: ShardWatch; readonly group: GroupId; leader: NodeId | null } | null = null;
+  #isWatching = false;
+  /** The cluster's time minus the driver's; null before the first reading. */
+  #offset: Millis | null = null;
+  #nextReadingAt: Millis = -Infinity;
+  #lastPacket = 0;
+  #unsentBytes = 0;
+  #flyingBytes = 0;
+  #onSent: (() => void) | null = null;
+  #closed = false;
+
+  constructor(caller: Caller, names: Names, address: string, listener: MailListener) {
+    this.address = address;
+    this.#caller = caller;
+    this.#names = names;
+    this.#key = names.inside(mailboxKey(address));
+    this.#listener = listener;
+    this.#stopFollowing = caller.driver.onTopology(() => this.#follow());
+  }
+
+  get isOpen(): boolean {
+    return this.#isWatching && this.#offset !== null;
+  }
+
+  /** The cluster's time in milliseconds since 1970, late by up to a round trip. Known from `onOpen` on. */
+  get time(): number {
+    return Math.floor(this.#caller.driver.clock.now() + this.#offset!);
+  }
+
+  /** Opens the mailbox, and keeps it open. Its user calls this regularly for as long as it expects mail. */
+  check(): void {
+    if (this.#closed) return;
+    this.#follow();
+    if (this.#caller.driver.clock.now() >= this.#nextReadingAt) void this.#readClock();
+  }
+
+  /** The writer for one message. The packet leaves at the end of this turn of the event loop. */
+  to(recipient: string): ByteWriter {
+    let writer = this.#packets.get(recipient);
+    if (writer === undefined) {
+      if (this.#packets.size === 0) this.#caller.driver.defer(() => this.#flush());
+      this.#packets.set(recipient, (writer = new ByteWriter(1024)));
+    } else if (writer.length >= FULL_PACKET_BYTES) this.#post(recipient, writer.finish());
+    return writer;
+  }
+
+  /** Stops receiving. Resolves when the mail that it was given has left, or has failed to. */
+  close(): Promise<void> {
+    this.#closed = true;
+    this.#stopFollowing();
+    this.#unwatch();
+    return new Promise((resolve) => {
+      this.#onSent = resolve;
+      this.#flush();
+    });
+  }
+
+  /** Watches at the leader of the mailbox's shard, since followers learn of a write later. */
+  #follow(): void {
+    const { driver } = this.#caller;
+    const group = driver.groupOfKey(this.#key);
+    if (group === null) return;
+    const leader = driver.leaderOf(group);
+    if (this.#watched?.group === group) {
+      if (leader === null || leader === this.#watched.leader) return;
+      this.#watched.leader = leader;
+      this.#watched.watch.close();
+      this.#watched.watch.start();
+      return;
+    }
+    this.#unwatch();
+    const known = following(rangedKeyspace(driver.topology?.keyspaces, group));
+    const watch = new ShardWatch(driver, { group, following: known, atLeader: true }, this.#key, null, {
+      onStart: () => {
+        this.#isWatching = true;
+        if (this.isOpen) this.#listener.onOpen();
+      },
+      onEvents: (events) => this.#onEvents(events),
+      onFailed: (error) => {
+        this.#unwatch();
+        if (error.code === "compacted") this.#follow();
+        else if (error.code !== "wrong-shard" && !isResharded(error.code, error.message))
+          this.#listener.onError(error);
+      },
+    });
+    this.#watched = { watch, group, leader };
+    watch.start();
+  }
+
+  #unwatch(): void {
+    this.#watched?.watch.close();
+    this.#watched = null;
+    this.#isWatching = false;
+  }
+
+  /** The expiry of a key that was just set tells the shard's time. The write also tests the user's role. */
+  async #readClock(): Promise<void> {
+    const { clock } = this.#caller.driver;
+    this.#nextReadingAt = Infinity;
+    const calls = [setting(this.#key, NO_BYTES), { name: "pexpiretime", args: [this.#key] } as const];
+    let time: number;
+    try {
+      const operation = { kind: "transaction", watched: [], calls } as const;
+      const replies = arrayOf(await this.#caller.write(this.#at(this.#key), operation, "harmless"));
+      time = countOf(replies.map(accepted)[1]!) - LIFETIME_MS;
+    } catch (error) {
+      this.#nextReadingAt = -Infinity;
+      return this.#fail(error);
+    }
+    const wasOpen = this.isOpen;
+    this.#offset = time - clock.now();
+    this.#nextReadingAt = clock.now() + CLOCK_PERIOD_MS;
+    if (!wasOpen && this.isOpen) this.#listener.onOpen();
+  }
+
+  #fail(error: unknown): void {
+    if (!this.#closed && !isTransient(error)) this.#listener.onError(error as KvorumError);
+  }
+
+  #at(key: Uint8Array) {
+    return { kind: "keys", keyspace: this.#names.keyspace, keys: [key] } as const;
+  }
+
+  #flush(): void {
+    for (const [recipient, writer] of this.#packets) this.#post(recipient, writer.finish());
+    this.#packets.clear();
+    this.#send();
+  }
+
+  #post(recipient: string, packet: Uint8Array): void {
+    if (this.#unsentBytes > MAX_UNSENT_BYTES) return;
+    const key = this.#names.inside(mailboxKey(recipient));
+    const limit = this.#caller.driver.keyspace(this.#names.keyspace)?.limits.maxValueBytes ?? Infinity;
+    const size = Math.max(HEADER_BYTES, Math.min(MAX_VALUE_BYTES, limit) - HEADER_BYTES);
+    const pieces = Math.ceil(packet.length / size);
+    this.#lastPacket++;
+    for (let index = 0; index < pieces; index++) {
+      const piece = packet.subarray(index * size, (index + 1) * size);
+      const writer = new ByteWriter(HEADER_BYTES + piece.length);
+      writer.u8(FORMAT);
+      writeText(writer, this.address);
+      writer.varint(this.#lastPacket);
+      writer.varint(index);
+      writer.varint(pieces);
+      writer.raw(piece);
+      this.#unsentBytes += writer.length;
+      this.#unsent.push({ key, value: writer.finish() });
+    }
+  }
+
+  #send(): void {
+    while (this.#unsent.length > 0 && this.#flyingBytes < MAX_FLYING_BYTES) {
+      const { key, value } = this.#unsent.shift()!;
+      this.#unsentBytes -= value.length;
+      this.#flyingBytes += value.length;
+      // Callers count the copies of a call (S6), so a packet must not arrive twice.
+      void this.#caller
+        .write(this.#at(key), { kind: "command", ...setting(key, value) }, "conditional")
+        .catch((error: unknown) => this.#fail(error))
+        .then(() => {
+          this.#flyingBytes -= value.length;
+          return this.#send();
+        });
+    }
+    if (this.#flyingBytes === 0) this.#onSent?.();
+  }
+
+  #onEvents(events: readonly WatchEvent[]): void {
+    for (const { changes } of events) {
+      for (const change of changes) {
+        if (change.kind !== "set" || !change.value?.length || !sameBytes(change.key, this.#key)) continue;
+        try {
+          this.#receive(new ByteReader(change.value));
+        } catch (error) {
+          // Any writer of the keyspace can set the key. What is no packet has no sender to answer.
+          if (!(error instanceof CodecError)) throw error;
+        }
+      }
+    }
+  }
+
+  #receive(value: ByteReader): void {
+    if (value.u8() !== FORMAT) throw new CodecError("unknown format of mail");
+    const from = textOf(value.bytes());
+    const [packet, index, pieces] = [value.varint(), value.varint(), value.varint()];
+    const reader =
+      pieces === 1 ? value : this.#assemble(`${packet} ${from}`, index, pieces, value.raw(value.remaining));
+    if (reader === null) return;
+    while (reader.remaining > 0 && !this.#closed) this.#listener.onMessage(from, reader);
+  }
+
+  #assemble(id: string, index: number, count: number, piece: Uint8Array): ByteReader | null {
+    if (index >= count) throw new CodecError(`piece ${index} of ${count}`);
+    const pieces = (this.#partial.get(id) ?? new Map<number, Uint8Array>()).set(index, piece);
+    this.#partial.delete(id);
+    if (pieces.size < count) {
+      this.#partial.set(id, pieces);
+      if (this.#partial.size > MAX_PARTIAL_PACKETS) this.#partial.delete(this.#partial.keys().next().value!);
+      return null;
+    }
+    const writer = new ByteWriter();
+    for (let at = 0; at < count; at++) writer.raw(pieces.get(at) ?? NO_BYTES);
+    return new ByteReader(writer.finish());
+  }
+}
+
+const setting = (key: Uint8Array, value: Uint8Array): ClientCommand => ({
+  name: "set",
+  args: [key, value, word("px"), word(LIFETIME_MS)],
+});

@@ -1,0 +1,129 @@
+/** What callers and servers mail to each other. A packet is a sequence of requests, or one of answers. */
+import { binaryString, type ByteReader, type ByteWriter, CodecError } from "../../../core/bytes.ts";
+import { ERRORS, type ErrorCode, KvorumError } from "../../../core/errors.ts";
+import type { Millis } from "../../../core/machine.ts";
+
+export interface Request {
+  /** Chosen by the sender, and repeated by the answer. */
+  readonly number: number;
+  readonly object: string;
+  readonly method: string;
+  /** Null in a repetition that only asks how a call with large arguments stands. */
+  readonly args: Uint8Array | null;
+  /** With `sequence`, identifies the call. Empty for the sender's own calls; else names the call that made it. */
+  readonly origin: string;
+  readonly sequence: number;
+  /** The origin's calls of this object with a lower sequence number are settled. */
+  readonly acknowledged: number;
+  /** The origin's call that has to be admitted first; 0: none. */
+  readonly after: number;
+  /** The cluster's time when the call was made. */
+  readonly stamp: number;
+  /** Milliseconds until the caller gives up. */
+  readonly timeout: Millis;
+  /** No copy that was sent before this one can have run. */
+  readonly isFirst: boolean;
+  /** The running calls that wait for this one. */
+  readonly waiters: readonly string[];
+}
+
+const KINDS = ["returned", "threw", "refused", "again", "lost", "too-old"] as const;
+
+/**
+ * - `returned`, `threw`: the committed reply, with the encoded value or error.
+ * - `refused`: this copy did not run, for the encoded reason.
+ * - `again`: this copy did not run. Look the owner up, and repeat the call.
+ * - `lost`: like `again`, but the copy may have run.
+ * - `too-old`: this copy did not run, since its stamp is not above the horizon, which the body has in decimal.
+ */
+export type AnswerKind = (typeof KINDS)[number];
+
+export interface Answer {
+  readonly kind: AnswerKind;
+  readonly body: Uint8Array;
+}
+
+export const NO_BYTES: Uint8Array = /* @__PURE__ */ new Uint8Array(0);
+export const AGAIN: Answer = { kind: "again", body: NO_BYTES };
+export const LOST: Answer = { kind: "lost", body: NO_BYTES };
+
+const NO_WAITERS: readonly string[] = [];
+const ASCII = /^[ -~]*$/;
+const encoder = /* @__PURE__ */ new TextEncoder();
+const decoder = /* @__PURE__ */ new TextDecoder("utf-8", { ignoreBOM: true });
+
+/** Most names are short and ASCII, for which a text encoder is slow. */
+export function writeText(writer: ByteWriter, text: string): void {
+  if (ASCII.test(text)) writer.binary(text);
+  else writer.bytes(encoder.encode(text));
+}
+
+export function textOf(bytes: Uint8Array): string {
+  const binary = binaryString(bytes);
+  return ASCII.test(binary) ? binary : decoder.decode(bytes);
+}
+
+export function writeRequest(writer: ByteWriter, request: Request): void {
+  writer.varint(request.number);
+  writeText(writer, request.object);
+  writeText(writer, request.method);
+  writer.u8((request.args === null ? 0 : 1) | (request.isFirst ? 2 : 0));
+  if (request.args !== null) writer.bytes(request.args);
+  writer.binary(request.origin);
+  writer.varint(request.sequence);
+  writer.varint(request.acknowledged);
+  writer.varint(request.after);
+  writer.varint(request.stamp);
+  writer.varint(Math.ceil(request.timeout));
+  writer.varint(request.waiters.length);
+  for (const waiter of request.waiters) writer.binary(waiter);
+}
+
+export function readRequest(reader: ByteReader): Request {
+  const number = reader.varint();
+  const object = textOf(reader.bytes());
+  const method = textOf(reader.bytes());
+  const flags = reader.u8();
+  return {
+    number,
+    object,
+    method,
+    args: (flags & 1) === 0 ? null : reader.bytes(),
+    origin: reader.binary(),
+    sequence: reader.varint(),
+    acknowledged: reader.varint(),
+    after: reader.varint(),
+    stamp: reader.varint(),
+    timeout: reader.varint(),
+    isFirst: (flags & 2) !== 0,
+    waiters: readWaiters(reader),
+  };
+}
+
+function readWaiters(reader: ByteReader): readonly string[] {
+  const count = reader.varint();
+  if (count > reader.remaining) throw new CodecError(`a call with ${count} waiters`);
+  return count === 0 ? NO_WAITERS : Array.from({ length: count }, () => reader.binary());
+}
+
+export function writeAnswer(writer: ByteWriter, { kind, body }: Answer): void {
+  writer.u8(KINDS.indexOf(kind));
+  writer.bytes(body);
+}
+
+export function readAnswer(reader: ByteReader): Answer {
+  const kind = KINDS[reader.u8()];
+  if (kind === undefined) throw new CodecError("unknown kind of answer");
+  return { kind, body: reader.bytes() };
+}
+
+export const refusal = ({ code, message, hint }: KvorumError): Answer => ({
+  kind: "refused",
+  body: encoder.encode([code, message, hint].join("\0")),
+});
+
+export function refusalOf({ body }: Answer): KvorumError {
+  const [code = "", message, hint] = decoder.decode(body).split("\0");
+  // A later release may have more codes.
+  return new KvorumError(Object.hasOwn(ERRORS, code) ? (code as ErrorCode) : "bad-request", message, hint);
+}

@@ -1,0 +1,150 @@
+/**
+ * The replies that an object remembers, so that a repeated call does not run again (SPEC.md, S5). Each has a
+ * numbered slot. A new reply takes the slot of one that its caller has acknowledged, so that the usual commit
+ * removes no field.
+ *
+ * ```
+ * slot = origin | sequence | acknowledged | stamp | call number | time | digest | answer
+ * ```
+ */
+import { ByteReader, ByteWriter } from "../../../core/bytes.ts";
+import { MAX_TIMEOUT_MS } from "../../calls/caller.ts";
+import { type Answer, readAnswer, writeAnswer } from "./messages.ts";
+
+export const REPLY_PREFIX = "r";
+/** An upper bound on what a slot holds besides the body of its answer. */
+export const SLOT_OVERHEAD_BYTES = 384;
+
+export interface ReplyLimits {
+  readonly replies: number;
+  readonly bytes: number;
+  readonly age: number;
+}
+
+/** No caller repeats a call for longer than the age. */
+const LIMITS: ReplyLimits = { replies: 32_768, bytes: 16 * 2 ** 20, age: MAX_TIMEOUT_MS };
+
+export interface CallIdentity {
+  readonly origin: string;
+  readonly sequence: number;
+  readonly acknowledged: number;
+  readonly stamp: number;
+  /** Of the method and the arguments, for calls that a method made; else 0. */
+  readonly digest: number;
+}
+
+export interface StoredReply extends CallIdentity {
+  readonly slot: number;
+  /** The object's count of calls, which orders the replies. */
+  readonly call: number;
+  readonly time: number;
+  readonly answer: Answer;
+}
+
+/** Changes of an object's hash. Null removes the field. */
+export type Fields = Map<string, Uint8Array | null>;
+
+interface Origin {
+  /** Each reply carries the highest of these two so far, since it outlives the origin's earlier replies. */
+  acknowledged: number;
+  stamp: number;
+  /** By sequence number, oldest first. */
+  readonly replies: Map<number, StoredReply>;
+}
+
+const writer = /* @__PURE__ */ new ByteWriter(8192, { slabs: true });
+
+export class Replies {
+  horizon: number;
+  readonly #limits: ReplyLimits;
+  readonly #origins = new Map<string, Origin>();
+  /** Oldest first. */
+  readonly #all = new Set<StoredReply>();
+  readonly #freeSlots: number[] = [];
+  #slots = 0;
+  #bytes = 0;
+
+  /** `stored`: the fields that begin with `REPLY_PREFIX`. Throws `CodecError` if one is malformed. */
+  constructor(horizon: number, stored: Iterable<readonly [string, Uint8Array]>, limits = LIMITS) {
+    this.horizon = horizon;
+    this.#limits = limits;
+    const replies = Array.from(stored, ([field, value]) => decoded(field, value));
+    for (const reply of replies.sort((a, b) => a.call - b.call)) this.#insert(reply);
+    const used = new Set(replies.map(({ slot }) => slot));
+    for (; used.size > 0; this.#slots++) if (!used.delete(this.#slots)) this.#freeSlots.push(this.#slots);
+  }
+
+  find(origin: string, sequence: number): StoredReply | undefined {
+    return this.#origins.get(origin)?.replies.get(sequence);
+  }
+
+  /** Whether the caller has settled the call. Its reply may be gone, and it must not run. */
+  isAcknowledged(origin: string, sequence: number): boolean {
+    return sequence < (this.#origins.get(origin)?.acknowledged ?? 0);
+  }
+
+  /** Remembers a reply, forgets what is no longer needed or has no room, and notes both in `fields`. */
+  add(identity: CallIdentity, answer: Answer, call: number, time: number, fields: Fields): void {
+    const { origin, sequence, digest } = identity;
+    const known = this.#origins.get(origin);
+    const acknowledged = Math.max(identity.acknowledged, known?.acknowledged ?? 0);
+    const stamp = Math.max(identity.stamp, known?.stamp ?? 0);
+    for (const old of known?.replies.values() ?? []) {
+      if (old.sequence >= acknowledged) break;
+      this.#remove(old, fields);
+    }
+    const { replies, bytes, age } = this.#limits;
+    for (const oldest of this.#all) {
+      const hasRoom = this.#all.size < replies && this.#bytes + answer.body.length <= bytes;
+      if (hasRoom && time - oldest.time <= age) break;
+      this.horizon = Math.max(this.horizon, oldest.stamp);
+      this.#remove(oldest, fields);
+    }
+    const slot = this.#freeSlots.pop() ?? this.#slots++;
+    const reply = { origin, sequence, acknowledged, stamp, digest, slot, call, time, answer };
+    this.#insert(reply);
+    fields.set(REPLY_PREFIX + slot, encoded(reply));
+  }
+
+  #insert(reply: StoredReply): void {
+    let origin = this.#origins.get(reply.origin);
+    if (origin === undefined)
+      this.#origins.set(reply.origin, (origin = { acknowledged: 0, stamp: 0, replies: new Map() }));
+    origin.acknowledged = reply.acknowledged;
+    origin.stamp = reply.stamp;
+    origin.replies.set(reply.sequence, reply);
+    this.#all.add(reply);
+    this.#bytes += reply.answer.body.length;
+  }
+
+  #remove(reply: StoredReply, fields: Fields): void {
+    const { replies } = this.#origins.get(reply.origin)!;
+    replies.delete(reply.sequence);
+    if (replies.size === 0) this.#origins.delete(reply.origin);
+    this.#all.delete(reply);
+    this.#bytes -= reply.answer.body.length;
+    this.#freeSlots.push(reply.slot);
+    fields.set(REPLY_PREFIX + reply.slot, null);
+  }
+}
+
+function encoded(reply: StoredReply): Uint8Array {
+  writer.binary(reply.origin);
+  writer.varint(reply.sequence);
+  writer.varint(reply.acknowledged);
+  writer.varint(reply.stamp);
+  writer.varint(reply.call);
+  writer.varint(reply.time);
+  writer.varint(reply.digest);
+  writeAnswer(writer, reply.answer);
+  return writer.finish();
+}
+
+function decoded(field: string, value: Uint8Array): StoredReply {
+  // A copy, since a view would keep the whole reply of the node alive.
+  const reader = new ByteReader(Uint8Array.from(value));
+  const [origin, sequence, acknowledged] = [reader.binary(), reader.varint(), reader.varint()];
+  const [stamp, call, time, digest] = [reader.varint(), reader.varint(), reader.varint(), reader.varint()];
+  const slot = Number(field.slice(REPLY_PREFIX.length));
+  return { origin, sequence, acknowledged, stamp, digest, slot, call, time, answer: readAnswer(reader) };
+}
