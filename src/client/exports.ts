@@ -163,3 +163,9 @@ export type { Calls, DeepReadonly, ObjectClass, StateOf } from "./objects/types.
 export type { Copy } from "./objects/active/copy.ts";
 export { replicated, type ReplicatedOf, type ReplicatedOptions } from "./objects/active/declare.ts";
 export type { OpenOptions, ReplicatedKeyspace } from "./objects/active/keyspace.ts";
+export { served, type ServedOf, type ServedOptions } from "./objects/passive/declare.ts";
+export type { ServedKeyspace, ServedObject } from "./objects/passive/keyspace.ts";
+export type { ObjectServerOptions } from "./objects/passive/options.ts";
+export { type ServedContext, servedContext } from "./objects/passive/run.ts";
+export type { ObjectServer } from "./objects/passive/server.ts";
+export type { ObjectSocket, WebSocketLike } from "./objects/passive/sockets.ts";

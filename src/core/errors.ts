@@ -343,6 +343,12 @@ export const ERRORS = {
     hint: "Take both from context().",
     generalHint: "",
   },
+  deadlock: {
+    definite: true,
+    status: 409,
+    sentence: "Calls of served objects wait for each other in a circle.",
+    hint: "Let calls go in one direction only, or replace one of them by a job or an alarm.",
+  },
 } as const satisfies Record<string, ErrorRow>;
 
 export type ErrorCode = keyof typeof ERRORS;

@@ -42,6 +42,8 @@ export interface Progress {
   /** The highest stamp of a call whose reply was forgotten. */
   readonly horizon: number;
   readonly alarm: Alarm | null;
+  /** No call has changed the object since it was created or erased. Its hash expires. */
+  readonly isBlank: boolean;
 }
 
 export interface Alarm {

@@ -119,6 +119,7 @@ function checkedLoad(load: number): number {
 export function termsOf<State>(
   options: ServeOptions<State>,
   guarded: <T>(run: () => T) => T | undefined,
+  instance = uniqueName(),
 ): MemberTerms {
   const { url, name, zone, weight, idle, load = 0, share = false } = options;
   const { ttl = DEFAULT_TTL_MS, margin = ttl / 10, handover = DEFAULT_HANDOVER_MS } = options;
@@ -143,7 +144,7 @@ export function termsOf<State>(
     margin,
     handover,
     idle,
-    instance: uniqueName(),
+    instance,
     shares: share !== false,
     hotKeys:
       typeof share === "boolean"

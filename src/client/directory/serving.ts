@@ -58,20 +58,33 @@ export class Serving {
   readonly #waiters = new Map<string, Set<Waiter>>();
   readonly #over: Promise<KvorumError | null>;
 
-  /** Resolves once it has a lease. */
+  /** Resolves once it has a lease. `instance`: a unique name; by default, from the system's random source. */
   static start<State>(
     remote: Remote,
     options: ServeOptions<State>,
     handlers: ServeHandlers<State>,
+    instance?: string,
   ): Promise<Serving> {
     return new Promise((resolve, reject) => {
-      const serving: Serving = new Serving(remote, options as ServeOptions, handlers, () => resolve(serving));
+      const serving: Serving = new Serving(
+        remote,
+        options as ServeOptions,
+        handlers,
+        () => resolve(serving),
+        instance,
+      );
       void serving.#over.then(reject);
       serving.#member.start();
     });
   }
 
-  private constructor(remote: Remote, options: ServeOptions, handlers: ServeHandlers, onUp: () => void) {
+  private constructor(
+    remote: Remote,
+    options: ServeOptions,
+    handlers: ServeHandlers,
+    onUp: () => void,
+    instance?: string,
+  ) {
     this.name = options.name ?? options.url;
     this.url = options.url;
     this.#remote = remote;
@@ -82,7 +95,7 @@ export class Serving {
     this.#over = new Promise((resolve) => (onOver = resolve));
     this.#member = new Member(
       remote,
-      termsOf(options, (run) => this.#guarded(run)),
+      termsOf(options, (run) => this.#guarded(run), instance),
       {
         acquire: (holding, acquired) => void this.#acquire(holding).then(acquired),
         release: (holding, released) => void this.#release(holding).then(released),

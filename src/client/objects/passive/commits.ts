@@ -7,9 +7,9 @@ import type { ClientCommand } from "../../../api/transport.ts";
 import { arrayOf, countOf } from "../../../api/types/replies.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { GroupId } from "../../../core/ids.ts";
-import { Failure, NullArray } from "../../../core/reply.ts";
+import { Failure, NullArray, type Reply } from "../../../core/reply.ts";
 import type { Caller } from "../../calls/caller.ts";
-import { commandsOf, type Operation } from "../../calls/operation.ts";
+import { commandsOf, type Operation, word } from "../../calls/operation.ts";
 import type { PlacedKey } from "../../machine/call.ts";
 import { refusalError } from "../../machine/outcome.ts";
 import { isTransient } from "../../watch/waiting.ts";
@@ -22,6 +22,15 @@ const MAX_BATCH_BYTES = 256 * 1024;
 
 /** Gets the new version of the hash, or the error: `conflict` if it had another version. */
 export type Committed = (outcome: number | Error) => void;
+
+export interface Change {
+  /** Sets at least one. */
+  readonly fields: Fields;
+  /** Milliseconds until the hash expires; 0 removes its expiry, and null leaves it. */
+  readonly expiry: number | null;
+  /** Of other keys. */
+  readonly writes: readonly Operation<unknown>[];
+}
 
 interface Commit extends WatchedKey {
   readonly calls: readonly ClientCommand[];
@@ -51,10 +60,10 @@ export class Commits {
     this.#keyspace = keyspace;
   }
 
-  /** `fields` sets at least one. `writes` are those of other keys. Never calls back before it returns. */
-  commit(hash: WatchedKey, fields: Fields, writes: readonly Operation<unknown>[], done: Committed): void {
-    const commit = commitOf(hash, fields, done);
-    if (writes.length > 0) return void this.#sendWith(commit, writes);
+  /** Never calls back before it returns. */
+  commit(hash: WatchedKey, change: Change, done: Committed): void {
+    const commit = commitOf(hash, change, done);
+    if (change.writes.length > 0) return void this.#sendWith(commit, change.writes);
     const batches = commit.isSimple ? this.#simple : this.#atomic;
     const group = this.#caller.driver.groupOfKey(hash.key);
     const batch = batches.get(group) ?? { commits: [], bytes: 0 };
@@ -80,13 +89,14 @@ export class Commits {
   async #send(commits: readonly Commit[]): Promise<void> {
     const keys = commits.map(({ key }) => key);
     const calls = commits.flatMap((commit) => commit.calls);
-    let replies;
+    const watched = commits.map(({ key, version }) => ({ key, version }));
+    let replies: readonly Reply[];
     try {
       const reply = await this.#caller.write(
         { kind: "keys", keyspace: this.#keyspace, keys },
         commits[0]!.isSimple
-          ? { kind: "transaction", watched: commits, calls }
-          : { kind: "transaction", mode: "atomic", watched: commits, calls },
+          ? { kind: "transaction", watched, calls }
+          : { kind: "transaction", mode: "atomic", watched, calls },
         "conditional",
       );
       if (reply instanceof NullArray) throw new KvorumError("conflict");
@@ -114,7 +124,12 @@ export class Commits {
       const calls = [...(await commandsOf(writes)), ...commit.calls];
       const reply = await this.#caller.write(
         { kind: "shards", keys, decider },
-        { kind: "transaction", mode: "atomic", watched: [commit], calls },
+        {
+          kind: "transaction",
+          mode: "atomic",
+          watched: [{ key: commit.key, version: commit.version }],
+          calls,
+        },
         "conditional",
       );
       outcome = countOf(arrayOf(reply).at(-1)!);
@@ -125,7 +140,7 @@ export class Commits {
   }
 }
 
-function commitOf({ key, version }: WatchedKey, fields: Fields, done: Committed): Commit {
+function commitOf({ key, version }: WatchedKey, { fields, expiry }: Change, done: Committed): Commit {
   const set = [key];
   const removed = [key];
   let bytes = 0;
@@ -136,7 +151,9 @@ function commitOf({ key, version }: WatchedKey, fields: Fields, done: Committed)
   }
   const calls: ClientCommand[] = [{ name: "hset", args: set }];
   if (removed.length > 1) calls.push({ name: "hdel", args: removed });
+  if (expiry === 0) calls.push({ name: "persist", args: [key] });
+  else if (expiry !== null) calls.push({ name: "pexpire", args: [key, word(expiry)] });
   calls.push({ name: ".version", args: [key] });
   // The version of an absent key is odd, and changes with other keys unless the mode is atomic.
-  return { key, version, calls, bytes, isSimple: removed.length === 1 && version % 2 === 0, done };
+  return { key, version, calls, bytes, isSimple: calls.length === 2 && version % 2 === 0, done };
 }

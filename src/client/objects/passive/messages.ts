@@ -1,5 +1,12 @@
 /** What callers and servers mail to each other. A packet is a sequence of requests, or one of answers. */
-import { binaryString, type ByteReader, type ByteWriter, CodecError } from "../../../core/bytes.ts";
+import {
+  binaryBytes,
+  binaryString,
+  ON_HEAP_BYTES,
+  type ByteReader,
+  type ByteWriter,
+  CodecError,
+} from "../../../core/bytes.ts";
 import { ERRORS, type ErrorCode, KvorumError } from "../../../core/errors.ts";
 import type { Millis } from "../../../core/machine.ts";
 
@@ -58,7 +65,11 @@ export function writeText(writer: ByteWriter, text: string): void {
   else writer.bytes(encoder.encode(text));
 }
 
+export const bytesOfText = (text: string): Uint8Array =>
+  text.length <= ON_HEAP_BYTES && ASCII.test(text) ? binaryBytes(text) : encoder.encode(text);
+
 export function textOf(bytes: Uint8Array): string {
+  if (bytes.length > ON_HEAP_BYTES) return decoder.decode(bytes);
   const binary = binaryString(bytes);
   return ASCII.test(binary) ? binary : decoder.decode(bytes);
 }

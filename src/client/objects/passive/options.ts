@@ -2,8 +2,13 @@
 import { KvorumError } from "../../../core/errors.ts";
 import type { Millis } from "../../../core/machine.ts";
 import { MAX_TIMEOUT_MS } from "../../calls/caller.ts";
-import type { OptionNames } from "../../calls/check-options.ts";
+import { checkOptions, type OptionNames } from "../../calls/check-options.ts";
+import { nameText } from "../../calls/name-text.ts";
 import type { ServingStatus } from "../../directory/member.ts";
+import { encodeText } from "../../schema/codec.ts";
+
+/** The methods that only the server calls. */
+export const HOOKS = ["onAlarm", "onConnect", "onMessage", "onClose"] as const;
 
 export interface ObjectServerOptions {
   /** Where `kvorum proxy` reaches this server. Calls need none. */
@@ -23,7 +28,7 @@ export interface ObjectServerOptions {
   readonly onStatus?: (status: ServingStatus) => void;
 }
 
-export const SERVER_OPTIONS: OptionNames<ObjectServerOptions> = {
+const SERVER_OPTIONS: OptionNames<ObjectServerOptions> = {
   url: "address",
   name: "",
   weight: "",
@@ -34,18 +39,47 @@ export const SERVER_OPTIONS: OptionNames<ObjectServerOptions> = {
   onStatus: "status",
 };
 
-export const DEFAULT_TTL_MS = 700;
-export const DEFAULT_IDLE_MS = 60_000;
-export const DEFAULT_METHOD_TIMEOUT_MS = 30_000;
+const DEFAULT_TTL_MS = 700;
+const DEFAULT_IDLE_MS = 60_000;
+const DEFAULT_METHOD_TIMEOUT_MS = 30_000;
 export const DEFAULT_CALL_TIMEOUT_MS = 30_000;
 
 /** Unsettled calls of one client in one keyspace. */
 export const MAX_OPEN_CALLS = 65_536;
 /** Calls and events that wait at one object, and the bytes of those that wait at one server. */
-export const MAX_QUEUED_CALLS = 4096;
+export const MAX_QUEUED_CALLS = 16_384;
 export const MAX_QUEUED_BYTES = 256 * 2 ** 20;
 
-export function checkedDuration(option: string, value: Millis, most = MAX_TIMEOUT_MS): Millis {
-  if (typeof value === "number" && value > 0 && value <= most) return value;
-  throw new KvorumError("bad-request", `${option} is a number of milliseconds above 0, and at most ${most}.`);
+const MAX_NAME_BYTES = 512;
+
+export type ServerTerms = ObjectServerOptions &
+  Required<Pick<ObjectServerOptions, "name" | "ttl" | "idle" | "methodTimeout" | "onError" | "onStatus">>;
+
+/** Checks what the directory does not, and fills in the defaults. */
+export function termsOf(options: ObjectServerOptions, keyspace: string): ServerTerms {
+  checkOptions(options, SERVER_OPTIONS);
+  const { name = "server", ttl = DEFAULT_TTL_MS, idle = DEFAULT_IDLE_MS } = options;
+  const { methodTimeout = DEFAULT_METHOD_TIMEOUT_MS, onStatus = () => undefined } = options;
+  const { onError = (error: unknown) => console.error("kvorum: objects of %s:", keyspace, error) } = options;
+  if (typeof name !== "string" || !/^[\w.:@-]{1,64}$/.test(name))
+    throw new KvorumError("bad-request", "A server's name has 1 to 64 letters, digits and any of . : @ _ -");
+  if (typeof onError !== "function" || typeof onStatus !== "function")
+    throw new KvorumError("bad-request", "onError and onStatus are functions.");
+  checkedDuration("methodTimeout", methodTimeout);
+  return { ...options, name, ttl, idle, methodTimeout, onError, onStatus };
+}
+
+export function checkedName(given: string): string {
+  const name = nameText(given, "An object's name");
+  if (/^[ -~]{1,512}$/.test(name)) return name;
+  if (name !== "" && !name.includes("\0") && encodeText(name).length <= MAX_NAME_BYTES) return name;
+  throw new KvorumError("bad-request", `An object's name has 1 to ${MAX_NAME_BYTES} bytes, and no NUL.`);
+}
+
+export function checkedDuration(option: string, value: Millis): Millis {
+  if (typeof value === "number" && value > 0 && value <= MAX_TIMEOUT_MS) return value;
+  throw new KvorumError(
+    "bad-request",
+    `${option} is a number of milliseconds above 0, and at most ${MAX_TIMEOUT_MS}.`,
+  );
 }

@@ -12,8 +12,6 @@ import { MAX_TIMEOUT_MS } from "../../calls/caller.ts";
 import { type Answer, readAnswer, writeAnswer } from "./messages.ts";
 
 export const REPLY_PREFIX = "r";
-/** An upper bound on what a slot holds besides the body of its answer. */
-export const SLOT_OVERHEAD_BYTES = 384;
 
 export interface ReplyLimits {
   readonly replies: number;

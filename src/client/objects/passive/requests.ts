@@ -270,7 +270,11 @@ export class Requests {
     else if (lastError?.code === "no-server") {
       const hint = `Start a program that calls serve() for the keyspace "${this.#keyspace}".`;
       this.#settle(call, new KvorumError("no-server", `${late} No server is up.`, hint));
-    } else this.#settle(call, new KvorumError("unreachable", `${late} ${lastError?.message ?? "It did not run."}`));
+    } else
+      this.#settle(
+        call,
+        new KvorumError("unreachable", `${late} ${lastError?.message ?? "It did not run."}`),
+      );
   }
 
   #failAll(error: KvorumError): void {
@@ -282,7 +286,11 @@ export class Requests {
   /** A definite error stays so only if no copy of the call can have run (S6). */
   #fail(call: Pending, error: KvorumError): void {
     if (call.unanswered === 0) this.#settle(call, error);
-    else this.#settle(call, new KvorumError("unknown", `${this.#describe(call)} may have run. ${error.message}`));
+    else
+      this.#settle(
+        call,
+        new KvorumError("unknown", `${this.#describe(call)} may have run. ${error.message}`),
+      );
   }
 
   #settle(call: Pending, outcome: Answer | KvorumError): void {

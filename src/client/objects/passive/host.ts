@@ -1,0 +1,249 @@
+/** A server's machinery: takes tasks from its mailbox, sockets and alarms, and hands them to its objects. */
+import * as directoryCalls from "../../../api/types/directory/calls.ts";
+import { KvorumError } from "../../../core/errors.ts";
+import type { Millis } from "../../../core/machine.ts";
+import type { TimerHandle } from "../../../core/world.ts";
+import type { Caller } from "../../calls/caller.ts";
+import { NotMineError } from "../../directory/errors.ts";
+import type { Remote } from "../../directory/remote.ts";
+import { Serving } from "../../directory/serving.ts";
+import { closedError } from "../../errors.ts";
+import type { Names } from "../../keyspaces/names.ts";
+import { isTransient } from "../../watch/waiting.ts";
+import type { Definition } from "../definition.ts";
+import { AlarmHints } from "./alarm-hints.ts";
+import { Commits } from "./commits.ts";
+import { LiveObject, type ObjectHost } from "./live-object.ts";
+import { Mailbox, uniqueId } from "./mailbox.ts";
+import { AGAIN, type Answer, readRequest, refusal, writeAnswer } from "./messages.ts";
+import { MAX_QUEUED_BYTES, type ServerTerms } from "./options.ts";
+import { directoryOf } from "./requests.ts";
+import { CLOSE } from "./sockets.ts";
+import { callTask, event, mayBeRefused, type Task } from "./tasks.ts";
+
+const TICK_MS = 250;
+/** By then the owner of a loaded object has run its alarm, and removed the hint. */
+const HINT_GRACE_MS = 100;
+
+/** A server's name ends with the version of its class and a random part. */
+const versionOf = (server: string): number => Number(/\.v(\d+)\.\w+$/.exec(server)?.[1] ?? 0);
+
+export class Host implements ObjectHost {
+  readonly caller: Caller;
+  readonly names: Names;
+  readonly definition: Definition;
+  readonly directory: Remote;
+  readonly commits: Commits;
+  readonly hints: AlarmHints;
+  readonly server: string;
+  readonly running = new Map<LiveObject, Millis>();
+  /** Set by `start`. */
+  serving!: Serving;
+  readonly #terms: ServerTerms;
+  readonly #mailbox: Mailbox;
+  readonly #objects = new Map<string, LiveObject>();
+  /** The tasks of objects that the directory has yet to bring here. */
+  readonly #arriving = new Map<string, Task[]>();
+  readonly #forgetClient: () => void;
+  /** Told when the mailbox opens, or why it does not. */
+  #opening: ((error?: KvorumError) => void) | null = null;
+  #queuedBytes = 0;
+  #isWaking = false;
+  #timer: TimerHandle | null = null;
+  #lastProblem = "";
+
+  constructor(caller: Caller, names: Names, definition: Definition, terms: ServerTerms) {
+    const { driver } = caller;
+    this.caller = caller;
+    this.names = names;
+    this.definition = definition;
+    this.directory = directoryOf(caller, names);
+    this.commits = new Commits(caller, names.keyspace);
+    this.hints = new AlarmHints(caller, names);
+    this.server = `${terms.name}.v${definition.version}.${uniqueId(driver).slice(0, 12)}`;
+    this.#terms = terms;
+    this.#mailbox = new Mailbox(caller, names, this.server, {
+      onOpen: () => this.#opening?.(),
+      onMessage: (from, reader) => {
+        const request = readRequest(reader);
+        this.take(request.object, callTask(from, request, driver.clock.now()));
+      },
+      onError: (error) => (this.#opening === null ? this.#reportOnce(error) : this.#opening(error)),
+    });
+    this.#forgetClient = driver.onClose(() => {
+      this.#opening?.(closedError());
+      this.abandonCalls();
+      void this.shutDown();
+    });
+  }
+
+  /** Resolves once callers can find the server. */
+  async start(): Promise<void> {
+    const { driver, defaultTimeout } = this.caller;
+    const { url = `kvorum:${this.server}`, weight = 1, ttl, idle, methodTimeout, onStatus } = this.#terms;
+    const { zone = "" } = driver.status();
+    let timer: TimerHandle | undefined;
+    try {
+      await new Promise<void>((resolve, reject) => {
+        this.#opening = (error) => (error === undefined ? resolve() : reject(error));
+        timer = driver.clock.setTimer(defaultTimeout, () =>
+          reject(
+            new KvorumError("unreachable", `"${this.names.keyspace}" did not answer the server in time.`),
+          ),
+        );
+        if (driver.closed) reject(closedError());
+        else this.#tick();
+      });
+      this.serving = await Serving.start(
+        this.directory,
+        // An object that moves waits for its running method, and for that method's commit.
+        { url, name: this.server, weight, zone, ttl, idle, handover: methodTimeout + 2 * defaultTimeout },
+        {
+          released: async (name) => {
+            const live = this.#objects.get(name);
+            await live?.stop();
+            if (this.#objects.get(name) === live) this.#objects.delete(name);
+          },
+          status: onStatus,
+          error: (error) => this.report(error),
+        },
+        this.server,
+      );
+    } catch (error) {
+      void this.shutDown();
+      throw error;
+    } finally {
+      timer?.cancel();
+      this.#opening = null;
+    }
+  }
+
+  /** The names of the objects that have been used since they came here. */
+  get objects(): string[] {
+    return [...this.#objects.keys()];
+  }
+
+  abandonCalls(): void {
+    for (const live of this.running.keys()) live.abandon();
+  }
+
+  /** Resolves when the last answers have left. */
+  shutDown(): Promise<void> {
+    this.#timer?.cancel();
+    this.#forgetClient();
+    return this.#mailbox.close();
+  }
+
+  time(): number {
+    return this.#mailbox.time;
+  }
+
+  use(name: string): boolean {
+    return this.serving.use(name) !== undefined;
+  }
+
+  pin(name: string): () => void {
+    return this.serving.pin(name);
+  }
+
+  take(name: string, task: Task): void {
+    this.#queuedBytes += task.bytes;
+    if (this.#opening !== null) return this.settle(task, AGAIN);
+    // A repeated call costs nothing, and must not be told that it has failed.
+    if (this.#queuedBytes > MAX_QUEUED_BYTES && mayBeRefused(task) && !this.#objects.get(name)?.has(task)) {
+      const detail = `Calls of ${MAX_QUEUED_BYTES} bytes wait at the server ${this.server}.`;
+      return this.settle(task, refusal(new KvorumError("overloaded", detail)));
+    }
+    const live = this.#objects.get(name);
+    if (live !== undefined) live.add(task);
+    else if (this.#arriving.has(name)) this.#arriving.get(name)!.push(task);
+    else void this.#await(name, [task]);
+  }
+
+  async #await(name: string, tasks: Task[]): Promise<void> {
+    this.#arriving.set(name, tasks);
+    const arrived = (): Task[] => {
+      if (this.#arriving.get(name) === tasks) this.#arriving.delete(name);
+      return tasks.splice(0);
+    };
+    try {
+      await this.serving.handle(name, ({ token }) => {
+        const live = new LiveObject(this, name, token);
+        this.#objects.set(name, live);
+        for (const task of arrived()) live.add(task);
+      });
+    } catch (error) {
+      const passes = error instanceof NotMineError || isTransient(error) || this.caller.driver.closed;
+      if (!(error instanceof KvorumError)) this.report(error);
+      const answer = passes || !(error instanceof KvorumError) ? AGAIN : refusal(error);
+      for (const task of arrived()) this.settle(task, answer);
+    }
+  }
+
+  settle(task: Task, answer: Answer | null): void {
+    this.#queuedBytes -= task.bytes;
+    if (answer === null) return;
+    if (task.kind === "call") {
+      const writer = this.#mailbox.to(task.from);
+      writer.varint(task.request.number);
+      writeAnswer(writer, answer);
+    } else if (task.kind === "socket") {
+      const [code, reason] =
+        answer.kind === "refused" ? [CLOSE.unavailable, "try later"] : [CLOSE.moved, "moved"];
+      if (task.hook === "onConnect") task.connection.drop(code, reason);
+      else task.connection.close(code, reason);
+    }
+  }
+
+  async handOn(name: string, version: number): Promise<boolean> {
+    try {
+      const { servers } = await this.directory.ask(directoryCalls.info());
+      const newer = servers.filter((server) => server.status === "up" && versionOf(server.name) >= version);
+      if (newer.length === 0) return false;
+      const chosen = newer[Math.floor(this.caller.driver.random.next() * newer.length)]!;
+      await this.directory.ask(directoryCalls.move(name, chosen.name));
+    } catch (error) {
+      // The callers repeat their calls, and so this attempt.
+      if (!isTransient(error)) this.#reportOnce(error);
+    }
+    return true;
+  }
+
+  /** Later, so that a listener that throws does not break off a step. */
+  report(error: unknown): void {
+    if (!this.caller.driver.closed) queueMicrotask(() => this.#terms.onError(error));
+  }
+
+  /** For errors that come back with every tick. */
+  #reportOnce(error: unknown): void {
+    if (String(error) !== this.#lastProblem) this.report(error);
+    this.#lastProblem = String(error);
+  }
+
+  #tick(): void {
+    const { clock } = this.caller.driver;
+    const { methodTimeout } = this.#terms;
+    this.#timer = clock.setTimer(TICK_MS, () => this.#tick());
+    this.#mailbox.check();
+    if (this.#opening !== null) return;
+    for (const [live, since] of this.running) {
+      this.use(live.name);
+      if (clock.now() - since < methodTimeout) continue;
+      const detail = `A method of ${JSON.stringify(live.name)} did not end within methodTimeout (${methodTimeout} ms).`;
+      live.abort(new KvorumError("aborted", `${detail} It has changed nothing.`));
+    }
+    if (!this.#isWaking && this.definition.has("onAlarm") && this.serving.status === "up") void this.#wake();
+  }
+
+  /** Every server reads all hints that are due, and keeps those of the objects that the directory gives it. */
+  async #wake(): Promise<void> {
+    this.#isWaking = true;
+    try {
+      for await (const hints of this.hints.due(this.time() - HINT_GRACE_MS))
+        for (const { object, id } of hints) this.take(object, { kind: "hint", ...event(id, 0, true) });
+    } catch (error) {
+      if (!isTransient(error)) this.#reportOnce(error);
+    }
+    this.#isWaking = false;
+  }
+}

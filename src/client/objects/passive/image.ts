@@ -1,0 +1,148 @@
+/** An owner's image of one object's hash (SPEC.md, "Keys"), with the changes that are yet to be committed. */
+import {
+  type Alarm,
+  type Claim,
+  CLAIM_FIELD,
+  claimOf,
+  type Progress,
+  PROGRESS_FIELD,
+  progressOf,
+  SERVED_FORMAT,
+} from "../../../api/objects/served.ts";
+import { ByteWriter } from "../../../core/bytes.ts";
+import { KvorumError } from "../../../core/errors.ts";
+import { MAX_TIMEOUT_MS } from "../../calls/caller.ts";
+import type { Definition } from "../definition.ts";
+import { ObjectState } from "../object-state.ts";
+import { bytesOfText, textOf } from "./messages.ts";
+import { type Fields, Replies, REPLY_PREFIX } from "./replies.ts";
+
+const SNAPSHOT_PREFIX = "s";
+const PATCH_PREFIX = "p";
+/** A state up to this size is cheaper to write whole than a patch is to add and remove. */
+const SMALL_STATE_BYTES = 512;
+/** What a field costs besides its value. */
+const FIELD_BYTES = 64;
+const MAX_PIECE_BYTES = 256 * 1024;
+
+export const BLANK_LIFETIME_MS = 2 * MAX_TIMEOUT_MS;
+
+export type StoredFields = ReadonlyMap<string, Uint8Array>;
+
+/** Null for an object that does not exist. Throws for a hash that this release cannot read. */
+export function storedClaim(stored: StoredFields): Claim | null {
+  if (stored.size === 0) return null;
+  if (stored.has(CLAIM_FIELD) && stored.has(PROGRESS_FIELD)) return claimOf(stored.get(CLAIM_FIELD)!);
+  throw new KvorumError("invalid-value", "Its key holds a hash that is not a served object.");
+}
+
+export class Image {
+  state: ObjectState;
+  readonly replies: Replies;
+  calls: number;
+  alarm: Alarm | null;
+  isBlank: boolean;
+  readonly #definition: Definition;
+  readonly #name: string;
+  readonly #pieceBytes: number;
+  /** As of the last call that ended. */
+  #size: number;
+  #pieces = 0;
+  #patches = 0;
+  #patchBytes = 0;
+
+  /** Throws what the class's constructor throws, or why the stored state cannot be read. */
+  constructor(
+    definition: Definition,
+    name: string,
+    stored: StoredFields,
+    now: number,
+    maxValueBytes: number,
+  ) {
+    this.#definition = definition;
+    this.#name = name;
+    this.#pieceBytes = Math.min(MAX_PIECE_BYTES, maxValueBytes);
+    const progress = stored.size === 0 ? null : progressOf(stored.get(PROGRESS_FIELD)!);
+    this.calls = progress?.calls ?? 0;
+    this.alarm = progress?.alarm ?? null;
+    this.isBlank = progress?.isBlank ?? true;
+    this.replies = new Replies(
+      progress?.horizon ?? Math.max(0, now - MAX_TIMEOUT_MS),
+      [...stored].filter(([field]) => field.startsWith(REPLY_PREFIX)),
+    );
+    this.state = progress === null ? ObjectState.create(definition, name) : this.#restored(stored);
+    this.#size = this.state.size;
+  }
+
+  get progress(): Progress {
+    const { calls, alarm, isBlank } = this;
+    return { calls, size: this.#size, horizon: this.replies.horizon, alarm, isBlank };
+  }
+
+  /** The write by which an owner claims the object. Migrates the state, and throws if the migration does. */
+  claim(token: number, server: string): Fields {
+    const { version } = this.#definition;
+    const fields: Fields = new Map();
+    if (this.state.version < version) {
+      this.state = this.state.migrated();
+      this.#writeSnapshot(fields);
+    } else if (this.#pieces === 0) this.#writeSnapshot(fields);
+    const claim: Claim = { format: SERVED_FORMAT, version, token, server };
+    return withProgress(fields.set(CLAIM_FIELD, bytesOfText(JSON.stringify(claim))), this.progress);
+  }
+
+  /** Notes in `fields` what a call has just changed. */
+  change(patch: string, fields: Fields): void {
+    this.isBlank = false;
+    this.#size = this.state.size;
+    if (this.#size <= SMALL_STATE_BYTES) return this.#writeSnapshot(fields);
+    const bytes = bytesOfText(patch);
+    this.#patchBytes += FIELD_BYTES + bytes.length;
+    if (bytes.length > this.#pieceBytes || this.#patchBytes > this.#size) this.#writeSnapshot(fields);
+    else fields.set(PATCH_PREFIX + this.#patches++, bytes);
+  }
+
+  /** Starts over with a new state, and keeps the replies. */
+  erase(blank: ObjectState, fields: Fields): void {
+    this.state = blank;
+    this.isBlank = true;
+    this.#writeSnapshot(fields);
+  }
+
+  #writeSnapshot(fields: Fields): void {
+    const bytes = bytesOfText(this.state.snapshot());
+    const size = this.#pieceBytes;
+    const pieces = Math.ceil(bytes.length / size);
+    for (let at = 0; at < pieces; at++)
+      fields.set(SNAPSHOT_PREFIX + at, pieces === 1 ? bytes : bytes.subarray(at * size, (at + 1) * size));
+    for (let at = pieces; at < this.#pieces; at++) fields.set(SNAPSHOT_PREFIX + at, null);
+    for (let at = 0; at < this.#patches; at++) fields.set(PATCH_PREFIX + at, null);
+    this.#size = this.state.size;
+    this.#pieces = pieces;
+    this.#patches = 0;
+    this.#patchBytes = 0;
+  }
+
+  #restored(stored: StoredFields): ObjectState {
+    const [pieces, patches] = [numbered(stored, SNAPSHOT_PREFIX), numbered(stored, PATCH_PREFIX)];
+    this.#pieces = pieces.length;
+    this.#patches = patches.length;
+    this.#patchBytes = patches.reduce((sum, { length }) => sum + FIELD_BYTES + length, 0);
+    const snapshot = new ByteWriter();
+    for (const piece of pieces) snapshot.raw(piece);
+    return ObjectState.restore(this.#definition, this.#name, textOf(snapshot.finish()), patches.map(textOf));
+  }
+}
+
+export const withProgress = (fields: Fields, progress: Progress): Fields =>
+  fields.set(PROGRESS_FIELD, bytesOfText(JSON.stringify(progress)));
+
+/** The values of the fields with this prefix, which are numbered from 0. */
+function numbered(stored: StoredFields, prefix: string): Uint8Array[] {
+  const fields = [...stored.keys()].filter((field) => field.startsWith(prefix));
+  return fields.map((_, at) => {
+    const value = stored.get(prefix + at);
+    if (value !== undefined) return value;
+    throw new KvorumError("invalid-value", `Its hash lacks the field ${prefix}${at}.`);
+  });
+}

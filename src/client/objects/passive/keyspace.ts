@@ -1,0 +1,124 @@
+/** The public API of a keyspace of served objects: docs/guides/served-classes.md. */
+import { KvorumError } from "../../../core/errors.ts";
+import type { Caller } from "../../calls/caller.ts";
+import { checkOptions } from "../../calls/check-options.ts";
+import { type Bounds, BOUNDS } from "../../calls/options.ts";
+import type { Names } from "../../keyspaces/names.ts";
+import type { Definition } from "../definition.ts";
+import { decodeValue, encodeArguments } from "../encoding.ts";
+import { errorOf, type ErrorRecord } from "../errors.ts";
+import type { Calls } from "../types.ts";
+import { Host } from "./host.ts";
+import { type Answer, bytesOfText, textOf } from "./messages.ts";
+import {
+  checkedDuration,
+  checkedName,
+  DEFAULT_CALL_TIMEOUT_MS,
+  type HOOKS,
+  type ObjectServerOptions,
+  termsOf,
+} from "./options.ts";
+import { Requests } from "./requests.ts";
+import { currentRun } from "./run.ts";
+import { ObjectServer } from "./server.ts";
+
+/** A reference to an object, wherever it lives. It holds nothing that needs closing. */
+export interface ServedObject<T> {
+  readonly name: string;
+  /**
+   * The object's methods. Each resolves once its call is committed, and rejects with a `MethodError` if the
+   * method threw. After a `KvorumError` that is not `definite`, the call may have run or may still run.
+   */
+  readonly call: Omit<Calls<T>, (typeof HOOKS)[number]>;
+}
+
+interface Target extends Bounds {
+  readonly name: string;
+}
+
+/** Properties that languages and libraries look for on any object. */
+const isProbe = (name: string): boolean => name === "then" || name === "toJSON" || name in Object.prototype;
+
+export class ServedKeyspace<T> {
+  readonly #caller: Caller;
+  readonly #names: Names;
+  /** Null for a program that only calls. */
+  readonly #definition: Definition | null;
+  #requests: Requests | null = null;
+  readonly #methods: ProxyHandler<Target> = {
+    get: (target, method) =>
+      typeof method === "symbol" || isProbe(method)
+        ? undefined
+        : (...args: unknown[]) => this.#call(target, method, args),
+  };
+
+  constructor(caller: Caller, names: Names, definition: Definition | null) {
+    this.#caller = caller;
+    this.#names = names;
+    this.#definition = definition;
+  }
+
+  /**
+   * Refers to an object, which is created by its first call. `timeout` (default 30 000 ms) and `signal` apply
+   * to each call through this reference.
+   */
+  get(name: string, options: Bounds = {}): ServedObject<T> {
+    checkOptions(options, BOUNDS);
+    const { timeout = DEFAULT_CALL_TIMEOUT_MS, signal } = options;
+    const target = {
+      name: checkedName(name),
+      timeout: checkedDuration("timeout", timeout),
+      signal,
+    } as Target;
+    return {
+      name: target.name,
+      call: new Proxy(target, this.#methods) as unknown as ServedObject<T>["call"],
+    };
+  }
+
+  /** Makes this process one of the servers on which the objects live. Needs Node.js or Bun, but no port. */
+  async serve(options: ObjectServerOptions = {}): Promise<ObjectServer> {
+    if (this.#definition === null)
+      throw new KvorumError(
+        "bad-request",
+        "Serving needs the class: declare the keyspace with served(Class).",
+      );
+    const host = new Host(
+      this.#caller,
+      this.#names,
+      this.#definition,
+      termsOf(options, this.#names.keyspace),
+    );
+    await host.start();
+    return new ObjectServer(host);
+  }
+
+  #call({ name: object, timeout = 0, signal }: Target, method: string, given: unknown[]): Promise<unknown> {
+    return new Promise((resolve, reject) => {
+      const args = bytesOfText(this.#definition?.encodeCall(method, given) ?? encodeArguments(given));
+      const requests = (this.#requests ??= new Requests(this.#caller, this.#names));
+      const settle = (outcome: Answer | KvorumError): void => {
+        try {
+          resolve(resultOf(outcome));
+        } catch (error) {
+          reject(error);
+        }
+      };
+      const maker = currentRun();
+      if (maker === undefined)
+        return requests.send({ object, method, args, timeout, signal, madeBy: null }, settle);
+      const madeBy = { maker, sequence: maker.nextSequence(this.#names.keyspace, object) };
+      // The arguments may stem from changes of earlier calls, which must not be seen before they commit.
+      void maker.host.committed().then((isCommitted) => {
+        if (isCommitted) return requests.send({ object, method, args, timeout, signal, madeBy }, settle);
+        return reject(new KvorumError("aborted", "The object that makes this call has to be loaded again."));
+      });
+    });
+  }
+}
+
+function resultOf(outcome: Answer | KvorumError): unknown {
+  if (outcome instanceof KvorumError) throw outcome;
+  if (outcome.kind === "returned") return decodeValue(textOf(outcome.body));
+  throw errorOf(JSON.parse(textOf(outcome.body)) as ErrorRecord);
+}

@@ -1,0 +1,443 @@
+/**
+ * An object at its owner, for as long as the directory's token lasts: admits calls, runs them one at a time,
+ * and answers them once they are committed.
+ *
+ * ```
+ *              a task comes            claimed
+ *   unloaded ───────────────▶ loading ─────────▶ loaded ── stop, and the last commit has ended ──▶ gone
+ *      ▲                         │ failed           │ a commit failed (S4)
+ *      └─────────────────────────┴──────────────────┘
+ * ```
+ */
+import type { Alarm } from "../../../api/objects/served.ts";
+import { type Backoff, delayAfter } from "../../../core/backoff.ts";
+import { KvorumError } from "../../../core/errors.ts";
+import type { Millis } from "../../../core/machine.ts";
+import type { TimerHandle } from "../../../core/world.ts";
+import { NotMineError } from "../../directory/errors.ts";
+import { RETRY_MS } from "../../directory/remote.ts";
+import { isTransient } from "../../watch/waiting.ts";
+import { recordOf, refusal as ofTheCall } from "../errors.ts";
+import { type Applied, ObjectState } from "../object-state.ts";
+import type { Image } from "./image.ts";
+import { uniqueId } from "./mailbox.ts";
+import { AGAIN, type Answer, bytesOfText, LOST, refusal, textOf } from "./messages.ts";
+import { MAX_QUEUED_CALLS } from "./options.ts";
+import { type Ended, Outbox } from "./outbox.ts";
+import type { Fields } from "./replies.ts";
+import { Run, type RunHost } from "./run.ts";
+import { CLOSE, type Connection, type ObjectSocket } from "./sockets.ts";
+import { type Backend, OutdatedError, Store } from "./store.ts";
+import { callId, type CallTask, event, mayBeRefused, type Task } from "./tasks.ts";
+
+const ALARM_BACKOFF: Backoff = { base: 1000, cap: 3_600_000 };
+/** A timer is set again after this long, in case the driver's clock has drifted from the cluster's. */
+const MAX_TIMER_MS = 60_000;
+/** Hints come several times a second, and must not load an object that fails to as often. */
+const HINT_PAUSE_MS = 10_000;
+/** A circle among more calls than this ends by their timeouts. */
+const MAX_WAITERS = 256;
+
+const NONE: readonly never[] = [];
+const NOTHING_DONE: Applied = { ok: true, result: "", patch: null, undo: () => undefined };
+
+export interface ObjectHost extends Backend {
+  /** The objects that run a method, with the driver's time at its start. */
+  readonly running: Map<LiveObject, Millis>;
+  /** Whether the object may start a call now. Keeps it from becoming idle. */
+  use(name: string): boolean;
+  pin(name: string): () => void;
+  take(name: string, task: Task): void;
+  /** Ends a task. Only a call has somebody to answer. */
+  settle(task: Task, answer: Answer | null): void;
+  /** Moves the object to a server with at least this version. Resolves to whether there is one. */
+  handOn(name: string, version: number): Promise<boolean>;
+  report(error: unknown): void;
+}
+
+export class LiveObject implements RunHost {
+  readonly name: string;
+  readonly keyspace: string;
+  readonly hasAlarmHook: boolean;
+  readonly #host: ObjectHost;
+  readonly #token: number;
+  readonly #store: Store;
+  readonly #outbox: Outbox;
+  #queue: Task[] = [];
+  /** The tasks that are queued, running or committing, by id. */
+  readonly #open = new Map<string, Task>();
+  /** With the functions that unpin them. */
+  #connections: Map<Connection, () => void> | null = null;
+  #image: Image | null = null;
+  #isLoading = false;
+  #failedAt: Millis = -Infinity;
+  #running: { readonly task: Task; readonly run: Run; readonly image: Image } | null = null;
+  /** The last task of a commit that was refused, and the version of the hash that the commit expected. */
+  #suspect: { readonly task: Task; readonly error: Error; readonly version: number } | null = null;
+  #alarmTimer: { readonly alarm: Alarm; readonly timer: TimerHandle } | null = null;
+  #onGone: (() => void) | null = null;
+
+  constructor(host: ObjectHost, name: string, token: number) {
+    this.name = name;
+    this.keyspace = host.names.keyspace;
+    this.hasAlarmHook = host.definition.has("onAlarm");
+    this.#host = host;
+    this.#token = token;
+    this.#store = new Store(host, name);
+    this.#outbox = new Outbox(this.#store, {
+      onCommitted: (ended) => this.#onCommitted(ended),
+      onFailed: (error, tasks, last) => this.#onFailed(error, tasks, last),
+    });
+  }
+
+  has(task: Task): boolean {
+    return this.#open.has(task.id);
+  }
+
+  add(task: Task): void {
+    const known = this.#open.get(task.id);
+    if (known !== undefined) {
+      this.#host.settle(task, null);
+      if (known.kind !== "call" || task.kind !== "call") return;
+      known.request = task.request;
+      known.from = task.from;
+      this.#breakCircle(known);
+    } else if (this.#queue.length < MAX_QUEUED_CALLS || !mayBeRefused(task)) {
+      if (this.#admit(task) && task.kind === "call") this.#breakCircle(task);
+      this.#advance();
+    } else {
+      const detail = `${MAX_QUEUED_CALLS} calls wait for ${JSON.stringify(this.name)}.`;
+      this.#host.settle(task, refusal(new KvorumError("overloaded", detail)));
+    }
+  }
+
+  /** Starts no further call, and resolves when the running one has ended and all are committed. */
+  stop(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#onGone = resolve;
+      this.#advance();
+    });
+  }
+
+  /** Fails the running method. */
+  abort(reason: KvorumError): void {
+    this.#running?.image.state.abort(ofTheCall(reason));
+  }
+
+  /** Gives up the running method without a reply, so that the next owner runs it again. */
+  abandon(): void {
+    if (this.#running === null || this.#image === null) return;
+    this.#image = null;
+    this.#queue.unshift(this.#running.task);
+    this.abort(new KvorumError("aborted", "The server is closed."));
+  }
+
+  sockets(): readonly ObjectSocket[] {
+    return [...(this.#connections?.keys() ?? NONE)]
+      .filter(({ isOpen }) => isOpen)
+      .map(({ socket }) => socket);
+  }
+
+  waiters(): readonly string[] {
+    const waiters = new Set<string>();
+    for (const task of this.#open.values()) {
+      if (task.kind !== "call" || (task.hasRun && task !== this.#running?.task)) continue;
+      for (const waiter of task.request.waiters) if (waiters.size < MAX_WAITERS) waiters.add(waiter);
+    }
+    return [...waiters];
+  }
+
+  committed(): Promise<boolean> {
+    return this.#image === null ? Promise.resolve(false) : this.#outbox.committed();
+  }
+
+  /** Queues the task, or settles it if it need not or must not run. An unloaded object cannot tell yet. */
+  #admit(task: Task): boolean {
+    const answer = this.#image === null ? undefined : this.#answerOf(task, this.#image);
+    if (answer !== undefined) {
+      this.#settle(task, answer);
+      return false;
+    }
+    this.#open.set(task.id, task);
+    this.#queue.push(task);
+    return true;
+  }
+
+  /** S5. Undefined: it is to run. Null: nobody waits for it. */
+  #answerOf(task: Task, { replies, alarm }: Image): Answer | null | undefined {
+    if (task.kind === "hint") return task.id === alarm?.id ? null : undefined;
+    if (task.kind !== "call") return undefined;
+    const { origin, sequence, args, request } = task;
+    const stored = replies.find(origin, sequence);
+    if (stored !== undefined) {
+      if (stored.digest === task.digest) return stored.answer;
+      if (args === null) return AGAIN;
+      const detail = `The method that calls ${request.method}() ran before, and then made another call in its place.`;
+      return threw(ofTheCall(new KvorumError("idempotency-mismatch", detail)));
+    }
+    if (replies.isAcknowledged(origin, sequence)) return null;
+    if (task.stamp <= replies.horizon) return { kind: "too-old", body: bytesOfText(String(replies.horizon)) };
+    const { after } = request;
+    const isInTurn =
+      after === 0 ||
+      this.#open.has(callId(origin, after)) ||
+      replies.find(origin, after) !== undefined ||
+      replies.isAcknowledged(origin, after);
+    return isInTurn && args !== null ? undefined : AGAIN;
+  }
+
+  #settle(task: Task, answer: Answer | null): void {
+    this.#open.delete(task.id);
+    const isReply = answer === null || answer.kind === "returned" || answer.kind === "threw";
+    this.#host.settle(task, !isReply && task.kind === "call" && task.hasRun ? LOST : answer);
+  }
+
+  /** Fails a queued call for which the running one waits. The failure commits, so that no copy runs later. */
+  #breakCircle(task: CallTask): void {
+    const running = this.#running;
+    if (running === null || running.image !== this.#image || task.request.waiters.length === 0) return;
+    const at = task.request.waiters.includes(running.run.origin) ? this.#queue.indexOf(task) : -1;
+    if (at < 0) return;
+    this.#queue.splice(at, 1);
+    const detail = `Calls wait for each other in a circle: ${task.request.method}() waits for ${JSON.stringify(this.name)}, whose running ${methodOf(running.task)}() waits for it.`;
+    this.#end(task, running.image, threw(ofTheCall(new KvorumError("deadlock", detail))), new Map(), null);
+  }
+
+  #advance(): void {
+    while (this.#running === null && !this.#isLoading) {
+      if (this.#onGone !== null) return this.#outbox.isEmpty ? this.#leave() : undefined;
+      if (this.#queue.length === 0 || !this.#outbox.admitsCall || !this.#host.use(this.name)) return;
+      if (this.#outbox.isEmpty && this.#store.mayExpire) this.#image = null;
+      if (this.#image === null) return void this.#load();
+      this.#start(this.#queue.shift()!, this.#image);
+    }
+  }
+
+  #start(task: Task, image: Image): void {
+    const { definition, caller, running } = this.#host;
+    const now = caller.driver.clock.now();
+    const isObsolete =
+      (task.kind === "call" && task.deadline <= now) ||
+      (task.kind === "alarm" && task.alarm.id !== image.alarm?.id) ||
+      (task.kind === "socket" && task.connection.isDropped);
+    if (isObsolete) return this.#settle(task, null);
+    if (task.kind === "hint") return this.#end(task, image, AGAIN, new Map(), null);
+    if (task.kind === "socket" && task.hook === "onConnect")
+      (this.#connections ??= new Map()).set(task.connection, this.#host.pin(this.name));
+    const run = new Run(
+      this,
+      task,
+      this.#host.time(),
+      task.kind === "alarm" ? null : (image.alarm?.at ?? null),
+    );
+    const method = methodOf(task);
+    let applied: Promise<Applied> | Applied = NOTHING_DONE;
+    this.#running = { task, run, image };
+    running.set(this, now);
+    try {
+      if (task.verdict !== null) throw task.verdict;
+      if (task.kind === "call") {
+        definition.checkMethod(method);
+        task.hasRun = true;
+        applied = image.state.applyAsync(method, textOf(task.args!), run);
+      } else if (definition.has(method)) {
+        const args = task.kind === "alarm" ? NONE : [task.connection.socket, task.message];
+        applied = image.state.applyAsync(method, args, run);
+      }
+    } catch (thrown) {
+      applied = failure(thrown);
+    }
+    task.isFirst = false;
+    void Promise.resolve(applied).then((outcome) => {
+      run.hasEnded = true;
+      this.#running = null;
+      running.delete(this);
+      if (image === this.#image) this.#onApplied(task, run, image, outcome);
+      this.#advance();
+    });
+  }
+
+  #onApplied(task: Task, run: Run, image: Image, applied: Applied): void {
+    const fields: Fields = new Map();
+    let outcome = applied;
+    if (applied.ok && run.erases) {
+      try {
+        image.erase(ObjectState.create(this.#host.definition, this.name), fields);
+        image.alarm = null;
+      } catch (thrown) {
+        applied.undo();
+        outcome = failure(thrown);
+      }
+    } else if (applied.ok) {
+      if (applied.patch !== null) image.change(applied.patch, fields);
+      if (run.hasSetAlarm || task.kind === "alarm") this.#setAlarm(image, run.alarm, 0);
+    }
+    if (outcome.ok)
+      return this.#end(task, image, { kind: "returned", body: bytesOfText(outcome.result) }, fields, run);
+    if (task.kind !== "call") this.#host.report(outcome.thrown);
+    if (task.kind === "socket" && task.hook === "onConnect") {
+      task.connection.drop(CLOSE.refused, "refused");
+      this.#forget(task.connection);
+    }
+    if (task.kind === "alarm") {
+      const failures = task.alarm.failures + 1;
+      this.#setAlarm(image, this.#host.time() + delayAfter(failures, ALARM_BACKOFF), failures);
+    }
+    this.#end(task, image, { kind: "threw", body: bytesOfText(JSON.stringify(outcome.error)) }, fields, null);
+  }
+
+  #setAlarm(image: Image, at: number | null, failures: number): void {
+    image.alarm = at === null ? null : { at, id: uniqueId(this.#host.caller.driver), failures };
+    if (at !== null) image.isBlank = false;
+  }
+
+  /** `run`: one that has succeeded. */
+  #end(task: Task, image: Image, answer: Answer, fields: Fields, run: Run | null): void {
+    if (task.kind !== "hint") image.calls++;
+    if (task.kind === "call") {
+      task.hasRun = true;
+      image.replies.add(task, answer, image.calls, this.#host.time(), fields);
+    }
+    const { progress } = image;
+    this.#outbox.add({
+      task,
+      answer,
+      fields,
+      progress,
+      writes: run?.operations ?? NONE,
+      effects: run?.effects ?? NONE,
+    });
+  }
+
+  #onCommitted(committed: readonly Ended[]): void {
+    for (const { task, answer, progress, effects } of committed) {
+      for (const effect of effects) {
+        try {
+          effect();
+        } catch (error) {
+          this.#host.report(error);
+        }
+      }
+      if (task.kind === "socket" && task.hook === "onClose") this.#forget(task.connection);
+      if (task.kind === "hint" && task.id !== progress.alarm?.id)
+        this.#host.hints.remove({ object: this.name, id: task.id });
+      this.#settle(task, task.kind === "call" ? answer : null);
+    }
+    this.#arm(committed.at(-1)!.progress.alarm);
+    this.#advance();
+  }
+
+  #onFailed(error: Error, tasks: readonly Task[], last: Task): void {
+    const running = this.#running?.image === this.#image ? [this.#running.task] : NONE;
+    this.#image = null;
+    this.#suspect = isTransient(error) ? null : { task: last, error, version: this.#store.version };
+    this.#queue = [...tasks, ...running, ...this.#queue];
+    // The sockets may miss messages now, and no reply tells whether their own were committed.
+    this.#dropSockets(CLOSE.moved, "moved");
+    this.#arm(null);
+    this.#advance();
+  }
+
+  async #load(): Promise<void> {
+    const { driver } = this.#host.caller;
+    const isHint = ({ kind }: Task): boolean => kind === "hint";
+    if (driver.clock.now() - this.#failedAt < HINT_PAUSE_MS && this.#queue.every(isHint))
+      return this.#turnAway(AGAIN);
+    this.#isLoading = true;
+    try {
+      const { image, version } = await this.#store.load(this.#token);
+      this.#onLoaded(image, version);
+    } catch (error) {
+      if (isTransient(error) || (error instanceof KvorumError && error.code === "conflict")) {
+        await driver.sleep(RETRY_MS);
+        this.#admitAgain((task) => task.kind !== "call" || task.deadline > driver.clock.now());
+      } else await this.#onUnloadable(error);
+    }
+    this.#isLoading = false;
+    this.#advance();
+  }
+
+  #onLoaded(image: Image, version: number): void {
+    // If nobody has written the hash meanwhile, the commit was refused for what the call itself wrote.
+    if (this.#suspect?.version === version) {
+      const { task, error } = this.#suspect;
+      task.verdict = error instanceof KvorumError ? ofTheCall(error) : error;
+    }
+    this.#suspect = null;
+    this.#image = image;
+    this.#admitAgain(() => true);
+    this.#arm(image.alarm);
+  }
+
+  #admitAgain(keeps: (task: Task) => boolean): void {
+    const tasks = this.#queue.splice(0);
+    this.#open.clear();
+    for (const task of tasks) {
+      if (keeps(task)) this.#admit(task);
+      else this.#settle(task, null);
+    }
+  }
+
+  async #onUnloadable(error: unknown): Promise<void> {
+    this.#failedAt = this.#host.caller.driver.clock.now();
+    const moves = error instanceof OutdatedError && (await this.#host.handOn(this.name, error.version));
+    if (moves || error instanceof NotMineError || this.#host.caller.driver.closed)
+      return this.#turnAway(AGAIN);
+    const { code, hint } = error instanceof KvorumError ? error : new KvorumError("invalid-value");
+    const detail = `${JSON.stringify(this.name)} of "${this.keyspace}" cannot be loaded. ${recordOf(error).message}`;
+    const reason = Object.assign(new KvorumError(code, detail, hint), { cause: error });
+    this.#host.report(reason);
+    this.#turnAway(refusal(reason));
+  }
+
+  #turnAway(answer: Answer): void {
+    if (answer.kind === "refused") this.#dropSockets(CLOSE.failed, "failed");
+    else this.#dropSockets(CLOSE.moved, "moved");
+    for (const task of this.#queue.splice(0)) this.#settle(task, answer);
+  }
+
+  #dropSockets(code: number, reason: string): void {
+    for (const connection of this.#connections?.keys() ?? NONE) {
+      connection.drop(code, reason);
+      this.#forget(connection);
+    }
+  }
+
+  #leave(): void {
+    this.#arm(null);
+    this.#onGone!();
+    this.#turnAway(AGAIN);
+  }
+
+  #forget(connection: Connection): void {
+    this.#connections?.get(connection)?.();
+    this.#connections?.delete(connection);
+  }
+
+  /** Sets the timer for the committed alarm. */
+  #arm(alarm: Alarm | null): void {
+    if (alarm === (this.#alarmTimer?.alarm ?? null)) return;
+    this.#alarmTimer?.timer.cancel();
+    this.#alarmTimer = null;
+    if (alarm === null) return;
+    const { at, id } = alarm;
+    const delay = Math.min(MAX_TIMER_MS, Math.max(0, at - this.#host.time()));
+    const timer = this.#host.caller.driver.clock.setTimer(delay, () => {
+      if (this.#host.time() >= at)
+        return this.#host.take(this.name, { kind: "alarm", alarm, ...event(`alarm ${id}`, at, false) });
+      this.#alarmTimer = null;
+      this.#arm(alarm);
+    });
+    this.#alarmTimer = { alarm, timer };
+  }
+}
+
+const methodOf = (task: Task): string =>
+  task.kind === "call" ? task.request.method : task.kind === "socket" ? task.hook : "onAlarm";
+
+const failure = (thrown: unknown): Applied => ({ ok: false, error: recordOf(thrown), thrown });
+
+const threw = (error: Error): Answer => ({
+  kind: "threw",
+  body: bytesOfText(JSON.stringify(recordOf(error))),
+});

@@ -1,0 +1,102 @@
+/** The calls of one object that have ended, on their way to the cluster. One commit is under way at a time. */
+import type { Progress } from "../../../api/objects/served.ts";
+import type { Operation } from "../../calls/operation.ts";
+import type { Answer } from "./messages.ts";
+import type { Fields } from "./replies.ts";
+import type { Store } from "./store.ts";
+import type { Task } from "./tasks.ts";
+
+/** A commit of this size takes no further call, and an object with twice as much to commit starts none. */
+const FULL_COMMIT_BYTES = 1024 * 1024;
+
+export interface Ended {
+  readonly task: Task;
+  readonly answer: Answer;
+  readonly fields: Fields;
+  readonly progress: Progress;
+  /** Of other keys. */
+  readonly writes: readonly Operation<unknown>[];
+  readonly effects: readonly (() => void)[];
+}
+
+interface Entry {
+  readonly ended: Ended;
+  readonly bytes: number;
+  /** Told whether it was committed. */
+  listeners: ((isCommitted: boolean) => void)[] | null;
+}
+
+export interface OutboxListener {
+  onCommitted(ended: readonly Ended[]): void;
+  /** `tasks`: all that were not committed, in order. The failed commit ended with `last`. */
+  onFailed(error: Error, tasks: readonly Task[], last: Task): void;
+}
+
+export class Outbox {
+  readonly #store: Store;
+  readonly #listener: OutboxListener;
+  /** Those of the commit under way come first. */
+  readonly #entries: Entry[] = [];
+  #bytes = 0;
+  #isCommitting = false;
+
+  constructor(store: Store, listener: OutboxListener) {
+    this.#store = store;
+    this.#listener = listener;
+  }
+
+  get isEmpty(): boolean {
+    return this.#entries.length === 0;
+  }
+
+  /** A call waits for the writes of the one before, which it may read, and which the cluster may refuse. */
+  get admitsCall(): boolean {
+    return this.#bytes < 2 * FULL_COMMIT_BYTES && !this.#entries.at(-1)?.ended.writes.length;
+  }
+
+  add(ended: Ended): void {
+    let bytes = 0;
+    for (const value of ended.fields.values()) bytes += value?.length ?? 0;
+    this.#bytes += bytes;
+    this.#entries.push({ ended, bytes, listeners: null });
+    this.#commit();
+  }
+
+  /** Resolves to whether all that it holds now gets committed. */
+  committed(): Promise<boolean> {
+    const last = this.#entries.at(-1);
+    return new Promise((resolve) =>
+      last === undefined ? resolve(true) : (last.listeners ??= []).push(resolve),
+    );
+  }
+
+  #commit(): void {
+    if (this.#isCommitting || this.isEmpty) return;
+    this.#isCommitting = true;
+    let { ended: last, bytes } = this.#entries[0]!;
+    const { fields } = last;
+    let count = 1;
+    // Writes of other keys commit alone, so that their refusal fails no other call.
+    for (; count < this.#entries.length && bytes < FULL_COMMIT_BYTES; count++) {
+      const next = this.#entries[count]!;
+      if (last.writes.length + next.ended.writes.length > 0) break;
+      last = next.ended;
+      bytes += next.bytes;
+      for (const [field, value] of last.fields) fields.set(field, value);
+    }
+    this.#store.commit(fields, last.progress, last.writes, (error) => {
+      const entries = this.#entries.splice(0, error === null ? count : Infinity);
+      this.#bytes = error === null ? this.#bytes - bytes : 0;
+      this.#isCommitting = false;
+      this.#commit();
+      for (const { listeners } of entries) listeners?.forEach((listener) => listener(error === null));
+      if (error === null) this.#listener.onCommitted(entries.map(({ ended }) => ended));
+      else
+        this.#listener.onFailed(
+          error,
+          entries.map(({ ended }) => ended.task),
+          last.task,
+        );
+    });
+  }
+}

@@ -1,0 +1,126 @@
+/** One object's hash in the cluster: loading and claiming it (SPEC.md, S2), and committing to it. */
+import { type Progress, servedKey } from "../../../api/objects/served.ts";
+import * as directoryCalls from "../../../api/types/directory/calls.ts";
+import * as hashCalls from "../../../api/types/hash/calls.ts";
+import { arrayOf, countOf } from "../../../api/types/replies.ts";
+import { KvorumError } from "../../../core/errors.ts";
+import type { Caller } from "../../calls/caller.ts";
+import { type Operation, word } from "../../calls/operation.ts";
+import { accepted } from "../../calls/replies.ts";
+import { NotMineError } from "../../directory/errors.ts";
+import type { Remote } from "../../directory/remote.ts";
+import type { Names } from "../../keyspaces/names.ts";
+import type { Definition } from "../definition.ts";
+import type { AlarmHints } from "./alarm-hints.ts";
+import type { Commits } from "./commits.ts";
+import { BLANK_LIFETIME_MS, Image, storedClaim, withProgress } from "./image.ts";
+import { textOf } from "./messages.ts";
+import type { Fields } from "./replies.ts";
+
+/** What the objects of one server share to reach the cluster. */
+export interface Backend {
+  readonly caller: Caller;
+  readonly names: Names;
+  readonly definition: Definition;
+  readonly directory: Remote;
+  readonly commits: Commits;
+  readonly hints: AlarmHints;
+  /** The server's name. */
+  readonly server: string;
+  /** The cluster's time. */
+  time(): number;
+}
+
+/** The stored state belongs to a later version of the class. */
+export class OutdatedError extends KvorumError {
+  readonly version: number;
+
+  constructor(version: number, own: number) {
+    super(
+      "outdated",
+      `Its state has version ${version}, and the server has version ${own}.`,
+      "Update the servers.",
+    );
+    this.version = version;
+  }
+}
+
+export class Store {
+  /** The version of the hash that was last read or written. */
+  version = 0;
+  readonly #backend: Backend;
+  readonly #name: string;
+  readonly #key: Uint8Array;
+  /** As of `version`. */
+  #progress: Progress | null = null;
+  #writtenAt = 0;
+
+  constructor(backend: Backend, name: string) {
+    this.#backend = backend;
+    this.#name = name;
+    this.#key = backend.names.inside(servedKey(name));
+  }
+
+  /** Whether the hash may expire before another commit arrives. */
+  get mayExpire(): boolean {
+    return this.#progress?.isBlank === true && this.#backend.time() - this.#writtenAt > BLANK_LIFETIME_MS / 2;
+  }
+
+  /**
+   * Loads and claims the object, and tells the version that its hash had before. Throws
+   * `conflict` if it changed in between, `NotMineError`, `OutdatedError`, or why it cannot be loaded.
+   */
+  async load(token: number): Promise<{ readonly image: Image; readonly version: number }> {
+    const { caller, names, definition, directory, server } = this.#backend;
+    const all = hashCalls.getAll();
+    const [version, hash] = arrayOf(
+      await caller.read(
+        { kind: "keys", keyspace: names.keyspace, keys: [this.#key] },
+        { kind: "command", name: ".versioned", args: [this.#key, word(all.name)] },
+        { consistency: "linearizable" },
+      ),
+    );
+    const stored = new Map(all.decode(accepted(hash!)).map(([field, value]) => [textOf(field), value]));
+    const claim = storedClaim(stored);
+    if (claim !== null && claim.token > token) {
+      // If the directory confirms the lower token, the hash was copied from another cluster.
+      const { owners } = (await directory.ask(directoryCalls.owners([this.#name]))).keys[0]!;
+      if (owners[0]?.token !== token) throw new NotMineError(this.#name, owners[0]);
+    }
+    if (claim !== null && claim.version > definition.version)
+      throw new OutdatedError(claim.version, definition.version);
+    const image = new Image(definition, this.#name, stored, this.#backend.time(), directory.maxValueBytes);
+    const fields = image.claim(token, server);
+    this.version = countOf(version!);
+    this.#progress = image.progress;
+    await new Promise<void>((resolve, reject) =>
+      this.commit(fields, image.progress, [], (error) => (error === null ? resolve() : reject(error))),
+    );
+    return { image, version: countOf(version!) };
+  }
+
+  /** One at a time. Never calls back before it returns. */
+  commit(
+    fields: Fields,
+    progress: Progress,
+    writes: readonly Operation<unknown>[],
+    done: (error: Error | null) => void,
+  ): void {
+    const { commits, hints } = this.#backend;
+    const before = this.#progress!;
+    const expiry = progress.isBlank ? BLANK_LIFETIME_MS : before.isBlank ? 0 : null;
+    const change = { fields: withProgress(fields, progress), expiry, writes };
+    const write = (): void =>
+      commits.commit({ key: this.#key, version: this.version }, change, (outcome) => {
+        if (typeof outcome !== "number") return done(outcome);
+        this.version = outcome;
+        this.#progress = progress;
+        if (progress.isBlank) this.#writtenAt = this.#backend.time();
+        if (before.alarm !== null && before.alarm !== progress.alarm)
+          hints.remove({ object: this.#name, id: before.alarm.id });
+        done(null);
+      });
+    if (progress.alarm === null || progress.alarm === before.alarm) write();
+    else hints.add(this.#name, progress.alarm).then(write, done);
+  }
+}

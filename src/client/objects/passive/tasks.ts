@@ -1,0 +1,90 @@
+/** What waits in the queue of a served object. */
+import type { Alarm } from "../../../api/objects/served.ts";
+import type { Millis } from "../../../core/machine.ts";
+import { hash64 } from "../../../core/hash64.ts";
+import { bytesOfText, type Request } from "./messages.ts";
+import type { CallIdentity } from "./replies.ts";
+import type { Connection, SocketHook } from "./sockets.ts";
+
+interface Queued {
+  /** Unique among the object's tasks, and the same for all copies of a call. */
+  readonly id: string;
+  /** The cluster's time when it came about. */
+  readonly stamp: number;
+  /** What it counts towards the server's limit. */
+  readonly bytes: number;
+  isFirst: boolean;
+  /** Why the commit of its run was refused. It then fails without running again. */
+  verdict: Error | null;
+}
+
+export interface CallTask extends Queued, CallIdentity {
+  readonly kind: "call";
+  /** The latest copy and its sender, which gets the answer. */
+  request: Request;
+  from: string;
+  readonly args: Uint8Array | null;
+  readonly deadline: Millis;
+  /** It has run here, and its commit has not been confirmed. */
+  hasRun: boolean;
+}
+
+export interface SocketTask extends Queued {
+  readonly kind: "socket";
+  readonly connection: Connection;
+  readonly hook: SocketHook;
+  readonly message: string | Uint8Array | undefined;
+}
+
+export interface AlarmTask extends Queued {
+  readonly kind: "alarm";
+  readonly alarm: Alarm;
+}
+
+/** A hint that is due. It wakes the object, and is removed unless the alarm is still set. */
+export interface HintTask extends Queued {
+  readonly kind: "hint";
+}
+
+export type Task = CallTask | SocketTask | AlarmTask | HintTask;
+
+/** What a task costs besides its arguments. */
+const TASK_BYTES = 256;
+
+export const callId = (origin: string, sequence: number): string => `${origin} ${sequence}`;
+
+export function callTask(from: string, request: Request, now: Millis): CallTask {
+  const { sequence, acknowledged, stamp, args, method, isFirst } = request;
+  const origin = request.origin || from;
+  const isMade = request.origin !== "" && args !== null;
+  return {
+    kind: "call",
+    id: callId(origin, sequence),
+    stamp,
+    bytes: TASK_BYTES + (args?.length ?? 0),
+    isFirst,
+    verdict: null,
+    origin,
+    sequence,
+    acknowledged,
+    digest: isMade ? hash64(args, hash64(bytesOfText(method)).low).low : 0,
+    request,
+    from,
+    args,
+    deadline: now + request.timeout,
+    hasRun: false,
+  };
+}
+
+/** What a task has that is not a call. */
+export const event = (id: string, stamp: number, isFirst: boolean, bytes = 0): Queued => ({
+  id,
+  stamp,
+  bytes: TASK_BYTES + bytes,
+  isFirst,
+  verdict: null,
+});
+
+/** Alarms and the ends of sockets are few, and must not be lost. */
+export const mayBeRefused = (task: Task): boolean =>
+  task.kind !== "alarm" && (task.kind !== "socket" || task.hook !== "onClose");
