@@ -253,7 +253,7 @@ export class LiveObject implements RunHost {
       this.#running = null;
       running.delete(this);
       if (image === this.#image) this.#onApplied(task, run, image, outcome);
-      this.#advance();
+      return this.#advance();
     });
   }
 

@@ -2,7 +2,6 @@
 import { KvorumError } from "../../../core/errors.ts";
 import { murmur128 } from "../../../core/hash64.ts";
 import type { Operation } from "../../calls/operation.ts";
-import type { Database, Keyspaces, Transaction } from "../../connect.ts";
 import { type Transactional, type TransactionScope, WITHIN } from "../../transactions/scope.ts";
 import { type CallContext, callContext, context } from "../context.ts";
 import { currentScope } from "../state/scope.ts";
@@ -10,13 +9,15 @@ import { bytesOfText } from "./messages.ts";
 import type { Maker } from "./requests.ts";
 import type { ObjectSocket } from "./sockets.ts";
 
+type Writes<Db> = { readonly [Name in keyof Db]: Db[Name] extends Transactional<infer View> ? View : never };
+
 export interface ServedContext extends CallContext {
   /** When the object's alarm is due, in milliseconds since 1970; null without one, and during `onAlarm`. */
   readonly alarm: number | null;
   /** Has `onAlarm` called at this time, in place of any earlier alarm. Null cancels the alarm. */
   readonly setAlarm: (at: number | Date | null) => void;
   /** The keyspaces of `db`, as in a transaction. Their writes and jobs commit with the call, or not at all. */
-  readonly writes: <K extends Keyspaces>(db: Database<K>) => Transaction<K>;
+  readonly writes: <Db extends object>(db: Db) => Writes<Db>;
   /** Deletes the object's state and alarm when the call commits. A later call finds a new object. */
   readonly erase: () => void;
   /** The object's open WebSockets. */
@@ -130,10 +131,10 @@ export class Run implements ServedContext, Maker {
         this.operations.push(operation);
       },
     };
-    return <K extends Keyspaces>(db: Database<K>) =>
-      new Proxy({} as Transaction<K>, {
+    return <Db extends object>(db: Db) =>
+      new Proxy({} as Writes<Db>, {
         get(_views, name: string) {
-          const handle = db[name] as Partial<Transactional<unknown>> | undefined;
+          const handle = db[name as keyof Db] as Partial<Transactional<unknown>> | undefined;
           if (handle?.[WITHIN] !== undefined) return handle[WITHIN](scope);
           throw badRequest(`"${String(name)}" is not a keyspace of this client that has transactions.`);
         },
