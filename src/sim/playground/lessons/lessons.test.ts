@@ -5,7 +5,7 @@ import type { Frame } from "../frame.ts";
 import type { Playground } from "../playground.ts";
 import { LESSONS } from "./lessons.ts";
 import { lessonOf, open, play } from "./play.testkit.ts";
-import type { Figure, RingFigure, TreeFigure } from "./view.ts";
+import type { Figure, RingFigure, TableFigure, TreeFigure } from "./view.ts";
 
 interface Played {
   readonly playground: Playground;
@@ -55,6 +55,15 @@ const POINTS: Readonly<Record<string, (played: Played) => void>> = {
     expect(results(at(5), "APPEND").toSorted()).toEqual(["1", "2", "3", "4"]);
     expect(values(at(5), "word")[2]).toHaveLength(3);
     expect([...new Set(values(end, "word"))]).toEqual([expect.stringMatching(/^s(on|no)g$/)]);
+  },
+  "replicated-class": ({ end, at, figure }) => {
+    const heard = at(2).nodes.map(({ delivered }) => delivered.map(({ text }) => text).join());
+    expect(new Set(heard)).toEqual(new Set(["ada 12,bob 12", "bob 12,ada 12"]));
+    const hasLastBid = ({ nodes }: Frame): number =>
+      nodes.filter(({ replicas }) => replicas[0]!.log.some(({ text }) => text.endsWith("cy 15"))).length;
+    expect([at(5), at(6)].map(hasLastBid)).toEqual([2, 3]);
+    expect(new Set(results(end, "XRANGE")).size).toBe(1);
+    expect((figure as TableFigure).rows.map((row) => row.at(-1))).toEqual(["cy", "cy", "cy"]);
   },
   "lost-acknowledgement": ({ end, playground }) => {
     expect(results(end, "INCR")).toEqual(["1", "3"]);

@@ -11,6 +11,7 @@ import { hintedHandoff } from "./hinted-handoff.ts";
 import { lostAcknowledgement } from "./lost-acknowledgement.ts";
 import { paxos } from "./paxos.ts";
 import { raft } from "./raft.ts";
+import { replicatedClass } from "./replicated-class.ts";
 import { requestIds } from "./request-ids.ts";
 import { rumors } from "./rumors.ts";
 import { sendToAll } from "./send-to-all.ts";
@@ -29,6 +30,7 @@ export const LESSONS: readonly Lesson[] = [
   dirtyRead,
   brokenLink,
   activeReplication,
+  replicatedClass,
   addAndRemove,
   rumors,
   hashTree,
