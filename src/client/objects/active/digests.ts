@@ -2,7 +2,7 @@
  * Compares a copy's digests with those that other copies report in the log, and decides who has diverged
  * (SPEC.md, D1 to D3). A digest covers all earlier calls, so the first one that differs names the call.
  */
-import { lastCallOf, MAX_DIGESTS_PER_REPORT, NO_REPORT, type Report } from "./entry.ts";
+import { lastCallOf, MAX_DIGESTS_PER_REPORT, NO_REPORT, type Report } from "../../../api/objects/entry.ts";
 
 /** A snapshot ends all that is remembered of the calls before it. These bounds apply while none is written. */
 const MAX_CALLS = 200_000;

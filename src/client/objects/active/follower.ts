@@ -13,7 +13,7 @@ import { isTransient } from "../../watch/waiting.ts";
 import { callContext } from "../context.ts";
 import type { Applied } from "../object-state.ts";
 import type { StateOf } from "../types.ts";
-import { encodeEntry, type EntryKind, type Report } from "./entry.ts";
+import { encodeEntry, type EntryKind, type Report } from "../../../api/objects/entry.ts";
 import { deleted } from "./errors.ts";
 import type { Feed } from "./feed.ts";
 import { causeOf, load, ReplayError, type Site } from "./loading.ts";

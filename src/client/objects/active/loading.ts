@@ -2,7 +2,7 @@
 import { BEGINNING, precedes } from "../../../api/types/stream/linked.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { ClientDriver } from "../../driver.ts";
-import { encodeEntry, type EntryKind, NO_REPORT } from "./entry.ts";
+import { encodeEntry, type EntryKind, NO_REPORT } from "../../../api/objects/entry.ts";
 import { damaged, MissingVersion } from "./errors.ts";
 import { type Classes, Replica, type ReplicaOwner } from "./replica.ts";
 import { isConflict, type ObjectStore } from "./store.ts";

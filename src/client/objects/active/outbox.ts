@@ -5,7 +5,7 @@ import type { CallContext } from "../context.ts";
 import { decodeValue } from "../encoding.ts";
 import { errorOf } from "../errors.ts";
 import type { Applied, ObjectState } from "../object-state.ts";
-import { MAX_CALLS_PER_ENTRY } from "./entry.ts";
+import { MAX_CALLS_PER_ENTRY } from "../../../api/objects/entry.ts";
 
 export interface PendingCall {
   readonly method: string;

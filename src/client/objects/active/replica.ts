@@ -4,7 +4,7 @@ import { callContext } from "../context.ts";
 import type { Definition } from "../definition.ts";
 import { type Applied, ObjectState } from "../object-state.ts";
 import { Digests } from "./digests.ts";
-import { decodeEntry, type Entry, lastCallOf } from "./entry.ts";
+import { decodeEntry, type Entry, lastCallOf } from "../../../api/objects/entry.ts";
 import { damaged, diverged, MissingVersion, outdated } from "./errors.ts";
 
 /** The program's class, followed by those of earlier versions. */

@@ -1,7 +1,7 @@
 /** Decides when a copy writes a snapshot, and writes it (SPEC.md, S1 to S4). */
 import { precedes } from "../../../api/types/stream/linked.ts";
 import type { Millis } from "../../../core/machine.ts";
-import { encodeEntry, NO_REPORT } from "./entry.ts";
+import { encodeEntry, NO_REPORT } from "../../../api/objects/entry.ts";
 import { diverged } from "./errors.ts";
 import { replay, type Site } from "./loading.ts";
 import type { Replica } from "./replica.ts";

@@ -3,7 +3,7 @@ import { KvorumError } from "../../../core/errors.ts";
 import type { Millis } from "../../../core/machine.ts";
 import type { TimerHandle } from "../../../core/world.ts";
 import { isTransient } from "../../watch/waiting.ts";
-import type { EntryKind, Report } from "./entry.ts";
+import type { EntryKind, Report } from "../../../api/objects/entry.ts";
 import { diverged } from "./errors.ts";
 import { causeOf, type Site } from "./loading.ts";
 import { CLAIM_MS, type Replica } from "./replica.ts";

@@ -1,5 +1,8 @@
-/** The entries of an object's log (SPEC.md). Anybody may have written one, so decoding checks everything. */
-import { REPLICATED_FORMAT } from "../../../api/objects/replicated.ts";
+/**
+ * The entries of the log of a replicated object (src/client/objects/active/SPEC.md). Anybody may have written
+ * one, so decoding checks everything.
+ */
+import { REPLICATED_FORMAT } from "./replicated.ts";
 
 /**
  * - `calls`: calls, or only a report. A higher version than the object's takes effect here.
