@@ -28,11 +28,10 @@ export type StateOf<T> = {
 
 type OnlyIfAny<Value, Name> = 0 extends 1 & Value ? Name : never;
 
-export type DeepReadonly<T> = T extends string | number | bigint | boolean | null | undefined
+/** A `Date` keeps its type, so that formatters take it. Its setters throw. */
+export type DeepReadonly<T> = T extends string | number | bigint | boolean | null | undefined | Date
   ? T
-  : T extends Date
-    ? Omit<Date, `set${string}`>
-    : T extends Uint8Array
+  : T extends Uint8Array
       ? Readonly<Uint8Array>
       : T extends ReadonlyMap<infer Key, infer Value>
         ? ReadonlyMap<DeepReadonly<Key>, DeepReadonly<Value>>

@@ -89,18 +89,17 @@ export function undo(changes: readonly Change[]): void {
   const firstMoved = new Map<Part, number>();
   for (const { type, part, ranks } of changes)
     if (type === "remove") firstMoved.set(part, Math.min(ranks as number, firstMoved.get(part) ?? Infinity));
-  for (const [part, first] of firstMoved) {
-    const { ranks } = part;
-    if (ranks === null) continue;
-    // Wrapped, because `sort` puts an undefined key last without asking.
-    const moved = part
-      .keys()
-      .flatMap((key) => (ranks.get(key)! < first ? [] : { key, rank: ranks.get(key)! }));
-    for (const { key } of moved.sort((a, b) => a.rank - b.rank)) {
-      const value = part.get(key);
-      part.remove(key);
-      part.put(key, value);
-    }
+  for (const [part, first] of firstMoved) reorder(part, first);
+}
+
+/** Appends the keys from this rank on again, in the order of their ranks. */
+function reorder(part: Part, firstRank: number): void {
+  const moved: { readonly key: unknown; readonly rank: number }[] = [];
+  part.ranks?.forEach((rank, key) => rank >= firstRank && moved.push({ key, rank }));
+  for (const { key } of moved.sort((a, b) => a.rank - b.rank)) {
+    const value = part.get(key);
+    part.remove(key);
+    part.put(key, value);
   }
 }
 

@@ -25,7 +25,11 @@ export function methodsOf(Class: ObjectClass): Map<string, Method> {
   );
 }
 
-const COMMENTS_AND_STRINGS = /\/\/.*|\/\*[^]*?\*\/|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'/g;
+const TEXT = /\/\/.*|\/\*[^]*?\*\/|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'|`(?:\\[^]|[^`\\])*`/g;
+
+/** Without comments and strings, roughly. A `#field` that this hides makes its method throw when it runs. */
+const codeOf = (source: string): string =>
+  source.replace(TEXT, (text) => (text[0] === "`" ? (text.match(/\$\{[^}]*/g)?.join() ?? "") : ""));
 
 /** Throws `bad-request`. */
 export function checkClass(Class: ObjectClass, replicated: boolean): void {
@@ -41,7 +45,7 @@ export function checkClass(Class: ObjectClass, replicated: boolean): void {
     const source = Function.prototype.toString.call(constructor);
     if (/^function \w+\(\) \{\s*\[native code\]\s*\}$/.test(source))
       refuse(`extends ${constructor.name}, whose contents cannot be tracked. Keep one in a field instead.`);
-    const hidden = /\bthis\??\.(#[\w$]+)/.exec(source.replace(COMMENTS_AND_STRINGS, ""))?.[1];
+    const hidden = /\bthis\??\.(#[\w$]+)/.exec(codeOf(source))?.[1];
     if (hidden !== undefined)
       refuse(`uses ${hidden}, which cannot be tracked or stored. Name it _${hidden.slice(1)} instead.`);
   }

@@ -1,0 +1,140 @@
+// oxlint-disable typescript/no-extraneous-class
+import { expect, expectTypeOf, test } from "vitest";
+import { z } from "zod";
+import { context } from "./context.ts";
+import { type ClassOptions, Definition } from "./definition.ts";
+import { ObjectState } from "./object-state.ts";
+import type { Calls, ObjectClass, StateOf } from "./types.ts";
+
+class Base {
+  close(): void {}
+}
+
+class Auction extends Base {
+  bids = new Map<string, { amounts: number[]; at: Date }>();
+  winner?: string;
+
+  get count(): number {
+    return this.bids.size;
+  }
+  bid(user: string, amount: number): number {
+    // Neither this.#comment nor the string is a private field.
+    return `${user} this.#text`.length + amount;
+  }
+  _helper(): void {}
+  onAlarm(): void {}
+  override toString(): string {
+    return "auction";
+  }
+}
+
+const define = (Class: unknown, options: unknown = {}): Definition =>
+  new Definition(Class as ObjectClass, options as ClassOptions<object>, {
+    replicated: true,
+    hooks: ["onAlarm"],
+  });
+
+test("callers reach only the public methods of the class and of those that it extends", () => {
+  const definition = define(Auction);
+  expect(definition.methods).toEqual(["bid", "close"]);
+  for (const name of ["constructor", "__proto__", "toString", "count", "bids", "_helper", "onAlarm"])
+    expect(() => definition.encodeCall(name, [])).toThrow(
+      `no method "${name}" that can be called. It has: bid, close.`,
+    );
+  for (const name of ["constructor", "__proto__", "toString", "count", "_helper"])
+    expect(() => definition.functionOf(name)).toThrow("no method");
+});
+
+test.each<[string, unknown, unknown?]>([
+  ["Pass the class itself", new Auction()],
+  ["extends Map", class extends Map {}],
+  [
+    "Name it _secret",
+    class {
+      #secret = 1;
+      read(): number {
+        return this.#secret;
+      }
+    },
+  ],
+  [
+    "this.bid: A field cannot hold a function",
+    class {
+      bid = (): number => 1;
+    },
+  ],
+  [
+    "this.inner.0: An instance of Base",
+    class {
+      inner = [new Base()];
+    },
+  ],
+  [
+    "the async method load",
+    class {
+      async load(): Promise<void> {}
+    },
+  ],
+  [
+    "the generator all",
+    class {
+      *all(): Generator<number> {
+        yield 1;
+      }
+    },
+  ],
+  [
+    "Date.now() differs",
+    class {
+      created = Date.now();
+    },
+  ],
+  [
+    "must work without arguments",
+    class {
+      size: number;
+      constructor(text: string) {
+        this.size = text.length;
+      }
+    },
+  ],
+  ['version is a whole number from 1, not "2"', Auction, { version: "2" }],
+  ["maxStateBytes is a whole number", Auction, { maxStateBytes: 0 }],
+  ["needs the option version", Auction, { migrate: () => undefined }],
+  ['no method "bidd"', Auction, { schemas: { bidd: z.tuple([]) } }],
+  ["schemas.bid is not a Standard Schema", Auction, { schemas: { bid: [z.string()] } }],
+  ["a schema for each method", Auction, { schemas: z.tuple([]) }],
+])("a declaration is refused: %s", (message, Class, options) => {
+  expect(() => define(Class, options)).toThrow(message);
+});
+
+test("a constructor knows the name of its object", () => {
+  class Room {
+    floor = context().name.split("/")[1]!.length;
+  }
+  expect(ObjectState.create(new Definition(Room, {}, { replicated: true }), "a/bcd").view.floor).toBe(3);
+});
+
+test("the types carry the class", () => {
+  expectTypeOf<keyof Calls<Auction>>().toEqualTypeOf<"bid" | "close" | "onAlarm">();
+  expectTypeOf<Calls<Auction>["bid"]>().toEqualTypeOf<(user: string, amount: number) => Promise<number>>();
+  expectTypeOf<Calls<{ load(): Promise<1> }>["load"]>().toEqualTypeOf<() => Promise<1>>();
+  expectTypeOf<keyof StateOf<Auction>>().toEqualTypeOf<"bids" | "winner" | "count">();
+  const misuse = (state: StateOf<Auction>): ClassOptions<Auction>[] => {
+    // @ts-expect-error A field is read-only.
+    state.winner = "ada";
+    // @ts-expect-error So is a map,
+    state.bids.clear();
+    // @ts-expect-error and what it holds.
+    state.bids.get("ada")!.amounts.push(1);
+    expectTypeOf(state.bids.get("ada")!.at).toEqualTypeOf<Date>();
+    return [
+      { schemas: { bid: z.tuple([z.string(), z.number()]) } },
+      // @ts-expect-error The schema must yield the parameters of the method.
+      { schemas: { bid: z.tuple([z.number(), z.number()]) } },
+      // @ts-expect-error A migration returns fields of the class.
+      { version: 2, migrate: () => ({ winner: 1 }) },
+    ];
+  };
+  expect(misuse).toBeTypeOf("function");
+});
