@@ -159,6 +159,7 @@ export type { ListOptions, QueueKeyspace, ResultOptions } from "./queues/keyspac
 export { type CallContext, context } from "./objects/context.ts";
 export type { ClassOptions } from "./objects/definition.ts";
 export { MethodError } from "./objects/errors.ts";
+export { plainCopy } from "./objects/plain-copy.ts";
 export type { Calls, DeepReadonly, ObjectClass, StateOf } from "./objects/types.ts";
 export type { Copy } from "./objects/active/copy.ts";
 export { replicated, type ReplicatedOf, type ReplicatedOptions } from "./objects/active/declare.ts";

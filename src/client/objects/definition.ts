@@ -124,8 +124,8 @@ export class Definition<T extends object = object> {
   }
 
   /**
-   * Encodes the arguments of a call as they were given. Throws a definite error for an unknown method, and for
-   * arguments that are too large, cannot be stored, or fail a synchronous schema.
+   * Encodes the arguments of a call as they were given. Throws a definite error for an unknown method, and
+   * for arguments that are too large, cannot be stored, or fail a synchronous schema.
    */
   encodeCall(method: string, args: readonly unknown[]): string {
     this.checkMethod(method);
@@ -136,7 +136,7 @@ export class Definition<T extends object = object> {
     return text;
   }
 
-  /** Decodes and checks arguments, whoever encoded them. Returns a promise only for an asynchronous schema. */
+  /** Decodes and checks arguments from any caller. Returns a promise only for an asynchronous schema. */
   argumentsOf(method: string, text: string): unknown[] | Promise<unknown[]> {
     const limit = this.maxArgumentBytes;
     if (text.length * 3 > limit && utf8Length(text) > limit) throw tooLarge("arguments", limit);

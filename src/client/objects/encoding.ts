@@ -17,6 +17,9 @@ export const encodeArguments = (args: readonly unknown[], maxBytes = DEFAULT_MAX
 /** Throws a definite `invalid-value` or `too-large`. */
 export const encodeResult = (result: unknown, maxBytes: number): string => encode(result, "result", maxBytes);
 
+/** Of any size. Throws a definite `invalid-value`. */
+export const encodeValue = (value: unknown): string => encode(value, "result", Infinity, []);
+
 /** Decodes arguments or a result. Throws a definite `invalid-value`. */
 export function decodeValue(text: string): unknown {
   try {
@@ -44,8 +47,12 @@ export function tooLarge(what: "arguments" | "result", maxBytes: number): Kvorum
   return refusal(new KvorumError("too-large", `${subject} ${option} (${maxBytes}). Nothing was changed.`));
 }
 
-function encode(root: unknown, what: "arguments" | "result", maxBytes: number): string {
-  const path: PropertyKey[] = [what];
+function encode(
+  root: unknown,
+  what: "arguments" | "result",
+  maxBytes: number,
+  path: PropertyKey[] = [what],
+): string {
   const ancestors: object[] = [];
   /** A lower bound of the length, which stops the work on a huge value early. */
   let written = 0;

@@ -8,6 +8,7 @@ import { type ClassOptions, Definition } from "./definition.ts";
 import { decodeValue, encodeArguments } from "./encoding.ts";
 import { errorOf, type ErrorRecord, MethodError } from "./errors.ts";
 import { type Applied, ObjectState } from "./object-state.ts";
+import { plainCopy } from "./plain-copy.ts";
 
 // oxlint-disable-next-line typescript/no-explicit-any -- The tests put anything into a state.
 type Anything = any;
@@ -82,6 +83,36 @@ describe("the state", () => {
     expect(() => write(state.view)).toThrow("read-only outside its own methods");
     expect(failureOf(() => write(state.view)).message).toContain("read-only outside its own methods");
     expect(state.view).toEqual(new Box());
+  });
+
+  test("can be copied into ordinary data", () => {
+    const state = box();
+    const copy = plainCopy(state.view);
+    done(apply(state, (self) => self.list[0].n++));
+    expect(structuredClone(copy)).toEqual({ ...new Box() });
+    expect(structuredClone(plainCopy(state.view.list))).toEqual([{ n: 2 }]);
+  });
+
+  test("sees a write to bytes however the method reached them", () => {
+    const state = box();
+    const one = (): Uint8Array => new Uint8Array(1);
+    const fields = {
+      list: [one(), one(), one()],
+      map: new Map([
+        [1, one()],
+        [2, one()],
+      ]),
+      set: new Set([one()]),
+    };
+    done(apply(state, (self) => void Object.assign(self, fields)));
+    for (const reach of [
+      (self: Anything) => self.list.find(() => true),
+      (self: Anything) => self.list[self.list.push(self.list.shift()) - 1],
+      (self: Anything) => self.map.get(1),
+      (self: Anything) => [...self.map][1][1],
+      (self: Anything) => [...self.set][0],
+    ])
+      expect(done(apply(state, (self) => reach(self)[0]++)).patch).toContain('"bytes"');
   });
 
   test("never takes in what was written to its bytes outside a call", () => {
@@ -169,7 +200,12 @@ test("the digests of copies that once differed stay different", () => {
 
 test("stored snapshots, patches, digests and random numbers keep their form", () => {
   const state = box();
-  expect(state.snapshot()).toMatchInlineSnapshot(`"{"format":1,"version":1,"fields":["count","list","map","set","date","bytes"],"nextId":8,"digest":"c7f84b51f5ea2395","parts":[[0,"object","count",0,"list",[1],"map",[3],"set",[5],"date",[6],"bytes",[7]],[1,"array",[2]],[3,"map","a",[4]],[5,"set",1],[6,"date",0],[7,"bytes","AAAAAA=="],[2,"object","n",1],[4,"object","n",1]]}"`);
+  expect(state.snapshot()).toBe(
+    '{"format":1,"version":1,"fields":["count","list","map","set","date","bytes"],"nextId":8,' +
+      '"digest":"c7f84b51f5ea2395","parts":[[0,"object","count",0,"list",[1],"map",[3],"set",[5],' +
+      '"date",[6],"bytes",[7]],[1,"array",[2]],[3,"map","a",[4]],[5,"set",1],[6,"date",0],[7,"bytes",' +
+      '"AAAAAA=="],[2,"object","n",1],[4,"object","n",1]]}',
+  );
   const { patch } = done(
     apply(state, (self) => {
       self.list.push([undefined, -0, 1n, context().random()]);
@@ -179,7 +215,11 @@ test("stored snapshots, patches, digests and random numbers keep their form", ()
       self.bytes[1] = self.count = 1;
     }),
   );
-  expect(`${patch} ${state.digest}`).toMatchInlineSnapshot(`"["c7f84b51f5ea2395",[[8,"array",{"$undefined":null},-0,{"$bigint":"1"},0.5778717913173621]],[[1,"splice",1,0,[8]],[3,"remove","a"],[5,"clear"],[6,"time",{"$number":"NaN"}],[0,"put","count",1],[7,"bytes",1,"AQ=="]]] 04b5c92696fffabd"`);
+  expect(`${patch} ${state.digest}`).toBe(
+    '["c7f84b51f5ea2395",[[8,"array",{"$undefined":null},-0,{"$bigint":"1"},0.5778717913173621]],[[1,' +
+      '"splice",1,0,[8]],[3,"remove","a"],[5,"clear"],[6,"time",{"$number":"NaN"}],[0,"put","count",1],' +
+      '[7,"bytes",1,"AQ=="]]] 04b5c92696fffabd',
+  );
 });
 
 test("damaged data and a missing patch are refused", () => {
@@ -283,6 +323,11 @@ describe("the guard", () => {
     expect(failureOf(swallowing)).toMatchObject(expected);
     expect(use).not.toThrow();
     expect(apply(box({ guard: false }), use).ok).toBe(true);
+  });
+
+  test("spares a logger that has kept the real Date", () => {
+    const RealDate = Date;
+    expect(apply(box(), () => void RealDate.now()).ok).toBe(true);
   });
 
   test("allows the time of the context", () => {

@@ -10,7 +10,7 @@ import type { Graph } from "./state/graph.ts";
 import { guarded } from "./state/guard.ts";
 import { type Scope, within, withinAsync } from "./state/scope.ts";
 import { unstorable } from "./state/storable.ts";
-import { plainCopy } from "./state/walks.ts";
+import { dataOf } from "./state/walks.ts";
 import type { StateOf } from "./types.ts";
 
 /** How a call ended. One that failed has changed nothing. */
@@ -27,7 +27,7 @@ export type Applied =
   | { readonly ok: false; readonly error: ErrorRecord; /** For `errorOf`. */ readonly thrown: unknown };
 
 export class ObjectState<T extends object = object> {
-  /** The version of the class that the state belongs to. Calls need that of the definition: see `migrated`. */
+  /** The version of the class that wrote the state. Calls need that of the definition: see `migrated`. */
   readonly version: number;
   readonly #definition: Definition<T>;
   readonly #name: string;
@@ -96,12 +96,12 @@ export class ObjectState<T extends object = object> {
     return this.#graph.digest;
   }
 
-  /** Returns a new state in the definition's version, which needs a new snapshot. Throws if `migrate` does. */
+  /** Returns a state in the definition's version, which needs a new snapshot. Throws if `migrate` does. */
   migrated(): ObjectState<T> {
     const definition = this.#definition;
     if (this.version === definition.version) return this;
     const context = timelessContext(this.#name);
-    const old = plainCopy(this.#graph.root);
+    const old = dataOf(this.#graph.root);
     const returned = runOutsideCalls(definition, context, () => definition.migrate?.(old, this.version));
     const result: unknown = returned === undefined ? old : returned;
     if (isThenable(result)) throw notAwaited(result, "migrate returned a promise, but it cannot await.");

@@ -32,14 +32,14 @@ type OnlyIfAny<Value, Name> = 0 extends 1 & Value ? Name : never;
 export type DeepReadonly<T> = T extends string | number | bigint | boolean | null | undefined | Date
   ? T
   : T extends Uint8Array
-      ? Readonly<Uint8Array>
-      : T extends ReadonlyMap<infer Key, infer Value>
-        ? ReadonlyMap<DeepReadonly<Key>, DeepReadonly<Value>>
-        : T extends ReadonlySet<infer Member>
-          ? ReadonlySet<DeepReadonly<Member>>
-          : T extends object
-            ? { readonly [Name in keyof T]: DeepReadonly<T[Name]> }
-            : T;
+    ? Readonly<Uint8Array>
+    : T extends ReadonlyMap<infer Key, infer Value>
+      ? ReadonlyMap<DeepReadonly<Key>, DeepReadonly<Value>>
+      : T extends ReadonlySet<infer Member>
+        ? ReadonlySet<DeepReadonly<Member>>
+        : T extends object
+          ? { readonly [Name in keyof T]: DeepReadonly<T[Name]> }
+          : T;
 
 /** For some methods, a schema of the array of their arguments, such as `z.tuple([z.string()])`. */
 export type Schemas<T> = {

@@ -33,14 +33,16 @@ let traps: Traps | undefined;
 
 function trapsOf(date: DateConstructor): Traps {
   const refuse = trap("new Date()", "new Date(context().now)");
+  const now = trap("Date.now()", "context().now");
+  // The real `Date` stays as it is: the `console.log` of test runners has kept it, and asks it for the time.
   const guardedDate: DateConstructor = new Proxy(date, {
+    get: (_, name) => (name === "now" ? now : Reflect.get(date, name)),
     apply: refuse,
     construct: (_, args, target) =>
       args.length === 0 ? refuse() : Reflect.construct(date, args, target === guardedDate ? date : target),
   });
   const { performance, crypto } = globalThis as { performance?: object; crypto?: object };
   const all: [object | undefined, string, unknown][] = [
-    [date, "now", trap("Date.now()", "context().now")],
     [globalThis, "Date", guardedDate],
     [Math, "random", trap("Math.random()", "context().random()")],
     [performance, "now", trap("performance.now()", "context().now")],

@@ -14,7 +14,7 @@ interface AsyncStorage {
 
 interface Scopes {
   running: Scope | undefined;
-  /** Undefined until a method is served, since it slows every promise of the process. Null if there is none. */
+  /** Undefined until a method is served, since it slows all promises. Null if there is none. */
   storage: AsyncStorage | null | undefined;
 }
 

@@ -38,7 +38,7 @@ export function findCycle(starts: readonly unknown[]): readonly [holder: Part, s
 }
 
 /** The state as ordinary data, in which what was shared still is. */
-export function plainCopy(root: Part): Members {
+export function dataOf(root: Part): Members {
   const copies = new Map<Part, object>();
   const copyOf = (slot: unknown): unknown => {
     const part = partOf(slot);
