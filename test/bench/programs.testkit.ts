@@ -61,6 +61,11 @@ export const RUNS = {
       command: "ledger.mjs --smoke --nodes 1 --rounds 1 --seconds 0.1 --port PORT",
       prints: /its receipt +\d/,
     },
+    // Without --peers: CI installs neither PySyncObj nor workerd.
+    {
+      command: "objects.mjs --smoke --seconds 0.05 --history 2000 --objects 20 --port PORT",
+      prints: /replicated calls +\d[^]*answered again: median \d+ ms.*\neach of [\d,]+ served calls/,
+    },
     // The rows of BullMQ would install it from the registry.
     {
       command: "queues.mjs --smoke --only 1,depth --seconds 0.05 --depth 2000 --port PORT",

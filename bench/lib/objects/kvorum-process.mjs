@@ -1,0 +1,117 @@
+/** A client of Kvorum in a process of its own. Its orders make it a copy, a server or a caller. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { connect, register, replicated, served } from "../../../dist/client/index.js";
+import { Acknowledged, callerOfMany, forEachBelow, randomBelow, repeatFor, TEXT } from "./load.mjs";
+import { now, takeOrders } from "./remote.mjs";
+
+/** Between calls whose latency is measured, so that each meets an idle cluster. */
+const PAUSE_MS = 2;
+const PROBE_PAUSE_MS = 30;
+
+class Tally {
+  calls = 0;
+  sum = 0;
+  text = "";
+
+  add(amount, text) {
+    this.calls++;
+    this.sum += amount;
+    this.text = text;
+  }
+}
+
+class ServedTally extends Tally {
+  /** Returns the owner's process. */
+  add(amount, text) {
+    super.add(amount, text);
+    return process.pid;
+  }
+
+  totals() {
+    return { calls: this.calls, sum: this.sum };
+  }
+}
+
+let db;
+let copy;
+let probing;
+const acknowledged = new Acknowledged();
+const delays = [];
+
+const onError = (error) => console.error(`a server: ${error.message}`);
+const write = (keys) => db.plain.set(`key:${randomBelow(keys)}`, TEXT);
+const callCopy = (text = TEXT) => acknowledged.add((amount) => copy.call.add(amount, text));
+const many = callerOfMany({
+  add: (i, amount) => db.passive.get(`object:${i}`).call.add(amount, TEXT),
+  totals: (i) => db.passive.get(`object:${i}`).call.totals(),
+});
+
+async function oneAtATime(count, call) {
+  const latencies = [];
+  while (latencies.length < count) {
+    const began = now();
+    await call(began);
+    latencies.push(now() - began);
+    await sleep(PAUSE_MS);
+  }
+  return latencies;
+}
+
+/** Keeps calling an object, and notes in `probe` who owns it and since when. */
+async function follow(probe, signal) {
+  await sleep(Math.random() * PROBE_PAUSE_MS);
+  while (!signal.aborted) {
+    const owner = await many.call(probe.object);
+    if (owner !== probe.owner) Object.assign(probe, { owner, since: now() });
+    await sleep(PROBE_PAUSE_MS);
+  }
+}
+
+await takeOrders({
+  async connect(url, way, shards) {
+    const keyspaces = { plain: register({ shards }) };
+    if (way === "active") keyspaces.active = replicated(Tally, { shards });
+    else keyspaces.passive = served(ServedTally, { shards });
+    db = await connect(url, { keyspaces, ensure: true, timeout: 60_000 });
+  },
+  write: (seconds, callers, keys) => repeatFor(seconds, callers, () => write(keys)),
+  timeWrites: (count) => oneAtATime(count, () => write(1)),
+
+  async open(name) {
+    const began = now();
+    copy = await db.active.open(name);
+    return { microseconds: now() - began, calls: copy.state.calls, sum: copy.state.sum };
+  },
+  callCopy: (seconds, callers) => repeatFor(seconds, callers, callCopy),
+  fill: (count, callers) => forEachBelow(count, callers, () => callCopy()),
+  // The text of these calls is the time at which they were made.
+  timeCalls: (count) => oneAtATime(count, (began) => callCopy(String(began).padEnd(TEXT.length))),
+  listen() {
+    let seen = copy.state.calls;
+    copy.subscribe(() => {
+      if (copy.state.calls > seen) delays.push(now() - Number(copy.state.text));
+      seen = copy.state.calls;
+    });
+  },
+  delays: () => delays.splice(0),
+  acknowledged: () => acknowledged,
+  async totals() {
+    await copy.sync();
+    return { calls: copy.state.calls, sum: copy.state.sum };
+  },
+
+  serve: async (options) => void (await db.passive.serve({ ...options, onError })),
+  ...many,
+  startProbes(count) {
+    const stop = new AbortController();
+    const probes = Array.from({ length: count }, (_, object) => ({ object, owner: null, since: 0 }));
+    probing = { stop, probes, ended: Promise.all(probes.map((probe) => follow(probe, stop.signal))) };
+  },
+  probes: () => probing.probes,
+  async stopProbes() {
+    probing.stop.abort();
+    await probing.ended;
+  },
+});
+db.close();
+process.exit();

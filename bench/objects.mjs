@@ -1,0 +1,289 @@
+/**
+ * Replicated and served objects on three nodes, beside plain writes of the same processes in the same run.
+ * Every copy, server and caller is a process of its own. A run fails if a call is lost or done twice.
+ *
+ *   node bench/objects.mjs [--only rate,seen,open,passive,failover] [--peers] [--rounds 1] [--seconds 1]
+ *     [--callers 64] [--history 20000] [--objects 10000] [--servers 2] [--ttl MS] [--shards 1]
+ *     [--port 24300] [--profile FOLDER]
+ *
+ *   rate       calls of one replicated object from its three copies; with --peers, also in PySyncObj
+ *   seen       the time from a call until another copy has applied it
+ *   open       the time that a new process takes to open an object with --history calls behind it
+ *   passive    calls of --objects served objects; with --peers, also of Durable Objects in workerd
+ *   failover   the time from kill -9 of an owner until its objects answer again; --ttl sets its lease
+ *
+ * `--callers 64,1024` measures the rates with each of these numbers of closed loops. `--profile` writes
+ * processor profiles of the copies, servers and callers. `--smoke` only shows that the program works: see
+ * lib/smoke.mjs.
+ */
+import { fileURLToPath } from "node:url";
+import { Cluster, profileFlags, sleep } from "./lib/cluster.mjs";
+import { chosenNames, readFlags } from "./lib/flags.mjs";
+import { checkTotals, randomBelow } from "./lib/objects/load.mjs";
+import { findPySyncObj, startWorkerd } from "./lib/objects/peers.mjs";
+import { now, Remote } from "./lib/objects/remote.mjs";
+import { unlessSmoke } from "./lib/smoke.mjs";
+import { median, medianOf, medianRatio } from "./lib/statistics.mjs";
+import { table, times, whole } from "./lib/table.mjs";
+
+const flags = readFlags({
+  only: "rate,seen,open,passive,failover",
+  peers: false,
+  rounds: 1,
+  seconds: 1,
+  callers: "64",
+  history: 20_000,
+  objects: 10_000,
+  servers: 2,
+  ttl: undefined,
+  shards: 1,
+  port: 24300,
+  profile: undefined,
+});
+const PROCESS = fileURLToPath(new URL("lib/objects/kvorum-process.mjs", import.meta.url));
+const PEER_PORT = flags.port + 40;
+const WARM_UP_SECONDS = unlessSmoke(1.5 * flags.seconds, 0.05);
+const SAMPLES = unlessSmoke(Math.ceil(200 * flags.seconds), 10);
+/** The objects that are called during a failover. */
+const PROBES = Math.min(100, flags.objects);
+const FAILOVER_TIMEOUT_US = 60e6;
+
+const ROWS = { rate, seen, open, passive, failover };
+const chosen = chosenNames(Object.keys(ROWS), flags.only);
+const cluster = new Cluster({ nodes: 3, port: flags.port });
+
+const sum = (numbers) => numbers.reduce((a, b) => a + b, 0);
+const ms = (microseconds, digits = 0) => (microseconds / 1000).toFixed(digits);
+const askAll = (remotes, ...order) => Promise.all(remotes.map((remote) => remote.ask(...order)));
+const stopAll = (remotes) => Promise.all(remotes.map((remote) => remote.stop()));
+
+async function startClients(count, way) {
+  const clients = Array.from(
+    { length: count },
+    () => new Remote(process.execPath, [...profileFlags(flags.profile), PROCESS]),
+  );
+  await askAll(clients, "connect", cluster.url, way, flags.shards);
+  return clients;
+}
+
+async function startCopies(name, count = 3) {
+  const copies = await startClients(count, "active");
+  await askAll(copies, "open", name);
+  return copies;
+}
+
+async function startServers(count) {
+  const servers = await startClients(count, "passive");
+  await askAll(servers, "serve", flags.ttl === undefined ? {} : { ttl: Number(flags.ttl) });
+  return servers;
+}
+
+/** Compares each copy with what was acknowledged to all. Returns the number of calls. */
+async function checkCopies(copies) {
+  const each = await askAll(copies, "acknowledged");
+  const all = { calls: sum(each.map(({ calls }) => calls)), sum: sum(each.map((one) => one.sum)) };
+  for (const totals of await askAll(copies, "totals")) checkTotals("a copy", totals, all);
+  return all.calls;
+}
+
+/**
+ * One turn of a contender: its `clients` share the callers, and each gets the `order`. `store` and `servers`
+ * are the other processes whose time it takes.
+ */
+async function turn({ clients, order, keys, store, servers = [] }, seconds, callers) {
+  const cpu = () => [store?.() ?? 0, ...[servers, clients].map((all) => sum(all.map((one) => one.cpu())))];
+  const before = cpu();
+  const share = (i) => Math.floor((callers + i) / clients.length);
+  const results = await Promise.all(
+    clients.map((client, i) => client.ask(order, seconds, share(i), ...(keys === undefined ? [] : [keys]))),
+  );
+  const calls = sum(results.map((result) => result.calls));
+  const [ofStore, ofServers, ofClients] = cpu().map((used, i) => (used - before[i]) / calls);
+  return {
+    rate: calls / Math.max(...results.map((result) => result.seconds)),
+    ofStore,
+    ofServers,
+    ofClients,
+  };
+}
+
+/** Loads the contenders in turn, so that a slow minute of the machine strikes all. The first is the reference. */
+async function compare(title, contenders) {
+  for (const callers of flags.callers.split(",").map(Number)) {
+    for (const contender of contenders) await contender.run(WARM_UP_SECONDS, callers);
+    const rounds = contenders.map(() => []);
+    for (let round = 0; round < flags.rounds; round++)
+      for (const place of contenders.keys()) {
+        const i = (place + round) % contenders.length;
+        rounds[i].push(await contenders[i].run(flags.seconds, callers));
+      }
+    const rows = contenders.map(({ name }, i) => [
+      name,
+      whole(medianOf(rounds[i], "rate")),
+      times(medianRatio(rounds[i], rounds[0], "rate")),
+      ...["ofStore", "ofServers", "ofClients"].map((field) => whole(medianOf(rounds[i], field))),
+    ]);
+    const header = [`${title}, ${callers} callers`, "per second", "", "CPU µs: nodes", "servers", "callers"];
+    console.log(`\n${table(header, rows)}`);
+  }
+}
+
+function cpuOfNodes() {
+  return cluster.cpuOfAll().all;
+}
+
+function plainWrites(clients, keys) {
+  return contenderOf("plain writes", { clients, order: "write", keys, store: cpuOfNodes });
+}
+
+function contenderOf(name, parts) {
+  return { name, run: (seconds, callers) => turn(parts, seconds, callers) };
+}
+
+/** PySyncObj polls while it is idle, which would slow the others down, so it runs only during its turns. */
+function pySyncObj() {
+  const peer = findPySyncObj(PEER_PORT);
+  const run = async (seconds, callers) => {
+    const clients = await peer.start();
+    const result = await turn({ clients, order: "callCopy" }, seconds, callers);
+    await checkCopies(clients);
+    await stopAll(clients);
+    return result;
+  };
+  return peer === null ? [] : [{ name: peer.title, run }];
+}
+
+async function rate() {
+  const copies = await startCopies("rate");
+  await compare("one object, three copies", [
+    plainWrites(copies, 1000),
+    contenderOf("replicated calls", { clients: copies, order: "callCopy", store: cpuOfNodes }),
+    ...(flags.peers ? pySyncObj() : []),
+  ]);
+  console.log(`each of ${whole(await checkCopies(copies))} calls was done once on every copy`);
+  await stopAll(copies);
+}
+
+async function seen() {
+  const copies = await startCopies("seen");
+  const [caller, listener] = copies;
+  await caller.ask("write", WARM_UP_SECONDS / 2, 4, 1);
+  await caller.ask("callCopy", WARM_UP_SECONDS, 4);
+  await listener.ask("totals");
+  await listener.ask("listen");
+  const rounds = [];
+  while (rounds.length < flags.rounds) {
+    const write = await caller.ask("timeWrites", SAMPLES);
+    const call = await caller.ask("timeCalls", SAMPLES);
+    await listener.ask("totals");
+    rounds.push([write, call, await listener.ask("delays")].map((all) => ({ p50: median(all) })));
+  }
+  const ofRow = (i) => rounds.map((round) => round[i]);
+  const rows = ["a plain write", "a call returns", "another copy has applied it"].map((name, i) => [
+    name,
+    ms(medianOf(ofRow(i), "p50"), 2),
+    times(medianRatio(ofRow(i), ofRow(0), "p50")),
+  ]);
+  console.log(`\n${table(["one at a time", "p50, ms", ""], rows)}`);
+  await checkCopies(copies);
+  await stopAll(copies);
+}
+
+async function open() {
+  const [writer] = await startCopies("open", 1);
+  await writer.ask("fill", flags.history, 1024);
+  const openings = [];
+  while (openings.length < unlessSmoke(3 * flags.rounds, 1)) {
+    const [reader] = await startClients(1, "active");
+    const opened = await reader.ask("open", "open");
+    checkTotals("a new copy", opened, await writer.ask("acknowledged"));
+    openings.push(opened.microseconds);
+    await reader.stop();
+    // The next reader finds another number of calls behind the last snapshot.
+    await writer.ask("fill", randomBelow(Math.min(flags.history, 20_000) / 2), 1024);
+  }
+  console.log(
+    `\nopening an object with ${whole(flags.history)} calls in a new process: ` +
+      `median ${ms(median(openings))} ms, longest ${ms(Math.max(...openings))} ms`,
+  );
+  await writer.stop();
+}
+
+/** The servers and the caller of both passive rows, with all objects alive. */
+let service;
+async function startService() {
+  const servers = await startServers(flags.servers);
+  const [caller] = await startClients(1, "passive");
+  await startObjects("served objects", caller);
+  return { servers, caller };
+}
+
+async function startObjects(name, caller, count = flags.objects) {
+  const { calls, seconds } = await caller.ask("callEach", count, 256);
+  console.log(`\nfirst calls of ${whole(calls)} ${name}: ${whole(calls / seconds)} per second`);
+}
+
+async function passive() {
+  const peer = flags.peers ? await startWorkerd(PEER_PORT, flags.objects) : null;
+  if (peer !== null) await startObjects("Durable Objects", peer.caller, peer.objects);
+  const { servers, caller } = (service ??= await startService());
+  await compare(`${whole(flags.objects)} live objects`, [
+    plainWrites([caller], flags.objects),
+    contenderOf("served calls", { clients: [caller], order: "callAny", store: cpuOfNodes, servers }),
+    ...(peer === null
+      ? []
+      : [contenderOf(peer.title, { clients: [peer.caller], order: "callAny", servers: [peer.server] })]),
+  ]);
+  if (peer === null) return;
+  await peer.caller.ask("checkEach");
+  await stopAll([peer.caller, peer.server]);
+}
+
+/** Kills the server that owns most of the probed objects. Returns how long each of them was silent. */
+async function killOwner({ servers, caller }) {
+  const before = await caller.ask("probes");
+  const ownedBy = ({ pid }) => before.filter(({ owner }) => owner === pid);
+  const victim = servers.sort((a, b) => ownedBy(a).length - ownedBy(b).length).pop();
+  const killedAt = now();
+  await victim.kill();
+  while (now() - killedAt < FAILOVER_TIMEOUT_US) {
+    await sleep(100);
+    const probes = await caller.ask("probes");
+    if (probes.every(({ owner }) => owner !== victim.pid))
+      return ownedBy(victim).map(({ object }) => probes[object].since - killedAt);
+  }
+  throw new Error("The objects of a killed server have not answered for a minute.");
+}
+
+async function failover() {
+  if (flags.servers < 2) throw new Error("A failover needs --servers 2 or more.");
+  const { servers, caller } = (service ??= await startService());
+  await caller.ask("startProbes", PROBES);
+  while ((await caller.ask("probes")).some(({ owner }) => owner === null)) await sleep(50);
+  const silences = [];
+  for (let round = 0; round < flags.rounds; round++) {
+    if (round > 0) servers.push(...(await startServers(1)));
+    // A random pause, so that kills fall on different moments of the lease.
+    await sleep(unlessSmoke(500 + randomBelow(500), 0));
+    silences.push(...(await killOwner(service)));
+  }
+  await caller.ask("stopProbes");
+  console.log(
+    `\nafter kill -9 of an owner, ${silences.length} objects answered again: ` +
+      `median ${ms(median(silences))} ms, longest ${ms(Math.max(...silences))} ms`,
+  );
+}
+
+try {
+  await cluster.start();
+  for (const name of chosen) await ROWS[name]();
+  if (service !== undefined) {
+    console.log(`each of ${whole(await service.caller.ask("checkEach"))} served calls was done once`);
+    await stopAll([service.caller, ...service.servers]);
+  }
+} catch (error) {
+  // Exiting kills the processes that still wait for orders.
+  console.error(error);
+  process.exit(1);
+}
+await cluster.stop();
