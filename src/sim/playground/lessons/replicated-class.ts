@@ -121,7 +121,8 @@ function* script(scene: Scene): Script {
     text: "Let a second pass.",
     speed: "fast",
     until: () => scene.cluster.time > closesAt(other),
-    outcome: () => `For the copy at ${other}, which still has ${winner(other)} in front, the auction is over.`,
+    outcome: () =>
+      `For the copy at ${other}, which still has ${winner(other)} in front, the auction is over.`,
   };
   yield {
     text: `Heal the network, so that the copy at ${other} catches up.`,
