@@ -9,6 +9,7 @@ import { KeyspacesPage } from "./data/keyspaces-page.tsx";
 import { ChannelsPage } from "./channels/page.tsx";
 import { LedgersPage } from "./ledgers/page.tsx";
 import { LocksPage } from "./locks/page.tsx";
+import { ObjectsPage } from "./objects/page.tsx";
 import { QuarantinePage } from "./quarantine/page.tsx";
 import { QueuesPage } from "./queues/page.tsx";
 import { ServicesPage } from "./services/page.tsx";
@@ -32,6 +33,7 @@ export const PAGES: readonly PageEntry[] = [
   { id: "break", title: "Break it", group: "Observe", component: BreakPage, useOffered: useCanBreak },
   { id: "metrics", formerId: "time", title: "Metrics", group: "Observe", component: MetricsPage },
   { id: "data", title: "Keys", group: "Data", component: DataPage },
+  { id: "objects", title: "Objects", group: "Data", component: ObjectsPage },
   { id: "keyspaces", title: "Keyspaces", group: "Data", component: KeyspacesPage },
   { id: "command", title: "Command line", group: "Data", component: CommandPage },
   { id: "locks", title: "Locks", group: "Coordination", component: LocksPage },

@@ -111,6 +111,11 @@ const COMMANDS: Readonly<Record<string, readonly Row[]>> = {
       "See which server of a service owns which key; move keys, drain and rebalance.",
       async () => (await import("./commands/directory.ts")).defineDirectory,
     ],
+    [
+      "object",
+      "List the objects of replicated and served classes, and show the state and log of one.",
+      async () => (await import("./commands/object.ts")).defineObject,
+    ],
   ],
   "Cluster commands:": [
     [

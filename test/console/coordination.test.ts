@@ -1,6 +1,7 @@
 /** The pages from locks to users, as a visitor uses them. What they did is checked over the Redis protocol or HTTP. */
 import type { Locator, Page } from "playwright-core";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
+import { connect, replicated, served } from "../../src/client/index.ts";
 import { attemptId } from "../../src/data/engine/transaction-steps.ts";
 import { Requests } from "../../src/node/requests/requests.ts";
 import { commandCall } from "../../src/server/http/data/calls.ts";
@@ -159,6 +160,33 @@ test("a key of a service is moved, and a server drained and resumed", async () =
     .toMatchObject({ servers: [{ status: "draining" }, { status: "up" }] });
   await press("Resume");
   await expect.poll(() => http(service)).toMatchObject({ servers: [{ status: "up" }, { status: "up" }] });
+});
+
+test("objects of both ways are listed, and shown with their state and calls as text", async () => {
+  class Board {
+    notes = new Map<string, string>();
+
+    pin(author: string, text: string): void {
+      this.notes.set(author, text);
+    }
+  }
+  const keyspaces = { boards: replicated(Board, { shards: 1 }), desks: served(Board, { shards: 1 }) };
+  const db = await connect(`kvorum://${node.server.addresses.resp}`, { keyspaces, ensure: true });
+  onTestFinished(() => db.close());
+  const server = await db.desks.serve({ name: "alpha", ttl: 10_000 });
+  await db.desks.get("front").call.pin("bob", MARKUP);
+  await (await db.boards.open(MARKUP)).call.pin("ada", MARKUP);
+  await visit("objects");
+  await row("Objects", "front").getByText(server.name).waitFor();
+  await expectAccessible();
+  await follow(MARKUP);
+  await row("Recent calls", `pin("ada","${MARKUP}")`).waitFor();
+  await expectAccessible();
+  await page.goBack();
+  await follow("front");
+  await page.getByRole("group", { name: "State as JSON" }).getByText(MARKUP).waitFor();
+  await follow(server.name);
+  await row("Keys", "front").waitFor();
 });
 
 test("a pattern is listened to, and hears a Redis client and the console itself", async () => {

@@ -58,6 +58,7 @@ const GROUPS: Readonly<Record<string, string>> = {
   Ledgers: "Append-only histories, with the proofs of RFC 6962.",
   Queues: "Jobs, each leased to one worker at a time: for producers, workers and operators.",
   Directories: "Which server of a service owns which key: for its servers, its clients and operators.",
+  Objects: "Instances of replicated and served classes, as they are stored: for operators.",
   Batches: "Several operations in one atomic step: within a shard, or as a transaction over any.",
   Channels: "Publish/subscribe, shared with Redis clients.",
   Browsing:
@@ -89,6 +90,7 @@ const NAMES: Readonly<Record<string, string>> = {
   field: "A field of the map, percent-encoded.",
   index: "The index of an entry, from 0.",
   id: "The id of a job, percent-encoded.",
+  name: "The name of an object, percent-encoded.",
   file: "The name of a file.",
 };
 

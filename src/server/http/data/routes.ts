@@ -11,6 +11,7 @@ import { keyRoutes } from "./keys.ts";
 import { ledgerRoutes } from "./ledgers.ts";
 import { lockRoutes } from "./locks.ts";
 import { mapRoutes } from "./maps.ts";
+import { objectRoutes } from "./objects/routes.ts";
 import { directoryRoutes } from "./directories/routes.ts";
 import { directoryServerRoutes } from "./directories/servers.ts";
 import { queueRoutes } from "./queues/queues.ts";
@@ -49,6 +50,7 @@ export const DATA_ROUTES: readonly DataRoute[] = [
   ...queueRoutes,
   ...directoryRoutes,
   ...directoryServerRoutes,
+  ...objectRoutes,
   ...batchRoutes,
   inDoubtRoute,
   ...explainRoutes,
@@ -63,5 +65,6 @@ export type DataAnswers = AnswersOf<
     | typeof jobRoutes
     | typeof queueRoutes
     | typeof directoryRoutes
+    | typeof objectRoutes
   )[number]
 >;

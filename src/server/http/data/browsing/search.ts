@@ -56,7 +56,8 @@ const tree = route("GET /tree", {
 
 type PageRequest = Checked<Search & { readonly limit: number }, unknown>;
 
-async function firstNames(
+/** The first `limit` matches in byte order, as binary strings. */
+export async function firstNames(
   request: PageRequest,
   manner: { readonly folds: boolean },
 ): Promise<{ readonly names: readonly string[]; readonly cursor: string | null }> {

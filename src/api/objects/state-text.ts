@@ -1,0 +1,131 @@
+/**
+ * Turns a stored state into JSON for people, without its class. A snapshot is a flat list of parts, and a
+ * patch a list of changes to them (src/client/objects/state/SPEC.md). Maps, sets, dates and bytes get the tags
+ * of `richJson`. Anybody may have written the input, so the work is bounded.
+ */
+import { binaryBytes, binaryString } from "../../core/bytes.ts";
+import { KvorumError } from "../../core/errors.ts";
+
+const STATE_FORMAT = 1;
+const MAX_DEPTH = 256;
+/** Elements of arrays that the patches of one state may shift. */
+const MAX_SHIFTED = 50_000_000;
+/** More arguments could overflow the stack. */
+const MAX_SPREAD = 10_000;
+
+/** A part: its id, its kind, and its slots. A change: the id of its part, its type, and the rest. */
+type Row = readonly [id: number, name: string, ...rest: unknown[]];
+
+interface Part {
+  readonly kind: string;
+  /** The elements of an array, the time of a date, or one byte array. */
+  slots: unknown[];
+  /** Of the other kinds, by the text of the key. The member of a set has no value. */
+  readonly entries: Map<string, readonly unknown[]>;
+}
+
+export interface StateText {
+  readonly text: string;
+  /** The text is only the beginning. */
+  readonly cut: boolean;
+}
+
+const malformed = (): KvorumError => new KvorumError("invalid-value", "The stored state is malformed.");
+
+const bytesOf = (base64: unknown): Uint8Array => binaryBytes(atob(base64 as string));
+
+class Parts {
+  readonly #parts = new Map<unknown, Part>();
+  #shifted = 0;
+
+  get(id: unknown): Part {
+    const part = this.#parts.get(id);
+    if (part === undefined) throw malformed();
+    return part;
+  }
+
+  add([id, kind, ...slots]: Row): void {
+    const width = kind === "set" ? 1 : ["object", "dictionary", "map"].includes(kind) ? 2 : 0;
+    const entries: Part["entries"] = new Map();
+    if (width > 0)
+      for (let at = 0; at < slots.length; at += width)
+        entries.set(JSON.stringify(slots[at]), slots.slice(at, at + width));
+    this.#parts.set(id, { kind, slots: kind === "bytes" ? [bytesOf(slots[0])] : slots, entries });
+  }
+
+  change([id, type, ...rest]: Row): void {
+    const part = this.get(id);
+    const [first, second] = rest;
+    if (type === "put") part.entries.set(JSON.stringify(first), rest);
+    else if (type === "remove") part.entries.delete(JSON.stringify(first));
+    else if (type === "clear") part.entries.clear();
+    else if (type === "time") part.slots = rest;
+    else if (type === "splice") this.#splice(part, Number(first), Number(second), rest.slice(2));
+    else if (type === "bytes") (part.slots[0] as Uint8Array).set(bytesOf(second), Number(first));
+    else throw malformed();
+  }
+
+  #splice({ slots }: Part, at: number, count: number, added: readonly unknown[]): void {
+    if (!(at >= 0 && count >= 0 && at + count <= slots.length)) throw malformed();
+    if (count !== added.length) this.#shifted += slots.length - at - count;
+    if (this.#shifted > MAX_SHIFTED)
+      throw new KvorumError("too-large", "The state has too many changes since its snapshot to be shown.");
+    slots.splice(at, count, ...added.slice(0, MAX_SPREAD));
+    for (let from = MAX_SPREAD; from < added.length; from += MAX_SPREAD)
+      slots.splice(at + from, 0, ...added.slice(from, from + MAX_SPREAD));
+  }
+}
+
+/** Stops at `maxLength`, since a part that occurs in many places can make the text almost endless. */
+function textOf(parts: Parts, maxLength: number): StateText {
+  let text = "";
+  const list = <T>(open: string, items: Iterable<T>, close: string, each: (item: T) => void): void => {
+    text += open;
+    let comma = "";
+    for (const item of items) {
+      if (text.length > maxLength) return;
+      text += comma;
+      comma = ",";
+      each(item);
+    }
+    text += close;
+  };
+  const write = (slot: unknown, depth: number): void => {
+    if (!Array.isArray(slot)) text += JSON.stringify(slot ?? null);
+    else if (slot.length === 0) text += '{"$undefined":null}';
+    else if (depth === MAX_DEPTH) text += '"…"';
+    else writePart(parts.get(slot[0]), (inner) => write(inner, depth + 1));
+  };
+  const writePart = ({ kind, slots, entries }: Part, inner: (slot: unknown) => void): void => {
+    if (kind === "date") text += `{"$date":${JSON.stringify(new Date(slots[0] as number))}}`;
+    else if (kind === "bytes") text += `{"$bytes":"${btoa(binaryString(slots[0] as Uint8Array))}"}`;
+    else if (kind === "array") list("[", slots, "]", inner);
+    else if (kind === "set") list('{"$set":[', entries.values(), "]}", ([member]) => inner(member));
+    else if (kind === "map") list('{"$map":[', entries.values(), "]}", (pair) => list("[", pair, "]", inner));
+    else
+      list("{", entries, "}", ([name, [, value]]) => {
+        text += `${name}:`;
+        inner(value);
+      });
+  };
+  write([0], 0);
+  return { text: text.slice(0, maxLength), cut: text.length > maxLength };
+}
+
+/** Throws `contradiction` for a format of a later release, and another error for what no object has written. */
+export function stateText(snapshot: string, patches: readonly string[], maxLength: number): StateText {
+  const stored = JSON.parse(snapshot) as { readonly format: number; readonly parts: readonly Row[] };
+  if (stored.format > STATE_FORMAT)
+    throw new KvorumError(
+      "contradiction",
+      `The state is stored in format ${stored.format}, and this release of Kvorum reads ${STATE_FORMAT}.`,
+    );
+  const parts = new Parts();
+  for (const row of stored.parts) parts.add(row);
+  for (const patch of patches) {
+    const [, added, changes] = JSON.parse(patch) as readonly [string, readonly Row[], readonly Row[]];
+    for (const row of added) parts.add(row);
+    for (const row of changes) parts.change(row);
+  }
+  return textOf(parts, maxLength);
+}

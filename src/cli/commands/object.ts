@@ -1,0 +1,49 @@
+/** `kvorum object`: the objects of replicated and served classes. */
+import type { Command } from "commander";
+import type { CliContext } from "../context.ts";
+import { subcommands, type UrlFlag } from "../help.ts";
+import { count } from "../input/count.ts";
+import { listObjects, showObject } from "../objects/remote.ts";
+import { objectsText, objectText } from "../objects/text.ts";
+import { nodeUrls, reachNode } from "../remote/http-client.ts";
+import { jsonText } from "../text/output.ts";
+
+interface Flags extends UrlFlag {
+  readonly json?: true;
+  readonly prefix?: string;
+  readonly limit?: string;
+}
+
+const LISTED = 100;
+
+const EXAMPLES = [
+  ["kvorum object ls", ""],
+  ["kvorum object ls accounts --prefix eu-", ""],
+  ["kvorum object show auctions:lamp", "its state and its recent log"],
+] as const;
+
+export function defineObject(parent: Command, { env, stdout, stderr, style }: CliContext): void {
+  const subcommand = subcommands(
+    parent,
+    EXAMPLES,
+    "An object is named KEYSPACE:NAME, such as auctions:lamp.",
+  );
+  subcommand("ls [keyspace]", "List objects.")
+    .alias("list")
+    .option("--prefix <text>", "only those whose names begin with this")
+    .option("--limit <number>", `default: ${LISTED}`)
+    .action(async (keyspace: string | undefined, flags: Flags) => {
+      const limit = count("--limit", flags.limit) ?? LISTED;
+      const reached = await reachNode(nodeUrls(flags.url, env));
+      const found = await listObjects(reached, keyspace, flags.prefix, limit + 1);
+      const shown = found.slice(0, limit);
+      stdout.write(flags.json ? jsonText(shown) : objectsText(shown, style));
+      if (found.length > limit) stderr.write("There are more: raise --limit.\n");
+    });
+  subcommand("show <object>", "Show its state and its recent log.").action(
+    async (name: string, flags: Flags) => {
+      const object = await showObject(await reachNode(nodeUrls(flags.url, env)), name);
+      stdout.write(flags.json ? jsonText(object) : objectText(object, style));
+    },
+  );
+}

@@ -1,0 +1,118 @@
+/** The stored state and the recent calls of an object, as text for people. */
+import { z } from "zod";
+import { decodeEntry } from "../../../../api/objects/entry.ts";
+import { logKey, snapshotKey, SUMMARY_FIELD, summaryOf } from "../../../../api/objects/replicated.ts";
+import { servedKey } from "../../../../api/objects/served.ts";
+import { stateText } from "../../../../api/objects/state-text.ts";
+import { call } from "../../../../api/types/call.ts";
+import * as hashCalls from "../../../../api/types/hash/calls.ts";
+import { linkedEntriesOf, precedes, timeOf } from "../../../../api/types/stream/linked.ts";
+import { binaryString } from "../../../../core/bytes.ts";
+import { type Keys, problemOf, type Summary } from "./summaries.ts";
+
+/** A node decodes the state between other requests, so it leaves larger ones alone. */
+const MAX_STATE_BYTES = 256 * 1024;
+/** Patches take up to as much as the state, and the snapshot before them may be larger. */
+const MAX_STORED_BYTES = 4 * MAX_STATE_BYTES;
+const MAX_CALLS = 50;
+const MAX_CALL_LENGTH = 500;
+const ENTRIES_PER_READ = 8;
+const MAX_READS = 12;
+const MAX_LOG_BYTES = 1024 * 1024;
+
+const logged = z.strictObject({
+  entry: z.string().describe("The id of its entry, which can hold several calls."),
+  time: z.number().describe("Milliseconds since 1970."),
+  call: z
+    .string()
+    .nullable()
+    .describe('Such as `bid("ada",12)`. Null: a malformed entry, which copies skip.'),
+  inState: z.boolean().describe("It came before the snapshot that `state` shows."),
+});
+
+export const contents = z.strictObject({
+  state: z
+    .strictObject({ text: z.string(), cut: z.boolean().describe("The text is only the beginning.") })
+    .nullable()
+    .describe("As JSON. Of a replicated object: its snapshot. Null if there is none, or above 256 KiB."),
+  log: z.array(logged).describe(`The last ${MAX_CALLS} calls of a replicated object, the newest first.`),
+});
+
+type Contents = z.infer<typeof contents>;
+type Fields = ReadonlyMap<string, Uint8Array>;
+
+async function fieldsOf(keys: Keys, key: string): Promise<Fields> {
+  const pairs = await keys(key)(hashCalls.getAll());
+  return new Map(pairs.map(([field, value]) => [binaryString(field), value]));
+}
+
+/** The values of the fields `PREFIX0`, `PREFIX1` and so on. */
+function numbered(fields: Fields, prefix: string): Uint8Array[] {
+  const values: Uint8Array[] = [];
+  while (fields.has(prefix + values.length)) values.push(fields.get(prefix + values.length)!);
+  return values;
+}
+
+const isShown = (stored: readonly Uint8Array[]): boolean =>
+  stored.length > 0 && stored.reduce((sum, { length }) => sum + length, 0) <= MAX_STORED_BYTES;
+
+const textOf = (...pieces: readonly Uint8Array[]): string => Buffer.concat(pieces).toString();
+
+async function served(keys: Keys, { name, size }: Summary): Promise<Contents> {
+  const fields = size! > MAX_STATE_BYTES ? new Map() : await fieldsOf(keys, servedKey(name));
+  const [pieces, patches] = [numbered(fields, "s"), numbered(fields, "p")];
+  if (!isShown([...pieces, ...patches])) return { state: null, log: [] };
+  const texts = patches.map((patch) => textOf(patch));
+  return { state: stateText(textOf(...pieces), texts, MAX_STATE_BYTES), log: [] };
+}
+
+async function replicated(keys: Keys, { name, size }: Summary): Promise<Contents> {
+  const fields = (size ?? 0) > MAX_STATE_BYTES ? new Map() : await fieldsOf(keys, snapshotKey(name));
+  const pieces = numbered(fields, "");
+  if (!isShown(pieces)) return { state: null, log: await recentCalls(keys, name, null) };
+  // The first line lists the writers.
+  const text = textOf(...pieces);
+  const state = stateText(text.slice(text.indexOf("\n") + 1), [], MAX_STATE_BYTES);
+  return { state, log: await recentCalls(keys, name, summaryOf(fields.get(SUMMARY_FIELD)!).entry) };
+}
+
+function callText(method: string, args: string): string {
+  const text = `${method}(${args.slice(1, -1)})`;
+  return text.length > MAX_CALL_LENGTH ? `${text.slice(0, MAX_CALL_LENGTH)}…` : text;
+}
+
+/** `lastInState`: the entry with which the shown snapshot ends. */
+async function recentCalls(keys: Keys, name: string, lastInState: string | null): Promise<Contents["log"]> {
+  const log: Contents["log"] = [];
+  let [end, bytes] = ["+", 0];
+  for (let reads = 0; reads < MAX_READS && log.length < MAX_CALLS && bytes < MAX_LOG_BYTES; reads++) {
+    const read = call("xrevrange", [end, "-", "count", ENTRIES_PER_READ], linkedEntriesOf);
+    const entries = await keys(logKey(name))(read);
+    for (const { id, value } of entries) {
+      if (log.length >= MAX_CALLS || bytes >= MAX_LOG_BYTES) break;
+      const place = {
+        entry: id,
+        time: timeOf(id),
+        inState: lastInState !== null && !precedes(lastInState, id),
+      };
+      const calls = value && decodeEntry(value)?.calls;
+      if (!calls) log.push({ ...place, call: null });
+      else
+        for (let at = calls.length - 2; at >= 0 && log.length < MAX_CALLS; at -= 2)
+          log.push({ ...place, call: callText(calls[at]!, calls[at + 1]!) });
+      [end, bytes] = [`(${id}`, bytes + (value?.length ?? 0)];
+    }
+    if (entries.length < ENTRIES_PER_READ) break;
+  }
+  return log;
+}
+
+export async function contentsOf(keys: Keys, object: Summary): Promise<Contents & Pick<Summary, "problem">> {
+  const { way, problem } = object;
+  if (problem !== null) return { problem, state: null, log: [] };
+  try {
+    return { problem, ...(await (way === "replicated" ? replicated : served)(keys, object)) };
+  } catch (error) {
+    return { problem: problemOf(error), state: null, log: [] };
+  }
+}

@@ -1,0 +1,102 @@
+/** Routes that list and show objects. They only read keys: no node has the classes. */
+import { z } from "zod";
+import { logKey, REPLICATED_PREFIX, replicatedName } from "../../../../api/objects/replicated.ts";
+import { SERVED_PREFIX, servedKey, servedName } from "../../../../api/objects/served.ts";
+import { binaryBytes, binaryString } from "../../../../core/bytes.ts";
+import { promisesOf } from "../../../../core/replications.ts";
+import { httpProblem, problem } from "../../problems.ts";
+import { firstNames } from "../browsing/search.ts";
+import { asking } from "../browsing/shown.ts";
+import { cursorAt } from "../browsing/walk.ts";
+import { cursorOut, jsonOf, PAGING, READING, text } from "../inputs.ts";
+import { fromCursor } from "../pages.ts";
+import { answering, type Checked, route } from "../route.ts";
+import { contents, contentsOf } from "./contents.ts";
+import { type Keys, type Summary, summary, summaryOf } from "./summaries.ts";
+
+const group = "Objects";
+
+/** In the order of their keys, so that one cursor runs through both. */
+const WAYS = [
+  { way: "replicated", prefix: REPLICATED_PREFIX, type: "stream", keyOf: logKey, nameOf: replicatedName },
+  { way: "served", prefix: SERVED_PREFIX, type: "hash", keyOf: servedKey, nameOf: servedName },
+] as const;
+
+const OBJECTS_AT_ONCE = 25;
+
+const LISTING = {
+  ...READING,
+  ...PAGING,
+  prefix: text.max(256).default("").describe("Only objects whose names begin with this."),
+};
+
+function keysOf(request: Checked<z.infer<z.ZodObject<typeof READING>>, unknown>): Keys {
+  const { name, replication } = request.incoming.keyspace;
+  if (!promisesOf(replication).ordered)
+    throw problem(
+      "contradiction",
+      `'${name}' is a ${replication} keyspace: it has no log, and so no objects.`,
+    );
+  return (key) => asking(request, request.keyOf(Buffer.from(key)));
+}
+
+async function pageOf(
+  request: Checked<z.infer<z.ZodObject<typeof LISTING>>, unknown>,
+): Promise<{ readonly objects: readonly Summary[]; readonly cursor: string | null }> {
+  const { query } = request;
+  const keys = keysOf(request);
+  const from = binaryString(fromCursor(query.cursor));
+  const objects: Summary[] = [];
+  for (const { way, prefix, type, keyOf, nameOf } of WAYS) {
+    if (from > prefix && !from.startsWith(prefix)) continue;
+    const limit = query.limit - objects.length;
+    if (limit === 0) return { objects, cursor: cursorAt(prefix) };
+    const match = keyOf(`${query.prefix.replace(/[*?[\\]/g, "\\$&")}*`);
+    const search = { ...query, keyEncoding: "utf8", match, type, limit } as const;
+    const page = await firstNames({ ...request, query: search }, { folds: false });
+    const names = page.names.flatMap((binary) => {
+      const key = jsonOf(binaryBytes(binary));
+      return (typeof key === "string" ? nameOf(key) : null) ?? [];
+    });
+    while (names.length > 0) {
+      const some = names.splice(0, OBJECTS_AT_ONCE).map((name) => summaryOf(keys, way, name));
+      objects.push(...(await Promise.all(some)).filter((object) => object !== null));
+    }
+    if (page.cursor !== null) return { objects, cursor: page.cursor };
+  }
+  return { objects, cursor: null };
+}
+
+export const objectRoutes = [
+  route("GET /objects", {
+    id: "listObjects",
+    group,
+    summary: "List replicated and served objects",
+    description: "Pages can be short or empty: only a null cursor marks the end.",
+    query: LISTING,
+    answers: answering("A page of objects.", { objects: z.array(summary), cursor: cursorOut }),
+    run: async (request) => ({ body: await pageOf(request) }),
+  }),
+  route("GET /objects/{name}", {
+    id: "getObject",
+    group,
+    summary: "Get an object with its stored state and its recent log",
+    query: READING,
+    answers: {
+      200: { description: "The object.", schema: summary.extend(contents.shape) },
+      404: { description: "There is no such object.", schema: null },
+    },
+    async run(request) {
+      const keys = keysOf(request);
+      const name = Buffer.from(request.element("name")).toString();
+      for (const { way } of WAYS) {
+        const found = await summaryOf(keys, way, name);
+        if (found !== null) return { body: { ...found, ...(await contentsOf(keys, found)) } };
+      }
+      throw httpProblem("no-such-key", {
+        message: `There is no object "${name}" in the keyspace ${request.incoming.keyspace.name}.`,
+        hint: "Its first call creates an object. List them with: kvorum object ls",
+      });
+    },
+  }),
+];

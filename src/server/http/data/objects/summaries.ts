@@ -1,0 +1,74 @@
+/** What operators see of an object without its class: the way, version, size, calls and owner. */
+import { z } from "zod";
+import { logKey, replicatedSummary, snapshotKey } from "../../../../api/objects/replicated.ts";
+import { SERVERS_KEY, servedKey, servedSummary } from "../../../../api/objects/served.ts";
+import * as directoryCalls from "../../../../api/types/directory/calls.ts";
+import * as streamCalls from "../../../../api/types/stream/calls.ts";
+import { KvorumError } from "../../../../core/errors.ts";
+import { HttpProblem } from "../../problems.ts";
+import type { Ask } from "../browsing/shown.ts";
+
+const count = (description: string) => z.int().min(0).nullable().describe(description);
+
+export const summary = z.strictObject({
+  name: z.string(),
+  way: z.enum(["replicated", "served"]),
+  version: count(
+    "Of the class. Null before the first snapshot of a replicated object, as are size and calls.",
+  ),
+  size: count("Bytes of the state."),
+  calls: count("Calls that have run. Of a replicated object: up to its snapshot."),
+  entries: count("The length of a replicated object's log."),
+  owner: z.string().nullable().describe("The server that owns a served object now."),
+  alarm: z.number().nullable().describe("When a served object's alarm is due, in milliseconds since 1970."),
+  problem: z.string().nullable().describe("Why the object's keys cannot be read as an object."),
+});
+
+export type Summary = z.infer<typeof summary>;
+export type Way = Summary["way"];
+
+/** Returns the reader of a key, which is named without its keyspace. */
+export type Keys = (key: string) => Ask;
+
+const UNKNOWN = { version: null, size: null, calls: null, entries: null, owner: null, alarm: null } as const;
+
+const MALFORMED = "Its keys hold something that no object has written.";
+
+/** Anyone who may write the keyspace can store anything under an object's keys. Rethrows other errors. */
+export function problemOf(error: unknown): string {
+  if (error instanceof HttpProblem) {
+    if (error.body.error.code === "wrong-type") return MALFORMED;
+    throw error;
+  }
+  if (error instanceof KvorumError && ["contradiction", "too-large"].includes(error.code))
+    return error.message;
+  // Failed reads are all HTTP problems, so the rest comes from decoding.
+  return MALFORMED;
+}
+
+async function replicated(keys: Keys, name: string): Promise<Partial<Summary> | null> {
+  const [entries, snapshot] = await Promise.all([
+    keys(logKey(name))(streamCalls.size()),
+    keys(snapshotKey(name))(replicatedSummary()),
+  ]);
+  if (snapshot === null) return entries === 0 ? null : { entries };
+  return { entries, version: snapshot.version, size: snapshot.size, calls: snapshot.calls };
+}
+
+async function served(keys: Keys, name: string): Promise<Partial<Summary> | null> {
+  const stored = await keys(servedKey(name))(servedSummary());
+  if (stored === null) return null;
+  const { version, size, calls, alarm } = stored;
+  const placed = await keys(SERVERS_KEY)(directoryCalls.owners([name]));
+  return { version, size, calls, alarm, owner: placed.keys[0]?.owners[0]?.name ?? null };
+}
+
+/** Null: there is no such object. One that is damaged has a `problem`, so that it fails no page. */
+export async function summaryOf(keys: Keys, way: Way, name: string): Promise<Summary | null> {
+  try {
+    const found = await (way === "replicated" ? replicated : served)(keys, name);
+    return found && summary.parse({ name, way, ...UNKNOWN, ...found, problem: null });
+  } catch (error) {
+    return { name, way, ...UNKNOWN, problem: problemOf(error) };
+  }
+}
