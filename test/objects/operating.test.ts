@@ -1,0 +1,308 @@
+/** What operators do with objects of both ways, on a real cluster with users. The tests share it. */
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { fakeProcess } from "../../src/cli/context.testkit.ts";
+import { connect, replicated, served } from "../../src/client/index.ts";
+import { objectRoutes } from "../../src/server/http/data/objects/routes.ts";
+import type { DataAnswers } from "../../src/server/http/data/routes.ts";
+import { TestCluster, until } from "../cluster/cluster.testkit.ts";
+import { extent } from "../extent.ts";
+
+const PASSWORD = "correct horse battery";
+const WAYS = ["copies", "owned"];
+const HOSTILE = "<b>\u001b[2J*/ü";
+
+class Tally {
+  total = 0;
+  notes = new Map<string, string>();
+
+  add(amount: number): number {
+    return (this.total += amount);
+  }
+
+  note(key: string, text: string): void {
+    this.notes.set(key, text);
+  }
+}
+
+const directory = mkdtempSync(join(tmpdir(), "kvorum-objects-"));
+let cluster: TestCluster;
+let hasUsers = false;
+
+const httpUrl = (): string => `http://127.0.0.1:${cluster.nodes[0]!.ports.http}`;
+
+/** One at a time: the command line keeps its login in a module. */
+async function attempt(user: string, ...words: string[]) {
+  const login = { KVORUM_USER: user, KVORUM_PASSWORD_FILE: join(directory, "password") };
+  const env = { KVORUM_URL: httpUrl(), XDG_STATE_HOME: directory, ...(hasUsers && login) };
+  const { run, out, err } = fakeProcess({ env });
+  return { code: await run(...words), out: out(), err: err() };
+}
+
+async function cli(line: string): Promise<string> {
+  const { code, out, err } = await attempt("root", ...line.split(" "));
+  if (code !== 0) throw new Error(`${line}: ${out}${err}`);
+  return out;
+}
+
+const get = (path: string, user = "root"): Promise<Response> =>
+  fetch(`${httpUrl()}/v1/keyspaces/${path}`, {
+    headers: { authorization: `Basic ${btoa(`${user}:${PASSWORD}`)}` },
+  });
+
+/** Checks the answer against the schema that the route publishes. */
+async function answer(route: 0 | 1, path: string): Promise<unknown> {
+  const response = await get(path);
+  if (!response.ok) throw new Error(await response.text());
+  return objectRoutes[route]!.answers[200].schema.parse(await response.json());
+}
+
+const list = (keyspace: string, query = "") =>
+  answer(0, `${keyspace}/objects?${query}`) as Promise<DataAnswers["GET /objects"]>;
+const show = (keyspace: string, name: string) =>
+  answer(1, `${keyspace}/objects/${encodeURIComponent(name)}`) as Promise<DataAnswers["GET /objects/{name}"]>;
+
+/** Opens the keyspaces `NAME-copies` and `NAME-owned`. As root, it creates them. */
+async function open(name: string, user = "root") {
+  const [copies, owned] = [`${name}-copies`, `${name}-owned`];
+  const kinds = { copies: replicated(Tally, { snapshotEvery: 10 }), owned: served(Tally) };
+  const keyspaces = { [copies]: kinds.copies, [owned]: kinds.owned };
+  const db = await connect(cluster.url, { keyspaces, user, password: PASSWORD });
+  onTestFinished(() => db.close());
+  type Both = Awaited<ReturnType<typeof connect<typeof kinds>>>;
+  return { copies: db[copies] as Both["copies"], owned: db[owned] as Both["owned"] };
+}
+
+async function create(name: string, shards = 1): ReturnType<typeof open> {
+  for (const way of WAYS) await cli(`keyspace create ${name}-${way} --shards ${shards}`);
+  return open(name);
+}
+
+/** A lease that outlasts the stalls of a busy machine. */
+const SERVER = { name: "alpha", ttl: 10_000 };
+
+beforeAll(async () => {
+  writeFileSync(join(directory, "password"), PASSWORD, { mode: 0o600 });
+  cluster = await TestCluster.create(extent({ gate: 1, soak: 3 }), { shards: 1 });
+  cluster.start();
+  await cluster.untilWhole();
+  const add = (user: string): Promise<string> =>
+    cli(`user add ${user} --new-password-file ${join(directory, "password")}`);
+  await add("root --admin");
+  hasUsers = true;
+  await add("writer --grant write:roles-*");
+  await add("reader --grant read:roles-*");
+  await add("stranger --grant write:default");
+});
+afterAll(async () => {
+  await cluster.end();
+  rmSync(directory, { recursive: true });
+});
+
+test("HTTP and the command line list objects in pages, and show their state and log", async () => {
+  const { copies, owned } = await create("seen", 2);
+  const server = await owned.serve(SERVER);
+  const lamp = await copies.open(HOSTILE);
+  await lamp.call.note("a", HOSTILE);
+  for (let round = 0; round < 12; round++)
+    await Promise.all([1, 1, 1, 1, 1].map((one) => lamp.call.add(one)));
+  for (const name of ["a", "b", "c", HOSTILE]) await owned.get(name).call.note("long", "x".repeat(2000));
+  await owned.get("a").call.add(5);
+
+  await expect.poll(() => list("seen-copies")).toMatchObject({ objects: [{ name: HOSTILE, calls: 61 }] });
+  const shown = await show("seen-copies", HOSTILE);
+  expect(JSON.parse(shown.state!.text)).toEqual({ total: 60, notes: { $map: [["a", HOSTILE]] } });
+  expect(shown).toMatchObject({ way: "replicated", version: 1, owner: null, problem: null });
+  expect([shown.log.length > 0, shown.log.every(({ inState }) => inState)]).toEqual([true, true]);
+  await Promise.all(Array.from({ length: 70 }, (_, amount) => lamp.call.add(amount)));
+  await lamp.call.add(2);
+  const { log } = await show("seen-copies", HOSTILE);
+  expect([log.length, log[0]!.call, log[1]!.call, log[49]!.call]).toEqual([
+    50,
+    "add(2)",
+    "add(69)",
+    "add(21)",
+  ]);
+  const account = await show("seen-owned", "a");
+  expect(account).toMatchObject({ way: "served", version: 1, calls: 2, owner: server.name, log: [] });
+  expect(JSON.parse(account.state!.text)).toMatchObject({ total: 5 });
+
+  // Keys that are no objects', or that hold something else, hide no object.
+  await cli("exec XADD seen-owned:replicated/{raw}/log * a b");
+  await cli("exec HSET seen-owned:served/{broken} o nonsense m {}");
+  await cli("exec SET seen-owned:served/{text} x");
+  const names: string[] = [];
+  for (let query = ""; ;) {
+    const { objects, cursor } = await list("seen-owned", `limit=1${query}`);
+    names.push(...objects.map(({ name, problem }) => (problem === null ? name : `${name}!`)));
+    if (cursor === null) break;
+    query = `&cursor=${cursor}`;
+  }
+  expect(names).toEqual(["raw", HOSTILE, "a", "broken!", "b", "c"]);
+  expect((await show("seen-owned", "raw")).log).toMatchObject([{ call: null, inState: false }]);
+  expect((await list("seen-owned", "prefix=*")).objects).toEqual([]);
+  expect((await list("seen-owned", "prefix=%3C")).objects).toMatchObject([{ name: HOSTILE }]);
+
+  expect(await cli("object ls seen-owned --prefix a")).toMatch(
+    /seen-owned:a +served +alpha\S+ +1 +2.* KiB +2 /,
+  );
+  const text = await cli(`object show seen-copies:${HOSTILE}`);
+  expect([text.includes("\u001b"), text]).toEqual([false, expect.stringContaining("add(2)")]);
+  expect(await attempt("root", "object", "ls", "--limit", "2")).toMatchObject({
+    err: "There are more: raise --limit.\n",
+  });
+  await expect(cli("object show seen-owned:z")).rejects.toThrow('no object "z" in the keyspace seen-owned');
+  await owned.get("c").call.note("huge", "x".repeat(200_000));
+  await owned.get("c").call.note("huger", "x".repeat(200_000));
+  expect(await cli("object show seen-owned:c")).toContain("too large to show");
+  await server.drain();
+  expect(await show("seen-owned", "a")).toMatchObject({ owner: null, calls: 2 });
+});
+
+test("`write` in the keyspace allows everything, `read` only a copy, and another keyspace's role nothing", async () => {
+  await create("roles");
+  const writer = await open("roles", "writer");
+  await writer.owned.serve(SERVER);
+  const own = await writer.copies.open("lamp");
+  for (let calls = 0; calls < 25; calls++) await own.call.add(1);
+  expect(await writer.owned.get("ada").call.add(5)).toBe(5);
+  await expect.poll(async () => (await show("roles-copies", "lamp")).calls).toBeGreaterThan(0);
+
+  const forbidden = { code: "forbidden", definite: true };
+  const reader = await open("roles", "reader");
+  const copy = await reader.copies.open("lamp");
+  await expect(copy.call.add(100)).rejects.toMatchObject(forbidden);
+  await expect(reader.owned.get("ada").call.add(100)).rejects.toMatchObject(forbidden);
+  await expect(reader.owned.serve()).rejects.toMatchObject(forbidden);
+  // The copy goes on following, also past the points at which it would write a snapshot if it could.
+  for (let calls = 0; calls < 25; calls++) await own.call.add(1);
+  await expect.poll(() => copy.state.total).toBe(50);
+  await copy.sync();
+  expect([copy.state.total, await writer.owned.get("ada").call.add(0)]).toEqual([50, 5]);
+
+  await expect(open("roles", "stranger")).rejects.toThrow(/roles-/);
+  const statuses = (user: string): Promise<number[]> =>
+    Promise.all(
+      ["roles-copies/objects", "roles-copies/objects/lamp", "roles-owned/objects/ada"].map(
+        async (path) => (await get(path, user)).status,
+      ),
+    );
+  expect([await statuses("reader"), await statuses("stranger")]).toEqual([
+    [200, 200, 200],
+    [403, 403, 403],
+  ]);
+  expect(await attempt("stranger", "object", "ls")).toMatchObject({ code: 0, out: "No objects.\n" });
+});
+
+test("objects go on from a backup: under other names, one at a time, and in place", async () => {
+  const first = await create("saved");
+  const server = await first.owned.serve({ ...SERVER, ttl: 2000 });
+  const errors: Error[] = [];
+  const lamp = await first.copies.open("lamp", { onError: (error) => errors.push(error) });
+  const ada = first.owned.get("ada");
+  await ada.call.note("long", "x".repeat(2000));
+  for (let calls = 0; calls < 25; calls++) await Promise.all([lamp.call.add(1), ada.call.add(1)]);
+  const backups = join(directory, "backups");
+  await cli(`backup ${backups} --keyspace saved-copies --keyspace saved-owned`);
+  await Promise.all([lamp.call.add(1000), ada.call.add(1000)]);
+
+  // The restored directory still names the server, which knows nothing of the new keyspace.
+  for (const way of WAYS) await cli(`restore ${backups} --keyspace saved-${way} --as twin-${way}`);
+  const twin = await open("twin");
+  await twin.owned.serve(SERVER);
+  expect(await (await twin.copies.open("lamp")).call.add(1)).toBe(26);
+  expect(await twin.owned.get("ada").call.add(1)).toBe(26);
+  expect([await lamp.call.add(0), await ada.call.add(0)]).toEqual([1025, 1025]);
+
+  // The owner and the copy are ahead of the restored objects, and must not write their states back.
+  await cli("del saved-owned:served/{ada}");
+  await cli(`restore ${backups} --prefix saved-owned:served/{ada}`);
+  expect(await ada.call.add(1)).toBe(26);
+  await first.copies.delete("lamp");
+  await cli(`restore ${backups} --prefix saved-copies:replicated/{lamp}/`);
+  expect(await lamp.call.add(1)).toBe(26);
+
+  await server.close();
+  for (const way of WAYS) await cli(`keyspace drop saved-${way} --yes`);
+  await cli(`restore ${backups}`);
+  await first.owned.serve(SERVER);
+  expect(await ada.call.add(2)).toBe(27);
+  // A copy that was open all along has executed a call that the log no longer has.
+  expect(await lamp.call.add(2)).toBe(27);
+  expect((await first.copies.open("lamp")).state.total).toBe(27);
+  expect(errors).toContainEqual(expect.objectContaining({ code: "unknown-keyspace" }));
+});
+
+test("each call takes effect once while the keyspaces change their protocol and their shards", async () => {
+  const { copies, owned } = await create("moved");
+  await Promise.all([owned.serve(SERVER), (await open("moved")).owned.serve(SERVER)]);
+  const names = ["a", "b", "c", "d"];
+  const watching = await open("moved");
+  const followers = await Promise.all(names.map((name) => watching.copies.open(name)));
+  const objects = [
+    ...(await Promise.all(names.map((name) => copies.open(name)))),
+    ...names.map((name) => owned.get(name)),
+  ];
+  const totals = objects.map(() => 0);
+  const over = new AbortController();
+  let failure: unknown;
+  const calling = objects.map(async ({ call }, i) => {
+    try {
+      while (!over.signal.aborted) {
+        expect(await call.add(1)).toBe(++totals[i]!);
+        // Leaves processor time to the moves.
+        await new Promise((resume) => setTimeout(resume, 25));
+      }
+    } catch (error) {
+      failure ??= error;
+    }
+  });
+  onTestFinished(() => over.abort());
+  const changes = [
+    "--replication chain",
+    "--shards 2",
+    ...extent({ gate: [], soak: ["--replication primary"] }),
+  ];
+  for (const change of changes) {
+    for (const way of WAYS) await cli(`keyspace alter moved-${way} ${change}`);
+    const before = [...totals];
+    await until(
+      async () => failure !== undefined || totals.every((total, i) => total > before[i]! + 1),
+      "more calls",
+    );
+  }
+  over.abort();
+  await Promise.all(calling);
+  expect(failure).toBeUndefined();
+  await expect.poll(() => followers.map(({ state }) => state.total)).toEqual(totals.slice(0, names.length));
+  for (const key of ["moved-copies/keys/replicated%2F{NAME}%2Flog", "moved-owned/keys/served%2F{NAME}"]) {
+    const places = names.map(async (name) => (await get(`${key.replace("NAME", name)}/location`)).json());
+    const shards = ((await Promise.all(places)) as { shard: number }[]).map(({ shard }) => shard);
+    expect(new Set(shards)).toEqual(new Set([0, 1]));
+  }
+  const { objects: listed } = await list("moved-owned");
+  expect(listed.map(({ calls }) => calls)).toEqual(totals.slice(names.length));
+});
+
+test("a keyspace without a log is refused, and so is a migration to one", async () => {
+  const gossip = { replication: "gossip" } as never;
+  expect(() => replicated(Tally, gossip)).toThrow(/log/);
+  expect(() => served(Tally, gossip)).toThrow(/log/);
+  await cli("keyspace create merging --replication gossip --shards 1");
+  const login = { user: "root", password: PASSWORD };
+  for (const merging of [replicated(Tally), served(Tally)])
+    await expect(connect(cluster.url, { keyspaces: { merging }, ...login })).rejects.toThrow(
+      "merging has replication gossip",
+    );
+  await expect(cli("object ls merging")).rejects.toThrow("it has no log, and so no objects");
+
+  const kept = await create("kept");
+  await (await kept.copies.open("a")).call.add(1);
+  const server = await kept.owned.serve(SERVER);
+  await kept.owned.get("a").call.add(1);
+  await server.drain();
+  for (const way of WAYS)
+    await expect(cli(`keyspace alter kept-${way} --replication gossip`)).rejects.toThrow("cannot merge");
+});
