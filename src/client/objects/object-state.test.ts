@@ -189,6 +189,25 @@ test("a patch has the size of the change", () => {
   expect(done(apply(state, (self) => void self.map.set(1, 1))).patch).toBeNull();
 });
 
+test("a long call merges writes to a slot only while no insertion or removal lies between them", () => {
+  const state = box();
+  const snapshot = state.snapshot();
+  const body = (self: Anything): void => {
+    for (let round = 0; round < 20; round++) {
+      self.list[0] = round;
+      self.list.unshift(-1);
+      self.map.delete("a");
+      self.map.set("a", round);
+    }
+  };
+  const plain = new Box();
+  body(plain);
+  const { patch, undo } = done(apply(state, body));
+  expect(ObjectState.restore(define(), "box", snapshot, [patch!]).view).toEqual(plain);
+  undo();
+  expect(state.snapshot()).toBe(snapshot);
+});
+
 test("the digests of copies that once differed stay different", () => {
   const [one, other] = [box(), box()];
   expect(one.digest).toBe(other.digest);
