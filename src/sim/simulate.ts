@@ -35,6 +35,7 @@ import { Nemesis, type StrikeReport } from "./faults/nemesis.ts";
 import { isScaling, REPLACE_AFTER_MS, siteOfScaled } from "./faults/scaling.ts";
 import { PlacementChecker } from "./oracle/placement.ts";
 import { type ClusterOptions, SimulatedCluster } from "./simulated-cluster.ts";
+import type { Scheduler } from "./scheduler.ts";
 import { CLOCK_DRIFT, type SimulatedHost } from "./simulated-host.ts";
 import { SimulatedRandom } from "./simulated-random.ts";
 import { memoryLimits } from "./oracle/memory-limits.ts";
@@ -49,6 +50,7 @@ import { PLANNER_VERSION } from "../node/catalog/state.ts";
 import { PEER_VERSION } from "../core/world.ts";
 import { Reshaper, SMALL_RANGES } from "./actors/reshaper.ts";
 import { Oracle, type OracleCounts } from "./oracle/oracle.ts";
+import type { ApplicationName } from "./workloads/objects/names.ts";
 import { Migrator } from "./actors/migrator.ts";
 import { Resharder } from "./actors/resharder.ts";
 import {
@@ -63,6 +65,8 @@ export interface SimulationOptions {
   readonly seed: number;
   readonly nodes: number;
   readonly workload: WorkloadName;
+  /** An application that runs beside the workload. Needs `trySimulationWithApplication`. */
+  readonly application?: ApplicationName;
   readonly mix: MixName;
   readonly clients: number;
   /** Milliseconds of virtual time under faults. */
@@ -129,7 +133,7 @@ export interface SimulationResult {
 }
 
 /** The keyspace that clients use; `default` exists beside it. */
-const KEYSPACE = "sim";
+export const KEYSPACE = "sim";
 const SMALL_VALUE_BYTES = 1000;
 const CREATE_LIMIT_MS = 20_000;
 const START_LIMIT_MS = 30_000;
@@ -141,31 +145,69 @@ const SAMPLE_INTERVAL_MS = 250;
 /** After the last operation, watchers have heard of everything within this time. */
 const WATCHERS_LIMIT_MS = 5000;
 
+/** Calls of an application time out after a minute, and its last checks follow. */
+const COMPANION_LIMIT_MS = 150_000;
+
+/** Something with promises that runs beside the workload. It gets time only during a `Wait`. */
+export interface Companion {
+  readonly isReady: boolean;
+  start(): void;
+  /** Ends its faults, and lets it finish. */
+  heal(): void;
+  readonly hasEnded: boolean;
+  /** Stops it. Returns what was wrong, as sentences. */
+  end(): readonly string[];
+}
+
+/** Asks for time to pass as in `Scheduler.runUntil`, whose result is the answer. */
+export interface Wait {
+  readonly scheduler: Scheduler;
+  readonly until: () => boolean;
+  readonly limit: number;
+}
+
 /** Like `simulate`, but reports an exception, such as a broken invariant, as a problem. */
 export function trySimulation(options: SimulationOptions): SimulationResult {
   try {
     return simulate(options);
   } catch (error) {
-    const thrown = error instanceof Error ? (error.stack ?? error.message) : String(error);
-    return {
-      seed: options.seed,
-      ok: false,
-      problems: [`thrown: ${thrown}`],
-      events: [],
-      operations: [],
-      acknowledged: 0,
-      strikes: [],
-      knobs: [],
-      timeline: [],
-      hosts: [],
-      hash: thrown,
-      schedulerEvents: 0,
-      virtualMilliseconds: 0,
-    };
+    return resultOfException(options, error);
   }
 }
 
+export function resultOfException(options: SimulationOptions, error: unknown): SimulationResult {
+  const thrown = error instanceof Error ? (error.stack ?? error.message) : String(error);
+  return {
+    seed: options.seed,
+    ok: false,
+    problems: [`thrown: ${thrown}`],
+    events: [],
+    operations: [],
+    acknowledged: 0,
+    strikes: [],
+    knobs: [],
+    timeline: [],
+    hosts: [],
+    hash: thrown,
+    schedulerEvents: 0,
+    virtualMilliseconds: 0,
+  };
+}
+
 export function simulate(options: SimulationOptions): SimulationResult {
+  invariant(options.application === undefined, "an application needs its promises settled");
+  const phases = phasesOf(options);
+  let step = phases.next();
+  while (step.done !== true)
+    step = phases.next(step.value.scheduler.runUntil(step.value.until, step.value.limit));
+  return step.value;
+}
+
+/** The simulation itself. Its caller lets the time pass in which a companion may be running. */
+export function* phasesOf(
+  options: SimulationOptions,
+  companionOf?: (cluster: SimulatedCluster) => Companion,
+): Generator<Wait, SimulationResult, boolean> {
   const { seed, nodes } = options;
   const mix = mixOf(options.mix);
   const random = new SimulatedRandom(seed);
@@ -233,6 +275,9 @@ export function simulate(options: SimulationOptions): SimulationResult {
   if (!cluster.untilReady(START_LIMIT_MS))
     problems.push(`the cluster was not ready after ${START_LIMIT_MS} ms`);
   createKeyspace(cluster, options, workload, problems);
+  const wait = (limit: number, until = (): boolean => false): Wait => ({ scheduler, until, limit });
+  const companion = companionOf?.(cluster);
+  if (companion) yield wait(scheduler.now() + START_LIMIT_MS, () => companion.isReady);
   sample();
   const watchers = new Watchers(cluster, groupsOf(cluster), prefixes ?? []);
   // Only upgraded clusters have a plan.
@@ -251,30 +296,36 @@ export function simulate(options: SimulationOptions): SimulationResult {
   const residents = new ResidentWatchers(cluster, prefixes === undefined ? [] : groupsOf(cluster));
   residents.start();
   clients.start();
+  companion?.start();
   nemesis.start();
   migrator?.start();
   resharder?.start();
   readerChanger?.start();
   // Moves cost more than all else in a history: a workload that runs with every protocol gets fewer.
   reshaper?.start(options.placement === undefined ? 2000 : 300);
-  scheduler.run(scheduler.now() + options.duration);
+  yield wait(scheduler.now() + options.duration);
 
   oracle?.stopProbing();
   residents.stop();
   problems.push(...residents.problems);
   nemesis.heal();
   clients.heal();
+  companion?.heal();
   const healedAt = scheduler.now();
   const deadline = healedAt + HEAL_LIMIT_MS;
   // Keep the clients running briefly: recovery must not depend on an idle cluster.
-  scheduler.run(healedAt + 1000);
+  yield wait(healedAt + 1000);
   clients.stop();
   reshaper?.stop();
   migrator?.stop();
   resharder?.stop();
   readerChanger?.stop();
-  if (!scheduler.runUntil(() => clients.idle, deadline))
+  if (!(yield wait(deadline, () => clients.idle)))
     problems.push("some operations got no answer after everything had healed");
+  if (companion) {
+    yield wait(healedAt + COMPANION_LIMIT_MS, () => companion.hasEnded);
+    problems.push(...companion.end());
+  }
   scheduler.runUntil(() => nemesis.settled, deadline);
   problems.push(...(placed?.settle(HEAL_LIMIT_MS) ?? []));
   const allReady = (): boolean => cluster.hosts.every((host) => host.node?.ready === true);

@@ -26,6 +26,7 @@ const CHECKERS: readonly (readonly [RegExp, string])[] = [
   [/^violated: watchers:/, "what watchers were told"],
   [/^violated: version \d+ of/, "one state for each version"],
   [/^violated: owners:/, "one owner for each key"],
+  [/^violated: objects:/, "what objects promise"],
   [/is not linearizable/, "linearizability"],
   [/has two leaders in term/, "election safety"],
   [/^violated: logs of group/, "log matching"],

@@ -29,6 +29,7 @@ import {
 } from "../../src/sim/stories/resharding.testkit.ts";
 import type { MixName } from "../../src/sim/faults/mixes.ts";
 import { type SimulationOptions, simulate } from "../../src/sim/simulate.ts";
+import { trySimulationWithApplication } from "../../src/sim/simulate-application.ts";
 import { SimulatedRandom } from "../../src/sim/simulated-random.ts";
 import { PaxosFuzz } from "../../src/protocols/paxos/fuzz.testkit.ts";
 import type { WorkloadName } from "../../src/sim/workloads/workloads.ts";
@@ -40,6 +41,7 @@ interface Scenario {
   readonly meaning: string;
   readonly nodes: number;
   readonly workload: WorkloadName;
+  readonly application?: NonNullable<SimulationOptions["application"]>;
   readonly clients: number;
   readonly shards: number;
   /** Milliseconds under faults. */
@@ -575,6 +577,24 @@ const SCENARIOS = {
     faults: ["pause"],
     interval: 4000,
   },
+  "replicated-objects": {
+    ...USUAL,
+    meaning: "copies of objects that are killed, paused and cut off; lost replies, a new version",
+    workload: "idle",
+    application: "replicated-objects",
+    clients: 3,
+    faults: ["crash", "isolate"],
+    interval: 2000,
+  },
+  "served-objects": {
+    ...USUAL,
+    meaning: "owners of objects that are killed, paused, cut off and drained; lost replies",
+    workload: "idle",
+    application: "served-objects",
+    clients: 3,
+    faults: ["crash", "isolate"],
+    interval: 2000,
+  },
   "leases-of-a-primary": {
     ...USUAL,
     meaning: "locks where a primary acknowledges alone, and is cut off or loses its power",
@@ -715,7 +735,7 @@ export function describeScenario(name: ScenarioName): string {
 }
 
 /** Runs one history. What is wrong with it, in sentences. */
-export function runScenario(name: ScenarioName, seed: number): readonly string[] {
+export async function runScenario(name: ScenarioName, seed: number): Promise<readonly string[]> {
   if (isFuzzer(name)) return runFuzzer(name, seed);
   if (name === "members") return runMembers(seed);
   if (name === "pipelines") return runPipelines(seed);
@@ -735,7 +755,7 @@ export function runScenario(name: ScenarioName, seed: number): readonly string[]
     callAck,
     replication = "raft",
   } = scenario;
-  return simulate({
+  const options: SimulationOptions = {
     seed,
     nodes,
     workload,
@@ -753,7 +773,10 @@ export function runScenario(name: ScenarioName, seed: number): readonly string[]
     duration,
     schedule: scheduleOf(scenario, seed),
     ...(cluster === undefined ? {} : { cluster: withFixedTimes(cluster) }),
-  }).problems;
+  };
+  const { application } = scenario;
+  if (application === undefined) return simulate(options).problems;
+  return (await trySimulationWithApplication({ ...options, application })).problems;
 }
 
 /** Slow links are there to open races, which timeouts that grow with them would make rare. */

@@ -12,21 +12,21 @@ watchdog.unref();
 
 process.on("message", (request: Request) => {
   watchdog.postMessage("a history starts");
-  process.send?.(run(request));
+  void run(request).then((outcome) => process.send?.(outcome));
 });
 
-function run(request: Request): Outcome {
+async function run(request: Request): Promise<Outcome> {
   const startedAtMs = cpuTimeMs();
   plantedBug.active = request.bug;
   plantedBug.staleName = null;
-  const problems = problemsOf(request);
+  const problems = await problemsOf(request);
   if (plantedBug.staleName !== null) return { type: "stale", error: String(plantedBug.staleName) };
   return { type: "judged", problems, cpuMs: cpuTimeMs() - startedAtMs };
 }
 
-function problemsOf({ scenario, seed }: History): readonly string[] {
+async function problemsOf({ scenario, seed }: History): Promise<readonly string[]> {
   try {
-    return runScenario(scenario, seed);
+    return await runScenario(scenario, seed);
   } catch (error) {
     plantedBug.note(error);
     return [`the simulation broke: ${error instanceof Error ? error.stack : String(error)}`];

@@ -19,6 +19,7 @@ import { KNOBS } from "../../sim/faults/knobs.ts";
 import { MIX_NAMES, MIXES, isMixName } from "../../sim/faults/mixes.ts";
 import { CRASH_MOMENTS, type CrashMoment } from "../../sim/simulated-host.ts";
 import { WORKLOAD_NAMES, WORKLOADS, isWorkloadName } from "../../sim/workloads/workloads.ts";
+import { APPLICATION_NAMES, APPLICATIONS, isApplicationName } from "../../sim/workloads/objects/names.ts";
 import type { CliContext } from "../context.ts";
 import { EXIT, CliError, oneOf, usage } from "../failure.ts";
 import {
@@ -134,9 +135,15 @@ export function defineSim(sim: Command, context: CliContext): void {
 }
 
 function chosenFrom(flags: SimFlags): Chosen {
-  const { workload, mix } = flags;
+  const { mix } = flags;
+  const application =
+    flags.workload !== undefined && isApplicationName(flags.workload) ? flags.workload : undefined;
+  const workload = application === undefined ? flags.workload : "idle";
   if (workload !== undefined && !isWorkloadName(workload))
-    throw usage(`There is no workload "${workload}".`, `There are: ${WORKLOAD_NAMES.join(", ")}.`);
+    throw usage(
+      `There is no workload "${workload}".`,
+      `There are: ${[...WORKLOAD_NAMES, ...APPLICATION_NAMES].join(", ")}.`,
+    );
   if (mix !== undefined && !isMixName(mix))
     throw usage(`There is no mix "${mix}".`, `There are: ${MIX_NAMES.join(", ")}.`);
   const nodes = numberOf("--nodes", flags.nodes, { least: 1, most: 32, whole: true });
@@ -176,6 +183,11 @@ function chosenFrom(flags: SimFlags): Chosen {
       "--readers needs a protocol with one log, and no --mesh.",
       `Choose one of ${ordered.join(", ")}.`,
     );
+  if (application !== undefined && !promisesOf(flags.replication).ordered)
+    throw usage(
+      `Objects need a protocol with a log, which ${flags.replication} is not.`,
+      `Choose one of ${ordered.join(", ")}.`,
+    );
   if (workload !== undefined) refuseMisfit(workload, flags.replication);
   return {
     replication: flags.replication,
@@ -183,7 +195,7 @@ function chosenFrom(flags: SimFlags): Chosen {
     ...frontEndChoice(flags),
     ...defined({ callAck, reshard: flags.reshard }),
     ...(r === undefined && w === undefined && flags.strict === undefined ? {} : { quorum }),
-    ...defined({ mesh, migrate, readers, placement, shards, workload, mix, nodes, clients }),
+    ...defined({ mesh, migrate, readers, placement, shards, workload, application, mix, nodes, clients }),
     ...(link === undefined ? {} : { realLink: link === "real" }),
     ...(seconds === undefined ? {} : { duration: seconds * 1000 }),
     ...defined({ keep, faults }),
@@ -204,7 +216,7 @@ async function run(flags: SimFlags, context: CliContext): Promise<void> {
     return;
   }
   if (seed !== undefined) {
-    runOne(seed, chosen, flags, context);
+    await runOne(seed, chosen, flags, context);
     return;
   }
   const first = range?.from ?? Math.floor(Math.random() * 1e9);
@@ -229,7 +241,7 @@ async function run(flags: SimFlags, context: CliContext): Promise<void> {
   if (flags.json !== true) context.stdout.write(`${total.line()}\n`);
   if (total.acknowledged === 0)
     throw new CliError("Nothing was checked: no operation was acknowledged.", "Give it more time or seeds.");
-  if (failed !== null) fail(failed, flags, context);
+  if (failed !== null) await fail(failed, flags, context);
 }
 
 /** One seed with a crash at each such moment in turn, until there are no more. */
@@ -259,22 +271,22 @@ async function runEvery(
     context.stdout.write(
       `${total.line()}\nseed ${seed}: a crash at each of ${moments} moments (${moment})\n`,
     );
-  if (failed !== null) fail(failed, flags, context);
+  if (failed !== null) await fail(failed, flags, context);
   if (moments === 0) throw new CliError(`There was no ${moment} to crash at.`, "Give it more --seconds.");
 }
 
 /** One seed, in this thread. */
-function runOne(seed: number, chosen: Chosen, flags: SimFlags, context: CliContext): void {
+async function runOne(seed: number, chosen: Chosen, flags: SimFlags, context: CliContext): Promise<void> {
   const options = withDrawnLink(optionsOfSeed(seed, chosen));
   const total = new Totals();
-  const { report, result } = runSeed(options);
+  const { report, result } = await runSeed(options);
   total.add(report);
   if (flags.json === true) context.stdout.write(`${JSON.stringify({ ...report, history: result.events })}\n`);
   else {
     const { workload, mix, nodes, clients, duration } = options;
     context.stdout.write(
       [
-        `seed ${seed}: ${workload}, mix ${mix}, ${plural(nodes, "node")}, ${plural(clients, "client")}, ` +
+        `seed ${seed}: ${options.application ?? workload}, mix ${mix}, ${plural(nodes, "node")}, ${plural(clients, "client")}, ` +
           `${duration / 1000} s under faults`,
         ...(result.knobs.length === 0 ? [] : [`knobs: ${result.knobs.join(", ")}`]),
         ...result.strikes.map(({ number, text }) => `  #${number} ${text}`),
@@ -284,15 +296,15 @@ function runOne(seed: number, chosen: Chosen, flags: SimFlags, context: CliConte
       ].join("\n"),
     );
   }
-  if (report.problems.length > 0) fail(report, flags, context);
+  if (report.problems.length > 0) await fail(report, flags, context);
   if (report.acknowledged === 0)
     throw new CliError("Nothing was checked: no operation was acknowledged.", "Give it more --seconds.");
 }
 
-function fail(report: Report, flags: SimFlags, context: CliContext): never {
+async function fail(report: Report, flags: SimFlags, context: CliContext): Promise<never> {
   if (flags.json !== true) {
     const tell = (line: string): void => context.stdout.write(`${line}\n`);
-    explainFailure(report, {
+    await explainFailure(report, {
       shrink: flags.shrink,
       width: context.stdout.isTTY ? context.stdout.columns : 160,
       tell,
@@ -349,7 +361,7 @@ function listing(style: Style): string {
     return [name, area, lasts.to === 0 ? "" : `${lasts.from} to ${lasts.to} ms`, size, meaning];
   });
   return [
-    named("Workloads", WORKLOADS),
+    named("Workloads", { ...WORKLOADS, ...APPLICATIONS }),
     named("Mixes of faults", MIXES),
     section("Faults", ["name", "area", "lasts", "amount", "meaning"], faults),
     named("Knobs", KNOBS),

@@ -5,7 +5,8 @@
 import { type Report } from "../../sim/campaign/campaign.ts";
 import { describeReplay } from "../../sim/campaign/replay.ts";
 import { shrink } from "../../sim/campaign/shrink.ts";
-import { type SimulationResult, trySimulation } from "../../sim/simulate.ts";
+import type { SimulationResult } from "../../sim/simulate.ts";
+import { trySimulationWithApplication } from "../../sim/simulate-application.ts";
 import { drawTimeline, eventsOfHistory } from "../../sim/history/timeline.ts";
 
 export interface ExplainOptions {
@@ -18,16 +19,20 @@ export interface ExplainOptions {
 const MAX_EVENTS = 60;
 const SHRINK_LIMIT_MS = 90_000;
 
-export function explainFailure(report: Report, options: ExplainOptions): void {
+export async function explainFailure(report: Report, options: ExplainOptions): Promise<void> {
   const { tell } = options;
   tell("");
   for (const problem of report.problems) tell(problem);
   tell("");
   tell(`The whole of it:    ${describeReplay(report.options)}`);
-  let found = { options: report.options, result: trySimulation(report.options), runs: 0 };
+  let found = {
+    options: report.options,
+    result: await trySimulationWithApplication(report.options),
+    runs: 0,
+  };
   if (options.shrink && !found.result.ok) {
     const deadline = Date.now() + SHRINK_LIMIT_MS;
-    found = shrink(report.options, found.result, { goOn: () => Date.now() < deadline });
+    found = await shrink(report.options, found.result, { goOn: () => Date.now() < deadline });
     tell(`The shortest found: ${describeReplay(found.options)}   (${found.runs} tries)`);
     tell("");
     for (const problem of found.result.problems) tell(problem);

@@ -7,5 +7,5 @@ import type { SimulationOptions } from "../simulate.ts";
 optimiseLightly();
 
 parentPort?.on("message", (options: SimulationOptions) => {
-  parentPort?.postMessage(runSeed(options).report);
+  void runSeed(options).then(({ report }) => parentPort?.postMessage(report));
 });

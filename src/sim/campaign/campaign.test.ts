@@ -36,7 +36,7 @@ test("the command that plays it again names everything", () => {
   expect(describeReplay({ ...options, keep: [] })).toBe(`${command} --strikes none`);
 });
 
-test("some runs are done twice, and give the same history", () => {
+test("some runs are done twice, and give the same history", async () => {
   const seeds = Array.from({ length: 60 }, (_, seed) => seed);
   const short = {
     mix: "calm",
@@ -46,7 +46,8 @@ test("some runs are done twice, and give the same history", () => {
     workload: "registers",
     shards: 1,
   } as const;
-  const reports = seeds.map((seed) => runSeed(optionsOfSeed(seed, short)).report);
+  const runs = await Promise.all(seeds.map((seed) => runSeed(optionsOfSeed(seed, short))));
+  const reports = runs.map(({ report }) => report);
   expect(reports.flatMap(({ problems }) => problems)).toEqual([]);
   const repeated = reports.filter((report) => report.repeated).length;
   expect(repeated).toBeGreaterThan(0);
@@ -58,9 +59,9 @@ describe.each(CRASH_MOMENTS)("a crash at one %s after the other", (moment) => {
   const first = CRASH_MOMENTS.indexOf(moment) + 1;
   // The history has some 370 boundaries, and fewer whenever its writes are batched differently.
   const numbers = seeds(extent({ gate: 3, soak: 25 }), 0).map((i) => first + 13 * i);
-  test.each(numbers)("number %i", (n) => {
+  test.each(numbers)("number %i", async (n) => {
     const options = optionsOfMoment(3, moment, n, {});
-    const { report } = runSeed(options);
+    const { report } = await runSeed(options);
     const told = report.problems.length === 0 ? "" : [...report.problems, describeReplay(options)].join("\n");
     expect(told).toBe("");
     expect(momentCame(report)).toBe(true);

@@ -4,7 +4,8 @@ import { NODES_OF_MESH } from "../world/meshes.ts";
 import type { Strike } from "../faults/schedule.ts";
 import type { CrashMoment } from "../simulated-host.ts";
 import { MIX_NAMES, mixOf } from "../faults/mixes.ts";
-import { type SimulationOptions, type SimulationResult, trySimulation } from "../simulate.ts";
+import type { SimulationOptions, SimulationResult } from "../simulate.ts";
+import { trySimulationWithApplication } from "../simulate-application.ts";
 import { SimulatedRandom } from "../simulated-random.ts";
 import { workloadsFor } from "../workloads/workloads.ts";
 
@@ -78,10 +79,12 @@ export interface Report {
 }
 
 /** Runs a seed. A fraction of the seeds runs twice, to check determinism. */
-export function runSeed(options: SimulationOptions): { report: Report; result: SimulationResult } {
-  const result = trySimulation(options);
+export async function runSeed(
+  options: SimulationOptions,
+): Promise<{ report: Report; result: SimulationResult }> {
+  const result = await trySimulationWithApplication(options);
   const repeated = new SimulatedRandom(options.seed).fork("repeat").chance(REPEATED);
-  const again = repeated ? trySimulation(options) : result;
+  const again = repeated ? await trySimulationWithApplication(options) : result;
   const problems = [...result.problems];
   if (again.hash !== result.hash)
     problems.push(`not deterministic: one seed gave the event hashes ${result.hash} and ${again.hash}`);

@@ -8,7 +8,7 @@ export function describeReplay(options: SimulationOptions): string {
     "npm run sim --",
     `--seed ${seed}`,
     `--nodes ${nodes}`,
-    `--workload ${workload}`,
+    `--workload ${options.application ?? workload}`,
     `--mix ${mix}`,
     `--clients ${clients}`,
     `--seconds ${duration / 1000}`,

@@ -31,34 +31,34 @@ const EMPTY: SimulationResult = {
 };
 
 describe("shrinking", () => {
-  test("leaves what is needed, and nothing else", () => {
-    const { options } = shrink(OPTIONS, broken(OPTIONS), { run: broken });
+  test("leaves what is needed, and nothing else", async () => {
+    const { options } = await shrink(OPTIONS, broken(OPTIONS), { run: broken });
     expect(options.keep).toEqual([3, 9]);
     expect(options.clients).toBe(2);
     expect(options.duration).toBeGreaterThanOrEqual(3000);
     expect(options.duration).toBeLessThan(4500);
   });
 
-  test("needs no strike when there is none in it", () => {
+  test("needs no strike when there is none in it", async () => {
     const always = (options: SimulationOptions): SimulationResult => ({
       ...broken(options),
       ok: false,
       problems: ["x"],
     });
-    const { options } = shrink(OPTIONS, always(OPTIONS), { run: always });
+    const { options } = await shrink(OPTIONS, always(OPTIONS), { run: always });
     expect(options).toMatchObject({ keep: [], clients: 1 });
   });
 
-  test("does not take another failure for a shorter form of this one", () => {
+  test("does not take another failure for a shorter form of this one", async () => {
     const other = (options: SimulationOptions): SimulationResult =>
       options.keep?.length === 0
         ? { ...EMPTY, ok: false, problems: ["the cluster was not ready"] }
         : broken(options);
-    expect(shrink(OPTIONS, broken(OPTIONS), { run: other }).options.keep).toEqual([3, 9]);
+    expect((await shrink(OPTIONS, broken(OPTIONS), { run: other })).options.keep).toEqual([3, 9]);
   });
 
-  test("ends when it may not go on", () => {
-    const { options, runs } = shrink(OPTIONS, broken(OPTIONS), { run: broken, goOn: () => false });
+  test("ends when it may not go on", async () => {
+    const { options, runs } = await shrink(OPTIONS, broken(OPTIONS), { run: broken, goOn: () => false });
     expect(options).toEqual(OPTIONS);
     expect(runs).toBe(0);
   });

@@ -2,7 +2,8 @@
  * Shrinks a failing simulation to a smaller one with the same failure: fewer strikes, less time, fewer
  * clients.
  */
-import { type SimulationOptions, type SimulationResult, trySimulation } from "../simulate.ts";
+import type { SimulationOptions, SimulationResult } from "../simulate.ts";
+import { trySimulationWithApplication } from "../simulate-application.ts";
 
 export interface Shrunk {
   readonly options: SimulationOptions;
@@ -15,33 +16,33 @@ export interface ShrinkOptions {
   /** At most so many simulations. Default 80. */
   readonly runs?: number;
   /** Replaces the function that runs a simulation; for tests. */
-  readonly run?: (options: SimulationOptions) => SimulationResult;
+  readonly run?: (options: SimulationOptions) => SimulationResult | Promise<SimulationResult>;
   /** Called before each simulation; returning false ends the search. */
   readonly goOn?: () => boolean;
 }
 
 /** `result` is the failure of `options`. */
-export function shrink(
+export async function shrink(
   options: SimulationOptions,
   result: SimulationResult,
   limits: ShrinkOptions = {},
-): Shrunk {
-  const { runs: most = 80, goOn = () => true, run = trySimulation } = limits;
+): Promise<Shrunk> {
+  const { runs: most = 80, goOn = () => true, run = trySimulationWithApplication } = limits;
   const kind = kindOf(result);
   let best: Shrunk = { options, result, runs: 0 };
   let runs = 0;
   /** Whether the candidate fails in the same way. If so, it becomes the new best. */
-  const fails = (candidate: SimulationOptions): boolean => {
+  const fails = async (candidate: SimulationOptions): Promise<boolean> => {
     if (runs >= most || !goOn()) return false;
     runs++;
-    const found = run(candidate);
+    const found = await run(candidate);
     if (found.ok || kindOf(found) !== kind) return false;
     best = { options: candidate, result: found, runs };
     return true;
   };
 
   const struck = [...new Set(result.strikes.map(({ number }) => number))].filter((number) => number > 0);
-  if (fails({ ...best.options, keep: [] })) {
+  if (await fails({ ...best.options, keep: [] })) {
     // No fault is needed at all.
   } else {
     let keep = struck;
@@ -51,9 +52,9 @@ export function shrink(
       const without = Array.from({ length: parts }, (_, i) =>
         keep.filter((_number, at) => at < i * size || at >= (i + 1) * size),
       );
-      const shorter = without.find(
-        (some) => some.length < keep.length && fails({ ...best.options, keep: some }),
-      );
+      let shorter: number[] | undefined;
+      for (const some of without.filter(({ length }) => length < keep.length))
+        if (shorter === undefined && (await fails({ ...best.options, keep: some }))) shorter = some;
       if (shorter !== undefined) {
         keep = shorter;
         parts = Math.max(2, parts - 1);
@@ -65,12 +66,12 @@ export function shrink(
     }
   }
   for (let duration = best.options.duration / 2; duration > 250;) {
-    if (fails({ ...best.options, duration: Math.ceil(duration) })) duration /= 2;
+    if (await fails({ ...best.options, duration: Math.ceil(duration) })) duration /= 2;
     else if (best.options.duration - duration < best.options.duration / 8) break;
     else duration = (duration + best.options.duration) / 2;
   }
   for (let clients = 1; clients < best.options.clients; clients++)
-    if (fails({ ...best.options, clients })) break;
+    if (await fails({ ...best.options, clients })) break;
   return { ...best, runs };
 }
 

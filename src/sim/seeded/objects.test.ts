@@ -1,0 +1,28 @@
+/** Replicated and served objects, while nodes and the application's processes fail. */
+import { expect, test } from "vitest";
+import { extent, seeds } from "../../../test/extent.ts";
+import { describeReplay } from "../campaign/replay.ts";
+import type { SimulationOptions } from "../simulate.ts";
+import { trySimulationWithApplication } from "../simulate-application.ts";
+import { APPLICATION_NAMES } from "../workloads/objects/names.ts";
+
+const VARIANTS: readonly Pick<SimulationOptions, "mix" | "replication" | "reshard">[] = [
+  { mix: "everything", replication: "raft" },
+  { mix: "crashes", replication: "primary" },
+  { mix: "partitions", replication: "chain" },
+  { mix: "crashes", replication: "raft", reshard: true },
+];
+
+const CASES = APPLICATION_NAMES.flatMap((application) =>
+  seeds(extent({ gate: 1, soak: 12 })).map((seed) => [application, seed] as const),
+);
+
+test.each(CASES)("%s, seed %i: the promises hold, and the seed repeats the history", async (application, seed) => {
+  const variant = VARIANTS[(seed - 1) % VARIANTS.length]!;
+  const size = { nodes: 3, clients: 3, shards: 2, duration: 5000 };
+  const options: SimulationOptions = { seed, application, workload: "idle", ...size, ...variant };
+  const { problems, acknowledged, hash } = await trySimulationWithApplication(options);
+  expect(problems.length === 0 ? "" : [...problems, describeReplay(options)].join("\n")).toBe("");
+  expect(acknowledged).toBeGreaterThan(20);
+  if (seed === 1) expect((await trySimulationWithApplication(options)).hash).toBe(hash);
+});

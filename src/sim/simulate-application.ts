@@ -1,0 +1,109 @@
+/** Runs a simulation in which an application with promises works beside the workload. */
+import type { Keyspaces } from "../client/connect.ts";
+import { FAULT_KINDS } from "./application/fault-kinds.ts";
+import { withVirtualGlobals } from "./application/globals.ts";
+import { checkObjects } from "./checkers/objects.ts";
+import { formatVerdict } from "./checkers/verdict.ts";
+import { pairOperations } from "./history/pair.ts";
+import {
+  type Companion,
+  phasesOf,
+  resultOfException,
+  type SimulationOptions,
+  type SimulationResult,
+  trySimulation,
+} from "./simulate.ts";
+import type { SimulatedCluster } from "./simulated-cluster.ts";
+import { Stage } from "./testing/stage.ts";
+import type { ApplicationName } from "./workloads/objects/names.ts";
+import { type ObjectWorkload, Recorder } from "./workloads/objects/recorder.ts";
+import { replicatedObjects } from "./workloads/objects/replicated.ts";
+import { servedObjects } from "./workloads/objects/served.ts";
+
+/** Like `trySimulation`, for options with or without an application. */
+export async function trySimulationWithApplication(options: SimulationOptions): Promise<SimulationResult> {
+  const { application } = options;
+  if (application === undefined) return trySimulation(options);
+  try {
+    return await withVirtualGlobals(() => RUNNERS[application](options));
+  } catch (error) {
+    return resultOfException(options, error);
+  }
+}
+
+const RUNNERS: Readonly<Record<ApplicationName, (options: SimulationOptions) => Promise<SimulationResult>>> =
+  {
+    "replicated-objects": (options) => simulateWith(replicatedObjects(options), options),
+    "served-objects": (options) => simulateWith(servedObjects(options), options),
+  };
+
+async function simulateWith<K extends Keyspaces>(
+  workload: ObjectWorkload<K>,
+  options: SimulationOptions,
+): Promise<SimulationResult> {
+  let companion!: ObjectCompanion<K>;
+  const phases = phasesOf(
+    options,
+    (cluster) => (companion = new ObjectCompanion(cluster, workload, options)),
+  );
+  let step = phases.next();
+  while (step.done !== true) {
+    const { scheduler, until, limit } = step.value;
+    const { application } = companion.stage;
+    await application.runUntil(until, limit);
+    // After a failure of the application, the cluster goes on without it.
+    if (application.failure !== null) application.end();
+    step = phases.next(application.failure === null ? until() : scheduler.runUntil(until, limit));
+  }
+  const { events } = companion.recorder;
+  const acknowledged = events.filter(({ type }) => type === "ok").length;
+  return { ...step.value, events, operations: acknowledged > 0 ? pairOperations(events) : [], acknowledged };
+}
+
+class ObjectCompanion<K extends Keyspaces> implements Companion {
+  readonly stage: Stage<K>;
+  readonly recorder: Recorder;
+  readonly #workload: ObjectWorkload<K>;
+
+  constructor(cluster: SimulatedCluster, workload: ObjectWorkload<K>, options: SimulationOptions) {
+    const { seed, mix, schedule, faults } = options;
+    const isCalm = mix === "calm" && (schedule ?? faults) === undefined;
+    const { client } = workload;
+    this.stage = new Stage(cluster, { seed, client, faults: isCalm ? [] : FAULT_KINDS, nemesis: null });
+    this.recorder = new Recorder(cluster.scheduler);
+    this.#workload = workload;
+  }
+
+  get isReady(): boolean {
+    return this.stage.isReady || this.hasEnded;
+  }
+
+  get hasEnded(): boolean {
+    return this.stage.hasEnded || this.stage.application.failure !== null;
+  }
+
+  start(): void {
+    const { stage, recorder } = this;
+    stage.begin((simulation) => this.#workload.test(simulation, recorder, () => stage.faults.isHealed));
+  }
+
+  heal(): void {
+    this.stage.faults.heal();
+  }
+
+  end(): readonly string[] {
+    const { stage, recorder } = this;
+    const { failure } = stage.application;
+    const problems: string[] = [];
+    if (failure !== null) problems.push(`thrown: ${failure.what}: ${describeCause(failure.cause)}`);
+    else if (!stage.hasEnded)
+      problems.push(["objects gave no answer after everything had healed.", ...stage.pending()].join(" "));
+    stage.application.end();
+    if (recorder.events.length === 0) return problems;
+    const verdict = checkObjects(pairOperations(recorder.events), this.#workload.promises);
+    return verdict.ok === true ? problems : [formatVerdict(verdict), ...problems];
+  }
+}
+
+const describeCause = (cause: unknown): string =>
+  cause instanceof Error ? (cause.stack ?? cause.message) : String(cause);

@@ -1,0 +1,30 @@
+/** The class of the workloads' objects, as `checkers/objects.ts` expects it. */
+import { context } from "../../../client/objects/context.ts";
+
+/** A whole number from 0 to `limit - 1`. `Math.random` is virtual in an application. */
+export const below = (limit: number): number => Math.floor(Math.random() * limit);
+
+export class Journal {
+  ids: number[] = [];
+  /** Of all calls so far, with the time and the random number that each was given. */
+  checksum = 0;
+
+  append(id: number): number {
+    const { now, random } = context();
+    for (const part of [id, now % 2 ** 30, random() * 2 ** 30]) this.checksum = Math.imul(this.checksum, 31) ^ part;
+    return this.ids.push(id);
+  }
+
+  appendAndThrow(id: number): number {
+    this.append(id);
+    throw new Error("on purpose");
+  }
+
+  read(): [length: number, checksum: number] {
+    return [this.ids.length, this.checksum];
+  }
+
+  list(): number[] {
+    return this.ids;
+  }
+}

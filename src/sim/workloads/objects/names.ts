@@ -1,0 +1,15 @@
+/** The workloads that are applications with promises. A campaign runs them only when asked to. */
+export const APPLICATIONS = {
+  "replicated-objects": {
+    meaning: "copies that die and catch up, and a new version: they agree, and calls count once and in order",
+  },
+  "served-objects": {
+    meaning: "owners that are killed, paused and drained: a call, its job and its alarm count once",
+  },
+} as const;
+
+export type ApplicationName = keyof typeof APPLICATIONS;
+
+export const APPLICATION_NAMES = Object.keys(APPLICATIONS) as readonly ApplicationName[];
+
+export const isApplicationName = (name: string): name is ApplicationName => Object.hasOwn(APPLICATIONS, name);
