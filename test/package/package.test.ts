@@ -74,6 +74,44 @@ async function compiles(tsc: string, all: readonly Settings[], client = "kvorum/
   expect(await project.typeErrors(tsc, all)).toBe("");
 }
 
+/** `kvorum/testing` in `node:test`, and without a test runner that handles rejections. */
+async function simulates(tsc: string, all: readonly Settings[]): Promise<void> {
+  const use = `
+    const options = { keyspaces: { hits: counter() }, seeds: 1 };
+    test("counts", () => simulate(options, async ({ run }) => {
+      assert.ok((await run("a", (db) => db.hits.increment("home"))) >= 1);
+    }));`;
+  const imports = [
+    ["assert", "node:assert"],
+    ["{ test }", "node:test"],
+    ["{ counter }", "kvorum/client"],
+    ["{ simulate }", "kvorum/testing"],
+  ];
+  const esm = imports.map(([what, from]) => `import ${what} from "${from}";`).join("");
+  write("simulate.mjs", esm + use);
+  write("simulate.cjs", imports.map(([what, from]) => `const ${what} = require("${from}");`).join("") + use);
+  expect((await run("node", "simulate.mjs")).stdout).toContain("pass 1");
+  expect((await run("node", "--no-experimental-require-module", "simulate.cjs")).stdout).toContain("pass 1");
+  write(
+    "rejects.mjs",
+    `${esm} await simulate({}, ({ spawn, sleep }) => {
+      spawn("a", () => void Promise.reject(new Error("oops")));
+      return sleep(60_000);
+    }).catch(({ message }) => console.log(message));`,
+  );
+  expect((await run("node", "rejects.mjs")).stdout).toMatch(/^The process "a" threw \(seed 1, .*: oops/);
+  write(
+    "use.ts",
+    `import { counter } from "kvorum/client";
+    import { simulate } from "kvorum/testing";
+    export const done: Promise<void> = simulate({ keyspaces: { hits: counter() } }, async ({ run }) => {
+      // @ts-expect-error: a counter counts
+      const wrong: string = await run("a", (db) => db.hits.increment("home"));
+    });`,
+  );
+  expect(await project.typeErrors(tsc, all)).toBe("");
+}
+
 /** Adds `pg`, without which everything before has had to work. */
 async function worksWithPostgres(tsc: string, all: readonly Settings[]): Promise<void> {
   await expect(run("node", "-e", `import("kvorum/postgres")`)).rejects.toThrow("Cannot find package 'pg'");
@@ -112,6 +150,7 @@ test("the package can be imported, required and compiled against, and has what u
   await compiles(join(ROOT, "node_modules/.bin/tsc"), SETTINGS);
   write("use.ts", EMBEDDED_TYPES);
   expect(await project.typeErrors(join(ROOT, "node_modules/.bin/tsc"), MODERN)).toBe("");
+  await simulates(join(ROOT, "node_modules/.bin/tsc"), MODERN.slice(0, 1));
   const { version } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as { version: string };
   const kvorum = "node_modules/kvorum/dist/cli/main.js";
   expect((await run("node", kvorum, "--version")).stdout).toContain(version);

@@ -3,6 +3,8 @@ const kvorum = require("kvorum");
 const { bytes, connect, counter, KvorumError, register } = require("kvorum/client");
 const { Outbox } = require("kvorum/postgres");
 
+const { simulate } = require("kvorum/testing");
+
 const address = typeof window === "undefined" ? process.env.SOCKET_ADDRESS : process.env.WEB_ADDRESS;
 const keyspaces = { hits: counter(), users: register(), files: register({ codec: bytes() }) };
 
@@ -25,6 +27,13 @@ test("the entries share their classes", () => {
 });
 
 test("the client reaches a node", async () => use(await connect(address, { keyspaces })));
+
+test("a cluster is simulated", () =>
+  simulate({ keyspaces, seeds: 1 }, async ({ db, sleep }) => {
+    await sleep(1000);
+    expect(new Date().toISOString()).toMatch(/^2026-01-01/);
+    await use(db);
+  }));
 
 test("a node runs in the test", async () => {
   const environment = await kvorum.createTestEnvironment();
