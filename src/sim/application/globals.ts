@@ -121,7 +121,10 @@ function randomUuid({ random }: Runtime): string {
 /** Puts a proxy in the place of a function. Returns a function that undoes this. */
 function intercept(owner: object, name: string, handler: ProxyHandler<Callback>): () => void {
   const own = Object.getOwnPropertyDescriptor(owner, name);
-  const value = new Proxy(Reflect.get(owner, name) as Callback, handler);
+  const real = Reflect.get(owner, name) as Callback | undefined;
+  // Jest's jsdom environment lacks some.
+  if (real === undefined) return () => undefined;
+  const value = new Proxy(real, handler);
   Object.defineProperty(owner, name, { value, configurable: true, writable: true });
   return () => void (own ? Object.defineProperty(owner, name, own) : Reflect.deleteProperty(owner, name));
 }

@@ -4,6 +4,7 @@ import { KvorumError } from "../../core/errors.ts";
 import { Application } from "../application/application.ts";
 import type { FaultKind } from "../application/fault-kinds.ts";
 import { ApplicationFaults } from "../application/faults.ts";
+import { currentRuntime } from "../application/globals.ts";
 import { Incarnation } from "../application/incarnation.ts";
 import { ApplicationProcess, type ProcessSetup } from "../application/process.ts";
 import type { Nemesis } from "../faults/nemesis.ts";
@@ -90,7 +91,9 @@ export class Stage<K extends Keyspaces> {
         return this.#conditions.until(name, condition);
       },
       sleep: (milliseconds) => {
-        if (milliseconds >= 0) return sleepAsCaller(milliseconds);
+        // On the clock of the calling process, so that one that was killed never wakes.
+        const { clock } = currentRuntime() ?? this.#test;
+        if (milliseconds >= 0) return new Promise((resolve) => void clock.setTimer(Math.max(1, milliseconds), resolve));
         throw new KvorumError("bad-request", `sleep takes milliseconds from 0, not ${milliseconds}.`);
       },
       heal: () => this.#heal(),
@@ -144,10 +147,6 @@ export class Stage<K extends Keyspaces> {
     ];
   }
 }
-
-/** The virtual `setTimeout` belongs to the calling process, so a process that was killed never wakes. */
-const sleepAsCaller = (milliseconds: number): Promise<void> =>
-  new Promise((resolve) => void setTimeout(resolve, milliseconds));
 
 function demandNamedFunction(method: string, name: unknown, value: unknown): void {
   if (typeof name !== "string" || typeof value !== "function")

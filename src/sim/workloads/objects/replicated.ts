@@ -32,13 +32,16 @@ const migrate = (old: Journal & { migratedAt?: number }): Partial<NextJournal> =
   migratedAt: (old.migratedAt ?? 0) + old.ids.length + 1,
 });
 
+/** The workload reads `error` instead. */
+const QUIET = { onError: () => undefined };
+
 const isOutdated = (error: unknown): boolean => error instanceof KvorumError && error.code === "outdated";
 
 export function replicatedObjects(options: SimulationOptions): ObjectWorkload<Keyspaces> {
   const common = { ...(checkedChoice(options) as { readonly replication: "raft" }), snapshotEvery: SNAPSHOT_EVERY };
   const first: Keyspaces = { sim: replicated(Journal, common) };
   const next = {
-    sim: replicated(NextJournal, { ...common, version: 2, migrate, previous: { 1: Journal } }),
+    sim: replicated(NextJournal, { ...common, version: 2, migrate, previous: first.sim }),
   } as unknown as Keyspaces;
   return {
     client: { keyspaces: next },
@@ -57,7 +60,7 @@ export function replicatedObjects(options: SimulationOptions): ObjectWorkload<Ke
       const old = holders(1, first);
       await sleep(options.duration / 2);
       // It never calls or syncs, so only what is pushed to it keeps it current.
-      const watcher = spawn("watcher", (own) => Promise.all(NAMES.map((key) => own.sim.open(key))));
+      const watcher = spawn("watcher", (own) => Promise.all(NAMES.map((key) => own.sim.open(key, QUIET))));
       await Promise.all([...old, ...holders(2, next)]);
       for (const [index, key] of NAMES.entries()) {
         const { state } = await db.sim.open(key);
@@ -88,7 +91,7 @@ class Holder {
     const key = this.#key;
     for (let number = 1; !isHealed(); number++) {
       const session = `${name}.${number}`;
-      const stoppedBy = await sim.open(key).then(
+      const stoppedBy = await sim.open(key, QUIET).then(
         (copy) => this.#use(copy, session, isHealed),
         (error: unknown) => error,
       );
@@ -121,7 +124,7 @@ class Holder {
     }
     await Promise.all(calls);
     const { error } = copy;
-    copy.close();
+    await copy.close();
     return error;
   }
 }
