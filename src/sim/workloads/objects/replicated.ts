@@ -107,13 +107,20 @@ class Holder {
     const recorder = this.#recorder;
     const key = this.#key;
     const seen = (): number[] => [copy.state.ids.length, copy.state.checksum];
-    const peek = (): void => recorder.see({ session, f: "peek", key }, seen());
+    const isOptimistic = below(4) === 0;
+    /** While any is open, the state is a guess, of which nothing is promised. */
+    let predictions = 0;
+    const peek = (): void => {
+      if (predictions === 0) recorder.see({ session, f: "peek", key }, seen());
+    };
     const once = async (): Promise<void> => {
       const choice = below(10);
-      if (choice < 2) return void (await recorder.call({ session, f: "read", key }, () => copy.sync().then(seen)));
+      if (choice < 2 && !isOptimistic) return recorder.call({ session, f: "read", key }, () => copy.sync().then(seen));
       const id = recorder.nextId();
-      const method = choice === 2 ? "appendAndThrow" : "append";
-      await recorder.call({ session, f: "append", key, value: id }, () => copy.call[method](id));
+      const method = (isOptimistic ? copy.optimistic : copy.call)[choice === 2 ? "appendAndThrow" : "append"];
+      if (isOptimistic) predictions++;
+      await recorder.call({ session, f: "append", key, value: id }, () => method(id));
+      if (isOptimistic) predictions--;
       peek();
     };
     copy.subscribe(peek);
