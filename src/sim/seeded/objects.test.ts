@@ -17,12 +17,15 @@ const CASES = APPLICATION_NAMES.flatMap((application) =>
   seeds(extent({ gate: 1, soak: 12 })).map((seed) => [application, seed] as const),
 );
 
-test.each(CASES)("%s, seed %i: the promises hold, and the seed repeats the history", async (application, seed) => {
-  const variant = VARIANTS[(seed - 1) % VARIANTS.length]!;
-  const size = { nodes: 3, clients: 3, shards: 2, duration: 5000 };
-  const options: SimulationOptions = { seed, application, workload: "idle", ...size, ...variant };
-  const { problems, acknowledged, hash } = await trySimulationWithApplication(options);
-  expect(problems.length === 0 ? "" : [...problems, describeReplay(options)].join("\n")).toBe("");
-  expect(acknowledged).toBeGreaterThan(20);
-  if (seed === 1) expect((await trySimulationWithApplication(options)).hash).toBe(hash);
-});
+test.each(CASES)(
+  "%s, seed %i: the promises hold, and the seed repeats the history",
+  async (application, seed) => {
+    const variant = VARIANTS[(seed - 1) % VARIANTS.length]!;
+    const size = { nodes: 3, clients: 3, shards: 2, duration: 5000 };
+    const options: SimulationOptions = { seed, application, workload: "idle", ...size, ...variant };
+    const { problems, acknowledged, hash } = await trySimulationWithApplication(options);
+    expect(problems.length === 0 ? "" : [...problems, describeReplay(options)].join("\n")).toBe("");
+    expect(acknowledged).toBeGreaterThan(20);
+    if (seed === 1) expect((await trySimulationWithApplication(options)).hash).toBe(hash);
+  },
+);

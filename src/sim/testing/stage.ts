@@ -93,7 +93,8 @@ export class Stage<K extends Keyspaces> {
       sleep: (milliseconds) => {
         // On the clock of the calling process, so that one that was killed never wakes.
         const { clock } = currentRuntime() ?? this.#test;
-        if (milliseconds >= 0) return new Promise((resolve) => void clock.setTimer(Math.max(1, milliseconds), resolve));
+        if (milliseconds >= 0)
+          return new Promise((resolve) => void clock.setTimer(Math.max(1, milliseconds), resolve));
         throw new KvorumError("bad-request", `sleep takes milliseconds from 0, not ${milliseconds}.`);
       },
       heal: () => this.#heal(),

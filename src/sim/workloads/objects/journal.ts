@@ -11,7 +11,8 @@ export class Journal {
 
   append(id: number): number {
     const { now, random } = context();
-    for (const part of [id, now % 2 ** 30, random() * 2 ** 30]) this.checksum = Math.imul(this.checksum, 31) ^ part;
+    for (const part of [id, now % 2 ** 30, random() * 2 ** 30])
+      this.checksum = Math.imul(this.checksum, 31) ^ part;
     return this.ids.push(id);
   }
 

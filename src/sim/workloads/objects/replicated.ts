@@ -38,7 +38,10 @@ const QUIET = { onError: () => undefined };
 const isOutdated = (error: unknown): boolean => error instanceof KvorumError && error.code === "outdated";
 
 export function replicatedObjects(options: SimulationOptions): ObjectWorkload<Keyspaces> {
-  const common = { ...(checkedChoice(options) as { readonly replication: "raft" }), snapshotEvery: SNAPSHOT_EVERY };
+  const common = {
+    ...(checkedChoice(options) as { readonly replication: "raft" }),
+    snapshotEvery: SNAPSHOT_EVERY,
+  };
   const first: Keyspaces = { sim: replicated(Journal, common) };
   const next = {
     sim: replicated(NextJournal, { ...common, version: 2, migrate, previous: first.sim }),
@@ -53,7 +56,9 @@ export function replicatedObjects(options: SimulationOptions): ObjectWorkload<Ke
           const name = `holder ${i + 1} of version ${version}`;
           const hold = (own: Database<Keyspaces>, incarnation: number): Promise<unknown> =>
             Promise.all(
-              NAMES.map((key) => new Holder(simulation, recorder, key, version).work(own, `${name}.${incarnation}`, isHealed)),
+              NAMES.map((key) =>
+                new Holder(simulation, recorder, key, version).work(own, `${name}.${incarnation}`, isHealed),
+              ),
             );
           return run(name, hold, { keyspaces });
         });
@@ -115,7 +120,8 @@ class Holder {
     };
     const once = async (): Promise<void> => {
       const choice = below(10);
-      if (choice < 2 && !isOptimistic) return recorder.call({ session, f: "read", key }, () => copy.sync().then(seen));
+      if (choice < 2 && !isOptimistic)
+        return recorder.call({ session, f: "read", key }, () => copy.sync().then(seen));
       const id = recorder.nextId();
       const method = (isOptimistic ? copy.optimistic : copy.call)[choice === 2 ? "appendAndThrow" : "append"];
       if (isOptimistic) predictions++;

@@ -3,6 +3,7 @@
  * alarm, and some go through another object. Names change as time passes, so that many objects are left with
  * an alarm and no caller.
  */
+import type { JobPage } from "../../../api/types/queue/replies.ts";
 import type { Database } from "../../../client/connect.ts";
 import { MethodError } from "../../../client/objects/errors.ts";
 import { served, type ServedOf } from "../../../client/objects/passive/declare.ts";
@@ -11,6 +12,7 @@ import { queue, type QueueOf } from "../../../client/queues/declare.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import { currentRuntime } from "../../application/globals.ts";
 import { checkedChoice } from "../../checkers/checked-choice.ts";
+import { mixOf } from "../../faults/mixes.ts";
 import type { SimulationOptions } from "../../simulate.ts";
 import type { Simulation } from "../../testing/types.ts";
 import { below, Journal } from "./journal.ts";
@@ -29,8 +31,10 @@ type Keyspaces = { readonly sim: ServedOf<ServedJournal>; readonly effects: Queu
 const SERVERS = 3;
 const NAMES_LAST_MS = 1_500;
 const WITH_EFFECTS = "effects";
-/** Alarms have rung, and the calls of dead callers have ended, this long after the last fault and call. */
-const SETTLE_MS = 12_000;
+/** All alarms have rung within this time after the last fault and call. */
+const ALARM_LIMIT_MS = 15_000;
+/** The default lease is too short to be renewed between distant regions. */
+const DISTANT = { ttl: 5_000 };
 
 /** `own` returns the client of the process that serves the class. */
 function classOf(own: () => Database<Keyspaces>): new () => ServedJournal {
@@ -47,7 +51,7 @@ function classOf(own: () => Database<Keyspaces>): new () => ServedJournal {
       const { name, now, alarm, setAlarm, writes } = servedContext();
       writes(own()).effects.enqueue(["job", name, id]);
       this.reminders.push(id);
-      if (alarm === null) setAlarm(now + below(2 * NAMES_LAST_MS));
+      if (alarm === null) setAlarm(now + below(NAMES_LAST_MS));
       return this.append(id);
     }
 
@@ -65,6 +69,7 @@ function classOf(own: () => Database<Keyspaces>): new () => ServedJournal {
 export function servedObjects(options: SimulationOptions): ObjectWorkload<Keyspaces> {
   const effects = queue<Effect>({ shards: 1 });
   const choice = checkedChoice(options) as { readonly replication: "raft" };
+  const lease = mixOf(options.mix).world?.regionDelay === undefined ? {} : DISTANT;
 
   function spawnServer({ spawn, sleep }: Simulation<Keyspaces>, name: string, isHealed: () => boolean): void {
     let own: Database<Keyspaces>;
@@ -75,7 +80,11 @@ export function servedObjects(options: SimulationOptions): ObjectWorkload<Keyspa
     const serve = async (db: Database<Keyspaces>): Promise<void> => {
       own = db;
       for (;;) {
-        const server = await db.sim.serve({ idle: 500 + below(3_000), onError: throwUnlessOfKvorum });
+        const server = await db.sim.serve({
+          ...lease,
+          idle: 500 + below(3_000),
+          onError: throwUnlessOfKvorum,
+        });
         await sleep(below(8_000));
         if (isHealed()) return;
         await (below(3) > 0 ? server.drain() : server.close()).catch(throwUnlessOfKvorum);
@@ -88,7 +97,7 @@ export function servedObjects(options: SimulationOptions): ObjectWorkload<Keyspa
     client: { keyspaces: { sim: served<ServedJournal>(choice), effects } },
     promises: { keepsOrder: true },
     async test(simulation, recorder, isHealed) {
-      const { db, run, sleep } = simulation;
+      const { run, sleep } = simulation;
       for (let i = 1; i <= SERVERS; i++) spawnServer(simulation, `server ${i}`, isHealed);
       const callers = Array.from({ length: options.clients }, (_, i) =>
         run(`caller ${i + 1}`, async (own, incarnation) => {
@@ -99,8 +108,7 @@ export function servedObjects(options: SimulationOptions): ObjectWorkload<Keyspa
         }),
       );
       await Promise.all(callers);
-      await sleep(SETTLE_MS);
-      await recordEnd(db, recorder);
+      await recordEnd(simulation, recorder);
     },
   };
 }
@@ -129,23 +137,42 @@ function callSome({ sim }: Database<Keyspaces>, recorder: Recorder, session: str
       sim
         .get("relay")
         .call.relay(key, id)
-        .catch((error: unknown) => Promise.reject(error instanceof MethodError ? new KvorumError("unknown") : error)),
+        .catch((error: unknown) =>
+          Promise.reject(error instanceof MethodError ? new KvorumError("unknown") : error),
+        ),
     );
   });
 }
 
-/** Reads the effects first, since a call would wake an object whose alarm had been forgotten. */
-async function recordEnd({ sim, effects }: Database<Keyspaces>, recorder: Recorder): Promise<void> {
+/** Returns the effects once every job has its alarm, or null if that takes too long. Calls no object. */
+async function settledEffects({ db, sleep }: Simulation<Keyspaces>): Promise<readonly Effect[] | null> {
+  for (const end = Date.now() + ALARM_LIMIT_MS; Date.now() < end; await sleep(500)) {
+    const all = await effectsIn(db);
+    if (2 * all.filter(([kind]) => kind === "alarm").length >= all.length) return all;
+  }
+  return null;
+}
+
+async function effectsIn({ effects }: Database<Keyspaces>): Promise<readonly Effect[]> {
   const all: Effect[] = [];
-  let cursor: string | null = null;
-  do {
-    const page = await effects.list("waiting", { cursor, count: 1000 });
+  for (let cursor: string | null = null; ;) {
+    const page: JobPage<{ readonly data: Effect }> = await effects.list("waiting", { cursor, count: 1000 });
     all.push(...page.jobs.map(({ data }) => data));
-    ({ cursor } = page);
-  } while (cursor !== null);
-  for (const key of recorder.objects()) {
-    recorder.see({ session: "test", f: "final", key }, await sim.get(key).call.list());
-    for (const kind of key.startsWith(WITH_EFFECTS) ? ["job", "alarm"] : []) {
+    if ((cursor = page.cursor) === null) return all;
+  }
+}
+
+async function recordEnd(simulation: Simulation<Keyspaces>, recorder: Recorder): Promise<void> {
+  const { db } = simulation;
+  // Before the last calls, since a call wakes an object whose alarm has been forgotten.
+  const incomplete = (await settledEffects(simulation)) === null ? await effectsIn(db) : null;
+  const keys = recorder.objects();
+  for (const [index, list] of (await Promise.all(keys.map((key) => db.sim.get(key).call.list()))).entries())
+    recorder.see({ session: "test", f: "final", key: keys[index]! }, list);
+  // The call of a dead caller may have run only now.
+  const all = incomplete ?? (await settledEffects(simulation)) ?? (await effectsIn(db));
+  for (const key of keys.filter((each) => each.startsWith(WITH_EFFECTS))) {
+    for (const kind of ["job", "alarm"]) {
       const ids = all.flatMap(([each, object, id]) => (each === kind && object === key ? [id] : []));
       recorder.see({ session: "test", f: "effects", key, value: kind }, ids);
     }

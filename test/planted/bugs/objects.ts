@@ -1,0 +1,53 @@
+/** Bugs of replicated and served objects, all in the typed client. */
+import type { PlantedBug } from "../bug.ts";
+
+export const OBJECT_BUGS: readonly PlantedBug[] = [
+  {
+    name: "snapshot-skips-calls",
+    breaks: "A snapshot claims to contain the calls that were made while it was written.",
+    file: "active/snapshots.ts",
+    find: `replaced, again.snapshot(), after`,
+    replace: `replaced, { ...again.snapshot(), entry: after }, after`,
+    scenarios: ["replicated-objects"],
+  },
+  {
+    name: "outdated-call-is-run",
+    breaks: "A call of the old version runs after the upgrade, though its caller is told that it failed.",
+    file: "active/replica.ts",
+    find: `if (version !== this.version) return;`,
+    replace: `if (version > this.version) return;`,
+    scenarios: ["replicated-objects"],
+  },
+  {
+    name: "sync-trusts-the-copy",
+    breaks: "A linearizable read of a copy does not ask the log.",
+    file: "active/copy.ts",
+    find: `await this.#follower.sync();`,
+    replace: `if (this.error !== null) await this.#follower.sync();`,
+    scenarios: ["replicated-objects"],
+  },
+  {
+    name: "stored-reply-is-ignored",
+    breaks: "A call whose reply was lost runs again.",
+    file: "live-object.ts",
+    find: `const stored = replies.find(origin, sequence);`,
+    replace: `const stored = replies.find(origin, -1);`,
+    scenarios: ["served-objects"],
+  },
+  {
+    name: "commit-is-not-fenced",
+    breaks: "A former owner's commit overwrites what the next owner has done.",
+    file: "passive/commits.ts",
+    find: `{ kind: "transaction", watched: commits, calls }`,
+    replace: `{ kind: "transaction", watched: [], calls }`,
+    scenarios: ["served-objects"],
+  },
+  {
+    name: "alarm-has-no-hint",
+    breaks: "Only the owner that set an alarm knows of it.",
+    file: "passive/store.ts",
+    find: `hints.add(this.#name, progress.alarm).then(write, done);`,
+    replace: `write();`,
+    scenarios: ["served-objects"],
+  },
+];
