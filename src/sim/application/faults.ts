@@ -4,7 +4,7 @@
  */
 import type { Millis } from "../../core/machine.ts";
 import type { Nemesis } from "../faults/nemesis.ts";
-import { FAULTS, type FaultName } from "../faults/table.ts";
+import { FAULTS } from "../faults/table.ts";
 import type { ScheduledEvent } from "../scheduler.ts";
 import type { SimulatedRandom } from "../simulated-random.ts";
 import { type ClientNetworkFaults, NO_CLIENT_FAULTS } from "../typed/client-network.ts";
@@ -12,9 +12,19 @@ import type { Application } from "./application.ts";
 import type { FaultKind } from "./fault-kinds.ts";
 import type { Faultable } from "./process.ts";
 
+type NodeFault =
+  | "crash"
+  | "power-off"
+  | "blackout"
+  | "stop"
+  | "pause"
+  | "isolate"
+  | "halves"
+  | "one-way"
+  | "bridge";
 type ProcessFault = "kill" | "pause" | "cutOff";
 
-const OF_NODES: Readonly<Partial<Record<FaultKind, readonly FaultName[]>>> = {
+const OF_NODES: Readonly<Partial<Record<FaultKind, readonly NodeFault[]>>> = {
   "node-crashes": ["crash", "crash", "power-off", "stop", "pause", "blackout"],
   partitions: ["isolate", "isolate", "halves", "one-way", "bridge"],
 };
@@ -26,7 +36,20 @@ const OF_PROCESSES: Readonly<Partial<Record<FaultKind, readonly ProcessFault[]>>
   "process-pauses": ["pause"],
 };
 
-const WORDS: Readonly<Record<ProcessFault, string>> = { kill: "kill", pause: "pause", cutOff: "cut off" };
+/** What each fault is called in a report. */
+const WORDS: Readonly<Record<NodeFault | ProcessFault, string>> = {
+  kill: "kill",
+  pause: "pause",
+  cutOff: "cut off",
+  crash: "kill",
+  "power-off": "power failure",
+  blackout: "power failure",
+  stop: "shutdown",
+  isolate: "cut off",
+  halves: "partition",
+  "one-way": "cut off one way",
+  bridge: "partial partition",
+};
 
 /** The longest fault of a process is drawn from these, so that some end within a lease and others outlast it. */
 const MAX_DURATIONS_MS: readonly Millis[] = [100, 1_000, 3_000, 6_000];
@@ -37,7 +60,7 @@ const MEAN_WAIT_MS: Millis = 1_000;
 const MAX_RESPITE_MS: Millis = 1_000;
 
 export class ApplicationFaults {
-  /** The faults so far, such as `1.204 s: kill for 830 ms, worker`. */
+  /** The faults so far, such as `1.204 s: kill for 830 ms, process worker`. */
   readonly told: string[] = [];
   readonly #application: Application;
   readonly #kinds: readonly FaultKind[];
@@ -124,26 +147,37 @@ export class ApplicationFaults {
     this.#next = this.#application.cluster.scheduler.after(respite, () => this.#arm());
   }
 
-  #strikeNodes(fault: FaultName): void {
+  #strikeNodes(fault: NodeFault): void {
     const random = this.#random;
     const { lasts, amount } = FAULTS[fault];
-    const reports = this.#nemesis!.strikeNow({
+    const strike = {
       number: ++this.#strikes,
       at: this.#application.elapsed,
       fault,
       target: random.next(),
       lasts: random.between(lasts.from, lasts.to),
       amount: random.between(amount.from, amount.to),
-    });
-    this.told.push(...reports.map(({ text }) => text));
+    };
+    const where = this.#nemesis!.strikeNow(strike);
+    if (where === null) return;
+    this.#tell(
+      fault,
+      strike.lasts,
+      where === "" ? "all nodes" : `${fault === "halves" ? "nodes" : "node"} ${where}`,
+    );
+  }
+
+  #tell(fault: NodeFault | ProcessFault, lasts: Millis, where: string): string {
+    const seconds = (this.#application.elapsed / 1000).toFixed(3);
+    const text = `${seconds} s: ${WORDS[fault]} for ${Math.round(lasts)} ms, ${where}`;
+    this.told.push(text);
+    return text;
   }
 
   #strikeProcess(fault: ProcessFault, process: Faultable): void {
-    const { cluster, elapsed } = this.#application;
-    const { scheduler, timeline } = cluster;
+    const { scheduler, timeline } = this.#application.cluster;
     const lasts = this.#random.between(0, this.#random.pick(MAX_DURATIONS_MS));
-    const text = `${(elapsed / 1000).toFixed(3)} s: ${WORDS[fault]} for ${Math.round(lasts)} ms, ${process.name}`;
-    this.told.push(text);
+    const text = this.#tell(fault, lasts, `process ${process.name}`);
     timeline.note({ time: scheduler.now(), host: null, text });
     process[fault]();
     this.#ends.set(

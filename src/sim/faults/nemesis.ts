@@ -22,6 +22,8 @@ export interface StrikeReport {
   /** Virtual milliseconds since the simulation began. */
   readonly time: number;
   readonly text: string;
+  /** The machines that were hit, if not all. */
+  readonly where?: string;
 }
 
 /**
@@ -87,11 +89,11 @@ export class Nemesis {
     }
   }
 
-  /** Carries out a strike that is not in the schedule. Reports nothing if the strike is skipped. */
-  strikeNow(strike: Strike & { readonly number: number }): readonly StrikeReport[] {
+  /** Carries out a strike that is not in the schedule. Returns what it has hit, or null if it is skipped. */
+  strikeNow(strike: Strike & { readonly number: number }): string | null {
     const before = this.done.length;
     if (this.#running) this.#strike(strike);
-    return this.done.slice(before);
+    return this.done[before]?.where ?? null;
   }
 
   /** Ends every fault: links heal and lose nothing any more, disks work, machines run. */
@@ -145,7 +147,7 @@ export class Nemesis {
     const random = this.#random.fork(strike.number);
     const note = (where: string): void => {
       const text = `${describeStrike(strike)}${where === "" ? "" : `, ${where}`}`;
-      this.done.push({ number: strike.number, time: scheduler.now(), text });
+      this.done.push({ number: strike.number, time: scheduler.now(), text, where });
       scheduler.trace(text);
       this.#cluster.timeline.note({ time: scheduler.now(), host: null, text });
     };

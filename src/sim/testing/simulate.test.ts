@@ -76,7 +76,7 @@ test("a failure names its seed and its faults, and the seed repeats it", async (
   const options = { keyspaces, faults: ["process-crashes"], nodes: 1 } as const;
   const { seed, message, cause } = await failureOf(simulate(options, countVisits));
   expect(message).toMatch(/^The test threw \(seed \d+, after .* s of virtual time\): expected 2\d to be 20/);
-  expect(message).toMatch(/s: kill for \d+ ms, counter/);
+  expect(message).toMatch(/s: kill for \d+ ms, process counter/);
   expect(message).toContain(`KVORUM_SEED=${seed}`);
   expect(cause).toMatchObject({ expected: 20 });
 

@@ -38,7 +38,7 @@ export const OBJECT_BUGS: readonly PlantedBug[] = [
     name: "commit-is-not-fenced",
     breaks: "A former owner's commit overwrites what the next owner has done.",
     file: "passive/commits.ts",
-    find: `{ kind: "transaction", watched: commits, calls }`,
+    find: `{ kind: "transaction", watched, calls }`,
     replace: `{ kind: "transaction", watched: [], calls }`,
     scenarios: ["served-objects"],
   },

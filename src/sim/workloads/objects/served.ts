@@ -156,8 +156,11 @@ async function settledEffects({ db, sleep }: Simulation<Keyspaces>): Promise<rea
 async function effectsIn({ effects }: Database<Keyspaces>): Promise<readonly Effect[]> {
   const all: Effect[] = [];
   for (let cursor: string | null = null; ;) {
-    const page: JobPage<{ readonly data: Effect }> = await effects.list("waiting", { cursor, count: 1000 });
-    all.push(...page.jobs.map(({ data }) => data));
+    const page: JobPage<{ readonly data: Effect | null }> = await effects.list("waiting", {
+      cursor,
+      count: 1000,
+    });
+    all.push(...page.jobs.map(({ data }) => data!));
     if ((cursor = page.cursor) === null) return all;
   }
 }
