@@ -1,18 +1,10 @@
 /** A real browser for the tests of one file. A test fails if a page throws, violates its policy or asks another origin. */
 import axe from "axe-core";
-import { type Browser, chromium, type Page } from "playwright-core";
+import type { Browser, Page } from "playwright-core";
 import { afterAll, expect, onTestFinished, TestRunner } from "vitest";
 import { WAIT_LIMIT_MS } from "../timeout.ts";
-import { lacks, pathOf } from "../requirements.ts";
-
-const FLAGS = [
-  "--disable-gpu",
-  "--disable-quic",
-  "--no-first-run",
-  "--disable-background-networking",
-  "--disable-component-update",
-  "--disable-sync",
-];
+import { lacks } from "../requirements.ts";
+import { launchChromium, watch } from "./chromium.testkit.ts";
 
 /** Shorter while one writes a test, so that a wrong locator fails soon. */
 const TIMEOUT_MS = Number(process.env["KVORUM_BROWSER_TIMEOUT"] ?? WAIT_LIMIT_MS);
@@ -31,7 +23,7 @@ export function useBrowser(): (url: string, visit?: Visit) => Promise<Page> {
   afterAll(async () => (await browser)?.close());
   return async (url, { phone = false, dark = false } = {}) => {
     if (lacks("chromium")) return TestRunner.getCurrentTest()!.context.skip();
-    browser ??= chromium.launch({ executablePath: pathOf("chromium"), args: FLAGS, timeout: WAIT_LIMIT_MS });
+    browser ??= launchChromium();
     const page = await (
       await browser
     ).newPage({
@@ -53,23 +45,6 @@ export function useBrowser(): (url: string, visit?: Visit) => Promise<Page> {
     await page.goto(url, { timeout: WAIT_LIMIT_MS });
     return page;
   };
-}
-
-function watch(page: Page): readonly string[] {
-  const faults: string[] = [];
-  const visited = new Set<string>();
-  page.on("pageerror", (error) => faults.push(`thrown: ${error.stack}`));
-  // Violations of the policy are logged as errors. So are refused requests, which pages have to cope with.
-  page.on("console", (message) => {
-    if (message.type() === "error" && !message.text().startsWith("Failed to load resource"))
-      faults.push(`logged: ${message.text()}`);
-  });
-  page.on("request", (request) => {
-    const { origin } = new URL(request.url());
-    if (request.isNavigationRequest()) visited.add(origin);
-    else if (!visited.has(origin)) faults.push(`foreign request: ${request.url()}`);
-  });
-  return faults;
 }
 
 /** What axe finds wrong with the page as it is now, and whether it is wider than the window. */

@@ -11,6 +11,9 @@ import type { ServerState } from "../../examples/editor/site.ts";
 import { Postgres } from "../../examples/shop/postgres.ts";
 import type { Books } from "../../examples/shop/books.ts";
 import { TestCluster, until } from "../cluster/cluster.testkit.ts";
+import { launchChromium, watch } from "../console/chromium.testkit.ts";
+import { lacks } from "../requirements.ts";
+import { WAIT_LIMIT_MS } from "../timeout.ts";
 import { ask } from "./browser.testkit.ts";
 import { Typist } from "./typist.testkit.ts";
 import { lacksPostgres } from "../postgres/stores.testkit.ts";
@@ -151,9 +154,48 @@ test("the editor keeps every letter and chat line once, through a kill, a drain 
   for (const { doc } of typists) expect(reader.doc.toJSON()).toEqual(doc.toJSON());
 });
 
+test.skipIf(lacks("chromium"))("two tabs of the auction lose no bid and no payment to kills", async () => {
+  const run = example(["auction", "--seconds", "3"]);
+  onTestFinished(async () => {
+    run.child.kill("SIGTERM");
+    await until(async () => run.code !== undefined, "the auction to end");
+    expect(run.code).toBe(0);
+  });
+  const address = () => /the auction: (http:\S+)/.exec(run.output)?.[1];
+  await until(async () => address() !== undefined || run.code !== undefined, "the auction's address");
+  expect(run.output).toContain("the auction: ");
+  const browser = await launchChromium();
+  onTestFinished(() => browser.close());
+  const tabs = [await browser.newPage(), await browser.newPage()];
+  const faults = tabs.map(watch);
+  for (const tab of tabs) {
+    tab.setDefaultTimeout(WAIT_LIMIT_MS);
+    await tab.goto(address()!);
+    await tab.getByLabel("Bid for me").check();
+  }
+  const tab = tabs[0]!;
+  const lot = async () => Number(/\d+/.exec(await tab.locator("#item").innerText()));
+  const kill = (name: string) => tab.getByRole("button", { name }).click();
+  for (const each of tabs) await each.getByText(/✓ Bids confirmed to this tab: [1-9]/).waitFor();
+
+  // The alarm outlives all processes, and the tabs go on by themselves.
+  await kill("Kill all servers");
+  await kill("Kill all nodes");
+  await expect.poll(() => tab.getByText("dead, back in a moment").count()).toBeGreaterThanOrEqual(3);
+  const interrupted = await lot();
+  await expect.poll(lot).toBeGreaterThanOrEqual(interrupted + 2);
+
+  for (const each of tabs) {
+    await each.getByLabel("Bid for me").uncheck();
+    await each.getByText(/✓ Bids confirmed to this tab: (\d+)\. Counted by the auction: \1\./).waitFor();
+    await each.getByText(/✓ Lots sold: €([1-9]\d*)\. Charged to accounts: €\1,/).waitFor();
+  }
+  expect(faults.flat().filter((fault) => !fault.includes("WebSocket connection to"))).toEqual([]);
+});
+
 test("an unknown example is refused with the list of those that there are", async () => {
   const run = example(["blog"]);
   await until(async () => run.code !== undefined, "the answer");
   expect(run.code).toBe(1);
-  expect(run.output).toContain("npm run example editor | likes | microblog | shop");
+  expect(run.output).toContain("npm run example auction | editor | likes | microblog | shop");
 });

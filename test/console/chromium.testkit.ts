@@ -1,0 +1,35 @@
+/** Starts Chromium and watches its pages. Needs no types of the DOM, so tests outside this folder can use it. */
+import { type Browser, chromium, type Page } from "playwright-core";
+import { pathOf } from "../requirements.ts";
+import { WAIT_LIMIT_MS } from "../timeout.ts";
+
+const FLAGS = [
+  "--disable-gpu",
+  "--disable-quic",
+  "--no-first-run",
+  "--disable-background-networking",
+  "--disable-component-update",
+  "--disable-sync",
+];
+
+export function launchChromium(): Promise<Browser> {
+  return chromium.launch({ executablePath: pathOf("chromium"), args: FLAGS, timeout: WAIT_LIMIT_MS });
+}
+
+/** Collects what the page throws, logs as an error, or asks of another origin. */
+export function watch(page: Page): readonly string[] {
+  const faults: string[] = [];
+  const visited = new Set<string>();
+  page.on("pageerror", (error) => faults.push(`thrown: ${error.stack}`));
+  // Violations of the policy are logged as errors. So are refused requests, which pages have to cope with.
+  page.on("console", (message) => {
+    if (message.type() === "error" && !message.text().startsWith("Failed to load resource"))
+      faults.push(`logged: ${message.text()}`);
+  });
+  page.on("request", (request) => {
+    const { origin } = new URL(request.url());
+    if (request.isNavigationRequest()) visited.add(origin);
+    else if (!visited.has(origin)) faults.push(`foreign request: ${request.url()}`);
+  });
+  return faults;
+}
