@@ -59,12 +59,12 @@ export class ServedKeyspace<T> {
   }
 
   /**
-   * Refers to an object, which is created by its first call. `timeout` (default 30 000 ms) and `signal` apply
-   * to each call through this reference.
+   * Refers to an object, which is created by its first call. `timeout` and `signal` apply
+   * to each call through this reference. The default timeout is 30 000 ms, or that of the client if longer.
    */
   get(name: string, options: Bounds = {}): ServedObject<T> {
     checkOptions(options, BOUNDS);
-    const { timeout = DEFAULT_CALL_TIMEOUT_MS, signal } = options;
+    const { timeout = Math.max(DEFAULT_CALL_TIMEOUT_MS, this.#caller.defaultTimeout), signal } = options;
     const target = {
       name: checkedName(name),
       timeout: checkedDuration("timeout", timeout),
