@@ -7,6 +7,8 @@ import { arrayOf, bytesOrNull } from "../types/replies.ts";
 export const SERVED_PREFIX = "served/{";
 /** The directory that places the objects. Its keys are their names. */
 export const SERVERS_KEY = "servers";
+/** A hash in which each server counts up, to show that it is alive. */
+export const PULSES_KEY = "pulses";
 /** A sorted set that tells the servers when to wake which object. */
 export const ALARMS_KEY = "alarms";
 

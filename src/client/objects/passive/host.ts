@@ -17,6 +17,7 @@ import { LiveObject, type ObjectHost } from "./live-object.ts";
 import { Mailbox, uniqueId } from "./mailbox.ts";
 import { AGAIN, type Answer, readRequest, refusal, writeAnswer } from "./messages.ts";
 import { MAX_QUEUED_BYTES, type ServerTerms } from "./options.ts";
+import { Pulse } from "./pulse.ts";
 import { directoryOf } from "./requests.ts";
 import { CLOSE } from "./sockets.ts";
 import { callTask, event, mayBeRefused, type Task } from "./tasks.ts";
@@ -41,6 +42,9 @@ export class Host implements ObjectHost {
   serving!: Serving;
   readonly #terms: ServerTerms;
   readonly #mailbox: Mailbox;
+  readonly #pulse: Pulse;
+  /** The objects that wait for the next pulse before they start a call. */
+  readonly #stalled = new Set<string>();
   readonly #objects = new Map<string, LiveObject>();
   /** The tasks of objects that the directory has yet to bring here. */
   readonly #arriving = new Map<string, Task[]>();
@@ -70,6 +74,14 @@ export class Host implements ObjectHost {
       },
       onError: (error) => (this.#opening === null ? this.#reportOnce(error) : this.#opening(error)),
     });
+    this.#pulse = new Pulse(this, terms.suspectAfter, {
+      onBeat: () => {
+        const stalled = [...this.#stalled];
+        this.#stalled.clear();
+        for (const name of stalled) this.#objects.get(name)?.resume();
+      },
+      onError: (error) => this.#reportOnce(error),
+    });
     this.#forgetClient = driver.onClose(() => {
       this.#opening?.(closedError());
       this.abandonCalls();
@@ -94,6 +106,7 @@ export class Host implements ObjectHost {
         if (driver.closed) reject(closedError());
         else this.#tick();
       });
+      this.#pulse.start();
       this.serving = await Serving.start(
         this.directory,
         // An object that moves waits for its running method, and for that method's commit.
@@ -130,6 +143,7 @@ export class Host implements ObjectHost {
   /** Resolves when the last answers have left. */
   shutDown(): Promise<void> {
     this.#timer?.cancel();
+    this.#pulse.stop();
     this.#forgetClient();
     return this.#mailbox.close();
   }
@@ -139,7 +153,10 @@ export class Host implements ObjectHost {
   }
 
   use(name: string): boolean {
-    return this.serving.use(name) !== undefined;
+    if (this.serving.use(name) === undefined) return false;
+    if (this.#pulse.isRecent) return true;
+    this.#stalled.add(name);
+    return false;
   }
 
   pin(name: string): () => void {

@@ -111,6 +111,11 @@ export class LiveObject implements RunHost {
     }
   }
 
+  /** Called when the host, whose `use` has refused, may allow calls again. */
+  resume(): void {
+    this.#advance();
+  }
+
   /** Starts no further call, and resolves when the running one has ended and all are committed. */
   stop(): Promise<void> {
     return new Promise((resolve) => {

@@ -17,7 +17,12 @@ export interface ObjectServerOptions {
   readonly name?: string;
   /** Its share of new objects, relative to the others. Default 1. */
   readonly weight?: number;
-  /** The lease in milliseconds, and so how long the objects of a dead server wait. Default 700. */
+  /**
+   * Milliseconds of silence after which the other servers take over a server's objects. Give all servers the
+   * same. Default 500.
+   */
+  readonly suspectAfter?: Millis;
+  /** The lease in milliseconds: how long it keeps its objects while no server reaches the cluster. Default 10 000. */
   readonly ttl?: Millis;
   /** Milliseconds without calls and sockets after which an object is put away. Default 60 000. */
   readonly idle?: Millis;
@@ -32,6 +37,7 @@ const SERVER_OPTIONS: OptionNames<ObjectServerOptions> = {
   url: "address",
   name: "",
   weight: "",
+  suspectAfter: "failover failoverTimeout",
   ttl: "lease",
   idle: "idleTimeout",
   methodTimeout: "timeout callTimeout",
@@ -39,7 +45,8 @@ const SERVER_OPTIONS: OptionNames<ObjectServerOptions> = {
   onStatus: "status",
 };
 
-const DEFAULT_TTL_MS = 700;
+const DEFAULT_SUSPECT_AFTER_MS = 500;
+const DEFAULT_TTL_MS = 10_000;
 const DEFAULT_IDLE_MS = 60_000;
 const DEFAULT_METHOD_TIMEOUT_MS = 30_000;
 export const DEFAULT_CALL_TIMEOUT_MS = 30_000;
@@ -53,7 +60,12 @@ export const MAX_QUEUED_BYTES = 256 * 2 ** 20;
 const MAX_NAME_BYTES = 512;
 
 export type ServerTerms = ObjectServerOptions &
-  Required<Pick<ObjectServerOptions, "name" | "ttl" | "idle" | "methodTimeout" | "onError" | "onStatus">>;
+  Required<
+    Pick<
+      ObjectServerOptions,
+      "name" | "suspectAfter" | "ttl" | "idle" | "methodTimeout" | "onError" | "onStatus"
+    >
+  >;
 
 /** Checks what the directory does not, and fills in the defaults. */
 export function termsOf(options: ObjectServerOptions, keyspace: string): ServerTerms {
@@ -66,7 +78,9 @@ export function termsOf(options: ObjectServerOptions, keyspace: string): ServerT
   if (typeof onError !== "function" || typeof onStatus !== "function")
     throw new KvorumError("bad-request", "onError and onStatus are functions.");
   checkedDuration("methodTimeout", methodTimeout);
-  return { ...options, name, ttl, idle, methodTimeout, onError, onStatus };
+  const suspectAfter = checkedDuration("suspectAfter", options.suspectAfter ?? DEFAULT_SUSPECT_AFTER_MS);
+  if (suspectAfter < 100) throw new KvorumError("bad-request", "suspectAfter is at least 100 ms.");
+  return { ...options, name, suspectAfter, ttl, idle, methodTimeout, onError, onStatus };
 }
 
 export function checkedName(given: string): string {
