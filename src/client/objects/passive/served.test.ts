@@ -301,6 +301,20 @@ describe("owners", () => {
   );
 
   test(
+    "load a hash that was put back to an earlier state, as by a restore",
+    play(async ({ db, serve, stored, connect }) => {
+      await serve();
+      const { call } = db.accounts.get("ada");
+      await call.add(1);
+      const backup = Object.fromEntries(await stored("ada"));
+      await call.add(10);
+      const raw = await connect({ keyspaces: { accounts: map({ codec: bytes() }) } });
+      await raw.accounts.setMany(servedKey("ada"), backup);
+      expect((await call.read()).balance).toBe(1);
+    }),
+  );
+
+  test(
     "a drain loses no call, and runs none twice",
     play(async ({ db, serve, sleep }) => {
       const first = await serve();

@@ -45,14 +45,19 @@ export class OutdatedError extends KvorumError {
   }
 }
 
+/** Any odd version stands for an absent key. */
+const ABSENT = 1;
+
 export class Store {
   /** The version of the hash that was last read or written. */
   version = 0;
   readonly #backend: Backend;
   readonly #name: string;
   readonly #key: Uint8Array;
-  /** As of `version`. */
+  /** As of `version`; null while there is no hash. */
   #progress: Progress | null = null;
+  /** The fields of a claim that is yet to be written. */
+  #claim: Fields | null = null;
   #writtenAt = 0;
 
   constructor(backend: Backend, name: string) {
@@ -91,12 +96,16 @@ export class Store {
       throw new OutdatedError(claim.version, definition.version);
     const image = new Image(definition, this.#name, stored, this.#backend.time(), directory.maxValueBytes);
     const fields = image.claim(token, server);
-    this.version = countOf(version!);
-    this.#progress = image.progress;
+    const loaded = { image, version: claim === null ? ABSENT : countOf(version!) };
+    this.version = loaded.version;
+    this.#progress = claim === null ? null : image.progress;
+    // A new object has no earlier owner's state to protect, so its claim can go with its first commit.
+    this.#claim = claim === null ? fields : null;
+    if (claim === null) return loaded;
     await new Promise<void>((resolve, reject) =>
       this.commit(fields, image.progress, [], (error) => (error === null ? resolve() : reject(error))),
     );
-    return { image, version: countOf(version!) };
+    return loaded;
   }
 
   /** One at a time. Never calls back before it returns. */
@@ -107,20 +116,21 @@ export class Store {
     done: (error: Error | null) => void,
   ): void {
     const { commits, hints } = this.#backend;
-    const before = this.#progress!;
-    const expiry = progress.isBlank ? BLANK_LIFETIME_MS : before.isBlank ? 0 : null;
-    const change = { fields: withProgress(fields, progress), expiry, writes };
+    const { alarm = null, isBlank = false } = this.#progress ?? {};
+    const expiry = progress.isBlank ? BLANK_LIFETIME_MS : isBlank ? 0 : null;
+    const all = this.#claim === null ? fields : new Map([...this.#claim, ...fields]);
+    const change = { fields: withProgress(all, progress), expiry, writes };
+    this.#claim = null;
     const write = (): void =>
       commits.commit({ key: this.#key, version: this.version }, change, (outcome) => {
         if (typeof outcome !== "number") return done(outcome);
         this.version = outcome;
         this.#progress = progress;
         if (progress.isBlank) this.#writtenAt = this.#backend.time();
-        if (before.alarm !== null && before.alarm !== progress.alarm)
-          hints.remove({ object: this.#name, id: before.alarm.id });
+        if (alarm !== null && alarm !== progress.alarm) hints.remove({ object: this.#name, id: alarm.id });
         done(null);
       });
-    if (progress.alarm === null || progress.alarm === before.alarm) write();
+    if (progress.alarm === null || progress.alarm === alarm) write();
     else hints.add(this.#name, progress.alarm).then(write, done);
   }
 }
