@@ -2,7 +2,7 @@
 
 type Fields = Record<string, unknown>;
 
-const tagOf = (value: object): string => Object.prototype.toString.call(value).slice(8, -1);
+const kindOf = (value: object): string => Object.prototype.toString.call(value).slice(8, -1);
 
 const areSame = (a: readonly unknown[], b: readonly unknown[]): boolean =>
   a.length === b.length && a.every((item, at) => Object.is(item, b[at]));
@@ -16,12 +16,6 @@ export function pictureOf<T>(value: T, last: unknown): T {
   const kind = kindOf(value);
   const isAlike = typeof last === "object" && last !== null && kindOf(last) === kind;
   return copyOf(kind, value, isAlike ? last : undefined) as T;
-}
-
-function kindOf(value: object): string {
-  if (Array.isArray(value)) return "Array";
-  // The tag of a date does not show through a proxy.
-  return value instanceof Date ? "Date" : tagOf(value);
 }
 
 function copyOf(kind: string, value: object, last: object | undefined): object {

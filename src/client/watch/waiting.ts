@@ -36,9 +36,18 @@ export function newWaits(
       // Watch at the leader: deferred followers learn of a change 10 ms later.
       const known = following(rangedKeyspace(driver.topology?.keyspaces, group));
       const shard = { group, following: known, atLeader: true, requireLeader: true };
-      const watch = new ShardWatch(driver, shard, prefix, null, {
+      let leader = driver.leaderOf(group);
+      const watch: ShardWatch = new ShardWatch(driver, shard, prefix, null, {
         ...listener,
-        onEvents: (events) => listener.onEvents(sift?.(events) ?? events),
+        onEvents(events) {
+          // A watch that carries data lasts for days, so it moves with the leader.
+          if (sift !== undefined && (driver.leaderOf(group) ?? leader) !== leader) {
+            leader = driver.leaderOf(group);
+            watch.close();
+            watch.start();
+          }
+          listener.onEvents(sift?.(events) ?? events);
+        },
         onFailed: ({ code, message }) => listener.onEnd(code, message),
       });
       watch.start();

@@ -56,7 +56,7 @@ export class Follower<T extends object> {
   #sending: Promise<void> | null = null;
   /** The error of the last read, unless it is transient. A later read may succeed, as after a restore. */
   #problem: Error | null = null;
-  /** Set once the object has existed, for when it no longer does. */
+  #hasExisted = false;
   #deleted: Error | null = null;
   #stopped: Error | null = null;
   #closing: Promise<void> | null = null;
@@ -254,9 +254,10 @@ export class Follower<T extends object> {
   #show(hasChanged: boolean): void {
     const replica = this.#replica;
     const exists = replica.id !== BEGINNING;
-    if (exists) this.#deleted ??= deleted(this.#site.store.name);
+    this.#hasExisted ||= exists;
+    this.#deleted = this.#hasExisted && !exists ? (this.#deleted ?? deleted(this.#site.store.name)) : null;
     const before = this.error;
-    this.error = this.#stopped ?? this.#problem ?? (exists ? null : this.#deleted);
+    this.error = this.#stopped ?? this.#problem ?? this.#deleted;
     const isShown = this.#outbox.showPredictions(this.#mayPredict ? replica.state : null);
     if (replica.isCurrent) this.state = replica.state.view;
     if (this.error === null) this.#upkeep.review();
@@ -285,9 +286,8 @@ export class Follower<T extends object> {
     this.#stopped = error;
     this.#release();
     this.#upkeep.stop();
-    this.#outbox.rejectSent(
-      new KvorumError("unknown", `The call was sent, and its copy stopped: ${error.message}`),
-    );
+    const inDoubt = new KvorumError("unknown", `The call was sent, and its copy stopped: ${error.message}`);
+    this.#outbox.rejectSent(this.#outbox.sent?.mayBeInLog === true ? inDoubt : error);
     this.#outbox.rejectWaiting(error);
     this.#show(false);
   }
@@ -311,9 +311,13 @@ export class Follower<T extends object> {
   async #deliver(batch: Batch): Promise<void> {
     const { driver, store } = this.#site;
     const outbox = this.#outbox;
-    const calls = batch.calls.flatMap(({ method, args }) => [method, args]);
+    const calls: string[] = [];
+    for (const { method, args } of batch.calls) calls.push(method, args);
     try {
-      await this.#append(() => this.#entry("calls", this.#replica.digests.report(), batch.sequence, calls));
+      await this.#append(
+        () => this.#entry("calls", this.#replica.digests.report(), batch.sequence, calls),
+        batch,
+      );
       if (outbox.sent !== batch) return;
       await this.#catchUp().catch(ignore);
       const lost = `The call is in the log of "${store.name}", but this copy could not learn its outcome.`;
@@ -335,7 +339,7 @@ export class Follower<T extends object> {
   }
 
   /** Appends an entry, and applies the log up to it. An error is indefinite only if the entry may be there. */
-  async #append(encode: () => Uint8Array): Promise<void> {
+  async #append(encode: () => Uint8Array, batch?: Batch): Promise<void> {
     const { driver, store } = this.#site;
     const deadline = driver.clock.now() + this.#options.timeout;
     for (let mustRead = false; ; mustRead = true) {
@@ -346,11 +350,13 @@ export class Follower<T extends object> {
       const replica = this.#replica;
       const after = replica.id;
       const appended = store.append(after, encode()).then((entries) => this.#take(replica, after, entries));
+      if (batch !== undefined) batch.mayBeInLog = true;
       this.#appending = Promise.allSettled([this.#appending, appended]).then(ignore);
       try {
         return void (await appended);
       } catch (error) {
         if (!isConflict(error)) throw error;
+        if (batch !== undefined) batch.mayBeInLog = false;
       }
     }
   }

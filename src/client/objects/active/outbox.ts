@@ -21,6 +21,7 @@ export interface PendingCall {
 export interface Batch {
   readonly sequence: number;
   readonly calls: readonly PendingCall[];
+  mayBeInLog: boolean;
 }
 
 const MAX_WAITING_CALLS = 65_536;
@@ -62,7 +63,7 @@ export class Outbox {
     let count = 1;
     const most = Math.min(MAX_CALLS_PER_ENTRY, this.#waiting.length);
     while (count < most && (room -= lengthOf(this.#waiting[count]!)) >= 0) count++;
-    return (this.sent = { sequence: ++this.#sequence, calls: this.#remove(count) });
+    return (this.sent = { sequence: ++this.#sequence, calls: this.#remove(count), mayBeInLog: false });
   }
 
   /** Settles the sent calls with the outcomes of the entry with this number, if it is theirs. */

@@ -39,6 +39,16 @@ export interface Backlog {
   requested: boolean;
 }
 
+/** The last 32 bits of a state's digest. Runs for every call, and `parseInt` is slow. */
+function shortDigest(hex: string): number {
+  let value = 0;
+  for (let at = 8; at < 16; at++) {
+    const code = hex.charCodeAt(at);
+    value = (value << 4) | (code < 97 ? code - 48 : code - 87);
+  }
+  return value >>> 0;
+}
+
 export class Replica<T extends object> {
   /** The id of the last entry that was applied. */
   id: string;
@@ -170,7 +180,7 @@ export class Replica<T extends object> {
       const method = calls[at]!;
       const applied = state.apply(method, calls[at + 1]!, callContext(this.#name, time, `${id} ${at / 2}`));
       if (applied.ok && applied.patch !== null) this.changes++;
-      digests.add(method.slice(0, 100), Number.parseInt(state.digest.slice(8), 16));
+      digests.add(method.slice(0, 100), shortDigest(state.digest));
       outcomes?.push(applied);
     }
     this.backlog.calls += calls.length / 2;

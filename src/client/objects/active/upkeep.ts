@@ -62,7 +62,8 @@ export class Upkeep<T extends object> {
     const { calls, claim, digests } = replica;
     const seen = this.#seen?.replica === replica ? this.#seen : { replica, calls: -1, votes: 0, claim: null };
     this.#seen = { replica, calls, votes: digests.votes, claim };
-    if (claim !== seen.claim) this.#claimedUntil = claim === null ? 0 : this.#now + CLAIM_MS;
+    if (claim !== seen.claim || seen.calls < 0)
+      this.#claimedUntil = claim === null ? 0 : this.#now + claim.time + CLAIM_MS - replica.time;
     if (calls !== seen.calls) this.#lastCallAt = this.#now;
     if (digests.votes !== seen.votes) void this.#vote();
     const due = urgency(replica, this.#snapshotEvery);
@@ -223,7 +224,7 @@ export class Upkeep<T extends object> {
     await host.announce("claim", live.digests.report());
     if (host.replica().claim?.writer !== writer) {
       // The claim of another copy came first, even if this one took it for expired.
-      if (host.replica().claim !== null) this.#claimedUntil = this.#now + CLAIM_MS;
+      if (host.replica().claim !== null) this.#pausedUntil = this.#now + SPREAD_MS;
       return;
     }
     const objections = driver.sleep(OBJECTION_MS);

@@ -1,0 +1,80 @@
+/** Copies that compute different states. */
+import { expect, test } from "vitest";
+import { replicated } from "../../index.ts";
+import { Tape, told } from "./scene.testkit.ts";
+
+/** The same version of a class, as processes with different settings run it. */
+const tapeWith = (suffix: () => string, snapshotEvery = 1000) =>
+  replicated(
+    class extends Tape {
+      mark(): void {
+        this.items.push(`mark${suffix()}`);
+      }
+    },
+    { snapshotEvery },
+  );
+
+test.each(["good", "bad"] as const)("a copy that differs stops and names the call, made by a %s copy", (by) =>
+  told(async (scene) => {
+    const right = tapeWith(() => "", 3);
+    const [good, other] = [await scene.process(right), await scene.process(right)];
+    const bad = await scene.process(tapeWith(() => "!", 3));
+    const { call } = { good, bad }[by].copy;
+    await Promise.all([call.add("a"), call.mark(), call.add("b"), call.add("c")]);
+    await scene.sleep(10_000);
+
+    expect(bad.copy.error).toMatchObject({
+      code: "diverged",
+      message: expect.stringContaining(" at call 2, mark()"),
+    });
+    expect([good.errors, other.errors, bad.errors]).toEqual([[], [], ["diverged"]]);
+    await expect(bad.copy.call.add("d")).rejects.toBe(bad.copy.error);
+    await good.copy.call.add("e");
+    await good.copy.close();
+    expect(await scene.summary()).toMatchObject({ calls: 5 });
+    const late = await scene.process(right);
+    await scene.sleep(3000);
+    expect([late.copy.state.items.join(), late.errors]).toEqual(["a,mark,b,c,e", []]);
+  }),
+);
+
+test("of two copies the one that reported first goes on, until a third outvotes it", () =>
+  told(async (scene) => {
+    const right = tapeWith(() => "");
+    const [good, bad] = [await scene.process(right), await scene.process(tapeWith(() => "!"))];
+    await bad.copy.call.mark();
+    await scene.eventually("a verdict", () => good.copy.error !== null);
+    expect(bad.errors).toEqual([]);
+    const third = await scene.process(right);
+    await scene.sleep(5000);
+    expect([third.errors, bad.errors]).toEqual([[], ["diverged"]]);
+  }));
+
+test("a lone copy that cannot repeat its own calls writes no snapshot, and a corrected class repairs it", () =>
+  told(async (scene) => {
+    let runs = 0;
+    const { copy } = await scene.process(tapeWith(() => `${runs++}`, 2));
+    await Promise.all([copy.call.add("a"), copy.call.mark(), copy.call.add("b")]);
+    await scene.sleep(3000);
+    expect(copy.error?.message).toContain("at call 2, mark(): it differs from a second run");
+    expect(await scene.summary()).toBeNull();
+
+    const corrected = tapeWith(() => "");
+    await (await scene.open({ keyspaces: { tapes: corrected } })).db.tapes.repair("a");
+    const next = await scene.process(corrected);
+    await scene.sleep(3000);
+    expect([next.copy.state.items.join(), next.errors]).toEqual(["a,mark,b", []]);
+  }));
+
+test("a copy that was away when the others wrote a snapshot stops at it", () =>
+  told(async (scene) => {
+    const [good, bad] = [await scene.process(tapeWith(() => "")), await scene.process(tapeWith(() => "!"))];
+    await good.copy.call.add("a");
+    await bad.copy.sync();
+    bad.process.pause();
+    await good.copy.call.mark();
+    await good.copy.close();
+    bad.process.resume();
+    await scene.eventually("the stop", () => bad.copy.error !== null);
+    expect(bad.copy.error!.message).toContain("at call 2, mark(): it differs from the newest snapshot");
+  }));

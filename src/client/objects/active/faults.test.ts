@@ -1,0 +1,103 @@
+/** Copies under faults, in every kind of keyspace with a log, and while their keys move. */
+import { expect, test } from "vitest";
+import { extent, seeds } from "../../../../test/extent.ts";
+import type { KeyspaceDeclaration } from "../../../api/keyspaces.ts";
+import { KvorumError } from "../../../core/errors.ts";
+import { NO_CLIENT_FAULTS } from "../../../sim/typed/client-network.ts";
+import { type OrderedOptions, replicated } from "../../index.ts";
+import { LOG, type Scene, Tape, told } from "./scene.testkit.ts";
+
+const LOSSY = {
+  ...NO_CLIENT_FAULTS,
+  dropRequest: 0.03,
+  dropReply: 0.05,
+  repeatRequest: 0.1,
+  slow: 0.03,
+  endSession: 0.2,
+};
+
+async function killLeader(scene: Scene): Promise<void> {
+  const leader = scene.findLeader(LOG) ?? scene.host("n2");
+  leader.crash();
+  await scene.sleep(1500);
+  leader.start();
+}
+
+type Case = [name: string, Omit<KeyspaceDeclaration, "name">, (scene: Scene) => Promise<void>];
+
+const CASES: Case[] = [
+  ["raft", {}, killLeader],
+  ["primary", { replication: "primary" }, killLeader],
+  ["chain", { replication: "chain" }, killLeader],
+  ["active", { replication: "active", answer: "uniform" }, killLeader],
+  [
+    "resharding",
+    {},
+    (scene) => scene.administer({ type: "keyspace-alter", name: "tapes", limits: {}, shards: 5 }),
+  ],
+  [
+    "a range that moves",
+    { placement: "range", shards: 2 },
+    (scene) => scene.administer({ type: "range-split", name: "tapes", key: "r", shard: 1 }),
+  ],
+  [
+    "migration",
+    {},
+    (scene) => scene.administer({ type: "migration-start", name: "tapes", to: { replication: "chain" } }),
+  ],
+];
+
+const RUNS = seeds(extent({ gate: 1, soak: 10 })).flatMap((seed) =>
+  CASES.map(([name, keyspace, disturb]) => ({ name, seed, keyspace, disturb })),
+);
+
+test.each(RUNS)(
+  "$name, seed $seed: each call is applied once, in its caller's order",
+  ({ seed, keyspace, disturb }) =>
+    told(
+      async (scene) => {
+        const tapes = replicated(Tape, { ...(keyspace as OrderedOptions), snapshotEvery: 8 });
+        const callers = [await scene.process(tapes, LOSSY), await scene.process(tapes, LOSSY)];
+        const reader = await scene.process(tapes);
+        const places = new Map<string, number>();
+        const refused: string[] = [];
+        const calling = callers.map(async ({ copy }, who) => {
+          const calls: Promise<unknown>[] = [];
+          for (let i = 0; i < 40; i++) {
+            const item = `${who} ${i}`;
+            const made = (i % 3 === 0 ? copy.optimistic : copy.call).add(item).then(
+              (place) => places.set(item, place),
+              (error: unknown) => {
+                if (!(error instanceof KvorumError)) throw error;
+                if (error.definite) refused.push(item);
+              },
+            );
+            calls.push(made);
+            await scene.sleep(i % 2 === 0 ? 0 : 250);
+          }
+          await Promise.all(calls);
+        });
+        await Promise.all([...calling, scene.sleep(1000).then(() => disturb(scene))]);
+        for (const { transport } of callers) transport.heal();
+        await scene.sleep(2000);
+        await callers[0]!.copy.call.add("end");
+        await scene.sleep(500);
+
+        // The reader has never asked: it has found the keys wherever they went.
+        const { items } = reader.copy.state;
+        expect(items.at(-1)).toBe("end");
+        expect(places.size).toBeGreaterThan(40);
+        expect([...places].filter(([item, place]) => items[place - 1] !== item)).toEqual([]);
+        expect(refused.filter((item) => items.includes(item))).toEqual([]);
+        for (const who of [0, 1]) {
+          const own = items.filter((item) => item.startsWith(`${who} `)).map((item) => Number(item.slice(2)));
+          expect(own).toEqual([...new Set(own)].sort((a, b) => a - b));
+        }
+        for (const { copy, errors } of [...callers, reader, await scene.process(tapes)])
+          expect([(await copy.sync()).items, errors]).toEqual([items, []]);
+        expect((await scene.summary())!.calls).toBeGreaterThan(8);
+      },
+      keyspace,
+      { seed },
+    ),
+);
