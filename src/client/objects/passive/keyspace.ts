@@ -8,6 +8,7 @@ import type { Definition } from "../definition.ts";
 import { decodeValue, encodeArguments } from "../encoding.ts";
 import { errorOf, type ErrorRecord } from "../errors.ts";
 import type { Calls } from "../types.ts";
+import { asyncStorageClass } from "../state/scope.ts";
 import { Host } from "./host.ts";
 import { type Answer, bytesOfText, textOf } from "./messages.ts";
 import {
@@ -83,6 +84,8 @@ export class ServedKeyspace<T> {
         "bad-request",
         "Serving needs the class: declare the keyspace with served(Class).",
       );
+    // A server that cannot run methods must not become the owner of objects.
+    asyncStorageClass();
     const host = new Host(
       this.#caller,
       this.#names,

@@ -1,5 +1,5 @@
 /** Served objects on whole nodes in virtual time. */
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { extent } from "../../../../test/extent.ts";
 import { type Progress, servedKey } from "../../../api/objects/served.ts";
 import { simulate, type SimulatedProcess, type Simulation } from "../../../sim/testing/index.ts";
@@ -183,6 +183,11 @@ describe("calls", () => {
       expect((await call.read()).balance).toBe(2);
       expect(() => db.accounts.get("")).toThrow("An object's name");
       await expect(db.accounts.serve({ lease: 1 } as never)).rejects.toThrow("did you mean ttl");
+      // As on Node.js 22.2.
+      const builtins = vi.spyOn(process, "getBuiltinModule").mockReturnValue(undefined);
+      const refused = db.accounts.serve();
+      builtins.mockRestore();
+      await expect(refused).rejects.toThrow("Serving objects needs Node.js");
     }),
   );
 

@@ -1,4 +1,5 @@
 /** Tracks which call the running code belongs to. */
+import { KvorumError } from "../../../core/errors.ts";
 import type { CallContext } from "../context.ts";
 
 export interface Scope {
@@ -14,8 +15,8 @@ interface AsyncStorage {
 
 interface Scopes {
   running: Scope | undefined;
-  /** Undefined until a method is served, since it slows all promises. Null if there is none. */
-  storage: AsyncStorage | null | undefined;
+  /** Undefined until a method is served, since it slows all promises. */
+  storage: AsyncStorage | undefined;
 }
 
 const SCOPES = Symbol.for("kvorum.objects.scopes.1");
@@ -44,17 +45,15 @@ export function within<R>(scope: Scope, body: () => R): R {
 
 /** Runs `body` in the scope, and all that it awaits or starts. */
 export function withinAsync<R>(scope: Scope, body: () => R): R {
-  const all = scopes();
-  all.storage ??= asyncStorage();
-  if (all.storage !== null) return all.storage.run(scope, () => within(scope, body));
-  throw new Error("Serving objects needs AsyncLocalStorage: use Node.js 20.19, 22.3 or later, or Bun.");
+  return (scopes().storage ??= new (asyncStorageClass())()).run(scope, () => within(scope, body));
 }
 
-/** Not imported, so that bundlers for web pages do not look for the module. */
-function asyncStorage(): AsyncStorage | null {
+/** Throws `bad-request` if there is none. Not imported, so that bundlers for pages do not look for it. */
+export function asyncStorageClass(): new () => AsyncStorage {
   const { process } = globalThis as { process?: { getBuiltinModule?: (name: string) => unknown } };
   const hooks = process?.getBuiltinModule?.("node:async_hooks") as
     | { AsyncLocalStorage: new () => AsyncStorage }
     | undefined;
-  return hooks === undefined ? null : new hooks.AsyncLocalStorage();
+  if (hooks !== undefined) return hooks.AsyncLocalStorage;
+  throw new KvorumError("bad-request", "Serving objects needs Node.js 20.19, 22.3 or later, or Bun.");
 }
