@@ -1,4 +1,5 @@
 import assert from "node:assert";
+import { inspect } from "node:util";
 import { describe, expect, test } from "vitest";
 import { z } from "zod";
 import { KvorumError } from "../../core/errors.ts";
@@ -85,6 +86,29 @@ describe("the state", () => {
     expect(state.view).toEqual(new Box());
   });
 
+  test.each<typeof script>([
+    (self) => inspect(self, { depth: null }),
+    ({ list, map, set }) => [{ ...list[0] }, [...list.entries()], new Map(map), new Set(set)],
+    ({ list, set }) => [set.add(list[0]).has(list.at(0)), list.includes([...set][1]), list.indexOf({ n: 1 })],
+    ({ list, map }) => [list.push(map.get("a"), {}), list.lastIndexOf(map.get("a")), list.indexOf(list[2])],
+    ({ list, map }) => [map.set(list[0], 1).get(list.pop()), map.delete([...map.keys()][1])],
+    ({ list }) => [list.concat(list, [[1]]).flat(), list.toReversed(), list.with(0, 1), list.toSpliced(0, 1)],
+    ({ list }) => [list.push(3, 1, 2), list.splice(), list.splice(-9, 1), list.toSorted(), `${list.sort()}`],
+    ({ list }) => [Array.prototype.unshift.call(list, 1, 2), Array.prototype.splice.call(list, 1, 1)],
+    ({ list }) => Array.from(list, (each) => list.length < 4 && list.push(each)),
+    ({ map }) =>
+      map.forEach((_: unknown, key: string) => key.length < 3 && map.set(`${key}a`, map.delete(key))),
+    ({ date }) => [date.setUTCMonth(13, 2), JSON.stringify(date), +new Date(date), date.setTime(NaN)],
+    ({ bytes }) => [bytes.subarray(1).fill(7), new DataView(bytes.buffer).setUint8(3, 1), bytes.sort()],
+  ])("works with built-in functions as plain data does: %s", (body) => {
+    const [state, plain] = [box(), new Box()];
+    const snapshot = state.snapshot();
+    const { result, patch } = done(apply(state, body));
+    expect(decodeValue(result)).toEqual(body(plain));
+    expect(state.view).toEqual(plain);
+    expect(ObjectState.restore(define(), "box", snapshot, patch === null ? [] : [patch]).view).toEqual(plain);
+  });
+
   test("can be copied into ordinary data", () => {
     const state = box();
     const copy = plainCopy(state.view);
@@ -168,6 +192,7 @@ describe("the state", () => {
     ['"-1" is not an index', (self) => (self.list[-1] = 1)],
     ["cannot be frozen", (self) => Object.freeze(self.list)],
     ["not extensible", (self) => (self.map["b"] = 1)],
+    ["not extensible", (self) => (self.bytes.used = 1)],
     ["result: An instance of Box", (self) => self],
     ["returned a promise", () => Promise.reject(new Error("later"))],
   ])("refuses what it cannot store: %s", (message, body) => {
@@ -379,7 +404,7 @@ describe("methods that await", () => {
     let late!: Promise<unknown>;
     const [state, first] = start("a", (self) => {
       self.count = 5;
-      return (late = new Promise(setImmediate).then(() => self.count++));
+      return (late = new Promise(setImmediate).then(() => (self.bytes[0]++, self.count++)));
     });
     state.abort(new Error("too slow"));
     script = async () => {

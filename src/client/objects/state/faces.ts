@@ -12,8 +12,12 @@ import { type Kind, unstorable } from "./storable.ts";
 
 /** Makes an empty part. `value` is the time of a date, or bytes that the part then owns. */
 export function newPart(tracker: Tracker, id: number, kind: Kind, value?: number | Uint8Array): Part {
-  if (kind === "bytes")
-    return new Part(tracker, id, kind, value as Uint8Array, (value as Uint8Array).slice());
+  if (kind === "bytes") {
+    const part = new Part(tracker, id, kind, value as Uint8Array, (value as Uint8Array).slice());
+    // A property would stay on this copy's face, and be missing from a restored one.
+    Object.preventExtensions(part.face);
+    return part;
+  }
   if (kind === "object" || kind === "dictionary" || kind === "array") {
     const raw = kind === "array" ? [] : kind === "object" ? {} : (Object.create(null) as object);
     return new Part(tracker, id, kind, raw, new Proxy(raw, kind === "array" ? ARRAY : OBJECT));

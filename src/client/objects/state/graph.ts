@@ -96,6 +96,8 @@ export class Graph implements Tracker {
     const part = partOf(value);
     if (this.#scope === null || part?.kind !== "bytes" || part.tracker !== this) return;
     if (part.references === 0 || this.#touched?.has(part) === true) return;
+    // An aborted method that goes on must not make its writes part of the next call.
+    if (currentScope()?.ended === true) return;
     (this.#touched ??= new Set()).add(part);
     // Discards what was written to the face outside a call.
     refresh(part);
