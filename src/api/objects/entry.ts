@@ -35,15 +35,19 @@ export interface Entry {
   readonly report: Report;
   /** A method, its encoded arguments, the next method, and so on. */
   readonly calls: readonly string[];
+  /** The writer's option `guard`. Every copy runs these calls with it, so that all decide alike. */
+  readonly guard?: boolean;
 }
 
 export const MAX_CALLS_PER_ENTRY = 1000;
 export const MAX_DIGESTS_PER_REPORT = 1000;
 const MAX_WRITER_LENGTH = 32;
 
-export function encodeEntry({ kind, version, writer, sequence, report, calls }: Entry): Uint8Array {
+export function encodeEntry({ kind, version, writer, sequence, report, calls, guard }: Entry): Uint8Array {
   const parts = [REPLICATED_FORMAT, kind, version, writer, sequence, report.first, report.digests, calls];
-  return new TextEncoder().encode(JSON.stringify(parts));
+  return new TextEncoder().encode(
+    JSON.stringify(guard === true && calls.length > 0 ? [...parts, true] : parts),
+  );
 }
 
 const isCount = (value: unknown, least: number): value is number =>
@@ -68,7 +72,9 @@ function parse(bytes: Uint8Array): unknown {
 /** Returns null for a malformed entry, which every copy skips. */
 export function decodeEntry(bytes: Uint8Array): Entry | null {
   const parts = parse(bytes);
-  if (!Array.isArray(parts) || parts.length !== 8) return null;
+  if (!Array.isArray(parts)) return null;
+  const guard = parts[8] === true;
+  if (parts.length !== (guard ? 9 : 8)) return null;
   const [format, kind, version, writer, sequence, first, digests, calls] = parts as unknown[];
   const isValid =
     format === REPLICATED_FORMAT &&
@@ -82,5 +88,5 @@ export function decodeEntry(bytes: Uint8Array): Entry | null {
     isList(calls, kind === "calls" ? 2 * MAX_CALLS_PER_ENTRY : 0, isText) &&
     calls.length % 2 === 0;
   if (!isValid) return null;
-  return { kind: kind as EntryKind, version, writer, sequence, report: { first, digests }, calls };
+  return { kind: kind as EntryKind, version, writer, sequence, report: { first, digests }, calls, guard };
 }

@@ -29,8 +29,8 @@ export interface ClassOptions<T> {
   /** Of the encoded result of one call. Default 256 KiB. */
   readonly maxResultBytes?: number;
   /**
-   * Whether a replicated method fails if it uses `Date.now`, `Math.random` and the like. Default: true unless
-   * `NODE_ENV` is "production".
+   * Whether the calls that this program makes fail, on every copy, if their method uses `Date.now`,
+   * `Math.random` and the like. Default: true unless `NODE_ENV` is "production".
    */
   readonly guard?: boolean;
 }

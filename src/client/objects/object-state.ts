@@ -114,8 +114,11 @@ export class ObjectState<T extends object = object> {
     return new ObjectState(definition, this.#name, graph, { version: definition.version, fields });
   }
 
-  /** Runs a synchronous method. `args` is from `encodeCall` or `encodeArguments`. Never throws. */
-  apply(method: string, args: string, context: CallContext): Applied {
+  /**
+   * Runs a synchronous method. `args` is from `encodeCall` or `encodeArguments`. `guard` can decide the
+   * outcome, so all copies must pass the same for a call. Never throws.
+   */
+  apply(method: string, args: string, context: CallContext, guard = this.#definition.guard): Applied {
     const scope = this.#begin(context);
     if (scope instanceof Error) return failure(scope);
     const definition = this.#definition;
@@ -132,7 +135,7 @@ export class ObjectState<T extends object = object> {
       throw notAwaited(result, `${method} returned a promise, but a replicated method cannot await.`);
     };
     try {
-      return this.#commit(scope, within(scope, definition.guard ? () => guarded(run) : run));
+      return this.#commit(scope, within(scope, guard ? () => guarded(run) : run));
     } catch (thrown) {
       return this.#rollBack(scope, thrown);
     }

@@ -363,7 +363,15 @@ export class Follower<T extends object> {
 
   #entry(kind: EntryKind, report: Report, sequence: number, calls: readonly string[]): Uint8Array {
     const { classes, writer, store } = this.#site;
-    const entry = { kind, version: classes[0].version, writer, sequence, report, calls };
+    const entry = {
+      kind,
+      version: classes[0].version,
+      writer,
+      sequence,
+      report,
+      calls,
+      guard: classes[0].guard,
+    };
     let bytes = encodeEntry(entry);
     if (bytes.length > store.maxEntryBytes) bytes = encodeEntry({ ...entry, report: lastOf(report) });
     if (bytes.length <= store.maxEntryBytes) return bytes;

@@ -172,13 +172,14 @@ export class Replica<T extends object> {
     return true;
   }
 
-  #run({ writer, sequence, calls }: Entry, id: string): void {
+  #run({ writer, sequence, calls, guard = false }: Entry, id: string): void {
     const { state, digests } = this;
     const time = timeOf(id);
     const outcomes: Applied[] | null = writer === this.#owner?.writer ? [] : null;
     for (let at = 0; at < calls.length; at += 2) {
       const method = calls[at]!;
-      const applied = state.apply(method, calls[at + 1]!, callContext(this.#name, time, `${id} ${at / 2}`));
+      const context = callContext(this.#name, time, `${id} ${at / 2}`);
+      const applied = state.apply(method, calls[at + 1]!, context, guard);
       if (applied.ok && applied.patch !== null) this.changes++;
       digests.add(method.slice(0, 100), shortDigest(state.digest));
       outcomes?.push(applied);
