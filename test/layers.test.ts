@@ -24,6 +24,7 @@ const LAYERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
       "keyspaces",
       "ledger",
       "nodes",
+      "objects",
       "proxy",
       "queues",
       "recovery",
