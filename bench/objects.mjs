@@ -3,14 +3,14 @@
  * Every copy, server and caller is a process of its own. A run fails if a call is lost or done twice.
  *
  *   node bench/objects.mjs [--only rate,seen,open,passive,failover] [--peers] [--rounds 1] [--seconds 1]
- *     [--callers 64] [--history 20000] [--objects 10000] [--servers 2] [--ttl MS] [--shards 1]
+ *     [--callers 64] [--history 20000] [--objects 10000] [--servers 2] [--suspect MS] [--shards 1]
  *     [--port 24300] [--profile FOLDER]
  *
  *   rate       calls of one replicated object from its three copies; with --peers, also in PySyncObj
  *   seen       the time from a call until another copy has applied it
  *   open       the time that a new process takes to open an object with --history calls behind it
  *   passive    calls of --objects served objects; with --peers, also of Durable Objects in workerd
- *   failover   the time from kill -9 of an owner until its objects answer again; --ttl sets its lease
+ *   failover   the time from kill -9 of an owner until its objects answer again; --suspect sets suspectAfter
  *
  * `--callers 64,1024` measures the rates with each of these numbers of closed loops. `--profile` writes
  * processor profiles of the copies, servers and callers. `--smoke` only shows that the program works: see
@@ -35,7 +35,7 @@ const flags = readFlags({
   history: 20_000,
   objects: 10_000,
   servers: 2,
-  ttl: undefined,
+  suspect: undefined,
   shards: 1,
   port: 24300,
   profile: undefined,
@@ -74,7 +74,7 @@ async function startCopies(name, count = 3) {
 
 async function startServers(count) {
   const servers = await startClients(count, "passive");
-  await askAll(servers, "serve", flags.ttl === undefined ? {} : { ttl: Number(flags.ttl) });
+  await askAll(servers, "serve", flags.suspect === undefined ? {} : { suspectAfter: Number(flags.suspect) });
   return servers;
 }
 

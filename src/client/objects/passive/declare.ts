@@ -21,7 +21,9 @@ export function served<T extends object>(
   Class: ObjectClass<T>,
   options?: ServedOptions<NoInfer<T>>,
 ): ServedOf<T>;
-/** Declares such a keyspace in a program that only calls. It needs the type of the class, but not its code. */
+/**
+ * Declares such a keyspace in a program that only calls. It needs the type of the class, but not its code.
+ */
 export function served<T extends object>(options?: OrderedOptions): ServedOf<T>;
 export function served<T extends object>(
   first?: ObjectClass<T> | OrderedOptions,

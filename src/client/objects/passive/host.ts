@@ -252,7 +252,9 @@ export class Host implements ObjectHost {
     if (!this.#isWaking && this.definition.has("onAlarm") && this.serving.status === "up") void this.#wake();
   }
 
-  /** Every server reads all hints that are due, and keeps those of the objects that the directory gives it. */
+  /**
+   * Every server reads all hints that are due, and keeps those of the objects that the directory gives it.
+   */
   async #wake(): Promise<void> {
     this.#isWaking = true;
     try {

@@ -27,7 +27,7 @@ const MAX_PIECE_BYTES = 256 * 1024;
 
 export const BLANK_LIFETIME_MS = 2 * MAX_TIMEOUT_MS;
 
-export type StoredFields = ReadonlyMap<string, Uint8Array>;
+type StoredFields = ReadonlyMap<string, Uint8Array>;
 
 /** Null for an object that does not exist. Throws for a hash that this release cannot read. */
 export function storedClaim(stored: StoredFields): Claim | null {

@@ -39,8 +39,10 @@ const MAX_PARTIAL_PACKETS = 64;
 const LIFETIME_MS = 10_000;
 const CLOCK_PERIOD_MS = 60_000;
 
-export interface MailListener {
-  /** The mailbox has begun to receive, and knows the time. Called again after a gap in which mail was lost. */
+interface MailListener {
+  /**
+   * The mailbox has begun to receive, and knows the time. Called again after a gap in which mail was lost.
+   */
   onOpen(): void;
   /** Reads one message. A `CodecError` discards the rest of its packet. */
   onMessage(from: string, reader: ByteReader): void;

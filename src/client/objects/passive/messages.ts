@@ -17,7 +17,9 @@ export interface Request {
   readonly method: string;
   /** Null in a repetition that only asks how a call with large arguments stands. */
   readonly args: Uint8Array | null;
-  /** With `sequence`, identifies the call. Empty for the sender's own calls; else names the call that made it. */
+  /**
+   * With `sequence`, identifies the call. Empty for the sender's own calls; else names the call that made it.
+   */
   readonly origin: string;
   readonly sequence: number;
   /** The origin's calls of this object with a lower sequence number are settled. */
@@ -41,9 +43,9 @@ const KINDS = ["returned", "threw", "refused", "again", "lost", "too-old"] as co
  * - `refused`: this copy did not run, for the encoded reason.
  * - `again`: this copy did not run. Look the owner up, and repeat the call.
  * - `lost`: like `again`, but the copy may have run.
- * - `too-old`: this copy did not run, since its stamp is not above the horizon, which the body has in decimal.
+ * - `too-old`: this copy did not run, since its stamp is not above the horizon, which is the body.
  */
-export type AnswerKind = (typeof KINDS)[number];
+type AnswerKind = (typeof KINDS)[number];
 
 export interface Answer {
   readonly kind: AnswerKind;

@@ -22,13 +22,18 @@ export interface ObjectServerOptions {
    * same. Default 500.
    */
   readonly suspectAfter?: Millis;
-  /** The lease in milliseconds: how long it keeps its objects while no server reaches the cluster. Default 10 000. */
+  /**
+   * The lease in milliseconds: how long it keeps its objects while no server reaches the cluster. Default 10
+   * 000.
+   */
   readonly ttl?: Millis;
   /** Milliseconds without calls and sockets after which an object is put away. Default 60 000. */
   readonly idle?: Millis;
   /** Milliseconds after which a method that has not ended fails, and changes nothing. Default 30 000. */
   readonly methodTimeout?: Millis;
-  /** Gets the errors that have no caller: of alarms, sockets, loading and leases. Default: `console.error`. */
+  /**
+   * Gets the errors that have no caller: of alarms, sockets, loading and leases. Default: `console.error`.
+   */
   readonly onError?: (error: unknown) => void;
   readonly onStatus?: (status: ServingStatus) => void;
 }

@@ -1,4 +1,6 @@
-/** The calls of one object that have ended, on their way to the cluster. One commit is under way at a time. */
+/**
+ * The calls of one object that have ended, on their way to the cluster. One commit is under way at a time.
+ */
 import type { Progress } from "../../../api/objects/served.ts";
 import type { Operation } from "../../calls/operation.ts";
 import type { Answer } from "./messages.ts";
@@ -26,7 +28,7 @@ interface Entry {
   listeners: ((isCommitted: boolean) => void)[] | null;
 }
 
-export interface OutboxListener {
+interface OutboxListener {
   onCommitted(ended: readonly Ended[]): void;
   /** `tasks`: all that were not committed, in order. The failed commit ended with `last`. */
   onFailed(error: Error, tasks: readonly Task[], last: Task): void;

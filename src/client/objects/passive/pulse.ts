@@ -21,7 +21,7 @@ import type { Backend } from "./store.ts";
 /** The pulses that a server must miss. */
 const BEATS = 4;
 
-export interface PulseListener {
+interface PulseListener {
   onBeat(): void;
   onError(error: unknown): void;
 }

@@ -31,7 +31,7 @@ export interface CallIdentity {
   readonly digest: number;
 }
 
-export interface StoredReply extends CallIdentity {
+interface StoredReply extends CallIdentity {
   readonly slot: number;
   /** The object's count of calls, which orders the replies. */
   readonly call: number;

@@ -72,7 +72,9 @@ interface Pending {
   unanswered: number;
   isSent: boolean;
   repeatAt: Millis;
-  /** The lease of the server that was last sent the arguments, unless it has said that it lacks them; else 0. */
+  /**
+   * The lease of the server that was last sent the arguments, unless it has said that it lacks them; else 0.
+   */
   lease: number;
   previous: Pending | null;
   next: Pending | null;

@@ -16,7 +16,9 @@ export interface ServedContext extends CallContext {
   readonly alarm: number | null;
   /** Has `onAlarm` called at this time, in place of any earlier alarm. Null cancels the alarm. */
   readonly setAlarm: (at: number | Date | null) => void;
-  /** The keyspaces of `db`, as in a transaction. Their writes and jobs commit with the call, or not at all. */
+  /**
+   * The keyspaces of `db`, as in a transaction. Their writes and jobs commit with the call, or not at all.
+   */
   readonly writes: <Db extends object>(db: Db) => Writes<Db>;
   /** Deletes the object's state and alarm when the call commits. A later call finds a new object. */
   readonly erase: () => void;

@@ -9,13 +9,13 @@ import { Connection, type SocketHook, type SocketRequest, type WebSocketLike } f
 import { event } from "./tasks.ts";
 
 /** The connection of a request to upgrade. Node's `Duplex` fits. */
-export interface UpgradeSocket {
+interface UpgradeSocket {
   end(response: string): unknown;
   on(type: "error", listener: () => void): unknown;
 }
 
 /** What completes a WebSocket's handshake. A `WebSocketServer` of `ws` with `noServer: true` fits. */
-export interface Upgrader<Request, Socket, Head> {
+interface Upgrader<Request, Socket, Head> {
   handleUpgrade(request: Request, socket: Socket, head: Head, done: (socket: WebSocketLike) => void): void;
 }
 
@@ -90,7 +90,7 @@ export class ObjectServer {
 
   /**
    * Lets running methods end and commit, hands all objects over, and leaves. Waiting calls go to the next
-   * owners. Rejects with `fenced` if the lease is lost first, in which case the objects move as after a crash.
+   * owners. Rejects with `fenced` if the lease is lost first, and the objects then move as after a crash.
    */
   async drain(): Promise<void> {
     try {

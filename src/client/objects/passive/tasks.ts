@@ -29,20 +29,20 @@ export interface CallTask extends Queued, CallIdentity {
   hasRun: boolean;
 }
 
-export interface SocketTask extends Queued {
+interface SocketTask extends Queued {
   readonly kind: "socket";
   readonly connection: Connection;
   readonly hook: SocketHook;
   readonly message: string | Uint8Array | undefined;
 }
 
-export interface AlarmTask extends Queued {
+interface AlarmTask extends Queued {
   readonly kind: "alarm";
   readonly alarm: Alarm;
 }
 
 /** A hint that is due. It wakes the object, and is removed unless the alarm is still set. */
-export interface HintTask extends Queued {
+interface HintTask extends Queued {
   readonly kind: "hint";
 }
 

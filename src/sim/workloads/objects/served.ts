@@ -33,8 +33,8 @@ const NAMES_LAST_MS = 1_500;
 const WITH_EFFECTS = "effects";
 /** All alarms have rung within this time after the last fault and call. */
 const ALARM_LIMIT_MS = 15_000;
-/** The default lease is too short to be renewed between distant regions. */
-const DISTANT = { ttl: 5_000 };
+/** By default, a pulse must be answered sooner than a write between distant regions is. */
+const DISTANT = { suspectAfter: 2_000 };
 
 /** `own` returns the client of the process that serves the class. */
 function classOf(own: () => Database<Keyspaces>): new () => ServedJournal {
@@ -69,7 +69,7 @@ function classOf(own: () => Database<Keyspaces>): new () => ServedJournal {
 export function servedObjects(options: SimulationOptions): ObjectWorkload<Keyspaces> {
   const effects = queue<Effect>({ shards: 1 });
   const choice = checkedChoice(options) as { readonly replication: "raft" };
-  const lease = mixOf(options.mix).world?.regionDelay === undefined ? {} : DISTANT;
+  const timing = mixOf(options.mix).world?.regionDelay === undefined ? {} : DISTANT;
 
   function spawnServer({ spawn, sleep }: Simulation<Keyspaces>, name: string, isHealed: () => boolean): void {
     let own: Database<Keyspaces>;
@@ -81,7 +81,7 @@ export function servedObjects(options: SimulationOptions): ObjectWorkload<Keyspa
       own = db;
       for (;;) {
         const server = await db.sim.serve({
-          ...lease,
+          ...timing,
           idle: 500 + below(3_000),
           onError: throwUnlessOfKvorum,
         });
