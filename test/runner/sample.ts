@@ -44,6 +44,7 @@ export const SAMPLE: readonly string[] = [
   "src/sim/stories/membership.test.ts",
   "src/sim/stories/merging-opening.test.ts",
   "src/sim/stories/mesh-transport.test.ts",
+  "src/sim/testing/simulate.test.ts",
   "src/sim/campaign/shrink.test.ts",
   "src/sim/seeded/resharding.test.ts",
   "src/sim/seeded/workloads.test.ts",

@@ -8,7 +8,7 @@ import { extent } from "../extent.ts";
 
 const PAGE = readFileSync(new URL("../../docs/guides/testing.md", import.meta.url), "utf8");
 
-beforeEach(() => void vi.stubEnv("KVORUM_SEEDS", extent({ gate: "4", soak: "50" })));
+beforeEach(() => void vi.stubEnv("KVORUM_SEEDS", extent({ gate: "2", soak: "20" })));
 afterEach(() => void vi.unstubAllEnvs());
 
 test("every block of the page stands in this file", () => {

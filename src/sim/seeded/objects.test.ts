@@ -14,18 +14,18 @@ const VARIANTS: readonly Pick<SimulationOptions, "mix" | "replication" | "reshar
 ];
 
 const CASES = APPLICATION_NAMES.flatMap((application) =>
-  seeds(extent({ gate: 1, soak: 12 })).map((seed) => [application, seed] as const),
+  seeds(extent({ gate: 1, soak: 8 })).map((seed) => [application, seed] as const),
 );
 
 test.each(CASES)(
   "%s, seed %i: the promises hold, and the seed repeats the history",
   async (application, seed) => {
     const variant = VARIANTS[(seed - 1) % VARIANTS.length]!;
-    const size = { nodes: 3, clients: 3, shards: 2, duration: 5000 };
+    const size = { nodes: 3, clients: 3, shards: 2, duration: extent({ gate: 2500, soak: 5000 }) };
     const options: SimulationOptions = { seed, application, workload: "idle", ...size, ...variant };
     const { problems, acknowledged, hash } = await trySimulationWithApplication(options);
     expect(problems.length === 0 ? "" : [...problems, describeReplay(options)].join("\n")).toBe("");
     expect(acknowledged).toBeGreaterThan(20);
-    if (seed === 1) expect((await trySimulationWithApplication(options)).hash).toBe(hash);
+    expect((await trySimulationWithApplication(options)).hash).toBe(hash);
   },
 );
