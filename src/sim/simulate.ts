@@ -145,8 +145,8 @@ const SAMPLE_INTERVAL_MS = 250;
 /** After the last operation, watchers have heard of everything within this time. */
 const WATCHERS_LIMIT_MS = 5000;
 
-/** Calls of an application time out after a minute, and its last checks follow. */
-const COMPANION_LIMIT_MS = 150_000;
+/** Below the timeout of an application's calls, so that a call that is stuck counts as a failure. */
+const COMPANION_LIMIT_MS = 50_000;
 
 /** Something with promises that runs beside the workload. It gets time only during a `Wait`. */
 export interface Companion {
