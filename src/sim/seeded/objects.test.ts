@@ -6,15 +6,16 @@ import type { SimulationOptions } from "../simulate.ts";
 import { trySimulationWithApplication } from "../simulate-application.ts";
 import { APPLICATION_NAMES } from "../workloads/objects/names.ts";
 
-const VARIANTS: readonly Pick<SimulationOptions, "mix" | "replication" | "reshard">[] = [
+const VARIANTS: readonly Pick<SimulationOptions, "mix" | "replication" | "reshard" | "placement">[] = [
   { mix: "everything", replication: "raft" },
   { mix: "crashes", replication: "primary" },
   { mix: "partitions", replication: "chain" },
   { mix: "crashes", replication: "raft", reshard: true },
+  { mix: "partitions", replication: "raft", placement: "range" },
 ];
 
 const CASES = APPLICATION_NAMES.flatMap((application) =>
-  seeds(extent({ gate: 1, soak: 8 })).map((seed) => [application, seed] as const),
+  seeds(extent({ gate: 1, soak: 10 })).map((seed) => [application, seed] as const),
 );
 
 test.each(CASES)(

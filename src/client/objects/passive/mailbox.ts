@@ -38,6 +38,7 @@ const MAX_UNSENT_BYTES = 256 * 2 ** 20;
 const MAX_PARTIAL_PACKETS = 64;
 const LIFETIME_MS = 10_000;
 const CLOCK_PERIOD_MS = 60_000;
+const LAYOUT_PERIOD_MS = 2_000;
 
 interface MailListener {
   /**
@@ -75,6 +76,7 @@ export class Mailbox {
   /** The cluster's time minus the driver's; null before the first reading. */
   #offset: Millis | null = null;
   #nextReadingAt: Millis = -Infinity;
+  #nextRefreshAt: Millis = -Infinity;
   #lastPacket = 0;
   #unsentBytes = 0;
   #flyingBytes = 0;
@@ -103,7 +105,13 @@ export class Mailbox {
   check(): void {
     if (this.#closed) return;
     this.#follow();
-    if (this.#caller.driver.clock.now() >= this.#nextReadingAt) void this.#readClock();
+    const { driver } = this.#caller;
+    const now = driver.clock.now();
+    if (now >= this.#nextReadingAt) void this.#readClock();
+    // A watch stays open when its key moves to another shard, and not every transport announces a move.
+    if (now < this.#nextRefreshAt || driver.keyspace(this.#names.keyspace)?.layout === undefined) return;
+    this.#nextRefreshAt = now + LAYOUT_PERIOD_MS;
+    driver.transport.refresh();
   }
 
   /** The writer for one message. The packet leaves at the end of this turn of the event loop. */
