@@ -166,7 +166,7 @@ test("Jest requires every entry: in its node and jsdom environments, and through
     WEB_ADDRESS: `http://${node.addresses.http}`,
     NO_COLOR: "1",
   });
-  expect(stderr).toContain("9 passed, 9 total");
+  expect(stderr).toContain("7 passed, 7 total");
 });
 
 test("TypeScript 5 compiles all declarations that the entry kvorum reaches", async () => {

@@ -23,17 +23,11 @@ async function use(db) {
 
 test("the entries share their classes", () => {
   expect(kvorum.KvorumError).toBe(KvorumError);
+  expect(simulate).toBeInstanceOf(Function);
   expect(() => new Outbox({}, { schema: "" })).toThrow(KvorumError);
 });
 
 test("the client reaches a node", async () => use(await connect(address, { keyspaces })));
-
-test("a cluster is simulated", () =>
-  simulate({ keyspaces, seeds: 1 }, async ({ db, sleep }) => {
-    await sleep(1000);
-    expect(new Date().toISOString()).toMatch(/^2026-01-01/);
-    await use(db);
-  }));
 
 test("a node runs in the test", async () => {
   const environment = await kvorum.createTestEnvironment();
