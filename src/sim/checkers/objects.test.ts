@@ -17,17 +17,15 @@ function alone(f: string, input: HistoryValue, output: HistoryValue, session = "
 }
 
 function judge(parts: readonly (readonly Line[])[], keepsOrder = true): string {
-  const events = parts
-    .flat()
-    .map(([process, type, f, value, session = "a"], time) => ({
-      process,
-      type,
-      f,
-      value,
-      session,
-      time,
-      key: "o",
-    }));
+  const events = parts.flat().map(([process, type, f, value, session = "a"], time) => ({
+    process,
+    type,
+    f,
+    value,
+    session,
+    time,
+    key: "o",
+  }));
   return formatVerdict(checkObjects(pairOperations(events), { keepsOrder }));
 }
 
