@@ -37,8 +37,8 @@ function useSelected<T extends object, S>(copy: Copy<T> | undefined, select: Sel
 }
 
 /**
- * Returns the state of an open copy, or the part that `select` picks, and renders again when that changes. The
- * value never changes in place, and its unchanged parts keep their identity.
+ * Returns the state of an open copy, or the part that `select` picks, and renders again when that changes.
+ * The value never changes in place, and its unchanged parts keep their identity.
  */
 export function useCopy<T extends object>(copy: Copy<T>): StateOf<T>;
 export function useCopy<T extends object, S>(copy: Copy<T>, select: Selector<T, S>): S;
@@ -46,7 +46,9 @@ export function useCopy<T extends object>(copy: Copy<T>, select: Selector<T, unk
   return useSelected(copy, select);
 }
 
-/** Like `useCopy`, but opens the object. All components share one copy, which closes after the last of them. */
+/**
+ * Like `useCopy`, but opens the object. All components share one copy, which closes after the last of them.
+ */
 export function useObject<T extends object>(
   keyspace: ReplicatedKeyspace<T>,
   name: string,

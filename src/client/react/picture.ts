@@ -1,4 +1,7 @@
-/** Immutable pictures of a state that changes in place. React compares by identity, and keeps what it has read. */
+/**
+ * Immutable pictures of a state that changes in place. React compares by identity, and keeps what it has
+ * read.
+ */
 
 type Fields = Record<string, unknown>;
 
@@ -8,8 +11,8 @@ const areSame = (a: readonly unknown[], b: readonly unknown[]): boolean =>
   a.length === b.length && a.every((item, at) => Object.is(item, b[at]));
 
 /**
- * Returns a deep copy of `value`. Every part that equals its counterpart in `last`, an earlier result, is that
- * counterpart, so that memoized components skip it.
+ * Returns a deep copy of `value`. Every part that equals its counterpart in `last`, an earlier result, is
+ * that counterpart, so that memoized components skip it.
  */
 export function pictureOf<T>(value: T, last: unknown): T {
   if (typeof value !== "object" || value === null) return value;

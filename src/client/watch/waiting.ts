@@ -23,7 +23,9 @@ export function waitsOf(driver: ClientDriver): KeyWaits {
   return waits;
 }
 
-/** Waits with watches of their own. `sift` sees all events first, and returns those that may wake a waiter. */
+/**
+ * Waits with watches of their own. `sift` sees all events first, and returns those that may wake a waiter.
+ */
 export function newWaits(
   driver: ClientDriver,
   sift?: (events: readonly WatchEvent[]) => readonly WatchEvent[],

@@ -178,7 +178,7 @@ test("all copies skip or refuse the same foreign entries", () =>
     expect([bob.copy.state.items.join(""), ann.errors, bob.errors]).toEqual(["abcd", [], []]);
   }));
 
-test("oversized calls and states are refused, and a snapshot may exceed the keyspace's limit of a value", () =>
+test("oversized calls and states are refused, and a snapshot may exceed maxValueBytes", () =>
   told(
     async (scene) => {
       const small = replicated(Tape, { maxStateBytes: 10_000 });

@@ -48,8 +48,8 @@ export class Copy<T extends object> {
   }
 
   /**
-   * Why the copy does not follow its object; null while it does. After `diverged`, `outdated` and `aborted` it
-   * has stopped for good. After others, such as `deleted`, it resumes when the object is back.
+   * Why the copy does not follow its object; null while it does. After `diverged`, `outdated` and `aborted`
+   * it has stopped for good. After others, such as `deleted`, it resumes when the object is back.
    */
   get error(): Error | null {
     return this.#follower.error;

@@ -4,7 +4,9 @@
  */
 import { lastCallOf, MAX_DIGESTS_PER_REPORT, NO_REPORT, type Report } from "../../../api/objects/entry.ts";
 
-/** A snapshot ends all that is remembered of the calls before it. These bounds apply while none is written. */
+/**
+ * A snapshot ends all that is remembered of the calls before it. These bounds apply while none is written.
+ */
 const MAX_CALLS = 200_000;
 const MAX_REPORTS = 10_000;
 const MAX_DISPUTES = 16;

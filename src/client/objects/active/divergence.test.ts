@@ -50,7 +50,7 @@ test("of two copies the one that reported first goes on, until a third outvotes 
     expect([third.errors, bad.errors]).toEqual([[], ["diverged"]]);
   }));
 
-test("a lone copy that cannot repeat its own calls writes no snapshot, and a corrected class repairs it", () =>
+test("a lone copy that cannot repeat its own calls writes no snapshot, and can be repaired", () =>
   told(async (scene) => {
     let runs = 0;
     const { copy } = await scene.process(tapeWith(() => `${runs++}`, 2));

@@ -338,7 +338,9 @@ export class Follower<T extends object> {
     });
   }
 
-  /** Appends an entry, and applies the log up to it. An error is indefinite only if the entry may be there. */
+  /**
+   * Appends an entry, and applies the log up to it. An error is indefinite only if the entry may be there.
+   */
   async #append(encode: () => Uint8Array, batch?: Batch): Promise<void> {
     const { driver, store } = this.#site;
     const deadline = driver.clock.now() + this.#options.timeout;
@@ -375,7 +377,7 @@ export class Follower<T extends object> {
     let bytes = encodeEntry(entry);
     if (bytes.length > store.maxEntryBytes) bytes = encodeEntry({ ...entry, report: lastOf(report) });
     if (bytes.length <= store.maxEntryBytes) return bytes;
-    const problem = `The call takes ${bytes.length} bytes, and the keyspace's maxValueBytes allows ${store.maxEntryBytes}.`;
+    const problem = `The call takes ${bytes.length} bytes, and maxValueBytes allows ${store.maxEntryBytes}.`;
     throw new KvorumError("too-large", `${problem} Nothing was changed.`);
   }
 }

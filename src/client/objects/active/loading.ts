@@ -76,8 +76,9 @@ async function readOn<T extends object>(store: ObjectStore, replica: Replica<T>,
 }
 
 /**
- * Like `replay`, but upgrades an object of an earlier version (SPEC.md, V1 to V3). The calls since its snapshot
- * need the old class. If the program lacks that, it asks the copies that still run it for a snapshot.
+ * Like `replay`, but upgrades an object of an earlier version (SPEC.md, V1 to V3). The calls since its
+ * snapshot need the old class. If the program lacks that, it asks the copies that still run it for a
+ * snapshot.
  */
 export async function load<T extends object>(site: Site<T>, owner: ReplicaOwner): Promise<Replica<T>> {
   let isOldCopyRunning = false;

@@ -35,8 +35,8 @@ interface Writing {
 }
 
 /**
- * Writes what a new copy would compute, by running the calls again from the stored snapshot. Throws `diverged`
- * if `live` got another result, and `conflict` if the object has changed under it.
+ * Writes what a new copy would compute, by running the calls again from the stored snapshot. Throws
+ * `diverged` if `live` got another result, and `conflict` if the object has changed under it.
  */
 export async function writeSnapshot<T extends object>(
   site: Site<T>,

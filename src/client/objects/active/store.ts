@@ -108,7 +108,9 @@ export class ObjectStore {
     return (await this.#read(this.log, streamCalls.range(["-", "+"], 1, true)))[0]?.id ?? BEGINNING;
   }
 
-  /** Returns all entries after `after`, up to the new one. Throws `conflict` if the writer must read first. */
+  /**
+   * Returns all entries after `after`, up to the new one. Throws `conflict` if the writer must read first.
+   */
   async append(after: string, value: Uint8Array): Promise<LinkedEntry[]> {
     const { name, args, decode } = appendAfter(this.log, this.latest, after, value);
     return decode(await this.#write({ kind: "command", name, args }));
@@ -143,8 +145,8 @@ export class ObjectStore {
 
   /**
    * Stores a snapshot, appends `marker` and trims the log, all or nothing. Throws `conflict` if the stored
-   * snapshot has changed, or if the log lacks the entry `after`. The entries since the replaced snapshot stay,
-   * so that copies which lag a little need not load this one.
+   * snapshot has changed, or if the log lacks the entry `after`. The entries since the replaced snapshot
+   * stay, so that copies which lag a little need not load this one.
    */
   async replace(replaced: Replaced, snapshot: Snapshot, after: string, marker: Uint8Array): Promise<void> {
     const { entry, version, calls, writers, state } = snapshot;

@@ -1,6 +1,6 @@
 /**
- * `.xadd-after`, the append of a writer that also follows its stream. One round trip tells the writer all that
- * precedes its entry, and other followers get the entry in a watch event, without a read.
+ * `.xadd-after`, the append of a writer that also follows its stream. One round trip tells the writer all
+ * that precedes its entry, and other followers get the entry in a watch event, without a read.
  */
 import { encodeLatest, linkedFields } from "../../../api/types/stream/linked.ts";
 import { binaryString } from "../../../core/bytes.ts";
