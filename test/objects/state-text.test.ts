@@ -60,6 +60,19 @@ test("a snapshot, with and without patches, reads as the state does", () => {
   fc.assert(property, tries(50));
 });
 
+test("what is slow to decode and no object has written is not decoded", () => {
+  const deep: unknown = JSON.parse("[".repeat(50) + "]".repeat(50));
+  const asDate = JSON.stringify(["", [], [[0, "time", { length: "1" }]]]);
+  for (const [snapshot, ...patches] of [
+    [stored([0, "set", deep])],
+    [stored([0, "array", { deep }])],
+    [stored([0, "array", ["id"]], ["id", "array"])],
+    [stored([0, "bytes", ""]), asDate],
+  ])
+    expect(() => stateText(snapshot!, patches, 1000)).toThrow("malformed");
+  expect(stateText(stored([0, "date", "1 May 2000"]), [], 1000).text).toBe('{"$date":null}');
+});
+
 test("the work is bounded, whatever is stored", () => {
   const doubling = Array.from({ length: 100 }, (_, id) => [id, "array", [id + 1], [id + 1]]);
   const { text, cut } = stateText(stored(...doubling, [100, "array"]), [], 1000);

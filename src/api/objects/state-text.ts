@@ -32,14 +32,33 @@ export interface StateText {
 
 const malformed = (): KvorumError => new KvorumError("invalid-value", "The stored state is malformed.");
 
+const isPrimitive = (value: unknown): boolean => typeof value !== "object" || value === null;
+
+/** A slot is at most one level deep. `JSON.stringify` takes quadratic time for deep nesting. */
+function jsonOf(slot: unknown): string {
+  if (!isPrimitive(slot) && !Object.values(slot as object).every(isPrimitive)) throw malformed();
+  return JSON.stringify(slot ?? null);
+}
+
+/** Parts are kept by text, because a writer could choose numbers whose hashes collide in a map. */
+function nameOf(id: unknown): string {
+  if (typeof id !== "number") throw malformed();
+  return `#${id}`;
+}
+
+/** A date would parse a string again in each place where it occurs. */
+function dateOf(time: unknown): Date {
+  return new Date(typeof time === "number" ? time : Number.NaN);
+}
+
 const bytesOf = (base64: unknown): Uint8Array => binaryBytes(atob(base64 as string));
 
 class Parts {
-  readonly #parts = new Map<unknown, Part>();
+  readonly #parts = new Map<string, Part>();
   #shifted = 0;
 
   get(id: unknown): Part {
-    const part = this.#parts.get(id);
+    const part = this.#parts.get(nameOf(id));
     if (part === undefined) throw malformed();
     return part;
   }
@@ -49,19 +68,21 @@ class Parts {
     const entries: Part["entries"] = new Map();
     if (width > 0)
       for (let at = 0; at < slots.length; at += width)
-        entries.set(JSON.stringify(slots[at]), slots.slice(at, at + width));
-    this.#parts.set(id, { kind, slots: kind === "bytes" ? [bytesOf(slots[0])] : slots, entries });
+        entries.set(jsonOf(slots[at]), slots.slice(at, at + width));
+    this.#parts.set(nameOf(id), { kind, slots: kind === "bytes" ? [bytesOf(slots[0])] : slots, entries });
   }
 
   change([id, type, ...rest]: Row): void {
     const part = this.get(id);
     const [first, second] = rest;
-    if (type === "put") part.entries.set(JSON.stringify(first), rest);
-    else if (type === "remove") part.entries.delete(JSON.stringify(first));
+    if (type === "put") part.entries.set(jsonOf(first), rest.slice(0, 2));
+    else if (type === "remove") part.entries.delete(jsonOf(first));
     else if (type === "clear") part.entries.clear();
-    else if (type === "time") part.slots = rest;
-    else if (type === "splice") this.#splice(part, Number(first), Number(second), rest.slice(2));
-    else if (type === "bytes") (part.slots[0] as Uint8Array).set(bytesOf(second), Number(first));
+    else if (type === "time" && part.kind === "date") part.slots = rest;
+    else if (type === "splice" && part.kind === "array")
+      this.#splice(part, Number(first), Number(second), rest.slice(2));
+    else if (type === "bytes" && part.kind === "bytes")
+      (part.slots[0] as Uint8Array).set(bytesOf(second), Number(first));
     else throw malformed();
   }
 
@@ -91,13 +112,13 @@ function textOf(parts: Parts, maxLength: number): StateText {
     text += close;
   };
   const write = (slot: unknown, depth: number): void => {
-    if (!Array.isArray(slot)) text += JSON.stringify(slot ?? null);
+    if (!Array.isArray(slot)) text += jsonOf(slot);
     else if (slot.length === 0) text += '{"$undefined":null}';
     else if (depth === MAX_DEPTH) text += '"…"';
     else writePart(parts.get(slot[0]), (inner) => write(inner, depth + 1));
   };
   const writePart = ({ kind, slots, entries }: Part, inner: (slot: unknown) => void): void => {
-    if (kind === "date") text += `{"$date":${JSON.stringify(new Date(slots[0] as number))}}`;
+    if (kind === "date") text += `{"$date":${JSON.stringify(dateOf(slots[0]))}}`;
     else if (kind === "bytes") text += `{"$bytes":"${btoa(binaryString(slots[0] as Uint8Array))}"}`;
     else if (kind === "array") list("[", slots, "]", inner);
     else if (kind === "set") list('{"$set":[', entries.values(), "]}", ([member]) => inner(member));

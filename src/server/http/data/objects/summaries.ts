@@ -33,6 +33,8 @@ export type Keys = (key: string) => Ask;
 const UNKNOWN = { version: null, size: null, calls: null, entries: null, owner: null, alarm: null } as const;
 
 const MALFORMED = "Its keys hold something that no object has written.";
+/** A message can quote what is stored, such as the number of a format. */
+const MAX_PROBLEM_LENGTH = 200;
 
 /** Anyone who may write the keyspace can store anything under an object's keys. Rethrows other errors. */
 export function problemOf(error: unknown): string {
@@ -41,7 +43,7 @@ export function problemOf(error: unknown): string {
     throw error;
   }
   if (error instanceof KvorumError && ["contradiction", "too-large"].includes(error.code))
-    return error.message;
+    return error.message.slice(0, MAX_PROBLEM_LENGTH);
   // Failed reads are all HTTP problems, so the rest comes from decoding.
   return MALFORMED;
 }
