@@ -237,6 +237,34 @@ test("objects go on from a backup: under other names, one at a time, and in plac
     expect(error).toMatchObject({ code: expect.stringMatching(/^(deleted|unknown-keyspace)$/) });
 });
 
+test("a restore reports objects that were called before they were back, and no copy mixes two histories", async () => {
+  const { copies, owned } = await create("early");
+  await owned.serve(SERVER);
+  const [lamp, ada] = [await copies.open("lamp"), owned.get("ada")];
+  for (let calls = 0; calls < 25; calls++) await Promise.all([lamp.call.add(1), ada.call.add(1)]);
+  await expect.poll(async () => (await show("early-copies", "lamp")).calls).toBeGreaterThan(0);
+  lamp.close();
+  const backups = join(directory, "early");
+  await cli(`backup ${backups} --keyspace early-copies --keyspace early-owned`);
+  await copies.delete("lamp");
+  await cli("del early-owned:served/{ada}");
+  const anew = await copies.open("lamp");
+  expect([await anew.call.add(1), await ada.call.add(1)]).toEqual([1, 1]);
+  anew.close();
+  // In case the new object has written a snapshot already.
+  await cli("exec DEL early-copies:replicated/{lamp}/snapshot");
+
+  const report = await cli(`restore ${backups} --merge`);
+  for (const way of WAYS) expect(report).toContain(`note: early-${way} has objects, and `);
+  expect(await ada.call.add(0)).toBe(1);
+  await expect(copies.open("lamp")).rejects.toThrow("does not reach back to its snapshot");
+  expect(await cli("object show early-copies:lamp")).toContain("does not reach back to its snapshot");
+
+  await copies.delete("lamp");
+  expect(await cli(`restore ${backups} --prefix early-copies:replicated/{lamp}/`)).not.toContain("note:");
+  expect((await copies.open("lamp")).state.total).toBe(25);
+});
+
 test("each call takes effect once while the keyspaces change their protocol and their shards", async () => {
   const { copies, owned } = await create("moved");
   await Promise.all([owned.serve(SERVER), (await open("moved")).owned.serve(SERVER)]);

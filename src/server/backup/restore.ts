@@ -3,6 +3,8 @@
  * replaces a key.
  */
 import { isDeepStrictEqual } from "node:util";
+import { REPLICATED_PREFIX } from "../../api/objects/replicated.ts";
+import { SERVED_PREFIX } from "../../api/objects/served.ts";
 import { isMerging, promisesOf } from "../../core/replications.ts";
 import { localityOf } from "../../node/catalog/locality.ts";
 import { summaryOf } from "../../node/catalog/keyspace.ts";
@@ -49,6 +51,11 @@ export const keyPrefixOf = (keyspace: string): string =>
 const renamed = ({ saved, into }: Transfer, key: string): string =>
   keyPrefixOf(into.name) + key.slice(keyPrefixOf(saved.spec.name).length);
 
+const isOfObject = ({ saved }: Transfer, key: string): boolean =>
+  [REPLICATED_PREFIX, SERVED_PREFIX].some((prefix) =>
+    key.startsWith(prefix, keyPrefixOf(saved.spec.name).length),
+  );
+
 function fits(saved: Spec, target: Spec): boolean {
   if (isMerging(saved.replication) || isMerging(target.replication))
     return saved.conflicts === target.conflicts;
@@ -62,6 +69,8 @@ export class Restore {
   readonly #supervision: Supervision;
   readonly #bytes: number;
   #bytesDone = 0;
+  /** The transfers in which keys of objects were sent. */
+  readonly #withObjects = new Set<Transfer>();
 
   constructor(endpoint: RestoreEndpoint, repository: Repository, plan: Plan, supervision: Supervision) {
     this.#endpoint = endpoint;
@@ -127,6 +136,12 @@ export class Restore {
       const { name } = transfer.into;
       const { restored, kept, expired, hidden } = await this.#keyspace(transfer);
       keyspaces.push({ name, restored, kept, expired });
+      if (kept > 0 && this.#withObjects.has(transfer))
+        notes.push(
+          `${name} has objects, and ${plural(kept, "key")} of it ${kept === 1 ? "was" : "were"} already there. ` +
+            "An object that was called before its keys were back lacks the backup's state, and a replicated " +
+            "one may not open. To get that state, stop its callers, delete its keys, and restore their prefix",
+        );
       if (hidden > 0)
         notes.push(
           `${plural(hidden, "key")} of ${name} ${hidden === 1 ? "begins" : "begin"} with the name of ` +
@@ -173,6 +188,7 @@ export class Restore {
       this.#supervision.signal.throwIfAborted();
       const pieces = decodeChunk(stored).filter(({ key }) => isWanted(key));
       if (pieces.length === 0) return { pieces, isBroken: false };
+      if (pieces.some(({ key }) => isOfObject(transfer, key))) this.#withObjects.add(transfer);
       const chunk = encodeChunk(pieces.map((piece) => ({ ...piece, key: renamed(transfer, piece.key) })));
       const tally = await this.#withRetries(() => this.#endpoint.keys(destination, chunk));
       for (const fate of Object.keys(total) as (keyof Tally)[]) total[fate] += tally[fate];

@@ -1,7 +1,13 @@
 /** The stored state and the recent calls of an object, as text for people. */
 import { z } from "zod";
 import { decodeEntry } from "../../../../api/objects/entry.ts";
-import { logKey, snapshotKey, SUMMARY_FIELD, summaryOf } from "../../../../api/objects/replicated.ts";
+import {
+  logKey,
+  replicatedSummary,
+  snapshotKey,
+  SUMMARY_FIELD,
+  summaryOf,
+} from "../../../../api/objects/replicated.ts";
 import { servedKey } from "../../../../api/objects/served.ts";
 import { stateText } from "../../../../api/objects/state-text.ts";
 import { call } from "../../../../api/types/call.ts";
@@ -19,6 +25,9 @@ const MAX_CALL_LENGTH = 500;
 const ENTRIES_PER_READ = 8;
 const MAX_READS = 12;
 const MAX_LOG_BYTES = 1024 * 1024;
+
+const FOREIGN_SNAPSHOT =
+  "Its log does not reach back to its snapshot, so no copy can open it. Delete its keys, and restore them.";
 
 const logged = z.strictObject({
   entry: z.string().describe("The id of its entry, which can hold several calls."),
@@ -107,10 +116,22 @@ async function recentCalls(keys: Keys, name: string, lastInState: string | null)
   return log;
 }
 
+/** A restore leaves such keys if a call has created the object anew before its log was back. */
+async function hasForeignSnapshot(keys: Keys, name: string): Promise<boolean> {
+  const lastInSnapshot = async () => (await keys(snapshotKey(name))(replicatedSummary()))?.entry;
+  const id = await lastInSnapshot();
+  if (id === undefined) return false;
+  const found = await keys(logKey(name))(call("xrange", [id, id], linkedEntriesOf));
+  // Later snapshots may have trimmed the entry meanwhile.
+  return found.length === 0 && id === (await lastInSnapshot());
+}
+
 export async function contentsOf(keys: Keys, object: Summary): Promise<Contents & Pick<Summary, "problem">> {
   const { way, problem } = object;
   if (problem !== null) return { problem, state: null, log: [] };
   try {
+    if (way === "replicated" && (await hasForeignSnapshot(keys, object.name)))
+      return { problem: FOREIGN_SNAPSHOT, state: null, log: [] };
     return { problem, ...(await (way === "replicated" ? replicated : served)(keys, object)) };
   } catch (error) {
     return { problem: problemOf(error), state: null, log: [] };
