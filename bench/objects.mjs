@@ -195,15 +195,15 @@ async function open() {
   const openings = [];
   while (openings.length < unlessSmoke(3 * flags.rounds, 1)) {
     const [reader] = await startClients(1, "active");
+    // Right before the opening, since an idle object gets a snapshot that leaves no call to replay.
+    await writer.ask("fill", randomBelow(Math.min(flags.history, 20_000) / 2), 1024);
     const opened = await reader.ask("open", "open");
     checkTotals("a new copy", opened, await writer.ask("acknowledged"));
     openings.push(opened.microseconds);
     await reader.stop();
-    // The next reader finds another number of calls behind the last snapshot.
-    await writer.ask("fill", randomBelow(Math.min(flags.history, 20_000) / 2), 1024);
   }
   console.log(
-    `\nopening an object with ${whole(flags.history)} calls in a new process: ` +
+    `\nopening an object with at least ${whole(flags.history)} calls in a new process: ` +
       `median ${ms(median(openings))} ms, longest ${ms(Math.max(...openings))} ms`,
   );
   await writer.stop();
