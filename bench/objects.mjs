@@ -13,8 +13,8 @@
  *   failover   the time from kill -9 of an owner until its objects answer again; --suspect sets suspectAfter
  *
  * `--callers 64,1024` measures the rates with each of these numbers of closed loops. `--profile` writes
- * processor profiles of the copies, servers and callers. `--smoke` only shows that the program works: see
- * lib/smoke.mjs.
+ * processor profiles of the nodes, copies, servers and callers. `--smoke` only shows that the program works:
+ * see lib/smoke.mjs.
  */
 import { fileURLToPath } from "node:url";
 import { Cluster, profileFlags, sleep } from "./lib/cluster.mjs";
@@ -50,7 +50,7 @@ const FAILOVER_TIMEOUT_US = 60e6;
 
 const ROWS = { rate, seen, open, passive, failover };
 const chosen = chosenNames(Object.keys(ROWS), flags.only);
-const cluster = new Cluster({ nodes: 3, port: flags.port });
+const cluster = new Cluster({ nodes: 3, port: flags.port, nodeFlags: profileFlags(flags.profile) });
 
 const sum = (numbers) => numbers.reduce((a, b) => a + b, 0);
 const ms = (microseconds, digits = 0) => (microseconds / 1000).toFixed(digits);
