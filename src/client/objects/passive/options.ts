@@ -18,8 +18,7 @@ export interface ObjectServerOptions {
   /** Its share of new objects, relative to the others. Default 1. */
   readonly weight?: number;
   /**
-   * Milliseconds of silence after which the other servers take over a server's objects. Give all servers the
-   * same. Default 500.
+   * Milliseconds of silence after which the other servers take over this one's objects. Default 500.
    */
   readonly suspectAfter?: Millis;
   /**

@@ -1,6 +1,7 @@
 /**
  * Finds dead servers long before their leases end. Each server counts up its field of one hash, and ends the
- * lease of a server whose count stands still while its own writes are answered promptly.
+ * lease of a server whose count stands still while its own writes are answered promptly. The field also has
+ * the server's `suspectAfter`, so that servers with different settings can run side by side.
  *
  * A short lease would be lost by all servers whenever the cluster is slow, and placing their objects again
  * would keep it slow. Ending a lease early is safe, because commits do not rely on it (SPEC.md, S1).
@@ -10,6 +11,7 @@ import * as directoryCalls from "../../../api/types/directory/calls.ts";
 import * as hashCalls from "../../../api/types/hash/calls.ts";
 import type { Call } from "../../../api/types/call.ts";
 import { arrayOf } from "../../../api/types/replies.ts";
+import type { NodeId } from "../../../core/ids.ts";
 import type { Millis } from "../../../core/machine.ts";
 import type { Reply } from "../../../core/reply.ts";
 import type { TimerHandle } from "../../../core/world.ts";
@@ -20,6 +22,16 @@ import type { Backend } from "./store.ts";
 
 /** The pulses that a server must miss. */
 const BEATS = 4;
+/** After an outage or a change of leader, clients find their way back to the shard up to this far apart. */
+const RECOVERY_MS = 2000;
+
+interface Seen {
+  readonly count: string;
+  /** How many of this server's pulses have found the count unchanged. */
+  readonly missed: number;
+  /** The count has not changed since an outage. */
+  readonly isRecovering: boolean;
+}
 
 interface PulseListener {
   onBeat(): void;
@@ -31,8 +43,10 @@ export class Pulse {
   readonly #key: Uint8Array;
   readonly #suspectAfter: Millis;
   readonly #listener: PulseListener;
-  /** Each server's count, and how many of this one's pulses have found it unchanged. */
-  #seen = new Map<string, { readonly count: string; readonly missed: number }>();
+  #seen = new Map<string, Seen>();
+  #leader: NodeId | null = null;
+  #hasFailed = false;
+  #count = 0;
   #confirmedAt: Millis = -Infinity;
   #timer: TimerHandle | null = null;
   #stopped = false;
@@ -63,15 +77,19 @@ export class Pulse {
     const { clock } = this.#backend.caller.driver;
     const sentAt = clock.now();
     const all = hashCalls.getAll();
+    const count = `${++this.#count} ${this.#suspectAfter}`;
     try {
-      const replies = await this.#write([hashCalls.increment(this.#backend.server, 1), all]);
-      // A slow answer says that the cluster or this process is in trouble, and nothing about the others.
-      if (clock.now() - sentAt > this.#suspectAfter / 2) this.#seen.clear();
+      const replies = await this.#write([hashCalls.set([[this.#backend.server, count]]), all]);
+      const took = clock.now() - sentAt;
+      const wasOutage = this.#hasNewLeader() || this.#hasFailed || took > this.#suspectAfter;
+      this.#hasFailed = false;
       this.#confirmedAt = clock.now();
-      if (!this.#stopped) this.#judge(all.decode(replies[1]!));
+      // A slow answer says that the cluster or this process is in trouble, and nothing about the others.
+      const isPrompt = !wasOutage && took <= this.#suspectAfter / 2;
+      if (!this.#stopped) this.#judge(all.decode(replies[1]!), isPrompt, wasOutage);
       this.#listener.onBeat();
     } catch (error) {
-      this.#seen.clear();
+      this.#hasFailed = true;
       this.#fail(error);
     }
     if (this.#stopped) return;
@@ -82,13 +100,30 @@ export class Pulse {
     );
   }
 
-  #judge(counts: readonly (readonly [Uint8Array, Uint8Array])[]): void {
+  #hasNewLeader(): boolean {
+    const { driver } = this.#backend.caller;
+    const group = driver.groupOfKey(this.#key);
+    const before = this.#leader;
+    this.#leader = (group === null ? null : driver.leaderOf(group)) ?? before;
+    return before !== null && before !== this.#leader;
+  }
+
+  #judge(
+    counts: readonly (readonly [Uint8Array, Uint8Array])[],
+    isPrompt: boolean,
+    wasOutage: boolean,
+  ): void {
     const before = this.#seen;
     this.#seen = new Map();
     for (const [server, count] of counts.map((pair) => pair.map(textOf) as [string, string])) {
       const known = before.get(server);
-      const missed = known?.count === count ? known.missed + 1 : 0;
-      if (missed < BEATS) this.#seen.set(server, { count, missed });
+      const isStill = known?.count === count;
+      const missed = isStill && isPrompt ? known.missed + 1 : 0;
+      const isRecovering = wasOutage || (isStill && known.isRecovering);
+      const itsOwn = Number(count.split(" ")[1]) || 0;
+      const allowed = Math.max(this.#suspectAfter, itsOwn) + (isRecovering ? RECOVERY_MS : 0);
+      if ((missed * this.#suspectAfter) / BEATS < allowed)
+        this.#seen.set(server, { count, missed, isRecovering });
       else this.#evict(server).catch((error: unknown) => this.#fail(error));
     }
   }
