@@ -20,7 +20,7 @@ import {
   termsOf,
 } from "./options.ts";
 import { Requests } from "./requests.ts";
-import { currentRun } from "./run.ts";
+import { currentRun, isInAbortedRun } from "./run.ts";
 import { ObjectServer } from "./server.ts";
 
 /** A reference to an object, wherever it lives. It holds nothing that needs closing. */
@@ -98,6 +98,8 @@ export class ServedKeyspace<T> {
 
   #call({ name: object, timeout = 0, signal }: Target, method: string, given: unknown[]): Promise<unknown> {
     return new Promise((resolve, reject) => {
+      // It would count as a call of the client, and be done again when the method runs at the next owner.
+      if (isInAbortedRun()) throw new KvorumError("aborted", "The method that makes this call was aborted.");
       const args = bytesOfText(this.#definition?.encodeCall(method, given) ?? encodeArguments(given));
       const requests = (this.#requests ??= new Requests(this.#caller, this.#names));
       const settle = (outcome: Answer | KvorumError): void => {

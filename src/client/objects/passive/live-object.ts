@@ -28,7 +28,7 @@ import type { Fields } from "./replies.ts";
 import { Run, type RunHost } from "./run.ts";
 import { CLOSE, type Connection, type ObjectSocket } from "./sockets.ts";
 import { type Backend, OutdatedError, Store } from "./store.ts";
-import { callId, type CallTask, event, mayBeRefused, type Task } from "./tasks.ts";
+import { callId, type CallTask, event, isCopyOf, mayBeRefused, type Task } from "./tasks.ts";
 
 const ALARM_BACKOFF: Backoff = { base: 1000, cap: 3_600_000 };
 /** A timer is set again after this long, in case the driver's clock has drifted from the cluster's. */
@@ -72,7 +72,7 @@ export class LiveObject implements RunHost {
   #isLoading = false;
   #failedAt: Millis = -Infinity;
   #running: { readonly task: Task; readonly run: Run; readonly image: Image } | null = null;
-  /** The last task of a commit that was refused, and the version of the hash that the commit expected. */
+  /** The only task of a commit that was refused, and the version of the hash that the commit expected. */
   #suspect: { readonly task: Task; readonly error: Error; readonly version: number } | null = null;
   #alarmTimer: { readonly alarm: Alarm; readonly timer: TimerHandle } | null = null;
   #onGone: (() => void) | null = null;
@@ -86,7 +86,7 @@ export class LiveObject implements RunHost {
     this.#store = new Store(host, name);
     this.#outbox = new Outbox(this.#store, {
       onCommitted: (ended) => this.#onCommitted(ended),
-      onFailed: (error, tasks, last) => this.#onFailed(error, tasks, last),
+      onFailed: (error, tasks, sole) => this.#onFailed(error, tasks, sole),
     });
   }
 
@@ -96,7 +96,10 @@ export class LiveObject implements RunHost {
 
   add(task: Task): void {
     const known = this.#open.get(task.id);
-    if (known !== undefined) {
+    if (known?.kind === "call" && task.kind === "call" && !isCopyOf(task, known)) {
+      // Once the first has committed, its stored reply tells whether they differ.
+      this.#host.settle(task, AGAIN);
+    } else if (known !== undefined) {
       this.#host.settle(task, null);
       if (known.kind !== "call" || task.kind !== "call") return;
       known.request = task.request;
@@ -126,7 +129,9 @@ export class LiveObject implements RunHost {
 
   /** Fails the running method. */
   abort(reason: KvorumError): void {
-    this.#running?.image.state.abort(ofTheCall(reason));
+    if (this.#running === null) return;
+    this.#running.run.isAborted = true;
+    this.#running.image.state.abort(ofTheCall(reason));
   }
 
   /** Gives up the running method without a reply, so that the next owner runs it again. */
@@ -332,10 +337,12 @@ export class LiveObject implements RunHost {
     this.#advance();
   }
 
-  #onFailed(error: Error, tasks: readonly Task[], last: Task): void {
+  #onFailed(error: Error, tasks: readonly Task[], sole: Task | null): void {
     const running = this.#running?.image === this.#image ? [this.#running.task] : NONE;
     this.#image = null;
-    this.#suspect = isTransient(error) ? null : { task: last, error, version: this.#store.version };
+    const isRefused = !isTransient(error);
+    this.#suspect = isRefused && sole !== null ? { task: sole, error, version: this.#store.version } : null;
+    if (isRefused && sole === null && !isConflict(error)) this.#outbox.separate(tasks.length);
     this.#queue = [...tasks, ...running, ...this.#queue];
     // The sockets may miss messages now, and no reply tells whether their own were committed.
     this.#dropSockets(CLOSE.moved, "moved");
@@ -353,7 +360,7 @@ export class LiveObject implements RunHost {
       const { image, version } = await this.#store.load(this.#token);
       this.#onLoaded(image, version);
     } catch (error) {
-      if (isTransient(error) || (error instanceof KvorumError && error.code === "conflict")) {
+      if (isTransient(error) || isConflict(error)) {
         await driver.sleep(RETRY_MS);
         this.#admitAgain((task) => task.kind !== "call" || task.deadline > driver.clock.now());
       } else await this.#onUnloadable(error);
@@ -439,6 +446,8 @@ export class LiveObject implements RunHost {
 
 const methodOf = (task: Task): string =>
   task.kind === "call" ? task.request.method : task.kind === "socket" ? task.hook : "onAlarm";
+
+const isConflict = (error: unknown): boolean => error instanceof KvorumError && error.code === "conflict";
 
 const failure = (thrown: unknown): Applied => ({ ok: false, error: recordOf(thrown), thrown });
 

@@ -30,8 +30,8 @@ interface Entry {
 
 interface OutboxListener {
   onCommitted(ended: readonly Ended[]): void;
-  /** `tasks`: all that were not committed, in order. The failed commit ended with `last`. */
-  onFailed(error: Error, tasks: readonly Task[], last: Task): void;
+  /** `tasks`: all that were not committed, in order. `sole`: the failed commit's, if it had only one. */
+  onFailed(error: Error, tasks: readonly Task[], sole: Task | null): void;
 }
 
 export class Outbox {
@@ -41,6 +41,8 @@ export class Outbox {
   readonly #entries: Entry[] = [];
   #bytes = 0;
   #isCommitting = false;
+  /** How many of the next calls commit alone, to find the one for which a shared commit was refused. */
+  #alone = 0;
 
   constructor(store: Store, listener: OutboxListener) {
     this.#store = store;
@@ -72,14 +74,21 @@ export class Outbox {
     );
   }
 
+  /** Commits each of the next `count` calls by itself. */
+  separate(count: number): void {
+    this.#alone = count;
+  }
+
   #commit(): void {
     if (this.#isCommitting || this.isEmpty) return;
     this.#isCommitting = true;
     let { ended: last, bytes } = this.#entries[0]!;
     const { fields } = last;
     let count = 1;
+    const available = this.#alone > 0 ? 1 : this.#entries.length;
+    if (this.#alone > 0) this.#alone--;
     // Writes of other keys commit alone, so that their refusal fails no other call.
-    for (; count < this.#entries.length && bytes < FULL_COMMIT_BYTES; count++) {
+    for (; count < available && bytes < FULL_COMMIT_BYTES; count++) {
       const next = this.#entries[count]!;
       if (last.writes.length + next.ended.writes.length > 0) break;
       last = next.ended;
@@ -97,7 +106,7 @@ export class Outbox {
         this.#listener.onFailed(
           error,
           entries.map(({ ended }) => ended.task),
-          last.task,
+          count === 1 ? last.task : null,
         );
     });
   }

@@ -41,6 +41,12 @@ export function currentRun(): Run | undefined {
   return scope !== undefined && !scope.ended && IS_RUN in scope.context ? (scope.context as Run) : undefined;
 }
 
+/** Whether the calling code is the rest of a method that was aborted, and could not be stopped. */
+export function isInAbortedRun(): boolean {
+  const running = currentScope()?.context;
+  return running !== undefined && IS_RUN in running && (running as Run).isAborted;
+}
+
 /** Not `instanceof`, because a class may import `servedContext` from another copy of the package. */
 const IS_RUN: unique symbol = Symbol.for("kvorum.objects.run.1");
 
@@ -78,6 +84,7 @@ export class Run implements ServedContext, Maker {
   hasSetAlarm = false;
   erases = false;
   hasEnded = false;
+  isAborted = false;
   readonly operations: Operation<unknown>[] = [];
   /** What its sockets do after the commit. */
   readonly effects: (() => void)[] = [];

@@ -66,6 +66,18 @@ class Account {
     await world.db.accounts.get(to).call.add(amount);
     await world.sim.sleep(delay);
   }
+  async lateTransfer(to: string, delay: number): Promise<void> {
+    await world.sim.sleep(delay);
+    await world.db.accounts.get(to).call.add(1);
+  }
+  /** Makes another call when it runs again. */
+  async fickle(to: string): Promise<number> {
+    const { call } = world.db.accounts.get(to);
+    return world.runs.push("fickle") === 2 ? call.slowly(1, 0) : call.add(2);
+  }
+  repeat(length: number): string {
+    return "x".repeat(length);
+  }
   async visit(names: string[], delay = 0): Promise<string> {
     await world.sim.sleep(delay);
     return names.length === 0 ? context().name : world.db.accounts.get(names[0]!).call.visit(names.slice(1));
@@ -227,6 +239,19 @@ describe("calls", () => {
   );
 
   test(
+    "that share a commit do not fail when the cluster refuses one of them",
+    play(async ({ connect, spawn }) => {
+      const options = {
+        keyspaces: { small: served(Account, { shards: 1, limits: { maxValueBytes: 2000 } }) },
+      };
+      await spawn("server", (db) => db.small.serve(), options).ready();
+      const { call } = (await connect(options)).small.get("ada");
+      const calls = [call.add(1), call.add(1), call.repeat(3000), call.add(1)];
+      expect(await Promise.all(calls.map(codeOf))).toEqual([1, 2, "too-large", 3]);
+    }),
+  );
+
+  test(
     "in a circle end in an error, also where two chains meet",
     play(async ({ db, serve }) => {
       await Promise.all([serve(), serve()]);
@@ -287,6 +312,58 @@ describe("owners", () => {
       ]);
     }),
   );
+
+  test(
+    "an aborted method makes no further call",
+    play(async ({ db, serve, sleep }) => {
+      const first = await serve();
+      const transfer = db.accounts.get("ada").call.lateTransfer("bob", 600);
+      await serve({ methodTimeout: 1000 });
+      await sleep(100);
+      await first.value!.close();
+      await transfer;
+      expect(await codeOf(db.accounts.get("ada").call.lateTransfer("bob", 1500))).toBe("aborted");
+      await sleep(1000);
+      expect(await db.accounts.get("bob").call.add(0)).toBe(1);
+    }),
+  );
+
+  test(
+    "a repeated method that makes another call fails, even while the first call waits",
+    play(async ({ db, serve, until, sleep }) => {
+      const [first, second] = [await serve(), await serve()];
+      const servers = db.directory("accounts:servers");
+      await servers.move("ada", first.value!.name);
+      await servers.move("bob", second.value!.name);
+      const busy = db.accounts.get("bob").call.slowly(10, 1500);
+      await until("bob is busy", () => world.runs.length === 1);
+      const fickle = codeOf(db.accounts.get("ada").call.fickle("bob"));
+      await sleep(200);
+      first.kill();
+      expect([await fickle, await busy]).toEqual(["idempotency-mismatch", 10]);
+      expect(await db.accounts.get("bob").call.add(0)).toBe(11);
+    }),
+  );
+
+  test(
+    "with different values of suspectAfter leave each other alone",
+    play(async ({ serve, sleep }) => {
+      await Promise.all([serve(), serve({ suspectAfter: 5000 })]);
+      await sleep(2500);
+      expect(world.errors).toEqual([]);
+    }),
+  );
+
+  test("keep their leases when nodes crash", () =>
+    simulate({ keyspaces, seed: 2, faults: ["node-crashes"] }, async ({ spawn, sleep }) => {
+      const errors: unknown[] = [];
+      const onError = (error: unknown): number => errors.push(error);
+      await Promise.all(
+        upTo(3).map((n) => spawn(`server ${n}`, (db) => db.accounts.serve({ onError })).ready()),
+      );
+      await sleep(8000);
+      expect(errors).toEqual([]);
+    }));
 
   test(
     "a paused owner commits nothing when it wakes",

@@ -76,6 +76,12 @@ export function callTask(from: string, request: Request, now: Millis): CallTask 
   };
 }
 
+/** For two calls with one id. A method that runs again may make another call in the place of the first. */
+export const isCopyOf = (copy: CallTask, known: CallTask): boolean =>
+  copy.args !== null && known.args !== null
+    ? copy.digest === known.digest
+    : copy.from === known.from && copy.request.number === known.request.number;
+
 /** What a task has that is not a call. */
 export const event = (id: string, stamp: number, isFirst: boolean, bytes = 0): Queued => ({
   id,
