@@ -4,6 +4,9 @@ import { context } from "../../../client/objects/context.ts";
 /** A whole number from 0 to `limit - 1`. `Math.random` is virtual in an application. */
 export const below = (limit: number): number => Math.floor(Math.random() * limit);
 
+/** The message of the only error that a method should throw. */
+export const ON_PURPOSE = "on purpose";
+
 export class Journal {
   ids: number[] = [];
   /** Of all calls so far, with the time and the random number that each was given. */
@@ -18,7 +21,7 @@ export class Journal {
 
   appendAndThrow(id: number): number {
     this.append(id);
-    throw new Error("on purpose");
+    throw new Error(ON_PURPOSE);
   }
 
   read(): [length: number, checksum: number] {

@@ -6,6 +6,7 @@ import type { ObjectPromises } from "../../checkers/objects.ts";
 import type { HistoryEvent, HistoryValue } from "../../history/event.ts";
 import type { Scheduler } from "../../scheduler.ts";
 import type { Simulation } from "../../testing/types.ts";
+import { ON_PURPOSE } from "./journal.ts";
 
 export interface ObjectWorkload<K extends Keyspaces> {
   readonly client: ClientOptions<K>;
@@ -49,10 +50,18 @@ export class Recorder {
     try {
       end("ok", await call());
     } catch (error) {
-      if (error instanceof MethodError) end("fail", null, error.message);
-      else if (error instanceof KvorumError) end(error.definite ? "fail" : "info", null, error.code);
+      if (error instanceof MethodError && error.message === ON_PURPOSE) end("fail", null, error.message);
+      else if (error instanceof KvorumError && error.code !== "bad-request")
+        end(error.definite ? "fail" : "info", null, error.code);
       else throw error;
     }
+  }
+
+  /** Records a call after the faults, and rejects if it fails: the checker accepts a history of failures. */
+  async demandAppend(key: string, append: (id: number) => Promise<number>): Promise<void> {
+    const value = this.nextId();
+    const end = this.#invoke({ session: "test", f: "append", key, value });
+    end("ok", await append(value));
   }
 
   /** Records something that was seen without waiting. */

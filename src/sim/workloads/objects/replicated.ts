@@ -68,6 +68,7 @@ export function replicatedObjects(options: SimulationOptions): ObjectWorkload<Ke
       const watcher = spawn("watcher", (own) => Promise.all(NAMES.map((key) => own.sim.open(key, QUIET))));
       await Promise.all([...old, ...holders(2, next)]);
       for (const [index, key] of NAMES.entries()) {
+        await recorder.demandAppend(key, async (id) => (await db.sim.open(key)).call.append(id));
         const { state } = await db.sim.open(key);
         recorder.see({ session: "test", f: "final", key }, [...state.ids]);
         recorder.see({ session: "test", f: "peek", key }, [state.ids.length, state.checksum]);

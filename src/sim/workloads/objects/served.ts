@@ -12,7 +12,6 @@ import { queue, type QueueOf } from "../../../client/queues/declare.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import { currentRuntime } from "../../application/globals.ts";
 import { checkedChoice } from "../../checkers/checked-choice.ts";
-import { mixOf } from "../../faults/mixes.ts";
 import type { SimulationOptions } from "../../simulate.ts";
 import type { Simulation } from "../../testing/types.ts";
 import { below, Journal } from "./journal.ts";
@@ -33,8 +32,6 @@ const NAMES_LAST_MS = 1_500;
 const WITH_EFFECTS = "effects";
 /** All alarms have rung within this time after the last fault and call. */
 const ALARM_LIMIT_MS = 15_000;
-/** By default, a pulse must be answered sooner than a write between distant regions is. */
-const DISTANT = { suspectAfter: 2_000 };
 
 /** `own` returns the client of the process that serves the class. */
 function classOf(own: () => Database<Keyspaces>): new () => ServedJournal {
@@ -69,7 +66,6 @@ function classOf(own: () => Database<Keyspaces>): new () => ServedJournal {
 export function servedObjects(options: SimulationOptions): ObjectWorkload<Keyspaces> {
   const effects = queue<Effect>({ shards: 1 });
   const choice = checkedChoice(options) as { readonly replication: "raft" };
-  const timing = mixOf(options.mix).world?.regionDelay === undefined ? {} : DISTANT;
 
   function spawnServer({ spawn, sleep }: Simulation<Keyspaces>, name: string, isHealed: () => boolean): void {
     let own: Database<Keyspaces>;
@@ -80,11 +76,7 @@ export function servedObjects(options: SimulationOptions): ObjectWorkload<Keyspa
     const serve = async (db: Database<Keyspaces>): Promise<void> => {
       own = db;
       for (;;) {
-        const server = await db.sim.serve({
-          ...timing,
-          idle: 500 + below(3_000),
-          onError: throwUnlessOfKvorum,
-        });
+        const server = await db.sim.serve({ idle: 500 + below(3_000), onError: throwUnlessOfKvorum });
         await sleep(below(8_000));
         if (isHealed()) return;
         await (below(3) > 0 ? server.drain() : server.close()).catch(throwUnlessOfKvorum);
@@ -167,7 +159,9 @@ async function effectsIn({ effects }: Database<Keyspaces>): Promise<readonly Eff
 
 async function recordEnd(simulation: Simulation<Keyspaces>, recorder: Recorder): Promise<void> {
   const { db } = simulation;
-  // Before the last calls, since a call wakes an object whose alarm has been forgotten.
+  const last = `${WITH_EFFECTS} last`;
+  await recorder.demandAppend(last, (id) => db.sim.get(last).call.appendWithEffects(id));
+  // Before the lists are read, since a call wakes an object whose alarm has been forgotten.
   const incomplete = (await settledEffects(simulation)) === null ? await effectsIn(db) : null;
   const keys = recorder.objects();
   for (const [index, list] of (await Promise.all(keys.map((key) => db.sim.get(key).call.list()))).entries())
