@@ -38,7 +38,7 @@ export async function runWithSeed<K extends Keyspaces>(
   return { seed, duration, faults: stage.faults.told, fingerprint: scheduler.hash, failure, pending };
 }
 
-function startCluster(seed: number, nodes: number): SimulatedCluster {
+export function startCluster(seed: number, nodes: number): SimulatedCluster {
   const cluster = new SimulatedCluster({ seed, nodes, defaultShards: 1, peerVersion: PEER_VERSION });
   cluster.start();
   const isUpToDate = (): boolean =>
