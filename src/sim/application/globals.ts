@@ -40,6 +40,7 @@ export const currentRuntime = (): Runtime | undefined => current.getStore();
 class VirtualTimer {
   readonly #arm: () => TimerHandle;
   #handle: TimerHandle;
+  #isClosed = false;
 
   constructor({ clock }: Runtime, delay: number, repeats: boolean, callback: Callback, args: unknown[]) {
     const fire = AsyncResource.bind(() => callback(...args));
@@ -52,13 +53,14 @@ class VirtualTimer {
   }
 
   close(): this {
+    this.#isClosed = true;
     this.#handle.cancel();
     return this;
   }
 
   refresh(): this {
     this.#handle.cancel();
-    this.#handle = this.#arm();
+    if (!this.#isClosed) this.#handle = this.#arm();
     return this;
   }
 
@@ -118,23 +120,31 @@ function randomUuid({ random }: Runtime): string {
   return "xxxxxxxx-xxxx-4xxx-yxxx-xxxxxxxxxxxx".replace(/[xy]/g, (mark) => digit(mark).toString(16));
 }
 
-/** Puts a proxy in the place of a function. Returns a function that undoes this. */
-function intercept(owner: object, name: string, handler: ProxyHandler<Callback>): () => void {
+/** Each undoes one replacement. */
+const undoers: (() => void)[] = [];
+
+/** Puts a proxy in the place of a function, until `restoreAll`. */
+function intercept(owner: object, name: string, handler: ProxyHandler<Callback>): void {
   const own = Object.getOwnPropertyDescriptor(owner, name);
   const real = Reflect.get(owner, name) as Callback | undefined;
   // Jest's jsdom environment lacks some.
-  if (real === undefined) return () => undefined;
+  if (real === undefined) return;
   const value = new Proxy(real, handler);
   Object.defineProperty(owner, name, { value, configurable: true, writable: true });
-  return () => void (own ? Object.defineProperty(owner, name, own) : Reflect.deleteProperty(owner, name));
+  undoers.push(() => {
+    // Another test has put its mock there, or has removed the mock that was wrapped.
+    if (Reflect.get(owner, name) !== value) return;
+    if (own) Object.defineProperty(owner, name, own);
+    else Reflect.deleteProperty(owner, name);
+  });
 }
 
 function virtualize<Args extends unknown[]>(
   owner: object,
   name: string,
   virtual: (runtime: Runtime, ...args: Args) => unknown,
-): () => void {
-  return intercept(owner, name, {
+): void {
+  intercept(owner, name, {
     apply(real, self, args) {
       const runtime = current.getStore();
       return runtime === undefined ? Reflect.apply(real, self, args) : virtual(runtime, ...(args as Args));
@@ -142,7 +152,7 @@ function virtualize<Args extends unknown[]>(
   });
 }
 
-function replaceAll(): readonly (() => void)[] {
+function replaceAll(): void {
   const timer =
     (repeats: boolean) =>
     (runtime: Runtime, callback: Callback, delay: unknown, ...args: unknown[]): VirtualTimer =>
@@ -152,34 +162,41 @@ function replaceAll(): readonly (() => void)[] {
       handle instanceof VirtualTimer ? void handle.close() : Reflect.apply(real, self, [handle]),
   };
   const { queueMicrotask } = globalThis;
-  return [
-    virtualize(globalThis, "setTimeout", timer(false)),
-    virtualize(globalThis, "setInterval", timer(true)),
-    virtualize(
-      globalThis,
-      "setImmediate",
-      (runtime, callback: Callback, ...args: unknown[]) =>
-        new VirtualTimer(runtime, 0, false, callback, args),
-    ),
-    ...["clearTimeout", "clearInterval", "clearImmediate"].map((name) => intercept(globalThis, name, clear)),
-    virtualize(globalThis, "queueMicrotask", (runtime, task: () => void) =>
-      queueMicrotask(() => runAs(runtime, task)),
-    ),
-    virtualize(timerPromises, "setTimeout", sleep),
-    virtualize(AbortSignal, "timeout", timeoutSignal),
-    virtualize(performance, "now", ({ clock }) => clock.now()),
-    virtualize(Date, "now", dateOf),
-    intercept(globalThis, "Date", {
-      construct(real, args, target) {
-        const runtime = args.length === 0 ? current.getStore() : undefined;
-        return Reflect.construct(real, runtime === undefined ? args : [dateOf(runtime)], target) as Date;
-      },
-    }),
-    virtualize(Math, "random", ({ random }) => random.next()),
-    virtualize(crypto, "getRandomValues", fillRandomly),
-    virtualize(crypto, "randomUUID", randomUuid),
-    virtualize(nodeCrypto, "randomUUID", randomUuid),
-  ];
+  virtualize(globalThis, "setTimeout", timer(false));
+  virtualize(globalThis, "setInterval", timer(true));
+  virtualize(
+    globalThis,
+    "setImmediate",
+    (runtime, callback: Callback, ...args: unknown[]) => new VirtualTimer(runtime, 0, false, callback, args),
+  );
+  for (const name of ["clearTimeout", "clearInterval", "clearImmediate"]) intercept(globalThis, name, clear);
+  virtualize(globalThis, "queueMicrotask", (runtime, task: () => void) =>
+    queueMicrotask(() => runAs(runtime, task)),
+  );
+  virtualize(timerPromises, "setTimeout", sleep);
+  virtualize(AbortSignal, "timeout", timeoutSignal);
+  virtualize(performance, "now", ({ clock }) => clock.now());
+  virtualize(Date, "now", dateOf);
+  intercept(globalThis, "Date", {
+    construct(real, args, target) {
+      const runtime = args.length === 0 ? current.getStore() : undefined;
+      return Reflect.construct(real, runtime === undefined ? args : [dateOf(runtime)], target) as Date;
+    },
+  });
+  virtualize(Math, "random", ({ random }) => random.next());
+  virtualize(crypto, "getRandomValues", fillRandomly);
+  virtualize(crypto, "randomUUID", randomUuid);
+  virtualize(nodeCrypto, "randomUUID", randomUuid);
+  syncBuiltinESMExports();
+  process.on("unhandledRejection", onUnhandledRejection);
+}
+
+function restoreAll(): void {
+  process.off("unhandledRejection", onUnhandledRejection);
+  for (const undo of undoers.splice(0).reverse()) undo();
+  syncBuiltinESMExports();
+  // Tracking contexts slows down every promise of the process.
+  current.disable();
 }
 
 /** Node.js calls this in the context of the promise. */
@@ -191,24 +208,13 @@ function onUnhandledRejection(reason: unknown): void {
 }
 
 let simulations = 0;
-let undoers: readonly (() => void)[] = [];
 
 /** Keeps the globals replaced until `task` has settled. Any number of tasks may run at once. */
 export async function withVirtualGlobals<T>(task: () => Promise<T>): Promise<T> {
-  if (simulations++ === 0) {
-    undoers = replaceAll();
-    syncBuiltinESMExports();
-    process.on("unhandledRejection", onUnhandledRejection);
-  }
   try {
+    if (simulations++ === 0) replaceAll();
     return await task();
   } finally {
-    if (--simulations === 0) {
-      process.off("unhandledRejection", onUnhandledRejection);
-      for (const undo of undoers.toReversed()) undo();
-      syncBuiltinESMExports();
-      // Tracking contexts slows down every promise of the process.
-      current.disable();
-    }
+    if (--simulations === 0) restoreAll();
   }
 }

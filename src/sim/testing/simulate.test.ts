@@ -174,6 +174,32 @@ test("globals are virtual only within a simulation, also while several run at on
   expect(globals()).toEqual(before);
 });
 
+test("the end of a simulation leaves alone what another test has done to a global", async () => {
+  const { random } = Math;
+  Math.random = () => 0;
+  const simulation = simulate(CALM, () => undefined);
+  Math.random = random;
+  await simulation;
+  expect(Math.random).toBe(random);
+});
+
+test("the globals are restored if one cannot be replaced", async () => {
+  const before = setTimeout;
+  vi.stubGlobal("crypto", Object.freeze({ randomUUID }));
+  const outcome = await simulate(CALM, () => undefined).catch((error: unknown) => error);
+  vi.unstubAllGlobals();
+  expect(outcome).toBeInstanceOf(TypeError);
+  expect(setTimeout).toBe(before);
+});
+
+test("a timer that was cleared stays so when it is refreshed", () =>
+  simulate(CALM, async ({ sleep }) => {
+    const timer = setTimeout(() => expect.fail("fired"), 5);
+    clearTimeout(timer);
+    timer.refresh();
+    await sleep(10);
+  }));
+
 test.each([
   [{ seeds: 0 }, "seeds must be a whole number from 1, not 0."],
   [{ seed: "7" }, 'seed must be a whole number from 0, not "7".'],
