@@ -338,9 +338,7 @@ export class Follower<T extends object> {
     });
   }
 
-  /**
-   * Appends an entry, and applies the log up to it. An error is indefinite only if the entry may be there.
-   */
+  /** Appends an entry, and applies the log up to it. An error is indefinite only if it may be there. */
   async #append(encode: () => Uint8Array, batch?: Batch): Promise<void> {
     const { driver, store } = this.#site;
     const deadline = driver.clock.now() + this.#options.timeout;
@@ -348,7 +346,8 @@ export class Follower<T extends object> {
       if (mustRead || this.#needsLoad || this.error !== null) await this.sync().catch(refuseAsUnsent);
       if (driver.clock.now() >= deadline)
         throw new KvorumError("overloaded", `This copy does not catch up with the log of "${store.name}".`);
-      if (this.#needsLoad) continue;
+      // A copy that has stopped since the read has told its callers that nothing was sent.
+      if (this.#needsLoad || this.error !== null) continue;
       const replica = this.#replica;
       const after = replica.id;
       const appended = store.append(after, encode()).then((entries) => this.#take(replica, after, entries));
