@@ -25,6 +25,7 @@ import { binaryString } from "../../../core/bytes.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { Reply } from "../../../core/reply.ts";
 import type { Caller } from "../../calls/caller.ts";
+import { closedError } from "../../errors.ts";
 import type { Names } from "../../keyspaces/names.ts";
 import { damaged } from "./errors.ts";
 import type { Snapshot } from "./replica.ts";
@@ -34,6 +35,10 @@ const MAX_PIECE_BYTES = 1024 * 1024;
 /** What a node stores with the value of an entry. */
 const ENTRY_OVERHEAD_BYTES = 64;
 const SNAPSHOT_TIMEOUT_MS = 30_000;
+/** The cluster version that has `.xadd-after`. */
+const APPEND_VERSION = 5;
+/** How long the client waits for a newer topology, in case its own is from before an upgrade. */
+const UPGRADE_GRACE_MS = 1000;
 
 export interface Page {
   readonly entries: readonly LinkedEntry[];
@@ -112,8 +117,25 @@ export class ObjectStore {
    * Returns all entries after `after`, up to the new one. Throws `conflict` if the writer must read first.
    */
   async append(after: string, value: Uint8Array): Promise<LinkedEntry[]> {
+    if (!this.#canAppend) await this.#awaitUpgrade();
     const { name, args, decode } = appendAfter(this.log, this.latest, after, value);
     return decode(await this.#write({ kind: "command", name, args }));
+  }
+
+  /** An older node takes an unknown command for a broken connection, and ends all requests on it. */
+  get #canAppend(): boolean {
+    return (this.#caller.driver.topology?.clusterVersion ?? 0) >= APPEND_VERSION;
+  }
+
+  async #awaitUpgrade(): Promise<void> {
+    const { driver } = this.#caller;
+    for (const end = driver.clock.now() + UPGRADE_GRACE_MS; !this.#canAppend;) {
+      if (driver.closed) throw closedError();
+      if (driver.clock.now() >= end)
+        throw new KvorumError("upgrade-pending", "Replicated objects need all nodes upgraded.");
+      driver.transport.refresh();
+      await driver.sleep(UPGRADE_GRACE_MS / 10);
+    }
   }
 
   summary(): Promise<ReplicatedSummary | null> {

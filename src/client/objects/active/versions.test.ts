@@ -95,3 +95,17 @@ test("an old copy that slept through the upgrade learns that its call was not ap
     }
     await expect(sleeper.call.add("late")).rejects.toMatchObject({ code: "outdated" });
   }));
+
+test("no call is sent to nodes of an earlier release", () =>
+  told(
+    async (scene) => {
+      const { copy } = await scene.process(V1);
+      await expect(copy.call.add("a")).rejects.toMatchObject({
+        code: "upgrade-pending",
+        definite: true,
+        message: "Replicated objects need all nodes upgraded.",
+      });
+    },
+    {},
+    { nodes: 1, peerVersion: 4 },
+  ));
