@@ -78,3 +78,16 @@ test("a copy that was away when the others wrote a snapshot stops at it", () =>
     await scene.eventually("the stop", () => bad.copy.error !== null);
     expect(bad.copy.error!.message).toContain("at call 2, mark(): it differs from the newest snapshot");
   }));
+
+test("an upgrade in the middle of a vote does not let the wrong copy write a snapshot", () =>
+  told(async (scene) => {
+    const right = tapeWith(() => "");
+    const [, bad] = [await scene.process(right), await scene.process(tapeWith(() => "!"))];
+    await bad.copy.call.mark();
+    await scene.sleep(500);
+    const upgraded = replicated(Tape, { version: 2, previous: right });
+    await scene.process(upgraded);
+    await scene.sleep(5000);
+    const late = await scene.process(upgraded);
+    expect([late.copy.state.items.join(), bad.errors]).toEqual(["mark", ["outdated"]]);
+  }));

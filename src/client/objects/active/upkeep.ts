@@ -104,7 +104,8 @@ export class Upkeep<T extends object> {
    */
   async handOver(replica: Replica<T>): Promise<void> {
     const { driver, writer } = this.#site;
-    if (replica.backlog.calls === 0 || replica.digests.lost(writer) !== undefined) return;
+    // The upgrade has cut the vote short, so the copy that leads may be the wrong one.
+    if (replica.backlog.calls === 0 || replica.digests.disputes.length > 0) return;
     if (replica.lastCaller !== writer) await driver.sleep(SPREAD_MS * (0.5 + 2 * driver.random.next()));
     const until = replica.id;
     for (let attempt = 1; attempt <= MAX_HANDOVER_ATTEMPTS; attempt++) {
