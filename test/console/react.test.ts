@@ -41,22 +41,19 @@ test("components follow an object without tearing, and unchanged parts keep thei
 
   await page.getByText("score").click();
   await expect.poll(() => game.state.total).toBe(1);
-  let isScoring = true;
-  const scoring = (async (): Promise<void> => {
-    // oxlint-disable-next-line no-unmodified-loop-condition -- The test ends it.
-    while (isScoring) await Promise.all([game.call.score("bob"), page.waitForTimeout(50)]);
-  })();
   await page.getByText("more").click();
-  await page.locator("i").nth(29).waitFor();
-  isScoring = false;
-  await scoring;
+  // Few calls, since each makes the page render all its slow cells again.
+  for (let calls = 0; calls < 5; calls++)
+    await Promise.all([game.call.score("bob"), page.waitForTimeout(50)]);
   await expect.poll(() => page.locator("i").allTextContents()).toEqual(Array(30).fill(`${game.state.total}`));
   expect(await page.evaluate("seen.tears")).toEqual([]);
   // Strict mode renders twice when it mounts.
   expect(await page.evaluate("[...seen.rows].filter(({ points }) => points === 0).length")).toBeLessThan(3);
 
-  await page.evaluate("console.error = () => {}");
+  // The hook returns the copy's error, which the copy also logs.
+  await page.evaluate("seen.logged = []; void (console.error = (error) => seen.logged.push(String(error)))");
   await db.scores.delete("game");
   await page.getByText("deleted").waitFor();
+  expect(await page.evaluate("seen.logged")).toEqual(['KvorumError: "game" was deleted.']);
   db.close();
 });
