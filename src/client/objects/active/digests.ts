@@ -61,6 +61,13 @@ export class Digests {
     return this.#confirmed < this.calls;
   }
 
+  /** Whether there are disputes, and in each more than half of the votes are for this copy's digest. */
+  get hasMajority(): boolean {
+    const isWon = ({ votes, own }: Dispute): boolean =>
+      2 * [...votes.values()].filter((digest) => digest === own).length > votes.size;
+    return this.#disputes.length > 0 && this.#disputes.every(isWon);
+  }
+
   add(method: string, digest: number): void {
     this.#methods.push(method);
     if (this.#digests.push(digest) > MAX_CALLS) this.#forget(this.calls - MAX_CALLS / 2);

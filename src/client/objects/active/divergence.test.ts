@@ -91,3 +91,17 @@ test("an upgrade in the middle of a vote does not let the wrong copy write a sna
     const late = await scene.process(upgraded);
     expect([late.copy.state.items.join(), bad.errors]).toEqual(["mark", ["outdated"]]);
   }));
+
+test("a wrong program that is started again and again does not outvote the others", () =>
+  told(async (scene) => {
+    const [right, wrong] = [tapeWith(() => ""), tapeWith(() => "!")];
+    const goods = [await scene.process(right), await scene.process(right)];
+    await (await scene.process(wrong)).copy.call.mark();
+    for (let starts = 0; starts < 3; starts++) {
+      await scene.sleep(2500);
+      await scene.process(wrong);
+    }
+    await scene.sleep(2500);
+    expect(goods.map(({ errors }) => errors)).toEqual([[], []]);
+    expect((await scene.process(right)).copy.state.items.join()).toBe("mark");
+  }));

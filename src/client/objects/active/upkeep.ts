@@ -128,7 +128,9 @@ export class Upkeep<T extends object> {
   /** Whether any copy should write a snapshot, and not only the last caller. */
   get #isOverdue(): boolean {
     const replica = this.#host.replica();
-    return replica.backlog.requested || urgency(replica, this.#snapshotEvery) >= 2;
+    // Until a snapshot ends a dispute, a wrong program gains a vote whenever it is started again.
+    const isDecided = !this.#isDisputed && replica.digests.hasMajority;
+    return isDecided || replica.backlog.requested || urgency(replica, this.#snapshotEvery) >= 2;
   }
 
   #after(name: TimerName, delay: Millis, fire: () => void): void {
@@ -196,8 +198,9 @@ export class Upkeep<T extends object> {
     }
     if (round !== this.#round) return;
     const lost = this.#host.replica().digests.lost(this.#site.writer);
-    if (lost === undefined) this.#isDisputed = false;
-    else this.#host.stop(diverged(this.#site.store.name, lost, "the other copies"));
+    if (lost !== undefined) return this.#host.stop(diverged(this.#site.store.name, lost, "the other copies"));
+    this.#isDisputed = false;
+    if (this.#isOverdue) this.#stepIn();
   }
 
   /** Never rejects. */
