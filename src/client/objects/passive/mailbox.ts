@@ -40,6 +40,12 @@ const LIFETIME_MS = 10_000;
 const CLOCK_PERIOD_MS = 60_000;
 const LAYOUT_PERIOD_MS = 2_000;
 
+interface Piece {
+  readonly recipient: string;
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+}
+
 interface MailListener {
   /**
    * The mailbox has begun to receive, and knows the time. Called again after a gap in which mail was lost.
@@ -69,7 +75,9 @@ export class Mailbox {
   readonly #stopFollowing: () => void;
   /** This turn's packets, by recipient. */
   readonly #packets = new Map<string, ByteWriter>();
-  readonly #unsent: { readonly key: Uint8Array; readonly value: Uint8Array }[] = [];
+  readonly #unsent: Piece[] = [];
+  /** The writes that the driver has not settled, with the times at which they began, oldest first. */
+  readonly #flying = new Map<Piece, Millis>();
   readonly #partial = new Map<string, Map<number, Uint8Array>>();
   #watched: { readonly watch: ShardWatch; readonly group: GroupId; leader: NodeId | null } | null = null;
   #isWatching = false;
@@ -122,6 +130,16 @@ export class Mailbox {
       this.#packets.set(recipient, (writer = new ByteWriter(1024)));
     } else if (writer.length >= FULL_PACKET_BYTES) this.#post(recipient, writer.finish());
     return writer;
+  }
+
+  /** The recipients of mail that the driver has been trying to write since `time` or earlier. */
+  stalledSince(time: Millis): Set<string> {
+    const recipients = new Set<string>();
+    for (const [{ recipient }, began] of this.#flying) {
+      if (began > time) break;
+      recipients.add(recipient);
+    }
+    return recipients;
   }
 
   /** Stops receiving. Resolves when the mail that it was given has left, or has failed to. */
@@ -224,13 +242,15 @@ export class Mailbox {
       writer.varint(pieces);
       writer.raw(piece);
       this.#unsentBytes += writer.length;
-      this.#unsent.push({ key, value: writer.finish() });
+      this.#unsent.push({ recipient, key, value: writer.finish() });
     }
   }
 
   #send(): void {
     while (this.#unsent.length > 0 && this.#flyingBytes < MAX_FLYING_BYTES) {
-      const { key, value } = this.#unsent.shift()!;
+      const piece = this.#unsent.shift()!;
+      const { key, value } = piece;
+      this.#flying.set(piece, this.#caller.driver.clock.now());
       this.#unsentBytes -= value.length;
       this.#flyingBytes += value.length;
       // Callers count the copies of a call (S6), so a packet must not arrive twice.
@@ -238,6 +258,7 @@ export class Mailbox {
         .write(this.#at(key), { kind: "command", ...setting(key, value) }, "conditional")
         .catch((error: unknown) => this.#fail(error))
         .then(() => {
+          this.#flying.delete(piece);
           this.#flyingBytes -= value.length;
           return this.#send();
         });

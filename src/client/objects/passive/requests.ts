@@ -30,7 +30,8 @@ import { type Answer, readAnswer, refusalOf, writeRequest } from "./messages.ts"
 import { MAX_OPEN_CALLS } from "./options.ts";
 
 const TICK_MS = 100;
-const REPEAT_AFTER_MS = 500;
+/** Grows with the unanswered copies of a call: in a busy cluster, they would crowd out its commit. */
+const REPEATS: Backoff = { base: 500, cap: 8_000 };
 const BACKOFF: Backoff = { base: 2, cap: 200 };
 /** Larger arguments are not repeated until the owner says that it lacks them. */
 const MAX_REPEATED_BYTES = 1024;
@@ -72,6 +73,8 @@ interface Pending {
   unanswered: number;
   isSent: boolean;
   repeatAt: Millis;
+  /** The server that got the last copy. */
+  server: string;
   /**
    * The lease of the server that was last sent the arguments, unless it has said that it lacks them; else 0.
    */
@@ -145,6 +148,7 @@ export class Requests {
       unanswered: madeBy?.maker.isFirst === false ? 1 : 0,
       isSent: false,
       repeatAt: 0,
+      server: "",
       lease: 0,
       previous: line.last,
       next: null,
@@ -194,8 +198,9 @@ export class Requests {
         waiters: madeBy?.maker.waiters() ?? [],
       });
       call.isSent = true;
+      call.server = owner.name;
       call.lease = owner.lease;
-      call.repeatAt = now + REPEAT_AFTER_MS;
+      call.repeatAt = now + delayAfter(call.unanswered, REPEATS);
     }
   }
 
@@ -238,7 +243,9 @@ export class Requests {
     this.#timer = this.#driver.clock.setTimer(TICK_MS, () => {
       const now = this.#driver.clock.now();
       for (const call of this.#pending.values()) if (call.deadline <= now) this.#expire(call);
-      this.#repeat(({ repeatAt }) => repeatAt <= now);
+      // While the driver still retries the earlier mail, a further copy would only add to the load.
+      const stalled = this.#mailbox.stalledSince(now - REPEATS.base / 2);
+      this.#repeat(({ repeatAt, server }) => repeatAt <= now && !stalled.has(server));
       this.#timer = null;
       if (this.#pending.size > 0) this.#keepTicking();
     });
