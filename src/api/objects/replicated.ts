@@ -15,9 +15,6 @@ export const latestKey = (name: string): string => `${logKey(name)}/latest`;
 /** A hash with the summary and the pieces of the state. */
 export const snapshotKey = (name: string): string => `${REPLICATED_PREFIX}${name}}/snapshot`;
 
-/** One `DEL` of these keys deletes the object. */
-export const replicatedKeys = (name: string): string[] => [logKey(name), latestKey(name), snapshotKey(name)];
-
 /** The name of the object whose log has this key; null for any other key. */
 export const replicatedName = (key: string): string | null =>
   key.startsWith(REPLICATED_PREFIX) && key.endsWith(LOG_SUFFIX)
