@@ -132,14 +132,12 @@ export class Mailbox {
     return writer;
   }
 
-  /** The recipients of mail that the driver has been trying to write since `time` or earlier. */
-  stalledSince(time: Millis): Set<string> {
-    const recipients = new Set<string>();
-    for (const [{ recipient }, began] of this.#flying) {
-      if (began > time) break;
-      recipients.add(recipient);
-    }
-    return recipients;
+  /** By recipient, when the driver began the oldest write of mail that it has not settled. */
+  writingSince(): Map<string, Millis> {
+    const oldest = new Map<string, Millis>();
+    for (const [{ recipient }, began] of this.#flying)
+      if (!oldest.has(recipient)) oldest.set(recipient, began);
+    return oldest;
   }
 
   /** Stops receiving. Resolves when the mail that it was given has left, or has failed to. */

@@ -73,7 +73,8 @@ interface Pending {
   unanswered: number;
   isSent: boolean;
   repeatAt: Millis;
-  /** The server that got the last copy. */
+  /** When the last copy was sent, and to which server. */
+  sentAt: Millis;
   server: string;
   /**
    * The lease of the server that was last sent the arguments, unless it has said that it lacks them; else 0.
@@ -148,6 +149,7 @@ export class Requests {
       unanswered: madeBy?.maker.isFirst === false ? 1 : 0,
       isSent: false,
       repeatAt: 0,
+      sentAt: 0,
       server: "",
       lease: 0,
       previous: line.last,
@@ -198,9 +200,11 @@ export class Requests {
         waiters: madeBy?.maker.waiters() ?? [],
       });
       call.isSent = true;
+      call.sentAt = now;
       call.server = owner.name;
       call.lease = owner.lease;
-      call.repeatAt = now + delayAfter(call.unanswered, REPEATS);
+      // The copies of a method's call carry its waiters, so later copies would find a circle later.
+      call.repeatAt = now + (madeBy === null ? delayAfter(call.unanswered, REPEATS) : REPEATS.base);
     }
   }
 
@@ -243,9 +247,13 @@ export class Requests {
     this.#timer = this.#driver.clock.setTimer(TICK_MS, () => {
       const now = this.#driver.clock.now();
       for (const call of this.#pending.values()) if (call.deadline <= now) this.#expire(call);
-      // While the driver still retries the earlier mail, a further copy would only add to the load.
-      const stalled = this.#mailbox.stalledSince(now - REPEATS.base / 2);
-      this.#repeat(({ repeatAt, server }) => repeatAt <= now && !stalled.has(server));
+      // While the driver still retries the last copy's mail, a further copy would only add to the load. Later
+      // mail does not count: on a slow link some is always under way, and a lost call would wait for ever.
+      const since = this.#mailbox.writingSince();
+      this.#repeat(
+        ({ repeatAt, sentAt, server }) =>
+          repeatAt <= now && (since.get(server) ?? Infinity) > sentAt + TICK_MS,
+      );
       this.#timer = null;
       if (this.#pending.size > 0) this.#keepTicking();
     });

@@ -1,8 +1,10 @@
 /** Served objects on whole nodes in virtual time. */
-import { describe, expect, test, vi } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { extent } from "../../../../test/extent.ts";
 import { type Progress, servedKey } from "../../../api/objects/served.ts";
+import { binaryString } from "../../../core/bytes.ts";
 import { simulate, type SimulatedProcess, type Simulation } from "../../../sim/testing/index.ts";
+import { Caller } from "../../calls/caller.ts";
 import {
   bytes,
   context,
@@ -150,6 +152,21 @@ const codeOf = (call: Promise<unknown>): Promise<unknown> =>
   call.catch(({ code }: { code: unknown }) => code);
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, at) => at + 1);
 
+/** Lets a test delay or lose the mail for servers. Packets are numbered from 1. */
+function interceptMail(deliver: (send: () => Promise<unknown>, packet: number) => unknown): void {
+  const { write } = Caller.prototype;
+  let packets = 0;
+  const spy = vi.spyOn(Caller.prototype, "write").mockImplementation(async function (this: Caller, ...args) {
+    const [, operation] = args;
+    const send = () => write.apply(this, args);
+    if (operation.kind !== "command" || !binaryString(operation.args[0]!).includes("mail/{server"))
+      return send();
+    await deliver(send, ++packets);
+    return null;
+  });
+  onTestFinished(() => spy.mockRestore());
+}
+
 class FakeSocket implements WebSocketLike {
   readonly got: unknown[] = [];
   readonly #listeners = new Map<string, (event: { data: unknown }) => void>();
@@ -262,6 +279,38 @@ describe("calls", () => {
       const met = await Promise.all([visit("a", ["b"], 100), visit("b", ["c"], 100), visit("c", ["a"], 100)]);
       expect(met).toContain("deadlock");
       expect(met).not.toContain("timeout");
+      const ring = await Promise.all(upTo(5).map((n) => visit(`r${n}`, [`r${(n % 5) + 1}`], 100)));
+      expect(ring).toContain("deadlock");
+      expect(ring).not.toContain("timeout");
+    }),
+  );
+
+  test(
+    "are repeated later each time, and not while their mail is being written",
+    play(async ({ db, serve, sleep }) => {
+      await serve();
+      const times: number[] = [];
+      interceptMail(async (send, packet) => {
+        times.push(Date.now());
+        if (packet === 1) await sleep(2000);
+        await send();
+      });
+      expect(await db.accounts.get("ada").call.slowly(1, 4000)).toBe(1);
+      expect(times.slice(1).map((time, at) => Math.round((time - times[at]!) / 1000))).toEqual([2, 1, 2]);
+    }),
+  );
+
+  test(
+    "that were lost are repeated while a slow link is never without other mail",
+    play(async ({ db, serve, sleep }) => {
+      await serve();
+      let hasLostOne = false;
+      interceptMail((send, packet) => (packet === 1 ? (hasLostOne = true) : send().then(() => sleep(600))));
+      const lost = codeOf(db.accounts.get("ada", { timeout: 1500 }).call.add(1));
+      const others: Promise<number>[] = [];
+      for (; others.length < 16; await sleep(100))
+        if (hasLostOne) others.push(db.accounts.get("bob").call.add(1));
+      expect([await lost, await Promise.all(others)]).toEqual([1, upTo(16)]);
     }),
   );
 
