@@ -259,7 +259,7 @@ export class Host implements ObjectHost {
     this.#isWaking = true;
     try {
       for await (const hints of this.hints.due(this.time() - HINT_GRACE_MS))
-        for (const { object, id } of hints) this.take(object, { kind: "hint", ...event(id, 0, true) });
+        for (const { object, id } of hints) this.take(object, { kind: "hint", ...event(id, 0) });
     } catch (error) {
       if (!isTransient(error)) this.#reportOnce(error);
     }

@@ -257,7 +257,6 @@ export class LiveObject implements RunHost {
     } catch (thrown) {
       applied = failure(thrown);
     }
-    task.isFirst = false;
     void Promise.resolve(applied).then((outcome) => {
       run.hasEnded = true;
       this.#running = null;
@@ -436,7 +435,7 @@ export class LiveObject implements RunHost {
     const delay = Math.min(MAX_TIMER_MS, Math.max(0, at - this.#host.time()));
     const timer = this.#host.caller.driver.clock.setTimer(delay, () => {
       if (this.#host.time() >= at)
-        return this.#host.take(this.name, { kind: "alarm", alarm, ...event(`alarm ${id}`, at, false) });
+        return this.#host.take(this.name, { kind: "alarm", alarm, ...event(`alarm ${id}`, at) });
       this.#alarmTimer = null;
       this.#arm(alarm);
     });

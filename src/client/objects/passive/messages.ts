@@ -30,8 +30,6 @@ export interface Request {
   readonly stamp: number;
   /** Milliseconds until the caller gives up. */
   readonly timeout: Millis;
-  /** No copy that was sent before this one can have run. */
-  readonly isFirst: boolean;
   /** The running calls that wait for this one. */
   readonly waiters: readonly string[];
 }
@@ -80,7 +78,7 @@ export function writeRequest(writer: ByteWriter, request: Request): void {
   writer.varint(request.number);
   writeText(writer, request.object);
   writeText(writer, request.method);
-  writer.u8((request.args === null ? 0 : 1) | (request.isFirst ? 2 : 0));
+  writer.u8(request.args === null ? 0 : 1);
   if (request.args !== null) writer.bytes(request.args);
   writer.binary(request.origin);
   writer.varint(request.sequence);
@@ -108,7 +106,6 @@ export function readRequest(reader: ByteReader): Request {
     after: reader.varint(),
     stamp: reader.varint(),
     timeout: reader.varint(),
-    isFirst: (flags & 2) !== 0,
     waiters: readWaiters(reader),
   };
 }

@@ -41,8 +41,6 @@ export interface Maker {
   /** The same whenever that call runs. */
   readonly origin: string;
   readonly stamp: number;
-  /** That call has not run before. */
-  readonly isFirst: boolean;
   waiters(): readonly string[];
 }
 
@@ -69,7 +67,7 @@ interface Pending {
   unlisten: () => void;
   /** 0 until the cluster's time is known. */
   stamp: number;
-  /** Copies that may have run. */
+  /** Copies that may have run. For a method's call, one more stands for those of the method's other runs. */
   unanswered: number;
   isSent: boolean;
   repeatAt: Millis;
@@ -130,10 +128,8 @@ export class Requests {
 
   send(outgoing: Outgoing, settle: Settle): void {
     const { object, timeout, signal, madeBy } = outgoing;
-    if (this.#driver.closed) return settle(closedError());
-    if (signal?.aborted === true) return settle(abortError(signal));
-    if (this.#pending.size >= MAX_OPEN_CALLS)
-      return settle(new KvorumError("overloaded", `${MAX_OPEN_CALLS} calls of this client are unanswered.`));
+    const refusal = this.#refusal(signal);
+    if (refusal !== null) return settle(madeBy === null ? refusal : this.#mayHaveRun(outgoing, refusal));
     // No name has a NUL.
     const line = this.#lineOf(madeBy === null ? object : `${madeBy.maker.origin}\0${object}`, object);
     const number = ++this.#lastNumber;
@@ -146,7 +142,7 @@ export class Requests {
       settle,
       unlisten: onAbort(signal, () => this.#fail(call, abortError(signal!))),
       stamp: madeBy?.maker.stamp ?? 0,
-      unanswered: madeBy?.maker.isFirst === false ? 1 : 0,
+      unanswered: madeBy === null ? 0 : 1,
       isSent: false,
       repeatAt: 0,
       sentAt: 0,
@@ -161,6 +157,13 @@ export class Requests {
     this.#pending.set(number, call);
     if (this.#timer === null) this.#keepTicking();
     this.#sendUnsent(line, call);
+  }
+
+  #refusal(signal: AbortSignalLike | undefined): KvorumError | null {
+    if (this.#driver.closed) return closedError();
+    if (signal?.aborted === true) return abortError(signal);
+    if (this.#pending.size < MAX_OPEN_CALLS) return null;
+    return new KvorumError("overloaded", `${MAX_OPEN_CALLS} calls of this client are unanswered.`);
   }
 
   #lineOf(id: string, object: string): Line {
@@ -196,9 +199,9 @@ export class Requests {
         after: call.previous?.sequence ?? 0,
         stamp: (call.stamp ||= this.#mailbox.time),
         timeout: call.deadline - now,
-        isFirst: call.unanswered++ === 0,
         waiters: madeBy?.maker.waiters() ?? [],
       });
+      call.unanswered++;
       call.isSent = true;
       call.sentAt = now;
       call.server = owner.name;
@@ -269,7 +272,7 @@ export class Requests {
     if (answer.kind === "refused") return this.#fail(call, refusalOf(answer));
     if (answer.kind === "too-old") {
       if (call.unanswered > 0) {
-        const detail = `${this.#describe(call)} is so old that the object no longer knows whether it has run.`;
+        const detail = `${this.#describe(call.outgoing)} is so old that the object no longer knows whether it has run.`;
         return this.#settle(call, new KvorumError("unknown", detail));
       }
       call.stamp = Math.max(this.#mailbox.time, Number(binaryString(answer.body)) + 1);
@@ -282,8 +285,12 @@ export class Requests {
   #expire(call: Pending): void {
     const { timeout } = call.outgoing;
     const { lastError } = call.line;
-    const late = `${this.#describe(call)} was not answered within ${timeout} ms.`;
-    if (call.unanswered > 0) this.#settle(call, new KvorumError("timeout", late));
+    const late = `${this.#describe(call.outgoing)} was not answered within ${timeout} ms.`;
+    if (call.unanswered > 0)
+      this.#settle(
+        call,
+        new KvorumError("timeout", lastError === null ? late : `${late} ${lastError.message}`),
+      );
     else if (lastError?.code === "no-server") {
       const hint = `Start a program that calls serve() for the keyspace "${this.#keyspace}".`;
       this.#settle(call, new KvorumError("no-server", `${late} No server is up.`, hint));
@@ -302,12 +309,11 @@ export class Requests {
 
   /** A definite error stays so only if no copy of the call can have run (S6). */
   #fail(call: Pending, error: KvorumError): void {
-    if (call.unanswered === 0) this.#settle(call, error);
-    else
-      this.#settle(
-        call,
-        new KvorumError("unknown", `${this.#describe(call)} may have run. ${error.message}`),
-      );
+    this.#settle(call, call.unanswered === 0 ? error : this.#mayHaveRun(call.outgoing, error));
+  }
+
+  #mayHaveRun(outgoing: Outgoing, { message }: KvorumError): KvorumError {
+    return new KvorumError("unknown", `${this.#describe(outgoing)} may have run. ${message}`);
   }
 
   #settle(call: Pending, outcome: Answer | KvorumError): void {
@@ -323,7 +329,7 @@ export class Requests {
     call.settle(outcome);
   }
 
-  #describe({ outgoing: { object, method } }: Pending): string {
+  #describe({ object, method }: Outgoing): string {
     return `The call ${method}() of ${JSON.stringify(object)} in "${this.#keyspace}"`;
   }
 }

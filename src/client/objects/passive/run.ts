@@ -69,8 +69,6 @@ export interface Cause {
   /** Unique among the object's, and the same whenever it is run. */
   readonly id: string;
   readonly stamp: number;
-  /** It has not run before. */
-  readonly isFirst: boolean;
 }
 
 export class Run implements ServedContext, Maker {
@@ -79,7 +77,6 @@ export class Run implements ServedContext, Maker {
   readonly now: number;
   readonly host: RunHost;
   readonly stamp: number;
-  readonly isFirst: boolean;
   alarm: number | null;
   hasSetAlarm = false;
   erases = false;
@@ -94,13 +91,12 @@ export class Run implements ServedContext, Maker {
   /** The number of calls that it has made, by their target. */
   #made: Map<string, number> | null = null;
 
-  constructor(host: RunHost, { id, stamp, isFirst }: Cause, now: number, alarm: number | null) {
+  constructor(host: RunHost, { id, stamp }: Cause, now: number, alarm: number | null) {
     this.host = host;
     this.name = host.name;
     this.now = now;
     this.alarm = alarm;
     this.stamp = stamp;
-    this.isFirst = isFirst;
     this.#cause = id;
   }
 

@@ -25,6 +25,7 @@ const world = {
   sim: null! as Simulation<Keyspaces>,
   db: null! as Db,
   runs: [] as string[],
+  outcomes: [] as unknown[],
   errors: [] as unknown[],
 };
 
@@ -71,6 +72,14 @@ class Account {
   async lateTransfer(to: string, delay: number): Promise<void> {
     await world.sim.sleep(delay);
     await world.db.accounts.get(to).call.add(1);
+  }
+  /** Notes how its calls end. The second one is aborted when the method runs again. */
+  async probe(to: string): Promise<void> {
+    const aborter = new AbortController();
+    if (world.outcomes.length > 0) aborter.abort();
+    for (const options of [{}, { signal: aborter.signal }])
+      world.outcomes.push(await codeOf(world.db.accounts.get(to, options).call.add(1)));
+    await world.sim.sleep(1000);
   }
   /** Makes another call when it runs again. */
   async fickle(to: string): Promise<number> {
@@ -130,7 +139,7 @@ const play =
     simulate(
       { keyspaces, timeLimit: 3_600_000, ...(seeds > 0 ? { seeds } : { seed: 1, faults: [] }) },
       async (sim) => {
-        Object.assign(world, { sim, db: sim.db, runs: [], errors: [] });
+        Object.assign(world, { sim, db: sim.db, runs: [], outcomes: [], errors: [] });
         const raw = await sim.connect({ keyspaces: { accounts: map({ codec: bytes() }) } });
         let servers = 0;
         await story({
@@ -391,6 +400,31 @@ describe("owners", () => {
       first.kill();
       expect([await fickle, await busy]).toEqual(["idempotency-mismatch", 10]);
       expect(await db.accounts.get("bob").call.add(0)).toBe(11);
+    }),
+  );
+
+  test(
+    "a method that a delayed first copy runs again is not told that its calls did not run",
+    play(async ({ db, serve, connect, until }) => {
+      const [first, second] = [await serve(), await serve()];
+      const servers = db.directory("accounts:servers");
+      await servers.move("ada", first.value!.name);
+      await servers.move("bob", second.value!.name);
+      let delayed: (() => Promise<unknown>) | undefined;
+      interceptMail((send, packet) => (packet === 1 ? (delayed = send) : send()));
+      const aborter = new AbortController();
+      const probe = codeOf(db.accounts.get("ada", { signal: aborter.signal }).call.probe("bob"));
+      await until("the first copy is on its way", () => delayed);
+      await servers.move("ada", second.value!.name);
+      await until("a later copy has called bob", () => world.outcomes.length === 2);
+      aborter.abort();
+      await second.value!.close();
+      // Without its claim, bob cannot be loaded, and refuses calls.
+      const raw = await connect({ keyspaces: { accounts: map({ codec: bytes() }) } });
+      await raw.accounts.delete(servedKey("bob"), "o");
+      await delayed!();
+      await until("the first copy has called bob", () => world.outcomes.length === 4);
+      expect([await probe, world.outcomes]).toEqual(["unknown", [1, 2, "unknown", "unknown"]]);
     }),
   );
 

@@ -51,7 +51,7 @@ export class ObjectServer {
     const id = uniqueId(host.caller.driver);
     let events = 0;
     const onEvent = (hook: SocketHook, message?: string | Uint8Array): void => {
-      const queued = event(`${id}.${events++}`, host.time(), true, message?.length);
+      const queued = event(`${id}.${events++}`, host.time(), message?.length);
       host.take(name, { kind: "socket", connection, hook, message, ...queued });
     };
     const target = { keyspace: host.names.keyspace, name, maxMessageBytes: host.definition.maxArgumentBytes };

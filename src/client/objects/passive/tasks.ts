@@ -13,7 +13,6 @@ interface Queued {
   readonly stamp: number;
   /** What it counts towards the server's limit. */
   readonly bytes: number;
-  isFirst: boolean;
   /** Why the commit of its run was refused. It then fails without running again. */
   verdict: Error | null;
 }
@@ -54,7 +53,7 @@ const TASK_BYTES = 256;
 export const callId = (origin: string, sequence: number): string => `${origin} ${sequence}`;
 
 export function callTask(from: string, request: Request, now: Millis): CallTask {
-  const { sequence, acknowledged, stamp, args, method, isFirst } = request;
+  const { sequence, acknowledged, stamp, args, method } = request;
   const origin = request.origin || from;
   const isMade = request.origin !== "" && args !== null;
   return {
@@ -62,7 +61,6 @@ export function callTask(from: string, request: Request, now: Millis): CallTask 
     id: callId(origin, sequence),
     stamp,
     bytes: TASK_BYTES + (args?.length ?? 0),
-    isFirst,
     verdict: null,
     origin,
     sequence,
@@ -83,11 +81,10 @@ export const isCopyOf = (copy: CallTask, known: CallTask): boolean =>
     : copy.from === known.from && copy.request.number === known.request.number;
 
 /** What a task has that is not a call. */
-export const event = (id: string, stamp: number, isFirst: boolean, bytes = 0): Queued => ({
+export const event = (id: string, stamp: number, bytes = 0): Queued => ({
   id,
   stamp,
   bytes: TASK_BYTES + bytes,
-  isFirst,
   verdict: null,
 });
 
