@@ -563,6 +563,23 @@ test(
 );
 
 test(
+  "an alarm that was restored without its hint wakes its object, once that has been loaded",
+  play(async ({ db, serve, stored, connect, sleep, until }) => {
+    const server = (await serve({ idle: 300, ttl: 1000 })).value!;
+    const raw = (await connect({ keyspaces: { accounts: map({ codec: bytes() }) } })).accounts;
+    const due = (await db.accounts.get("ada").call.remind(3000)) + 3000;
+    await raw.setMany(servedKey("restored"), Object.fromEntries(await stored("ada")));
+    const { call } = db.accounts.get("restored");
+    await call.read();
+    await until("it is put away", () => server.objects().length === 0);
+    expect(Date.now() - due).toBeLessThan(0);
+    await sleep(due + 1500 - Date.now());
+    expect(await raw.exists("alarms")).toBe(false);
+    expect((await call.read()).rung.map((at) => Math.floor((at - due) / 1000))).toEqual([0]);
+  }),
+);
+
+test(
   "sockets get only what is committed, keep their object, and are closed when it moves",
   play(async ({ serve, sleep }) => {
     const server = (await serve({ idle: 300 })).value!;

@@ -76,7 +76,7 @@ export class Store {
    * `conflict` if it changed in between, `NotMineError`, `OutdatedError`, or why it cannot be loaded.
    */
   async load(token: number): Promise<{ readonly image: Image; readonly version: number }> {
-    const { caller, names, definition, directory, server } = this.#backend;
+    const { caller, names, definition, directory, hints, server } = this.#backend;
     const all = hashCalls.getAll();
     const [version, hash] = arrayOf(
       await caller.read(
@@ -102,6 +102,8 @@ export class Store {
     // A new object has no earlier owner's state to protect, so its claim can go with its first commit.
     this.#claim = claim === null ? fields : null;
     if (claim === null) return loaded;
+    // A hash that was restored by itself has come without its hint (S7).
+    if (image.alarm !== null) await hints.add(this.#name, image.alarm);
     await new Promise<void>((resolve, reject) =>
       this.commit(fields, image.progress, [], (error) => (error === null ? resolve() : reject(error))),
     );
