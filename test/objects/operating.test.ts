@@ -243,15 +243,15 @@ test("a restore reports objects that were called before they were back, and no c
   const [lamp, ada] = [await copies.open("lamp"), owned.get("ada")];
   for (let calls = 0; calls < 25; calls++) await Promise.all([lamp.call.add(1), ada.call.add(1)]);
   await expect.poll(async () => (await show("early-copies", "lamp")).calls).toBeGreaterThan(0);
-  lamp.close();
+  await lamp.close();
   const backups = join(directory, "early");
   await cli(`backup ${backups} --keyspace early-copies --keyspace early-owned`);
   await copies.delete("lamp");
   await cli("del early-owned:served/{ada}");
   const anew = await copies.open("lamp");
   expect([await anew.call.add(1), await ada.call.add(1)]).toEqual([1, 1]);
-  anew.close();
-  // In case the new object has written a snapshot already.
+  // Closing writes a snapshot, which an object that is still being called would not have yet.
+  await anew.close();
   await cli("exec DEL early-copies:replicated/{lamp}/snapshot");
 
   const report = await cli(`restore ${backups} --merge`);
