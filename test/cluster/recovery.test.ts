@@ -9,7 +9,8 @@ import { soakTest } from "../soak.testkit.ts";
 import { TestCluster, type TestNode, until } from "./cluster.testkit.ts";
 
 const manual = readFileSync(new URL("../../docs/operating/recovery.md", import.meta.url), "utf8");
-const [examine, preview, recover, swap, check] = [...manual.matchAll(/```sh\n([^]*?)\n```/g)].flatMap(
+const section = manual.slice(manual.indexOf("\n## Majority lost\n"));
+const [examine, preview, recover, swap, check] = [...section.matchAll(/```sh\n([^]*?)\n```/g)].flatMap(
   ([, lines]) => lines!.split("\n"),
 );
 
