@@ -139,6 +139,10 @@ test("the tutorial's application sells each seat once, while its commands kill n
     const from = printed.length;
     await expect.poll(() => printed.slice(from)).toMatch(line);
   };
+  // `status` exits with 4 until every shard that the killed node led has elected another leader.
+  const untilElected = async (): Promise<void> => {
+    await expect.poll(() => type("npx kvorum status")).toMatch(/unreachable/);
+  };
 
   for (const { language, code } of blocksOf(tutorial)) {
     for (const command of language === "sh" ? commandsOf(code) : []) {
@@ -151,9 +155,8 @@ test("the tutorial's application sells each seat once, while its commands kill n
       await prints(/^sold seat 1 /m);
     }
     for (const { command, output } of language === "console" ? exchangesOf(code) : []) {
-      // `status` exits with 4 until every shard that the killed node led has elected another leader.
-      if (command === "npx kvorum status") await expect.poll(() => type(command)).toMatch(/unreachable/);
-      else expect(await type(command)).toContain(output);
+      if (command === "npx kvorum status") await untilElected();
+      expect(await type(command)).toContain(output);
       if (/ dev (kill 1|restart)/.test(command)) await prints(/(^sold seat .*\n){3}/m);
     }
   }
