@@ -1,4 +1,4 @@
-// oxlint-disable typescript/no-extraneous-class
+// oxlint-disable typescript/no-extraneous-class -- The tests declare minimal classes.
 import { expect, expectTypeOf, test } from "vitest";
 import { z } from "zod";
 import { context } from "./context.ts";

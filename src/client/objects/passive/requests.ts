@@ -30,7 +30,7 @@ import { type Answer, readAnswer, refusalOf, writeRequest } from "./messages.ts"
 import { MAX_OPEN_CALLS } from "./options.ts";
 
 const TICK_MS = 100;
-/** Grows with the unanswered copies of a call: in a busy cluster, they would crowd out its commit. */
+/** Grows with the unanswered copies of a call: in a busy cluster, they would delay its commit. */
 const REPEATS: Backoff = { base: 500, cap: 8_000 };
 const BACKOFF: Backoff = { base: 2, cap: 200 };
 /** Larger arguments are not repeated until the owner says that it lacks them. */

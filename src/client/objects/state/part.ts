@@ -14,7 +14,7 @@ export interface Tracker {
 }
 
 /** Returns its argument from the constructor, so that a subclass adds its private field to that object. */
-// oxlint-disable-next-line typescript/no-extraneous-class
+// oxlint-disable-next-line typescript/no-extraneous-class -- The constructor is its whole purpose.
 class Carrier {
   constructor(object: object) {
     return object;
