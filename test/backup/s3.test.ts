@@ -299,6 +299,22 @@ describe.skipIf(lacks("seaweedfs"))("S3", () => {
     await expect(repository.commit(manifest)).rejects.toThrow("aborted");
   });
 
+  test.each(["GET", "DELETE"])(
+    "after an interruption, a failed %s does not leave the lock",
+    async (method) => {
+      const stop = new AbortController();
+      let failures = 0;
+      const env = await proxied(server, async ({ line, forward }) =>
+        stop.signal.aborted && line.startsWith(method) && failures++ === 0
+          ? refusal(500, "InternalError")
+          : forward(),
+      );
+      await bucketAt(env, "last", { signal: stop.signal }).withLock(async () => stop.abort());
+      expect(failures).toBeGreaterThan(1);
+      expect(await bucketAt(server.env, "last").check("lock")).toBe("missing");
+    },
+  );
+
   test("a piece of a log that is missing, cut short or exchanged is found", async () => {
     const bucket = bucketAt(server.env, "log");
     const writer = await new Repository(bucket, KEY).beginChanges("id");

@@ -39,6 +39,8 @@ const SILENCE_MS = 30_000;
 const BRIEF_RETRY_MS = 3000;
 /** After an interruption, requests get this long, so that the lock and the pins are still removed. */
 const STOP_GRACE_MS = 3000;
+/** After an interruption, this many failures in all are still repeated. */
+const SPARE_ATTEMPTS = 2;
 const REPORT_EVERY_MS = 5000;
 const MAX_ANSWER_BYTES = 1024 * 1024 * 1024;
 const MAX_REASON_LENGTH = 300;
@@ -68,6 +70,7 @@ export class S3Client {
   readonly #signingKeys = new Map<string, ArrayBuffer>();
   #server: "unknown" | "up" | "given-up" = "unknown";
   #reportedAt = -Infinity;
+  #spareAttempts = SPARE_ATTEMPTS;
 
   constructor(settings: S3Settings, retrying: Retrying) {
     this.#settings = settings;
@@ -92,6 +95,7 @@ export class S3Client {
   /** Throws a `StorageError` unless the request succeeds or is refused in an expected way. */
   async send(request: S3Request): Promise<Answer> {
     const { signal, retryForMs } = this.#retrying;
+    const cleansUp = signal.aborted;
     let failedAt: number | undefined;
     for (let attempt = 1; ; attempt++) {
       await request.guard?.(attempt);
@@ -103,6 +107,7 @@ export class S3Client {
         this.#server = "up";
         return outcome;
       }
+      if (cleansUp && request.retries !== false && this.#maySpareAttempt()) continue;
       signal.throwIfAborted();
       if (request.retries === false) throw outcome;
       failedAt ??= performance.now();
@@ -119,6 +124,11 @@ export class S3Client {
       const pause = Math.min(pauseAfter(attempt, BACKOFF, Math.random()), deadline - performance.now());
       await sleep(Math.max(pause, 0), undefined, { signal });
     }
+  }
+
+  /** Single failures are routine, and must not leave the lock behind. They are repeated without a pause. */
+  #maySpareAttempt(): boolean {
+    return this.#server === "up" && this.#spareAttempts-- > 0;
   }
 
   /** The error for a request that has failed. Servers may quote credentials, so those are taken out. */
