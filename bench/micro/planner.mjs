@@ -49,7 +49,10 @@ function atRest(count, { site, shardsEach, placement = "spread" }) {
     settled: [],
   }));
   const names = new Set(groups.map(({ keyspace }) => keyspace));
-  const keyspaces = [...names].map((name) => ({ name, replication: "raft", replicas: 3, placement }));
+  const keyspaces = [...names].map((name) => {
+    const ids = groups.filter(({ keyspace }) => keyspace === name).map(({ id }) => id);
+    return { name, replication: "raft", replicas: 3, placement, shards: ids.length, groups: ids };
+  });
   return placed({ nodes: nodesOf(count, site), keyspaces, groups });
 }
 
