@@ -6,7 +6,15 @@ import { binaryString } from "../../core/bytes.ts";
 import { KvorumError } from "../../core/errors.ts";
 import { restored, TAG } from "../schema/rich-json.ts";
 import { refusal } from "./errors.ts";
-import { kindOf, MAX_DEPTH, scalarText, tooDeep, unstorable, utf8Length } from "./state/storable.ts";
+import {
+  kindOf,
+  MAX_DEPTH,
+  scalarText,
+  tooDeep,
+  UNDEFINED_TEXT,
+  unstorable,
+  utf8Length,
+} from "./state/storable.ts";
 
 export const DEFAULT_MAX_ARGUMENT_BYTES = 256 * 1024;
 
@@ -15,13 +23,17 @@ export const encodeArguments = (args: readonly unknown[], maxBytes = DEFAULT_MAX
   encode(args, "arguments", maxBytes);
 
 /** Throws a definite `invalid-value` or `too-large`. */
-export const encodeResult = (result: unknown, maxBytes: number): string => encode(result, "result", maxBytes);
+export const encodeResult = (result: unknown, maxBytes: number): string =>
+  result === undefined && maxBytes >= UNDEFINED_TEXT.length
+    ? UNDEFINED_TEXT
+    : encode(result, "result", maxBytes);
 
 /** Of any size. Throws a definite `invalid-value`. */
 export const encodeValue = (value: unknown): string => encode(value, "result", Infinity, []);
 
 /** Decodes arguments or a result. Throws a definite `invalid-value`. */
 export function decodeValue(text: string): unknown {
+  if (text === UNDEFINED_TEXT) return undefined;
   try {
     const json: unknown = JSON.parse(text);
     if (text.length > MAX_TEXT_DEPTH && isDeeper(json, MAX_TEXT_DEPTH)) throw new Error("it is too deep");

@@ -9,6 +9,24 @@ class TimedTape extends Tape {
     Date.now();
     this.add(item);
   }
+
+  addAndHide(item: string): void {
+    this.add(item);
+    try {
+      Math.random();
+    } catch {
+      this.add("hidden");
+    }
+  }
+
+  /** The getter runs after the method, when its result is encoded. */
+  lateTime(): { readonly time: number } {
+    return {
+      get time() {
+        return Date.now();
+      },
+    };
+  }
 }
 
 test("the guard of the caller decides a call on every copy", () =>
@@ -23,4 +41,18 @@ test("the guard of the caller decides a call on every copy", () =>
     }
     await scene.sleep(3000);
     expect([development.errors, production.errors]).toEqual([[], []]);
+  }));
+
+test("the guard fails only the guilty calls of an entry, and is gone when subscribers run", () =>
+  told(async (scene) => {
+    const { copy } = await scene.process(replicated(TimedTape, { guard: true }));
+    const { random } = Math;
+    const seen: unknown[] = [];
+    copy.subscribe(() => seen.push(Math.random));
+    const { add, addAndHide, lateTime } = copy.call;
+    const outcomes = await Promise.allSettled([add("a"), addAndHide("b"), add("c"), lateTime(), add("d")]);
+    const refused = { reason: { code: "nondeterministic" } };
+    expect(outcomes).toMatchObject([{ value: 1 }, refused, { value: 2 }, refused, { value: 3 }]);
+    expect(await scene.entries()).toHaveLength(1);
+    expect(seen).toEqual([random]);
   }));

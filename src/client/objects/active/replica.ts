@@ -3,6 +3,7 @@ import { BEGINNING, type LinkedEntry, precedes, timeOf } from "../../../api/type
 import { callContext } from "../context.ts";
 import type { Definition } from "../definition.ts";
 import { type Applied, ObjectState } from "../object-state.ts";
+import { withTraps } from "../state/guard.ts";
 import { Digests } from "./digests.ts";
 import { decodeEntry, type Entry, lastCallOf } from "../../../api/objects/entry.ts";
 import { damaged, diverged, MissingVersion, outdated } from "./errors.ts";
@@ -172,21 +173,29 @@ export class Replica<T extends object> {
     return true;
   }
 
-  #run({ writer, sequence, calls, guard = false }: Entry, id: string): void {
+  #run(entry: Entry, id: string): void {
+    const { writer, sequence, calls, guard } = entry;
+    const outcomes = guard === true ? withTraps(() => this.#runCalls(entry, id)) : this.#runCalls(entry, id);
+    this.backlog.calls += calls.length / 2;
+    this.lastCaller = writer;
+    if (writer === this.#owner?.writer) this.#owner.onApplied(sequence, outcomes);
+  }
+
+  /** Returns the outcomes if the calls are the owner's. */
+  #runCalls({ writer, calls, guard = false }: Entry, id: string): Applied[] {
     const { state, digests } = this;
     const time = timeOf(id);
-    const outcomes: Applied[] | null = writer === this.#owner?.writer ? [] : null;
+    const isOwn = writer === this.#owner?.writer;
+    const outcomes: Applied[] = [];
     for (let at = 0; at < calls.length; at += 2) {
       const method = calls[at]!;
       const context = callContext(this.#name, time, `${id} ${at / 2}`);
       const applied = state.apply(method, calls[at + 1]!, context, guard);
       if (applied.ok && applied.patch !== null) this.changes++;
       digests.add(method.slice(0, 100), shortDigest(state.digest));
-      outcomes?.push(applied);
+      if (isOwn) outcomes.push(applied);
     }
-    this.backlog.calls += calls.length / 2;
-    this.lastCaller = writer;
-    if (outcomes !== null) this.#owner!.onApplied(sequence, outcomes);
+    return outcomes;
   }
 
   #onSnapshot({ report }: Entry): void {

@@ -5,7 +5,7 @@ import { restored } from "../../schema/rich-json.ts";
 import { Change, perform } from "./changes.ts";
 import { newPart } from "./faces.ts";
 import { HOLE, type Part, partOf, reachable } from "./part.ts";
-import { type Kind, scalarText, utf8Length } from "./storable.ts";
+import { isPlainText, type Kind, scalarText, utf8Length } from "./storable.ts";
 
 export const FORMAT = 1;
 
@@ -57,8 +57,12 @@ export function snapshotText(header: Header, root: Part): string {
 }
 
 export function patchText(digestBefore: string, parts: readonly Part[], changes: readonly Change[]): string {
-  const rows = parts.map((part) => partText(part, part.slots()));
-  return `["${digestBefore}",[${rows.join(",")}],[${changes.map(changeText).join(",")}]]`;
+  let text = `["${digestBefore}",[`;
+  for (let at = 0; at < parts.length; at++)
+    text += (at === 0 ? "" : ",") + partText(parts[at]!, parts[at]!.slots());
+  text += "],[";
+  for (let at = 0; at < changes.length; at++) text += (at === 0 ? "" : ",") + changeText(changes[at]!);
+  return `${text}]]`;
 }
 
 /** What a snapshot has besides its parts and the names of its fields, with the longest numbers. */
@@ -66,10 +70,17 @@ export const HEADER_BYTES = 128;
 /** The longest time of a date, with its comma. */
 const TIME_BYTES = 18;
 
+function digitCount(whole: number): number {
+  let count = 1;
+  for (let limit = 10; limit <= whole; limit *= 10) count++;
+  return count;
+}
+
 /** The bytes of a slot in a snapshot, with its comma. */
 export function slotBytes(slot: unknown): number {
+  if (Number.isSafeInteger(slot) && (slot as number) > 0) return digitCount(slot as number) + 1;
   if (typeof slot !== "string") return slotText(slot).length + 1;
-  return /[^ !#-[\]-~]/.test(slot) ? utf8Length(JSON.stringify(slot)) + 1 : slot.length + 3;
+  return isPlainText(slot) ? slot.length + 3 : utf8Length(JSON.stringify(slot)) + 1;
 }
 
 /** The bytes of a part in a snapshot without its slots. They never change. */

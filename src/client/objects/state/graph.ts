@@ -180,6 +180,7 @@ export class Graph implements Tracker {
 
   /** Replaces the new objects in the state by parts, and returns the log in terms of those. */
   #adopt(adoption: Adoption): readonly Change[] {
+    if (this.#changes.every(hasOnlyScalars)) return this.#changes;
     const adopted = this.#changes.map((change) => {
       const { type, part, at, count, added } = change;
       if (type === "time" || type === "bytes") return new Change(type, part, added, at);
@@ -221,6 +222,11 @@ export class Graph implements Tracker {
     }
     for (const { type, added, dropped } of this.#changes) {
       if (type === "time" || type === "bytes") continue;
+      if (type === "put" && dropped.length === 2 && isScalar(added[1]) && isScalar(dropped[1])) {
+        // The key stays, and neither value is a part.
+        this.size += slotBytes(added[1]) - slotBytes(dropped[1]);
+        continue;
+      }
       this.#gain(added, counts);
       losses.push(dropped);
     }
@@ -247,6 +253,11 @@ export class Graph implements Tracker {
     }
   }
 }
+
+const isScalar = (value: unknown): boolean =>
+  value === null || (typeof value !== "object" && typeof value !== "function" && typeof value !== "symbol");
+
+const hasOnlyScalars = ({ at, added }: Change): boolean => isScalar(at) && added.every(isScalar);
 
 function refresh({ raw, face }: Part): void {
   (face as Uint8Array).set(raw as Uint8Array);

@@ -59,16 +59,33 @@ function trapsOf(date: DateConstructor): Traps {
   return { date, list };
 }
 
-let isGuarding = false;
+let areTrapsSet = false;
 
-/** Runs `body` with the process's clocks and random sources replaced by functions that throw. */
-export function guarded<R>(body: () => R): R {
-  if (isGuarding) return body();
+/**
+ * Runs `body` with the process's clocks and random sources replaced by functions that throw. Replacing them
+ * takes a good part of a small call, so a caller with many `guarded` calls wraps them all in this.
+ */
+export function withTraps<R>(body: () => R): R {
+  if (areTrapsSet) return body();
   if (traps?.date !== Date) traps = trapsOf(Date);
   const { list } = traps;
   const originals = list.map(([holder, name]) => holder[name]);
   for (const [holder, name, replacement] of list) holder[name] = replacement;
-  isGuarding = true;
+  areTrapsSet = true;
+  try {
+    return body();
+  } finally {
+    areTrapsSet = false;
+    violation = null;
+    list.forEach(([holder, name], index) => (holder[name] = originals[index]));
+  }
+}
+
+/** Like `withTraps`, but fails even if `body` catches the error of a trap. */
+export function guarded<R>(body: () => R): R {
+  if (!areTrapsSet) return withTraps(() => guarded(body));
+  const outer = violation;
+  violation = null;
   try {
     const result = body();
     if (violation === null) return result;
@@ -76,8 +93,6 @@ export function guarded<R>(body: () => R): R {
   } catch (error) {
     throw violation ?? error;
   } finally {
-    isGuarding = false;
-    violation = null;
-    list.forEach(([holder, name], index) => (holder[name] = originals[index]));
+    violation = outer;
   }
 }

@@ -12,6 +12,10 @@ export type Path = readonly PropertyKey[];
 /** The deepest argument or result. */
 export const MAX_DEPTH = 200;
 
+export const UNDEFINED_TEXT = '{"$undefined":null}';
+
+const NOT_PLAIN = /[^ !#-[\]-~]/;
+
 const RICH_KINDS = { Date: "date", Map: "map", Set: "set", Uint8Array: "bytes" } as const;
 
 export const unstorable = (cause: string, path: Path): InvalidValueError =>
@@ -46,16 +50,21 @@ export function kindOf(value: object, path: Path): Kind {
   throw unstorable(`An instance of ${name} cannot be stored. ${advice}`, path);
 }
 
+/** Whether each character takes one byte in JSON. */
+export const isPlainText = (text: string): boolean => !NOT_PLAIN.test(text);
+
 /** JSON, with the tags of `richJson`. Throws `invalid-value` for a function or a symbol. */
 export function scalarText(value: unknown, path: Path = []): string {
   switch (typeof value) {
+    case "string":
+      return isPlainText(value) ? `"${value}"` : JSON.stringify(value);
     case "number":
       if (!Number.isFinite(value)) return `{"$number":"${value}"}`;
       return Object.is(value, -0) ? "-0" : String(value);
     case "bigint":
       return `{"$bigint":"${value}"}`;
     case "undefined":
-      return '{"$undefined":null}';
+      return UNDEFINED_TEXT;
     case "function":
     case "symbol":
       throw unstorable(`A ${typeof value} cannot be stored.`, path);
