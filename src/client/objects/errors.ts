@@ -39,8 +39,16 @@ export function refusal<E extends KvorumError>(error: E): E {
   return error;
 }
 
-/** Describes anything that can be thrown. */
+/** Describes anything that can be thrown. Never throws, even if a getter of the value does. */
 export function recordOf(thrown: unknown): ErrorRecord {
+  try {
+    return readRecord(thrown);
+  } catch {
+    return { name: "Error", message: "The method threw an object that cannot be read." };
+  }
+}
+
+function readRecord(thrown: unknown): ErrorRecord {
   if (typeof thrown !== "object" || thrown === null)
     return { name: "Error", message: String(thrown).slice(0, MAX_MESSAGE_LENGTH) };
   const { name, message, code, constructor } = thrown as Partial<Record<string, unknown>>;

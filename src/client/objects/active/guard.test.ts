@@ -19,6 +19,10 @@ class TimedTape extends Tape {
     }
   }
 
+  failLate(): void {
+    throw Object.defineProperty(new Error(), "message", { get: () => `at ${Date.now()}` });
+  }
+
   /** The getter runs after the method, when its result is encoded. */
   lateTime(): { readonly time: number } {
     return {
@@ -55,4 +59,6 @@ test("the guard fails only the guilty calls of an entry, and is gone when subscr
     expect(outcomes).toMatchObject([{ value: 1 }, refused, { value: 2 }, refused, { value: 3 }]);
     expect(await scene.entries()).toHaveLength(1);
     expect(seen).toEqual([random]);
+    await expect(copy.call.failLate()).rejects.toThrow("an object that cannot be read");
+    expect(await add("e")).toBe(4);
   }));
