@@ -14,6 +14,8 @@ export const logKey = (name: string): string => `${REPLICATED_PREFIX}${name}${LO
 export const latestKey = (name: string): string => `${logKey(name)}/latest`;
 /** A hash with the summary and the pieces of the state. */
 export const snapshotKey = (name: string): string => `${REPLICATED_PREFIX}${name}}/snapshot`;
+/** Earlier snapshots, from which `repair` runs the calls again. */
+export const keptKey = (name: string, which: "older" | "newer"): string => `${snapshotKey(name)}/${which}`;
 
 /** The name of the object whose log has this key; null for any other key. */
 export const replicatedName = (key: string): string | null =>
@@ -23,6 +25,13 @@ export const replicatedName = (key: string): string | null =>
 
 export const REPLICATED_FORMAT = 1;
 export const SUMMARY_FIELD = "summary";
+
+/** The length of a part of the log. */
+export interface LogSpan {
+  readonly calls: number;
+  readonly entries: number;
+  readonly bytes: number;
+}
 
 /** The object as of its snapshot. Copies write one soon after the last call, and now and then before. */
 export interface ReplicatedSummary {
@@ -35,6 +44,10 @@ export interface ReplicatedSummary {
   readonly calls: number;
   /** The id of the last entry of the log that the snapshot contains. */
   readonly entry: string;
+  /** The digest after the last call, as entries report it. Absent before the first call. */
+  readonly digest?: number | undefined;
+  /** The log from the newer kept snapshot, or its beginning, to this one. Absent after a repair. */
+  readonly sinceKept?: LogSpan;
 }
 
 const isCount = (value: unknown): boolean => Number.isSafeInteger(value) && (value as number) >= 0;
@@ -50,14 +63,19 @@ function parse(bytes: Uint8Array): Partial<ReplicatedSummary> | null {
 /** Throws `contradiction` for a format of a later release, and `invalid-value` for anything else. */
 export function summaryOf(bytes: Uint8Array): ReplicatedSummary {
   const summary = parse(bytes);
-  const { format = 0, version, size, calls, entry } = summary ?? {};
+  const { format = 0, version, size, calls, entry, digest = 0, sinceKept } = summary ?? {};
   if (format > REPLICATED_FORMAT)
     throw new KvorumError(
       "contradiction",
       `The object is stored in format ${format}, and this release of Kvorum reads ${REPLICATED_FORMAT}.`,
       "Upgrade Kvorum in this program.",
     );
-  if (format === REPLICATED_FORMAT && [version, size, calls].every(isCount) && isEntryId(entry))
+  const span = sinceKept === undefined ? [] : [sinceKept?.calls, sinceKept?.entries, sinceKept?.bytes];
+  if (
+    format === REPLICATED_FORMAT &&
+    [version, size, calls, digest, ...span].every(isCount) &&
+    isEntryId(entry)
+  )
     return summary as ReplicatedSummary;
   throw new KvorumError("invalid-value", "The summary of the object's snapshot is malformed.");
 }

@@ -14,7 +14,8 @@ const MAX_VOTES = 1000;
 
 export interface NamedCall {
   readonly call: number;
-  readonly method: string;
+  /** Null for a call that the copy knows only from a snapshot. */
+  readonly method: string | null;
   /** False if an earlier call may be the first whose digest differs. */
   readonly isFirst: boolean;
 }
@@ -35,6 +36,8 @@ export class Digests {
   votes = 0;
   /** The number of the call before the first in `#digests`. */
   #base: number;
+  /** The digest of that call. */
+  #baseDigest: number | undefined;
   #digests: number[] = [];
   #methods: string[] = [];
   /** The last call for which the log has this copy's digest, from whichever writer. */
@@ -42,14 +45,19 @@ export class Digests {
   #reports: { readonly writer: string; readonly report: Report }[] = [];
   #disputes: Dispute[] = [];
 
-  /** `calls`: the number of calls in the snapshot from which the copy begins. */
-  constructor(calls: number) {
+  /** Takes the number of calls in the snapshot from which the copy begins, and their last digest. */
+  constructor(calls: number, digest: number | undefined) {
+    this.#baseDigest = digest;
     this.#base = calls;
     this.#confirmed = calls;
   }
 
   get calls(): number {
     return this.#base + this.#digests.length;
+  }
+
+  get last(): number | undefined {
+    return this.#digests.at(-1) ?? this.#baseDigest;
   }
 
   get disputes(): readonly Dispute[] {
@@ -82,6 +90,12 @@ export class Digests {
       : { first: after + 1, digests: this.#digests.slice(after - this.#base) };
   }
 
+  /** The report of a snapshot's marker. It ends with the last call, if there has been one. */
+  reportOfSnapshot(): Report {
+    if (this.#digests.length > 0 || this.#baseDigest === undefined) return this.report();
+    return { first: this.#base, digests: [this.#baseDigest] };
+  }
+
   /** Takes the next report of the log. */
   compare(writer: string, report: Report): void {
     const last = lastCallOf(report);
@@ -102,6 +116,9 @@ export class Digests {
     if (last > this.calls) return null;
     const differing = this.#firstDifference(report);
     if (differing !== null) return this.#disputes.find(({ call }) => call <= last) ?? differing;
+    // A repair may replace the snapshot from which this copy goes on, without any call in between.
+    if (last === this.#base && digestIn(report, last) !== this.#baseDigest)
+      return { call: last, method: null, isFirst: false };
     this.#confirmed = Math.max(this.#confirmed, last);
     this.#disputes = this.#disputes.filter(({ call }) => call > last);
     this.#reports = this.#reports.filter((each) => lastCallOf(each.report) > last);
@@ -152,6 +169,7 @@ export class Digests {
 
   #forget(upTo: number): void {
     if (upTo <= this.#base) return;
+    this.#baseDigest = this.#digests[upTo - this.#base - 1];
     this.#digests = this.#digests.slice(upTo - this.#base);
     this.#methods = this.#methods.slice(upTo - this.#base);
     this.#base = upTo;

@@ -1,7 +1,7 @@
 /** Copies that compute different states. */
 import { expect, test } from "vitest";
 import { replicated } from "../../index.ts";
-import { Tape, told } from "./scene.testkit.ts";
+import { type Scene, SNAPSHOT, Tape, told } from "./scene.testkit.ts";
 
 /** The same version of a class, as processes with different settings run it. */
 const tapeWith = (suffix: () => string, snapshotEvery = 1000) =>
@@ -104,4 +104,106 @@ test("a wrong program that is started again and again does not outvote the other
     await scene.sleep(2500);
     expect(goods.map(({ errors }) => errors)).toEqual([[], []]);
     expect((await scene.process(right)).copy.state.items.join()).toBe("mark");
+  }));
+
+type Tapes = ReturnType<typeof tapeWith>;
+
+const repair = async (scene: Scene, tapes: Tapes): Promise<void> =>
+  (await scene.open({ keyspaces: { tapes } })).db.tapes.repair("a");
+
+/** Makes each call in a copy of its own, which writes a snapshot when it closes. */
+async function addEach(scene: Scene, tapes: Tapes, count: number): Promise<void> {
+  const { db } = await scene.open({ keyspaces: { tapes } });
+  for (let i = 0; i < count; i++) {
+    const copy = await db.tapes.open("a");
+    await copy.call.add("x");
+    await copy.close();
+  }
+}
+
+test("a tie holds snapshots back, so that a later copy can still decide it", () =>
+  told(async (scene) => {
+    const right = tapeWith(() => "");
+    const [, bad] = [await scene.process(right), await scene.process(tapeWith(() => "!"))];
+    await bad.copy.call.mark();
+    await scene.sleep(20_000);
+    expect(await scene.summary()).toBeNull();
+    const third = await scene.process(right);
+    await scene.sleep(5000);
+    expect([third.copy.state.items, third.errors, bad.errors]).toEqual([["mark"], [], ["diverged"]]);
+  }));
+
+test("a tie does not let the log grow without bound", () =>
+  told(async (scene) => {
+    const [, bad] = [await scene.process(tapeWith(() => "", 3)), await scene.process(tapeWith(() => "!", 3))];
+    await bad.copy.call.mark();
+    await scene.sleep(5000);
+    await Promise.all(Array.from({ length: 30 }, () => bad.copy.call.add("x")));
+    await scene.sleep(1000);
+    expect(await scene.summary()).toMatchObject({ calls: 31 });
+  }));
+
+test("a wrong copy writes no snapshot against the digest of a copy that has gone", () =>
+  told(async (scene) => {
+    const good = await scene.process(tapeWith(() => ""));
+    await good.copy.call.mark();
+    await scene.sleep(500);
+    good.process.kill();
+    const bad = await scene.process(tapeWith(() => "!", 1));
+    await bad.copy.call.add("a");
+    await scene.sleep(10_000);
+    expect([bad.errors, await scene.summary()]).toEqual([["diverged"], null]);
+  }));
+
+test.each([0, 10, 11, 12])("repair undoes the snapshots of a lone wrong copy, after %i calls", (before) =>
+  told(async (scene) => {
+    const [right, wrong] = [tapeWith(() => "", 12), tapeWith(() => "!", 12)];
+    await addEach(scene, right, before);
+    const bad = await scene.process(wrong);
+    await bad.copy.call.mark();
+    await scene.sleep(3000);
+    await addEach(scene, wrong, 3);
+    expect(await scene.summary()).toMatchObject({ calls: before + 4 });
+    const misled = await scene.process(right);
+    expect(misled.copy.state.items).toContain("mark!");
+
+    await repair(scene, right);
+    await scene.sleep(1000);
+    expect([bad.errors, misled.errors]).toEqual([["diverged"], ["diverged"]]);
+    // No later repair goes back to a wrong snapshot.
+    for (let more = 0; more < 6; more += 2) {
+      const { copy, errors } = await scene.process(right);
+      await repair(scene, right);
+      const { items } = await copy.sync();
+      expect([items[before], items.length, errors]).toEqual(["mark", before + 4 + more, []]);
+      await copy.close();
+      await addEach(scene, right, 2);
+    }
+  }),
+);
+
+test("what is kept for a repair is bounded, and is deleted with the object", () =>
+  told(async (scene) => {
+    const tapes = tapeWith(() => "", 12);
+    await addEach(scene, tapes, 40);
+    expect((await scene.entries()).length).toBeLessThan(40);
+    const kept = () => scene.command("exists", `${SNAPSHOT}/older`, `${SNAPSHOT}/newer`);
+    expect(await kept()).toBe(2);
+    await (await scene.open({ keyspaces: { tapes } })).db.tapes.delete("a");
+    expect(await kept()).toBe(0);
+  }));
+
+test("a repair goes back only as far as the program has the classes", () =>
+  told(async (scene) => {
+    await addEach(
+      scene,
+      tapeWith(() => ""),
+      2,
+    );
+    const tapes = replicated(Tape, { version: 2 });
+    const { copy, db, errors } = await scene.process(tapes);
+    await copy.call.add("y");
+    await scene.sleep(3000);
+    await db.tapes.repair("a");
+    expect([(await copy.sync()).items.join(""), errors]).toEqual(["xxy", []]);
   }));

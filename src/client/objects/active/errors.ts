@@ -4,7 +4,7 @@ import type { NamedCall } from "./digests.ts";
 
 /** `how` completes "its state differs from". */
 export function diverged(name: string, { call, method, isFirst }: NamedCall, how: string): KvorumError {
-  const where = `${isFirst ? "at" : "at or before"} call ${call}, ${method}()`;
+  const where = `${isFirst ? "at" : "at or before"} call ${call}${method === null ? "" : `, ${method}()`}`;
   return new KvorumError("diverged", `This copy of "${name}" diverged ${where}: it differs from ${how}.`);
 }
 

@@ -82,7 +82,8 @@ export class ReplicatedKeyspace<T extends object> {
 
   /**
    * Makes what this program computes from the log the state of the object, whatever other copies have
-   * reported. For after a class that diverged was corrected. Open copies with another state stop.
+   * reported or stored since the oldest kept snapshot. For after a class that diverged was corrected. Open
+   * copies with another state stop.
    */
   async repair(name: string): Promise<void> {
     await overrule(this.#site(name)).catch((error: unknown) => Promise.reject(causeOf(error)));

@@ -5,7 +5,7 @@ import type { ClientDriver } from "../../driver.ts";
 import { encodeEntry, type EntryKind, NO_REPORT } from "../../../api/objects/entry.ts";
 import { damaged, MissingVersion } from "./errors.ts";
 import { type Classes, Replica, type ReplicaOwner } from "./replica.ts";
-import { isConflict, type ObjectStore } from "./store.ts";
+import { isConflict, type ObjectStore, type Origin } from "./store.ts";
 
 /** An object, and the program that runs it. */
 export interface Site<T extends object> {
@@ -57,6 +57,27 @@ export async function replay<T extends object>(
       throw damaged(store.name, "its log does not reach back to its snapshot");
   }
   throw new KvorumError("overloaded", `The log of "${store.name}" grows faster than this copy applies it.`);
+}
+
+/**
+ * Runs the log from an origin before the current snapshot, whatever digests it reports. Returns null if the
+ * origin is gone, or the program lacks the class of a version since then.
+ */
+export async function replayFrom<T extends object>(
+  { store, classes }: Site<T>,
+  origin: Exclude<Origin, "current">,
+): Promise<Replica<T> | null> {
+  const first = origin === "beginning" ? await store.firstEntry() : null;
+  const snapshot = origin === "beginning" ? null : await store.snapshot(origin);
+  if (first === null && snapshot === null) return null;
+  try {
+    const replica = new Replica(store.name, classes, snapshot, null, true);
+    if (first !== null) replica.apply(first);
+    return (await readOn(store, replica)) ? replica : null;
+  } catch (error) {
+    if (causeOf(error) instanceof MissingVersion) return null;
+    throw error;
+  }
 }
 
 /** Returns false at a gap. */

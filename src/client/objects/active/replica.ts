@@ -16,6 +16,8 @@ export interface Snapshot {
   readonly entry: string;
   readonly version: number;
   readonly calls: number;
+  /** The digest after the last call; undefined before the first. */
+  readonly digest: number | undefined;
   readonly writers: readonly (readonly [writer: string, sequence: number])[];
   readonly state: string;
 }
@@ -86,7 +88,7 @@ export class Replica<T extends object> {
     this.#overrules = overrules;
     this.id = snapshot?.entry ?? BEGINNING;
     this.version = snapshot?.version ?? 0;
-    this.digests = new Digests(snapshot?.calls ?? 0);
+    this.digests = new Digests(snapshot?.calls ?? 0, snapshot?.digest);
     this.#writers = new Map(snapshot?.writers);
     this.#refuseNewer(this.version);
     this.state =
@@ -123,7 +125,8 @@ export class Replica<T extends object> {
 
   snapshot(): Snapshot {
     const { id: entry, version, calls } = this;
-    return { entry, version, calls, writers: [...this.#writers], state: this.state.snapshot() };
+    const digest = this.digests.last;
+    return { entry, version, calls, digest, writers: [...this.#writers], state: this.state.snapshot() };
   }
 
   /** The state as it would be after an upgrade. Throws the error of the migration. */

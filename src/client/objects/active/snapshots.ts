@@ -1,10 +1,12 @@
-/** Decides when a copy writes a snapshot, and writes it (SPEC.md, S1 to S4). */
+/** Decides when a copy writes a snapshot, and writes it (SPEC.md, S1 to S5). */
 import { precedes } from "../../../api/types/stream/linked.ts";
 import type { Millis } from "../../../core/machine.ts";
-import { encodeEntry, NO_REPORT } from "../../../api/objects/entry.ts";
+import { encodeEntry } from "../../../api/objects/entry.ts";
+import type { LogSpan } from "../../../api/objects/replicated.ts";
 import { diverged } from "./errors.ts";
-import { replay, type Site } from "./loading.ts";
+import { replay, replayFrom, type Site } from "./loading.ts";
 import type { Replica } from "./replica.ts";
+import type { Keeping, Origin, Replaced } from "./store.ts";
 
 export const DEFAULT_SNAPSHOT_EVERY = 1000;
 const LARGE_BACKLOG_BYTES = 1024 * 1024;
@@ -16,7 +18,10 @@ const IDLE_MS = 2000;
  * How far the backlog has come towards a snapshot, which is due at 1. A large state waits for a backlog in
  * proportion, so that snapshots cost a constant share of the calls.
  */
-export function urgency<T extends object>({ backlog, state }: Replica<T>, snapshotEvery: number): number {
+export function urgency(
+  { backlog, state }: { readonly backlog: LogSpan; readonly state: { readonly size: number } },
+  snapshotEvery: number,
+): number {
   const { calls, entries, bytes } = backlog;
   const byCount = Math.max(calls, entries) / snapshotEvery;
   const bySize = state.size <= SMALL_STATE_BYTES ? Infinity : (4 * bytes) / state.size;
@@ -32,6 +37,26 @@ interface Writing {
   readonly until: string;
   /** Runs last before the write. Returns a recent entry of the same log, or null to give up. */
   readonly confirm: () => Promise<string | null>;
+  readonly snapshotEvery: number;
+}
+
+/** The kept snapshots advance once the log since the newer one is as long as a backlog that is due. */
+function keepingOf<T extends object>(
+  { summary }: Replaced,
+  { backlog, state }: Replica<T>,
+  snapshotEvery: number,
+): Keeping {
+  const { calls, entries, bytes } = backlog;
+  const before = summary?.sinceKept;
+  if (before !== undefined) {
+    const sinceKept = {
+      calls: before.calls + calls,
+      entries: before.entries + entries,
+      bytes: before.bytes + bytes,
+    };
+    if (urgency({ backlog: sinceKept, state }, snapshotEvery) < 1) return { kind: "stay", sinceKept };
+  }
+  return { kind: "advance", sinceKept: { calls, entries, bytes } };
 }
 
 /**
@@ -41,7 +66,7 @@ interface Writing {
 export async function writeSnapshot<T extends object>(
   site: Site<T>,
   live: Replica<T>,
-  { until, confirm }: Writing,
+  { until, confirm, snapshotEvery }: Writing,
 ): Promise<void> {
   const { store } = site;
   const replaced = await store.replaced();
@@ -52,21 +77,30 @@ export async function writeSnapshot<T extends object>(
   if (after === null) return;
   const differing = live.digests.differenceFrom(again.digests);
   if (differing !== null) throw diverged(store.name, differing, "a second run of the same calls");
-  await store.replace(replaced, again.snapshot(), after, markerOf(site, again));
+  const keeping = keepingOf(replaced, again, snapshotEvery);
+  await store.replace(replaced, again.snapshot(), after, markerOf(site, again), keeping);
 }
 
-/** Makes this program's result of all calls so far the state of the object. */
+/** Makes this program's result of all calls that are still in the log the state of the object. */
 export async function overrule<T extends object>(site: Site<T>): Promise<void> {
   const { store } = site;
   const replaced = await store.replaced();
-  const replica = await replay(site, { overrules: true });
-  if (replica.version > 0)
-    await store.replace(replaced, replica.snapshot(), replica.id, markerOf(site, replica));
+  // This run refuses a damaged object, such as one whose log does not belong to its snapshot.
+  const current = await replay(site, { overrules: true });
+  if (current.version === 0) return;
+  const write = (replica: Replica<T>, origin: Origin): Promise<void> =>
+    store.replace(replaced, replica.snapshot(), replica.id, markerOf(site, replica), {
+      kind: "repair",
+      origin,
+    });
+  for (const origin of ["beginning", "older", "newer"] as const) {
+    const replica = await replayFrom(site, origin);
+    if (replica !== null) return write(replica, origin);
+  }
+  return write(current, "current");
 }
 
 function markerOf<T extends object>({ writer }: Site<T>, { version, digests }: Replica<T>): Uint8Array {
-  const { first, digests: list } = digests.report();
-  // Without a digest, the report still says with which call the snapshot ends.
-  const report = list.length > 0 ? { first, digests: list } : { ...NO_REPORT, first: digests.calls + 1 };
+  const report = digests.reportOfSnapshot();
   return encodeEntry({ kind: "snapshot", version, writer, sequence: 0, report, calls: [] });
 }

@@ -1,7 +1,9 @@
 /** The requests that read and write the keys of one object. */
 import {
+  keptKey,
   latestKey,
   logKey,
+  type LogSpan,
   REPLICATED_FORMAT,
   type ReplicatedSummary,
   replicatedSummary,
@@ -20,6 +22,7 @@ import {
   BEGINNING,
   type LinkedEntry,
   linkedEntriesOf,
+  precedes,
 } from "../../../api/types/stream/linked.ts";
 import { binaryString } from "../../../core/bytes.ts";
 import { KvorumError } from "../../../core/errors.ts";
@@ -52,6 +55,14 @@ export interface Replaced {
   readonly summary: ReplicatedSummary | null;
 }
 
+/** Where a run of the calls begins: with the object's first entry, or with one of its snapshots. */
+export type Origin = "beginning" | "older" | "newer" | "current";
+
+/** What a new snapshot does with the earlier ones (SPEC.md, S4 and S5). */
+export type Keeping =
+  | { readonly kind: "stay" | "advance"; readonly sinceKept: LogSpan }
+  | { readonly kind: "repair"; readonly origin: Origin };
+
 export const isConflict = (error: unknown): boolean =>
   error instanceof KvorumError && error.code === "conflict";
 
@@ -61,6 +72,7 @@ export class ObjectStore {
   readonly log: Uint8Array;
   readonly latest: Uint8Array;
   readonly #snapshot: Uint8Array;
+  readonly #kept: Readonly<Record<"older" | "newer", Uint8Array>>;
   readonly #caller: Caller;
   readonly #keyspace: string;
 
@@ -69,6 +81,7 @@ export class ObjectStore {
     this.log = names.inside(logKey(name));
     this.latest = names.inside(latestKey(name));
     this.#snapshot = names.inside(snapshotKey(name));
+    this.#kept = { older: names.inside(keptKey(name, "older")), newer: names.inside(keptKey(name, "newer")) };
     this.#caller = caller;
     this.#keyspace = names.keyspace;
   }
@@ -86,7 +99,7 @@ export class ObjectStore {
   }
 
   async delete(): Promise<boolean> {
-    const args = [this.log, this.latest, this.#snapshot];
+    const args = [this.log, this.latest, this.#snapshot, this.#kept.older, this.#kept.newer];
     return countOf(await this.#write({ kind: "command", name: "del", args })) > 0;
   }
 
@@ -107,6 +120,12 @@ export class ObjectStore {
     if (id !== BEGINNING) return entries[0]?.id === id ? { entries: entries.slice(1), isLast } : null;
     // Only a snapshot trims the log. If there is none now, the read began at the first entry.
     return entries.length > 0 && (await this.summary()) !== null ? null : { entries, isLast };
+  }
+
+  /** The object's first entry; null if the log was trimmed. */
+  async firstEntry(): Promise<LinkedEntry | null> {
+    const [first] = await this.#read(this.log, call("xrange", ["-", "+", "count", 1], linkedEntriesOf));
+    return first?.previous === BEGINNING ? first : null;
   }
 
   async lastId(): Promise<string> {
@@ -142,11 +161,14 @@ export class ObjectStore {
     return this.#read(this.#snapshot, replicatedSummary());
   }
 
-  async snapshot(): Promise<Snapshot | null> {
-    const pairs = await this.#read(this.#snapshot, hashCalls.getAll());
+  async snapshot(kept?: "older" | "newer"): Promise<Snapshot | null> {
+    const pairs = await this.#read(
+      kept === undefined ? this.#snapshot : this.#kept[kept],
+      hashCalls.getAll(),
+    );
     if (pairs.length === 0) return null;
     const fields = new Map(pairs.map(([field, value]) => [binaryString(field), value]));
-    const { entry, version, calls } = summaryOf(fields.get(SUMMARY_FIELD) ?? new Uint8Array());
+    const { entry, version, calls, digest } = summaryOf(fields.get(SUMMARY_FIELD) ?? new Uint8Array());
     try {
       const decoder = new TextDecoder("utf-8", { fatal: true });
       let text = "";
@@ -154,7 +176,7 @@ export class ObjectStore {
         text += decoder.decode(fields.get(`${at}`), { stream: true });
       const end = text.indexOf("\n");
       const writers = [...new Map(JSON.parse(text.slice(0, end)) as Snapshot["writers"])];
-      return { entry, version, calls, writers, state: text.slice(end + 1) };
+      return { entry, version, calls, digest, writers, state: text.slice(end + 1) };
     } catch {
       throw damaged(this.name, "its snapshot is malformed");
     }
@@ -167,29 +189,62 @@ export class ObjectStore {
 
   /**
    * Stores a snapshot, appends `marker` and trims the log, all or nothing. Throws `conflict` if the stored
-   * snapshot has changed, or if the log lacks the entry `after`. The entries since the replaced snapshot
-   * stay, so that copies which lag a little need not load this one.
+   * snapshot has changed, or if the log lacks the entry `after`.
    */
-  async replace(replaced: Replaced, snapshot: Snapshot, after: string, marker: Uint8Array): Promise<void> {
-    const { entry, version, calls, writers, state } = snapshot;
+  async replace(
+    replaced: Replaced,
+    snapshot: Snapshot,
+    after: string,
+    marker: Uint8Array,
+    keeping: Keeping,
+  ): Promise<void> {
+    const { entry, version, calls, digest, writers, state } = snapshot;
     const head = new TextEncoder().encode(`${JSON.stringify(writers)}\n`).length;
     const bytes = new TextEncoder().encode(`${JSON.stringify(writers)}\n${state}`);
     const size = bytes.length - head;
-    const summary: ReplicatedSummary = { format: REPLICATED_FORMAT, version, size, calls, entry };
+    const span = keeping.kind === "repair" ? {} : { sinceKept: keeping.sinceKept };
+    const summary: ReplicatedSummary = {
+      format: REPLICATED_FORMAT,
+      version,
+      size,
+      calls,
+      entry,
+      digest,
+      ...span,
+    };
     const length = Math.min(MAX_PIECE_BYTES, this.#maxValueBytes);
     const pieces = Array.from(
       { length: Math.ceil(bytes.length / length) },
       (_, at) => [at, bytes.subarray(at * length, (at + 1) * length)] as const,
     );
     const { name, args } = appendAfter(this.log, this.latest, after, marker);
+    const { moves, oldest } = await this.#keep(replaced, keeping);
     const commands = [
+      ...moves,
       commandOf(this.#snapshot, keyCalls.remove()),
       commandOf(this.#snapshot, hashCalls.set([[SUMMARY_FIELD, JSON.stringify(summary)], ...pieces])),
       { name, args },
-      commandOf(this.log, streamCalls.removeBefore(replaced.summary?.entry ?? BEGINNING)),
+      commandOf(this.log, streamCalls.removeBefore(oldest)),
     ];
     const watched = [{ key: this.#snapshot, version: replaced.version }];
     await this.#write({ kind: "transaction", mode: "atomic", watched, calls: commands }, SNAPSHOT_TIMEOUT_MS);
+  }
+
+  /** Returns the commands for the kept snapshots, and the oldest entry that the log needs after them. */
+  async #keep({ summary }: Replaced, keeping: Keeping): Promise<{ moves: ClientCommand[]; oldest: string }> {
+    const { older, newer } = this.#kept;
+    if (keeping.kind === "repair") {
+      // Snapshots after the origin may be wrong, and a later repair must not begin with one.
+      const wrong = { beginning: [older, newer], older: [newer], newer: [], current: [] }[keeping.origin];
+      return { moves: wrong.map((key) => commandOf(key, keyCalls.remove())), oldest: BEGINNING };
+    }
+    if (keeping.kind === "stay" || summary === null) return { moves: [], oldest: BEGINNING };
+    const keepReplaced: ClientCommand = { name: "rename", args: [this.#snapshot, newer] };
+    const kept = await this.#read(newer, replicatedSummary());
+    // A restore may leave a kept snapshot of a later time. Trimming to it would remove calls that are needed.
+    if (kept === null || !precedes(kept.entry, summary.entry))
+      return { moves: [keepReplaced], oldest: BEGINNING };
+    return { moves: [{ name: "rename", args: [newer, older] }, keepReplaced], oldest: kept.entry };
   }
 
   async #read<R>(key: Uint8Array, read: Call<R>): Promise<R> {

@@ -28,6 +28,8 @@ const VOTING_MS = 1000;
 const OBJECTION_MS = 150;
 /** Copies that step in for another one spread their attempts over this time. */
 const SPREAD_MS = 500;
+/** A vote without a majority holds snapshots back until the backlog is this many times what is due. */
+const MAX_UNDECIDED_URGENCY = 10;
 const MAX_HANDOVER_ATTEMPTS = 3;
 
 type TimerName = "report" | "idle" | "snapshot" | "tally";
@@ -108,9 +110,10 @@ export class Upkeep<T extends object> {
     if (replica.backlog.calls === 0 || replica.digests.disputes.length > 0) return;
     if (replica.lastCaller !== writer) await driver.sleep(SPREAD_MS * (0.5 + 2 * driver.random.next()));
     const until = replica.id;
+    const writing = { until, confirm: async () => until, snapshotEvery: this.#snapshotEvery };
     for (let attempt = 1; attempt <= MAX_HANDOVER_ATTEMPTS; attempt++) {
       try {
-        return await writeSnapshot(this.#site, replica, { until, confirm: async () => until });
+        return await writeSnapshot(this.#site, replica, writing);
       } catch (error) {
         if (!isConflict(error)) return this.#onFailure(error);
       }
@@ -131,6 +134,15 @@ export class Upkeep<T extends object> {
     // Until a snapshot ends a dispute, a wrong program gains a vote whenever it is started again.
     const isDecided = !this.#isDisputed && replica.digests.hasMajority;
     return isDecided || replica.backlog.requested || urgency(replica, this.#snapshotEvery) >= 2;
+  }
+
+  /** The copy that goes on after a tie may be the wrong one, and its snapshot would end the vote. */
+  get #awaitsMajority(): boolean {
+    const replica = this.#host.replica();
+    const { disputes, hasMajority } = replica.digests;
+    return (
+      disputes.length > 0 && !hasMajority && urgency(replica, this.#snapshotEvery) < MAX_UNDECIDED_URGENCY
+    );
   }
 
   #after(name: TimerName, delay: Millis, fire: () => void): void {
@@ -207,7 +219,7 @@ export class Upkeep<T extends object> {
   #snapshot(): Promise<void> | null {
     const isBlocked =
       this.#isStopped || this.#isDisputed || this.#now < Math.max(this.#claimedUntil, this.#pausedUntil);
-    if (this.#writing !== null || isBlocked) return this.#writing;
+    if (this.#writing !== null || isBlocked || this.#awaitsMajority) return this.#writing;
     this.#writing = this.#claimAndWrite()
       .catch((error: unknown) => {
         this.#pausedUntil = this.#now + CLAIM_MS;
@@ -237,7 +249,7 @@ export class Upkeep<T extends object> {
       await host.catchUp();
       return this.#isStopped || this.#isDisputed || host.replica() !== live ? null : live.id;
     };
-    await writeSnapshot(this.#site, live, { until, confirm });
+    await writeSnapshot(this.#site, live, { until, confirm, snapshotEvery: this.#snapshotEvery });
     await host.catchUp();
   }
 
