@@ -14,8 +14,9 @@ export const logKey = (name: string): string => `${REPLICATED_PREFIX}${name}${LO
 export const latestKey = (name: string): string => `${logKey(name)}/latest`;
 /** A hash with the summary and the pieces of the state. */
 export const snapshotKey = (name: string): string => `${REPLICATED_PREFIX}${name}}/snapshot`;
-/** Earlier snapshots, from which `repair` runs the calls again. */
-export const keptKey = (name: string, which: "older" | "newer"): string => `${snapshotKey(name)}/${which}`;
+/** The earlier snapshots from which `repair` can run the calls again. */
+export type Kept = "older" | "newer";
+export const keptKey = (name: string, which: Kept): string => `${snapshotKey(name)}/${which}`;
 
 /** The name of the object whose log has this key; null for any other key. */
 export const replicatedName = (key: string): string | null =>
@@ -46,8 +47,8 @@ export interface ReplicatedSummary {
   readonly entry: string;
   /** The digest after the last call, as entries report it. Absent before the first call. */
   readonly digest?: number | undefined;
-  /** The log from the newer kept snapshot, or its beginning, to this one. Absent after a repair. */
-  readonly sinceKept?: LogSpan;
+  /** At least so much log lies between the newer kept snapshot, or the first entry, and this one. */
+  readonly sinceKept: LogSpan;
 }
 
 const isCount = (value: unknown): boolean => Number.isSafeInteger(value) && (value as number) >= 0;
@@ -70,7 +71,7 @@ export function summaryOf(bytes: Uint8Array): ReplicatedSummary {
       `The object is stored in format ${format}, and this release of Kvorum reads ${REPLICATED_FORMAT}.`,
       "Upgrade Kvorum in this program.",
     );
-  const span = sinceKept === undefined ? [] : [sinceKept?.calls, sinceKept?.entries, sinceKept?.bytes];
+  const span = [sinceKept?.calls, sinceKept?.entries, sinceKept?.bytes];
   if (
     format === REPLICATED_FORMAT &&
     [version, size, calls, digest, ...span].every(isCount) &&

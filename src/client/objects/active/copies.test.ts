@@ -243,6 +243,21 @@ test("open copies go back to a restored object, whose keys appear one by one", (
     expect(await bob.copy.call.add("last")).toBe(22);
   }));
 
+test("once its log is restored, a call cannot begin an object anew", () =>
+  told(async (scene) => {
+    const { copy, db } = await scene.process(TAPES);
+    await copy.call.add("old");
+    await copy.close();
+    const [log, snapshot] = [await scene.command("dump", LOG), await scene.command("dump", SNAPSHOT)];
+    await db.tapes.delete("a");
+    const early = await db.tapes.open("a");
+
+    await scene.command("restore", LOG, "0", log as Uint8Array);
+    expect([await db.tapes.exists("a"), await early.call.add("new")]).toEqual([true, 2]);
+    await scene.command("restore", SNAPSHOT, "0", snapshot as Uint8Array);
+    expect((await db.tapes.open("a")).state.items).toEqual(["old", "new"]);
+  }));
+
 test("an entry that was removed from the middle of the log is noticed", () =>
   told(async (scene) => {
     const { copy, db } = await scene.process(TAPES);

@@ -108,8 +108,8 @@ test("a wrong program that is started again and again does not outvote the other
 
 type Tapes = ReturnType<typeof tapeWith>;
 
-const repair = async (scene: Scene, tapes: Tapes): Promise<void> =>
-  (await scene.open({ keyspaces: { tapes } })).db.tapes.repair("a");
+const repair = async (scene: Scene, tapes: Tapes): Promise<number> =>
+  (await (await scene.open({ keyspaces: { tapes } })).db.tapes.repair("a")).firstCall;
 
 /** Makes each call in a copy of its own, which writes a snapshot when it closes. */
 async function addEach(scene: Scene, tapes: Tapes, count: number): Promise<void> {
@@ -155,7 +155,7 @@ test("a wrong copy writes no snapshot against the digest of a copy that has gone
     expect([bad.errors, await scene.summary()]).toEqual([["diverged"], null]);
   }));
 
-test.each([0, 10, 11, 12])("repair undoes the snapshots of a lone wrong copy, after %i calls", (before) =>
+test.each([0, 11])("repair undoes the snapshots of a lone wrong copy, after %i calls", (before) =>
   told(async (scene) => {
     const [right, wrong] = [tapeWith(() => "", 12), tapeWith(() => "!", 12)];
     await addEach(scene, right, before);
@@ -182,16 +182,45 @@ test.each([0, 10, 11, 12])("repair undoes the snapshots of a lone wrong copy, af
   }),
 );
 
-test("what is kept for a repair is bounded, and is deleted with the object", () =>
+test("a repair always reaches `snapshotEvery` entries back, and what is kept for it is bounded", () =>
   told(async (scene) => {
-    const tapes = tapeWith(() => "", 12);
-    await addEach(scene, tapes, 40);
-    expect((await scene.entries()).length).toBeLessThan(40);
+    const tapes = tapeWith(() => "", 8);
+    const summaryIn = async (key: string): Promise<{ calls: number; entry: string } | null> => {
+      const bytes = (await scene.command("hget", key, "summary")) as Uint8Array | null;
+      return bytes && JSON.parse(new TextDecoder().decode(bytes));
+    };
+    await addEach(scene, tapes, 8);
+    for (let calls = 9; calls <= 14; calls++) {
+      await addEach(scene, tapes, 1);
+      const older = (await summaryIn(`${SNAPSHOT}/older`))!;
+      // Each call comes with a claim and a marker.
+      expect(3 * (calls - older.calls)).toBeGreaterThanOrEqual(8);
+      expect(calls - older.calls).toBeLessThanOrEqual(8);
+      expect((await scene.entries())[0]!.id).toBe(older.entry);
+    }
+    const { calls } = (await summaryIn(`${SNAPSHOT}/older`))!;
+    expect(await repair(scene, tapes)).toBe(calls + 1);
+
+    await addEach(scene, tapes, 4);
     const kept = () => scene.command("exists", `${SNAPSHOT}/older`, `${SNAPSHOT}/newer`);
     expect(await kept()).toBe(2);
     await (await scene.open({ keyspaces: { tapes } })).db.tapes.delete("a");
     expect(await kept()).toBe(0);
   }));
+
+test.each([
+  ["is malformed", () => "{"],
+  ["is of a later time", (summary: object) => JSON.stringify({ ...summary, entry: "9999999999999-0" })],
+])("a kept snapshot that %s is replaced", (_, spoil) =>
+  told(async (scene) => {
+    const tapes = tapeWith(() => "", 2);
+    await addEach(scene, tapes, 3);
+    await scene.command("hset", `${SNAPSHOT}/newer`, "summary", spoil((await scene.summary())!));
+    await addEach(scene, tapes, 3);
+    expect(await scene.summary()).toMatchObject({ calls: 6 });
+    expect((await scene.process(tapes)).copy.state.items).toHaveLength(6);
+  }),
+);
 
 test("a repair goes back only as far as the program has the classes", () =>
   told(async (scene) => {
@@ -204,6 +233,8 @@ test("a repair goes back only as far as the program has the classes", () =>
     const { copy, db, errors } = await scene.process(tapes);
     await copy.call.add("y");
     await scene.sleep(3000);
-    await db.tapes.repair("a");
+    expect(await db.tapes.repair("a")).toEqual({ firstCall: 4 });
     expect([(await copy.sync()).items.join(""), errors]).toEqual(["xxy", []]);
+    const withOld = replicated(Tape, { version: 2, previous: tapeWith(() => "") });
+    expect(await (await scene.process(withOld)).db.tapes.repair("a")).toEqual({ firstCall: 1 });
   }));

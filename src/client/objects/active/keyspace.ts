@@ -83,10 +83,14 @@ export class ReplicatedKeyspace<T extends object> {
   /**
    * Makes what this program computes from the log the state of the object, whatever other copies have
    * reported or stored since the oldest kept snapshot. For after a class that diverged was corrected. Open
-   * copies with another state stop.
+   * copies with another state stop. `firstCall` is the number of the first call that was run again: the
+   * effects of earlier ones stay. Throws `conflict` if a copy writes a snapshot meanwhile.
    */
-  async repair(name: string): Promise<void> {
-    await overrule(this.#site(name)).catch((error: unknown) => Promise.reject(causeOf(error)));
+  async repair(name: string): Promise<{ readonly firstCall: number }> {
+    const firstCall = await overrule(this.#site(name)).catch((error: unknown) =>
+      Promise.reject(causeOf(error)),
+    );
+    return { firstCall };
   }
 
   #site(name: string): Site<T> {

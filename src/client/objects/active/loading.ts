@@ -3,9 +3,10 @@ import { BEGINNING, precedes } from "../../../api/types/stream/linked.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { ClientDriver } from "../../driver.ts";
 import { encodeEntry, type EntryKind, NO_REPORT } from "../../../api/objects/entry.ts";
+import type { Kept } from "../../../api/objects/replicated.ts";
 import { damaged, MissingVersion } from "./errors.ts";
 import { type Classes, Replica, type ReplicaOwner } from "./replica.ts";
-import { isConflict, type ObjectStore, type Origin } from "./store.ts";
+import { isConflict, type ObjectStore } from "./store.ts";
 
 /** An object, and the program that runs it. */
 export interface Site<T extends object> {
@@ -59,21 +60,28 @@ export async function replay<T extends object>(
   throw new KvorumError("overloaded", `The log of "${store.name}" grows faster than this copy applies it.`);
 }
 
+/** The result of a repair's run of the calls. */
+export interface Rerun<T extends object> {
+  readonly replica: Replica<T>;
+  /** The number of the first call that was run. */
+  readonly firstCall: number;
+}
+
 /**
  * Runs the log from an origin before the current snapshot, whatever digests it reports. Returns null if the
  * origin is gone, or the program lacks the class of a version since then.
  */
 export async function replayFrom<T extends object>(
   { store, classes }: Site<T>,
-  origin: Exclude<Origin, "current">,
-): Promise<Replica<T> | null> {
+  origin: "beginning" | Kept,
+): Promise<Rerun<T> | null> {
   const first = origin === "beginning" ? await store.firstEntry() : null;
   const snapshot = origin === "beginning" ? null : await store.snapshot(origin);
   if (first === null && snapshot === null) return null;
   try {
     const replica = new Replica(store.name, classes, snapshot, null, true);
     if (first !== null) replica.apply(first);
-    return (await readOn(store, replica)) ? replica : null;
+    return (await readOn(store, replica)) ? { replica, firstCall: (snapshot?.calls ?? 0) + 1 } : null;
   } catch (error) {
     if (causeOf(error) instanceof MissingVersion) return null;
     throw error;

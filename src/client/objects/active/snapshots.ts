@@ -2,17 +2,24 @@
 import { precedes } from "../../../api/types/stream/linked.ts";
 import type { Millis } from "../../../core/machine.ts";
 import { encodeEntry } from "../../../api/objects/entry.ts";
-import type { LogSpan } from "../../../api/objects/replicated.ts";
+import type { Kept, LogSpan } from "../../../api/objects/replicated.ts";
 import { diverged } from "./errors.ts";
-import { replay, replayFrom, type Site } from "./loading.ts";
+import { replay, replayFrom, type Rerun, type Site } from "./loading.ts";
 import type { Replica } from "./replica.ts";
-import type { Keeping, Origin, Replaced } from "./store.ts";
+import type { Keeping, Replaced } from "./store.ts";
 
 export const DEFAULT_SNAPSHOT_EVERY = 1000;
 const LARGE_BACKLOG_BYTES = 1024 * 1024;
 /** A state up to this size is worth a snapshot whenever calls pause. */
 export const SMALL_STATE_BYTES = 64 * 1024;
 const IDLE_MS = 2000;
+const NO_LOG: LogSpan = { calls: 0, entries: 0, bytes: 0 };
+/** Where a repair may begin, oldest first, each with the kept snapshots that come after it. */
+const ORIGINS = [
+  ["beginning", ["older", "newer"]],
+  ["older", ["newer"]],
+  ["newer", []],
+] as const;
 
 /**
  * How far the backlog has come towards a snapshot, which is due at 1. A large state waits for a backlog in
@@ -47,16 +54,15 @@ function keepingOf<T extends object>(
   snapshotEvery: number,
 ): Keeping {
   const { calls, entries, bytes } = backlog;
-  const before = summary?.sinceKept;
-  if (before !== undefined) {
-    const sinceKept = {
-      calls: before.calls + calls,
-      entries: before.entries + entries,
-      bytes: before.bytes + bytes,
-    };
-    if (urgency({ backlog: sinceKept, state }, snapshotEvery) < 1) return { kind: "stay", sinceKept };
-  }
-  return { kind: "advance", sinceKept: { calls, entries, bytes } };
+  const before = summary?.sinceKept ?? NO_LOG;
+  const sinceKept = {
+    calls: before.calls + calls,
+    entries: before.entries + entries,
+    bytes: before.bytes + bytes,
+  };
+  return urgency({ backlog: sinceKept, state }, snapshotEvery) < 1
+    ? { kind: "stay", sinceKept, discarded: [] }
+    : { kind: "advance", sinceKept: { calls, entries, bytes } };
 }
 
 /**
@@ -81,23 +87,28 @@ export async function writeSnapshot<T extends object>(
   await store.replace(replaced, again.snapshot(), after, markerOf(site, again), keeping);
 }
 
-/** Makes this program's result of all calls that are still in the log the state of the object. */
-export async function overrule<T extends object>(site: Site<T>): Promise<void> {
+/**
+ * Makes this program's result of all calls that are still in the log the state of the object. Returns the
+ * number of the first call that it ran.
+ */
+export async function overrule<T extends object>(site: Site<T>): Promise<number> {
   const { store } = site;
   const replaced = await store.replaced();
+  const { calls = 0, sinceKept = NO_LOG } = replaced.summary ?? {};
   // This run refuses a damaged object, such as one whose log does not belong to its snapshot.
   const current = await replay(site, { overrules: true });
-  if (current.version === 0) return;
-  const write = (replica: Replica<T>, origin: Origin): Promise<void> =>
-    store.replace(replaced, replica.snapshot(), replica.id, markerOf(site, replica), {
-      kind: "repair",
-      origin,
-    });
-  for (const origin of ["beginning", "older", "newer"] as const) {
-    const replica = await replayFrom(site, origin);
-    if (replica !== null) return write(replica, origin);
+  if (current.version === 0) return 1;
+  // Snapshots after the origin may be wrong, and a later repair must not begin with one.
+  const write = async ({ replica, firstCall }: Rerun<T>, discarded: readonly Kept[]): Promise<number> => {
+    const keeping = { kind: "stay", sinceKept, discarded } as const;
+    await store.replace(replaced, replica.snapshot(), replica.id, markerOf(site, replica), keeping);
+    return firstCall;
+  };
+  for (const [origin, later] of ORIGINS) {
+    const rerun = await replayFrom(site, origin);
+    if (rerun !== null) return write(rerun, later);
   }
-  return write(current, "current");
+  return write({ replica: current, firstCall: calls + 1 }, []);
 }
 
 function markerOf<T extends object>({ writer }: Site<T>, { version, digests }: Replica<T>): Uint8Array {

@@ -1,5 +1,6 @@
 /** The requests that read and write the keys of one object. */
 import {
+  type Kept,
   keptKey,
   latestKey,
   logKey,
@@ -55,13 +56,11 @@ export interface Replaced {
   readonly summary: ReplicatedSummary | null;
 }
 
-/** Where a run of the calls begins: with the object's first entry, or with one of its snapshots. */
-export type Origin = "beginning" | "older" | "newer" | "current";
-
-/** What a new snapshot does with the earlier ones (SPEC.md, S4 and S5). */
-export type Keeping =
-  | { readonly kind: "stay" | "advance"; readonly sinceKept: LogSpan }
-  | { readonly kind: "repair"; readonly origin: Origin };
+/** What a new snapshot does with the earlier ones (SPEC.md, S4 and D4). */
+export type Keeping = { readonly sinceKept: LogSpan } & (
+  | { readonly kind: "advance" }
+  | { readonly kind: "stay"; readonly discarded: readonly Kept[] }
+);
 
 export const isConflict = (error: unknown): boolean =>
   error instanceof KvorumError && error.code === "conflict";
@@ -72,7 +71,7 @@ export class ObjectStore {
   readonly log: Uint8Array;
   readonly latest: Uint8Array;
   readonly #snapshot: Uint8Array;
-  readonly #kept: Readonly<Record<"older" | "newer", Uint8Array>>;
+  readonly #kept: Readonly<Record<Kept, Uint8Array>>;
   readonly #caller: Caller;
   readonly #keyspace: string;
 
@@ -161,7 +160,7 @@ export class ObjectStore {
     return this.#read(this.#snapshot, replicatedSummary());
   }
 
-  async snapshot(kept?: "older" | "newer"): Promise<Snapshot | null> {
+  async snapshot(kept?: Kept): Promise<Snapshot | null> {
     const pairs = await this.#read(
       kept === undefined ? this.#snapshot : this.#kept[kept],
       hashCalls.getAll(),
@@ -202,7 +201,6 @@ export class ObjectStore {
     const head = new TextEncoder().encode(`${JSON.stringify(writers)}\n`).length;
     const bytes = new TextEncoder().encode(`${JSON.stringify(writers)}\n${state}`);
     const size = bytes.length - head;
-    const span = keeping.kind === "repair" ? {} : { sinceKept: keeping.sinceKept };
     const summary: ReplicatedSummary = {
       format: REPLICATED_FORMAT,
       version,
@@ -210,7 +208,7 @@ export class ObjectStore {
       calls,
       entry,
       digest,
-      ...span,
+      sinceKept: keeping.sinceKept,
     };
     const length = Math.min(MAX_PIECE_BYTES, this.#maxValueBytes);
     const pieces = Array.from(
@@ -218,33 +216,32 @@ export class ObjectStore {
       (_, at) => [at, bytes.subarray(at * length, (at + 1) * length)] as const,
     );
     const { name, args } = appendAfter(this.log, this.latest, after, marker);
-    const { moves, oldest } = await this.#keep(replaced, keeping);
     const commands = [
-      ...moves,
+      ...(await this.#keep(replaced, keeping)),
       commandOf(this.#snapshot, keyCalls.remove()),
       commandOf(this.#snapshot, hashCalls.set([[SUMMARY_FIELD, JSON.stringify(summary)], ...pieces])),
       { name, args },
-      commandOf(this.log, streamCalls.removeBefore(oldest)),
     ];
     const watched = [{ key: this.#snapshot, version: replaced.version }];
     await this.#write({ kind: "transaction", mode: "atomic", watched, calls: commands }, SNAPSHOT_TIMEOUT_MS);
   }
 
-  /** Returns the commands for the kept snapshots, and the oldest entry that the log needs after them. */
-  async #keep({ summary }: Replaced, keeping: Keeping): Promise<{ moves: ClientCommand[]; oldest: string }> {
+  /** The commands that move or delete kept snapshots, and trim the log to the older one. */
+  async #keep({ summary }: Replaced, keeping: Keeping): Promise<ClientCommand[]> {
+    if (keeping.kind === "stay")
+      return keeping.discarded.map((kept) => commandOf(this.#kept[kept], keyCalls.remove()));
+    if (summary === null) return [];
     const { older, newer } = this.#kept;
-    if (keeping.kind === "repair") {
-      // Snapshots after the origin may be wrong, and a later repair must not begin with one.
-      const wrong = { beginning: [older, newer], older: [newer], newer: [], current: [] }[keeping.origin];
-      return { moves: wrong.map((key) => commandOf(key, keyCalls.remove())), oldest: BEGINNING };
-    }
-    if (keeping.kind === "stay" || summary === null) return { moves: [], oldest: BEGINNING };
     const keepReplaced: ClientCommand = { name: "rename", args: [this.#snapshot, newer] };
-    const kept = await this.#read(newer, replicatedSummary());
+    const kept = await this.#read(newer, replicatedSummary()).catch((error: unknown) => {
+      // A damaged kept snapshot is replaced. Otherwise no snapshot could be written again.
+      if (error instanceof KvorumError && error.code === "invalid-value") return null;
+      throw error;
+    });
     // A restore may leave a kept snapshot of a later time. Trimming to it would remove calls that are needed.
-    if (kept === null || !precedes(kept.entry, summary.entry))
-      return { moves: [keepReplaced], oldest: BEGINNING };
-    return { moves: [{ name: "rename", args: [newer, older] }, keepReplaced], oldest: kept.entry };
+    if (kept === null || !precedes(kept.entry, summary.entry)) return [keepReplaced];
+    const trim = commandOf(this.log, streamCalls.removeBefore(kept.entry));
+    return [{ name: "rename", args: [newer, older] }, keepReplaced, trim];
   }
 
   async #read<R>(key: Uint8Array, read: Call<R>): Promise<R> {
