@@ -250,7 +250,7 @@ async function killOwner({ servers, caller }) {
     await sleep(100);
     const probes = await caller.ask("probes");
     if (probes.every(({ owner }) => owner !== victim.pid))
-      return ownedBy(victim).map(({ object }) => probes[object].since - killedAt);
+      return probes.filter((_, i) => before[i].owner === victim.pid).map(({ since }) => since - killedAt);
   }
   throw new Error("The objects of a killed server have not answered for a minute.");
 }
@@ -258,7 +258,7 @@ async function killOwner({ servers, caller }) {
 async function failover() {
   if (flags.servers < 2) throw new Error("A failover needs --servers 2 or more.");
   const { servers, caller } = (service ??= await startService());
-  await caller.ask("startProbes", PROBES);
+  await caller.ask("startProbes", PROBES, flags.objects);
   while ((await caller.ask("probes")).some(({ owner }) => owner === null)) await sleep(50);
   const silences = [];
   for (let round = 0; round < flags.rounds; round++) {

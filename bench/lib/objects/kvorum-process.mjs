@@ -102,9 +102,14 @@ await takeOrders({
 
   serve: async (options) => void (await db.passive.serve({ ...options, onError })),
   ...many,
-  startProbes(count) {
+  /** The probes are spread over the objects, since a directory reassigns the oldest keys first. */
+  startProbes(count, objects) {
     const stop = new AbortController();
-    const probes = Array.from({ length: count }, (_, object) => ({ object, owner: null, since: 0 }));
+    const probes = Array.from({ length: count }, (_, i) => ({
+      object: Math.floor((i * objects) / count),
+      owner: null,
+      since: 0,
+    }));
     probing = { stop, probes, ended: Promise.all(probes.map((probe) => follow(probe, stop.signal))) };
   },
   probes: () => probing.probes,
