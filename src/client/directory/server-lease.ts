@@ -18,6 +18,11 @@ export interface LeaseTimes {
   readonly ttl: Millis;
   readonly margin: Millis;
   readonly handover: Millis;
+  /**
+   * How long it leaves the keys of an ended lease to look-ups, before it has the directory reassign them all.
+   * Default 0.
+   */
+  readonly settleDelay?: Millis;
 }
 
 /** The pause per order by which the backlog exceeds its limit. */
@@ -51,6 +56,8 @@ export class ServerLease {
   #pauses = 0;
   #cursor = 0;
   #unconfirmed = 0;
+  /** Since when the directory has had work that waits for a write. */
+  #dueSince: Millis | null = null;
 
   constructor(remote: Remote, id: number, times: LeaseTimes, listener: Listener) {
     this.id = id;
@@ -139,7 +146,9 @@ export class ServerLease {
       // Until receipt is confirmed, the next owner would get the state unchanged. A renewal also settles what
       // is due, and announces further orders.
       const hasState = orders.some(({ state }) => state !== null);
-      if (hasState || dueIn === 0 || this.#unconfirmed >= BATCH) this.renew({}, obey);
+      this.#dueSince = dueIn === 0 ? (this.#dueSince ?? this.#now()) : null;
+      const delays = this.#dueSince !== null && this.#now() - this.#dueSince < (this.#times.settleDelay ?? 0);
+      if (hasState || (!delays && (dueIn === 0 || this.#unconfirmed >= BATCH))) this.renew({}, obey);
       else obey();
     });
   }

@@ -58,12 +58,16 @@ export class Serving {
   readonly #waiters = new Map<string, Set<Waiter>>();
   readonly #over: Promise<KvorumError | null>;
 
-  /** Resolves once it has a lease. `instance`: a unique name; by default, from the system's random source. */
+  /**
+   * Resolves once it has a lease. `instance`: a unique name; by default, from the system's random source.
+   * `settleDelay`: see `LeaseTimes`.
+   */
   static start<State>(
     remote: Remote,
     options: ServeOptions<State>,
     handlers: ServeHandlers<State>,
     instance?: string,
+    settleDelay: Millis = 0,
   ): Promise<Serving> {
     return new Promise((resolve, reject) => {
       const serving: Serving = new Serving(
@@ -72,6 +76,7 @@ export class Serving {
         handlers,
         () => resolve(serving),
         instance,
+        settleDelay,
       );
       void serving.#over.then(reject);
       serving.#member.start();
@@ -83,7 +88,8 @@ export class Serving {
     options: ServeOptions,
     handlers: ServeHandlers,
     onUp: () => void,
-    instance?: string,
+    instance: string | undefined,
+    settleDelay: Millis,
   ) {
     this.name = options.name ?? options.url;
     this.url = options.url;
@@ -95,7 +101,7 @@ export class Serving {
     this.#over = new Promise((resolve) => (onOver = resolve));
     this.#member = new Member(
       remote,
-      termsOf(options, (run) => this.#guarded(run), instance),
+      { ...termsOf(options, (run) => this.#guarded(run), instance), settleDelay },
       {
         acquire: (holding, acquired) => void this.#acquire(holding).then(acquired),
         release: (holding, released) => void this.#release(holding).then(released),

@@ -38,8 +38,8 @@ export const OBJECT_BUGS: readonly PlantedBug[] = [
     name: "commit-is-not-fenced",
     breaks: "A former owner's commit overwrites what the next owner has done.",
     file: "passive/commits.ts",
-    find: `{ kind: "transaction", watched, calls }`,
-    replace: `{ kind: "transaction", watched: [], calls }`,
+    find: `const watched = commits.map(({ key, version }) => ({ key, version }));`,
+    replace: `const watched: WatchedKey[] = [];`,
     scenarios: ["served-objects"],
   },
   {

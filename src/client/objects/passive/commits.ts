@@ -1,6 +1,7 @@
 /**
  * Writes the changes of objects, each on condition that its hash has the version that the owner knows
- * (SPEC.md, S1). The commits of one turn of the event loop share one transaction for each shard.
+ * (SPEC.md, S1). The commits of one turn of the event loop share one transaction for each shard, which
+ * also carries the replies for that shard's mailboxes (S8).
  */
 import type { WatchedKey } from "../../../api/operation.ts";
 import type { ClientCommand } from "../../../api/transport.ts";
@@ -13,7 +14,8 @@ import { commandsOf, type Operation, word } from "../../calls/operation.ts";
 import type { PlacedKey } from "../../machine/call.ts";
 import { refusalError } from "../../machine/outcome.ts";
 import { isTransient } from "../../watch/waiting.ts";
-import { bytesOfText } from "./messages.ts";
+import type { Enclosure, Mailbox } from "./mailbox.ts";
+import { bytesOfText, type Letter } from "./messages.ts";
 import type { Fields } from "./replies.ts";
 
 /** A session has to remember the reply. */
@@ -30,16 +32,18 @@ export interface Change {
   readonly expiry: number | null;
   /** Of other keys. */
   readonly writes: readonly Operation<unknown>[];
+  readonly letters: readonly Letter[];
 }
 
 interface Commit extends WatchedKey {
   readonly calls: readonly ClientCommand[];
   readonly bytes: number;
   /**
-   * A single HSET of an existing key needs no rollback. It can do without the atomic mode, in which the shard
-   * runs a transaction twice.
+   * A single HSET of an existing key needs no rollback. Without mail, it can do without the atomic mode, in
+   * which the shard runs a transaction twice.
    */
   readonly isSimple: boolean;
+  readonly letters: readonly Letter[];
   readonly done: Committed;
 }
 
@@ -51,13 +55,15 @@ interface Batch {
 export class Commits {
   readonly #caller: Caller;
   readonly #keyspace: string;
+  readonly #mailbox: Mailbox;
   readonly #simple = new Map<GroupId | null, Batch>();
   readonly #atomic = new Map<GroupId | null, Batch>();
   #isDeferred = false;
 
-  constructor(caller: Caller, keyspace: string) {
+  constructor(caller: Caller, keyspace: string, mailbox: Mailbox) {
     this.#caller = caller;
     this.#keyspace = keyspace;
+    this.#mailbox = mailbox;
   }
 
   /** Never calls back before it returns. */
@@ -70,7 +76,7 @@ export class Commits {
     batch.bytes += commit.bytes;
     if (batch.commits.push(commit) === MAX_BATCH_COMMITS || batch.bytes >= MAX_BATCH_BYTES) {
       batches.delete(group);
-      return void this.#send(batch.commits);
+      return this.#sendBatch(group, batch);
     }
     batches.set(group, batch);
     if (this.#isDeferred) return;
@@ -81,20 +87,29 @@ export class Commits {
   #flush(): void {
     this.#isDeferred = false;
     for (const batches of [this.#simple, this.#atomic]) {
-      for (const { commits } of batches.values()) void this.#send(commits);
+      for (const [group, batch] of batches) this.#sendBatch(group, batch);
       batches.clear();
     }
   }
 
-  async #send(commits: readonly Commit[]): Promise<void> {
+  #sendBatch(group: GroupId | null, { commits }: Batch): void {
+    const letters = commits.flatMap((commit) => commit.letters);
+    void this.#send(commits, this.#mailbox.enclose(group, letters));
+  }
+
+  async #send(commits: readonly Commit[], mail: Enclosure | null): Promise<void> {
     const keys = commits.map(({ key }) => key);
     const calls = commits.flatMap((commit) => commit.calls);
     const watched = commits.map(({ key, version }) => ({ key, version }));
+    for (const call of mail?.calls ?? []) {
+      keys.push(call.args[0]!);
+      calls.push(call);
+    }
     let replies: readonly Reply[];
     try {
       const reply = await this.#caller.write(
         { kind: "keys", keyspace: this.#keyspace, keys },
-        commits[0]!.isSimple
+        commits[0]!.isSimple && mail === null
           ? { kind: "transaction", watched, calls }
           : { kind: "transaction", mode: "atomic", watched, calls },
         "conditional",
@@ -102,11 +117,14 @@ export class Commits {
       if (reply instanceof NullArray) throw new KvorumError("conflict");
       replies = arrayOf(reply);
     } catch (error) {
-      // The refusal may concern only one of them.
-      if (commits.length > 1 && !isTransient(error)) for (const commit of commits) void this.#send([commit]);
+      mail?.end(false);
+      // The refusal may concern only one of them, or only the mail.
+      if ((commits.length > 1 || mail !== null) && !isTransient(error))
+        for (const commit of commits) void this.#send([commit], null);
       else for (const { done } of commits) done(error as Error);
       return;
     }
+    mail?.end(true);
     let at = 0;
     for (const commit of commits) {
       const first = replies[at];
@@ -140,7 +158,11 @@ export class Commits {
   }
 }
 
-function commitOf({ key, version }: WatchedKey, { fields, expiry }: Change, done: Committed): Commit {
+function commitOf(
+  { key, version }: WatchedKey,
+  { fields, expiry, letters }: Change,
+  done: Committed,
+): Commit {
   const set = [key];
   const removed = [key];
   let bytes = 0;
@@ -155,5 +177,5 @@ function commitOf({ key, version }: WatchedKey, { fields, expiry }: Change, done
   else if (expiry !== null) calls.push({ name: "pexpire", args: [key, word(expiry)] });
   calls.push({ name: ".version", args: [key] });
   // The version of an absent key is odd, and changes with other keys unless the mode is atomic.
-  return { key, version, calls, bytes, isSimple: calls.length === 2 && version % 2 === 0, done };
+  return { key, version, calls, bytes, isSimple: calls.length === 2 && version % 2 === 0, letters, done };
 }

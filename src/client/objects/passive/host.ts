@@ -25,6 +25,8 @@ import { callTask, event, mayBeRefused, type Task } from "./tasks.ts";
 const TICK_MS = 250;
 /** By then the owner of a loaded object has run its alarm, and removed the hint. */
 const HINT_GRACE_MS = 100;
+/** After a server's death, the objects that are called move first. The others have nobody waiting. */
+const SETTLE_DELAY_MS = 500;
 
 /** A server's name ends with the version of its class and a random part. */
 const versionOf = (server: string): number => Number(/\.v(\d+)\.\w+$/.exec(server)?.[1] ?? 0);
@@ -62,7 +64,6 @@ export class Host implements ObjectHost {
     this.names = names;
     this.definition = definition;
     this.directory = directoryOf(caller, names);
-    this.commits = new Commits(caller, names.keyspace);
     this.hints = new AlarmHints(caller, names);
     this.server = `${terms.name}.v${definition.version}.${uniqueId(driver).slice(0, 12)}`;
     this.#terms = terms;
@@ -74,6 +75,7 @@ export class Host implements ObjectHost {
       },
       onError: (error) => (this.#opening === null ? this.#reportOnce(error) : this.#opening(error)),
     });
+    this.commits = new Commits(caller, names.keyspace, this.#mailbox);
     this.#pulse = new Pulse(this, terms.suspectAfter, {
       onBeat: () => {
         const stalled = [...this.#stalled];
@@ -121,6 +123,7 @@ export class Host implements ObjectHost {
           error: (error) => this.report(error),
         },
         this.server,
+        SETTLE_DELAY_MS,
       );
     } catch (error) {
       void this.shutDown();

@@ -311,6 +311,7 @@ export class LiveObject implements RunHost {
     this.#outbox.add({
       task,
       answer,
+      letter: task.kind === "call" ? { to: task.from, request: task.request, answer, isSent: false } : null,
       fields,
       progress,
       writes: run?.operations ?? NONE,
@@ -319,7 +320,7 @@ export class LiveObject implements RunHost {
   }
 
   #onCommitted(committed: readonly Ended[]): void {
-    for (const { task, answer, progress, effects } of committed) {
+    for (const { task, answer, letter, progress, effects } of committed) {
       for (const effect of effects) {
         try {
           effect();
@@ -330,7 +331,9 @@ export class LiveObject implements RunHost {
       if (task.kind === "socket" && task.hook === "onClose") this.#forget(task.connection);
       if (task.kind === "hint" && task.id !== progress.alarm?.id)
         this.#host.hints.remove({ object: this.name, id: task.id });
-      this.#settle(task, task.kind === "call" ? answer : null);
+      // A copy that has come since the letter was written may have another sender.
+      const isOwed = task.kind === "call" && !(letter!.isSent && letter!.request === task.request);
+      this.#settle(task, isOwed ? answer : null);
     }
     this.#arm(committed.at(-1)!.progress.alarm);
     this.#advance();

@@ -50,6 +50,16 @@ export interface Answer {
   readonly body: Uint8Array;
 }
 
+/** A reply that may travel in the commit of its call (SPEC.md, S8). */
+export interface Letter {
+  readonly to: string;
+  /** The copy of the call that it answers. */
+  readonly request: Request;
+  readonly answer: Answer;
+  /** It was part of a commit that has succeeded. */
+  isSent: boolean;
+}
+
 export const NO_BYTES: Uint8Array = /* @__PURE__ */ new Uint8Array(0);
 export const AGAIN: Answer = { kind: "again", body: NO_BYTES };
 export const LOST: Answer = { kind: "lost", body: NO_BYTES };

@@ -295,6 +295,41 @@ describe("calls", () => {
   );
 
   test(
+    "are answered within their commit, and not by one that the shard refuses",
+    play(async ({ db, serve }) => {
+      await serve();
+      const { write } = Caller.prototype;
+      const writes: string[] = [];
+      let spoils = false;
+      const spy = vi.spyOn(Caller.prototype, "write").mockImplementation(function (
+        this: Caller,
+        target,
+        operation,
+        ...rest
+      ) {
+        const calls = operation.kind === "command" ? [operation] : operation.calls;
+        const names = calls.map(({ name }) => name).join(" ");
+        if (names !== "hset hgetall") writes.push(names);
+        if (!spoils || operation.kind === "command" || !names.endsWith(" set"))
+          return write.call(this, target, operation, ...rest);
+        spoils = false;
+        const spoilt = [{ name: "lpush", args: calls[0]!.args } as const, ...calls.slice(1)];
+        return write.call(this, target, { ...operation, calls: spoilt }, ...rest);
+      });
+      onTestFinished(() => spy.mockRestore());
+      // Only an object in the shard of the caller's mailbox can answer in its commit.
+      let name = 0;
+      while (name < 20 && !writes.some((names) => names.endsWith(" set")))
+        await db.accounts.get(String(++name)).call.add(1);
+      const { call } = db.accounts.get(String(name));
+      writes.length = 0;
+      expect([await call.add(1), writes]).toEqual([2, ["set", "hset .version set"]]);
+      spoils = true;
+      expect([await call.add(1), await call.add(1), spoils]).toEqual([3, 4, false]);
+    }),
+  );
+
+  test(
     "are repeated later each time, and not while their mail is being written",
     play(async ({ db, serve, sleep }) => {
       await serve();

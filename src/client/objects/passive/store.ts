@@ -1,5 +1,6 @@
 /** One object's hash in the cluster: loading and claiming it (SPEC.md, S2), and committing to it. */
 import { type Progress, servedKey } from "../../../api/objects/served.ts";
+import type { Call } from "../../../api/types/call.ts";
 import * as directoryCalls from "../../../api/types/directory/calls.ts";
 import * as hashCalls from "../../../api/types/hash/calls.ts";
 import { arrayOf, countOf } from "../../../api/types/replies.ts";
@@ -13,8 +14,15 @@ import type { Names } from "../../keyspaces/names.ts";
 import type { Definition } from "../definition.ts";
 import type { AlarmHints } from "./alarm-hints.ts";
 import type { Commits } from "./commits.ts";
-import { BLANK_LIFETIME_MS, Image, storedClaim, withProgress } from "./image.ts";
-import { textOf } from "./messages.ts";
+import {
+  BLANK_LIFETIME_MS,
+  Image,
+  storedClaim,
+  type StoredFields,
+  USUAL_FIELDS,
+  withProgress,
+} from "./image.ts";
+import { type Letter, textOf } from "./messages.ts";
 import type { Fields } from "./replies.ts";
 
 /** What the objects of one server share to reach the cluster. */
@@ -76,16 +84,8 @@ export class Store {
    * `conflict` if it changed in between, `NotMineError`, `OutdatedError`, or why it cannot be loaded.
    */
   async load(token: number): Promise<{ readonly image: Image; readonly version: number }> {
-    const { caller, names, definition, directory, hints, server } = this.#backend;
-    const all = hashCalls.getAll();
-    const [version, hash] = arrayOf(
-      await caller.read(
-        { kind: "keys", keyspace: names.keyspace, keys: [this.#key] },
-        { kind: "command", name: ".versioned", args: [this.#key, word(all.name)] },
-        { consistency: "linearizable" },
-      ),
-    );
-    const stored = new Map(all.decode(accepted(hash!)).map(([field, value]) => [textOf(field), value]));
+    const { definition, directory, hints, server } = this.#backend;
+    const [version, stored] = await this.#readFields();
     const claim = storedClaim(stored);
     if (claim !== null && claim.token > token) {
       // If the directory confirms the lower token, the hash was copied from another cluster.
@@ -96,7 +96,7 @@ export class Store {
       throw new OutdatedError(claim.version, definition.version);
     const image = new Image(definition, this.#name, stored, this.#backend.time(), directory.maxValueBytes);
     const fields = image.claim(token, server);
-    const loaded = { image, version: claim === null ? ABSENT : countOf(version!) };
+    const loaded = { image, version: claim === null ? ABSENT : version };
     this.version = loaded.version;
     this.#progress = claim === null ? null : image.progress;
     // A new object has no earlier owner's state to protect, so its claim can go with its first commit.
@@ -105,9 +105,37 @@ export class Store {
     // A hash that was restored by itself has come without its hint (S7).
     if (image.alarm !== null) await hints.add(this.#name, image.alarm);
     await new Promise<void>((resolve, reject) =>
-      this.commit(fields, image.progress, [], (error) => (error === null ? resolve() : reject(error))),
+      this.commit(fields, image.progress, [], [], (error) => (error === null ? resolve() : reject(error))),
     );
     return loaded;
+  }
+
+  /**
+   * Asks for the usual fields by name first. HGETALL scans the node's disk, which a node does for only a few
+   * reads at a time, and during which the shard applies no write.
+   */
+  async #readFields(): Promise<readonly [version: number, StoredFields]> {
+    const [[version, values], [versionOfSize, size]] = await Promise.all([
+      this.#read(hashCalls.getMany(USUAL_FIELDS)),
+      this.#read(hashCalls.size()),
+    ]);
+    const usual = new Map<string, Uint8Array>();
+    for (const [at, value] of values.entries()) if (value !== null) usual.set(USUAL_FIELDS[at]!, value);
+    if (usual.size === size && (size === 0 || version === versionOfSize)) return [version, usual];
+    const [versionOfAll, all] = await this.#read(hashCalls.getAll());
+    return [versionOfAll, new Map(all.map(([field, value]) => [textOf(field), value]))];
+  }
+
+  async #read<R>({ name, rest, decode }: Call<R>): Promise<readonly [version: number, R]> {
+    const { caller, names } = this.#backend;
+    const [version, reply] = arrayOf(
+      await caller.read(
+        { kind: "keys", keyspace: names.keyspace, keys: [this.#key] },
+        { kind: "command", name: ".versioned", args: [this.#key, word(name), ...rest] },
+        { consistency: "linearizable" },
+      ),
+    );
+    return [countOf(version!), decode(accepted(reply!))];
   }
 
   /** One at a time. Never calls back before it returns. */
@@ -115,13 +143,14 @@ export class Store {
     fields: Fields,
     progress: Progress,
     writes: readonly Operation<unknown>[],
+    letters: readonly Letter[],
     done: (error: Error | null) => void,
   ): void {
     const { commits, hints } = this.#backend;
     const { alarm = null, isBlank = false } = this.#progress ?? {};
     const expiry = progress.isBlank ? BLANK_LIFETIME_MS : isBlank ? 0 : null;
     const all = this.#claim === null ? fields : new Map([...this.#claim, ...fields]);
-    const change = { fields: withProgress(all, progress), expiry, writes };
+    const change = { fields: withProgress(all, progress), expiry, writes, letters };
     this.#claim = null;
     const write = (): void =>
       commits.commit({ key: this.#key, version: this.version }, change, (outcome) => {
