@@ -26,3 +26,8 @@ test("on a large volume everything is as it was asked for", () => {
     compactForcedAtBytes: DEFAULT_NODE_LIMITS.compactForcedAtBytes,
   });
 });
+
+test.each([10_000, MIB, 256 * MIB])("an overlay of at most %i bytes is flushed once it is full", (most) => {
+  const { flushBytes } = fitToVolume({ ...DEFAULT_NODE_LIMITS, maxOverlayBytes: most }, 5000 * MIB);
+  expect(flushBytes).toBeLessThanOrEqual(most);
+});

@@ -21,13 +21,15 @@ export function fitToVolume(
   volumeBytes: number,
 ): StorageSizes {
   const share = (most: number, part: number): number => Math.min(most, Math.ceil(volumeBytes / part));
+  // Writers are slowed down from four times as much on, which has to be well before they are refused.
+  const usualFlush = Math.min(STATE_LIMITS.flushBytes, Math.max(MIB, limits.maxOverlayBytes / 16));
   return {
     logSegmentBytes: share(limits.logSegmentBytes, 32),
     logRetainBytes: share(limits.logRetainBytes, 8),
     compactAtBytes: share(limits.compactAtBytes, 512),
     compactForcedAtBytes: share(limits.compactForcedAtBytes, 64),
-    // Writers are slowed down from four times as much on, which has to be well before they are refused.
-    flushBytes: share(Math.min(STATE_LIMITS.flushBytes, Math.max(MIB, limits.maxOverlayBytes / 16)), 128),
+    // An overlay that refuses writes must also be flushed, or they would be refused until it is old enough.
+    flushBytes: share(Math.min(usualFlush, limits.maxOverlayBytes), 128),
     reserveBytes: Math.min(STATE_LIMITS.reserveBytes, FIRST_LEVEL + Math.ceil(volumeBytes / 12)),
     deletionBytes: share(STATE_LIMITS.reserveBytes, 16),
     ballastBytes: share(STATE_LIMITS.reserveBytes, 8),
