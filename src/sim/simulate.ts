@@ -43,10 +43,11 @@ import type { TimelineEvent } from "./history/timeline.ts";
 import { ResidentWatchers } from "./actors/resident-watchers.ts";
 import { Watchers } from "./actors/watchers.ts";
 import { WORKLOADS, type WorkloadName } from "./workloads/workloads.ts";
-import type { Circumstances, Workload } from "./workloads/workload.ts";
+import type { Circumstances, PlannedOperation, Workload } from "./workloads/workload.ts";
 import { checkedChoice } from "./checkers/checked-choice.ts";
 import { compareReplicas } from "./oracle/compare-replicas.ts";
 import { PLANNER_VERSION } from "../node/catalog/state.ts";
+import { keysOf } from "../node/transactions/rounds.ts";
 import { PEER_VERSION } from "../core/world.ts";
 import { Reshaper, SMALL_RANGES } from "./actors/reshaper.ts";
 import { Oracle, type OracleCounts } from "./oracle/oracle.ts";
@@ -141,6 +142,8 @@ const START_LIMIT_MS = 30_000;
 const HEAL_LIMIT_MS = 30_000;
 /** After recovery, an operation must succeed within this time. */
 const ANSWER_LIMIT_MS = 5000;
+/** A write to a chain of three, from a node in another region. */
+const ROUND_TRIPS_OF_A_STEP = 3;
 const SAMPLE_INTERVAL_MS = 250;
 /** After the last operation, watchers have heard of everything within this time. */
 const WATCHERS_LIMIT_MS = 5000;
@@ -342,8 +345,9 @@ export function* phasesOf(
   if (workload.settle !== undefined) scheduler.run(scheduler.now() + workload.settle);
 
   const recoveredAt = scheduler.now();
-  for (const host of cluster.hosts)
-    clients.inTurn(host.name, workload.keys.map(workload.lastRead), ANSWER_LIMIT_MS);
+  const lastReads = workload.keys.map(workload.lastRead);
+  const answerLimit = answerLimitOf(cluster, lastReads, 2 * (clusterOptions.regionDelay?.max ?? 0));
+  for (const host of cluster.hosts) clients.inTurn(host.name, lastReads, answerLimit);
   if (workload.lastOfSession !== undefined) clients.inSessions(workload.keys.map(workload.lastOfSession));
   scheduler.runUntil(() => clients.idle, recoveredAt + HEAL_LIMIT_MS);
 
@@ -358,8 +362,8 @@ export function* phasesOf(
 
   const operations = pairOperations(clients.events);
   const liveness = checkLiveness(withoutExcused(operations, nemesis), {
-    healedAt: recoveredAt - ANSWER_LIMIT_MS,
-    within: ANSWER_LIMIT_MS,
+    healedAt: recoveredAt - answerLimit,
+    within: answerLimit,
     endedAt: Infinity,
   });
   const judged = judge(workload, operations, circumstancesOf(cluster, nemesis, schedule)).map(
@@ -452,6 +456,22 @@ function createKeyspace(
     new Set(promisesOf(replication).leader ? led() : held()).size === shards;
   if (!scheduler.runUntil(isKnown, scheduler.now() + START_LIMIT_MS))
     problems.push("the keyspace did not come to life");
+}
+
+/**
+ * A transaction that meets a held key starts again, prepares its shards one after the other, and is decided.
+ * Between continents those steps alone take longer than `ANSWER_LIMIT_MS`, so their travel is added to it.
+ */
+function answerLimitOf(
+  cluster: SimulatedCluster,
+  reads: readonly PlannedOperation[],
+  roundTrip: number,
+): number {
+  const node = anyNodeOf(cluster);
+  const shardsOf = ({ calls }: PlannedOperation): number =>
+    new Set(calls.flatMap(keysOf).map((key) => node?.groupOfKey(key))).size;
+  const shards = Math.max(0, ...reads.map(shardsOf));
+  return ANSWER_LIMIT_MS + (shards > 1 ? (shards + 2) * ROUND_TRIPS_OF_A_STEP * roundTrip : 0);
 }
 
 function circumstancesOf(

@@ -35,6 +35,8 @@ export interface ReplicaHost {
   lateness(): Millis;
   /** The round trip to allow for, to the farthest of these nodes; 0 if all are near. */
   roundTrip(nodes: readonly NodeId[]): Millis;
+  /** The same, to any node of the cluster. */
+  farthestRoundTrip(): Millis;
   /** See `OrderedMachine.setLeaseMargin`. */
   leaseMargin(group: GroupId): Millis | null;
   isUp(node: NodeId): boolean;

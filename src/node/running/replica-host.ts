@@ -81,6 +81,7 @@ export function openReplicas(parts: Parts): ReplicaSet {
     elections: parts.elections,
     lateness: () => parts.loads.lateness(clock.now()),
     roundTrip: (nodes) => parts.roundTrips.to(nodes),
+    farthestRoundTrip: () => parts.roundTrips.farthest,
     leaseMargin: (group) => {
       // Older nodes neither answer a request for a promise, nor read the record of one.
       if (table().clusterVersion < 5) return null;

@@ -175,7 +175,7 @@ export class Running {
       deadlines: requests.deadlines,
       trace: (request, traceparent) => requests.trace(request, traceparent),
     });
-    this.coordinator = new Coordinator(requests.shards, self, node.epoch);
+    this.coordinator = new Coordinator(requests.shards, self, node.epoch, () => roundTrips.farthest);
 
     // Background work on the data.
     this.#recovery = new Recovery(node, requests.shards);

@@ -85,6 +85,9 @@ interface Part {
 
 const isDefinite = ({ code }: Failure): boolean => code === null || ERRORS[code].definite;
 
+const mayHoldKeys = (answer: Verdict | Failure): boolean =>
+  answer instanceof Failure ? !isDefinite(answer) : answer[0] === VERDICT.done;
+
 export class Attempt {
   readonly #shards: Shards;
   readonly #id: AttemptId;
@@ -94,6 +97,8 @@ export class Attempt {
   readonly #parts: ReadonlyMap<GroupId, Part>;
   /** The groups that were asked to prepare. */
   readonly #participants: GroupId[] = [];
+  /** The participants that have answered the abort. */
+  readonly #aborted = new Set<GroupId>();
   /** The decider's calls, where it does them as it decides, and prepares nothing. */
   #own: Assignment | null = null;
   #extensions = 0;
@@ -158,6 +163,8 @@ export class Attempt {
       if (isOver) return;
       const assignment = assignments.get(group);
       this.#send(group, stepFor(group), assignment?.calls ?? [], (answer) => {
+        // The abort has overtaken this step, which was routed anew after a failover, and found nothing to drop.
+        if (this.#aborted.has(group) && mayHoldKeys(answer)) this.#abortAt(group);
         if (isOver) return;
         if (answer instanceof Failure || answer[0] !== VERDICT.done) {
           isOver = true;
@@ -218,12 +225,25 @@ export class Attempt {
         return;
       }
       const inquired: StepCallback = (outcome, index) => {
-        // Prepared parts stay prepared until their shards learn the outcome themselves.
-        if (outcome instanceof Failure) this.#answer(answer, null);
-        else if (outcome[0] === VERDICT.forgotten) this.#onDecided([VERDICT.answered, answer], null);
+        if (outcome instanceof Failure) {
+          this.#finishLate();
+          this.#answer(answer, null);
+        } else if (outcome[0] === VERDICT.forgotten) this.#onDecided([VERDICT.answered, answer], null);
         else this.#onDecided(outcome, index);
       };
       retryStep(this.#shards, decider, { type: "inquire", id }, inquired, deadline);
+    });
+  }
+
+  /**
+   * The caller's time is up, but the outcome may be only one step away. Without this, the keys would stay held
+   * until the participants give up on the coordinator, which is also what happens if this fails.
+   */
+  #finishLate(): void {
+    const id = this.#id;
+    retryStep(this.#shards, this.#commit.decider, { type: "inquire", id }, (outcome) => {
+      if (outcome instanceof Failure) return;
+      finishAt(this.#shards, this.#participants, id, outcome[0] === VERDICT.done);
     });
   }
 
@@ -281,7 +301,11 @@ export class Attempt {
   }
 
   #abort(): void {
-    finishAt(this.#shards, this.#participants, this.#id, false);
+    for (const group of this.#participants) this.#abortAt(group);
+  }
+
+  #abortAt(group: GroupId): void {
+    finishAt(this.#shards, [group], this.#id, false, () => this.#aborted.add(group));
   }
 
   /**

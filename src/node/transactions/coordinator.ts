@@ -1,5 +1,6 @@
 /** Coordinates the multi-shard transactions that arrive at this node. It keeps no durable state. */
 import type { GroupId, NodeId } from "../../core/ids.ts";
+import type { Millis } from "../../core/machine.ts";
 import { type AttemptId, attemptId } from "../../data/engine/transaction-steps.ts";
 import type { ReplyCallback } from "../api.ts";
 import { Attempt, type Commit, type Strategy } from "./attempt.ts";
@@ -10,6 +11,8 @@ import { finishAt, retryStep, type Shards } from "./shards.ts";
  * longer.
  */
 export const COORDINATOR_TIMEOUT_MS = 2000;
+/** Between far nodes the timeout allows for four steps more, of up to three round trips each (in a chain). */
+const COORDINATOR_ROUND_TRIPS = 12;
 const MAX_COORDINATOR_TIMEOUT_MS = 32_000;
 const RETRY_MS = 20;
 /** Decisions finished within this interval are forgotten in one step. */
@@ -21,17 +24,21 @@ export class Coordinator {
   readonly #shards: Shards;
   readonly #self: NodeId;
   readonly #incarnation: number;
+  readonly #roundTrip: () => Millis;
   #stamp = 0;
   readonly #finished = new Map<GroupId, AttemptId[]>();
 
-  constructor(shards: Shards, self: NodeId, incarnation: number) {
+  /** `roundTrip`: to the farthest node. */
+  constructor(shards: Shards, self: NodeId, incarnation: number, roundTrip: () => Millis) {
     this.#shards = shards;
     this.#self = self;
     this.#incarnation = incarnation;
+    this.#roundTrip = roundTrip;
   }
 
   commit(commit: Commit, done: ReplyCallback): void {
-    this.#attempt(commit, { inOrder: false, timeoutMs: COORDINATOR_TIMEOUT_MS }, done);
+    const timeoutMs = COORDINATOR_TIMEOUT_MS + COORDINATOR_ROUND_TRIPS * this.#roundTrip();
+    this.#attempt(commit, { inOrder: false, timeoutMs }, done);
   }
 
   #attempt(commit: Commit, strategy: Strategy, done: ReplyCallback): void {

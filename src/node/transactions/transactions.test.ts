@@ -4,6 +4,7 @@ import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { NULL_ARRAY } from "../../core/reply.ts";
 import { preparedOf, type PreparedPart } from "../../data/shard/transactions/in-doubt.ts";
 import { commandCall } from "../../sim/workloads/workload.ts";
+import { threeRegions } from "../../sim/world/regions.ts";
 import { TransactionStory } from "./transactions.testkit.ts";
 
 const ALL = "incr a:k; incr b:k; incr c:k";
@@ -97,6 +98,59 @@ test("while the decider is down its keys are refused by name, others are served,
   story.admin(name, { type: "keyspace-drop", name: "lone" });
   story.until("the key to be free", () => story.metric("transactions_prepared") === 0);
   expect(story.do(name, "incr a:k")).toBe(1);
+});
+
+describe("between continents", () => {
+  function farStory(): TransactionStory {
+    const story = new TransactionStory({ replication: "chain" }, 1, threeRegions(150));
+    story.pass(3000);
+    return story;
+  }
+
+  test("a transaction of many steps is not taken for abandoned, and requests for its keys wait for it", () => {
+    const story = farStory();
+    const patient = { timeout: 20_000 };
+    story.do("n1", "set a:k v");
+    const moves = "rename a:k b:k; rename b:k c:k; rename c:k a:k; rename a:k b:k";
+    const began = story.cluster.scheduler.now();
+    const moved = story.begin("n1", moves, patient);
+    story.untilPrepared();
+    story.pass(1000);
+    const waiting = [story.ask("n2", "get b:k", patient), story.ask("n3", "append b:k w", patient)];
+    expect(story.answers([moved])).toEqual([["OK", "OK", "OK", "OK"]]);
+    expect(story.cluster.scheduler.now() - began).toBeGreaterThan(4000);
+    expect(story.answers(waiting)).toEqual([expect.stringMatching(/^vw?$/), 2]);
+    expect(story.metric("transactions_recovered_total")).toBe(0);
+  });
+
+  test("a prepare that waits for a key when its caller's time ends does not get the key afterwards", () => {
+    const story = farStory();
+    const leader = story.leaderOf("a:k");
+    const far = story.cluster.hosts.find((host) => host !== leader)!;
+    story.exec(far.name, READ);
+    story.until("free keys", () => story.metric("transactions_prepared") === 0);
+    // Both prepares and both aborts arrive together. The first abort frees the key for the second prepare.
+    leader.clock!.pause();
+    story.answers([1, 2].map(() => story.begin(far.name, "incr a:k; incr c:k", { timeout: 50 })));
+    story.pass(180);
+    leader.clock!.resume();
+    story.pass(2500);
+    expect(story.metric("transactions_prepared")).toBe(0);
+  });
+
+  test("a coordinator whose caller's time ends during the decision still frees the keys", () => {
+    const story = farStory();
+    story.exec("n1", ALL);
+    story.until("free keys", () => story.metric("transactions_prepared") === 0);
+    const began = story.cluster.scheduler.now();
+    story.exec("n1", ALL);
+    const takes = story.cluster.scheduler.now() - began;
+    story.until("free keys", () => story.metric("transactions_prepared") === 0);
+    expect(story.exec("n1", ALL, { timeout: takes - 300 })).toMatch(/^TIMEOUT/);
+    story.until("free keys", () => story.metric("transactions_prepared") === 0);
+    expect(story.metric("transactions_recovered_total")).toBe(0);
+    expect(story.exec("n2", READ)).toEqual(["3", "3", "3"]);
+  });
 });
 
 describe.each([

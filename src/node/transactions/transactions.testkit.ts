@@ -2,6 +2,7 @@
 import { PEER_VERSION } from "../../core/world.ts";
 import { binaryBytes } from "../../core/bytes.ts";
 import type { WatchedKey } from "../../api/operation.ts";
+import type { ClusterOptions } from "../../sim/simulated-cluster.ts";
 import { type Asked, plain, Story } from "../../sim/stories.testkit.ts";
 import { commandCall } from "../../sim/workloads/workload.ts";
 import type { CallOptions } from "../api.ts";
@@ -9,8 +10,8 @@ import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
 
 export class TransactionStory extends Story {
   /** Keyspaces `a`, `b` and `c`, of one shard each. */
-  constructor(how: Omit<KeyspaceDeclaration, "name"> = {}, seed = 1) {
-    super({ seed, peerVersion: PEER_VERSION, defaultShards: 1 });
+  constructor(how: Omit<KeyspaceDeclaration, "name"> = {}, seed = 1, world: Partial<ClusterOptions> = {}) {
+    super({ ...world, seed, peerVersion: PEER_VERSION, defaultShards: 1 });
     for (const name of ["a", "b", "c"])
       this.admin("n1", { type: "keyspace-create", spec: { name, shards: 1, ...how } });
     this.pass(1500);

@@ -12,6 +12,7 @@ import { decodeBatch } from "../../../data/shard/batch-codec.ts";
 import type { Operation } from "../../../data/engine/batch.ts";
 import { claimOf, heldSentence, Holds, NO_CLAIM } from "../../../data/engine/holds.ts";
 import type { AttemptId, Claim, Step } from "../../../data/engine/transaction-steps.ts";
+import type { ReplicaHost } from "../replica.ts";
 import type { Request } from "../request.ts";
 import type { OrderedReplica } from "./ordered-replica.ts";
 
@@ -20,6 +21,8 @@ import type { OrderedReplica } from "./ordered-replica.ts";
  * down then.
  */
 const MAX_WAIT_MS = 3000;
+/** Between far nodes: those that participants allow a coordinator (12), and the two steps of recovery. */
+const MAX_WAIT_ROUND_TRIPS = 18;
 /** Waiting writes are reviewed about once a second. */
 const NEXT_REVIEW_MS = 1100;
 /** Longer than keys are held through a failover. */
@@ -27,10 +30,14 @@ const MIN_WAIT_MS = 800;
 
 /**
  * Also true shortly before the deadline, whose error would be indefinite at another node and would name no
- * key.
+ * key. The round trip is that to the farthest node, where the holder's other shards may be.
  */
-export const hasWaitedEnough = ({ deadline }: Request, since: Millis, now: Millis): boolean =>
-  now - since > (deadline - now < NEXT_REVIEW_MS ? MIN_WAIT_MS : MAX_WAIT_MS);
+export function hasWaitedEnough({ deadline }: Request, since: Millis, host: ReplicaHost): boolean {
+  const now = host.clock.now();
+  const roundTrip = host.farthestRoundTrip();
+  const isLastReview = deadline - now < NEXT_REVIEW_MS + roundTrip;
+  return now - since > (isLastReview ? MIN_WAIT_MS : MAX_WAIT_MS + MAX_WAIT_ROUND_TRIPS * roundTrip);
+}
 
 interface Waiter {
   readonly request: Request;
@@ -87,8 +94,23 @@ export class Admission {
   take(request: Request): void {
     if (this.#isOutdated) this.#update();
     const { operation } = request;
-    if (this.#held.size + this.#waiters.length === 0 && stepOf(operation) === undefined) this.#order(request);
+    const step = stepOf(operation);
+    if (step?.type === "finish" && !step.commit) this.#dropPrepare(step.id);
+    if (this.#held.size + this.#waiters.length === 0 && step === undefined) this.#order(request);
     else this.#consider({ request, claim: claimOf(operation), since: this.#replica.host.clock.now() });
+  }
+
+  /** An abort does not wait. A prepare that followed it into the log would hold its keys until recovery. */
+  #dropPrepare(id: AttemptId): void {
+    const at = this.#waiters.findIndex(({ request }) => {
+      const step = stepOf(request.operation);
+      return step?.type === "prepare" && step.id === id;
+    });
+    if (at < 0) return;
+    const { request } = this.#waiters.splice(at, 1)[0]!;
+    this.#replica.host.clock.defer(() => request.fail("contended", heldSentence(request.heldKey!)));
+    this.#mayMoveOn = true;
+    this.#replica.schedule();
   }
 
   #consider(waiter: Waiter, hasWaited = false): void {
@@ -109,7 +131,7 @@ export class Admission {
     }
     const from = held === null ? since : Math.min(since, this.#heldSince.get(held.holder)!);
     const waits = step === undefined || ("waits" in step && step.waits);
-    if (!waits || hasWaitedEnough(request, from, this.#replica.host.clock.now())) {
+    if (!waits || hasWaitedEnough(request, from, this.#replica.host)) {
       // Deferred, because the caller may write again from its callback.
       this.#replica.host.clock.defer(() => request.fail("contended", heldSentence(key)));
       return;

@@ -403,10 +403,9 @@ export class Reads {
   }
 
   #refuseHeld(): void {
-    const now = this.#clock.now();
     for (const { blockers, reads, since } of this.#waiting) {
       const blocker = this.#blockerAmong(blockers);
-      if (blocker !== undefined && hasWaitedEnough(reads[0]!, since, now))
+      if (blocker !== undefined && hasWaitedEnough(reads[0]!, since, this.#replica.host))
         reads[0]!.giveUp("contended", heldSentence(blocker.key));
     }
   }
