@@ -22,8 +22,8 @@ export const DIRECTORY_BUGS: readonly PlantedBug[] = [
     name: "confirmed-state-is-handed-on",
     breaks: "The state that a dead server began with goes to the next owner as if it were current.",
     file: "server-lease.ts",
-    find: `if (hasState || dueIn`,
-    replace: `if (dueIn`,
+    find: `if (hasState || (!delays`,
+    replace: `if ((!delays`,
     scenarios: ["directory"],
   },
   {
