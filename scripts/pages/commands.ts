@@ -62,7 +62,7 @@ const mib = (bytes: number): string => `${bytes / 2 ** 20} MiB`;
 
 const INTRODUCTION = `# Commands
 
-The commands that read and write keys. [redis.md](../guides/redis.md) has those of connections, scans and the server, and how Kvorum differs from Redis.
+The commands that read and write keys. [redis.md](../guides/redis.md) has those of connections, scans and the server.
 \`npm run errors\` writes this page from the descriptors in \`src/data\`.
 
 | flag | meaning |

@@ -31,6 +31,7 @@ const PAGES = [
   "docs/concepts/active-replication.md",
   "docs/concepts/paxos-registers.md",
   "docs/guides/redis.md",
+  "docs/guides/redis-cluster.md",
   "docs/guides/channels.md",
   "docs/guides/transactions.md",
 ].map((name) => ({
