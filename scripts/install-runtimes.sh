@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Installs the runtimes on which test/package/installed.test.ts tries the packed package, and the S3 server of
-# test/backup/s3.test.ts, from conda-forge, with micromamba. They go to ~/.cache/kvorum/runtimes, or to
-# KVORUM_RUNTIMES, and not on the PATH.
+# Installs the runtimes on which test/package/installed.test.ts tries the packed package, the S3 server of
+# test/backup/s3.test.ts, and the newer servers of test/differential, from conda-forge, with micromamba.
+# They go to ~/.cache/kvorum/runtimes, or to KVORUM_RUNTIMES, and not on the PATH.
 set -eu
 folder=${KVORUM_RUNTIMES:-$HOME/.cache/kvorum/runtimes}
 
@@ -20,3 +20,5 @@ install node22 node nodejs=22
 install node24 node nodejs=24
 install bun bun bun=1.3
 install seaweedfs weed seaweedfs=4.18 version
+install redis8 redis-server redis-server=8.8
+install valkey9 valkey-server valkey-server=9.1

@@ -45,6 +45,8 @@ const PROGRAMS = {
   node24: () => runtime("node24", "node"),
   bun: () => runtime("bun", "bun"),
   seaweedfs: () => runtime("seaweedfs", "weed"),
+  redis8: () => runtime("redis8", "redis-server"),
+  valkey9: () => runtime("valkey9", "valkey-server"),
 } as const;
 
 export type Requirement = keyof typeof PROGRAMS;

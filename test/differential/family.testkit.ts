@@ -19,7 +19,7 @@ import {
   word,
 } from "./commands.testkit.ts";
 import { differences } from "./comparison.testkit.ts";
-import { startRedis, type RunningRedis } from "./redis.testkit.ts";
+import { type RedisServer, startRedis, type RunningRedis } from "./redis.testkit.ts";
 import { inScript } from "./scripts.testkit.ts";
 import { lacks } from "../requirements.ts";
 
@@ -34,6 +34,8 @@ export interface Family {
   readonly changes?: readonly string[];
   /** For each test of the gate; a family of few commands needs fewer. */
   readonly sequences?: number;
+  /** The server to compare with, if Redis 7.0 lacks the commands. */
+  readonly server?: RedisServer;
 }
 
 export const untagged = (words: Command): Command => words.map((each) => each.replace("{t}", ""));
@@ -68,6 +70,7 @@ export function compareFamily(
   name: string,
   family: Family,
 ): (commands: readonly Command[], version?: string) => Promise<void> {
+  const { server = "redis-server" } = family;
   let directory: string;
   let redis: RunningRedis;
   let kvorum: EmbeddedNode;
@@ -87,10 +90,10 @@ export function compareFamily(
     expect(differences(commands, theirs!, ours!, family.comparable)).toEqual([]);
   }
 
-  if (!lacks("redis-server")) {
+  if (!lacks(server)) {
     beforeAll(async () => {
       directory = await mkdtemp(join(tmpdir(), "kvorum-family-"));
-      redis = await startRedis();
+      redis = await startRedis({}, server);
       kvorum = await createNode({
         dataDir: join(directory, "n1"),
         respPort: 0,
@@ -106,7 +109,7 @@ export function compareFamily(
     });
   }
 
-  describe.skipIf(lacks("redis-server")).each([
+  describe.skipIf(lacks(server)).each([
     ["in one shard", tagged, 0],
     ["over several shards", untagged, 10],
   ])(`${name} as in Redis, %s`, (_where, place, seed) => {
@@ -132,7 +135,7 @@ export function compareFamily(
     });
   });
 
-  test.skipIf(lacks("redis-server"))(`${name} as in Redis, called by a script`, async () => {
+  test.skipIf(lacks(server))(`${name} as in Redis, called by a script`, async () => {
     const both = await connectBoth();
     await fc.assert(
       fc.asyncProperty(fc.array(family.commands, { maxLength: 120, size: "max" }), async (generated) => {

@@ -1,4 +1,4 @@
-/** Debian's redis-server as the other side of a comparison: started on a free loopback port, without persistence. */
+/** The other side of a comparison: a real server, started on a free loopback port, without persistence. */
 import { spawn, type ChildProcess } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -7,13 +7,19 @@ import { freePorts } from "../../src/cli/launch/free-ports.ts";
 import { TestClient } from "../../src/server/resp/client.testkit.ts";
 import { pathOf } from "../requirements.ts";
 
+/** Debian's Redis 7.0, or one of the newer servers that `scripts/install-runtimes.sh` installs. */
+export type RedisServer = "redis-server" | "redis8" | "valkey9";
+
 export interface RunningRedis {
   readonly address: string;
   connect(): Promise<TestClient>;
   close(): Promise<void>;
 }
 
-export async function startRedis(more: Readonly<Record<string, string>> = {}): Promise<RunningRedis> {
+export async function startRedis(
+  more: Readonly<Record<string, string>> = {},
+  server: RedisServer = "redis-server",
+): Promise<RunningRedis> {
   const port = more["port"] ?? (await freePorts(1))[0]!;
   const folder = mkdtempSync(join(tmpdir(), "kvorum-redis-"));
   const settings = {
@@ -28,7 +34,7 @@ export async function startRedis(more: Readonly<Record<string, string>> = {}): P
   };
   const args = Object.entries(settings).flatMap(([name, value]) => [`--${name}`, value]);
   // SORT ALPHA goes by the locale.
-  const child = spawn(pathOf("redis-server"), args, { stdio: "ignore", env: { LC_ALL: "C" } });
+  const child = spawn(pathOf(server), args, { stdio: "ignore", env: { LC_ALL: "C" } });
   const address = `127.0.0.1:${port}`;
   await answering(address, child);
   return {
