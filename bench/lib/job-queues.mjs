@@ -63,7 +63,7 @@ export async function startKvorum(nodes, port, nodeFlags) {
   };
 }
 
-async function startRedis(port) {
+export async function startRedis(port) {
   const version = /v=(\S+)/.exec(execFileSync("redis-server", ["--version"], { encoding: "utf8" }))[1];
   const redis = new Processes();
   const durable = ["--save", "", "--appendonly", "yes", "--appendfsync", "always"];
@@ -75,11 +75,16 @@ async function startRedis(port) {
   return { title: `Redis ${version}`, port, cpu: () => redis.cpu(), stop: () => redis.stop() };
 }
 
-/** On `nodes` nodes of Kvorum, or with 0 on Redis. */
-export async function startBullmq(nodes, port, nodeFlags) {
+/** A `require` for the packages of test/ecosystem, which are installed if they are missing. */
+export function ecosystemPackages() {
   const root = join(ROOT, "test/ecosystem");
   ensureInstalled({ root, say: console.error });
-  const require = createRequire(join(root, "package.json"));
+  return createRequire(join(root, "package.json"));
+}
+
+/** On `nodes` nodes of Kvorum, or with 0 on Redis. */
+export async function startBullmq(nodes, port, nodeFlags) {
+  const require = ecosystemPackages();
   const { Queue, Worker } = require("bullmq");
   const server = await (nodes === 0 ? startRedis(port) : startNodes(nodes, port, nodeFlags));
   const connection = { host: HOST, port: server.port };

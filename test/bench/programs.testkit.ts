@@ -166,6 +166,13 @@ export const RUNS = {
       prints: /kvorum( +\d+){4}/,
       needs: ["nginx", "wrk"],
     },
+    // The loads of BullMQ would install it from the registry.
+    {
+      command:
+        "workloads.mjs --smoke --only lrem,brpop,limiter,stream,set,z --rounds 1 --scale 0.002 --large 2000 --port PORT",
+      prints: /zrevrange +[\d.]+ +\d[^]*ZRANK in the large set/,
+      needs: ["redis-server"],
+    },
   ],
 } as const satisfies Readonly<Record<string, readonly Run[]>>;
 
