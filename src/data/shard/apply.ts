@@ -382,8 +382,8 @@ export class BatchRun {
   }
 
   #taskOf(transaction: Transaction): Task<Reply> {
-    const { seed, maxValueBytes } = this.#batch;
-    const conditions = { time: this.#state.logTime, seed, maxValueBytes };
+    const { seed, maxValueBytes, clusterVersion = 1 } = this.#batch;
+    const conditions = { time: this.#state.logTime, seed, maxValueBytes, clusterVersion };
     this.#context.begin(conditions, this.#position);
     return transact({ records: this.#records, context: this.#context, conditions }, transaction);
   }

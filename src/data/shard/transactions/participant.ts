@@ -20,6 +20,9 @@ import {
   type VersionedCall,
 } from "./perform.ts";
 
+/** The cluster version of an intent that states none: nodes of this version write it without one. */
+const UNSTATED_VERSION = 4;
+
 /** The writes that were tried, with all that their effect depends on besides the held keys. */
 interface Intent {
   readonly conditions: BatchHeader;
@@ -91,6 +94,8 @@ function encodeIntent({ conditions, writes }: Intent): Uint8Array {
     writeCall(writer, call);
     writer.varint(call.version);
   }
+  const { clusterVersion = 1 } = conditions;
+  if (clusterVersion > UNSTATED_VERSION) writer.varint(clusterVersion);
   return writer.finish();
 }
 
@@ -101,5 +106,6 @@ function decodeIntent(bytes: Uint8Array): Intent {
     const { spec, args } = readCall(reader, reader.varint());
     return { spec, args, version: reader.varint() };
   });
-  return { conditions, writes };
+  const clusterVersion = reader.remaining > 0 ? reader.varint() : UNSTATED_VERSION;
+  return { conditions: { ...conditions, clusterVersion }, writes };
 }

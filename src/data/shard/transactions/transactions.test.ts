@@ -1,7 +1,8 @@
 import * as fc from "fast-check";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { tries } from "../../../../test/extent.ts";
 import { groupId, nodeId } from "../../../core/ids.ts";
+import { OperationContext } from "../../commands/operation-context.ts";
 import { publicCommands } from "../command-table.ts";
 import type { CommandCall } from "../../engine/contract.ts";
 import { bytes, call, type Plain, Shard } from "../../data.testkit.ts";
@@ -60,6 +61,25 @@ test("T1: a prepared part answers and does what it would have at once, however l
     tries(400),
   );
 });
+
+test.each([4, 5])(
+  "T1: commands run under the cluster version %i of the batch that first tried them",
+  (version) => {
+    const begin = vi.spyOn(OperationContext.prototype, "beginUnder");
+    const shard = new Shard();
+    shard.clusterVersion = version;
+    take(shard, decide(1), "set a 1");
+    take(shard, prepare(2), "set b 1");
+    const upgraded = restarted(shard);
+    take(upgraded, { type: "extend", id: idOf(2) }, "incr b");
+    take(upgraded, finish(2, true));
+    expect(new Set(begin.mock.calls.map(([{ clusterVersion }]) => clusterVersion))).toEqual(
+      new Set([version]),
+    );
+    expect(upgraded.run("get", "b")).toBe("2");
+    begin.mockRestore();
+  },
+);
 
 test("T1: readers share a key, and keep writers and flushes off, also after a restart", () => {
   const first = new Shard();
