@@ -133,13 +133,16 @@ export class PackedRecords {
   }
 
   /** The entry of this hash if it is large enough, or else a new one. */
-  #placeFor(hash: number, size: number): number {
+  #placeFor(hash: number, needed: number): number {
+    let size = needed;
     const table = this.#tables[this.#tableOf(hash)]!;
     const slot = slotOf(table, hash, hash);
     if (slot >= 0) {
       const place = table[slot + SLOTS]!;
       if (this.#blocks[place >>> OFFSET_BITS]!.view.getUint16(offsetOf(place) + SIZE) >= size) return place;
       table[slot] = 0;
+      // A record that grows, such as a page of a tree, would otherwise leave an entry behind at each flush.
+      size = Math.max(needed, Math.min(needed + (needed >> 1), this.#largestEntry) & -ALIGNMENT);
     }
     const block = this.#blockWithRoom(size);
     const place = placeOf(this.#head, block.used);
