@@ -41,6 +41,11 @@ export interface RangeRequest {
   /** The whole range is needed: raises the limit from 8 MiB to 64 MiB. */
   readonly whole?: true;
   /**
+   * A hint for a request from the start of a space, with no other option: the space is consumed from there, so
+   * its first records are worth keeping in memory.
+   */
+  readonly head?: boolean;
+  /**
    * A limit shared by all ranges of one load, each of which must state it. They are loaded a few at a time,
    * so the records must not change meanwhile. Once it is exceeded, the remaining ranges are empty, with
    * `more` set.

@@ -7,7 +7,8 @@ import { SimulatedClock } from "../sim/simulated-clock.ts";
 import type { ShardRecords } from "../io/storage/state/records.ts";
 import { ShardApplier } from "./shard-applier.ts";
 
-test("a replica that becomes the leader while a batch waits for the disk orders what expires later", () => {
+/** A leader's applier. `answer` gives the reply to what it proposes, from the time. */
+function leading(answer: (now: number) => number = () => -1) {
   const scheduler = new Scheduler();
   const clock = new SimulatedClock(scheduler);
   const records = Object.assign(new MapRecords(), { meta: new Uint8Array(0) }) as unknown as ShardRecords;
@@ -27,8 +28,28 @@ test("a replica that becomes the leader while a batch waits for the disk orders 
     history: DEFAULT_HISTORY_LIMITS,
     onOpenTransactions: () => undefined,
     onChanges: () => undefined,
-    propose: ({ spec }) => proposed.push(spec.name),
+    propose: ({ spec }, done) => {
+      proposed.push(spec.name);
+      done(answer(clock.wall()));
+    },
   });
+  return { scheduler, clock, applier, proposed };
+}
+
+test("keys that expire one after another share their log entries", () => {
+  const { scheduler, clock, applier, proposed } = leading((now) => now + 1);
+  const batch = new BatchBuilder();
+  batch.add({ kind: "command", ...call("set", "k", "v", "px", "5") });
+  applier.apply(1, batch.finish({ time: clock.wall(), seed: 1, maxValueBytes: 1000 }), null).next();
+  scheduler.run(6);
+  expect(proposed).toEqual([".expire"]);
+  scheduler.run(1000);
+  expect(proposed.length).toBeGreaterThanOrEqual(50);
+  expect(proposed.length).toBeLessThanOrEqual(51);
+});
+
+test("a replica that becomes the leader while a batch waits for the disk orders what expires later", () => {
+  const { scheduler, clock, applier, proposed } = leading();
   const batch = new BatchBuilder();
   batch.add({ kind: "command", ...call("sadd", "s", "a") });
   batch.add({ kind: "command", ...call("smembers", "s") });

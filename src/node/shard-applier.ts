@@ -43,8 +43,12 @@ export interface ShardApplierHost {
   propose(call: CommandCall, done: (reply: Reply | null) => void): void;
 }
 
-/** A due key is freed within about this time after its expiry, while its shard has a leader. */
 const MIN_DELAY_MS = 1;
+/**
+ * Keys that expire one after another are freed together, at most this long after their expiry: a log entry
+ * for each would cost many times what writing them did. A read of such a key does not wait for this.
+ */
+const GATHER_MS = 20;
 /** Timers are not set further ahead than this (a Node timer holds 2^31 ms). */
 const MAX_DELAY_MS = 3_600_000;
 const RETRY_MS = 100;
@@ -260,7 +264,9 @@ export class ShardApplier implements Applier {
     if (at >= this.#due || !this.#host.isLeader()) return;
     this.#due = at;
     this.#timer?.cancel();
-    const delay = Math.min(MAX_DELAY_MS, Math.max(MIN_DELAY_MS, at - this.#host.clock.wall()));
+    const wall = this.#host.clock.wall();
+    const gathering = at > this.logTime ? Math.min(GATHER_MS, this.#orderedAt + GATHER_MS - wall) : 0;
+    const delay = Math.min(MAX_DELAY_MS, Math.max(MIN_DELAY_MS, gathering, at - wall));
     this.#timer = this.#host.clock.setTimer(delay, () => {
       this.#timer = null;
       this.#due = Number.POSITIVE_INFINITY;

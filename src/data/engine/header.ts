@@ -5,7 +5,6 @@
  */
 import { ALL_TYPES, type NamedType, type TypeName, TYPES } from "../../api/types/table.ts";
 import { readU64, writeU64 } from "../../core/big-endian.ts";
-import { binaryBytes } from "../../core/bytes.ts";
 import { allocate } from "./slab.ts";
 
 /** A string is its header alone. All other types are collections, which have their own element space. */
@@ -184,7 +183,9 @@ export function expiryId(expiry: number, key: string): string {
 }
 
 export function splitExpiryId(id: string): { readonly expiry: number; readonly key: string } {
-  return { expiry: readU64(binaryBytes(id.slice(0, 8)), 0), key: id.slice(8) };
+  let expiry = 0;
+  for (let at = 0; at < 8; at++) expiry = expiry * 256 + id.charCodeAt(at);
+  return { expiry, key: id.slice(8) };
 }
 
 /** A copy that shares no memory; `slice` of a Node Buffer would. */
@@ -201,5 +202,15 @@ export function u32(value: number): string {
 
 /** Eight bytes as a binary string: sorts as the number does. */
 export function u64(value: number): string {
-  return u32(Math.floor(value / TWO_32)) + u32(value % TWO_32);
+  const high = Math.floor(value / TWO_32);
+  return String.fromCharCode(
+    high >>> 24,
+    (high >>> 16) & 0xff,
+    (high >>> 8) & 0xff,
+    high & 0xff,
+    value >>> 24,
+    (value >>> 16) & 0xff,
+    (value >>> 8) & 0xff,
+    value & 0xff,
+  );
 }

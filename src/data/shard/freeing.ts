@@ -44,11 +44,12 @@ function rangesOfExpire(
   { shard }: ShardContext,
 ): readonly RangeRequest[] {
   const due = rangesOfDeadlines(shard, MAX_DUE + 1);
+  const heads = due.map(({ space, from, limit }) => ({ space, from, limit, head: true }));
   const moved = shard.rewinds.flatMap(({ cursors }) =>
     due.map((range, at) => ({ ...range, from: cursors[at]! })),
   );
   const garbage = shard.garbage[0];
-  const always = [...due, ...moved];
+  const always = [...heads, ...moved];
   return garbage === undefined
     ? always
     : [...always, { space: keySpaceOf(garbage.epoch), from: garbage.from, limit: MAX_SWEPT }];
@@ -69,7 +70,9 @@ function expire(records: RecordWriter, _args: Args, context: ShardContext): Repl
   let next = expireRemembered(records, context, sessions, keys);
   for (const at of shard.rewinds.keys()) next = Math.min(next, expireMoved(records, context, at));
   let held = 0;
-  for (const [i, { id }] of (due?.entries ?? []).entries()) {
+  const entries = due?.entries ?? [];
+  for (let i = 0; i < entries.length; i++) {
+    const { id } = entries[i]!;
     const { expiry, key } = splitExpiryId(id);
     if (expiry > context.time || (i === MAX_DUE && held < i))
       return nextExpiry(context, Math.min(next, expiry));

@@ -3,7 +3,7 @@
  * depends only on the state, never on how much has been flushed, because all replicas must execute commands
  * identically.
  */
-import type { LoadedRange, RangeRequest } from "../../../core/records.ts";
+import type { LoadedRange, LoadedRecord, RangeRequest } from "../../../core/records.ts";
 import type { Clock, DiskError, Done, Store, StoreEntry, StoreSnapshot } from "../../../core/world.ts";
 import { idOf, recordKey, spaceRange } from "./keys.ts";
 import { lowerBound } from "./layer.ts";
@@ -16,8 +16,8 @@ const PAGE = 1024;
 const PIECE = 5000;
 
 /** Collects entries in order until the request is met. `more` is exact, which takes one extra entry. */
-class Result {
-  readonly entries: { readonly id: string; readonly value: Uint8Array }[] = [];
+export class Result {
+  readonly entries: LoadedRecord[] = [];
   more = false;
   readonly #limit: number;
   readonly #limitBytes: number;
@@ -40,13 +40,13 @@ class Result {
     return Math.max(0, this.#limitBytes - this.#bytes);
   }
 
-  offer(id: string, value: Uint8Array): void {
+  offer(entry: LoadedRecord): void {
     if (this.full) {
       this.more = true;
       return;
     }
-    this.entries.push({ id, value });
-    this.#bytes += id.length + value.length;
+    this.entries.push(entry);
+    this.#bytes += entry.id.length + entry.value.length;
   }
 }
 
@@ -141,10 +141,10 @@ export function loadRange(
         }
         if (changed !== null && (stored === null || !precedes(request, stored, changed))) {
           const value = changes.take();
-          if (value !== null) result.offer(changed, value);
+          if (value !== null) result.offer({ id: changed, value });
           if (changed === stored) at++;
         } else {
-          result.offer(stored!, entry!.value);
+          result.offer({ id: stored!, value: entry!.value });
           at++;
         }
       }

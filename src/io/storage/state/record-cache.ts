@@ -9,11 +9,12 @@
  */
 import { Halves, HeapBudget } from "./halves.ts";
 import type { Weighed } from "./halves.ts";
+import { HeadCache } from "./head-cache.ts";
 import { recordCost } from "./layer.ts";
 import { PackedRecords } from "./packed-records.ts";
 import { SpaceCache } from "./space-cache.ts";
 
-/** The share of memory for heap objects: large records, whole spaces, and space numbers. */
+/** The share of memory for heap objects: large records, whole spaces, heads, and space numbers. */
 const HEAP_SHARE = 1 / 4;
 /** A map slot, a short string and an object. */
 const NUMBER_BYTES = 112;
@@ -90,12 +91,14 @@ export class RecordCache {
 
 export class CachePart {
   readonly spaces: SpaceCache;
+  readonly heads: HeadCache;
   readonly #cache: RecordCache;
   readonly #numbers: Halves<SpaceNumber>;
 
   constructor(cache: RecordCache) {
     this.#cache = cache;
     this.spaces = new SpaceCache(cache.budget);
+    this.heads = new HeadCache(cache.budget);
     this.#numbers = new Halves(cache.budget);
   }
 
@@ -124,16 +127,19 @@ export class CachePart {
 
   drop(space: string): void {
     this.spaces.drop(space);
+    this.heads.drop(space);
     this.#numbers.take(space);
   }
 
   clear(): void {
     this.spaces.clear();
+    this.heads.clear();
     this.#numbers.clear();
   }
 
   age(): void {
     this.spaces.age();
+    this.heads.age();
     this.#numbers.age();
   }
 }

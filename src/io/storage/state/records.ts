@@ -18,6 +18,7 @@ import { bytesOf, loadInGroups, totalBytesOf } from "./group-load.ts";
 const WHOLE_BYTES = 64 * 1024 * 1024;
 
 const isWholeSpace = ({ whole, from }: RangeRequest): boolean => whole === true && from === "";
+const isHead = ({ head, from }: RangeRequest): boolean => head === true && from === "";
 
 /** What the records need from the node's state store. */
 export interface RecordsHost extends ScanHost {
@@ -199,13 +200,20 @@ export class ShardRecords implements RecordWriter {
   cached(requests: readonly RangeRequest[]): readonly LoadedRange[] | undefined {
     const loaded: LoadedRange[] = [];
     for (const request of requests) {
-      const entries = isWholeSpace(request) ? this.#state.cache.spaces.get(request.space) : undefined;
-      if (entries === undefined || entries.length > request.limit) return undefined;
-      loaded.push({ entries, more: false });
+      const range = this.#cachedRange(request);
+      if (range === undefined) return undefined;
+      loaded.push(range);
     }
     // Where `load` would stop early, the result must not depend on the cache.
     const totalBytes = totalBytesOf(requests);
     return totalBytes !== undefined && bytesOf(loaded) > totalBytes ? undefined : loaded;
+  }
+
+  #cachedRange(request: RangeRequest): LoadedRange | undefined {
+    const { heads, spaces } = this.#state.cache;
+    if (isHead(request)) return heads.get(request, this.#host.loadBytes);
+    const entries = isWholeSpace(request) ? spaces.get(request.space) : undefined;
+    return entries === undefined || entries.length > request.limit ? undefined : { entries, more: false };
   }
 
   /**
@@ -232,10 +240,13 @@ export class ShardRecords implements RecordWriter {
         else host.store.range(range, page);
       },
     };
-    const loaded: LoadedRange[] = requests.map(() => ({ entries: [], more: false }));
-    const present = requests.map((_, i) => i).filter((i) => !state.dropped.has(requests[i]!.space));
+    const loaded = requests.map((request): LoadedRange | undefined => {
+      if (state.dropped.has(request.space)) return { entries: [], more: false };
+      return isHead(request) ? this.#cachedRange(request) : undefined;
+    });
+    const present = requests.map((_, i) => i).filter((i) => loaded[i] === undefined);
     if (present.length === 0) {
-      clock.defer(() => done(null, loaded));
+      clock.defer(() => done(null, loaded as LoadedRange[]));
       return;
     }
     const layers = [state.overlay, state.flushing?.layer ?? null];
@@ -246,17 +257,18 @@ export class ShardRecords implements RecordWriter {
     for (const i of present) {
       const request = requests[i]!;
       const keep = isWholeSpace(request) ? state.cache.spaces.expect(request.space) : undefined;
+      const extension = isHead(request) ? state.cache.heads.extend(request, host.loadBytes) : undefined;
       loadRange(
         { store, clock },
         snapshot,
         state.prefix,
         layers,
-        request,
+        extension?.request ?? request,
         limitBytes(request),
         (error, range) => {
           keep?.(range);
           failure ??= error;
-          if (range !== undefined) loaded[i] = range;
+          loaded[i] = extension === undefined ? range : extension.complete(range);
           if (--left > 0) return;
           snapshot.release();
           host.loading(-1);
@@ -264,7 +276,7 @@ export class ShardRecords implements RecordWriter {
             if (!host.closing) host.fail(failure);
             done(failure);
           } else {
-            done(null, loaded);
+            done(null, loaded as LoadedRange[]);
           }
         },
       );
@@ -277,6 +289,7 @@ export class ShardRecords implements RecordWriter {
     invariant(state.dropped.size === 0 || !state.dropped.has(space), "a dropped space is not used again");
     this.#host.flusher.overlayBytes += state.overlay.set(space, id, value);
     state.cache.spaces.onWrite(space, id, value);
+    state.cache.heads.onWrite(space, id, value);
     if (this.#taps !== null) for (const tap of this.#taps) tap(space, id, value);
   }
 
