@@ -4,8 +4,9 @@
  */
 import type { NodeId } from "../../../core/ids.ts";
 import type { Millis } from "../../../core/machine.ts";
+import { untilNextPeriod } from "../../../core/periods.ts";
 import type { KvorumNode } from "../../../node/api.ts";
-import type { NodeStatus } from "../../../api/status.ts";
+import type { NodeStatus, ReplicaStatus } from "../../../api/status.ts";
 import { unjoined } from "../../../node/report/cluster-view.ts";
 import { Journal, latestEvents, type Observation } from "../../../node/report/journal.ts";
 import { type ClusterEvent, timelineOf } from "../../../node/report/timeline.ts";
@@ -13,10 +14,17 @@ import type { Reports } from "./overview.ts";
 
 /** A status costs time for each replica, so nodes with many of them are looked at less often. */
 const LOOK_MS = { least: 250, perReplica: 3 };
+/** An idle node wakes up this often for its peers anyway. It then compares only which of them are up. */
+const IDLE_CHECK_MS = 500;
+const IDLE_LOOK_MS = 2000;
+/** A node counts as idle once its groups are quiesced, and it has had no event or reader for this long. */
+const IDLE_AFTER_MS = 5000;
 const REUSE_MS_PER_REPLICA = 4;
 
+type Observed = Pick<KvorumNode, "status" | "nodes" | "inquiries">;
+
 export class ClusterObserver {
-  readonly #node: KvorumNode;
+  readonly #node: Observed;
   readonly #journal = new Journal();
   /** Keyed by node name, so that a node's events outlive its process. */
   #journals = new Map<string, readonly Observation[]>();
@@ -25,22 +33,29 @@ export class ClusterObserver {
   #hasNews = false;
   #events: Promise<readonly ClusterEvent[]> | null = null;
   #timer: NodeJS.Timeout | undefined;
+  #isIdle = false;
+  #activeAt: Millis = 0;
 
-  constructor(node: KvorumNode) {
+  constructor(node: Observed) {
     this.#node = node;
   }
 
   start(): void {
     this.#node.inquiries.serve("status", () => briefly(this.#node.status()));
-    this.#node.inquiries.serve("journal", (since: Millis) => this.#journal.since(since));
+    this.#node.inquiries.serve("journal", (since: Millis) => {
+      this.#noteReader();
+      return this.#journal.since(since);
+    });
     this.#lookIn(0);
   }
 
   stop(): void {
+    this.#isIdle = false;
     clearTimeout(this.#timer);
   }
 
   reports(): Promise<Reports> {
+    this.#noteReader();
     if (this.#reports === null || this.#hasNews || performance.now() >= this.#reportsUntil)
       this.#reports = this.#collectReports();
     return this.#reports;
@@ -50,12 +65,36 @@ export class ClusterObserver {
     return (this.#events ??= this.#collectEvents().finally(() => (this.#events = null)));
   }
 
+  #noteReader(): void {
+    this.#activeAt = performance.now();
+    if (!this.#isIdle) return;
+    clearTimeout(this.#timer);
+    this.#look();
+  }
+
   #lookIn(delay: Millis): void {
-    this.#timer = setTimeout(() => {
-      const status = this.#node.status();
-      if (this.#journal.look(Date.now(), status)) this.#hasNews = true;
-      this.#lookIn(Math.max(LOOK_MS.least, LOOK_MS.perReplica * status.replicas.length));
-    }, delay).unref();
+    this.#timer = setTimeout(() => this.#look(), delay).unref();
+  }
+
+  #look(): void {
+    const status = this.#node.status();
+    const now = performance.now();
+    if (this.#journal.look(Date.now(), status)) {
+      this.#hasNews = true;
+      this.#activeAt = now;
+    }
+    const pause = Math.max(LOOK_MS.least, LOOK_MS.perReplica * status.replicas.length);
+    this.#isIdle = now - this.#activeAt >= IDLE_AFTER_MS && status.ready && status.replicas.every(isQuiesced);
+    if (this.#isIdle) this.#checkContacts(contactsOf(status.nodes), now + Math.max(pause, IDLE_LOOK_MS));
+    else this.#lookIn(pause);
+  }
+
+  #checkContacts(contacts: string, lookAt: Millis): void {
+    const check = (): void => {
+      if (performance.now() >= lookAt || contactsOf(this.#node.nodes()) !== contacts) this.#look();
+      else this.#checkContacts(contacts, lookAt);
+    };
+    this.#timer = setTimeout(check, untilNextPeriod(IDLE_CHECK_MS, Date.now())).unref();
   }
 
   async #collectReports(): Promise<Reports> {
@@ -87,6 +126,11 @@ export class ClusterObserver {
     return new Promise((done) => this.#node.inquiries.ask<Answer>(node, topic, question, done));
   }
 }
+
+const isQuiesced = ({ detail }: ReplicaStatus): boolean =>
+  typeof detail === "object" && detail !== null && "asleep" in detail && detail.asleep === true;
+
+const contactsOf = (nodes: NodeStatus["nodes"]): string => nodes.map(({ up }) => up).join();
 
 /** Strips what the requesting node has in its own catalog or does not show. */
 function briefly(status: NodeStatus): NodeStatus {
