@@ -370,6 +370,7 @@ function* operationsOf(
   for (const [space, changes] of sealed.layer.spaces) {
     // The group's records were replaced meanwhile: this layer says nothing about the new ones.
     if (state.flushing !== sealed) return;
+    state.stored.note(space);
     const indexed = index.covers(space) ? state.indexed(space, index).number : 0;
     // Keys are likely to be read. Many other spaces are only written, or read as ranges.
     const cached = indexed > 0 ? state.cache.admit(space) : state.cache.numberOf(space);

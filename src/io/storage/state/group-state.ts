@@ -10,6 +10,7 @@ import { recordPrefix } from "./keys.ts";
 import { Layer } from "./layer.ts";
 import type { CachePart } from "./record-cache.ts";
 import type { IndexChanges, RecordIndex } from "./record-index.ts";
+import { StoredSpaces } from "./stored-spaces.ts";
 
 export const EMPTY = new Uint8Array(0);
 
@@ -46,6 +47,7 @@ export class GroupState {
   readonly #indexed = new Map<string, IndexedSpace>();
   /** The group was empty when this process opened it, so the index has seen every stored record. */
   beganEmpty = false;
+  #stored: StoredSpaces | null = null;
   /** Every dropped space whose records may still be in the store. They are hidden from reads. */
   readonly dropped = new Set<string>();
   /** The dropped spaces that are on the store's purge list. */
@@ -96,6 +98,10 @@ export class GroupState {
     return indexed;
   }
 
+  get stored(): StoredSpaces {
+    return (this.#stored ??= new StoredSpaces(this.prefix, this.beganEmpty));
+  }
+
   /** Call once a dropped space is purged. Its index entries remain under a number that is never looked up. */
   forgetDropped(space: string): void {
     this.dropped.delete(space);
@@ -117,6 +123,7 @@ export class GroupState {
     this.listed.clear();
     this.cache.clear();
     this.#indexed.clear();
+    this.#stored = null;
     this.beganEmpty = empty;
   }
 

@@ -199,6 +199,11 @@ export function spaceRange(prefix: Uint8Array, space: string): KeyRange {
   return withPrefix(recordKey(prefix, space, ""));
 }
 
+/** The records of all spaces whose names have the length and the first character of this one. */
+export function familyRange(prefix: Uint8Array, space: string): KeyRange {
+  return withPrefix(recordKey(prefix, space, "").subarray(0, RECORD_PREFIX_LENGTH + 2));
+}
+
 /** The key that comes next after `key`. */
 export function successor(key: Uint8Array): Uint8Array {
   const out = new Uint8Array(key.length + 1);

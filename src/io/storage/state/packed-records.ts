@@ -20,11 +20,15 @@ const SPACE_LOW = 4; // u32
 const SPACE_HIGH = 8; // u16
 const SIZE = 10; // u16: of the whole entry, a multiple of ALIGNMENT, plus WAS_READ
 const ID_LENGTH = 12; // u16
-const VALUE_LENGTH = 14; // u16
+const VALUE_LENGTH = 14; // u16, or ABSENT
 const HEADER_BYTES = 16;
 
 const WAS_READ = 1;
+const ABSENT = 0xffff;
+/** An absent record is often written next, and a small value then fits in its place. */
+const ROOM_OF_ABSENT = 8;
 const ALIGNMENT = 8;
+const COPIED_ONE_BY_ONE = 48;
 const BLOCK_BYTES = 64 * 1024;
 /** Copying a larger one for each reader costs more than an object of its own. */
 const MAX_ENTRY_BYTES = 4096;
@@ -44,13 +48,15 @@ const BUCKET_BITS = Math.log2(MAX_BUCKETS);
 const TABLE_SHARE = 1 / 8;
 
 class Block {
+  readonly buffer: ArrayBuffer;
   readonly bytes: Uint8Array;
   readonly view: DataView;
   used = 0;
 
   constructor(length: number) {
-    this.bytes = new Uint8Array(length);
-    this.view = new DataView(this.bytes.buffer);
+    this.buffer = new ArrayBuffer(length);
+    this.bytes = new Uint8Array(this.buffer);
+    this.view = new DataView(this.buffer);
   }
 }
 
@@ -82,18 +88,18 @@ export class PackedRecords {
     return this.#tables.reduce((sum, table) => sum + table.byteLength, blockBytes);
   }
 
-  admits(id: string, value: Uint8Array): boolean {
+  admits(id: string, value: Uint8Array | null): boolean {
     return sizeOf(id, value) <= this.#largestEntry;
   }
 
-  /** A copy of the value. `space`: a whole number below 2^48. */
-  get(space: number, id: string): Uint8Array | undefined {
+  /** A copy of the value, or null if null was set. `space`: a whole number below 2^48. */
+  get(space: number, id: string): Uint8Array | null | undefined {
     const hash = hashOf(space, id);
     const table = this.#tables[this.#tableOf(hash)]!;
     const slot = slotOf(table, hash, hash);
     if (slot < 0) return undefined;
     const place = table[slot + SLOTS]!;
-    const { bytes, view } = this.#blocks[place >>> OFFSET_BITS]!;
+    const { buffer, bytes, view } = this.#blocks[place >>> OFFSET_BITS]!;
     const at = offsetOf(place);
     if (view.getUint32(at + SPACE_LOW) + view.getUint16(at + SPACE_HIGH) * 2 ** 32 !== space)
       return undefined;
@@ -102,13 +108,17 @@ export class PackedRecords {
       if (bytes[at + HEADER_BYTES + i] !== id.charCodeAt(i)) return undefined;
     view.setUint16(at + SIZE, view.getUint16(at + SIZE) | WAS_READ);
     const length = view.getUint16(at + VALUE_LENGTH);
+    if (length === ABSENT) return null;
+    const from = at + HEADER_BYTES + id.length;
     const copy = this.#copies.take(length);
-    copy.set(new Uint8Array(view.buffer, at + HEADER_BYTES + id.length, length));
+    // For a few bytes, a loop is cheaper than a view to copy from.
+    if (length > COPIED_ONE_BY_ONE) copy.set(new Uint8Array(buffer, from, length));
+    else for (let i = 0; i < length; i++) copy[i] = bytes[from + i]!;
     return copy;
   }
 
   /** The record must be one that `admits` accepts. */
-  set(space: number, id: string, value: Uint8Array): void {
+  set(space: number, id: string, value: Uint8Array | null): void {
     const hash = hashOf(space, id);
     const place = this.#placeFor(hash, sizeOf(id, value));
     const { bytes, view } = this.#blocks[place >>> OFFSET_BITS]!;
@@ -116,9 +126,9 @@ export class PackedRecords {
     view.setUint32(at + SPACE_LOW, space >>> 0);
     view.setUint16(at + SPACE_HIGH, Math.floor(space / 2 ** 32));
     view.setUint16(at + ID_LENGTH, id.length);
-    view.setUint16(at + VALUE_LENGTH, value.length);
+    view.setUint16(at + VALUE_LENGTH, value === null ? ABSENT : value.length);
     for (let i = 0; i < id.length; i++) bytes[at + HEADER_BYTES + i] = id.charCodeAt(i);
-    bytes.set(value, at + HEADER_BYTES + id.length);
+    if (value !== null) bytes.set(value, at + HEADER_BYTES + id.length);
   }
 
   delete(space: number, id: string): void {
@@ -203,8 +213,8 @@ export class PackedRecords {
   }
 }
 
-const sizeOf = (id: string, value: Uint8Array): number =>
-  (HEADER_BYTES + id.length + value.length + ALIGNMENT - 1) & -ALIGNMENT;
+const sizeOf = (id: string, value: Uint8Array | null): number =>
+  (HEADER_BYTES + id.length + (value === null ? ROOM_OF_ABSENT : value.length) + ALIGNMENT - 1) & -ALIGNMENT;
 
 const placeOf = (block: number, offset: number): number => (block << OFFSET_BITS) | (offset / ALIGNMENT);
 const offsetOf = (place: number): number => (place & ((1 << OFFSET_BITS) - 1)) * ALIGNMENT;

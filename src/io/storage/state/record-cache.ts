@@ -66,16 +66,17 @@ export class RecordCache {
     return ++this.#spaces;
   }
 
-  get(space: number, id: string): Uint8Array | undefined {
+  /** Null: the store is known to lack the record. */
+  get(space: number, id: string): Uint8Array | null | undefined {
     const small = this.#packed.get(space, id);
     if (small !== undefined || this.#large.isEmpty) return small;
     return this.#large.get(nameOf(space, id))?.value;
   }
 
-  /** Adds a record that was read from the store after a cache miss. */
-  add(space: number, id: string, value: Uint8Array): void {
+  /** Adds what was read from the store after a cache miss; null: there is no such record. */
+  add(space: number, id: string, value: Uint8Array | null): void {
     if (this.#packed.admits(id, value)) this.#packed.set(space, id, value);
-    else this.#large.add(nameOf(space, id), { value, bytes: recordCost(id, value) });
+    else if (value !== null) this.#large.add(nameOf(space, id), { value, bytes: recordCost(id, value) });
   }
 
   /**
@@ -102,13 +103,12 @@ export class CachePart {
     this.#numbers = new Halves(cache.budget);
   }
 
-  get(space: string, id: string): Uint8Array | undefined {
+  get(space: string, id: string): Uint8Array | null | undefined {
     const number = this.numberOf(space);
     return number === UNCACHED ? undefined : this.#cache.get(number, id);
   }
 
-  /** Adds a record that was read from the store after a cache miss. */
-  add(space: string, id: string, value: Uint8Array): void {
+  add(space: string, id: string, value: Uint8Array | null): void {
     this.#cache.add(this.admit(space), id, value);
   }
 

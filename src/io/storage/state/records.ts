@@ -120,13 +120,24 @@ export class ShardRecords implements RecordWriter {
       if (flushing !== undefined) return flushing ?? undefined;
     }
     const cached = state.cache.get(space, id);
-    if (cached !== undefined) return cached;
+    if (cached !== undefined) return cached ?? undefined;
     const { index } = this.#host;
-    const indexed = index.lossless && index.covers(space) ? state.indexed(space, index) : null;
+    if (!index.covers(space)) return this.#getUnindexed(space, id);
+    const indexed = index.lossless ? state.indexed(space, index) : null;
     if (indexed?.isComplete === true && index.find(indexed.number, id) === UNKNOWN) return undefined;
     const stored = this.#read(this.#key.make(state.prefix, space, id));
     if (stored !== undefined) state.cache.add(space, id, stored);
     else indexed?.onLookUp(this.#host);
+    return stored;
+  }
+
+  /** Absence is cached too: applications keep asking for fields that are not set. */
+  #getUnindexed(space: string, id: string): Uint8Array | undefined {
+    const state = this.#state;
+    if (state.stored.lacks(space)) return undefined;
+    const stored = this.#read(this.#key.make(state.prefix, space, id));
+    state.cache.add(space, id, stored ?? null);
+    if (stored === undefined) state.stored.onMiss(space, this.#host);
     return stored;
   }
 
