@@ -1,4 +1,5 @@
 /** A position in a tree, as the path from the root. Valid until the tree changes. */
+import { sameBytes } from "../../../core/bytes.ts";
 import type { Page } from "./page.ts";
 import type { Pages } from "./pages.ts";
 
@@ -40,6 +41,23 @@ export class Cursor {
   /** Negative if the entry's key is before `key`, 0 if it is the same. */
   compare(key: Uint8Array): number {
     return this.#pages.compare(this.page, this.index, key);
+  }
+
+  hasValue(value: Uint8Array): boolean {
+    return this.page.mayHaveValue(this.index, value) && sameBytes(this.value(), value);
+  }
+
+  /**
+   * Passes at most `most` entries that do not have this value, and answers how many. It stays within the page,
+   * and reads no record.
+   */
+  skipUnlike(value: Uint8Array, step: 1 | -1, most: number): number {
+    const { page, index } = this;
+    const count = Math.min(most, step === 1 ? page.size - 1 - index : index);
+    let skipped = 0;
+    while (skipped < count && !page.mayHaveValue(index + step * skipped, value)) skipped++;
+    this.index += step * skipped;
+    return skipped;
   }
 
   /** Goes to the next entry or the previous one, and answers `valid`. */

@@ -148,6 +148,18 @@ export class Page {
     return this.#part(this.keyEnd(index), this.start(index + 1));
   }
 
+  /** False only if the entry's value is in the page and is another one. */
+  mayHaveValue(index: number, value: Uint8Array): boolean {
+    const { bytes } = this;
+    const start = this.start(index);
+    if (bytes[start]! & VALUE_OUTSIDE) return true;
+    const from = start + ENTRY_HEAD + bytes[start + 1]!;
+    if (this.start(index + 1) - from !== value.length) return false;
+    // From the end, because the elements of a list often begin alike.
+    for (let i = value.length - 1; i >= 0; i--) if (bytes[from + i] !== value[i]) return false;
+    return true;
+  }
+
   insert(index: number, flags: number, key: Uint8Array, value: Uint8Array): void {
     const added = ENTRY_HEAD + key.length + value.length;
     this.#reserve(added + 2);

@@ -1,6 +1,6 @@
 /** A list is one tree without keys (../../engine/tree/RECORDS.md), named `l`, in its key's element space. */
 import { TYPES } from "../../../api/types/table.ts";
-import { binaryString, sameBytes } from "../../../core/bytes.ts";
+import { binaryString } from "../../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Failure } from "../../../core/reply.ts";
 import type { Draft } from "../../engine/draft.ts";
@@ -10,7 +10,7 @@ import type { Header } from "../../engine/header.ts";
 import { findKeyToWrite, storeCollection } from "../../engine/keys.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { Tree } from "../../engine/tree/tree.ts";
-import { endsPiece, type Work } from "../../engine/work.ts";
+import { endsPiece, isPieceFull, PIECE, type Work } from "../../engine/work.ts";
 
 export const LIST = TYPES.list.code;
 
@@ -70,8 +70,10 @@ export class List {
     const place = this.elements.at(first);
     const found: number[] = [];
     for (let seen = 0; place.valid && seen < within && found.length < most; place.move(step)) {
-      const other = place.value();
-      if (sameBytes(other, element)) found.push(first + step * seen);
+      // Scripts are charged for pauses, so skipping must not move one.
+      const run = isPieceFull() ? 1 : Math.min(within - seen, PIECE - (seen % PIECE));
+      seen += place.skipUnlike(element, step, run - 1);
+      if (place.hasValue(element)) found.push(first + step * seen);
       if (endsPiece(++seen)) yield;
     }
     return found;
