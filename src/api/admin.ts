@@ -73,6 +73,8 @@ export type AdminRequest =
   /** Spreads its shards evenly over the nodes that there are now. */
   | ({ readonly type: "keyspace-spread"; readonly name: string } & DryRun)
   | TakeOverRequest
+  /** Answered once this node knows the keyspace of a Redis database, or that there is none. */
+  | { readonly type: "database-open"; readonly database: number; readonly creates: boolean }
   | RangeRequest
   | MigrationRequest
   | Promotion

@@ -40,6 +40,7 @@ import { openHomeWatches, openWatches } from "./lifecycle/open-watches.ts";
 import { HomeWatch, type HomeWatchHost } from "./ranges/home-watch.ts";
 import type { UsersKnowledge } from "./catalog/known-users.ts";
 import type { NodeParts } from "./running/host.ts";
+import { databaseOf, keyspaceOfDatabase } from "../core/databases.ts";
 
 export class Node implements KvorumNode {
   readonly #state: Readonly<NodeState>;
@@ -252,6 +253,8 @@ export class Node implements KvorumNode {
   }
 
   keyspaceOfKey(key: Uint8Array): string | null {
+    const database = databaseOf(key);
+    if (database !== 0) return keyspaceOfDatabase(database);
     return this.#state.table.keyspaceOfKey(key)?.name ?? null;
   }
 

@@ -5,6 +5,7 @@ import type { JsonBytes } from "../../server/http/data/inputs.ts";
 import type { DataAnswers } from "../../server/http/data/routes.ts";
 import { quote } from "../resp/format-reply.ts";
 import { change, lookUp, type Reached } from "./http-client.ts";
+import { isDatabase } from "../../core/databases.ts";
 
 type PathIn<Route, Method extends string> = Route extends `${Method} ${infer Path}` ? Path : never;
 type PathOf<Method extends string> = PathIn<keyof DataAnswers, Method>;
@@ -76,7 +77,7 @@ export const orderedKeyspaces = ({ status }: Reached): string[] =>
 
 /** The keyspace whose prefix a whole key has, if any. */
 export const ownerOf = (keyspaces: readonly string[], name: string): string | undefined =>
-  keyspaces.find((each) => each !== DEFAULT_KEYSPACE && name.startsWith(`${each}:`));
+  keyspaces.find((each) => each !== DEFAULT_KEYSPACE && !isDatabase(each) && name.startsWith(`${each}:`));
 
 export const wholeKey = (keyspace: string, key: string): string =>
   keyspace === DEFAULT_KEYSPACE ? key : `${keyspace}:${key}`;

@@ -91,6 +91,9 @@ const GIVEN: Readonly<Record<number, string>> = {
 
   // Histories
   770: ".new-history",
+
+  // Databases
+  800: "move .move .list-shard .flush-shards .swap-shards",
 };
 
 test("every command keeps the number that it was given", () => {

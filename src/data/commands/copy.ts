@@ -1,12 +1,13 @@
 /** COPY: a string is one record, a collection is copied element by element. */
+import { binaryBytes } from "../../core/bytes.ts";
 import type { RangeRequest, RecordReader, RecordWriter } from "../../core/records.ts";
 import { Failure } from "../../core/reply.ts";
 import { failureOrNull, keyArg, optionsIn } from "../engine/arguments.ts";
-import type { Args, CommandSpec } from "../engine/contract.ts";
+import type { Args, CommandCall, CommandSpec } from "../engine/contract.ts";
 import { firstTwoKeys, writeCommand } from "../engine/define.ts";
 import { CANNOT_MERGE } from "../engine/cannot-merge.ts";
 import { isCutShort, MAX_ELEMENTS, NOTHING_TO_LOAD, wholeCollection } from "../engine/elements.ts";
-import { COLLECTION_TOO_LARGE, NOT_AN_INTEGER, outsideRange, SYNTAX_ERROR } from "../engine/failures.ts";
+import { COLLECTION_TOO_LARGE, SYNTAX_ERROR } from "../engine/failures.ts";
 import {
   elementCount,
   expireAt,
@@ -17,38 +18,62 @@ import {
   headerType,
 } from "../engine/header.ts";
 import { findKey, findKeyToWrite, storeKey } from "../engine/keys.ts";
-import { parseInteger } from "../engine/numbers.ts";
 import type { ShardContext } from "../engine/shard-state.ts";
 import { inPieces, type Work } from "../engine/work.ts";
 import { type Plan, transfer } from "../engine/plans.ts";
 import { dataTypeOf } from "../types/table.ts";
+import { databaseOf, keyIn } from "../../core/databases.ts";
+import { NO_SUCH_DATABASE, OTHER_DATABASE, parseDatabase, SAME_OBJECT } from "./databases.ts";
 
-const SAME_OBJECT = new Failure("ERR source and destination objects are the same");
-const NO_SUCH_DATABASE = new Failure("ERR DB index is out of range");
-const INT_MIN = -0x8000_0000;
-const INT_MAX = 0x7fff_ffff;
+interface CopyOptions {
+  readonly replace: boolean;
+  readonly database: number | undefined;
+}
 
-function copyOptions(args: Args): { readonly replace: boolean } | Failure {
+function parseOptions(args: Args, parse: typeof parseDatabase): CopyOptions | Failure {
   let replace = false;
+  let database: number | undefined;
   for (const [name, value] of optionsIn(args, 2, ["db"])) {
     if (name === "replace") {
       replace = true;
     } else if (name === "db" && value !== undefined) {
-      const refused = refuseDatabase(value);
-      if (refused !== null) return refused;
+      const parsed = parse(value);
+      if (parsed instanceof Failure) return parsed;
+      database = parsed;
     } else {
       return SYNTAX_ERROR;
     }
   }
-  return keyArg(args, 0) === keyArg(args, 1) ? SAME_OBJECT : { replace };
+  return { replace, database };
 }
 
-/** Only database 0 exists. */
-function refuseDatabase(arg: Uint8Array): Failure | null {
-  const database = parseInteger(arg);
-  if (database === undefined) return NOT_AN_INTEGER;
-  if (database < INT_MIN || database > INT_MAX) return outsideRange(`${INT_MIN}`, `${INT_MAX}`);
-  return database === 0 ? null : NO_SUCH_DATABASE;
+/** Shards take no other `DB` than 0: `copyFrom` has removed the option from what Redis clients send. */
+function parseZero(arg: Uint8Array): number | Failure {
+  const database = parseDatabase(arg);
+  return database instanceof Failure || database === 0 ? database : NO_SUCH_DATABASE;
+}
+
+function copyOptions(args: Args): CopyOptions | Failure {
+  const options = parseOptions(args, parseZero);
+  if (options instanceof Failure) return options;
+  const isSame = keyArg(args, 0) === keyArg(args, 1) && databaseOf(args[0]!) === databaseOf(args[1]!);
+  return isSame ? SAME_OBJECT : options;
+}
+
+const REPLACE = binaryBytes("REPLACE");
+
+/** What COPY with these arguments amounts to in the database `from`: its keys say where they are. */
+export function copyFrom(from: number, args: Args): CommandCall | Failure {
+  const options = parseOptions(args, parseDatabase);
+  if (options instanceof Failure) return options;
+  const keys = [keyIn(from, args[0]!), keyIn(options.database ?? from, args[1]!)];
+  return { spec: copyCommands[0]!, args: options.replace ? [...keys, REPLACE] : keys };
+}
+
+/** The same for a script, which stays in its database. */
+export function copyWithin(database: number, args: Args): CommandCall | Failure {
+  const call = copyFrom(database, args);
+  return call instanceof Failure || databaseOf(call.args[1]!) === database ? call : OTHER_DATABASE;
 }
 
 function ranges(records: RecordReader, args: Args, context: ShardContext): readonly RangeRequest[] {

@@ -10,8 +10,16 @@ export const NO_CLAIM: Claim = { reads: [], writes: [] };
 /** The claim of a flush, which writes every key, and of a script, which may. */
 const EVERYTHING: Claim = { reads: [], writes: [] };
 
+/** Like `EVERYTHING`, for a transaction that may be prepared. The key is the one that its waiters report. */
+export const WHOLE_SHARD: Claim = { reads: [], writes: [""] };
+
+export const holdsWholeShard = ({ spec: { name } }: CommandCall): boolean =>
+  name === ".flush-shards" || name === ".swap-shards" || name === ".list-shard";
+
 /** The keys that have to be free for the operation. */
 export function claimOf(operation: Operation): Claim {
+  if (operation.kind === "transaction" && operation.step?.type === "extend") return NO_CLAIM;
+  if (callsOf(operation).some(holdsWholeShard)) return WHOLE_SHARD;
   return callsOf(operation).some(takesShard) ? EVERYTHING : namedKeys(operation);
 }
 
@@ -60,7 +68,7 @@ export class Holds<Holder> {
 
   add(holder: Holder, claim: Claim): void {
     this.#claims.set(holder, claim);
-    if (claim === EVERYTHING) this.#flushes.add(holder);
+    if (claim === EVERYTHING || claim === WHOLE_SHARD) this.#flushes.add(holder);
     for (const key of claim.reads) enter(this.#readers, key, holder);
     for (const key of claim.writes) enter(this.#writers, key, holder);
   }
@@ -78,16 +86,18 @@ export class Holds<Holder> {
 
   /** Any one holder of the key. */
   holderOf(key: string): Holder | undefined {
-    return first(this.#writers.get(key) ?? this.#readers.get(key));
+    return first(this.#writers.get(key) ?? this.#readers.get(key) ?? this.#flushes);
   }
 
   blockerOf(claim: Claim): Blocker<Holder> | null {
     if (claim === NO_CLAIM || this.size === 0) return null;
     const any =
-      claim === EVERYTHING ? (first(this.#writers.keys()) ?? first(this.#readers.keys())) : undefined;
+      claim === EVERYTHING || claim === WHOLE_SHARD
+        ? (first(this.#writers.keys()) ?? first(this.#readers.keys()))
+        : undefined;
     const flush = first(this.#flushes);
     for (const key of any === undefined ? claim.writes : [any]) {
-      const holder = this.holderOf(key) ?? flush;
+      const holder = this.holderOf(key);
       if (holder !== undefined) return { key, holder };
     }
     for (const key of claim.reads) {

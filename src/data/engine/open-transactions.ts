@@ -7,7 +7,7 @@ import { writeNumbers } from "../../core/fields.ts";
 import { type GroupId, groupId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { RecordReader, RecordWriter } from "../../core/records.ts";
-import { Holds } from "./holds.ts";
+import { Holds, WHOLE_SHARD } from "./holds.ts";
 import {
   type AttemptId,
   type Claim,
@@ -68,6 +68,7 @@ export class OpenTransactions {
     writer.varint(prepared.timeoutMs);
     writeClaim(writer, prepared.claim);
     writer.bytes(prepared.intent);
+    if (prepared.claim === WHOLE_SHARD) writer.u8(1);
     records.put(PREPARED, id, writer.finish());
     this.#hold(id, prepared);
   }
@@ -114,12 +115,8 @@ export class OpenTransactions {
     for (const id of readIds(meta)) {
       const record = recordOf(PREPARED, id);
       const decider = groupId(record.varint());
-      this.#hold(id, {
-        decider,
-        timeoutMs: record.varint(),
-        claim: readClaim(record),
-        intent: record.bytes(),
-      });
+      const [timeoutMs, claim, intent] = [record.varint(), readClaim(record), record.bytes()];
+      this.#hold(id, { decider, timeoutMs, claim: record.remaining > 0 ? WHOLE_SHARD : claim, intent });
     }
     for (const id of readIds(meta)) {
       const record = recordOf(COMMITTED, id);

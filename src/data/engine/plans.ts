@@ -17,6 +17,8 @@ export interface Acts {
   readonly commands: readonly Words[];
   /** Keyspace notifications name the whole command, as in Redis, instead of its parts. */
   readonly asWhole?: true;
+  /** Takes the place of these acts, if more has to be read first. */
+  readonly further?: Plan;
   reply(replies: readonly Reply[]): Reply;
 }
 

@@ -8,7 +8,7 @@ import type { Operation } from "./batch.ts";
 import type { CommandCall } from "./contract.ts";
 import { failureReply } from "./failures.ts";
 import { declaredKeysOf } from "./scope.ts";
-import { namedKeys } from "./holds.ts";
+import { holdsWholeShard, namedKeys } from "./holds.ts";
 
 /** The cluster version from which prefixes are handed over in the log. */
 export const PREFIXES_VERSION = 5;
@@ -39,6 +39,10 @@ export function prefixOf(key: Uint8Array): string | null {
   for (let at = 0; at < end; at++) if (key[at] === COLON) return binaryString(key.subarray(0, at));
   return null;
 }
+
+/** How a command that holds a whole shard states the prefixes that it expects to be handed over. */
+export const prefixList = (names: Iterable<string>): string => [...names].sort().join(":");
+export const ANY_PREFIXES = "*";
 
 export class Prefixes {
   /** The version of the catalog that the states come from. */
@@ -83,6 +87,9 @@ export class Prefixes {
    */
   admits(operation: Operation): boolean {
     if (operation.kind === "command") return this.#admitsCall(operation);
+    // An extension relies on what was checked when its transaction was prepared.
+    const isChecked = operation.step?.type === "extend";
+    if (!isChecked && !operation.calls.every((call) => this.#isAsExpected(call))) return false;
     const { reads, writes } = namedKeys(operation);
     const isOpen = (key: string): boolean => this.stateOfId(key) === undefined;
     return (
@@ -90,6 +97,15 @@ export class Prefixes {
       writes.every(isOpen) &&
       operation.calls.every((call) => call.spec.task === undefined || this.#admitsCall(call))
     );
+  }
+
+  /** A node that does not know all keyspaces would leave some out, or store their keys here. */
+  #isAsExpected(call: CommandCall): boolean {
+    if (!holdsWholeShard(call)) return true;
+    const expected = binaryString(call.args[1]!);
+    if (expected === ANY_PREFIXES) return true;
+    const isSettled = [...this.states.values()].every((state) => state === "closed");
+    return isSettled && expected === prefixList(this.states.keys());
   }
 
   #admitsCall({ spec, args }: CommandCall): boolean {

@@ -9,6 +9,7 @@ import { textOfKey } from "../engine/failures.ts";
 import type { Ownership } from "./ownership.ts";
 import type { Prefixes } from "./prefixes.ts";
 import { unitOf } from "../../core/placement/spans.ts";
+import { databaseOf, isDatabase, keyIn } from "../../core/databases.ts";
 
 export interface Scope {
   /** Empty for the default keyspace. */
@@ -38,9 +39,12 @@ export interface Scope {
  */
 export const HOME_KEY = new Uint8Array(0);
 
+/** A script without keys runs in the database that its first argument names. */
 export function routingKeyOf({ spec, args }: CommandCall): Uint8Array {
   const first = spec.keys(args)[0];
-  return first === undefined ? HOME_KEY : args[first]!;
+  if (first !== undefined) return args[first]!;
+  const database = args.length === 0 ? 0 : databaseOf(args[0]!);
+  return database === 0 ? HOME_KEY : keyIn(database, HOME_KEY);
 }
 
 export const runsAsScript = (spec: CommandSpec, args: Args): boolean =>
@@ -90,7 +94,8 @@ export function refuseKey(scope: Scope, key: Uint8Array): Failure | null {
   const { keyspace, others, shard, shards, maxKeyBytes } = scope;
   if (key.length > maxKeyBytes)
     return new Failure(`ERR A key has ${key.length} bytes; the keyspace allows ${maxKeyBytes}.`);
-  const isForeign = keyspace === "" ? others.some((name) => isIn(name, key)) : !isIn(keyspace, key);
+  const isForeign =
+    keyspace === "" ? others.some((name) => isIn(name, key)) : !isIn(keyspace, key) && !isDatabase(keyspace);
   if (isForeign || scope.handedOver?.stateOf(key) !== undefined)
     return nonLocal(key, `is not in the script's keyspace '${keyspace || "default"}'`);
   if (scope.unit !== undefined && unitOf(binaryString(key)) !== scope.unit)

@@ -102,6 +102,7 @@ export class ShardState {
     copy.keys = this.keys;
     copy.collections = this.collections;
     copy.sessions = this.sessions;
+    if (copy.garbage.length > 0) copy.garbage = [];
     copy.ownership = this.ownership;
     copy.prefixes = this.prefixes;
     copy.#removals.set(this.#removals);

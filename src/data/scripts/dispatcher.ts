@@ -12,6 +12,9 @@ import type { Protocol } from "./conversions.ts";
 import { MAX_OUTPUT_BYTES, ScriptLimit, SCRIPTS_VERSION } from "./limits.ts";
 import { NOT_FOR_SCRIPTS, type Server, SERVER_COMMANDS, type ServerCommand } from "./server-commands.ts";
 import type { Workspace } from "./workspace.ts";
+import { databaseOfKeyspace } from "../../core/databases.ts";
+import { copyWithin } from "../commands/copy.ts";
+import { OTHER_DATABASE } from "../commands/databases.ts";
 
 interface Call {
   readonly command: CommandSpec | ServerCommand;
@@ -65,6 +68,12 @@ export class Dispatcher implements Server {
     this.#find = find;
   }
 
+  get database(): number | null {
+    return (this.records.conditions.clusterVersion ?? 1) >= 5
+      ? databaseOfKeyspace(this.#scope.keyspace)
+      : null;
+  }
+
   get cursors(): Map<string, string> {
     return (this.#cursors ??= new Map());
   }
@@ -75,6 +84,10 @@ export class Dispatcher implements Server {
     const refusal = this.#refuse(call);
     if (refusal !== null) return refusal;
     const { command, args } = call;
+    if ("name" in command && command.name === "copy" && this.database !== null) {
+      const copy = copyWithin(this.database, args);
+      return copy instanceof Failure ? copy : this.records.perform(copy.spec, copy.args);
+    }
     if ("answer" in command) return command.answer(this, args);
     const task = this.records.perform(command, args);
     return command.pairs && protocol === 2 ? inResp2(task) : task;
@@ -124,6 +137,7 @@ export class Dispatcher implements Server {
 
   #dataCommand(name: string, args: Args): CommandSpec | Failure {
     const spec = name.startsWith(".") ? undefined : this.#find(name);
+    if (name === "move" && this.database !== null) return OTHER_DATABASE;
     if (NOT_FOR_SCRIPTS.has(name)) return NOT_ALLOWED;
     if (spec === undefined || spec.peerVersion > SCRIPTS_VERSION) return UNKNOWN;
     // `lasting` and `resolve` commands need preparation before they enter the log, which a script cannot

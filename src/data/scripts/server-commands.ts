@@ -15,6 +15,7 @@ import { parseScanOptions } from "../engine/scan-options.ts";
 import type { Task } from "../engine/work.ts";
 import { formatNumber } from "../lua/index.ts";
 import { nextScriptTime } from "./script-time.ts";
+import { OTHER_DATABASE, parseDatabase } from "../commands/databases.ts";
 
 export interface Server {
   readonly records: RecordWriter;
@@ -22,6 +23,8 @@ export interface Server {
   readonly time: number;
   /** The cursors that this script was given, by what is left of them after `tonumber`. */
   readonly cursors: Map<string, string>;
+  /** The script's database. Null in entries from before there were several. */
+  readonly database: number | null;
   perform(name: string, args: Args): Task<Reply>;
   publish(channel: Uint8Array, message: Uint8Array): void;
 }
@@ -80,7 +83,11 @@ export const NOT_FOR_SCRIPTS: ReadonlySet<string> = new Set(
   ),
 );
 
-function select(_: Server, [index]: Args): Reply {
+function select({ database: own }: Server, [index]: Args): Reply {
+  if (own !== null) {
+    const chosen = parseDatabase(index!);
+    return chosen instanceof Failure ? chosen : chosen === own ? OK : OTHER_DATABASE;
+  }
   const database = parseInteger(index!);
   if (database === undefined) return NOT_AN_INTEGER;
   return database === 0 ? OK : new Failure("ERR DB index is out of range");

@@ -46,7 +46,7 @@ import {
   type Work,
 } from "../engine/work.ts";
 import { failureReply, storedFailure } from "../engine/failures.ts";
-import { claimOf, heldSentence, namedKeys, type Blocker } from "../engine/holds.ts";
+import { claimOf, heldSentence, holdsWholeShard, namedKeys, type Blocker } from "../engine/holds.ts";
 import { blockersOfRead, blockerOf } from "./transactions/blockers.ts";
 import type { OpenTransactions } from "../engine/open-transactions.ts";
 import { isAllOrNothing } from "./transactions/perform.ts";
@@ -254,6 +254,7 @@ const READS_ALL_KEYS: ReadonlySet<string> = new Set([
 /** By slot, the keys that a script declares may part. By range they are of one unit. */
 const admits = (ownership: Ownership, operation: Operation): boolean =>
   ownership.admits(namedKeys(operation)) &&
+  !callsOf(operation).some(holdsWholeShard) &&
   (!ownership.bySlot ||
     callsOf(operation).every(
       ({ spec, args }) =>

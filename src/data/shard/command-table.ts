@@ -25,6 +25,8 @@ import { sliceCommands } from "../shard/ranges/transfer.ts";
 import { spanCommands } from "../shard/ranges/scans.ts";
 import { DATA_TYPES } from "../types/table.ts";
 import { slotCommands } from "../shard/ranges/slots.ts";
+import { databaseCommands } from "../commands/databases.ts";
+import { wholeShardCommands } from "./transactions/whole-shards.ts";
 
 const all: readonly CommandSpec[] = [
   ...Object.values(DATA_TYPES).flatMap(({ commands }) => commands),
@@ -35,6 +37,7 @@ const all: readonly CommandSpec[] = [
   ...keyspaceCommands,
   ...expiringCommands,
   ...copyCommands,
+  ...databaseCommands,
   ...sortCommands,
   ...dumpCommands,
   ...objectCommands,
@@ -42,6 +45,7 @@ const all: readonly CommandSpec[] = [
   versionedCommand(findCommand),
   partCommand(findCommand),
   ...transferCommands,
+  ...wholeShardCommands,
   ...turnCommands,
   preparedCommand,
   ...scriptCommands(findCommand),

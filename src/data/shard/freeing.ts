@@ -160,9 +160,15 @@ export function rangesOfFlush(
 }
 
 /** Removes every key of the shard, in constant time. */
-export function flush(records: RecordWriter, _args: Args, context: ShardContext): Reply {
+export function flush(records: RecordWriter, args: Args, context: ShardContext): Reply {
+  return context.shard.prefixes?.isCopying === true
+    ? BEING_HANDED_OVER
+    : removeAllKeys(records, args, context);
+}
+
+/** A flush that cannot be refused, as a prepared transaction needs it. */
+export function removeAllKeys(records: RecordWriter, _args: Args, context: ShardContext): Reply {
   const { shard } = context;
-  if (shard.prefixes?.isCopying === true) return BEING_HANDED_OVER;
   const headers = context.loaded[0];
   if (shard.collections > 0 && headers === undefined) {
     shard.garbage.push({ epoch: shard.epoch, collections: shard.collections, from: "" });

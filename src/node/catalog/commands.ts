@@ -55,6 +55,8 @@ import {
   changeRanges,
 } from "./keyspace-commands.ts";
 import { blockingResharding, withResharding } from "./resharding.ts";
+import { isDatabase } from "../../core/databases.ts";
+import { refuseForDatabase } from "./databases.ts";
 
 export type CatalogCommand =
   /** The first entry: the founding members. Proposed by the first leader. */
@@ -140,7 +142,10 @@ export function applyCatalogCommand(catalog: Catalog, command: CatalogCommand): 
     blockingMigration(disturbedBy(catalog, command)) ??
     blockingResharding(catalog, command) ??
     (command.type === "migration-start" ? blockingHandover(catalog, command.name) : null);
-  const decided = conflict === null ? decide(catalog, command) : changePending(conflict);
+  const decided =
+    conflict === null
+      ? (refuseForDatabase(catalog, command) ?? decide(catalog, command))
+      : changePending(conflict);
   return "result" in decided ? decided : conclude(catalog, decided);
 }
 
@@ -159,7 +164,7 @@ function decide(catalog: Catalog, command: CatalogCommand): Outcome | CatalogCha
     case "node-forget":
       return forgetNode(catalog, command.node);
     case "keyspace-create":
-      return ordersHandovers(catalog)
+      return ordersHandovers(catalog) && !isDatabase(command.spec.name)
         ? beginHandover(catalog, command, IMMEDIATE_CHANGES)
         : addKeyspace(catalog, command.spec);
     case "keyspace-take-over":

@@ -20,6 +20,7 @@ import {
 } from "./state.ts";
 import type { AdminRequest } from "../../api/admin.ts";
 import { contradiction, noKeyspace, refuse } from "./refusal.ts";
+import { isDatabase } from "../../core/databases.ts";
 
 export type HandoverPhase =
   | "closing"
@@ -126,7 +127,7 @@ const STATES: Readonly<Record<Exclude<HandoverPhase, "settling">, PrefixState>> 
 export function prefixStates(catalog: Catalog): ReadonlyMap<string, PrefixState> {
   const states = new Map<string, PrefixState>();
   for (const { name } of catalog.keyspaces)
-    if (name !== DEFAULT_KEYSPACE && !isShadow(name)) states.set(name, "closed");
+    if (name !== DEFAULT_KEYSPACE && !isShadow(name) && !isDatabase(name)) states.set(name, "closed");
   for (const { name, phase } of openHandovers(catalog))
     if (phase !== "settling") states.set(name, STATES[phase]);
   return states;

@@ -32,6 +32,8 @@ import { DEFAULT_RANGE_LIMITS, firstLayout } from "./ranges.ts";
 import { keyspaceNameOf } from "../../core/keyspace-name.ts";
 import { plural } from "../../core/plural.ts";
 import { type Refusal, badRequest, contradiction } from "./refusal.ts";
+import { isDatabase } from "../../core/databases.ts";
+import { DATABASES_VERSION } from "./databases.ts";
 
 export const KEYSPACE_NAME = /^[a-z][a-z0-9._-]{0,62}$/;
 const MAX_SHARDS = 1024;
@@ -46,7 +48,7 @@ export function keyspaceSpec(
   version = IN_SYNC_VERSION,
 ): KeyspaceSpec | Refusal {
   const { name, replication = "raft", placement = "spread" } = wanted;
-  if (!KEYSPACE_NAME.test(name)) {
+  if (!KEYSPACE_NAME.test(name) && !(isDatabase(name) && version >= DATABASES_VERSION)) {
     const mapped = keyspaceNameOf(String(name));
     const advice = KEYSPACE_NAME.test(mapped)
       ? ` Use "${mapped}", which typed clients can declare as ${name}.`

@@ -13,6 +13,7 @@ import {
   DEFAULT_KEYSPACE,
 } from "./state.ts";
 import { isShadow } from "./shadow.ts";
+import { databaseOf, databaseOfKeyspace, isDatabase } from "../../core/databases.ts";
 
 const COLON = 0x3a;
 const MAX_NAME = 63;
@@ -28,6 +29,8 @@ export class RoutingTable {
   readonly #numbering: ReadonlySet<GroupId>;
   readonly #sites: ReadonlyMap<NodeId, Site>;
   readonly #default: CatalogKeyspace | undefined;
+  /** By number; without database 0. */
+  readonly #databases: ReadonlyMap<number, CatalogKeyspace>;
   #homes: RoutingTable | null = null;
 
   constructor(catalog: Catalog) {
@@ -45,6 +48,8 @@ export class RoutingTable {
     this.#numbering = new Set(this.clusterVersion >= 5 ? ordered.flatMap(({ groups }) => groups) : []);
     this.#sites = new Map(catalog.nodes.map((node) => [node.id, node]));
     this.#default = this.#keyspaces.get(DEFAULT_KEYSPACE);
+    const databases = catalog.keyspaces.filter(({ name }) => isDatabase(name));
+    this.#databases = new Map(databases.map((keyspace) => [databaseOfKeyspace(keyspace.name), keyspace]));
   }
 
   /** Routes as if no keyspace that is placed by hash had been resharded. Idempotency keys stay there. */
@@ -137,13 +142,16 @@ export class RoutingTable {
 
   /**
    * The keyspace whose name stands before the first `:` where there is such a keyspace, else the default one.
+   * For a key of a numbered database it is that database, and undefined until that exists.
    */
   keyspaceOfKey(key: Uint8Array): CatalogKeyspace | undefined {
+    const database = databaseOf(key);
+    if (database !== 0) return this.#databases.get(database);
     if (this.#keyspaces.size > 1) {
       const colon = key.indexOf(COLON);
       if (colon > 0 && colon <= MAX_NAME) {
         const named = this.#keyspaces.get(binaryString(key.subarray(0, colon)));
-        if (named !== undefined) return named;
+        if (named !== undefined && !isDatabase(named.name)) return named;
       }
     }
     return this.#default;

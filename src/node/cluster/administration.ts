@@ -1,5 +1,5 @@
 /** Routes catalog changes and leadership transfers to the node that decides them: this one, or the leader. */
-import type { ErrorCode } from "../../core/errors.ts";
+import { type ErrorCode, ERRORS } from "../../core/errors.ts";
 import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
 import { IN_SYNC_VERSION } from "../../core/in-sync.ts";
 import type { Millis } from "../../core/machine.ts";
@@ -30,6 +30,7 @@ import {
   DEFAULT_KEYSPACE,
   committedVersion,
   isPlanned,
+  keyspaceNamed,
   PLANNER_VERSION,
 } from "../catalog/state.ts";
 import { SeenRequests } from "../peers/seen-requests.ts";
@@ -54,6 +55,8 @@ import type { Deadlines } from "../requests/deadlines.ts";
 import type { Leaderships } from "./leaderships.ts";
 import { noNode, noGroup } from "../catalog/refusal.ts";
 import { keyOrderOf } from "../../core/placement/layout.ts";
+import { isDatabase, keyspaceOfDatabase } from "../../core/databases.ts";
+import { databaseLike, DATABASES_VERSION } from "../catalog/databases.ts";
 
 /** The requests that are sent between nodes. */
 type Remote =
@@ -109,6 +112,8 @@ const MIN_IN_SYNC = { version: IN_SYNC_VERSION, what: "minInSync" };
 function requirementOf(catalog: Catalog, command: CatalogCommand): RequiredVersion | undefined {
   if (awaitsMinInSync(catalog, command)) return MIN_IN_SYNC;
   if (choosesGossip(command)) return { version: GOSSIP_OPTIONS_VERSION, what: "Choosing options of gossip" };
+  if (command.type === "keyspace-create" && isDatabase(command.spec.name))
+    return { version: DATABASES_VERSION, what: "A database other than 0" };
   const placing = askedOfPlanner(command);
   if (placing !== null) return { version: PLANNER_VERSION, what: placing };
   return NEW_COMMANDS.find(({ prefix }) => command.type.startsWith(prefix));
@@ -148,6 +153,10 @@ export class Administration {
       this.#node.options.openExternal === undefined
     ) {
       done({ ok: false, code: "contradiction", message: NO_ETCD });
+      return;
+    }
+    if (request.type === "database-open") {
+      this.#openDatabase(request.database, request.creates, done);
       return;
     }
     if ("dryRun" in request && request.dryRun === true) {
@@ -198,19 +207,41 @@ export class Administration {
    * as the request would.
    */
   #dryRun(command: CatalogCommand, done: (result: AdminResult) => void): void {
+    this.#withCurrentCatalog(done, (catalog) => {
+      if (!isPlanned(catalog)) done(this.#notUpgraded({ version: PLANNER_VERSION, what: "A dry run" }));
+      else done(this.#whyNotPropose(command) ?? dryRun(catalog, command));
+    });
+  }
+
+  #openDatabase(database: number, creates: boolean, done: (result: AdminResult) => void): void {
+    const name = keyspaceOfDatabase(database);
+    const opened = { ok: true, detail: `database ${database}` } as const;
+    this.#withCurrentCatalog(done, (catalog) => {
+      const home = keyspaceNamed(catalog, DEFAULT_KEYSPACE);
+      if (!creates || keyspaceNamed(catalog, name) !== undefined) return done(opened);
+      if (home === undefined) return done(failed("no-leader", "The cluster is still starting."));
+      return this.change({ type: "keyspace-create", spec: databaseLike(home, database) }, (result) =>
+        this.#withCurrentCatalog(done, (after) => {
+          if (result.ok || keyspaceNamed(after, name) !== undefined) return done(opened);
+          // Whatever became of the database, the command that needs it has not been sent.
+          const code = ERRORS[result.code].definite ? result.code : "no-leader";
+          return done(failed(code, `Database ${database} was not created: ${result.message}`));
+        }),
+      );
+    });
+  }
+
+  #withCurrentCatalog(fail: (result: AdminResult) => void, use: (catalog: Catalog) => void): void {
     const { clock, replicas, table } = this.#node;
     const deadline = clock.now() + TIMEOUT_MS;
     const answer = (isCurrent: boolean): void => {
-      const { catalog } = table();
-      if (!isCurrent && clock.now() < deadline) clock.setTimer(RETRY_MS, attempt);
-      else if (!isCurrent)
-        done(failed("no-leader", "The catalog could not be read: is a majority of the nodes up?"));
-      else if (!isPlanned(catalog)) done(this.#notUpgraded({ version: PLANNER_VERSION, what: "A dry run" }));
-      else done(this.#whyNotPropose(command) ?? dryRun(catalog, command));
+      if (isCurrent) use(table().catalog);
+      else if (clock.now() < deadline) clock.setTimer(RETRY_MS, attempt);
+      else fail(failed("no-leader", "The catalog could not be read: is a majority of the nodes up?"));
     };
     const attempt = (): void => {
       if (this.#closed) {
-        done(UNANSWERED.closing);
+        fail(UNANSWERED.closing);
         return;
       }
       replicas.ordered(SYSTEM_GROUP)?.wake();

@@ -11,6 +11,7 @@ import { Levels } from "../ranges/levels.ts";
 import type { Requests } from "../requests/requests.ts";
 import { Watches } from "../requests/watches.ts";
 import { shardStateOf } from "../shard-applier.ts";
+import { isDatabase } from "../../core/databases.ts";
 
 export function openWatches(
   world: World,
@@ -75,7 +76,7 @@ function handedOver(
   const name = prefix.slice(0, Math.max(0, prefix.indexOf(":")));
   if (name === "" || name === DEFAULT_KEYSPACE || table.group(group)?.keyspace !== DEFAULT_KEYSPACE)
     return null;
-  if (table.keyspace(name) !== undefined)
+  if (table.keyspace(name) !== undefined && !isDatabase(name))
     return {
       error: "contradiction",
       detail: `These keys belong to the keyspace "${name}": watch them there.`,

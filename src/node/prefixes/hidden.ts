@@ -10,6 +10,7 @@ import type { CallOptions, KvorumNode } from "../api.ts";
 import { handoverOf } from "../catalog/handovers.ts";
 import { DEFAULT_KEYSPACE } from "../catalog/state.ts";
 import type { NodeContext } from "../context.ts";
+import { isDatabase } from "../../core/databases.ts";
 
 export interface HiddenKeys {
   readonly keyspace: string;
@@ -66,7 +67,9 @@ export function hiddenKeysAt(
     (group, call, _options, answered) =>
       node.executeOn(group, call, { ...options, unmetered: true }, answered),
     shards.map(({ group }) => group),
-    keyspaces.map(({ name }) => name).filter((name) => name !== DEFAULT_KEYSPACE && !isPurging(name)),
+    keyspaces
+      .map(({ name }) => name)
+      .filter((name) => name !== DEFAULT_KEYSPACE && !isDatabase(name) && !isPurging(name)),
     done,
     pattern,
   );

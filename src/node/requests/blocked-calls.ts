@@ -13,6 +13,8 @@ import { failureReply } from "../../data/engine/failures.ts";
 import { isDefinite, OwnSessions, type SessionHost } from "./own-sessions.ts";
 import { WokenPops } from "./woken-pops.ts";
 import { following, rangedKeyspace, rangedShards } from "../../core/placement/layout.ts";
+import { databaseOf, keyIn } from "../../core/databases.ts";
+import { callIn, keysOf } from "../transactions/rounds.ts";
 
 type Host = SessionHost & Pick<KvorumNode, "watch" | "keyspaces">;
 
@@ -27,7 +29,8 @@ const NO_ENVELOPE = failureReply(
 export class BlockedCalls {
   readonly woken: WokenPops;
   readonly #node: Host;
-  readonly #waits: KeyWaits;
+  /** By database. */
+  readonly #waits = new Map<number, KeyWaits>();
   readonly #clock: Clock;
   readonly #sessions: OwnSessions;
   readonly #newWaiter: () => string;
@@ -39,13 +42,22 @@ export class BlockedCalls {
     this.#sessions = new OwnSessions(node, clock);
     this.#newWaiter = waiterNames(random);
     this.#node = node;
-    this.#waits = new KeyWaits({
-      clock,
-      groupOf: (key) => node.groupOfKey(key),
+  }
+
+  #waitsIn(database: number): KeyWaits {
+    const known = this.#waits.get(database);
+    if (known !== undefined) return known;
+    const node = this.#node;
+    const waits = new KeyWaits({
+      clock: this.#clock,
+      groupOf: (key) => node.groupOfKey(keyIn(database, key)),
       reachOf: (group) => rangedShards(node.keyspaces(), group),
       watch: (group, prefix, listener) =>
         node.watch(group, { prefix, ...following(rangedKeyspace(node.keyspaces(), group)) }, listener),
     });
+    if (this.#closed) waits.close();
+    this.#waits.set(database, waits);
+    return waits;
   }
 
   /** See `KvorumNode.block`. */
@@ -60,12 +72,12 @@ export class BlockedCalls {
 
   /** Some keys belong to another keyspace from now on. */
   followKeys(): void {
-    this.#waits.followKeys();
+    this.#waits.get(0)?.followKeys();
   }
 
   close(): void {
     this.#closed = true;
-    this.#waits.close();
+    for (const waits of this.#waits.values()) waits.close();
   }
 
   #wait(
@@ -74,6 +86,9 @@ export class BlockedCalls {
     given: BlockOptions,
     done: (reply: Reply) => void,
   ): () => void {
+    const database = databaseOf(keysOf(call)[0]!);
+    const callOf = ({ name, args }: NamedCall): CommandCall =>
+      callIn(database, { spec: commandNamed(name), args });
     let attempt = blocking.attempt === undefined ? call : callOf(blocking.attempt);
     // A read of a replica that lags behind the watch would lose a wake-up.
     const { refusal, consistency: _consistency, maxStaleness: _maxStaleness, ...options } = given;
@@ -127,7 +142,7 @@ export class BlockedCalls {
         });
     };
 
-    const cancel = this.#waits.wait({
+    const cancel = this.#waitsIn(database).wait({
       keys: blocking.keys ?? call.spec.keys(call.args).map((at) => call.args[at]!),
       line: blocking.line === undefined ? call.spec.name : blocking.line,
       timeout: blocking.timeout,
@@ -165,8 +180,6 @@ export class BlockedCalls {
     };
   }
 }
-
-const callOf = ({ name, args }: NamedCall): CommandCall => ({ spec: commandNamed(name), args });
 
 const passes = (failure: Failure, { repeatable }: Blocking): boolean =>
   isDefinite(failure) ? failure.code !== null && mayPass(failure.code) : repeatable;

@@ -26,6 +26,7 @@ import { keysOf } from "../transactions/rounds.ts";
 import { failureReply } from "../../data/engine/failures.ts";
 import { keyOrderOf } from "../../core/placement/layout.ts";
 import { NO_FUNCTION } from "../../data/scripts/execution.ts";
+import { isDatabase } from "../../core/databases.ts";
 
 /** Flags of a scope are below this. */
 const FLAG_VALUES = 4;
@@ -166,7 +167,9 @@ export class Scripts {
     const scope = encodeScope({
       keyspace: isDefault ? "" : name,
       others: isDefault
-        ? table.catalog.keyspaces.map((other) => other.name).filter((other) => other !== name)
+        ? table.catalog.keyspaces
+            .map((other) => other.name)
+            .filter((other) => other !== name && !isDatabase(other))
         : [],
       shard: groups.indexOf(group),
       shards: layout === undefined ? shards : layout.bySlot === true ? layout.homes! : 0,

@@ -10,6 +10,9 @@ import { commandNamed } from "../../data/shard/command-table.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import { type Acts, answering, type Plan, type Words } from "../../data/engine/plans.ts";
 import { withoutPause } from "../../data/engine/meter.ts";
+import { argsIn, databaseOf } from "../../core/databases.ts";
+import { holdsWholeShard } from "../../data/engine/holds.ts";
+import { claimsOf } from "../../data/shard/transactions/whole-shards.ts";
 
 export type GroupOf = (key: Uint8Array) => GroupId;
 
@@ -19,6 +22,12 @@ export function spansShards(call: CommandCall, groupOf: GroupOf): boolean {
   const keys = keysOf(call);
   return keys.length > 1 && new Set(keys.map(groupOf)).size > 1;
 }
+
+/** A call that is derived from another one, in the database of that one. */
+export const callIn = (database: number, { spec, args }: CommandCall): CommandCall => ({
+  spec,
+  args: database === 0 ? args : argsIn(database, args, spec.keys(args)),
+});
 
 const partOf = ({ spec }: CommandCall, [name, key, ...rest]: Words): Words => [
   ".part",
@@ -40,7 +49,7 @@ interface Pending {
   readonly place: number;
   readonly call: CommandCall;
   /** Null: all its keys are in one shard. */
-  readonly plan: Plan | null;
+  plan: Plan | null;
   /** Known once the plan's questions are answered. */
   acts: Acts | null;
 }
@@ -80,14 +89,22 @@ export class Rounds {
       return () => assignment.replies[at] ?? null;
     };
     const unsettled = new Set<string>();
+    let areAllUnsettled = false;
     this.#pending = this.#pending.filter((pending) => {
       const { place, call, plan, acts } = pending;
       const giveAll = (commands: readonly Words[]): (() => Reply[]) => {
-        const given = commands.map(([name, ...args]) => give({ spec: commandNamed(name), args }, place));
+        const database = databaseOf(keysOf(call)[0]!);
+        const given = commands.map(([name, ...args]) =>
+          give(callIn(database, { spec: commandNamed(name), args }), place),
+        );
         return () => given.map((reply) => reply());
       };
-      if (unsettled.size > 0 && keysOf(call).some((key) => unsettled.has(binaryString(key)))) {
-        // It waits for an earlier command.
+      const isWhole = holdsWholeShard(call);
+      const isBehind = (key: Uint8Array): boolean =>
+        isWhole || areAllUnsettled || unsettled.has(binaryString(key));
+      if (unsettled.size > 0 && keysOf(call).some(isBehind)) {
+        // It waits for an earlier command. Only the first round can claim anything.
+        if (isWhole) giveAll(claimsOf(call.args));
       } else if (plan === null) {
         const reply = give(call, place);
         this.#collectors.push(() => void (this.replies[place] = reply()));
@@ -96,7 +113,9 @@ export class Rounds {
         const answers = giveAll(plan.asks);
         this.#collectors.push(() => {
           const planned = withoutPause(() => plan.acts(answers()));
-          pending.acts = planned instanceof Failure ? answering(planned) : planned;
+          if (planned instanceof Failure) pending.acts = answering(planned);
+          else if (planned.further === undefined) pending.acts = planned;
+          else pending.plan = planned.further;
           return undefined;
         });
       } else {
@@ -106,6 +125,7 @@ export class Rounds {
         this.#collectors.push(() => this.#conclude(place, acts, replies()));
         return false;
       }
+      areAllUnsettled ||= isWhole;
       for (const key of keysOf(call)) unsettled.add(binaryString(key));
       return true;
     });

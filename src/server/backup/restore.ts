@@ -17,6 +17,7 @@ import { HIGHEST_FLOOR } from "./fencing.ts";
 import { chunksOf, type Manifest, type SavedKeyspace, type Spec } from "./repository/manifest.ts";
 import type { Repository } from "./repository/repository.ts";
 import { plural } from "../../core/plural.ts";
+import { isDatabase } from "../../core/databases.ts";
 
 export interface Transfer {
   readonly saved: SavedKeyspace;
@@ -46,7 +47,7 @@ export interface Restored {
 const SHARDS_AT_ONCE = 4;
 
 export const keyPrefixOf = (keyspace: string): string =>
-  keyspace === DEFAULT_KEYSPACE ? "" : `${keyspace}:`;
+  keyspace === DEFAULT_KEYSPACE || isDatabase(keyspace) ? "" : `${keyspace}:`;
 
 const renamed = ({ saved, into }: Transfer, key: string): string =>
   keyPrefixOf(into.name) + key.slice(keyPrefixOf(saved.spec.name).length);

@@ -19,6 +19,7 @@ import type { KvorumNode } from "../../node/api.ts";
 import type { WatchHandle, WatchListener, WatchOptions } from "../../api/watch.ts";
 import { runClientRequest } from "../../node/requests/client-request.ts";
 import { ChannelSession } from "../../node/requests/channel-session.ts";
+import { isDatabase } from "../../core/databases.ts";
 
 export class NodeTransport implements ClientTransport {
   readonly #node: KvorumNode;
@@ -49,7 +50,7 @@ export class NodeTransport implements ClientTransport {
     const { id, cluster } = this.#node.status();
     if (this.#closed || id === null) return;
     const { clusterVersion } = this.#node;
-    const keyspaces = this.#node.keyspaces();
+    const keyspaces = this.#node.keyspaces().filter(({ name }) => !isDatabase(name));
     this.#listener!.onTopology({
       nodes: [id],
       keyspaces,

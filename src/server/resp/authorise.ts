@@ -5,14 +5,15 @@ import { promisesOf } from "../../core/replications.ts";
 import type { Operation } from "../../data/engine/batch.ts";
 import type { Args } from "../../data/engine/contract.ts";
 import { failureReply } from "../../data/engine/failures.ts";
-import { HOME_KEY } from "../../data/engine/scope.ts";
+import { HOME_KEY, routingKeyOf } from "../../data/engine/scope.ts";
 import type { KvorumNode } from "../../node/api.ts";
 import { DEFAULT_KEYSPACE } from "../../node/catalog/state.ts";
 import type { Role } from "../../api/users.ts";
 import type { Access } from "../security/access.ts";
 import { word } from "./values.ts";
-import type { Command } from "./session.ts";
+import type { Command, OrderedCommand } from "./session.ts";
 import { UNDECIDED_ACCESS, whyUndecided } from "../security/starting.ts";
+import { isDatabase, keyspaceOfDatabase } from "../../core/databases.ts";
 
 const NOAUTH = new Failure("NOAUTH Authentication required.", "unauthenticated");
 
@@ -30,10 +31,11 @@ export function refusalOf(
   args: Args,
   access: Access | null,
   node: KvorumNode,
+  database = 0,
 ): Failure | null {
   if (access === null) return needsNoLogin(command) ? null : NOAUTH;
   if (access.everywhere("admin")) return null;
-  const refusal = roleRefusal(command, args, access, node);
+  const refusal = roleRefusal(command, args, access, node, database);
   const mustWait =
     access === UNDECIDED_ACCESS &&
     (refusal !== null || !["login", "immediate", "transaction"].includes(command.kind));
@@ -42,16 +44,30 @@ export function refusalOf(
 
 const starting = (node: KvorumNode): Failure => failureReply("no-leader", whyUndecided(node));
 
-function roleRefusal(command: Command, args: Args, access: Access, node: KvorumNode): Failure | null {
+function roleRefusal(
+  command: Command,
+  args: Args,
+  access: Access,
+  node: KvorumNode,
+  database: number,
+): Failure | null {
   switch (command.kind) {
     case "data":
       if (command.spec.script !== undefined && command.spec.keys(args).length === 0)
-        return keysRefusal(command.name, command.spec.access, [0], [HOME_KEY], access, node);
+        return keysRefusal(
+          command.name,
+          command.spec.access,
+          [0],
+          [routingKeyOf({ spec: command.spec, args })],
+          access,
+          node,
+        );
       return keysRefusal(command.name, command.spec.access, command.spec.keys(args), args, access, node);
     case "ordered": {
       if (command.everywhere === "admin") return noCommand(command.name);
       const { everywhere, key, name } = command;
-      if (everywhere !== undefined && !inAll(node, everywhere, access)) return noCommand(name);
+      if (everywhere !== undefined && !inAllOf(command, args, database, everywhere, access, node))
+        return noCommand(name);
       const keys = key === undefined ? (command.keysRead?.(args) ?? []) : [key];
       return keysRefusal(name, command.keyRole ?? "read", keys, args, access, node);
     }
@@ -150,6 +166,23 @@ export function scriptHomeOf(node: KvorumNode, access: Access | null): GroupId |
     .keyspaces()
     .find(({ name, replication }) => promisesOf(replication).ordered && access.in(name, "write"));
   return own?.shardList[0]?.group ?? null;
+}
+
+function inAllOf(
+  command: OrderedCommand,
+  args: Args,
+  database: number,
+  role: Role,
+  access: Access,
+  node: KvorumNode,
+): boolean {
+  // FLUSHALL is checked again once the node knows which databases exist.
+  const databases = command.name === "flushall" ? undefined : command.databases?.(args, database);
+  if (databases === undefined) return inAll(node, role, access);
+  const ofZero = node.keyspaces().flatMap(({ name }) => (isDatabase(name) ? [] : [name]));
+  return databases
+    .flatMap((each) => (each === 0 ? ofZero : [keyspaceOfDatabase(each)]))
+    .every((name) => access.in(name, role));
 }
 
 const inAll = (node: KvorumNode, role: Role, access: Access): boolean =>

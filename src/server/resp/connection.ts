@@ -68,6 +68,15 @@ import { optionsByConsistency } from "./session/call-options.ts";
 import { SeenPositions } from "../../node/seen-positions.ts";
 import { failureReply, wrongArity } from "../../data/engine/failures.ts";
 import { deferredSubcommand } from "./values.ts";
+import {
+  crossesDatabases,
+  hasDatabase,
+  type Missing,
+  missingDatabases,
+  openDatabases,
+  placeIn,
+  readNothing,
+} from "./databases.ts";
 
 /** What a connection needs from its server beyond what commands may see. */
 export interface ConnectionHost extends ServerContext {
@@ -90,7 +99,7 @@ const WRITE_BYTES = 512 * 1024;
 
 const LOWER_CASE = 0x61;
 
-/** A command pipelined behind a pending login. */
+/** A command pipelined behind a pending login, or behind one that waits for its database. */
 interface Held {
   readonly command: Command | Failure;
   readonly args: Args;
@@ -109,6 +118,7 @@ export class Connection implements MultiClient {
   libraryName = "";
   libraryVersion = "";
   version: RespVersion = 2;
+  database = 0;
   consistency: Consistency = "linearizable";
   callOptions = optionsByConsistency(new SeenPositions());
   quorum: { readonly r: number; readonly w: number } | null = null;
@@ -150,7 +160,7 @@ export class Connection implements MultiClient {
   #listeningAs: Rights | null = null;
   #flushScheduled = false;
   #paused = false;
-  /** Null while no login is under way. */
+  /** Null while no command holds back the later ones. */
   #held: Held[] | null = null;
   /** Later commands are ignored. */
   #quitting = false;
@@ -229,6 +239,7 @@ export class Connection implements MultiClient {
     this.#multi.reset();
     this.name = "";
     this.version = 2;
+    this.database = 0;
     this.consistency = "linearizable";
     this.quorum = null;
     this.ack = null;
@@ -303,7 +314,11 @@ export class Connection implements MultiClient {
       this.#multi.refuse(wrongArity(command.name));
       return;
     }
-    const refusal = this.forbidden(command, args);
+    const sent = args;
+    const { database } = this.#multi;
+    const isPlaced = database !== 0 || crossesDatabases(command);
+    if (isPlaced) ({ command, args } = placeIn(this, database, command, args));
+    const refusal = this.forbidden(command, args, database);
     if (refusal !== null) {
       this.server.shared.monitoring.rejected(command.name);
       this.#multi.refuse(refusal);
@@ -325,10 +340,57 @@ export class Connection implements MultiClient {
       this.#multi.refuse(moved);
       return;
     }
-    this.server.shared.monitors.show(command, args, this);
+    this.server.shared.monitors.show(command, sent, this, database);
+    const missing = isPlaced ? missingDatabases(this, database, { command, args }) : null;
+    if (missing === null) this.#run(command, args, bytes);
+    else this.#runOnceOpen(missing, command, args, bytes);
+  }
+
+  #runOnceOpen(missing: Missing, command: Command, args: Args, bytes: number): void {
+    const resume = this.hold();
+    const { node } = this.server;
+    this.#inputBytes += bytes;
+    openDatabases(node, missing, (failure) =>
+      resume(() => {
+        this.#inputBytes -= bytes;
+        const refusal = failure ?? this.forbidden(command, args, this.#multi.database);
+        if (refusal !== null) this.#multi.refuse(refusal);
+        else if (command.kind !== "data" || missing.creates || hasDatabase(node, missing.databases[0]!))
+          this.#run(command, args, bytes);
+        else {
+          const reply = readNothing({ spec: command.spec, args });
+          this.#count(command, args, performance.now(), reply);
+          this.reply(reply);
+        }
+      }),
+    );
+  }
+
+  hold(): (first?: () => void) => void {
+    this.#held = [];
+    return (first) => this.#resume(first);
+  }
+
+  /** Dispatches the commands that were held back, after `first`. */
+  #resume(first?: () => void): void {
+    const held = this.#held;
+    if (held === null) return;
+    this.#held = null;
+    this.#guarded(() => {
+      first?.();
+      for (const { command, args, bytes } of held) {
+        this.#inputBytes -= bytes;
+        if (!this.#quitting) this.#take(command, args, bytes);
+      }
+    });
+    if (this.#ending) this.#scheduleFlush();
+    this.#settle();
+  }
+
+  #run(command: Command, args: Args, bytes: number): void {
     if (command.kind === "data" && command.spec.resolve !== undefined)
       args = command.spec.resolve(args, Date.now());
-    if (isQueued && this.#multi.queue(command, args, bytes)) return;
+    if (this.#multi.queue(command, args, bytes)) return;
     switch (command.kind) {
       case "data":
         if (command.name === "lock.release") this.keptLocks.forget(args);
@@ -357,9 +419,9 @@ export class Connection implements MultiClient {
     }
   }
 
-  forbidden(command: Command, args: Args): Failure | null {
+  forbidden(command: Command, args: Args, database = 0): Failure | null {
     const { access } = this;
-    const refusal = refusalOf(command, args, access, this.server.node);
+    const refusal = refusalOf(command, args, access, this.server.node, database);
     const user = access?.user ?? null;
     if (refusal !== null && user !== null) {
       this.server.security.audit.refused(user, this.address, "resp", command.name);
@@ -401,15 +463,7 @@ export class Connection implements MultiClient {
     slot.bytes = replyBytes(reply);
     this.#replyBytes += slot.bytes;
     if (this.#slots[this.#head] === slot) this.#scheduleFlush();
-    const held = this.#held ?? [];
-    this.#held = null;
-    this.#guarded(() => {
-      for (const { command, args, bytes } of held) {
-        this.#inputBytes -= bytes;
-        if (!this.#quitting) this.#take(command, args, bytes);
-      }
-    });
-    this.#settle();
+    this.#resume();
   }
 
   /** Launches an operation that is no longer blocked by earlier ones. */

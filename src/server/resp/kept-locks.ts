@@ -5,6 +5,7 @@ import type { Args } from "../../data/engine/contract.ts";
 import { internalCall } from "../../data/shard/internal-call.ts";
 import { renewalPeriod } from "../../api/types/lock/limits.ts";
 import type { CallOptions, KvorumNode } from "../../node/api.ts";
+import { argsIn, databaseOf } from "../../core/databases.ts";
 
 const MAX_KEPT_LOCKS = 1000;
 
@@ -16,7 +17,7 @@ interface Kept {
 
 export class KeptLocks {
   readonly #node: KvorumNode;
-  /** By token and key. */
+  /** By database, token and key. */
   readonly #kept = new Map<string, Kept>();
   #closed = false;
 
@@ -35,7 +36,11 @@ export class KeptLocks {
     isAllowed: (args: Args) => boolean,
     done: (reply: Reply) => void,
   ): void {
-    const args = given.map((arg) => Uint8Array.from(arg));
+    const args = argsIn(
+      databaseOf(given[0]!),
+      given.map((arg) => Uint8Array.from(arg)),
+      [0],
+    );
     const id = idOf(args);
     if (this.#kept.size >= MAX_KEPT_LOCKS && !this.#kept.has(id)) {
       done(new Failure(`ERR a connection keeps at most ${MAX_KEPT_LOCKS} locks`));
@@ -82,4 +87,5 @@ export class KeptLocks {
   }
 }
 
-const idOf = ([key, token]: Args): string => `${binaryString(token!)} ${binaryString(key!)}`;
+const idOf = ([key, token]: Args): string =>
+  `${databaseOf(key!)} ${binaryString(token!)} ${binaryString(key!)}`;

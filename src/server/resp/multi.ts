@@ -7,6 +7,8 @@ import { redirection } from "./cluster/redirect.ts";
 import { ExecOperation, type OperationClient, type Running, WatchOperation } from "./operations.ts";
 import type { Command, ImmediateCommand, TransactionCommand } from "./session.ts";
 import { EXECABORT, type QueuedCommand, Transaction, Watches } from "./transaction.ts";
+import { databaseOf } from "../../core/databases.ts";
+import { chosenDatabase } from "./databases.ts";
 
 export interface MultiClient extends OperationClient {
   reply(reply: Reply): void;
@@ -42,6 +44,11 @@ export class Multi {
     return this.#transaction?.length ?? -1;
   }
 
+  /** Where the next command runs: a queued SELECT applies to the commands behind it. */
+  get database(): number {
+    return this.#transaction?.database ?? this.#client.database;
+  }
+
   get watching(): number {
     return this.#watches.names.size;
   }
@@ -68,13 +75,20 @@ export class Multi {
     switch (command.kind) {
       case "transaction":
         return false;
-      case "ordered":
+      case "ordered": {
+        // The other commands must not run without a flush that Redis would have done.
+        const call = command.everywhere && command.asRead?.(this.#client, args, transaction.database);
+        if (call instanceof Failure && call.code !== null) {
+          this.refuse(call);
+          return true;
+        }
         if (command.afterCommit || command.besideCommit || command.asRead !== undefined)
           return this.#enqueue(transaction, command, args, bytes);
         this.refuse(
           new Failure(`ERR ${command.name.toUpperCase()} cannot be part of a transaction in Kvorum`),
         );
         return true;
+      }
       case "login":
       case "subscription":
         this.refuse(NOT_IN_MULTI);
@@ -84,6 +98,10 @@ export class Multi {
         if (command.multi === "refuse") {
           this.refuse(NOT_IN_MULTI);
           return true;
+        }
+        if (command.name === "select") {
+          const database = chosenDatabase(this.#client, args);
+          if (typeof database === "number") transaction.database = database;
         }
         return this.#enqueue(transaction, command, args, bytes);
       case "data": {
@@ -118,7 +136,7 @@ export class Multi {
           this.#client.reply(new Failure("ERR MULTI calls can not be nested"));
           return;
         }
-        this.#transaction = new Transaction();
+        this.#transaction = new Transaction(this.#client.database);
         this.#client.reply(OK);
         return;
       case "discard":
@@ -157,15 +175,24 @@ export class Multi {
     // The user's roles or the leader may have changed since the commands were queued.
     const refusal =
       transaction.refusal(
-        (command, args) =>
-          this.#client.forbidden(command, args) ?? redirection(this.#client, command, args, true),
+        (command, args, database) =>
+          this.#client.forbidden(command, args, database) ?? redirection(this.#client, command, args, true),
       ) ?? crossSlotOfTransaction(this.#client, transaction, watches);
     if (refusal !== null) {
       this.#client.reply(refusal);
       return;
     }
     const operation = new ExecOperation(this.#client, command, transaction, watches);
+    const { database } = this.#client;
     transaction.settle(this.#client);
+    if (this.#client.database !== database) {
+      // The outcome decides in which database the next commands run.
+      const resume = this.#client.hold();
+      operation.onEnd = (isCommitted) => {
+        if (!isCommitted) this.#client.database = database;
+        resume();
+      };
+    }
     this.#client.submit(operation);
   }
 
@@ -182,9 +209,9 @@ export class Multi {
       return;
     }
     const fresh = args.filter((key) => {
-      const name = binaryString(key);
+      const name = `${databaseOf(key)} ${binaryString(key)}`;
       if (watches.names.has(name)) return false;
-      watches.names.add(name);
+      watches.names.set(name, key);
       return true;
     });
     watches.bytes += bytes;

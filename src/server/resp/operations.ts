@@ -1,6 +1,6 @@
 /** In-flight commands: what each kind does once the connection's ordering lets it start. */
 import { performance } from "node:perf_hooks";
-import { binaryBytes, binaryString } from "../../core/bytes.ts";
+import { binaryString } from "../../core/bytes.ts";
 import { Failure, flattened, OK, type Reply } from "../../core/reply.ts";
 import type { Args, CommandCall, CommandSpec } from "../../data/engine/contract.ts";
 import type { CallOptions } from "../../node/api.ts";
@@ -27,7 +27,9 @@ export interface OperationClient extends Session {
   readonly blocked: Blocked;
   readonly scriptCalls: ScriptCalls;
   /** Why its user may not run this command now, or null. */
-  forbidden(command: Command, args: Args): Failure | null;
+  forbidden(command: Command, args: Args, database?: number): Failure | null;
+  /** Holds back the commands that are read from now on, until the returned function is called. */
+  hold(): () => void;
   /** Launches an operation that is no longer blocked by earlier ones. */
   launch(operation: Running): void;
   /** The reply of an operation; later ones of the same operation are ignored. */
@@ -259,11 +261,13 @@ export class BlockingOperation extends Running {
 export class OrderedOperation extends Running {
   readonly access: Access;
   readonly #command: OrderedCommand;
+  readonly #database: number;
 
   constructor(connection: OperationClient, command: OrderedCommand, args: Args, bytes: number) {
     super(connection, command, args, bytes);
     this.access = command.key === undefined || command.keyRole !== undefined ? "barrier" : "read";
     this.#command = command;
+    this.#database = connection.database;
   }
 
   keys(): string[] {
@@ -272,7 +276,12 @@ export class OrderedOperation extends Running {
   }
 
   protected execute(): void {
-    this.#command.run(this.connection, this.args, (reply) => this.connection.answer(this, reply));
+    this.#command.run(
+      this.connection,
+      this.args,
+      (reply) => this.connection.answer(this, reply),
+      this.#database,
+    );
   }
 }
 
@@ -316,6 +325,7 @@ export class WatchOperation extends Running {
 
 export class ExecOperation extends Running {
   readonly access: Access;
+  onEnd: ((isCommitted: boolean) => void) | undefined;
   readonly #transaction: Transaction;
   readonly #options: CallOptions;
   readonly #watches: Watches;
@@ -327,7 +337,7 @@ export class ExecOperation extends Running {
     watches: Watches,
   ) {
     super(connection, command, NO_ARGS, transaction.bytes);
-    const access = spansShards(connection, transaction.keys(watches).map(binaryBytes))
+    const access = spansShards(connection, transaction.keys(watches))
       ? "barrier"
       : transaction.access(watches);
     this.access = access === "read" ? accessOfLinearizableRead(connection) : access;
@@ -337,7 +347,7 @@ export class ExecOperation extends Running {
   }
 
   keys(): string[] {
-    return this.#transaction.keys(this.#watches);
+    return this.#transaction.keys(this.#watches).map(binaryString);
   }
 
   override calls(): readonly CommandCall[] {
@@ -350,6 +360,7 @@ export class ExecOperation extends Running {
     this.#transaction.run(connection, this.#options, this.version, this.#watches, probe, (reply) => {
       if (Array.isArray(reply)) this.#transaction.count(connection.server.shared.monitoring, reply);
       connection.answer(this, reply);
+      this.onEnd?.(Array.isArray(reply));
     });
   }
 }

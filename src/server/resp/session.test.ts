@@ -63,7 +63,7 @@ describe("handshakes", () => {
     expect(await call("PING", "x")).toBe("x");
     expect(await call("ECHO", "x")).toBe("x");
     expect(await call("SELECT", "0")).toBe("+OK");
-    expect(await call("SELECT", "1")).toMatch(/^-ERR DB index is out of range/);
+    expect(await call("SELECT", "16")).toMatch(/^-ERR DB index is out of range/);
     expect(await call("TIME")).toEqual([expect.stringMatching(/^\d{10}$/), expect.stringMatching(/^\d+$/)]);
     expect(await call("ROLE")).toEqual(["master", 0, []]);
     expect(await call("WAIT", "2", "100")).toBe(1);
@@ -177,7 +177,7 @@ describe("CONFIG and INFO", () => {
       "SAVE",
       "",
       "databases",
-      "1",
+      "16",
     ]);
     expect(await call("CONFIG", "RESETSTAT")).toBe("+OK");
     expect(running.server.stats.commands).toBeLessThanOrEqual(1);

@@ -61,6 +61,8 @@ export interface Session {
   libraryName: string;
   libraryVersion: string;
   version: RespVersion;
+  /** For the commands that are read from now on. */
+  database: number;
   consistency: Consistency;
   /**
    * All of these carry the connection's positions, so that a sequential read also sees what preceded
@@ -91,7 +93,7 @@ export interface Session {
   hear(message: Output): void;
   /** Sends the message to `target` after the replies of all of this client's reads that have started. */
   pushAfterReads(message: Pushes, target: Session): void;
-  /** RESET: clears login, transaction, watches, name, protocol, consistency, quorum, ack and redirects. */
+  /** RESET: clears login, transaction, watches, database, name, protocol, guarantees and redirects. */
   reset(): void;
   /** Sends what is owed, this command's reply included, and disconnects. Later commands are ignored. */
   closeAfterReply(): void;
@@ -174,15 +176,18 @@ export interface OrderedCommand extends SessionCommandBase {
   readonly keyRole?: Role;
   /** Where the keys stand that it reads, when that depends on the arguments. */
   keysRead?(args: Args): readonly number[];
-  /** A role that it needs in every keyspace there is. */
+  /** A role that it needs in every keyspace there is, or in all keyspaces of its `databases`. */
   readonly everywhere?: Role;
+  /** The databases that it concerns as a whole, if it is sent in `database`. */
+  databases?(args: Args, database: number): readonly number[];
   /** It may be part of MULTI, and then runs once the transaction has committed. */
   readonly afterCommit?: true;
   /** A read that may come before or after all writes of a MULTI. It runs just before or after the commit. */
   readonly besideCommit?: true;
-  /** Translates the command into one read of its key, which allows it in MULTI. */
-  asRead?(session: Session, args: Args): TranslatedRead | Failure;
-  run(session: Session, args: Args, done: (reply: Reply) => void): void;
+  /** Translates the command into one call, such as a read of its key, which allows it in MULTI. */
+  asRead?(session: Session, args: Args, database: number): TranslatedRead | Failure;
+  /** `database`: the one that it was sent in. A later SELECT may have changed the session's. */
+  run(session: Session, args: Args, done: (reply: Reply) => void, database: number): void;
 }
 
 export interface TranslatedRead {

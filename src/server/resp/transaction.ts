@@ -1,5 +1,4 @@
 /** The commands queued by MULTI and the keys remembered by WATCH, until EXEC or DISCARD. */
-import { binaryString } from "../../core/bytes.ts";
 import { Failure, flattened, NULL_ARRAY, type Reply } from "../../core/reply.ts";
 import type { Args, CommandCall } from "../../data/engine/contract.ts";
 import type { WatchedKey } from "../../api/operation.ts";
@@ -24,7 +23,8 @@ const WATCH_FAILED = new Failure("EXECABORT Transaction discarded because a WATC
 /** The keys watched since the last EXEC, DISCARD or UNWATCH. Versions arrive after the WATCH was read. */
 export class Watches {
   readonly keys: WatchedKey[] = [];
-  readonly names = new Set<string>();
+  /** By database and name. */
+  readonly names = new Map<string, Uint8Array>();
   failed = false;
   bytes = 0;
 }
@@ -39,6 +39,7 @@ export type QueuedCommand = DataCommand | ImmediateCommand | OrderedCommand;
 interface Queued {
   readonly command: QueuedCommand;
   readonly args: Args;
+  readonly database: number;
   /** The reply, if it is known without the node. */
   answer: Reply | undefined;
   /** The read that is sent to the shard instead. */
@@ -48,7 +49,8 @@ interface Queued {
 const callsOf = ({ command, args, read }: Queued): CommandCall[] =>
   command.kind === "data" ? [{ spec: command.spec, args }] : read === undefined ? [] : [read.call];
 
-const isWrite = ({ command }: Queued): boolean => command.kind === "data" && command.spec.access === "write";
+const isWrite = ({ command }: Queued): boolean =>
+  command.kind === "data" ? command.spec.access === "write" : command.flags.includes("write");
 const isBeside = ({ command }: Queued): boolean =>
   command.kind === "ordered" && command.besideCommit === true;
 
@@ -58,10 +60,11 @@ function runOutside(session: Session, queued: readonly Queued[], done: () => voi
   for (const each of queued) {
     if (each.command.kind !== "ordered" || each.read !== undefined || each.answer !== undefined) continue;
     unanswered++;
-    each.command.run(session, each.args, (reply) => {
+    const answered = (reply: Reply): void => {
       each.answer = reply;
       if (--unanswered === 0) done();
-    });
+    };
+    each.command.run(session, each.args, answered, each.database);
   }
   if (--unanswered === 0) done();
 }
@@ -71,13 +74,19 @@ export class Transaction {
   /** A command was refused while queueing: EXEC will not run the others either. */
   failed = false;
   bytes = 0;
+  /** For the commands that are queued from now on. */
+  database: number;
+
+  constructor(database: number) {
+    this.database = database;
+  }
 
   get length(): number {
     return this.#queued.length;
   }
 
   queue(command: QueuedCommand, args: Args, bytes: number): void {
-    this.#queued.push({ command, args, answer: undefined });
+    this.#queued.push({ command, args, database: this.database, answer: undefined });
     this.bytes += bytes;
   }
 
@@ -89,7 +98,7 @@ export class Transaction {
     for (const each of this.#queued) {
       const { command, args } = each;
       if (command.kind === "ordered") {
-        const read = command.asRead?.(session, args);
+        const read = command.asRead?.(session, args, each.database);
         if (read instanceof Failure) each.answer = read;
         else each.read = read;
       } else if (command.kind !== "data") each.answer = command.run(session, args);
@@ -99,9 +108,9 @@ export class Transaction {
   }
 
   /** The first failure that `check` returns, or the reason why the commands' order cannot be preserved. */
-  refusal(check: (command: QueuedCommand, args: Args) => Failure | null): Failure | null {
-    for (const { command, args } of this.#queued) {
-      const refusal = check(command, args);
+  refusal(check: (command: QueuedCommand, args: Args, database: number) => Failure | null): Failure | null {
+    for (const { command, args, database } of this.#queued) {
+      const refusal = check(command, args, database);
       if (refusal !== null) return refusal;
     }
     const between = this.#queued
@@ -113,14 +122,13 @@ export class Transaction {
     );
   }
 
-  /** All keys it touches or watches, as binary strings. */
-  keys(watches: Watches): string[] {
-    const keys = [...watches.names];
+  /** All keys it touches or watches. */
+  keys(watches: Watches): Uint8Array[] {
+    const keys = [...watches.names.values()];
     for (const { command, args } of this.#queued) {
-      if (command.kind === "ordered" && command.key !== undefined)
-        keys.push(binaryString(args[command.key]!));
+      if (command.kind === "ordered" && command.key !== undefined) keys.push(args[command.key]!);
       if (command.kind !== "data") continue;
-      for (const position of command.spec.keys(args)) keys.push(binaryString(args[position]!));
+      for (const position of command.spec.keys(args)) keys.push(args[position]!);
     }
     return keys;
   }

@@ -9,6 +9,7 @@ import type { KeyspaceInfo } from "../../api/keyspaces.ts";
 import type { WireTopology } from "../../api/wire/messages.ts";
 import type { Access } from "../security/access.ts";
 import { visibleKeyspaces } from "../security/visible.ts";
+import { isDatabase } from "../../core/databases.ts";
 
 export function topologyOf(node: KvorumNode, access: Access): WireTopology {
   const { id, nodes, cluster } = node.status();
@@ -18,7 +19,9 @@ export function topologyOf(node: KvorumNode, access: Access): WireTopology {
     clusterVersion: node.clusterVersion,
     ...(node.takesTraces === true && { takesTraces: true }),
     nodes: nodes.map(({ id, name, resp, ...rest }) => ({ id, name, resp, ...siteOf(rest) })),
-    keyspaces: visibleKeyspaces(node.keyspaces(), access).map(withFirstNumbers),
+    keyspaces: visibleKeyspaces(node.keyspaces(), access)
+      .filter(({ name }) => !isDatabase(name))
+      .map(withFirstNumbers),
   };
 }
 

@@ -33,6 +33,7 @@ import { inPieces, PIECE, type Work } from "../../engine/work.ts";
 import { restorePieces } from "../backup/commands.ts";
 import { numberArg } from "../ranges/define.ts";
 import { NOT_HERE } from "../../engine/ownership.ts";
+import { WHOLE_SHARD } from "../../engine/holds.ts";
 
 /** Size limit of a page. A page has at least one record, however large. */
 export const PAGE_BYTES = 1024 * 1024;
@@ -80,8 +81,9 @@ function assign(_records: RecordWriter, args: Args, context: ShardContext): Stan
   if (version > (shard.prefixes?.version ?? 0)) shard.prefixes = new Prefixes(version, states);
 
   const span = spanOfKeyspace(keyArg(args, 1));
-  const isHeld = [...shard.transactions.prepared.values()].some(({ claim }) =>
-    [...claim.reads, ...claim.writes].some((key) => includes(span, key)),
+  const isHeld = [...shard.transactions.prepared.values()].some(
+    ({ claim }) =>
+      claim === WHOLE_SHARD || [...claim.reads, ...claim.writes].some((key) => includes(span, key)),
   );
   const [remembered, ...records] = loaded.map(({ entries }) => entries[0]);
   return [

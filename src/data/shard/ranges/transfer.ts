@@ -15,7 +15,7 @@ import { readCommand, writeCommand } from "../../engine/define.ts";
 import { NOTHING_TO_LOAD } from "../../engine/elements.ts";
 import { failureReply, NO_SUCH_KEY, unlessMalformed } from "../../engine/failures.ts";
 import { copyOf, elementSpace, isCollection, withCollectionId } from "../../engine/header.ts";
-import { heldSentence } from "../../engine/holds.ts";
+import { heldSentence, WHOLE_SHARD } from "../../engine/holds.ts";
 import { removeKeyQuietly, storeKeyQuietly } from "../../engine/keys.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { inPieces, PIECE, type Work } from "../../engine/work.ts";
@@ -82,7 +82,9 @@ function unpack(parcels: Args): readonly Part[] {
 
 function refuseHeld({ shard: { transactions, ownership } }: ShardContext): Failure | null {
   for (const { claim } of transactions.prepared.values()) {
-    const held = [...claim.reads, ...claim.writes].find((key) => ownership!.isInTransit(key));
+    const held = [...claim.reads, ...claim.writes].find(
+      (key) => claim === WHOLE_SHARD || ownership!.isInTransit(key),
+    );
     if (held !== undefined) return failureReply("contended", heldSentence(held));
   }
   return null;

@@ -6,7 +6,7 @@ import { ByteReader, ByteWriter } from "../../../core/bytes.ts";
 import { readList } from "../../../core/fields.ts";
 import { Failure } from "../../../core/reply.ts";
 import type { BatchHeader, Transaction } from "../../engine/batch.ts";
-import { claimOf } from "../../engine/holds.ts";
+import { claimOf, WHOLE_SHARD } from "../../engine/holds.ts";
 import type { Prepared } from "../../engine/open-transactions.ts";
 import { type AttemptId, type StepOf, VERDICT, type Verdict } from "../../engine/transaction-steps.ts";
 import type { Task } from "../../engine/work.ts";
@@ -47,6 +47,8 @@ export function* extend(
 ): Task<Verdict> {
   const prepared = site.context.shard.transactions.prepared.get(id);
   if (prepared === undefined) return [VERDICT.aborted, 0];
+  // Resharding has begun since. Even the trial of a flush would reset its index of slots.
+  if (prepared.claim === WHOLE_SHARD && site.context.shard.ownership !== null) return [VERDICT.aborted, 0];
   return yield* add(site, part, id, prepared, decodeIntent(prepared.intent));
 }
 

@@ -23,6 +23,7 @@ import { DEFAULT_KEYSPACE, isPlanned, storingNodes } from "../../../node/catalog
 import { shardOfKey } from "../../../core/placement/layout.ts";
 import { accessOf, ask, currentKeyspaces, errorOf, replyOf, scan, succeeded } from "./shards.ts";
 import { isAdministrator } from "../../../node/catalog/users.ts";
+import { databaseOfKeyspace, keyIn } from "../../../core/databases.ts";
 
 const CALLS_AT_ONCE = 128;
 const MOVE_POLL_MS = 25;
@@ -118,7 +119,7 @@ export class Restores implements RestoreEndpoint {
       const args = [binaryBytes(String(destination.floor)), binaryBytes(destination.token)];
       let hidden = 0;
       for (const piece of pieces) {
-        const key = binaryBytes(piece.key);
+        const key = keyIn(databaseOfKeyspace(shard.keyspace), binaryBytes(piece.key));
         if (piece.header !== null && this.#node.keyspaceOfKey(key) !== shard.keyspace) hidden++;
         writePiece(writer, piece);
         args.push(key, writer.finish());

@@ -32,11 +32,10 @@ const READS =
   latency|latest latency|histogram latency|history latency|doctor kvorum|status kvorum|siblings kvorum|channels
   kvorum|explain script|exists function|list function|dump function|stats`);
 
-const EVERYTHING_GOES = "It deletes every key of every keyspace.";
-
 const WARNINGS: ReadonlyMap<string, string> = new Map([
-  ["flushall", EVERYTHING_GOES],
-  ["flushdb", EVERYTHING_GOES],
+  ["flushall", "It deletes every key of every keyspace."],
+  ["flushdb", "It deletes every key of database 0, in all of its keyspaces."],
+  ["swapdb", "It exchanges all keys of two databases."],
   ["keys", "It reads every key of the cluster. SCAN does so a page at a time."],
   ["debug", "It is meant for tests."],
   ["config|set", "It changes this node for all of its clients."],

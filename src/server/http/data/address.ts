@@ -5,6 +5,7 @@
  */
 import { binaryString } from "../../../core/bytes.ts";
 import { DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
+import { isDatabase } from "../../../core/databases.ts";
 
 export class Addressing {
   readonly keyspace: string;
@@ -14,7 +15,9 @@ export class Addressing {
   constructor(keyspace: string, keyspaces: readonly { readonly name: string }[]) {
     this.keyspace = keyspace;
     this.#prefix = keyspace === DEFAULT_KEYSPACE ? new Uint8Array(0) : Buffer.from(`${keyspace}:`);
-    this.#others = new Set(keyspaces.map(({ name }) => name).filter((name) => name !== keyspace));
+    this.#others = new Set(
+      keyspaces.map(({ name }) => name).filter((name) => name !== keyspace && !isDatabase(name)),
+    );
   }
 
   /** Returns the internal key, or null if it would be routed to another keyspace (`owner`). */

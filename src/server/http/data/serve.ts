@@ -15,6 +15,7 @@ import { transactionRoute } from "./transactions.ts";
 import { names } from "./accept.ts";
 import { openWatch, refusedStream, watchRoute, type WatchStream } from "./watch.ts";
 import { beginStream, EVENT_STREAM, STREAM_HEADERS } from "../event-stream.ts";
+import { isDatabase } from "../../../core/databases.ts";
 
 /** Below it are all routes of `DATA_ROUTES`. */
 export const DATA_PATH = "/v1/keyspaces/{keyspace}";
@@ -177,6 +178,8 @@ const nameInPath = ({ params }: FastifyRequest): string | undefined =>
 
 function findKeyspace(keyspaces: readonly KeyspaceInfo[], name: string): KeyspaceInfo | HttpProblem {
   const found = keyspaces.find((keyspace) => keyspace.name === name);
+  if (isDatabase(name))
+    return problem("contradiction", `"${name}" is a Redis database, whose keys only Redis clients reach.`);
   if (found !== undefined) return found;
   if (keyspaces.length === 0)
     return problem("no-leader", "The cluster has no keyspaces yet: it is still starting.");

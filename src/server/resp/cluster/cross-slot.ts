@@ -2,7 +2,6 @@
  * CROSSSLOT errors: as with Redis Cluster, cluster-aware clients expect that no atomic operation spans
  * shards.
  */
-import { binaryBytes } from "../../../core/bytes.ts";
 import type { Failure } from "../../../core/reply.ts";
 import type { Args } from "../../../data/engine/contract.ts";
 import { failureReply } from "../../../data/engine/failures.ts";
@@ -33,13 +32,7 @@ export const crossSlotOfTransaction = (
   client: Client,
   transaction: Transaction,
   watches: Watches,
-): Failure | null =>
-  client.cluster === null
-    ? null
-    : crossSlot(
-        client,
-        transaction.keys(watches).map((key) => binaryBytes(key)),
-      );
+): Failure | null => (client.cluster === null ? null : crossSlot(client, transaction.keys(watches)));
 
 /** A keyspace whose keys move counts as one shard: the client cannot know which of them are together. */
 const crossSlot = ({ server: { node } }: Client, keys: Args): Failure | null =>

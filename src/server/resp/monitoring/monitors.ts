@@ -36,14 +36,19 @@ function wordsOf(args: Args): string[] {
 export class Monitors {
   readonly sessions = new Set<Session>();
 
-  show({ name }: Command, args: Args, client: Session & { readonly isUpperCase: boolean }): void {
+  show(
+    { name }: Command,
+    args: Args,
+    client: Session & { readonly isUpperCase: boolean },
+    database: number,
+  ): void {
     if (this.sessions.size === 0) return;
     const words = [
       ...(client.isUpperCase ? name.toUpperCase() : name).split("|"),
       ...(REDACTED.has(name) ? ["(redacted)"] : wordsOf(args)),
     ];
     const line = new Status(
-      `${(Date.now() / 1000).toFixed(6)} [0 ${client.peer}] ${words.map(quoted).join(" ")}`,
+      `${(Date.now() / 1000).toFixed(6)} [${database} ${client.peer}] ${words.map(quoted).join(" ")}`,
     );
     for (const session of this.sessions) {
       if (session === client) continue;

@@ -1,6 +1,6 @@
 /**
- * Keyspace notifications: publishes key changes to this node's subscribers of `__keyspace@0__:KEY` and
- * `__keyevent@0__:EVENT`. While enabled, the node watches every shard, so it reports writes made through any
+ * Keyspace notifications: publishes key changes to this node's subscribers of `__keyspace@N__:KEY` and
+ * `__keyevent@N__:EVENT`. While enabled, the node watches every shard, so it reports writes made through any
  * node, each once and in order per shard. While disabled, nothing is watched.
  */
 import { isCutOff } from "../../../core/cut-off.ts";
@@ -10,6 +10,7 @@ import type { Logger } from "../../../core/world.ts";
 import type { KvorumNode } from "../../../node/api.ts";
 import type { WatchHandle } from "../../../api/watch.ts";
 import { eventsOf, type KeyEvent } from "./events.ts";
+import { databaseOfKeyspace } from "../../../core/databases.ts";
 
 export class Notifications {
   readonly #node: KvorumNode;
@@ -44,10 +45,12 @@ export class Notifications {
   /** Call periodically to pick up added and removed shards. */
   follow(): void {
     const isOn = /[KE]/.test(this.#flags) && /[^KEmn]/.test(this.#flags);
-    const groups = new Set<GroupId>();
+    /** With their databases. */
+    const groups = new Map<GroupId, number>();
     if (isOn)
-      for (const { replication, shardList } of this.#node.keyspaces())
-        if (promisesOf(replication).ordered) for (const { group } of shardList) groups.add(group);
+      for (const { name, replication, shardList } of this.#node.keyspaces())
+        if (promisesOf(replication).ordered)
+          for (const { group } of shardList) groups.set(group, databaseOfKeyspace(name));
     for (const [group, handle] of this.#watched) {
       if (groups.has(group)) continue;
       handle.close();
@@ -57,21 +60,21 @@ export class Notifications {
     for (const group of this.#cutOff) if (!groups.has(group)) this.#cutOff.delete(group);
     // Reconnected subscribers are disconnected again only if another node can serve them better.
     if (this.#cutOff.size > 0 && !this.#node.status().ready) this.#interrupt();
-    for (const group of groups) {
+    for (const [group, database] of groups) {
       if (this.#watched.has(group)) continue;
       const known = this.#resume.get(group);
-      this.#watch(group, known === undefined && this.#isFollowing ? 0 : (known ?? null));
+      this.#watch(group, database, known === undefined && this.#isFollowing ? 0 : (known ?? null));
     }
     this.#isFollowing = groups.size > 0;
   }
 
   /** `from`: everything up to there has been told; null: begin with what comes next. */
-  #watch(group: GroupId, from: number | null): void {
+  #watch(group: GroupId, database: number, from: number | null): void {
     const options = from === null ? { causes: true } : { causes: true, from };
     const handle = this.#node.watch(group, options, {
       onStart: () => void this.#cutOff.delete(group),
       onEvents: (events) => {
-        for (const { changes } of events) for (const event of eventsOf(changes)) this.#tell(event);
+        for (const { changes } of events) for (const event of eventsOf(changes)) this.#tell(database, event);
       },
       onEnd: (error, detail, resumeFrom) => {
         this.#watched.delete(group);
@@ -95,14 +98,13 @@ export class Notifications {
     this.#node.channels.interruptHere("__key", "notification");
   }
 
-  #tell({ type, name, key }: KeyEvent): void {
+  #tell(database: number, { type, name, key }: KeyEvent): void {
     if (!this.#flags.includes("A") && !this.#flags.includes(type)) return;
     const { channels } = this.#node;
     const event = Buffer.from(name);
-    if (this.#flags.includes("K")) channels.tellHere(Buffer.concat([KEYSPACE, key]), event);
-    if (this.#flags.includes("E")) channels.tellHere(Buffer.concat([KEYEVENT, event]), key);
+    if (this.#flags.includes("K"))
+      channels.tellHere(Buffer.concat([Buffer.from(`__keyspace@${database}__:`), key]), event);
+    if (this.#flags.includes("E"))
+      channels.tellHere(Buffer.concat([Buffer.from(`__keyevent@${database}__:`), event]), key);
   }
 }
-
-const KEYSPACE = Buffer.from("__keyspace@0__:");
-const KEYEVENT = Buffer.from("__keyevent@0__:");

@@ -7,6 +7,7 @@ import { NOT_AN_INTEGER, wrongArity } from "../../../data/engine/failures.ts";
 import type { ImmediateCommand, Session, SessionCommand } from "../session.ts";
 import { bulk, bulks, integer } from "../values.ts";
 import { chooseConsistency } from "./call-options.ts";
+import { chosenDatabase } from "../databases.ts";
 
 const PONG = new Status("PONG");
 const RESET = new Status("RESET");
@@ -71,14 +72,13 @@ export const BASIC_COMMANDS: readonly SessionCommand[] = [
     name: "select",
     arity: 2,
     since: "1.0.0",
-    summary: "Accepts database 0, the only one",
+    summary: "Chooses the database of this connection, from 0 to 15",
     multi: "queue",
-    run(_session: Session, args: Args): Reply {
-      const database = integer(args[0]);
-      if (database === undefined) return NOT_AN_INTEGER;
-      return database === 0
-        ? OK
-        : new Failure("ERR DB index is out of range (Kvorum has one database; use keyspaces)");
+    run(session: Session, args: Args): Reply {
+      const database = chosenDatabase(session, args);
+      if (database instanceof Failure) return database;
+      session.database = database;
+      return OK;
     },
   },
   {

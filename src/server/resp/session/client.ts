@@ -185,7 +185,7 @@ function describe(client: Session, now: number): string {
       "flags",
       client.queued >= 0 ? "x" : client.subscriber.count > 0 ? "P" : client.blocked.waits ? "b" : "N",
     ],
-    ["db", 0],
+    ["db", client.database],
     ["sub", client.subscriber.channelCount],
     ["psub", client.subscriber.patternCount],
     ["ssub", client.subscriber.shardedCount],

@@ -11,6 +11,7 @@ import { DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
 import type { OrderedCommand, Session } from "../session.ts";
 import { callOptionsOf } from "./call-options.ts";
 import { onShard } from "./shards.ts";
+import { isDatabase } from "../../../core/databases.ts";
 
 const RETRY_MS = 20;
 const MAX_WAIT_MS = 3000;
@@ -22,7 +23,7 @@ const OUTDATED = failureReply(
 
 /** `words`: names and states in turn. While a prefix is frozen its keys can be read, and not flushed. */
 function agrees({ server }: Session, words: Args, writes: boolean): boolean {
-  const known = new Set(server.node.keyspaces().map(({ name }) => name));
+  const known = new Set(server.node.keyspaces().flatMap(({ name }) => (isDatabase(name) ? [] : [name])));
   known.delete(DEFAULT_KEYSPACE);
   for (let at = 0; at < words.length; at += 2) {
     const state = binaryString(words[at + 1]!);
@@ -38,20 +39,21 @@ function agrees({ server }: Session, words: Args, writes: boolean): boolean {
  */
 export function withCurrentKeyspaces(command: OrderedCommand): OrderedCommand {
   const writes = command.everywhere === "write";
-  const run: OrderedCommand["run"] = (session, args, done) => {
+  const run: OrderedCommand["run"] = (session, args, done, database) => {
     const { node } = session.server;
     const isLinearizable = writes || callOptionsOf(session).consistency === undefined;
     const isAsked =
       isLinearizable &&
+      command.databases?.(args, database).includes(0) !== false &&
       (node.clusterVersion ?? 0) >= PREFIXES_VERSION &&
       session.access?.in(DEFAULT_KEYSPACE, "read") === true;
     const home = isAsked ? node.groupOfKey(new Uint8Array(0)) : null;
-    if (home === null) return command.run(session, args, done);
+    if (home === null) return command.run(session, args, done, database);
     const deadline = performance.now() + MAX_WAIT_MS;
     const answered = (reply: Reply): void => {
       // Without `default`, the command itself says what it can do.
       if (reply instanceof Failure || reply === null || agrees(session, reply as Args, writes))
-        command.run(session, args, done);
+        command.run(session, args, done, database);
       else if (performance.now() >= deadline) done(OUTDATED);
       else setTimeout(ask, RETRY_MS);
     };

@@ -15,6 +15,7 @@ import { MEMORY } from "./memory.ts";
 import { PUBSUB_COMMANDS } from "./pubsub.ts";
 import { SCAN_COMMANDS } from "./scan.ts";
 import { SCRIPTING_COMMANDS } from "./scripting.ts";
+import { SWAPDB } from "./whole-databases.ts";
 
 export const SESSION_COMMANDS: readonly SessionCommand[] = [
   ...BASIC_COMMANDS,
@@ -25,6 +26,7 @@ export const SESSION_COMMANDS: readonly SessionCommand[] = [
   CONFIG,
   INFO,
   ...KEYSPACE_COMMANDS,
+  SWAPDB,
   ...SCAN_COMMANDS,
   ...DIAGNOSTIC_COMMANDS,
   MEMORY,

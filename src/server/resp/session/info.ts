@@ -8,6 +8,8 @@ import { onShard } from "./shards.ts";
 import { onEach } from "../../../node/calls/on-each.ts";
 import { describeSystem } from "../../../io/world/platform/system.ts";
 import { REDIS_VERSION } from "./version.ts";
+import { databaseOfKeyspace } from "../../../core/databases.ts";
+import { ALL_DATABASES } from "../databases.ts";
 
 type Fields = readonly (readonly [string, string | number])[];
 
@@ -60,8 +62,11 @@ export const INFO: OrderedCommand = {
       finish();
       return;
     }
-    estimateKeys(session, (keys) => {
-      texts.push(section(KEYSPACE, keys > 0 ? [["db0", `keys=${keys},expires=0,avg_ttl=0`]] : []));
+    estimateKeys(session, (counts) => {
+      const fields = counts.flatMap(
+        (keys, database): Fields => (keys > 0 ? [[`db${database}`, `keys=${keys},expires=0,avg_ttl=0`]] : []),
+      );
+      texts.push(section(KEYSPACE, fields));
       finish();
     });
   },
@@ -73,26 +78,26 @@ function section(name: string, fields: Fields): string {
 }
 
 /**
- * Estimates key counts. A shard that does not answer promptly is skipped, and a partial shard counts
+ * Estimates key counts by database. A shard that does not answer promptly is skipped, and a partial shard counts
  * proportionally.
  */
-function estimateKeys(session: Session, done: (keys: number) => void): void {
+function estimateKeys(session: Session, done: (keys: readonly number[]) => void): void {
   const { node } = session.server;
-  const portions = portionsOf(session);
+  const portions = portionsOf(session, ALL_DATABASES);
   if (portions instanceof Failure) {
-    done(0);
+    done([]);
     return;
   }
   const ask = ({ group }: Portion, counted: (reply: Reply) => void): void =>
     onShard(node, group, ".dbsize", [], { consistency: "stale", timeout: COUNT_TIMEOUT_MS }, counted);
-  onEach(portions, ask, (counts) =>
-    done(
-      counts.reduce<number>(
-        (sum, count, i) => sum + (typeof count === "number" ? Math.round(count * portions[i]!.share) : 0),
-        0,
-      ),
-    ),
-  );
+  onEach(portions, ask, (counts) => {
+    const sums = ALL_DATABASES.map(() => 0);
+    portions.forEach(({ keyspace, share }, i) => {
+      const count = counts[i];
+      if (typeof count === "number") sums[databaseOfKeyspace(keyspace)]! += Math.round(count * share);
+    });
+    done(sums);
+  });
 }
 
 function serverSection(server: ServerContext, { cluster }: Session): Fields {

@@ -1,15 +1,26 @@
 /** Commands over all shards: counting, listing, choosing and removing keys. */
 import { randomInt } from "node:crypto";
 import { Failure, OK, type Reply } from "../../../core/reply.ts";
+import type { Args } from "../../../data/engine/contract.ts";
 import { SYNTAX_ERROR } from "../../../data/engine/failures.ts";
 import type { OrderedCommand, Session } from "../session.ts";
 import { word } from "../values.ts";
 import { callOptionsOf } from "./call-options.ts";
 import { withCurrentKeyspaces } from "./current-keyspaces.ts";
 import { type Page, readPage } from "./pages.ts";
-import { countKeys, flushKeys, keysIn, type Portion, portionsOf, randomKeyOf } from "./portions.ts";
+import {
+  countKeys,
+  flushKeys,
+  keysIn,
+  ownDatabase,
+  type Portion,
+  portionsOf,
+  randomKeyOf,
+} from "./portions.ts";
 import { firstFailure } from "./shards.ts";
 import { onEach } from "../../../node/calls/on-each.ts";
+import { ALL_DATABASES } from "../databases.ts";
+import { flushInTransaction } from "./whole-databases.ts";
 
 type Done = (reply: Reply) => void;
 
@@ -21,13 +32,14 @@ const COMMANDS: readonly OrderedCommand[] = [
     kind: "ordered",
     name: "dbsize",
     besideCommit: true,
+    databases: ownDatabase,
     arity: 1,
     group: "server",
     since: "1.0.0",
-    summary: "Counts the keys in all keyspaces",
+    summary: "Counts the keys of the database",
     flags: ["readonly", "fast"],
-    run(session, _args, done) {
-      const portions = portionsOf(session);
+    run(session, _args, done, database) {
+      const portions = portionsOf(session, [database]);
       if (portions instanceof Failure) done(portions);
       else count(session, portions, (counts) => done(Array.isArray(counts) ? sum(counts) : counts));
     },
@@ -37,13 +49,14 @@ const COMMANDS: readonly OrderedCommand[] = [
     name: "keys",
     syntax: "pattern",
     besideCommit: true,
+    databases: ownDatabase,
     arity: 2,
     group: "generic",
     since: "1.0.0",
     summary: "Lists the keys that fit a pattern; SCAN does so in pieces",
     flags: ["readonly"],
-    run(session, args, done) {
-      const portions = portionsOf(session);
+    run(session, args, done, database) {
+      const portions = portionsOf(session, [database]);
       if (portions instanceof Failure) done(portions);
       else new Listing(session, portions, args[0]!, done).start();
     },
@@ -52,6 +65,7 @@ const COMMANDS: readonly OrderedCommand[] = [
     kind: "ordered",
     name: "randomkey",
     besideCommit: true,
+    databases: ownDatabase,
     arity: 1,
     group: "generic",
     since: "1.0.0",
@@ -81,8 +95,8 @@ function count(
 }
 
 /** Every key is as likely as any other: portions count by how many keys they hold. */
-function randomKey(session: Session, _args: unknown, done: Done): void {
-  const portions = portionsOf(session);
+function randomKey(session: Session, _args: unknown, done: Done, database: number): void {
+  const portions = portionsOf(session, [database]);
   if (portions instanceof Failure) {
     done(portions);
     return;
@@ -107,23 +121,30 @@ function randomKey(session: Session, _args: unknown, done: Done): void {
   });
 }
 
+const isMalformed = (args: Args): boolean =>
+  args.length > 1 || (args.length === 1 && !["SYNC", "ASYNC"].includes(word(args[0])));
+
 function flush(name: "flushall" | "flushdb"): OrderedCommand {
+  const databases = name === "flushall" ? (): readonly number[] => ALL_DATABASES : ownDatabase;
   return {
+    databases,
     kind: "ordered",
     name,
     syntax: "[SYNC|ASYNC]",
     arity: -1,
     group: "server",
     since: "1.0.0",
-    summary: "Remove all keys of all keyspaces; shard by shard, not in one atomic step",
+    summary: `Removes all keys of ${name === "flushall" ? "all databases" : "the database"}, shard by shard`,
     flags: ["write"],
     everywhere: "write",
-    run(session, args, done) {
-      if (args.length > 1 || (args.length === 1 && !["SYNC", "ASYNC"].includes(word(args[0])))) {
+    asRead: (session, args, database) =>
+      isMalformed(args) ? SYNTAX_ERROR : flushInTransaction(session, databases(args, database)),
+    run(session, args, done, database) {
+      if (isMalformed(args)) {
         done(SYNTAX_ERROR);
         return;
       }
-      const portions = portionsOf(session);
+      const portions = portionsOf(session, databases(args, database));
       if (portions instanceof Failure) {
         done(portions);
         return;

@@ -3,7 +3,6 @@ import { ACKS, promisesOf } from "../../../core/replications.ts";
 import { Failure, MapReply, OK, type Reply } from "../../../core/reply.ts";
 import type { Args } from "../../../data/engine/contract.ts";
 import type { NodeId } from "../../../core/ids.ts";
-import type { KeyspaceInfo } from "../../../api/keyspaces.ts";
 import { DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
 import { hiddenKeysAt } from "../../../node/prefixes/hidden.ts";
 import { explainLeaders } from "../../../node/report/explain-leader.ts";
@@ -20,6 +19,7 @@ import { bulk, container, integer, mapReply, word } from "../values.ts";
 import { shardOfKey } from "../../../core/placement/layout.ts";
 import { NO_SHARDS } from "../cluster/view.ts";
 import { chooseConsistency } from "./call-options.ts";
+import { isDatabase, keyIn } from "../../../core/databases.ts";
 
 export const KVORUM = container(
   { name: "kvorum", group: "kvorum", since: "0.1.0", summary: "Kvorum's own settings and reports" },
@@ -172,16 +172,18 @@ function chooseCluster(session: Session, args: Args): Reply {
     return OK;
   }
   if (mode !== "ON" || args.length > 2) return SYNTAX_ERROR;
+  if (session.database !== 0) return new Failure("ERR cluster mode has only database 0");
   const chosen = name === undefined ? (endpoint.keyspace ?? "default") : textOf(name);
-  if (!node.keyspaces().some((keyspace) => keyspace.name === chosen))
+  if (!node.keyspaces().some((keyspace) => keyspace.name === chosen) || isDatabase(chosen))
     return new Failure(`ERR there is no keyspace '${chosen}'`);
   session.cluster = chosen;
   return OK;
 }
 
 /** Asks the leader, which may take a second. */
-function explain({ server, access }: Session, key: Uint8Array, done: (reply: Reply) => void): void {
-  const keyspace = keyspaceOf(server.node.keyspaces(), key);
+function explain({ server, access, database }: Session, key: Uint8Array, done: (reply: Reply) => void): void {
+  const owner = server.node.keyspaceOfKey(keyIn(database, key));
+  const keyspace = server.node.keyspaces().find(({ name }) => name === owner);
   if (keyspace === undefined) {
     done(NO_SHARDS);
     return;
@@ -216,12 +218,4 @@ function explain({ server, access }: Session, key: Uint8Array, done: (reply: Rep
     const { leader, text } = found!;
     done(mapReply({ ...where, leader: leader === null ? null : bulk(leader), why: bulk(text) }));
   });
-}
-
-/** The same rule as the node's routing table: the keyspace named before the first `:`, where there is one. */
-function keyspaceOf(keyspaces: readonly KeyspaceInfo[], key: Uint8Array): KeyspaceInfo | undefined {
-  const text = Buffer.from(key.buffer, key.byteOffset, key.byteLength).toString("latin1");
-  const colon = text.indexOf(":");
-  const named = colon > 0 ? keyspaces.find(({ name }) => name === text.slice(0, colon)) : undefined;
-  return named ?? keyspaces.find(({ name }) => name === "default");
 }

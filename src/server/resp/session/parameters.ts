@@ -5,6 +5,7 @@
 import { canonicalFlags, UNKNOWN_CLASS } from "../notifications/flags.ts";
 import type { RespOptions } from "../options.ts";
 import type { Session } from "../session.ts";
+import { DATABASES } from "../../../core/databases.ts";
 
 export interface Parameter {
   get(session: Session): string;
@@ -107,7 +108,7 @@ const KNOWN: Readonly<Record<string, Parameter>> = {
   "client-query-buffer-limit": option("maxCommandBytes", [MIB, UNLIMITED], 1, parseBytes),
   "cluster-enabled": fixed(({ cluster }) => (cluster === null ? "no" : "yes")),
   daemonize: fixed("no"),
-  databases: fixed("1"),
+  databases: fixed(String(DATABASES)),
   "io-threads": fixed("1"),
   maxclients: option("maxConnections", [1, 4_294_967_295]),
   maxmemory: fixed("0", NO_EVICTION),

@@ -15,6 +15,7 @@ import { callOptionsOf } from "./call-options.ts";
 import { type Page, eachPage } from "./pages.ts";
 import { firstFailure, onShard } from "./shards.ts";
 import { listingShards } from "../../../core/placement/layout.ts";
+import { databaseOfKeyspace } from "../../../core/databases.ts";
 
 /** A shard, or those of its keys that lie in some slots. */
 export interface Portion extends ShardInfo {
@@ -24,14 +25,21 @@ export interface Portion extends ShardInfo {
   readonly share: number;
 }
 
+/** `OrderedCommand.databases` of a command over all keys of the database that it is sent in. */
+export const ownDatabase = (_args: unknown, database: number): readonly number[] => [database];
+
 const KEYS_PER_PAGE = 1000;
 const EVERYTHING = { count: KEYS_PER_PAGE, match: null, type: new Uint8Array(0) } as const;
 
 /** `slots`: null stands for all. */
-export function portionsWithin({ server, access }: Session, slots: SlotSet | null): readonly Portion[] {
+export function portionsWithin(
+  { server, access }: Session,
+  databases: readonly number[],
+  slots: SlotSet | null,
+): readonly Portion[] {
   return server.node.keyspaces().flatMap((keyspace) => {
     const { name, shardList, layout } = keyspace;
-    if (access?.in(name, "read") !== true) return [];
+    if (access?.in(name, "read") !== true || !databases.includes(databaseOfKeyspace(name))) return [];
     const shards = listingShards(keyspace);
     // Where keys move, the first shard counts and flushes for all, so a part has to be walked.
     const isWalked = layout !== undefined && slots !== null && slots.size < SLOTS;
@@ -46,10 +54,10 @@ export function portionsWithin({ server, access }: Session, slots: SlotSet | nul
 }
 
 /** None only where there is nothing for this client at this node. */
-export function portionsOf(session: Session): readonly Portion[] | Failure {
+export function portionsOf(session: Session, databases: readonly number[]): readonly Portion[] | Failure {
   if (session.server.node.keyspaces().length === 0) return NO_SHARDS;
   const slots = ownSlots(session);
-  return slots instanceof Failure ? slots : portionsWithin(session, slots);
+  return slots instanceof Failure ? slots : portionsWithin(session, databases, slots);
 }
 
 /** Those of a page's keys that belong to the portion. */

@@ -41,7 +41,7 @@ export const PUBSUB_COMMANDS: readonly SessionCommand[] = [
     since: "7.0.0",
     summary: "Sends a message to a shard channel's subscribers at all nodes",
     run: (session: Session, [channel, message]: Args, done: (reply: Reply) => void): void =>
-      PUBLISH.run(session, [shardChannel(channel!), message!], done),
+      PUBLISH.run(session, [shardChannel(channel!), message!], done, 0),
   },
   {
     ...facts,

@@ -15,7 +15,7 @@ import { bulk } from "../values.ts";
 import { onlyMatching, pageOf, patternOf, readPage, type Page } from "./pages.ts";
 import { callOptionsOf } from "./call-options.ts";
 import { withCurrentKeyspaces } from "./current-keyspaces.ts";
-import { keysIn, portionsWithin } from "./portions.ts";
+import { keysIn, ownDatabase, portionsWithin } from "./portions.ts";
 
 type Done = (reply: Reply) => void;
 
@@ -29,10 +29,11 @@ export const SCAN_COMMANDS: readonly OrderedCommand[] = [
     name: "scan",
     syntax: "cursor [MATCH pattern] [COUNT count] [TYPE type]",
     besideCommit: true,
+    databases: ownDatabase,
     arity: -2,
     group: "generic",
     since: "2.8.0",
-    summary: "Lists the keys of all keyspaces, page by page",
+    summary: "Lists the keys of the database, page by page",
     flags: ["readonly"],
     run: scan,
   }),
@@ -41,7 +42,7 @@ export const SCAN_COMMANDS: readonly OrderedCommand[] = [
   elementScan("zscan", "sorted-set", "Reads a sorted set page by page"),
 ];
 
-function scan(session: Session, args: Args, done: Done): void {
+function scan(session: Session, args: Args, done: Done, database: number): void {
   const { node, cursors } = session.server;
   const cursor = parseCursor(args[0]!);
   if (cursor === undefined) {
@@ -59,7 +60,7 @@ function scan(session: Session, args: Args, done: Done): void {
     return;
   }
   // By the numbers of their groups, which are never reused: keyspaces may come and go while a scan goes on.
-  const portions = portionsWithin(session, position.slots?.walked ?? null).toSorted(
+  const portions = portionsWithin(session, [database], position.slots?.walked ?? null).toSorted(
     (a, b) => a.group - b.group,
   );
   const portion = portions.find(({ group }) => group >= position.group);

@@ -16,7 +16,7 @@ import { bulk, container, type Subcommand, word } from "../values.ts";
 import { firstFailure, onShard } from "./shards.ts";
 
 type Done = (reply: Reply) => void;
-type Run = OrderedCommand["run"];
+type Run = (session: Session, args: Args, done: Done) => void;
 
 const atHome =
   (name: string): Run =>

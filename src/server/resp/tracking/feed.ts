@@ -4,9 +4,10 @@ import type { GroupId, NodeId } from "../../../core/ids.ts";
 import { promisesOf } from "../../../core/replications.ts";
 import type { KvorumNode } from "../../../node/api.ts";
 import type { WatchHandle } from "../../../api/watch.ts";
+import { databaseOfKeyspace } from "../../../core/databases.ts";
 
 interface FeedListener {
-  changed(keys: readonly Uint8Array[]): void;
+  changed(keys: readonly Uint8Array[], database: number): void;
   flushed(): void;
   anyMayHaveChanged(): void;
 }
@@ -45,18 +46,21 @@ export class Feed {
    */
   follow(): void {
     let isSteady = true;
-    for (const { replication, shardList } of this.#node.keyspaces()) {
+    for (const { name, replication, shardList } of this.#node.keyspaces()) {
+      const database = databaseOfKeyspace(name);
       for (const { group } of shardList) {
         const shard = this.#shards.get(group);
         const leader = this.#node.leaderOf(group);
-        if (shard?.handle === null) shard.handle = this.#watch(group);
+        if (shard?.handle === null) shard.handle = this.#watch(group, database);
         if (shard === null || shard?.leader === leader) continue;
         isSteady = false;
         if (shard !== undefined) shard.leader = leader;
         else
           this.#shards.set(
             group,
-            promisesOf(replication).ordered ? { handle: this.#watch(group), started: false, leader } : null,
+            promisesOf(replication).ordered
+              ? { handle: this.#watch(group, database), started: false, leader }
+              : null,
           );
       }
     }
@@ -67,7 +71,7 @@ export class Feed {
     for (const shard of this.#shards.values()) shard?.handle?.close();
   }
 
-  #watch(group: GroupId): WatchHandle {
+  #watch(group: GroupId, database: number): WatchHandle {
     return this.#node.watch(
       group,
       {},
@@ -80,7 +84,7 @@ export class Feed {
           const changes = events.flatMap((event) => event.changes);
           const keys = changes.flatMap((change) => (change.kind === "flush" ? [] : [change.key]));
           if (keys.length < changes.length) this.#listener.flushed();
-          else this.#listener.changed(keys);
+          else this.#listener.changed(keys, database);
         },
         onEnd: (error, detail) => {
           const shard = this.#shards.get(group)!;

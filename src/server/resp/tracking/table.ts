@@ -4,10 +4,10 @@ import type { KvorumNode } from "../../../node/api.ts";
 import type { RespOptions } from "../options.ts";
 import { Feed } from "./feed.ts";
 
-/** Keys are binary strings. */
+/** Keys are binary strings. As in Redis, a change in any database invalidates the name. */
 export interface Cache {
   /** The changed keys that the client wants reported without having read them. */
-  broadcast(keys: readonly string[]): readonly string[];
+  broadcast(keys: readonly string[], database: number): readonly string[];
   /** Called once for each change that would be reported to the client. */
   skips(key: string): boolean;
   /** Null: all keys. */
@@ -117,11 +117,11 @@ export class TrackingTable {
     return true;
   }
 
-  changed(changed: readonly Uint8Array[]): void {
+  changed(changed: readonly Uint8Array[], database: number): void {
     const keys = changed.map(binaryString);
     this.#invalidate(keys, (cache, key) => cache.skips(key));
     for (const cache of this.#broadcasts)
-      cache.invalidate([...new Set(cache.broadcast(keys).filter((key) => !cache.skips(key)))]);
+      cache.invalidate([...new Set(cache.broadcast(keys, database).filter((key) => !cache.skips(key)))]);
   }
 
   flushed(): void {

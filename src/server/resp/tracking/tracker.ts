@@ -16,6 +16,8 @@ import type { Command, Session } from "../session.ts";
 import { bulk, word } from "../values.ts";
 import { Pushes } from "../writer.ts";
 import type { Cache, TrackingTable } from "./table.ts";
+import { databaseOf, keyIn } from "../../../core/databases.ts";
+import { ALL_DATABASES } from "../databases.ts";
 
 export interface TrackingSettings {
   /** Of `bcast`, `optin`, `optout` and `noloop`. */
@@ -50,6 +52,12 @@ const isSureWrite = ({ command: { name }, args }: Call): boolean =>
 const keysOf = ({ spec, args }: CommandCall): string[] => [
   ...new Set(spec.keys(args).map((at) => binaryString(args[at]!))),
 ];
+
+/** That of the first key. Only writes have keys in two databases. */
+const databaseOfCall = ({ spec, args }: CommandCall): number => {
+  const first = spec.keys(args)[0];
+  return first === undefined ? 0 : databaseOf(args[first]!);
+};
 
 /** Asked for every message, as either client may log in anew, or lose its login. */
 export const isSameUser = ({ access }: Session, other: Session): boolean =>
@@ -100,12 +108,14 @@ export class Tracker implements Cache {
     const { command, args } = operation;
     const isCached = this.#cached.has(operation);
     if (isCached && command.kind === "ordered" && command.key !== undefined)
-      this.#reading([binaryString(args[command.key]!)], true);
+      this.#reading([binaryString(args[command.key]!)], databaseOf(args[command.key]!), true);
     for (const call of operation.calls()) {
       const { access, script, doc } = call.spec;
-      if (access === "write" && script === undefined) this.#writing(keysOf(call), isSureWrite(operation));
+      const database = databaseOfCall(call);
+      if (access === "write" && script === undefined)
+        this.#writing(keysOf(call), database, isSureWrite(operation));
       // Locks and queues, which Redis lacks, also change with time alone.
-      else if (isCached) this.#reading(keysOf(call), doc?.[1] !== null);
+      else if (isCached) this.#reading(keysOf(call), database, doc?.[1] !== null);
     }
   }
 
@@ -118,21 +128,31 @@ export class Tracker implements Cache {
       command.spec.blocking?.(args, () => "") &&
       this.#cached.has(operation)
     )
-      this.#reading(keysOf({ spec: command.spec, args }), false);
+      this.#reading(
+        keysOf({ spec: command.spec, args }),
+        databaseOfCall({ spec: command.spec, args }),
+        false,
+      );
     if (reply instanceof Failure && this.settings.flags.has("noloop") && isSureWrite(operation))
-      this.invalidate(this.#ofInterest(operation.calls().flatMap(keysOf)));
+      this.invalidate(
+        operation.calls().flatMap((call) => this.#ofInterest(keysOf(call), databaseOfCall(call))),
+      );
   }
 
-  broadcast(keys: readonly string[]): readonly string[] {
+  broadcast(keys: readonly string[], database: number): readonly string[] {
     return keys.filter(
-      (key) => this.settings.prefixes.some((prefix) => key.startsWith(prefix)) && this.#mayRead(key),
+      (key) =>
+        this.settings.prefixes.some((prefix) => key.startsWith(prefix)) && this.#mayRead(key, database),
     );
   }
 
-  #mayRead(key: string): boolean {
+  #mayRead(key: string, database: number): boolean {
     const { access, server } = this.#session;
     if (access === null) return false;
-    return access.everywhere("read") || access.in(server.node.keyspaceOfKey(binaryBytes(key)) ?? "", "read");
+    return (
+      access.everywhere("read") ||
+      access.in(server.node.keyspaceOfKey(keyIn(database, binaryBytes(key))) ?? "", "read")
+    );
   }
 
   skips(key: string): boolean {
@@ -146,7 +166,7 @@ export class Tracker implements Cache {
     if (keys === null) {
       this.#ownWrites.clear();
       this.#send([null]);
-    } else if (!keys.every((key) => this.#mayRead(key))) {
+    } else if (!keys.every((key) => ALL_DATABASES.some((database) => this.#mayRead(key, database)))) {
       // The keys were read under another login or role. The client must drop them, but may not see their
       // names.
       this.#table.forgetAllOf(this);
@@ -160,23 +180,25 @@ export class Tracker implements Cache {
     }
   }
 
-  #ofInterest(keys: readonly string[]): readonly string[] {
-    return this.#isBroadcast ? this.broadcast(keys) : keys.filter((key) => this.#table.has(this, key));
+  #ofInterest(keys: readonly string[], database: number): readonly string[] {
+    return this.#isBroadcast
+      ? this.broadcast(keys, database)
+      : keys.filter((key) => this.#table.has(this, key));
   }
 
-  #reading(keys: readonly string[], isReported: boolean): void {
+  #reading(keys: readonly string[], database: number, isReported: boolean): void {
     const uncovered: string[] = [];
     for (const key of keys) {
-      if (!isReported || !this.#table.covers(binaryBytes(key))) uncovered.push(key);
+      if (!isReported || !this.#table.covers(keyIn(database, binaryBytes(key)))) uncovered.push(key);
       else if (!this.#isBroadcast) this.#table.remember(this, key);
     }
-    this.invalidate(this.#isBroadcast ? this.broadcast(uncovered) : uncovered);
+    this.invalidate(this.#isBroadcast ? this.broadcast(uncovered, database) : uncovered);
   }
 
-  #writing(keys: readonly string[], isSure: boolean): void {
+  #writing(keys: readonly string[], database: number, isSure: boolean): void {
     if (isSure && this.settings.flags.has("noloop") && this.#ownWrites.size < MAX_OWN_WRITES) {
-      for (const key of this.#ofInterest(keys))
-        if (this.#table.covers(binaryBytes(key)))
+      for (const key of this.#ofInterest(keys, database))
+        if (this.#table.covers(keyIn(database, binaryBytes(key))))
           this.#ownWrites.set(key, (this.#ownWrites.get(key) ?? 0) + 1);
     } else {
       // The replica here may learn of the write after its reply, and a client expects to read what it wrote.

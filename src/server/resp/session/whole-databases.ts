@@ -1,0 +1,105 @@
+/** SWAPDB, and flushes inside MULTI: transactions that hold all shards of their databases. */
+import { binaryBytes } from "../../../core/bytes.ts";
+import { databaseOfKeyspace, DATABASES, isDatabase, keyIn } from "../../../core/databases.ts";
+import { promisesOf } from "../../../core/replications.ts";
+import { Failure, OK } from "../../../core/reply.ts";
+import type { KeyspaceInfo } from "../../../api/keyspaces.ts";
+import { NO_SUCH_DATABASE } from "../../../data/commands/databases.ts";
+import type { Args } from "../../../data/engine/contract.ts";
+import { failureReply } from "../../../data/engine/failures.ts";
+import { ANY_PREFIXES, prefixList } from "../../../data/engine/prefixes.ts";
+import { internalCall } from "../../../data/shard/internal-call.ts";
+import type { KvorumNode } from "../../../node/api.ts";
+import { DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
+import { shardOfKey } from "../../../core/placement/layout.ts";
+import { NO_SHARDS } from "../cluster/view.ts";
+import { notInClusterMode, refuseDatabase } from "../databases.ts";
+import type { OrderedCommand, Session, TranslatedRead } from "../session.ts";
+import { integer } from "../values.ts";
+import { withCurrentKeyspaces } from "./current-keyspaces.ts";
+
+/** For each shard, a key that is routed to it. */
+function keysOfShards(keyspace: KeyspaceInfo): Uint8Array[] {
+  const { name, shards } = keyspace;
+  const found = new Map<number, Uint8Array>();
+  for (let number = 0; found.size < shards; number++) {
+    const key = binaryBytes(name === DEFAULT_KEYSPACE ? String(number) : `${name}:${number}`);
+    found.set(shardOfKey(keyspace, key), keyIn(databaseOfKeyspace(name), key));
+  }
+  return [...found.values()];
+}
+
+/** The arguments that name all shards of the databases (data/shard/transactions/whole-shards.ts). */
+function shardsOf(node: KvorumNode, what: string, databases: readonly number[]): Args | Failure {
+  const all = node.keyspaces();
+  const keyspaces = databases.flatMap((each) => all.filter(({ name }) => databaseOfKeyspace(name) === each));
+  if (keyspaces.length === 0) return NO_SHARDS;
+  const unfit = keyspaces.find(({ replication, layout }) => {
+    const { ordered, external } = promisesOf(replication);
+    return !ordered || external === true || layout !== undefined;
+  });
+  if (unfit !== undefined) {
+    const why = unfit.layout === undefined ? `is a ${unfit.replication} keyspace` : "has keys that move";
+    return failureReply("contradiction", `${what} cannot be atomic, because '${unfit.name}' ${why}.`);
+  }
+  const named = all.map(({ name }) => name).filter((name) => name !== DEFAULT_KEYSPACE && !isDatabase(name));
+  return keyspaces.flatMap((keyspace) => {
+    const prefixes = binaryBytes(keyspace.name === DEFAULT_KEYSPACE ? prefixList(named) : ANY_PREFIXES);
+    return keysOfShards(keyspace).flatMap((key) => [key, prefixes]);
+  });
+}
+
+const callOver = (name: string, shards: Args | Failure): TranslatedRead | Failure =>
+  shards instanceof Failure
+    ? shards
+    : { call: { ...internalCall(name), args: shards }, answer: (reply) => reply };
+
+export function flushInTransaction(session: Session, databases: readonly number[]): TranslatedRead | Failure {
+  if (session.cluster !== null)
+    return failureReply("contradiction", "In cluster mode, a flush cannot be part of a transaction.");
+  return callOver(".flush-shards", shardsOf(session.server.node, "A flush inside MULTI", databases));
+}
+
+function parseIndexes(args: Args): readonly number[] | Failure {
+  const indexes = args.map((arg) => integer(arg));
+  const malformed = indexes.findIndex((index) => index === undefined || (index | 0) !== index);
+  if (malformed >= 0) return new Failure(`ERR invalid ${malformed === 0 ? "first" : "second"} DB index`);
+  return indexes.every((index) => index! >= 0 && index! < DATABASES)
+    ? (indexes as number[])
+    : NO_SUCH_DATABASE;
+}
+
+function swap(session: Session, args: Args): TranslatedRead | Failure {
+  const databases = session.cluster === null ? parseIndexes(args) : notInClusterMode("swapdb");
+  if (databases instanceof Failure) return databases;
+  const refusal = refuseDatabase(session, Math.max(...databases), "swapdb");
+  if (refusal !== null) return refusal;
+  if (databases[0] !== databases[1])
+    return callOver(".swap-shards", shardsOf(session.server.node, "SWAPDB", databases));
+  // Nothing changes, but a transaction needs a call for each of its commands.
+  const call = internalCall(".version", keyIn(databases[0]!, new Uint8Array(0)));
+  return { call, answer: (reply) => (reply instanceof Failure ? reply : OK) };
+}
+
+export const SWAPDB: OrderedCommand = withCurrentKeyspaces({
+  kind: "ordered",
+  name: "swapdb",
+  syntax: "index1 index2",
+  arity: 3,
+  group: "server",
+  since: "4.0.0",
+  summary: "Exchanges the keys of two databases in one atomic step",
+  flags: ["write"],
+  everywhere: "write",
+  databases(args) {
+    const databases = parseIndexes(args);
+    return databases instanceof Failure ? [] : databases;
+  },
+  asRead: swap,
+  run(session, args, done) {
+    const step = swap(session, args);
+    if (step instanceof Failure) return done(step);
+    const { linearizable } = session.callOptions;
+    return session.server.node.execute(step.call, linearizable, (reply) => done(step.answer(reply)));
+  },
+});
