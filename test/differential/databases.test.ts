@@ -3,7 +3,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { createNode, type EmbeddedNode } from "../../src/index.ts";
+import { createNode, type EmbeddedNode, register } from "../../src/index.ts";
 import { TestClient, type Wire } from "../../src/server/resp/client.testkit.ts";
 import { lacks } from "../requirements.ts";
 import { startRedis, type RunningRedis } from "./redis.testkit.ts";
@@ -57,7 +57,7 @@ describe.skipIf(lacks("redis-server")).each([1, 3])("databases of %i shards", (d
     kvorum = await createNode({ dataDir: join(directory, "n1"), respPort: 0, defaultShards });
     await kvorum.ready();
     if (defaultShards === 1) return;
-    const keyspaces = { carts: { replication: "raft", shards: 2 } } as const;
+    const keyspaces = { carts: register({ shards: 2 }) };
     (await kvorum.connect({ keyspaces, ensure: true })).close();
   });
 
@@ -86,8 +86,9 @@ describe.skipIf(lacks("redis-server")).each([1, 3])("databases of %i shards", (d
     const story = calls.map((call) => `EVAL return(redis.pcall(${call})) 1 a`).join("; ");
     const [, ...replies] = await run(`SELECT 3; ${story}`);
     expect(replies).toEqual(calls.map(() => expect.stringContaining("cannot reach another database")));
-    await run("FLUSHALL; SELECT 4; EVAL redis.call('set',ARGV[1],'4') 0 {}a");
-    if (defaultShards === 1) expect((await run("INFO keyspace"))[0]).toMatch(/^# Keyspace\r\ndb4:keys=1,/);
+    // A script without keys runs in the shard of slot 0.
+    await run("FLUSHALL; SELECT 4; EVAL redis.call('set',ARGV[1],'4') 0 {06S}a");
+    expect((await run("INFO keyspace"))[0]).toMatch(/^# Keyspace\r\ndb4:keys=1,/);
   });
 
   test("a waiter is served from its own database, also by SWAPDB", async () => {

@@ -174,8 +174,24 @@ describe.skipIf(lacks("redis-server"))("import and export", () => {
     const { redis, kvorum, url } = stage;
     await redis.multi().set("k", "three").move("k", 3).set("k", "zero").exec();
     const file = gzipSync(await saved());
-    for (const source of [url, "-"])
-      expect(await stage.fails(`import ${source}`, file, 2)).toContain("1 key in database 3");
+    const inDatabase = async (server: typeof kvorum, db: number): Promise<unknown> =>
+      (await server.multi().select(db).get("k").select(0).exec())![1]![1];
+    for (const source of [url, "-"]) {
+      expect(await stage.fails(`import ${source} --kvorum-db 1`, file, 2)).toContain("keys in database 3");
+      await stage.ok(`import ${source}`, file);
+      expect([await inDatabase(kvorum, 0), await inDatabase(kvorum, 3)]).toEqual(["zero", "three"]);
+      await kvorum.flushdb();
+      expect(await stage.fails(`import ${source}`, file, 1)).toMatch(/exist/);
+      expect(await kvorum.dbsize()).toBe(0);
+      await kvorum.flushall();
+    }
+    await stage.ok(`import ${url}/3 --kvorum-db 5`);
+    await stage.ok(`export ${url}`);
+    expect(await inDatabase(redis, 5)).toBe("three");
+    const lines = await stage.ok("export -");
+    await kvorum.flushall();
+    await stage.ok("import -", Buffer.from(lines));
+    expect([await inDatabase(kvorum, 0), await inDatabase(kvorum, 5)]).toEqual([null, "three"]);
     await stage.ok(`import ${url}/3 --prefix a:`);
     await stage.ok("import - --db 3 --prefix b:", file);
     await stage.ok("import - --db 0", file);

@@ -6,12 +6,18 @@ import { ADDRESS_OPTION, addHelp, choice } from "../help.ts";
 import { printable } from "../text/printable.ts";
 import { Report } from "../transfer/report.ts";
 import { DEFAULT_STATE, type Flags, runExport, runImport } from "../transfer/run.ts";
+import { DATABASES } from "../../core/databases.ts";
 
 const NOTES = "The exit code is 1 if keys cannot be copied, are in the way, or differ in the comparison.";
 
 function database(text: string): number {
   if (/^\s*\d{1,9}\s*$/.test(text)) return Number(text);
   throw usage(`--db: "${text}" is not the number of a database`, "Write it as --db 0.");
+}
+
+function ownDatabase(text: string): number {
+  if (/^\s*\d{1,2}\s*$/.test(text) && Number(text) < DATABASES) return Number(text);
+  throw usage(`--kvorum-db: "${text}" is not a database`, `Choose one from 0 to ${DATABASES - 1}.`);
 }
 
 const withCommonOptions = (target: Command): Command =>
@@ -36,7 +42,8 @@ const withCommonOptions = (target: Command): Command =>
       ]),
     )
     .option("--verbose", "name every key that is left out or differs, not only the first")
-    .option("--db <number>", "the database of Redis or of the RDB file", database)
+    .option("--db <number>", "only this database of Redis or of the file (default: all)", database)
+    .option("--kvorum-db <number>", "the database of Kvorum that goes with it (default: 0)", ownDatabase)
     .option("--redis-password-file <file>", "file with the password for Redis (or REDISCLI_AUTH)")
     .option("--redis-ca <file>", "use TLS with Redis, and trust this certificate authority")
     .option("--redis-cert <file>", "client certificate for Redis")
@@ -67,7 +74,7 @@ export function defineImport(target: Command, context: CliContext): void {
     target,
     [
       ["kvorum import keys.jsonl", "also gzip, and - for standard input"],
-      ["kvorum import dump.rdb --db 1 --prefix carts:", ""],
+      ["kvorum import dump.rdb", "every database keeps its number"],
       ["kvorum import redis://10.0.0.9:6379 --live", "copies, then follows"],
       ["kvorum import --switch", "in another terminal, once the writers have stopped"],
     ],

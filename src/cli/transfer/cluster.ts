@@ -11,11 +11,30 @@ import { connectFirst } from "../remote/resp-client.ts";
 import { Link, textOf } from "./link.ts";
 import type { Report } from "./report.ts";
 import { REPLY_TIMEOUT_MS, type Server } from "./server.ts";
+import { databaseOfKeyspace, isDatabase, keyspaceOfDatabase } from "../../core/databases.ts";
+import { Failure } from "../../core/reply.ts";
+import type { KeyspaceInfo } from "../../api/keyspaces.ts";
 
-export async function openCluster(given: readonly Address[], report: Report): Promise<Server> {
+async function selected(connection: RespConnection, db: number): Promise<RespConnection> {
+  const [reply] = db === 0 ? [] : await connection.callAll([["SELECT", db]]);
+  if (!(reply instanceof Failure)) return connection;
+  connection.close();
+  throw new CliError(`Kvorum refuses database ${db}: ${reply.message}`, "Upgrade all nodes.");
+}
+
+/** As `keyspaceOf` needs them. A database that does not exist yet will be like `default`. */
+function keyspacesOf(all: readonly KeyspaceInfo[], db: number): ReadonlyMap<string, KeyspaceInfo> {
+  const byName = new Map(all.map((keyspace) => [keyspace.name, keyspace]));
+  if (db === 0) return new Map([...byName].filter(([name]) => !isDatabase(name)));
+  const name = keyspaceOfDatabase(db);
+  const like = byName.get(name) ?? byName.get("default");
+  return new Map(like === undefined ? [] : ["default", name].map((each) => [each, { ...like, name }]));
+}
+
+export async function openCluster(given: readonly Address[], db: number, report: Report): Promise<Server> {
   const openGiven = (): Promise<RespConnection> => connectFirst(given, REPLY_TIMEOUT_MS);
   let open = openGiven;
-  const link = new Link("Kvorum", () => open(), report);
+  const link = new Link("Kvorum", async () => selected(await open(), db), report);
   await link.connect();
   const status = JSON.parse(textOf(await link.call("KVORUM", "STATUS"))) as NodeStatus;
   const others = status.nodes.flatMap(({ id, resp }) =>
@@ -35,15 +54,16 @@ export async function openCluster(given: readonly Address[], report: Report): Pr
     connection.close();
     throw new Error(`${formatAddress(connection.address)} is not of the same cluster`);
   };
-  const keyspaces = new Map(status.keyspaces.map((keyspace) => [keyspace.name, keyspace]));
+  const databases = new Set([0, ...status.keyspaces.map(({ name }) => databaseOfKeyspace(name))]);
   const http = status.nodes.find(({ id }) => id === status.id)?.http ?? "";
   return {
     link,
     version: 700,
     fieldsExpire: false,
-    identity: `cluster ${status.cluster}`,
-    keyspaces,
-    db: 0,
+    identity: `cluster ${status.cluster}${db === 0 ? "" : `/${db}`}`,
+    keyspaces: keyspacesOf(status.keyspaces, db),
+    db,
+    databases: [...databases].sort((a, b) => a - b),
     ...(http !== "" && { countKeys: (keyspace: string) => countKeys(urlOfHost(http), keyspace) }),
   };
 }

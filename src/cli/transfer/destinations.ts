@@ -19,6 +19,7 @@ export class Destinations {
     const name = keyspaceOf(this.#target, key)?.name;
     if (name === undefined) return;
     this.#keyspaces.set(name, (this.#keyspaces.get(name) ?? 0) + 1);
+    if (this.#target.db !== 0) return;
     const prefix = key.slice(0, Math.max(0, key.indexOf(":")));
     const count = this.#prefixes.get(prefix) ?? 0;
     if (

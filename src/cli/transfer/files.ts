@@ -20,16 +20,15 @@ const startOf = async (path: string): Promise<string> =>
   (await buffer(createReadStream(path, { end: 5 }))).toString("latin1");
 
 /**
- * Detects the format from the content. A source is read several times, so pipes and gzip are first copied to
+ * Returns the source for each database. Detects the format from the content. A source is read several times, so pipes and gzip are first copied to
  * `scratch`.
  */
 export async function openFile(
   file: string,
   stdin: Readable,
   scratch: () => string,
-  db: number | undefined,
   report: Report,
-): Promise<Source> {
+): Promise<(db: number) => Source> {
   const name = inputName(file);
   let path = typedPath(file);
   try {
@@ -40,9 +39,8 @@ export async function openFile(
     }
     const start = await startOf(path);
     if (start === "") report.say(`note: ${name} is empty`);
-    return /^(REDIS|VALKEY)/.test(start)
-      ? rdbFile(path, name, db, (text) => report.say(text))
-      : jsonFile(path, name);
+    const isRdb = /^(REDIS|VALKEY)/.test(start);
+    return (db) => (isRdb ? rdbFile(path, name, db, (text) => report.say(text)) : jsonFile(path, name, db));
   } catch (error) {
     const why = codeOf(error) === "ENOENT" ? "there is no such file" : messageOf(error);
     // It may be an address with a password that lacks its redis://.

@@ -26,6 +26,8 @@ export type Item = Piece | Unfit;
 export type Items = AsyncIterable<Item> | Iterable<Item>;
 
 export interface Source {
+  /** Of a file: the databases that have keys in it, once it has been read. */
+  readonly databases?: ReadonlySet<number>;
   /** Restarts from the beginning at every call. */
   items(): Items;
   /** The code of its functions. A file knows it once its items have been read. */

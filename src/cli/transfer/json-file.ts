@@ -12,7 +12,7 @@ import { NameSet } from "./name-set.ts";
 
 /** The largest value fits, with every byte escaped. */
 const MAX_LINE_LENGTH = 300_000_000;
-const FIELDS = ["key", "type", "value", "expiresAt", "ttl", "append"] as const;
+const FIELDS = ["key", "type", "value", "expiresAt", "ttl", "append", "db"] as const;
 const DATE = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:?\d\d)$/i;
 
 /** Yields the file's lines in batches. */
@@ -53,6 +53,11 @@ function expiryOf(at: unknown, ttl: unknown, now: number): number | null {
   return Date.parse(text);
 }
 
+function databaseOf(given: unknown): number {
+  check(typeof given === "string" && /^\d{1,9}$/.test(given), "db must be the number of a database");
+  return Number(given);
+}
+
 function checkMembers(value: Value, seen: NameSet): void {
   let names: readonly Uint8Array[] = [];
   if (value.type === "zset") names = value.entries.map(({ member }) => member);
@@ -68,6 +73,8 @@ class LineReader {
   readonly #keys = new NameSet();
   #members = new NameSet();
   #last: Piece | null = null;
+  /** Of the last key. */
+  db = 0;
 
   /** A piece, or the code of a library. */
   read(line: string, now: number): Piece | string {
@@ -78,7 +85,9 @@ class LineReader {
       .toLowerCase();
     if (type === "library") return bytes(given.value, "the value").toString();
     const key = bytes(given.key, "the key").toString("latin1");
-    const before = given.append === true ? this.#last : null;
+    const db = databaseOf(given.db ?? "0");
+    const before = given.append === true && db === this.db ? this.#last : null;
+    this.db = db;
     const expiresAt = expiryOf(given.expiresAt ?? null, given.ttl ?? null, now);
     if (given.append === true) {
       check(
@@ -86,7 +95,7 @@ class LineReader {
         "append needs the same collection in the line before",
       );
       check(expiresAt === null, "the expiry belongs in a key's first line");
-    } else if (!this.#keys.add(key)) throw new CodecError(`the key ${quoted(key)} occurs twice`);
+    } else if (!this.#keys.add(`${db} ${key}`)) throw new CodecError(`the key ${quoted(key)} occurs twice`);
     else if (this.#members.size > 0) this.#members = new NameSet();
     check(given.value !== undefined, "the value is missing");
     const value = valueOf(type, given.value, before?.value);
@@ -100,12 +109,14 @@ class LineReader {
   }
 }
 
-export function jsonFile(path: string, name: string): Source {
+export function jsonFile(path: string, name: string, db: number): Source {
+  const databases = new Set<number>();
   const libraries = new Set<string>();
   const now = Date.now();
   const total = statSync(path).size;
   let characters = 0;
   return {
+    databases,
     bytesRead: () => ({ done: Math.min(characters, total), total, unit: "byte" }),
     libraries: () => Promise.resolve([...libraries]),
     async *items() {
@@ -120,7 +131,10 @@ export function jsonFile(path: string, name: string): Source {
             if (line.trim() === "") continue;
             const read = reader.read(line.trim(), now);
             if (typeof read === "string") libraries.add(read);
-            else yield read;
+            else {
+              databases.add(reader.db);
+              if (reader.db === db) yield read;
+            }
           }
       } catch (error) {
         if (error instanceof CliError)

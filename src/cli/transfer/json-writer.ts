@@ -55,8 +55,9 @@ const line = (record: object): string => `${printable(JSON.stringify(record))}\n
 
 export const libraryLine = (code: string): string => line({ type: "library", value: code });
 
-export const pieceLine = ({ key, value, offset, expiresAt }: Piece): string =>
+export const pieceLine = ({ key, value, offset, expiresAt }: Piece, db = 0): string =>
   line({
+    ...(db !== 0 && { db }),
     key: text(Buffer.from(key, "latin1")),
     type: value.type,
     ...(offset > 0 && { append: true }),

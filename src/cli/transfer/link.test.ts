@@ -45,7 +45,7 @@ test("when its node is gone, another of the same cluster takes over", async () =
   const fellow = await resp(status({ cluster: "ours" }), ":2\r\n");
   const nodes = [stranger, fellow].map(({ address }, id) => ({ id, resp: address }));
   const first = await resp(status({ cluster: "ours", id: 9, nodes, keyspaces: [] }));
-  const { link } = await openCluster([parseAddress(first.address)!], report);
+  const { link } = await openCluster([parseAddress(first.address)!], 0, report);
   expect(await link.call("DBSIZE")).toBe(2);
 });
 

@@ -25,7 +25,6 @@ import {
   streamSoFar,
 } from "./items.ts";
 import { pairsOf } from "./link.ts";
-import { checkDatabases } from "./server.ts";
 
 /** Redis 4.0's. */
 const OLDEST_VERSION = 8;
@@ -184,18 +183,13 @@ function* itemsOfKey(reader: RdbReader, type: number, expiresAt: number | null):
   }
 }
 
-export function rdbFile(
-  path: string,
-  name: string,
-  chosen: number | undefined,
-  note: (text: string) => void,
-): Source {
+export function rdbFile(path: string, name: string, chosen: number, note: (text: string) => void): Source {
   const libraries = new Set<string>();
+  const databases = new Set<number>();
   const modules = new Set<string>();
 
   function* body(input: FileInput): Generator<Item> {
     const reader = new RdbReader(input, { elements: Infinity, bytes: Infinity });
-    const sizes = new Map<number, number>();
     let db = 0;
     let expiresAt: number | null = null;
     for (let code = input.u8(); code !== OPCODE.end; code = input.u8()) {
@@ -212,8 +206,8 @@ export function rdbFile(
         if (!modules.has(module)) note(`what the module ${module} keeps outside of keys is left out`);
         modules.add(module);
       } else {
-        sizes.set(db, (sizes.get(db) ?? 0) + 1);
-        for (const item of itemsOfKey(reader, code, expiresAt)) if (db === (chosen ?? 0)) yield item;
+        databases.add(db);
+        for (const item of itemsOfKey(reader, code, expiresAt)) if (db === chosen) yield item;
         expiresAt = null;
       }
     }
@@ -223,11 +217,11 @@ export function rdbFile(
     // `redis-cli --rdb -` leaves the mark that ends a diskless transfer.
     const rest = binaryString(input.raw(Math.min(41, input.size - input.offset)));
     check(/^([\da-f]{40})?$/.test(rest), "more follows its end, as in an append-only file");
-    checkDatabases(name, sizes, chosen);
   }
 
   let reading: FileInput | undefined;
   return {
+    databases,
     bytesRead: () => ({ done: reading?.offset ?? 0, total: reading?.size, unit: "byte" }),
     libraries: () => Promise.resolve([...libraries]),
     *items() {

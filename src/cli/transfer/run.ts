@@ -20,11 +20,13 @@ import { Mirror } from "./mirror.ts";
 import { NameSet } from "./name-set.ts";
 import { readKeys, scan } from "./reading.ts";
 import { Findings, type Report } from "./report.ts";
-import { keyspaceOf, openRedis, type RedisFlags, type Server } from "./server.ts";
+import { databaseIn, keyspaceOf, openRedis, type RedisFlags, type Server } from "./server.ts";
 import { State } from "./state.ts";
 import { type Choices, Transfer, verdict } from "./transfer.ts";
+import { byDatabase, type DatabaseFlags, furtherDatabases, type Route } from "./databases.ts";
+import { databaseOfKeyspace, isDatabase } from "../../core/databases.ts";
 
-export interface Flags extends RedisFlags {
+export interface Flags extends RedisFlags, DatabaseFlags {
   readonly address?: string;
   readonly match?: string;
   readonly prefix?: string;
@@ -99,11 +101,40 @@ async function compared(transfer: Transfer): Promise<string> {
   return verdict(await transfer.compareAll(differences), differences);
 }
 
-async function copyOnce(source: Source, target: Server, flags: Flags, report: Report): Promise<string> {
-  const transfer = new Transfer(source, target, choicesOf(flags), null, report);
-  if (flags.compareOnly === true) return compared(transfer);
-  await transfer.check();
-  if (flags.dryRun === true) return `${plural(transfer.total, "key")} checked, ${transfer.summary}`;
+/** Checks all databases before it writes to any. `further` is asked once the first has been read. */
+async function copyOnce(
+  first: Route,
+  further: () => Promise<readonly Route[]>,
+  flags: Flags,
+  report: Report,
+): Promise<string> {
+  const transfers: Transfer[] = [];
+  const summaries: (readonly [db: number, text: string])[] = [];
+  const routes = [first];
+  for (const { source, target } of routes) {
+    const isFirst = transfers.length === 0;
+    if (!isFirst) report.say(`database ${target.db}`);
+    const choices = choicesOf(isFirst ? flags : { ...flags, functions: false });
+    const transfer = new Transfer(source, target, choices, null, report);
+    transfers.push(transfer);
+    if (flags.compareOnly === true) summaries.push([target.db, await compared(transfer)]);
+    else await transfer.check();
+    if (isFirst) routes.push(...(await further()));
+  }
+  if (flags.compareOnly === true) return byDatabase(summaries);
+  for (const [at, transfer] of transfers.entries()) {
+    const { db } = routes[at]!.target;
+    const isDry = flags.dryRun === true;
+    const checked = (): string => `${plural(transfer.total, "key")} checked, ${transfer.summary}`;
+    summaries.push([db, isDry ? checked() : await copyChecked(transfer, flags, report)]);
+    if (routes.length > 1 && !isDry) report.say(`database ${db} is copied`);
+  }
+  return byDatabase(summaries);
+}
+
+const NO_FURTHER = (): Promise<readonly Route[]> => Promise.resolve([]);
+
+async function copyChecked(transfer: Transfer, flags: Flags, report: Report): Promise<string> {
   await transfer.copyLibraries();
   await transfer.copyAll().catch((error: unknown) => {
     if (transfer.owned.size > 0)
@@ -126,7 +157,7 @@ async function copyLive(
   await changes.inspect();
   // Subscribes, which Redis may forbid.
   await changes.barrier();
-  if (flags.dryRun === true) return copyOnce(source, cluster, flags, report);
+  if (flags.dryRun === true) return copyOnce({ source, target: cluster }, NO_FURTHER, flags, report);
   await state.open(
     `${redis.identity} to ${cluster.identity}, --match ${quoted(match)} --prefix ${quoted(choices.prefix)}`,
   );
@@ -153,12 +184,18 @@ async function copyLive(
   }
 }
 
+function withDatabaseOf(address: string, flags: Flags): Flags {
+  const db = flags.db ?? databaseIn(address);
+  return db === undefined ? flags : { ...flags, db };
+}
+
 export async function runImport(
   from: string | undefined,
-  flags: Flags,
+  given: Flags,
   context: CliContext,
   report: Report,
 ): Promise<string> {
+  const flags = withDatabaseOf(from ?? "", given);
   const state = new State(resolve(flags.state ?? DEFAULT_STATE));
   if (flags.switch === true) return state.requestSwitch(report);
   if (from === undefined)
@@ -167,12 +204,24 @@ export async function runImport(
     throw usage("--live follows a Redis, not a file", "Name it as redis://host:port.");
   if (flags.live !== true && flags.state !== undefined)
     throw usage("only a live import has a state", "Add --live, or leave out --state.");
-  const cluster = await openCluster(respAddresses(flags.address, context.env), report);
+  const clusterAt = (db: number): Promise<Server> =>
+    openCluster(respAddresses(flags.address, context.env), db, report);
+  const cluster = await clusterAt(flags.kvorumDb ?? 0);
+  if ((flags.db ?? 0) !== 0 && flags.kvorumDb === undefined)
+    report.say(`note: the keys go to database 0; to keep their number, add --kvorum-db ${flags.db}`);
   if (isAddress(from)) {
-    const redis = await openRedis(from, "source", flags, context.env, report);
+    const redisAt = (db: number): Promise<Server> =>
+      openRedis(from, "source", { ...flags, db }, context.env, report);
+    const redis = await redisAt(flags.db ?? 0);
+    const others = furtherDatabases(redis.databases, flags);
     if (flags.live === true) return copyLive(redis, cluster, state, flags, report);
     const incarnation = await incarnationOf(redis);
-    const summary = await copyOnce(serverSource(redis, flags), cluster, flags, report);
+    const route = async (db: number): Promise<Route> => ({
+      source: serverSource(await redisAt(db), flags),
+      target: await clusterAt(db),
+    });
+    const first = { source: serverSource(redis, flags), target: cluster };
+    const summary = await copyOnce(first, () => Promise.all(others.map(route)), flags, report);
     // An empty source equals any target.
     checkSurvival(
       redis,
@@ -185,12 +234,15 @@ export async function runImport(
   let folder: string | undefined;
   const scratch = (): string => (folder = mkdtempSync(join(tmpdir(), "kvorum-import-")));
   try {
-    return await copyOnce(
-      await openFile(from, context.stdin, scratch, flags.db, report),
-      cluster,
-      flags,
-      report,
-    );
+    const sourceOf = await openFile(from, context.stdin, scratch, report);
+    const source = sourceOf(flags.db ?? 0);
+    const route = async (db: number): Promise<Route> => ({
+      source: sourceOf(db),
+      target: await clusterAt(db),
+    });
+    const further = (): Promise<Route[]> =>
+      Promise.all(furtherDatabases(source.databases ?? [], flags).map(route));
+    return await copyOnce({ source, target: cluster }, further, flags, report);
   } finally {
     if (folder !== undefined) rmSync(folder, { recursive: true, force: true });
   }
@@ -198,10 +250,18 @@ export async function runImport(
 
 export async function runExport(
   to: string,
-  flags: Flags,
+  given: Flags,
   context: CliContext,
   report: Report,
 ): Promise<string> {
+  const flags = withDatabaseOf(to, given);
+  if (isDatabase(flags.keyspace ?? ""))
+    throw usage(
+      `${flags.keyspace} is a database`,
+      `Export it with --kvorum-db ${databaseOfKeyspace(flags.keyspace!)}.`,
+    );
+  if (flags.keyspace !== undefined && (flags.kvorumDb ?? 0) !== 0)
+    throw usage("only database 0 consists of keyspaces", "Leave out --keyspace or --kvorum-db.");
   if (!isAddress(to) && (flags.dryRun ?? flags.compareOnly) === true)
     throw usage(
       "--dry-run and --compare-only are for an export to Redis",
@@ -209,14 +269,21 @@ export async function runExport(
     );
   if (flags.stripKeyspace === true && (flags.keyspace ?? "default") === "default")
     throw usage("--strip-keyspace has no name to take off", "Add --keyspace, with one other than default.");
-  const cluster = await openCluster(respAddresses(flags.address, context.env), report);
+  const clusterAt = (db: number): Promise<Server> =>
+    openCluster(respAddresses(flags.address, context.env), db, report);
+  const cluster = await clusterAt(flags.kvorumDb ?? 0);
   if (flags.keyspace !== undefined && !cluster.keyspaces.has(flags.keyspace))
     throw usage(`there is no keyspace ${flags.keyspace}`, "See them with: kvorum keyspace list");
   for (const { name, conflicts } of cluster.keyspaces.values())
     if (conflicts === "siblings" && (flags.keyspace ?? name) === name)
       report.say(`of concurrent values in the keyspace ${name}, only the latest is exported`);
-  const hidden = await hiddenKeys(cluster, flags);
-  const summary = await exportVisible(cluster, to, flags, context, report);
+  const hidden = cluster.db === 0 ? await hiddenKeys(cluster, flags) : new Map<string, number>();
+  const isWhole = (flags.keyspace ?? flags.kvorumDb) === undefined;
+  const others = await withKeys(isWhole ? cluster.databases.filter((db) => db !== 0) : [], clusterAt);
+  if (flags.db !== undefined)
+    for (const { db } of others.splice(0))
+      report.say(`note: database ${db} is left out; export it with --kvorum-db ${db}`);
+  const summary = await exportVisible(cluster, others, to, flags, context, report);
   if (hidden.size === 0) return summary;
   const counts = [...hidden].map(([name, keys]) => `${plural(keys, "key")} of default that ${name} hides`);
   const incomplete = `${summary}; left out: ${counts.join(", ")}`;
@@ -226,6 +293,15 @@ export async function runExport(
     `Run \`kvorum keyspace take-over ${[...hidden.keys()][0]}\` and export again, ` +
       "or accept that with --skip-unsupported.",
   );
+}
+
+async function withKeys(
+  databases: readonly number[],
+  open: (db: number) => Promise<Server>,
+): Promise<Server[]> {
+  const servers = await Promise.all(databases.map(open));
+  const sizes = await Promise.all(servers.map(({ link }) => link.call("DBSIZE")));
+  return servers.filter((_, at) => sizes[at] !== 0);
 }
 
 /** By keyspace: how many of the wanted keys no command can read. */
@@ -241,8 +317,10 @@ async function hiddenKeys({ link }: Server, flags: Flags): Promise<ReadonlyMap<s
   return new Map(counts.filter(([name]) => keyspace === "default" || keyspace === name));
 }
 
+/** `others`: further databases, which keep their numbers. */
 async function exportVisible(
   cluster: Server,
+  others: readonly Server[],
   to: string,
   flags: Flags,
   context: CliContext,
@@ -250,22 +328,32 @@ async function exportVisible(
 ): Promise<string> {
   const whole = serverSource(cluster, flags);
   const source = flags.stripKeyspace === true ? stripped(whole, `${flags.keyspace}:`.length) : whole;
-  if (isAddress(to))
-    return copyOnce(source, await openRedis(to, "target", flags, context.env, report), flags, report);
+  const first = { db: flags.db ?? 0, source };
+  const further = others.map((other) => ({ db: other.db, source: serverSource(other, flags) }));
+  if (isAddress(to)) {
+    const route = async ({ db, source }: typeof first): Promise<Route> => ({
+      source,
+      target: await openRedis(to, "target", { ...flags, db }, context.env, report),
+    });
+    return copyOnce(await route(first), () => Promise.all(further.map(route)), flags, report);
+  }
 
   const { prefix, functions, skipUnsupported } = choicesOf(flags);
   const unfit = new Findings(report, "cannot copy");
   let written = 0;
   async function* text(): AsyncGenerator<string> {
-    const count = report.counter("exporting", (await source.expectedKeys?.()) ?? 0);
     if (functions) yield* (await source.libraries()).map(libraryLine);
+    for (const database of [first, ...further]) yield* linesOf(database);
+  }
+  async function* linesOf({ db, source }: typeof first): AsyncGenerator<string> {
+    const count = report.counter("exporting", (await source.expectedKeys?.()) ?? 0);
     for await (const batch of inBatches(source.items())) {
       for (const item of batch) if (item.kind === "unfit") unfit.add(item.key, item.why);
       const pieces = batch.filter((item) => item.kind === "piece");
       const keys = pieces.filter(({ offset }) => offset === 0).length;
       written += keys;
       count(keys);
-      yield pieces.map((piece) => pieceLine({ ...piece, key: prefix + piece.key })).join("");
+      yield pieces.map((piece) => pieceLine({ ...piece, key: prefix + piece.key }, db)).join("");
     }
   }
   await saveText(to, text(), context.stdout, flags.existing === "replace");

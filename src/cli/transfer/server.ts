@@ -12,7 +12,7 @@ import { firstLine, type Remote } from "../remote/login.ts";
 import { connectResp, type RespConnection, type Words } from "../remote/resp-connection.ts";
 import { loginOf } from "../remote/target.ts";
 import { readTextFile } from "../input/text-file.ts";
-import { bytes, plural } from "../text/units.ts";
+import { bytes } from "../text/units.ts";
 import { stringsOf } from "../../data/types/value.ts";
 import { binaryOf, type Piece } from "./items.ts";
 import { Link, passes, textOf } from "./link.ts";
@@ -31,6 +31,8 @@ export interface Server {
   /** A Redis has none. */
   readonly keyspaces: ReadonlyMap<string, KeyspaceInfo>;
   readonly db: number;
+  /** The databases that may have keys, in ascending order. */
+  readonly databases: readonly number[];
   /** Of a cluster: an estimate, for showing progress. */
   countKeys?(keyspace: string): Promise<number | undefined>;
 }
@@ -44,6 +46,12 @@ export interface RedisFlags {
 }
 
 const REDIS_URL = /^redis(s?):\/\/(?:[^@/]*@)?(\[[^\]@]+\]|[^:/@?#]+)(?::(\d+))?(?:\/(\d{1,9})?)?$/i;
+
+/** The database that the address of a Redis names. */
+export function databaseIn(url: string): number | undefined {
+  const path = REDIS_URL.exec(url.trim())?.[4];
+  return path === undefined ? undefined : Number(path);
+}
 
 function accessTo(url: string, encrypted: boolean, flags: RedisFlags, env: Environment): Remote {
   const { redisPasswordFile: file, redisCa: ca, redisCert: cert, redisKey: key } = flags;
@@ -98,15 +106,14 @@ export async function openRedis(
   env: Environment,
   report: Report,
 ): Promise<Server> {
-  const [, tls, host, port = "6379", path] = REDIS_URL.exec(url.trim()) ?? [];
+  const [, tls, host, port = "6379"] = REDIS_URL.exec(url.trim()) ?? [];
   const address = host === undefined ? null : parseAddress(`${host}:${port}`);
   if (address === null)
     throw usage(
       `the ${role} is not the address of a Redis`,
       "Write redis://[user[:password]@]host[:port][/database], or rediss:// for TLS. In a password, @ is %40 and / is %2F.",
     );
-  const chosen = flags.db ?? (path === undefined ? undefined : Number(path));
-  const db = chosen ?? 0;
+  const db = flags.db ?? 0;
   const access = accessTo(url, tls !== "", flags, env);
   const link = new Link(`Redis at ${formatAddress(address)}`, () => logIn(address, access, db), report);
   await link.connect();
@@ -123,29 +130,11 @@ export async function openRedis(
   const [major = 0, minor = 0] = infoField(info, "redis_version").split(".").map(Number);
   if (major < 6)
     throw new CliError(`${link.name} is older than Redis 6`, "Upgrade it, or import its RDB file.");
-  if (role === "source") {
-    const sizes = [...info.matchAll(/^db(\d+):keys=(\d+)/gm)].map(
-      ([, at, keys]) => [Number(at), Number(keys)] as const,
-    );
-    checkDatabases(link.name, new Map(sizes), chosen);
-  }
+  const databases = [...info.matchAll(/^db(\d+):keys=/gm)].map(([, at]) => Number(at));
   const version = 100 * major + minor;
   // Every Valkey calls itself Redis 7.2.
   const fieldsExpire = version >= 704 || parseInt(infoField(info, "valkey_version")) >= 9;
-  return { link, version, fieldsExpire, identity: `${link.name}/${db}`, keyspaces: new Map(), db };
-}
-
-/** Refuses to merge databases, or to leave one behind, unless asked to. */
-export function checkDatabases(
-  name: string,
-  sizes: ReadonlyMap<number, number>,
-  chosen: number | undefined,
-): void {
-  if (chosen !== undefined || [...sizes.keys()].every((db) => db === 0)) return;
-  throw usage(
-    `${name} has ${[...sizes].map(([db, keys]) => `${plural(keys, "key")} in database ${db}`).join(", ")}`,
-    "Kvorum has keyspaces instead. Import one database at a time: --db 0, then --db 1 --prefix one:",
-  );
+  return { link, version, fieldsExpire, identity: `${link.name}/${db}`, keyspaces: new Map(), db, databases };
 }
 
 export const keyspaceOf = ({ keyspaces }: Server, key: string): KeyspaceInfo | undefined =>

@@ -106,14 +106,14 @@ const NEW_COMMANDS = [
   { prefix: "shard-promote", version: IN_SYNC_VERSION, what: "A promotion" },
 ] as const;
 
+const DATABASE = { version: DATABASES_VERSION, what: "A database other than 0" };
 const MIN_IN_SYNC = { version: IN_SYNC_VERSION, what: "minInSync" };
 
 /** What the command needs that older nodes do not know, if anything. */
 function requirementOf(catalog: Catalog, command: CatalogCommand): RequiredVersion | undefined {
   if (awaitsMinInSync(catalog, command)) return MIN_IN_SYNC;
   if (choosesGossip(command)) return { version: GOSSIP_OPTIONS_VERSION, what: "Choosing options of gossip" };
-  if (command.type === "keyspace-create" && isDatabase(command.spec.name))
-    return { version: DATABASES_VERSION, what: "A database other than 0" };
+  if (command.type === "keyspace-create" && isDatabase(command.spec.name)) return DATABASE;
   const placing = askedOfPlanner(command);
   if (placing !== null) return { version: PLANNER_VERSION, what: placing };
   return NEW_COMMANDS.find(({ prefix }) => command.type.startsWith(prefix));
@@ -217,6 +217,7 @@ export class Administration {
     const name = keyspaceOfDatabase(database);
     const opened = { ok: true, detail: `database ${database}` } as const;
     this.#withCurrentCatalog(done, (catalog) => {
+      if (clusterVersion(catalog) < DATABASES_VERSION) return done(this.#notUpgraded(DATABASE));
       const home = keyspaceNamed(catalog, DEFAULT_KEYSPACE);
       if (!creates || keyspaceNamed(catalog, name) !== undefined) return done(opened);
       if (home === undefined) return done(failed("no-leader", "The cluster is still starting."));

@@ -22,25 +22,19 @@ export const ALL_DATABASES: readonly number[] = Array.from({ length: DATABASES }
 export const crossesDatabases = ({ name }: Command): boolean =>
   name === "move" || name === "copy" || name === "swapdb" || name === "flushall";
 
-/** Why the client cannot use this database, or null. */
-export function refuseDatabase({ cluster, server }: Session, database: number, name: string): Failure | null {
-  if (database === 0) return null;
-  if (cluster !== null) return notInClusterMode(name);
-  return (server.node.clusterVersion ?? DATABASES_VERSION) >= DATABASES_VERSION
-    ? null
-    : failureReply("upgrade-pending", "Databases other than 0 need all nodes upgraded.");
-}
-
 export const notInClusterMode = (name: string): Failure =>
   new Failure(
     `ERR ${name === "copy" ? "Copying to another database" : name.toUpperCase()} is not allowed in cluster mode`,
   );
 
-/** The database that SELECT chooses. */
+/**
+ * The database that SELECT chooses. Some clients go on in database 0 if it fails, so a node that is starting or
+ * awaits an upgrade accepts it, and refuses the commands that follow.
+ */
 export function chosenDatabase(session: Session, [index]: Args): number | Failure {
   const database = parseDatabase(index!);
   if (database instanceof Failure) return database;
-  return refuseDatabase(session, database, "select") ?? database;
+  return database !== 0 && session.cluster !== null ? notInClusterMode("select") : database;
 }
 
 interface Placed {
@@ -61,8 +55,8 @@ export function placeIn(session: Session, database: number, command: Command, gi
   const call = command.name === "move" ? moveFrom(database, given) : copyFrom(database, given);
   if (call instanceof Failure) return failing(call);
   const target = call.args[call.spec.keys(call.args)[1]!]!;
-  const refusal = refuseDatabase(session, databaseOf(target), command.name);
-  return refusal === null ? { command: { ...command, spec: call.spec }, args: call.args } : failing(refusal);
+  if (session.cluster !== null && databaseOf(target) !== 0) return failing(notInClusterMode("copy"));
+  return { command: { ...command, spec: call.spec }, args: call.args };
 }
 
 /** As in Redis, such an error does not discard a transaction. */
@@ -97,7 +91,7 @@ export function missingDatabases(
   { command, args }: Placed,
 ): Missing | null {
   const { node } = session.server;
-  if ((node.clusterVersion ?? 0) < DATABASES_VERSION) return null;
+  if (command.name === "flushall" && (node.clusterVersion ?? 0) < DATABASES_VERSION) return null;
   const keyless = command.kind === "ordered" ? command.databases?.(args, database) : undefined;
   const named = keyless ?? new Set(keyPositions(command, args).map((at) => databaseOf(args[at]!)));
   const isScript = command.kind === "data" && command.spec.script !== undefined;

@@ -11,7 +11,7 @@ import { onEach } from "../../../node/calls/on-each.ts";
 import { noCommand, scriptHomeOf } from "../authorise.ts";
 import { NO_SHARDS } from "../cluster/view.ts";
 import { printable } from "../failures.ts";
-import type { ImmediateCommand, OrderedCommand, Session } from "../session.ts";
+import type { ImmediateCommand, Session } from "../session.ts";
 import { bulk, container, type Subcommand, word } from "../values.ts";
 import { firstFailure, onShard } from "./shards.ts";
 

@@ -13,7 +13,7 @@ import type { KvorumNode } from "../../../node/api.ts";
 import { DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
 import { shardOfKey } from "../../../core/placement/layout.ts";
 import { NO_SHARDS } from "../cluster/view.ts";
-import { notInClusterMode, refuseDatabase } from "../databases.ts";
+import { notInClusterMode } from "../databases.ts";
 import type { OrderedCommand, Session, TranslatedRead } from "../session.ts";
 import { integer } from "../values.ts";
 import { withCurrentKeyspaces } from "./current-keyspaces.ts";
@@ -72,8 +72,6 @@ function parseIndexes(args: Args): readonly number[] | Failure {
 function swap(session: Session, args: Args): TranslatedRead | Failure {
   const databases = session.cluster === null ? parseIndexes(args) : notInClusterMode("swapdb");
   if (databases instanceof Failure) return databases;
-  const refusal = refuseDatabase(session, Math.max(...databases), "swapdb");
-  if (refusal !== null) return refusal;
   if (databases[0] !== databases[1])
     return callOver(".swap-shards", shardsOf(session.server.node, "SWAPDB", databases));
   // Nothing changes, but a transaction needs a call for each of its commands.
