@@ -62,6 +62,7 @@ export const databaseCommands: readonly CommandSpec[] = [
     doc: ["generic", "1.0.0", "Moves a key to another database, unless that has it"],
     arity: 3,
     keyFlags: ["RW access update"],
+    forClients: false,
     validate: ([, index]) => failureOrNull(parseDatabase(index!)),
   }),
   moveBetween,

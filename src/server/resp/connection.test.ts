@@ -165,7 +165,7 @@ describe("transactions", () => {
   });
 
   test("an error while queueing discards everything", async () => {
-    for (const wrong of [["NOSUCH"], ["GET"], ["FLUSHALL"], ["HELLO", "3"]]) {
+    for (const wrong of [["NOSUCH"], ["GET"], ["WAIT", 0, 0], ["HELLO", "3"]]) {
       const replies = await client.pipeline(["MULTI"], ["SET", "a", 1], wrong, ["EXEC"], ["GET", "a"]);
       expect(String(replies[2])).toMatch(/^-ERR /);
       expect(replies.slice(3)).toEqual([ABORTED, null]);
