@@ -89,7 +89,7 @@ test("messages and keyspace notifications come once, and not from a script that 
   await listener.config("SET", "notify-keyspace-events", "E$");
   await listener.subscribe("news", "__keyevent@0__:set");
   const script =
-    "redis.call('publish', 'news', ARGV[1]) redis.call('set', KEYS[1] .. ARGV[1], 1) while ARGV[2] do end";
+    "redis.call('publish', 'news', ARGV[1]) redis.call('set', KEYS[1] .. ARGV[1], 1) local s = ARGV[2] while s do s = s .. s end";
   await client.eval(script, 1, "{k}", "a");
   await expect(client.eval(script, 1, "{k}", "b", "for ever")).rejects.toThrow(/^SCRIPTLIMIT/);
   await client.multi().eval(script, 1, "{k}", "c").exec();

@@ -1,7 +1,7 @@
 /** Generated scripts on our engine and on Debian's lua5.1 or redis-server: results and error messages must be the same. */
 import { execFileSync } from "node:child_process";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { evaluate } from "../../src/data/lua/lua.testkit.ts";
+import { evaluate, inPieces } from "../../src/data/lua/lua.testkit.ts";
 import { type RunningRedis, startRedis } from "../differential/redis.testkit.ts";
 import { extent, seeds } from "../extent.ts";
 import { elementary, type Generator, OF_REDIS, STANDARD } from "./calls.testkit.ts";
@@ -39,6 +39,22 @@ for i, source in ipairs(cases) do
 end
 return table.concat(lines, "\n")`;
 
+const COROUTINES = [
+  "local f = coroutine.wrap(function(...) log(...) log(coroutine.yield(1, nil)) return 3, 4 end) log(f(7, 8)) log(f(nil, 9)) f()",
+  "local c = coroutine.create(function() error({1}) end) log(coroutine.resume(c)) log(coroutine.status(c), coroutine.resume(c))",
+  "local f = coroutine.wrap(function() local x x.y = 1 end) f()",
+  "local a, b a = coroutine.create(function() log(coroutine.resume(b)) end) b = coroutine.create(function() log(coroutine.status(a), coroutine.status(b), coroutine.running() == b, coroutine.resume(a)) log(coroutine.resume(b)) end) log(coroutine.resume(a))",
+  "local function walk(n) if n > 0 then walk(n - 1) coroutine.yield(n) return walk(n - 1) end end for n in coroutine.wrap(function() walk(4) end) do log(n) end",
+  "local function loop(n) if n % 500 == 0 then coroutine.yield(n) end return loop(n + 1) end local f = coroutine.wrap(loop) log(f(1), f(), f(), f())",
+  "local t = setmetatable({}, {__index = function() coroutine.yield() end}) log(coroutine.resume(coroutine.create(function() return t.x end)))",
+  "local f = coroutine.wrap(function() for i = 1, 2 do coroutine.yield(i) end end) local t = setmetatable({}, {__index = function() return f() end}) log(t.x, t.y, t.z)",
+  "log(coroutine.running()) coroutine.yield()",
+  "local c = coroutine.create(function() end) log(type(c), tostring(c):sub(1, 7), ({[c] = 1})[c]) c()",
+  "local c = coroutine.create(function() end) log(pcall(function() return c.x end)) table.sort({}, c)",
+  "coroutine.create(1)",
+  "coroutine.resume(log)",
+];
+
 type Engine = (script: string) => string | Promise<string>;
 
 async function differences(
@@ -51,7 +67,11 @@ async function differences(
     const dice = new Dice(seed);
     const cases = Array.from({ length: CASES }, () => generate(dice));
     const script = `local cases = {${cases.map(quote).join(",")}}${DRIVER}`;
-    const ours = String(evaluate(script)[0]).split("\n");
+    // A script may start over in the other form, so not even the memory that it has used may differ.
+    const measured = `${script}, collectgarbage("count")`;
+    const direct = evaluate(measured);
+    expect(inPieces(measured, {}, { steps: 1000, maxSteps: 1e9 }).results).toEqual(direct);
+    const ours = String(direct[0]).split("\n");
     const theirs = (await other(script)).split("\n");
     expect(theirs).toHaveLength(CASES);
     cases.forEach((source, i) => {
@@ -73,6 +93,11 @@ describe.skipIf(lacks("lua5.1"))("as lua5.1", () => {
     Object.entries({ programs: program, "syntax errors": syntaxError, literals: literal, ...STANDARD }),
   )("%s", async (_, generate) => {
     expect(await differences(generate, lua)).toEqual([]);
+  });
+
+  test("coroutines", () => {
+    const script = `local cases = {${COROUTINES.map((source) => quote(`local log = ... ${source}`)).join(",")}}${DRIVER}`;
+    expect(String(inPieces(script).results[0]).split("\n")).toEqual(String(lua(script)).split("\n"));
   });
 
   test("elementary functions, up to the rounding errors of the C library", async () => {

@@ -8,3 +8,5 @@ export function compile(): never {
 export const createGlobals = (): LuaTable => LuaTable.of({});
 
 export const protectGlobals = (table: LuaTable): LuaTable => table;
+
+export const coroutine = undefined;

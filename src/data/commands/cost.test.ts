@@ -234,7 +234,8 @@ describe("a script", () => {
   const replyOf = (source: string, version?: number): string =>
     textOf((measure(shard, [alone(script(source))], version).replies[0] as Reply[])[0]);
   // The script's own reads use up all but some 30,000 of its accesses.
-  const nearlySpent = "for i = 1, 3770 do redis.call('STRLEN', 'large') end ";
+  const spending = (reads: number): string => `for i = 1, ${reads} do redis.call('STRLEN', 'large') end `;
+  const nearlySpent = spending(19_330);
 
   const LCS = "redis.call('LCS', 'text', 'text', 'LEN')";
 
@@ -248,7 +249,8 @@ describe("a script", () => {
   });
 
   test("is charged as before in the log of an older version", () => {
-    expect(replyOf(`${nearlySpent} for i = 1, 5 do ${LCS} end`, 4)).toBe("done");
+    expect(replyOf(`${spending(3770)} for i = 1, 5 do ${LCS} end`, 4)).toBe("done");
+    expect(replyOf(nearlySpent)).toBe("done");
   });
 
   test("is charged also within a transaction that is all or nothing", () => {

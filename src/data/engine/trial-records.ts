@@ -23,6 +23,11 @@ export class TrialRecords implements RecordWriter {
     return changed === null ? -1 : (changed[0] ?? 0);
   }
 
+  /** What was written here: null for a deletion, and undefined if nothing was. */
+  changed(space: string, id: string): Uint8Array | null | undefined {
+    return this.#changes.get(space)?.get(id);
+  }
+
   put(space: string, id: string, value: Uint8Array | null): void {
     const changes = this.#changes.get(space) ?? new Map<string, Uint8Array | null>();
     this.#changes.set(space, changes.set(id, value));

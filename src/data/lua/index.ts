@@ -1,19 +1,22 @@
 /** Lua 5.1 for a replicated state machine: see README.md. */
-export { compile } from "./compiler/compile.ts";
+export { compile, type Form } from "./compiler/compile.ts";
 export { checkNumber, checkString } from "./library/arguments.ts";
-export { createGlobals, protectGlobals } from "./library/globals.ts";
+export { coroutine, createGlobals, protectGlobals } from "./library/globals.ts";
 export { formatNumber } from "./numbers/text.ts";
-export { call } from "./runtime/calls.ts";
+export { call, calling } from "./runtime/callbacks.ts";
+export { first } from "./runtime/calls.ts";
+export { ResumableRun, suspend } from "./runtime/resumable.ts";
 export {
   allocate,
   charge,
   fail,
   LuaError,
   LuaLimit,
+  payForReading,
   run,
   type RunOptions,
   stepsLeft,
   useGlobals,
 } from "./runtime/state.ts";
-export { type LuaFunction, LuaTable, type Results, type Value } from "./runtime/table.ts";
+export { type LuaFunction, LuaTable, type Results, type Routine, type Value } from "./runtime/table.ts";
 export { toNumber, typeOf } from "./runtime/values.ts";

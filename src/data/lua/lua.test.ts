@@ -13,7 +13,7 @@ import {
   stepsLeft,
   useGlobals,
 } from "./index.ts";
-import { AMPLE, evaluate } from "./lua.testkit.ts";
+import { AMPLE, evaluate, inPieces } from "./lua.testkit.ts";
 
 function thrown(body: () => unknown): unknown {
   try {
@@ -130,9 +130,8 @@ describe("limits", () => {
     const script = `local o = {} local function f(...) ${source} end
       setmetatable(o, {__index = f, __newindex = f, __add = f, __lt = f, __call = f, __tostring = f}) f()`;
     const ballast = Array.from({ length: 300_000 / 8 });
-    expect(thrown(() => Reflect.apply(() => evaluate(script), undefined, ballast))).toMatchObject({
-      limit: "depth",
-    });
+    for (const how of [() => evaluate(script), () => inPieces(script, {}, { steps: 1e4, maxSteps: 1e9 })])
+      expect(thrown(() => Reflect.apply(how, undefined, ballast))).toMatchObject({ limit: "depth" });
   });
 
   test.each([
@@ -215,7 +214,7 @@ describe("isolation", () => {
         visit(getmetatable(t)) table.foreach(t, function(_, v) visit(v) end)
       end
       visit(_G) visit(getmetatable("")) return tables, writable`);
-    expect({ tables, writable }).toEqual({ tables: 10, writable: 0 });
+    expect({ tables, writable }).toEqual({ tables: 11, writable: 0 });
   });
 
   test.each(["__proto__", "constructor", "array", "process", "this", "vm", "K", "r0"])(

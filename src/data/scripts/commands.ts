@@ -157,7 +157,7 @@ function* runScript(
   } catch (error) {
     if (!(error instanceof LuaLimit || error instanceof ScriptLimit)) throw error;
     workspace.discard();
-    return [limitFailure(error.limit), isNew, [], execution.logged];
+    return [limitFailure(error.limit, workspace.limits), isNew, [], execution.logged];
   } finally {
     // Count the script towards the total cost of an enclosing transaction.
     context.meter.charge(workspace.accesses);

@@ -13,7 +13,16 @@ import {
   SetReply,
   Status,
 } from "../../core/reply.ts";
-import { allocate, charge, formatNumber, LuaError, LuaTable, typeOf, type Value } from "../lua/index.ts";
+import {
+  allocate,
+  charge,
+  formatNumber,
+  LuaError,
+  LuaTable,
+  payForReading,
+  typeOf,
+  type Value,
+} from "../lua/index.ts";
 import { quoted, quotedAtEnd } from "../engine/failures.ts";
 import { LONG_MIN } from "../engine/numbers.ts";
 import { MAX_OUTPUT_BYTES, MAX_REPLY_DEPTH, ScriptLimit } from "./limits.ts";
@@ -36,8 +45,11 @@ export function raise(message: string): never {
 }
 
 /** Where Lua takes a number for a string. */
-export const textOf = (value: Value): string | undefined =>
-  typeof value === "number" ? formatNumber(value) : typeof value === "string" ? value : undefined;
+export function textOf(value: Value): string | undefined {
+  if (typeof value !== "string") return typeof value === "number" ? formatNumber(value) : undefined;
+  payForReading(value);
+  return value;
+}
 
 export function messageOf({ value }: LuaError): string {
   if (value instanceof LuaTable) return quoted(textOf(value.get("err")) ?? "ERR unknown error");

@@ -1,19 +1,33 @@
 /**
- * One execution of a script. A command can suspend, to load a range or to yield to other requests, but Lua
- * code cannot. In that case the pass through the Lua code is abandoned, the command is finished, and the next
- * pass replays the recorded replies up to that point. So each command runs once, and most scripts need one
- * pass.
+ * One execution of a script, in one or more *passes* through its Lua code.
+ *
+ * The first pass is a direct run, which is fastest but cannot be suspended. It is abandoned if it gets long,
+ * creates a coroutine, or meets a command that has to wait. The next pass is a resumable run, which works in
+ * pieces and waits in place. It gets the recorded replies up to that point, so each command runs once.
+ *
+ * A resumable run cannot wait in a metamethod, and is abandoned there too. Under `OLD_LIMITS` all passes are
+ * direct.
  */
 import { binaryBytes } from "../../core/bytes.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import {
   call,
+  calling,
   charge,
+  coroutine,
   createGlobals,
+  first,
   LuaError,
+  type LuaFunction,
+  LuaLimit,
   LuaTable,
+  payForReading,
+  ResumableRun,
+  type Routine,
   run,
+  type RunOptions,
   stepsLeft,
+  suspend,
   useGlobals,
   type Value,
 } from "../lua/index.ts";
@@ -21,10 +35,17 @@ import type { Args } from "../engine/contract.ts";
 import { type LoadStep, PAUSE, type PauseStep, type Task } from "../engine/work.ts";
 import { luaString, messageOf, type Protocol, toReply } from "./conversions.ts";
 import type { Dispatcher } from "./dispatcher.ts";
-import { MAX_MEMORY_BYTES, MAX_REPLAYED_STEPS, MAX_STEPS, ScriptLimit } from "./limits.ts";
+import {
+  MAX_DIRECT_STEPS,
+  MAX_RECORDED_STEPS,
+  MAX_REPLAYED_STEPS,
+  OLD_LIMITS,
+  PIECES,
+  ScriptLimit,
+} from "./limits.ts";
 import type { Program } from "./programs.ts";
-import { type Caller, redisTable } from "./redis-table.ts";
-import { functionsOf } from "./registration.ts";
+import { type Caller, redisFields, VALKEY_FIELDS } from "./redis-table.ts";
+import { functionsOf, loadingGlobals } from "./registration.ts";
 
 export interface Invocation {
   /** A script with its flags, or a library with its name. */
@@ -42,8 +63,10 @@ const MAY_WRITE = new Failure("ERR Can not execute a script with write flag usin
 
 const MAX_LOG_LINES = 100;
 const STEPS_PER_WORD = 4;
+/** For a pause of a command that cannot be taken: about as long as the work since the previous one. */
+const STEPS_PER_OMITTED_PAUSE = 1_000_000;
 
-/** Thrown through the Lua code to suspend it. Not an `Error`, as stack traces are slow. */
+/** A command that has to wait. It is thrown to abandon a pass, but is not an `Error`, as stack traces are slow. */
 class Suspension {
   readonly #task: Task<Reply>;
   readonly #first: LoadStep | PauseStep;
@@ -58,47 +81,105 @@ class Suspension {
     while (step.done !== true) step = this.#task.next(yield step.value);
     return step.value;
   }
+
+  finishAtOnce(): Reply {
+    const task = this.finish();
+    for (;;) {
+      const { done, value } = task.next();
+      if (done === true) return value;
+      if (value.type === "load") throw new ScriptLimit("wait");
+      charge(STEPS_PER_OMITTED_PAUSE);
+    }
+  }
 }
 
 const isTask = (started: Reply | Task<Reply>): started is Task<Reply> =>
   typeof started === "object" && started !== null && "next" in started;
 
 const running: { caller: Caller | null } = { caller: null };
-const newGlobals = (): LuaTable => createGlobals({ redis: redisTable(() => running.caller!) });
-const SCRIPT_GLOBALS = newGlobals();
-const FUNCTION_GLOBALS = newGlobals();
+const REDIS_FIELDS = redisFields(() => running.caller!);
+const SERVER = LuaTable.of({ ...REDIS_FIELDS, ...VALKEY_FIELDS });
+
+function globalsWith(
+  extra: Readonly<Record<string, Value>>,
+  isUpgraded: boolean,
+): Readonly<Record<"ofScripts" | "ofFunctions" | "ofLibraries", LuaTable>> {
+  const ofScripts = createGlobals(extra);
+  // Adding an entry is charged, which must not fall to the first script of a process.
+  for (const name of ["KEYS", "ARGV"]) ofScripts.define(name, false);
+  return { ofScripts, ofFunctions: createGlobals(extra), ofLibraries: loadingGlobals(isUpgraded) };
+}
+
+const GLOBALS = globalsWith({ redis: SERVER, server: SERVER, coroutine }, true);
+const OLD_GLOBALS = globalsWith({ redis: LuaTable.of(REDIS_FIELDS) }, false);
+
+/** A pass was abandoned, and no command is unfinished. */
+const TOO_LONG = Symbol("too long for a direct run");
+
+type Entry = readonly [target: Value, args: readonly Value[]];
 
 export class Execution implements Caller {
   protocol: Protocol = 2;
   logged: (readonly [level: number, text: Uint8Array])[] = [];
   readonly #invocation: Invocation;
   readonly #dispatcher: Dispatcher;
-  readonly #replies: Reply[] = [];
+  readonly #isUpgraded: boolean;
+  readonly #globals: typeof GLOBALS;
+  /** Null once the script is too far along to start over. */
+  #replies: Reply[] | null = [];
   #name: string;
+  #keys: LuaTable | undefined;
+  #args: LuaTable | undefined;
+  #isResumable = false;
+  /** The step limit of this pass. */
+  #steps = 0;
   /** Calls made in this pass. */
   #calls = 0;
   #replayedSteps = 0;
+  /** The command that a resumable pass waits for, and then its reply. */
+  #waiting: Suspension | null = null;
+  #awaited: Reply = null;
 
   constructor(invocation: Invocation, dispatcher: Dispatcher) {
     this.#invocation = invocation;
     this.#dispatcher = dispatcher;
     this.#name = invocation.name;
+    this.#isUpgraded = dispatcher.records.limits !== OLD_LIMITS;
+    this.#globals = this.#isUpgraded ? GLOBALS : OLD_GLOBALS;
   }
 
   /** Throws `LuaLimit` or `ScriptLimit`. */
   *result(): Task<Reply> {
     for (;;) {
-      const outcome = this.#pass();
-      if (!(outcome instanceof Suspension)) return outcome;
-      this.#replies.push(yield* outcome.finish());
+      const outcome = this.#isResumable ? yield* this.#resumablePass() : this.#directPass();
+      if (outcome instanceof Suspension) this.#replies!.push(yield* outcome.finish());
+      else if (outcome !== TOO_LONG) return outcome;
+      this.#isResumable = this.#isUpgraded;
       yield PAUSE;
     }
   }
 
-  call(words: readonly Value[]): Reply {
+  call(words: readonly Value[]): Reply | undefined {
     chargeFor(words);
-    if (this.#calls === this.#replies.length) this.#replies.push(this.#perform(words));
-    return this.#replies[this.#calls++]!;
+    if (this.#replies !== null && this.#calls < this.#replies.length) return this.#replies[this.#calls++]!;
+    const started = this.#dispatcher.start(words, this.protocol);
+    if (!isTask(started)) return this.#record(started);
+    const { done, value } = started.next();
+    if (done === true) return this.#record(value);
+    const suspension = new Suspension(started, value);
+    if (!this.#isResumable) this.#abandon(suspension);
+    this.#waiting = suspension;
+    return undefined;
+  }
+
+  awaitReply(then: (reply: Reply) => Value): Routine {
+    const withoutSuspending = (): void => {
+      const suspension = this.#waiting!;
+      this.#waiting = null;
+      if (this.#replies !== null) this.#abandon(suspension);
+      this.#awaited = suspension.finishAtOnce();
+    };
+    return suspend(withoutSuspending, () => then(this.#record(this.#awaited)));
   }
 
   mayCall(words: readonly Value[]): boolean | Failure {
@@ -110,52 +191,103 @@ export class Execution implements Caller {
     if (this.logged.length < MAX_LOG_LINES) this.logged.push([level, binaryBytes(text)]);
   }
 
-  #perform(words: readonly Value[]): Reply {
-    const started = this.#dispatcher.start(words, this.protocol);
-    if (!isTask(started)) return started;
-    const { done, value } = started.next();
-    if (done === true) return value;
-    this.#replayedSteps += MAX_STEPS - stepsLeft();
-    throw this.#replayedSteps > MAX_REPLAYED_STEPS
-      ? new ScriptLimit("replays")
-      : new Suspension(started, value);
+  #record(reply: Reply): Reply {
+    this.#calls++;
+    if (this.#isResumable && this.#steps - stepsLeft() > MAX_RECORDED_STEPS) this.#replies = null;
+    this.#replies?.push(reply);
+    return reply;
   }
 
-  #pass(): Reply | Suspension {
+  #abandon(suspension: Suspension): never {
+    this.#replayedSteps += this.#steps - stepsLeft();
+    throw this.#replayedSteps > MAX_REPLAYED_STEPS ? new ScriptLimit("replays") : suspension;
+  }
+
+  #beginPass(): RunOptions {
+    const { limits, conditions } = this.#dispatcher.records;
     this.protocol = 2;
     this.logged = [];
     this.#calls = 0;
+    this.#steps = this.#isUpgraded && !this.#isResumable ? MAX_DIRECT_STEPS : limits.steps;
+    return {
+      globals: this.#globals.ofScripts,
+      steps: this.#steps,
+      memoryBytes: limits.memoryBytes,
+      seed: conditions.seed,
+      defersCopies: this.#isUpgraded,
+    };
+  }
+
+  #directPass(): Reply | Suspension | typeof TOO_LONG {
     running.caller = this;
-    const { seed } = this.#dispatcher.records.conditions;
     try {
-      return run({ globals: SCRIPT_GLOBALS, steps: MAX_STEPS, memoryBytes: MAX_MEMORY_BYTES, seed }, () =>
-        this.#enter(),
-      );
+      return run(this.#beginPass(), () => {
+        const entry = this.#enter(this.#invocation.program.chunk);
+        return entry instanceof Failure ? entry : toReply(call(entry[0], entry[1])[0], this.protocol);
+      });
     } catch (error) {
-      if (error instanceof Suspension) return error;
-      if (!(error instanceof LuaError)) throw error;
-      return new Failure(`${messageOf(error)} script: ${this.#name}, on @${error.chunk}:${error.line}.`);
+      const isTooLong = error instanceof LuaLimit && (error.limit === "steps" || error.limit === "piece");
+      return isTooLong && this.#isUpgraded ? TOO_LONG : this.#outcomeOf(error);
     } finally {
       running.caller = null;
     }
   }
 
-  #enter(): Reply {
+  *#resumablePass(): Task<Reply | Suspension> {
+    const result: { reply: Reply } = { reply: null };
+    const main = this.#main(this.#invocation.program.resumable(), result);
+    const pass = new ResumableRun(this.#beginPass(), PIECES, main);
+    for (;;) {
+      yield PAUSE;
+      running.caller = this;
+      if (this.#keys !== undefined) this.#defineArguments();
+      try {
+        if (pass.resume()) return result.reply;
+      } catch (error) {
+        return this.#outcomeOf(error);
+      } finally {
+        running.caller = null;
+      }
+      if (this.#waiting !== null) this.#awaited = yield* this.#waiting.finish();
+      this.#waiting = null;
+    }
+  }
+
+  *#main(chunk: LuaFunction, result: { reply: Reply }): Routine {
+    const entry = this.#enter(chunk);
+    result.reply =
+      entry instanceof Failure ? entry : toReply(first(yield calling(entry[0], entry[1])), this.protocol);
+    return undefined;
+  }
+
+  #outcomeOf(error: unknown): Failure | Suspension {
+    if (error instanceof Suspension) return error;
+    if (!(error instanceof LuaError)) throw error;
+    return new Failure(`${messageOf(error)} script: ${this.#name}, on @${error.chunk}:${error.line}.`);
+  }
+
+  /** The globals are shared with the scripts of other shards, which run between the pieces. */
+  #defineArguments(): void {
+    this.#globals.ofScripts.define("KEYS", this.#keys);
+    this.#globals.ofScripts.define("ARGV", this.#args);
+  }
+
+  /** Prepares the globals, and returns the call that runs the script. */
+  #enter(chunk: LuaFunction): Entry | Failure {
     const { program, name } = this.#invocation;
     const keys = new LuaTable(this.#invocation.keys.map(luaString));
     const args = new LuaTable(this.#invocation.args.map(luaString));
     if (typeof program.heading !== "string") {
-      SCRIPT_GLOBALS.define("KEYS", keys);
-      SCRIPT_GLOBALS.define("ARGV", args);
-      return this.#adopt(program.heading) ?? toReply(call(program.chunk, [])[0], this.protocol);
+      this.#keys = keys;
+      this.#args = args;
+      this.#defineArguments();
+      return this.#adopt(program.heading) ?? [chunk, []];
     }
-    const registered = functionsOf(program.chunk).get(name.toLowerCase());
+    const registered = functionsOf(chunk, this.#globals.ofLibraries).get(name.toLowerCase());
     if (registered === undefined) return NO_FUNCTION;
     this.#name = registered.name;
-    useGlobals(FUNCTION_GLOBALS);
-    return (
-      this.#adopt(registered.flags) ?? toReply(call(registered.callback, [keys, args])[0], this.protocol)
-    );
+    useGlobals(this.#globals.ofFunctions);
+    return this.#adopt(registered.flags) ?? [registered.callback, [keys, args]];
   }
 
   /** A script that declares no flags is trusted by `EVAL_RO` until it tries to write. */
@@ -169,6 +301,10 @@ export class Execution implements Caller {
 /** Also charged when the reply is replayed, so that suspending does not add to the budget. */
 function chargeFor(words: readonly Value[]): void {
   let steps = STEPS_PER_WORD * words.length;
-  for (const word of words) if (typeof word === "string") steps += word.length >>> 2;
+  for (const word of words) {
+    if (typeof word !== "string") continue;
+    steps += word.length >>> 2;
+    payForReading(word);
+  }
   charge(steps);
 }

@@ -2,19 +2,20 @@
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../core/records.ts";
 import { Failure } from "../../core/reply.ts";
-import { LuaError, LuaLimit, run } from "../lua/index.ts";
+import { LuaError, LuaLimit, type LuaTable, run } from "../lua/index.ts";
 import type { Args } from "../engine/contract.ts";
 import { copyOf } from "../engine/header.ts";
 import { messageOf } from "./conversions.ts";
-import { MAX_MEMORY_BYTES, MAX_STEPS } from "./limits.ts";
+import { OLD_LIMITS } from "./limits.ts";
 import { libraries, refuseLongSource } from "./programs.ts";
-import { functionsOf, LOADING_GLOBALS, type Registered } from "./registration.ts";
+import { functionsOf, loadingGlobals, type Registered } from "./registration.ts";
 import { sha1 } from "./sha1.ts";
 
 export const SPACE = "u";
 
 export const MAX_FUNCTIONS = 2000;
 export const MAX_BYTES = 4 * 1024 * 1024;
+const MAX_LOADING_STEPS = 500_000;
 export const TOO_MANY = new Failure(
   `ERR All libraries together may have ${MAX_FUNCTIONS} functions and ${MAX_BYTES} bytes`,
 );
@@ -49,12 +50,14 @@ export function* loadLibraries(
   records: RecordWriter,
   policy: string,
   sources: Args,
+  isUpgraded: boolean,
 ): Generator<void, Args | Failure> {
   let kept = policy === "flush" ? [] : allLibraries(records);
   const added = new Map<Library, Uint8Array>();
   for (const source of sources) {
     const library =
-      refuseLongSource(source) ?? inspect(source, policy === "replace" ? [...added.keys()] : kept);
+      refuseLongSource(source) ??
+      inspect(source, policy === "replace" ? [...added.keys()] : kept, loadingGlobals(isUpgraded));
     yield;
     if (library instanceof Failure) return library;
     const others = kept.filter(({ name }) => name !== library.name);
@@ -84,7 +87,7 @@ export function keepOnly(records: RecordWriter, kept: readonly Library[]): void 
   records.put(SPACE, "i", binaryBytes(JSON.stringify(kept)));
 }
 
-function inspect(source: Uint8Array, existing: readonly Library[]): Library | Failure {
+function inspect(source: Uint8Array, existing: readonly Library[], globals: LuaTable): Library | Failure {
   const sha = sha1(source);
   const program = libraries.get(sha, () => source);
   if (program instanceof Failure) return program;
@@ -93,8 +96,8 @@ function inspect(source: Uint8Array, existing: readonly Library[]): Library | Fa
     return new Failure(`ERR Library '${heading}' already exists`);
   try {
     // Every call repeats this work.
-    const budget = { globals: LOADING_GLOBALS, steps: MAX_STEPS / 10, memoryBytes: MAX_MEMORY_BYTES };
-    const registered = run(budget, () => functionsOf(chunk));
+    const budget = { globals, steps: MAX_LOADING_STEPS, memoryBytes: OLD_LIMITS.memoryBytes };
+    const registered = run(budget, () => functionsOf(chunk, globals));
     if (registered.size === 0) return new Failure("ERR No functions registered");
     const functions = [...registered.values()].map(({ name, description, flags }) => ({
       name,

@@ -11,39 +11,70 @@ const MIB = 1024 * 1024;
 export const SCRIPTS_VERSION = 4;
 
 export const MAX_SOURCE_BYTES = 128 * 1024;
-/** Step limit for one pass through the Lua code, which cannot be interrupted. */
-export const MAX_STEPS = 5_000_000;
-export const MAX_MEMORY_BYTES = 64 * MIB;
-/** Step limit for all passes together. */
-export const MAX_REPLAYED_STEPS = 10 * MAX_STEPS;
-/** Records that its commands read or write, large ones several times; or their steps, if those are more. */
-export const MAX_ACCESSES = 1_000_000;
-/** A script yields to other requests after this many accesses. */
-export const ACCESSES_PER_TURN = 20_000;
+
+export interface Limits {
+  readonly steps: number;
+  /** All that the Lua code allocates. */
+  readonly memoryBytes: number;
+  /** Records that its commands read or write, large ones several times; or their steps, if those are more. */
+  readonly accesses: number;
+  /** A script lets other requests run after this many accesses. */
+  readonly accessesPerTurn: number;
+}
+
+/** For entries that were proposed before all nodes had `COSTS_VERSION`. Their Lua code cannot pause. */
+export const OLD_LIMITS: Limits = {
+  steps: 5_000_000,
+  memoryBytes: 64 * MIB,
+  accesses: 1_000_000,
+  accessesPerTurn: 20_000,
+};
+
+export const LIMITS: Limits = {
+  steps: 200_000_000,
+  memoryBytes: 384 * MIB,
+  accesses: 5_000_000,
+  accessesPerTurn: 4000,
+};
+
+/** A script that takes more steps starts over in the form that can pause. */
+export const MAX_DIRECT_STEPS = 500_000;
+/** Only one call of a library function or a metamethod can make a piece longer than `steps`. */
+export const PIECES = { steps: 100_000, maxSteps: 20_000_000 };
+/** A script can start over until it has taken so many steps. Its replies are not kept beyond that. */
+export const MAX_RECORDED_STEPS = 5_000_000;
+/** Step limit for all abandoned passes together. */
+export const MAX_REPLAYED_STEPS = 50_000_000;
+/** Limit on the writes that wait for the script's end. No script within `OLD_LIMITS` reaches it. */
+export const MAX_BUFFERED_BYTES = 256 * MIB;
+export const BUFFERED_RECORD_BYTES = 128;
 /** Limit on the reply and on all published messages. */
 export const MAX_OUTPUT_BYTES = 16 * MIB;
 export const MAX_REPLY_DEPTH = 100;
 
-const EXCESSES = {
-  steps: `took more than ${MAX_STEPS} steps`,
-  memory: `allocated more than ${MAX_MEMORY_BYTES / MIB} MiB`,
+const excesses = ({ steps, memoryBytes, accesses }: Limits) => ({
+  steps: `took more than ${steps} steps`,
+  piece: `took more than ${PIECES.maxSteps} steps in one call of a library function or a metamethod`,
+  memory: `allocated more than ${memoryBytes / MIB} MiB`,
   depth: "nested its calls too deeply",
   replays: "had to wait too often, for the disk or for long commands",
-  accesses: `read or wrote more than ${MAX_ACCESSES} records`,
+  wait: "had to wait for the disk in a metamethod",
+  accesses: `read or wrote more than ${accesses} records`,
+  writes: `wrote more than ${MAX_BUFFERED_BYTES / MIB} MiB`,
   output: `returned or published more than ${MAX_OUTPUT_BYTES / MIB} MiB`,
-} as const;
+});
 
-type Limit = keyof typeof EXCESSES;
+type Limit = keyof ReturnType<typeof excesses>;
 
 /** Like the engine's `LuaLimit`, it passes through `pcall`. */
 export class ScriptLimit extends Error {
   readonly limit: Limit;
 
   constructor(limit: Limit) {
-    super(EXCESSES[limit]);
+    super(`the script exceeded the limit "${limit}"`);
     this.limit = limit;
   }
 }
 
-export const limitFailure = (limit: Limit): Failure =>
-  failureReply("script-limit", `The script ${EXCESSES[limit]}.`);
+export const limitFailure = (limit: Limit, limits: Limits): Failure =>
+  failureReply("script-limit", `The script ${excesses(limits)[limit]}.`);

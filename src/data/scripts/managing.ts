@@ -8,6 +8,7 @@ import { type CommandFacts, noKeys, readCommand, writeCommand } from "../engine/
 import { quotedAtEnd } from "../engine/failures.ts";
 import { compileGlob, refuseGlobs } from "../engine/glob.ts";
 import { mapOf } from "../engine/replies.ts";
+import type { ShardContext } from "../engine/shard-state.ts";
 import { mapped } from "../engine/work.ts";
 import { dumpOf } from "./dump.ts";
 import { allLibraries, keepOnly, librarySource, libraryWith, loadLibraries } from "./libraries.ts";
@@ -73,7 +74,8 @@ export const managingCommands: readonly CommandSpec[] = [
     ...facts(532, ".function-load", -2),
     cost: { work: "page", written: "arguments", reply: "small" },
     lasting: true,
-    run: (records, [policy, ...sources]) => loadLibraries(records, optionName(policy!), sources),
+    run: (records, [policy, ...sources], context) =>
+      loadLibraries(records, optionName(policy!), sources, (context as ShardContext).meter.inForce),
   }),
   writeCommand({
     ...facts(533, ".function-delete", 2),

@@ -3,7 +3,7 @@
  */
 import { binaryString } from "../../core/bytes.ts";
 import { Failure } from "../../core/reply.ts";
-import { compile, LuaError, type LuaFunction } from "../lua/index.ts";
+import { compile, type Form, LuaError, type LuaFunction } from "../lua/index.ts";
 import { failureReply } from "../engine/failures.ts";
 import { MAX_SOURCE_BYTES } from "./limits.ts";
 
@@ -26,6 +26,8 @@ const OVERHEAD_BYTES = 512;
 
 export interface Program<Heading> {
   readonly chunk: LuaFunction;
+  /** The chunk for a resumable run. It is compiled when it is first needed. */
+  resumable(): LuaFunction;
   /** What its `#!` line says. */
   readonly heading: Heading;
   readonly bytes: number;
@@ -67,8 +69,14 @@ class Programs<Heading> {
     const heading = headingOf(text);
     if (heading instanceof Failure) return heading;
     try {
-      const chunk = compile(text.replace(/^#![^\n]*/, ""), chunkName);
-      return { chunk, heading, bytes: source.length + OVERHEAD_BYTES };
+      const inForm = (form: Form): LuaFunction => compile(text.replace(/^#![^\n]*/, ""), chunkName, form);
+      let resumable: LuaFunction | undefined;
+      return {
+        chunk: inForm("direct"),
+        resumable: () => (resumable ??= inForm("resumable")),
+        heading,
+        bytes: source.length + OVERHEAD_BYTES,
+      };
     } catch (error) {
       if (!(error instanceof LuaError)) throw error;
       return new Failure(`ERR Error compiling ${nameInErrors}: ${error.value as string}`);

@@ -1,14 +1,24 @@
 /** The `redis` table of scripts and functions. */
 import { binaryBytes } from "../../core/bytes.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
-import { allocate, charge, LuaError, LuaTable, toNumber, type Value } from "../lua/index.ts";
+import {
+  allocate,
+  charge,
+  LuaError,
+  type Results,
+  type Routine,
+  toNumber,
+  type Value,
+} from "../lua/index.ts";
 import { type Protocol, raise, tableWith, textOf, toLua } from "./conversions.ts";
 import { sha1 } from "./sha1.ts";
 
 /** The script that is running. */
 export interface Caller {
   protocol: Protocol;
-  call(words: readonly Value[]): Reply;
+  /** Undefined: the command has to wait, and `awaitReply` must follow. */
+  call(words: readonly Value[]): Reply | undefined;
+  awaitReply(then: (reply: Reply) => Value): Routine;
   mayCall(words: readonly Value[]): boolean | Failure;
   log(level: number, text: string): void;
 }
@@ -39,15 +49,26 @@ export function basicFields(log: Caller["log"]): Record<string, Value> {
   };
 }
 
-export function redisTable(caller: () => Caller): LuaTable {
-  const command = (words: readonly Value[], raises: boolean): Value => {
-    charge(STEPS_PER_CALL);
-    const reply = caller().call(words);
+/** What Valkey has besides. It calls the table `server`, and keeps `redis` as another name. */
+export const VALKEY_FIELDS = {
+  SERVER_NAME: "kvorum",
+  VALKEY_VERSION: "7.0.15",
+  VALKEY_VERSION_NUM: 0x07_00_0f,
+};
+
+export function redisFields(caller: () => Caller): Record<string, Value> {
+  const answer = (reply: Reply, raises: boolean): Value => {
     const value = toLua(reply, caller().protocol);
     if (raises && reply instanceof Failure) throw new LuaError(value);
     return value;
   };
-  return LuaTable.of({
+  const answerLater = (raises: boolean): Routine => caller().awaitReply((reply) => answer(reply, raises));
+  const command = (words: readonly Value[], raises: boolean): Results => {
+    charge(STEPS_PER_CALL);
+    const reply = caller().call(words);
+    return reply === undefined ? answerLater(raises) : answer(reply, raises);
+  };
+  return {
     ...basicFields((level, text) => caller().log(level, text)),
     call: (...words) => command(words, true),
     pcall: (...words) => command(words, false),
@@ -88,7 +109,7 @@ export function redisTable(caller: () => Caller): LuaTable {
     },
     breakpoint: () => false,
     debug: () => [],
-  });
+  };
 }
 
 const isOneString = (args: Value[]): args is [string] => args.length === 1 && typeof args[0] === "string";

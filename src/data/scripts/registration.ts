@@ -13,7 +13,7 @@ import {
 } from "../lua/index.ts";
 import { entriesOf, raise, textOf } from "./conversions.ts";
 import { BAD_NAME, FLAGS, isName } from "./programs.ts";
-import { basicFields } from "./redis-table.ts";
+import { basicFields, VALKEY_FIELDS } from "./redis-table.ts";
 
 export interface Registered {
   name: string;
@@ -27,17 +27,22 @@ const STEPS_PER_WORD = 20;
 
 let registered: Map<string, Registered> | null = null;
 
-export const LOADING_GLOBALS = protectGlobals(
-  LuaTable.of({
-    redis: protectGlobals(LuaTable.of({ ...basicFields(() => undefined), register_function: register })),
-  }),
-);
+const loadingTable = (more = {}): LuaTable =>
+  protectGlobals(LuaTable.of({ ...basicFields(() => undefined), register_function: register, ...more }));
 
-/** Returns the functions by lower-case name. Call within a run, which is left with the load-time globals. */
-export function functionsOf(chunk: LuaFunction): ReadonlyMap<string, Registered> {
+const SERVER = loadingTable(VALKEY_FIELDS);
+const LOADING_GLOBALS = protectGlobals(LuaTable.of({ redis: SERVER, server: SERVER }));
+const OLD_LOADING_GLOBALS = protectGlobals(LuaTable.of({ redis: loadingTable() }));
+
+/** `isUpgraded`: the entry was proposed when all nodes had `COSTS_VERSION`. */
+export const loadingGlobals = (isUpgraded: boolean): LuaTable =>
+  isUpgraded ? LOADING_GLOBALS : OLD_LOADING_GLOBALS;
+
+/** Returns the functions by lower-case name. Call within a run, which is left with these globals. */
+export function functionsOf(chunk: LuaFunction, globals: LuaTable): ReadonlyMap<string, Registered> {
   registered = new Map();
   try {
-    useGlobals(LOADING_GLOBALS);
+    useGlobals(globals);
     call(chunk, []);
     return registered;
   } finally {

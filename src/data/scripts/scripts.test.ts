@@ -1,24 +1,12 @@
 import { describe, expect, test, vi } from "vitest";
 import type { CommandCall } from "../engine/contract.ts";
-import { bytes, call, type Plain, plain, Shard, type Word } from "../data.testkit.ts";
+import { bytes, call, type Plain, plain, Shard } from "../data.testkit.ts";
 import { checkRecords } from "../engine/records.testkit.ts";
-import { encodeScope, type Scope } from "../engine/scope.ts";
+import type { Scope } from "../engine/scope.ts";
+import { evaluate, failure, placed, send } from "./scripts.testkit.ts";
 import { sha1 } from "./sha1.ts";
 import { MAX_SCRIPTS } from "./sources.ts";
 
-const WHOLE: Scope = { keyspace: "", others: [], shard: 0, shards: 1, maxKeyBytes: 100, mayPublish: true };
-
-const placed = (words: readonly Word[], scope: Partial<Scope> = {}): CommandCall =>
-  call(".script", "", encodeScope({ ...WHOLE, ...scope }), "", ...words);
-
-function send(shard: Shard, words: readonly Word[], scope?: Partial<Scope>): Plain {
-  const outcome = plain(shard.write(placed(words, scope))[0]!);
-  return Array.isArray(outcome) ? (outcome[0] as Plain) : outcome;
-}
-
-const evaluate = (shard: Shard, script: string, ...args: Word[]): Plain =>
-  send(shard, ["eval", script, 0, ...args]);
-const failure = (pattern: RegExp): unknown => ({ error: expect.stringMatching(pattern) as string });
 const changedKeys = (shard: Shard, after: number): string[][] =>
   shard.machine.history
     .after(after, "", 1 << 20)
@@ -39,6 +27,8 @@ describe("a limit leaves nothing behind, and pcall does not catch it", () => {
     [/steps/, "local t = {} t[1], t[2] = t, t return t"],
   ])("%s: %s", (reason, excess) => {
     const shard = new Shard();
+    // The old limits are reached sooner.
+    shard.clusterVersion = 4;
     shard.run("sadd", "old", "a");
     const { revision } = shard.machine.history;
     const script = `redis.call('del', 'old') redis.call('setex', 'a', 9, 1) redis.call('set', 'b', 1) redis.call('publish', 'c', 'm') ${excess}`;

@@ -13,7 +13,14 @@ import type { ShardContext } from "../engine/shard-state.ts";
 import { TrialRecords } from "../engine/trial-records.ts";
 import { isWork, PAUSE, PIECE, type Task } from "../engine/work.ts";
 import { guessFields, noteFields } from "./field-names.ts";
-import { ACCESSES_PER_TURN, MAX_ACCESSES, ScriptLimit } from "./limits.ts";
+import {
+  BUFFERED_RECORD_BYTES,
+  LIMITS,
+  type Limits,
+  MAX_BUFFERED_BYTES,
+  OLD_LIMITS,
+  ScriptLimit,
+} from "./limits.ts";
 import type { Scope } from "../engine/scope.ts";
 
 const ACCESSES_PER_LOAD = 200;
@@ -44,6 +51,7 @@ class EarlierRecords implements RecordReader {
 
 export class Workspace implements RecordWriter {
   readonly conditions: BatchHeader;
+  readonly limits: Limits;
   readonly #records: RecordWriter;
   readonly #earlier: EarlierRecords;
   readonly #trial: TrialRecords;
@@ -56,7 +64,8 @@ export class Workspace implements RecordWriter {
    */
   readonly #isMetered: boolean;
   #accesses = 0;
-  #nextPause = ACCESSES_PER_TURN;
+  #bufferedBytes = 0;
+  #nextPause: number;
 
   /** Must end in `commit` or `discard`. */
   constructor(records: RecordWriter, context: ShardContext, scope: Scope) {
@@ -68,6 +77,8 @@ export class Workspace implements RecordWriter {
     this.#context = new OperationContext(shard, (at) => context.noteExpiry(at));
     this.#context.scope = scope;
     this.#isMetered = context.meter.inForce;
+    this.limits = this.#isMetered ? LIMITS : OLD_LIMITS;
+    this.#nextPause = this.limits.accessesPerTurn;
     this.#counts = { keys: shard.keys, collections: shard.collections };
     shard.history.holdBack();
   }
@@ -99,12 +110,22 @@ export class Workspace implements RecordWriter {
 
   put(space: string, id: string, value: Uint8Array): void {
     this.count(2 + ((id.length + value.length) >>> 8));
-    this.#trial.put(space, id, value);
+    this.#buffer(space, id, value);
   }
 
   delete(space: string, id: string): void {
     this.count(2);
-    this.#trial.delete(space, id);
+    this.#buffer(space, id, null);
+  }
+
+  #buffer(space: string, id: string, value: Uint8Array | null): void {
+    // The history keeps every version of a key's header until the script ends.
+    const replaced = space === this.#context.shard.keySpace ? undefined : this.#trial.changed(space, id);
+    this.#bufferedBytes +=
+      (value?.length ?? 0) +
+      (replaced === undefined ? BUFFERED_RECORD_BYTES + id.length : -(replaced?.length ?? 0));
+    if (this.#bufferedBytes > MAX_BUFFERED_BYTES && this.#isMetered) throw new ScriptLimit("writes");
+    this.#trial.put(space, id, value);
   }
 
   drop(space: string): void {
@@ -118,7 +139,7 @@ export class Workspace implements RecordWriter {
 
   count(accesses: number): void {
     this.#accesses += accesses;
-    if (this.#accesses > MAX_ACCESSES) throw new ScriptLimit("accesses");
+    if (this.#accesses > this.limits.accesses) throw new ScriptLimit("accesses");
   }
 
   *perform(spec: CommandSpec, args: Args): Task<Reply> {
@@ -153,10 +174,10 @@ export class Workspace implements RecordWriter {
     if (accesses > this.#accesses) this.count(accesses - this.#accesses);
   }
 
-  /** Not after every piece of a command: each pause costs another pass through the Lua code. */
+  /** Not after every piece of a command: a pause may cost another pass through the Lua code. */
   #endsTurn(): boolean {
     if (this.#accesses <= this.#nextPause) return false;
-    this.#nextPause = this.#accesses + ACCESSES_PER_TURN;
+    this.#nextPause = this.#accesses + this.limits.accessesPerTurn;
     return true;
   }
 

@@ -16,6 +16,7 @@ import {
   loopNumber,
   modulo,
 } from "../runtime/operators.ts";
+import { waits } from "../runtime/routines.ts";
 import { allocate, charge, LuaError, vm } from "../runtime/state.ts";
 import type { LuaFunction } from "../runtime/table.ts";
 import { NOTHING } from "../runtime/values.ts";
@@ -52,23 +53,32 @@ const RUNTIME = {
   pow,
   tailCall,
   vm,
+  waits,
 };
 
 const WORDS = [
   ...Object.keys(RUNTIME),
-  ..."break else false for function if let return true typeof undefined var Infinity".split(" "),
-  ..."K S F V globals push words number [rutb]\\d+".split(" "),
+  ..."break else false for function if let return true typeof undefined var yield Infinity".split(" "),
+  ..."K S F T V globals push words number [rutb]\\d+".split(" "),
 ];
 /** A second line of defence: matches any word, string or character that the compiler never emits. */
 const FOREIGN = new RegExp(
   `\\b(?!(?:${WORDS.join("|")})\\b)[A-Za-z_]|(?<!"number)"(?!number")|[^\\w "(){}[\\].,;:?!=<>&+*/-]`,
 );
 
+/** The kind of run that a chunk is for. Both forms give the same results and are charged the same. */
+export type Form = "direct" | "resumable";
+
 /** The chunk as a function. Throws a `LuaError` if it is not Lua, or too large. */
-export function compile(source: string, name: string, nameInSyntaxErrors = name): LuaFunction {
+export function compile(
+  source: string,
+  name: string,
+  form: Form = "direct",
+  nameInSyntaxErrors = name,
+): LuaFunction {
   if (source.length > MAX_SOURCE_BYTES)
     throw new LuaError(`${name}: chunk has more than ${MAX_SOURCE_BYTES} bytes`);
-  const chunk = new ChunkWriter(name);
+  const chunk = new ChunkWriter(name, form === "resumable");
   new FunctionCompiler(chunk).write(new Parser(source, nameInSyntaxErrors).chunk());
   const code = chunk.lines.join("");
   if (FOREIGN.test(code)) throw new Error("the Lua compiler wrote code outside its vocabulary");

@@ -111,7 +111,9 @@ export class Expressions {
 
   #call(node: Call, left: Operand): string {
     const [callee, args] = this.prepare(node, left);
-    return args.rest === undefined ? `${callee}(${args.fixed.join()})` : `apply(${callee},${arrayOf(args)})`;
+    return this.#out.resultsOf(
+      args.rest === undefined ? `${callee}(${args.fixed.join()})` : `apply(${callee},${arrayOf(args)})`,
+    );
   }
 
   #index(object: Operand, key: Operand, line: number, at: number): string {

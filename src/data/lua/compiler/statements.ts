@@ -41,7 +41,8 @@ export class FunctionCompiler {
       out.emit("return NOTHING;", slots >> 3);
     });
     const names = [...parameters.map(({ slot }) => `r${slot}`), ...(varargs ? ["...V"] : [])];
-    lines[head] = `function(${names.join()}){${out.prologue(parameters.length, slots)}`;
+    lines[head] =
+      `function${out.chunk.isResumable ? "*" : ""}(${names.join()}){${out.prologue(parameters.length, slots)}`;
     lines.push("};");
   }
 
@@ -69,12 +70,12 @@ export class FunctionCompiler {
       case "if":
         return this.#if(node.branches, node.otherwise);
       case "while":
-        return out.block("for(;;)", () => {
+        return out.loop("for(;;)", () => {
           out.emit(`if(!${this.#condition(node.condition)})break;`);
           this.#statements(node.body);
         });
       case "repeat":
-        return out.block("for(;;)", () => {
+        return out.loop("for(;;)", () => {
           this.#statements(node.body);
           out.emit(`if(${this.#condition(node.condition)})break;`);
         });
@@ -127,7 +128,7 @@ export class FunctionCompiler {
     state.forEach((name, part) => out.emit(`${name}=loopNumber(${site},${name},${part});`));
     const [i, limit, step] = state;
     // Lua steps back before the first round, which shows in the rounding of fractions.
-    out.block(`for(${i}=${i}-${step}+${step};${step}>0?${i}<=${limit}:${i}>=${limit};${i}+=${step})`, () => {
+    out.loop(`for(${i}=${i}-${step}+${step};${step}>0?${i}<=${limit}:${i}>=${limit};${i}+=${step})`, () => {
       out.declare(node.variables[0]!, i!);
       this.#statements(node.body);
     });
@@ -136,9 +137,9 @@ export class FunctionCompiler {
   #genericFor(node: ForLoop): void {
     const out = this.#out;
     const [iterator, state, control] = this.#loopState(node);
-    out.block("for(;;)", () => {
-      const call = `all(callee(${out.site(node.line)},${iterator})(${state},${control}))`;
-      const results = out.compute(call, out.top, CALL_STEPS);
+    out.loop("for(;;)", () => {
+      const call = `callee(${out.site(node.line)},${iterator})(${state},${control})`;
+      const results = out.compute(`all(${out.resultsOf(call)})`, out.top, CALL_STEPS);
       out.emit(`if((${control}=${results}[0])===undefined)break;`);
       node.variables.forEach((variable, i) => out.declare(variable, `${results}[${i}]`));
       out.top--;

@@ -4,6 +4,7 @@
  *
  *   K   strings    S   sites             F   the frame    V   varargs
  *   r0  local      u0  captured local    t0  temporary    b0  label
+ *   T   what a call returned, in the resumable form
  */
 import { LuaError, type Origin, type Site } from "../runtime/state.ts";
 import { SHORT_STRING } from "../runtime/table.ts";
@@ -31,12 +32,14 @@ export function nameOf({ captured, id, slot }: Variable): string {
 
 export class ChunkWriter {
   readonly name: string;
+  readonly isResumable: boolean;
   readonly lines: string[] = [];
   readonly sites: Site[] = [];
   readonly strings: string[] = [];
 
-  constructor(name: string) {
+  constructor(name: string, isResumable: boolean) {
     this.name = name;
+    this.isResumable = isResumable;
   }
 
   constant(value: Constant): Operand {
@@ -107,6 +110,19 @@ export class FunctionWriter {
     this.#cost.steps += count >> 1;
   }
 
+  /** The results of a call, which in the resumable form may have to be waited for. */
+  resultsOf(call: string): string {
+    return this.chunk.isResumable ? `waits(T=${call})?yield T:T` : call;
+  }
+
+  /** A block that is repeated. In the resumable form, a piece may end before each round. */
+  loop(opening: string, write: () => void): void {
+    this.block(opening, () => {
+      if (this.chunk.isResumable) this.chunk.lines.push("if(waits())yield;");
+      write();
+    });
+  }
+
   /** A block pays on entry for all of its code that is not in an inner block. */
   block(opening: string, write: () => void): void {
     const { lines } = this.chunk;
@@ -129,6 +145,7 @@ export class FunctionWriter {
     const names = [`F=enter(S,${FRAME_WORDS + registers + Math.min(this.#size >> 2, 1000)})`];
     for (let slot = parameters; slot < slots; slot++) names.push(`r${slot}`);
     for (let i = 0; i < this.#temporaries; i++) names.push(`t${i}`);
+    if (this.chunk.isResumable) names.push("T");
     return `var ${names.join()};`;
   }
 }

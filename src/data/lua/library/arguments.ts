@@ -2,7 +2,7 @@
 import { toLong } from "../numbers/binary.ts";
 import { currentSite, fail } from "../runtime/state.ts";
 import type { LuaFunction, LuaTable, Value } from "../runtime/table.ts";
-import { isTable, toNumber, toText, typeOf } from "../runtime/values.ts";
+import { isTable, isThread, toNumber, toText, typeOf } from "../runtime/values.ts";
 import { untilZero } from "./text.ts";
 
 export type Arguments = readonly Value[];
@@ -52,7 +52,7 @@ export function checkTable(args: Arguments, i: number): LuaTable {
 
 export function checkFunction(args: Arguments, i: number): LuaFunction {
   const value = args[i];
-  return typeof value === "function" ? value : badType(args, i, "function");
+  return typeof value === "function" && !isThread(value) ? value : badType(args, i, "function");
 }
 
 export function checkOption(args: Arguments, i: number, options: readonly string[]): string {

@@ -1,13 +1,16 @@
 /** Lua's base library. */
 import { compile } from "../compiler/compile.ts";
 import { skipSpace } from "../numbers/text.ts";
-import { call, extend } from "../runtime/calls.ts";
+import { call, startCall } from "../runtime/callbacks.ts";
+import { all, extend } from "../runtime/calls.ts";
 import { lookUp, rawEqual } from "../runtime/operators.ts";
+import { suspendable, waits } from "../runtime/routines.ts";
 import {
   allocate,
   charge,
   checkStack,
   fail,
+  type Frame,
   LuaError,
   MAX_RESULTS,
   perRun,
@@ -15,7 +18,7 @@ import {
   STACK_WORDS,
   vm,
 } from "../runtime/state.ts";
-import { READ_ONLY, type Results, type Value } from "../runtime/table.ts";
+import { READ_ONLY, type Results, type Routine, type Value } from "../runtime/table.ts";
 import {
   isTable,
   isTrue,
@@ -87,34 +90,38 @@ function parseInBase(text: string, base: number): Value {
   );
 }
 
-/** Catches Lua's errors alone: limits and the host's exceptions pass. */
-function attempt<T>(body: () => T): T | LuaError {
+/** Handles what was thrown in a call from `frame`. Limits and the host's exceptions are thrown on. */
+export function caught(error: unknown, frame: Frame): LuaError {
+  if (!(error instanceof LuaError)) throw error;
+  charge(CATCH_STEPS + Math.max(0, vm.frame.words - frame.words));
+  if (typeof error.value === "string") newString(error.value);
+  vm.frame = frame;
+  return error;
+}
+
+function* attempt(target: Value, args: Arguments): Generator<Results, readonly Value[] | LuaError, Results> {
   const { frame } = vm;
   try {
-    return body();
+    const started = startCall(target, args);
+    return all(waits(started) ? yield started : started);
   } catch (error) {
-    if (!(error instanceof LuaError)) throw error;
-    charge(CATCH_STEPS + Math.max(0, vm.frame.words - frame.words));
-    if (typeof error.value === "string") newString(error.value);
-    vm.frame = frame;
-    return error;
+    return caught(error, frame);
   }
 }
 
-function pcall(...args: Value[]): Results {
-  const target = checkAny(args, 0);
-  const outcome = attempt(() => call(target, args.slice(1)));
+function* pcall(args: Arguments): Routine {
+  const outcome = yield* attempt(checkAny(args, 0), args.slice(1));
   if (!(outcome instanceof LuaError)) return extend([true], outcome);
   // Redis 7 raises command errors as tables, but its pcall still gives scripts the error text.
   const text = isTable(outcome.value) ? lookUp(outcome.value, "err") : undefined;
   return [false, typeof text === "string" || typeof text === "number" ? text : outcome.value];
 }
 
-function xpcall(...args: Value[]): Results {
+function* xpcall(args: Arguments): Routine {
   const handler = checkAny(args, 1);
-  const outcome = attempt(() => call(args[0], NOTHING));
+  const outcome = yield* attempt(args[0], NOTHING);
   if (!(outcome instanceof LuaError)) return extend([true], outcome);
-  const handled = attempt(() => call(handler, [outcome.value]));
+  const handled = yield* attempt(handler, [outcome.value]);
   return [false, handled instanceof LuaError ? "error in error handling" : handled[0]];
 }
 
@@ -128,14 +135,17 @@ function chunkName(given: string, room: number): string {
 }
 
 function load(read: () => string, name: string): Results {
-  const outcome = attempt(() => {
+  const { frame } = vm;
+  try {
     const source = read();
     charge(COMPILE_STEPS + COMPILE_STEPS_PER_BYTE * source.length);
     allocate(COMPILED_BYTES_PER_BYTE * (20 + source.length));
     checkStack(STACK_WORDS / 4);
-    return compile(source, chunkName(name, 60), chunkName(name, 80));
-  });
-  return outcome instanceof LuaError ? [undefined, outcome.value] : outcome;
+    const form = vm.isResumable ? "resumable" : "direct";
+    return compile(source, chunkName(name, 60), form, chunkName(name, 80));
+  } catch (error) {
+    return [undefined, caught(error, frame).value];
+  }
 }
 
 function readPieces(reader: Value): string {
@@ -176,10 +186,10 @@ function unpack(...args: Arguments): Results {
 export const BASE: Library = {
   _VERSION: "Lua 5.1",
   next,
-  pcall,
+  pcall: suspendable(pcall),
   tostring,
   unpack,
-  xpcall,
+  xpcall: suspendable(xpcall),
   type: (...args) => typeOf(checkAny(args, 0)),
   pairs: (...args) => [next, checkTable(args, 0), undefined],
   ipairs: (...args) => [nextIndex, checkTable(args, 0), 0],
@@ -197,7 +207,7 @@ export const BASE: Library = {
     return base >= 2 && base <= 36 ? parseInBase(text, base) : badArgument(1, "base out of range");
   },
   select(...args) {
-    if (typeof args[0] === "string" && args[0].startsWith("#")) return args.length - 1;
+    if (typeof args[0] === "string" && checkString(args, 0).startsWith("#")) return args.length - 1;
     const n = checkInt(args, 0);
     return n === 0 || n <= -args.length ? badArgument(0, "index out of range") : args.slice(n);
   },

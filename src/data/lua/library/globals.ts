@@ -7,6 +7,7 @@ import { BASE } from "./base.ts";
 import { BIT } from "./bit.ts";
 import { CJSON } from "./cjson.ts";
 import { CMSGPACK } from "./cmsgpack.ts";
+import { COROUTINE } from "./coroutine.ts";
 import { MATH } from "./math.ts";
 import { STRING } from "./string.ts";
 import { STRUCT } from "./struct.ts";
@@ -21,6 +22,9 @@ const LIBRARIES = {
   cmsgpack: LuaTable.of(CMSGPACK),
   struct: LuaTable.of(STRUCT),
 };
+
+/** For hosts to add to the globals. A direct run that creates a coroutine exceeds the limit `piece`. */
+export const coroutine = LuaTable.of(COROUTINE);
 
 STRING_METATABLE.set("__index", LIBRARIES.string);
 freeze(STRING_METATABLE);

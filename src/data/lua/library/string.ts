@@ -1,8 +1,10 @@
 /** Lua's `string` library. */
-import { call } from "../runtime/calls.ts";
+import { startCall } from "../runtime/callbacks.ts";
+import { first } from "../runtime/calls.ts";
 import { lookUp } from "../runtime/operators.ts";
+import { suspendable, waits } from "../runtime/routines.ts";
 import { allocate, charge, fail, MAX_RESULTS, STRING_BYTES } from "../runtime/state.ts";
-import type { LuaFunction, Results, Value } from "../runtime/table.ts";
+import type { LuaFunction, Results, Routine, Value } from "../runtime/table.ts";
 import { isTable, isTrue, NOTHING, slice, toText, typeOf } from "../runtime/values.ts";
 import { type Arguments, badArgument, checkInt, checkLong, checkString, type Library } from "./arguments.ts";
 import { format } from "./format.ts";
@@ -69,15 +71,12 @@ function expand(out: TextBuilder, template: string, matcher: Matcher): void {
   out.add(template.slice(start));
 }
 
-function computed(replacement: Value, matcher: Matcher): string {
-  const value = isTable(replacement)
-    ? lookUp(replacement, matcher.capture(0))
-    : call(replacement, matcher.captures(1))[0];
+function replacementText(value: Value, matcher: Matcher): string {
   if (!isTrue(value)) return matcher.whole();
   return toText(value) ?? fail(`invalid replacement value (a ${typeOf(value)})`);
 }
 
-function gsub(...args: Value[]): Results {
+function* gsub(args: Arguments): Routine {
   const text = checkString(args, 0);
   const [matcher, isAnchored] = anchored(text, checkString(args, 1));
   const most = checkInt(args, 3, text.length + 1);
@@ -96,8 +95,15 @@ function gsub(...args: Value[]): Results {
   ) {
     count++;
     if (matcher.start > copied) out.add(text.slice(copied, matcher.start));
-    if (template === undefined) out.add(computed(replacement, matcher));
-    else expand(out, template, matcher);
+    if (template === undefined) {
+      const found = isTable(replacement)
+        ? lookUp(replacement, matcher.capture(0))
+        : startCall(replacement, matcher.captures(1));
+      out.add(replacementText(first(waits(found) ? yield found : found), matcher));
+    } else {
+      expand(out, template, matcher);
+      if (waits()) yield;
+    }
     copied = matcher.end;
     if (isAnchored) break;
   }
@@ -121,7 +127,7 @@ export const STRING: Library = {
   format,
   gmatch,
   gfind: gmatch,
-  gsub,
+  gsub: suspendable(gsub),
   find: (...args) => search(args, true),
   match: (...args) => search(args, false),
   len: (...args) => checkString(args, 0).length,
@@ -144,9 +150,9 @@ export const STRING: Library = {
   },
   byte(...args) {
     const text = checkString(args, 0);
-    const first = absolute(checkLong(args, 1, 1), text);
-    const end = Math.min(text.length, absolute(checkLong(args, 2, first), text));
-    const start = Math.max(0, first - 1);
+    const from = absolute(checkLong(args, 1, 1), text);
+    const end = Math.min(text.length, absolute(checkLong(args, 2, from), text));
+    const start = Math.max(0, from - 1);
     if (end - start === 1) return text.charCodeAt(start);
     if (end - start + args.length > MAX_RESULTS) fail("stack overflow (string slice too long)");
     const bytes: number[] = [];

@@ -2,12 +2,10 @@
  * Function calls. A Lua function is a JavaScript function, and all JavaScript stack use is accounted for in
  * advance.
  */
-import { allocate, charge, checkStack, type Frame, ROOT, type Site, STACK_WORDS, vm } from "./state.ts";
+import { allocate, charge, checkStack, type Frame, type Site, STACK_WORDS, vm } from "./state.ts";
 import type { LuaFunction, Results, Value } from "./table.ts";
 import { failOnType, metamethod } from "./values.ts";
 
-/** For the frames between a library function or an operator and the function that it calls. */
-const CALLBACK_WORDS = 160;
 /** Up to this depth a tail call is an ordinary call, which is faster. */
 export const DIRECT_TAIL_CALL_WORDS = STACK_WORDS / 16;
 
@@ -41,7 +39,7 @@ export function apply(target: Value, args: readonly Value[], words = 32): Result
 }
 
 /** Returned in place of results, for the nearest caller that needs them to make the call. */
-const PENDING: readonly Value[] = [];
+export const PENDING: readonly Value[] = [];
 let pending: { readonly frame: Frame; readonly target: Value; readonly args: readonly Value[] } | undefined;
 
 export function tailCall(target: LuaFunction, args: readonly Value[]): Results {
@@ -50,13 +48,20 @@ export function tailCall(target: LuaFunction, args: readonly Value[]): Results {
   return PENDING;
 }
 
+export const tailCallParent = (): Frame => pending!.frame.parent!;
+
+/** Makes the pending call as if `parent` had made it. */
+export function makeTailCall(parent: Frame): Results {
+  const { frame, target, args } = pending!;
+  pending = undefined;
+  vm.frame = { parent, words: parent.words, sites: frame.sites, at: frame.at };
+  return apply(target, args, 64);
+}
+
 function finishTailCalls(): Results {
-  const parent = pending!.frame.parent!;
+  const parent = tailCallParent();
   for (;;) {
-    const { frame, target, args } = pending!;
-    pending = undefined;
-    vm.frame = { parent, words: parent.words, sites: frame.sites, at: frame.at };
-    const results = apply(target, args, 64);
+    const results = makeTailCall(parent);
     if (results !== PENDING) return results;
   }
 }
@@ -64,12 +69,12 @@ function finishTailCalls(): Results {
 const isList = Array.isArray as (results: Results) => results is readonly Value[];
 
 export function first(results: Results): Value {
-  if (!isList(results)) return results;
+  if (!isList(results)) return results as Value;
   return results === PENDING ? first(finishTailCalls()) : results[0];
 }
 
 export function all(results: Results): readonly Value[] {
-  if (!isList(results)) return [results];
+  if (!isList(results)) return [results as Value];
   return results === PENDING ? all(finishTailCalls()) : results;
 }
 
@@ -78,23 +83,4 @@ export function extend(list: Value[], more: readonly Value[]): Value[] {
   allocate(8 * more.length);
   for (let i = 0; i < more.length; i++) list.push(more[i]);
   return list;
-}
-
-export function callMetamethod(handler: Value, args: readonly Value[]): Value {
-  const { frame } = vm;
-  if (typeof handler !== "function" && metamethod(handler, "__call") === undefined)
-    failOnType("call", handler);
-  const result = first(apply(handler, args, CALLBACK_WORDS));
-  vm.frame = frame;
-  return result;
-}
-
-/** A call from the host or a library function. */
-export function call(target: Value, args: readonly Value[]): readonly Value[] {
-  const { frame, options } = vm;
-  if (options === undefined) throw new Error("Lua is called only within a run");
-  charge(4 + args.length);
-  const results = all(callee(enter(ROOT.sites, CALLBACK_WORDS + args.length), 0, target)(...args));
-  vm.frame = frame;
-  return results;
 }

@@ -1,7 +1,8 @@
 /** The operators, with their metamethods and errors. Generated code handles two numbers by itself. */
 import { pow } from "../numbers/elementary.ts";
-import { callMetamethod, locate } from "./calls.ts";
-import { allocate, charge, fail, type Frame, STRING_BYTES } from "./state.ts";
+import { callMetamethod } from "./callbacks.ts";
+import { locate } from "./calls.ts";
+import { allocateJoined, charge, fail, type Frame, payForReading } from "./state.ts";
 import { keyProblem, LuaTable, READ_ONLY, type Value } from "./table.ts";
 import { failOnType, isTable, isTrue, metamethod, toNumber, toText, typeOf } from "./values.ts";
 
@@ -122,10 +123,10 @@ export const ARITHMETIC = {
 };
 
 export function concat(frame: Frame, at: number, a: Value, b: Value): Value {
-  const x = toText(a);
-  const y = toText(b);
+  const x = typeof a === "string" ? a : toText(a);
+  const y = typeof b === "string" ? b : toText(b);
   if (x !== undefined && y !== undefined) {
-    allocate(STRING_BYTES + x.length + y.length);
+    allocateJoined(x.length + y.length);
     return x + y;
   }
   locate(frame, at);
@@ -140,7 +141,10 @@ export function length(frame: Frame, at: number, value: Value): number {
 }
 
 export function rawEqual(a: Value, b: Value): boolean {
-  if (typeof a === "string" && typeof b === "string" && a.length === b.length) charge(a.length >> 6);
+  if (typeof a === "string" && typeof b === "string" && a.length === b.length) {
+    charge(a.length >> 6);
+    payForReading(a);
+  }
   return a === b;
 }
 
@@ -162,6 +166,8 @@ export function less(frame: Frame, at: number, a: Value, b: Value): boolean {
   if (typeof a === "number" && typeof b === "number") return a < b;
   if (typeof a === "string" && typeof b === "string") {
     charge(2 + (Math.min(a.length, b.length) >> 3));
+    payForReading(a);
+    payForReading(b);
     return a < b;
   }
   locate(frame, at);

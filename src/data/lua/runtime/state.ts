@@ -1,5 +1,6 @@
 /**
- * State of the current run: budget, stack and errors. Runs are synchronous, so there is only one at a time.
+ * State of the current run: budget, stack and errors. Only one run, or one piece of a resumable run, takes
+ * place at a time.
  */
 import type { LuaTable, Value } from "./table.ts";
 
@@ -41,6 +42,10 @@ const MAX_MEMORY_BYTES = 384 * 2 ** 20;
 const MAX_STEPS = 2 ** 30 - 1;
 export const STRING_BYTES = 32;
 export const SLOT_BYTES = 24;
+/** Shorter results of `..` are charged at once. */
+const DEFERRED_LENGTH = 256;
+/** A node of V8, and an entry of `uncopied`. */
+const DEFERRED_BYTES = 80;
 
 export const ROOT: Frame = { parent: undefined, words: 0, sites: [], at: 0 };
 
@@ -50,13 +55,25 @@ export interface RunOptions {
   /** All allocations of the run count, including garbage. */
   readonly memoryBytes: number;
   readonly seed?: number;
+  /** A long result of `..` is charged when it is first read, and so not at all if it is only appended to. */
+  readonly defersCopies?: boolean;
 }
 
-interface State {
+export interface State {
   options: RunOptions | undefined;
   globals: LuaTable | undefined;
+  isResumable: boolean;
+  /** What the current piece may still take. */
   steps: number;
+  /** The rest of the run's steps. */
+  laterSteps: number;
+  /** The piece should end once `steps` is below this. */
+  pauseAt: number;
   bytes: number;
+  /** By length: how many results of `..` have not been charged yet. */
+  uncopied: Map<number, number> | undefined;
+  /** The stack that the current coroutine may use. */
+  stackWords: number;
   /** Set before each call and each slow path, and so not restored on return. */
   frame: Frame;
   scratch: Map<unknown, unknown> | undefined;
@@ -65,13 +82,18 @@ interface State {
 export const vm: State = {
   options: undefined,
   globals: undefined,
+  isResumable: false,
   steps: 0,
+  laterSteps: 0,
+  pauseAt: 0,
   bytes: 0,
+  uncopied: undefined,
+  stackWords: STACK_WORDS,
   frame: ROOT,
   scratch: undefined,
 };
 
-export function run<T>(options: RunOptions, body: () => T): T {
+export function open(options: RunOptions): void {
   if (vm.options !== undefined) throw new Error("runs of Lua do not nest");
   if (!(options.steps <= MAX_STEPS && options.memoryBytes <= MAX_MEMORY_BYTES)) {
     throw new RangeError(`a run of Lua has at most ${MAX_STEPS} steps and ${MAX_MEMORY_BYTES} bytes`);
@@ -80,11 +102,23 @@ export function run<T>(options: RunOptions, body: () => T): T {
   vm.globals = options.globals;
   vm.steps = options.steps | 0;
   vm.bytes = options.memoryBytes | 0;
+}
+
+export function close(): void {
+  vm.options = vm.globals = vm.scratch = vm.uncopied = undefined;
+  vm.isResumable = false;
+  vm.laterSteps = vm.pauseAt = 0;
+  vm.stackWords = STACK_WORDS;
+  vm.frame = ROOT;
+}
+
+/** A direct run, which cannot be suspended. */
+export function run<T>(options: RunOptions, body: () => T): T {
+  open(options);
   try {
     return body();
   } finally {
-    vm.options = vm.globals = vm.scratch = undefined;
-    vm.frame = ROOT;
+    close();
   }
 }
 
@@ -102,7 +136,7 @@ export function perRun<T>(create: () => T): () => T {
 }
 
 export class LuaLimit extends Error {
-  readonly limit: "steps" | "memory" | "depth";
+  readonly limit: "steps" | "piece" | "memory" | "depth";
 
   constructor(limit: LuaLimit["limit"], message: string) {
     super(message);
@@ -114,6 +148,8 @@ export class LuaLimit extends Error {
 /** Outside a run nothing is counted. */
 function exhausted(limit: "steps" | "memory"): void {
   if (vm.options === undefined) return;
+  if (limit === "steps" && vm.laterSteps > 0)
+    throw new LuaLimit("piece", "the script took too many steps without a pause");
   const { steps, memoryBytes } = vm.options;
   const what =
     limit === "steps" ? `took more than ${steps} steps` : `allocated more than ${memoryBytes} bytes`;
@@ -131,14 +167,36 @@ export function allocate(bytes: number): void {
   charge(bytes >> 4);
 }
 
+/**
+ * Charges for the result of `..`. V8 makes it a node that points to both parts, and copies the bytes only
+ * when they are read.
+ */
+export function allocateJoined(length: number): void {
+  if (length < DEFERRED_LENGTH || vm.options?.defersCopies !== true) return allocate(STRING_BYTES + length);
+  if (length > vm.options.memoryBytes) exhausted("memory");
+  allocate(DEFERRED_BYTES);
+  const uncopied = (vm.uncopied ??= new Map<number, number>());
+  uncopied.set(length, (uncopied.get(length) ?? 0) + 1);
+}
+
+/**
+ * Must precede reading the bytes of a script's string, unless the reader allocates its length anyway. Strings
+ * have no identity, so it charges for all results of `..` with that length.
+ */
+export function payForReading({ length }: string): void {
+  if (length < DEFERRED_LENGTH || vm.uncopied === undefined) return;
+  const count = vm.uncopied.get(length) ?? 0;
+  if (vm.uncopied.delete(length)) allocate(count * length);
+}
+
 export function stepsLeft(): number {
-  return vm.steps;
+  return vm.steps + vm.laterSteps;
 }
 
 /** The stack in use with so many more words, which must fit. */
 export function checkStack(words: number): number {
   const total = vm.frame.words + words;
-  if (total > STACK_WORDS)
+  if (total > vm.stackWords)
     throw new LuaLimit("depth", "stack overflow: the script's calls or data nest too deeply");
   return total;
 }

@@ -1,10 +1,12 @@
 /** Lua values and tables. */
-import { allocate, charge, LuaError, type Site, SLOT_BYTES } from "./state.ts";
+import { allocate, charge, LuaError, payForReading, type Site, SLOT_BYTES } from "./state.ts";
 
 /** Strings have one character for each byte; `null` is `cjson.null`. */
 export type Value = undefined | null | boolean | number | string | LuaTable | LuaFunction;
 /** One result, or an array of results that the receiver must not modify. */
-export type Results = Value | readonly Value[];
+export type Results = Value | readonly Value[] | Routine;
+/** An unfinished call, which only a resumable run has: see `routines.ts`. */
+export interface Routine extends Generator<unknown, Results, Results> {}
 export type LuaFunction = (...args: Value[]) => Results;
 
 export const READ_ONLY = "Attempt to modify a readonly table";
@@ -127,6 +129,7 @@ export class LuaTable {
   private find(key: Value): number {
     const { entries, positions } = this;
     if (typeof key === "string" && key.length > SHORT_STRING) {
+      payForReading(key);
       charge((key.length >> 4) * (key.length > MAX_HASHED_LENGTH ? 1 + (entries.length >> 4) : 1));
     }
     if (positions !== undefined) return positions.get(key) ?? -1;

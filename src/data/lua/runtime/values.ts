@@ -1,16 +1,24 @@
 /** Types, conversions and metatables of values. */
 import { formatNumber, parseNumber } from "../numbers/text.ts";
-import { allocate, charge, currentSite, fail, STRING_BYTES } from "./state.ts";
-import { LuaTable, type Value } from "./table.ts";
+import { allocate, charge, currentSite, fail, payForReading, STRING_BYTES } from "./state.ts";
+import { type LuaFunction, LuaTable, type Value } from "./table.ts";
 
 export const NOTHING: readonly Value[] = [];
 
 /** Filled in by the string library. */
 export const STRING_METATABLE = new LuaTable();
 
+/** A coroutine is a function that fails when it is called, so that `isTable` needs no further test. */
+export type Thread = LuaFunction & { readonly coroutine: object };
+
+export function isThread(value: Value): value is Thread {
+  return typeof value === "function" && "coroutine" in value;
+}
+
 export function typeOf(value: Value): string {
   if (value === undefined) return "nil";
   if (value === null) return "userdata";
+  if (isThread(value)) return "thread";
   return typeof value === "object" ? "table" : typeof value;
 }
 
@@ -26,12 +34,16 @@ export function toNumber(value: Value): number | undefined {
   if (typeof value === "number") return value;
   if (typeof value !== "string") return undefined;
   charge(6 + value.length);
+  payForReading(value);
   return parseNumber(value);
 }
 
 /** A string, or a number as one. */
 export function toText(value: Value): string | undefined {
-  if (typeof value === "string") return value;
+  if (typeof value === "string") {
+    payForReading(value);
+    return value;
+  }
   return typeof value === "number" ? newString(formatNumber(value)) : undefined;
 }
 

@@ -1,0 +1,112 @@
+import { describe, expect, test } from "vitest";
+import { call, plain, Shard } from "../data.testkit.ts";
+import { checkRecords } from "../engine/records.testkit.ts";
+import type { RunStep } from "../shard/apply.ts";
+import { evaluate, failure, placed, send } from "./scripts.testkit.ts";
+
+const LONG = "for i = 1, 2e6 do end";
+
+function oldShard(): Shard {
+  const shard = new Shard();
+  shard.clusterVersion = 4;
+  return shard;
+}
+
+describe("beyond the old limits, which hold until all nodes are upgraded", () => {
+  test.each([
+    ["local n = 0 for i = 1, 2e6 do n = n + 1 end return n", 2e6, /more than 5000000 steps/],
+    ["local s='' for i=1,5000 do s=s..'item:'..i..',' end return #s", 48_893, /more than 64 MiB/],
+    [
+      "return coroutine.wrap(function() coroutine.yield(7) end)()",
+      7,
+      /nonexistent global variable 'coroutine'/,
+    ],
+    ["return server.call('incr', 'n') + #server.SERVER_NAME", 7, /nonexistent global variable 'server'/],
+    [
+      "for i = 1, 3e5 do end for i = 1, 300 do redis.call('scan', '1' .. ('0'):rep(23)) end return 1",
+      1,
+      /disk/,
+    ],
+  ])("%s", (script, reply, refusal) => {
+    expect(evaluate(new Shard(), script)).toBe(reply);
+    expect(evaluate(oldShard(), script)).toEqual(failure(refusal));
+  });
+
+  test("a library of Valkey", () => {
+    const library = `#!lua name=l\nserver.register_function('f', function(_, args) ${LONG} return server.call('echo', args[1]) end)`;
+    const shard = new Shard();
+    shard.run(".function-load", "append", library);
+    expect(send(shard, ["fcall", "f", 0, "x"])).toBe("x");
+    expect(oldShard().run(".function-load", "append", library)).toEqual(failure(/'server'/));
+  });
+});
+
+test("one script deletes 120,000 keys by pattern", () => {
+  const shard = new Shard();
+  evaluate(shard, "for i=1,120000 do redis.call('SET','k'..i,i) end");
+  const script =
+    "local all=redis.call('KEYS','k*') for _,k in ipairs(all) do redis.call('DEL',k) end return #all";
+  expect(evaluate(shard, script)).toBe(120_000);
+  expect(shard.machine.keys).toBe(0);
+});
+
+test.each([
+  [/more than 200000000 steps/, "local s = ('x'):rep(1e6) while true do local _ = s == s end"],
+  [/more than 384 MiB/, "local s = 'x' while true do s = s .. s end"],
+  [
+    /in one call/,
+    "local s = ('x'):rep(1e6) tostring(setmetatable({}, {__tostring = function() while s == s do end end}))",
+  ],
+  [/wrote more than 256 MiB/, "for i = 1, 300 do redis.call('setrange', i, 1e6, 'x') end"],
+  [
+    /in a metamethod/,
+    `${LONG} ${LONG} redis.call('ping') return setmetatable({}, {__index = function() return redis.call('smembers', 'other') end}).x`,
+  ],
+])("a long script that is stopped leaves nothing behind: %s", (reason, excess) => {
+  const shard = new Shard();
+  for (const key of ["old", "other"]) shard.run("sadd", key, "a");
+  const script = `redis.call('del', 'old') redis.call('set', 'a', 1) pcall(function() ${excess} end)`;
+  expect(evaluate(shard, script)).toEqual(failure(reason));
+  expect([shard.run("smembers", "old"), shard.machine.keys]).toEqual([{ set: ["a"] }, 2]);
+  checkRecords(shard);
+});
+
+test.each([
+  "pcall(members, 's1') pcall(members, 's2')",
+  "coroutine.wrap(members)('s1') table.sort({1, 2}, function() members('s2') end)",
+  "local t = setmetatable({}, {__index = function(_, key) return members(key) end}) local a, b = t.s1, t.s2",
+  `members('s1') ${LONG} string.gsub('s2', '.+', members)`,
+])("each command runs once, wherever the script has to wait: %s", (body) => {
+  const shard = new Shard();
+  shard.run("sadd", "s1", "a");
+  shard.run("sadd", "s2", "b");
+  const script = `local seen = {}
+    local function members(key) redis.call('incr', 'n') table.insert(seen, redis.call('smembers', key)[1]) end
+    ${body} return {seen, redis.call('incr', 'n')}`;
+  expect(evaluate(shard, script)).toEqual([["a", "b"], 3]);
+});
+
+test("long scripts of two shards take turns, and keep their own arguments", () => {
+  const script = `local n = 0 for i = 1, 2e5 do n = n + #ARGV[1] end return {n, redis.call('incrby', KEYS[1], n)}`;
+  const runs = ["a", "bb"].map((name) => {
+    const operations = [{ kind: "command", ...placed(["eval", script, 1, name, name]) } as const];
+    return new Shard().machine.start({ time: 1, seed: 1, maxValueBytes: 100, clusterVersion: 5, operations });
+  });
+  let steps: RunStep[];
+  let turns = 0;
+  do {
+    steps = runs.map((run) => run.next());
+    turns++;
+  } while (steps[0]!.type !== "done");
+  expect(turns).toBeGreaterThan(15);
+  expect(steps.map((step) => step.type === "done" && plain(step.replies))).toMatchObject([
+    [{ 0: [2e5, 2e5] }],
+    [{ 0: [4e5, 4e5] }],
+  ]);
+});
+
+test("a transaction that is all or nothing has the new limits too", () => {
+  const calls = [placed(["eval", `${LONG} ${LONG} return 1`, 0]), call("incr", "n")];
+  const replies = new Shard().order({ kind: "transaction", mode: "atomic", watched: [], calls });
+  expect(replies).toMatchObject([{ 0: 1 }, 1]);
+});
