@@ -103,6 +103,7 @@ const READS = {
   "directory.keys": 576,
   ".range-scan": 609,
   ".range-revisions": 612,
+  digest: 858,
 };
 
 const WRITES = {
@@ -248,6 +249,13 @@ const WRITES = {
   "directory.resume": 572,
   "directory.rebalance": 573,
   "directory.configure": 574,
+  xdelex: 850,
+  xackdel: 851,
+  xnack: 852,
+  delex: 856,
+  delifeq: 857,
+  msetex: 859,
+  increx: 860,
 };
 
 export type ReadName = keyof typeof READS;

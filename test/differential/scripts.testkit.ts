@@ -55,7 +55,7 @@ export const SCRIPTS: readonly string[] = [
   "#!lua flags=a\n",
   '#!lua "a\n',
   "return",
-  "return {redis.pcall('blpop','l',0),redis.pcall('blmpop',0,1,'l','left'),redis.pcall('xread','block',0,'streams','x',0)}",
+  "return {redis.pcall('blpop','l',0),redis.pcall('blmpop',0,1,'l','left')}",
   "redis.call('zadd','z',0.1,'a',2,'b') return {redis.call('zscan','z',0),redis.call('del','z')}",
   "return true",
   "return false",

@@ -46,13 +46,19 @@ const number = mostly(word("0", "1", "2", "3", "9"), word("-1", "-2", "x"));
 const count = maybe(both(word("COUNT"), number));
 const idle = mostly(word("0", "0", "1000000"), word("-1", "x"));
 const sign = word("=", "=", "~");
+const policy = word("KEEPREF", "DELREF", "ACKED", "ACKED");
+const ids = mostly(
+  orElse(both(word("IDS"), word("1"), id), both(word("IDS"), word("2"), id, id)),
+  both(word("IDS"), number, id),
+);
 const trimming = both(
   orElse(both(word("MAXLEN"), maybe(sign), number), both(word("MINID"), maybe(sign), id)),
   mostly(both(), orElse(both(word("LIMIT"), word("0", "100", "-1")), both(word("MAXLEN"), number))),
+  maybe(policy),
 );
 const position = both(orElse(word("0", "$"), id), orElse(both(), both(), both(word("ENTRIESREAD"), number)));
 const next = orElse(word(">"), word(">"), id);
-const last = orElse(word("0", "$"), id);
+const last = orElse(word("0", "$", "+"), id);
 const block = mostly(both(), both(word("BLOCK"), word("-1", "x", "1.5")));
 const claimOption = orElse(
   word("FORCE", "JUSTID"),
@@ -112,6 +118,17 @@ const commands = fc.oneof(
     command("XGROUP", word("DESTROY", "nothing"), key, group),
     command("XGROUP", word("CREATECONSUMER", "DELCONSUMER"), key, group, consumer),
   ),
+  command("XDELEX", key, maybe(policy), ids),
+  command("XACKDEL", key, group, maybe(policy), ids),
+  command(
+    "XNACK",
+    key,
+    group,
+    word("SILENT", "FAIL"),
+    ids,
+    maybe(word("FORCE")),
+    maybe(both(word("RETRYCOUNT"), number)),
+  ),
   command("XACK", key, group, listOf(id)),
   command(
     "XPENDING",
@@ -129,6 +146,10 @@ const commands = fc.oneof(
 );
 
 const VARYING = new Set<Wire | undefined>(["radix-tree-keys", "radix-tree-nodes", "idle", "seen-time"]);
+/** Of these only the absence, -1, is compared. */
+const ACTIVITY = new Set<Wire | undefined>(["inactive", "active-time"]);
+const isLacking = (name: Wire | undefined, value: Wire | undefined): boolean =>
+  typeof name === "string" && (/^(idmp|iids|pids)-/.test(name) || (name === "nacked-count" && value === 0));
 
 /** Times are the last but one element of a delivery, which begins with its id. */
 function timeless(reply: Wire): Wire {
@@ -137,15 +158,24 @@ function timeless(reply: Wire): Wire {
     return Object.fromEntries(
       Object.entries(reply).map(([kind, parts]) => [kind, timeless(parts as Wire)]),
     ) as Wire;
-  const parts = reply as readonly Wire[];
+  const parts = (reply as readonly Wire[]).filter(
+    (part, at, all) =>
+      !(Array.isArray(part) && part.length === 2 && isLacking(part[0], part[1])) &&
+      !isLacking(part, all[at + 1]) &&
+      !isLacking(all[at - 1], part),
+  );
   const timeAt = typeof parts[0] === "string" && /^\d+-\d+$/.test(parts[0]) ? parts.length - 2 : -1;
   return parts.map((part, at) => {
     if (typeof part !== "number") return timeless(part);
+    if (ACTIVITY.has(parts[at - 1])) return Math.min(part, 0);
+    // Redis derives the lag from counters, which these commands set to anything. Kvorum counts entries.
+    if (parts[at - 1] === "lag") return 0;
     return VARYING.has(parts[at - 1]) ? 0 : at === timeAt ? Number(part > 1_000_000) : part;
   });
 }
 
 const check = compareFamily("streams", {
+  server: "redis8",
   commands,
   state: (each) => [
     ["XINFO", "STREAM", each, "FULL", "COUNT", "0"],
@@ -169,6 +199,11 @@ const check = compareFamily("streams", {
     "xgroup setid a{t} g 0",
     "xgroup destroy a{t} g",
     "xdel a{t} 9",
+    "xreadgroup group g dan streams b{t} >",
+    "xnack b{t} g fail ids 1 1",
+    "xackdel b{t} g ids 1 1",
+    "xdelex a{t} ids 1 9",
+    "xdelex a{t} ids 1 3",
     "xdel a{t} 2",
     "xtrim a{t} maxlen 5",
     "xtrim a{t} maxlen 0",
@@ -178,28 +213,63 @@ const check = compareFamily("streams", {
 
 const lines = (...texts: readonly string[]): Command[] => texts.map((line) => line.split(" "));
 
-test.skipIf(lacks("redis-server"))(
-  "a stream of many pages is trimmed, delivered and claimed as in Redis",
-  () =>
-    check([
-      ...Array.from({ length: 2500 }, (_, i) => ["XADD", "a", `${i + 1}`, "f", "v"]),
-      ...lines(
-        "XGROUP CREATE a g 0",
-        "XREADGROUP GROUP g ann COUNT 2200 STREAMS a >",
-        "XTRIM a MAXLEN 2470",
-        "XTRIM a MAXLEN ~ 2350",
-        "XTRIM a MINID ~ 777 LIMIT 250",
-        "XAUTOCLAIM a g bob 9999999 500 COUNT 3",
-        "XAUTOCLAIM a g bob 0 - COUNT 1500",
-        "XREVRANGE a 1700 (400",
-        "RENAME a b",
-        "XGROUP DELCONSUMER b g bob",
-        "XINFO STREAM b FULL COUNT 0",
-      ),
-    ]),
+test.skipIf(lacks("redis8"))("a stream of many pages is trimmed, delivered and claimed as in Redis", () =>
+  check([
+    ...Array.from({ length: 2500 }, (_, i) => ["XADD", "a", `${i + 1}`, "f", "v"]),
+    ...lines(
+      "XGROUP CREATE a g 0",
+      "XREADGROUP GROUP g ann COUNT 2200 STREAMS a >",
+      "XTRIM a MAXLEN 2470",
+      "XTRIM a MAXLEN ~ 2350",
+      "XTRIM a MINID ~ 777 LIMIT 250",
+      "XAUTOCLAIM a g bob 9999999 500 COUNT 3",
+      "XAUTOCLAIM a g bob 0 - COUNT 1500",
+      "XREVRANGE a 1700 (400",
+      "RENAME a b",
+      "XGROUP DELCONSUMER b g bob",
+      "XINFO STREAM b FULL COUNT 0",
+    ),
+  ]),
 );
 
-test.skipIf(lacks("redis-server")).each(["2", "3"])(
+test.skipIf(lacks("redis8"))("`~` trims where the nodes of Redis end, with entries of any size", async () => {
+  const add = (i: number, bytes: number): Command => [
+    ...`XADD a MAXLEN ~ 20 ${1000 + 3 * i}-${i % 3} event ${"e".repeat((i * 7) % bytes)} id ${i * 37}`.split(
+      " ",
+    ),
+    ...(i % 3 === 0 ? ["previous", "waiting"] : []),
+  ];
+  for (const bytes of [5, 150, 3000])
+    await check(Array.from({ length: 350 }, (_, i) => [add(i, bytes), ["XLEN", "a"]]).flat());
+  await check([
+    ...Array.from({ length: 150 }, (_, i) => ["XADD", "a", `${i + 1}`, "f", "v"]),
+    ...lines("XTRIM a MAXLEN ~ 0 LIMIT 10", "XTRIM a MAXLEN ~ 0 LIMIT 149", "XTRIM a MAXLEN ~ 0"),
+  ]);
+});
+
+test.skipIf(lacks("redis8"))("XREADGROUP claims released entries, then idle ones, then reads new ones", () =>
+  check(
+    lines(
+      ...[1, 2, 3, 4, 5, 6].map((n) => `XADD a ${n} f v`),
+      "XGROUP CREATE a g 0",
+      "XREADGROUP GROUP g ann COUNT 5 STREAMS a >",
+      "XNACK a g SILENT IDS 2 3 2",
+      "XNACK a g FATAL IDS 1 5",
+      "XPENDING a g - + 9",
+      "XACK a g 5",
+      "XCLAIM a g ann 0 4 IDLE 5000000",
+      "XREADGROUP GROUP g bob COUNT 1 CLAIM 2000000 STREAMS a >",
+      "XREADGROUP GROUP g bob CLAIM 2000000 BLOCK 0 STREAMS a >",
+      "XREADGROUP GROUP g bob CLAIM 2000000 STREAMS a >",
+      "XREADGROUP GROUP g bob CLAIM 0 STREAMS a 0",
+      "XREADGROUP GROUP g bob CLAIM -1 STREAMS a >",
+      "XREAD CLAIM 1 STREAMS a 0",
+      "XINFO STREAM a FULL",
+    ),
+  ),
+);
+
+test.skipIf(lacks("redis8")).each(["2", "3"])(
   "reads that may wait, and reads by scripts, in RESP%s",
   (version) =>
     check(

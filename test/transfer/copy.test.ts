@@ -216,7 +216,7 @@ describe.skipIf(lacks("redis-server"))("import and export", () => {
     await stage.redis.set("a", "value");
     const good = (await saved()).toString("latin1");
     const refusal = (file: string): Promise<string> => stage.fails("import -", Buffer.from(file, "latin1"));
-    expect(await refusal(good.replace(/\d{4}/, "0013"))).toContain("RDB version 13");
+    expect(await refusal(good.replace(/\d{4}/, "0015"))).toContain("RDB version 15");
     expect(await refusal(good.replace("value", "valve"))).toContain("checksum");
     expect(await refusal(good.slice(0, -12))).toContain("ends too early");
     expect(await refusal(`${good}*1\r\n`)).toContain("append-only");

@@ -9,7 +9,7 @@ import { type FakeProcess, fakeProcess } from "../../src/cli/context.testkit.ts"
 import { defaultOptions } from "../../src/server/options/table.ts";
 import { memoryLog } from "../../src/server/resp/client.testkit.ts";
 import { type RunningServer, startServer } from "../../src/server/start-server.ts";
-import { type RunningRedis, startRedis } from "../differential/redis.testkit.ts";
+import { type RedisServer, type RunningRedis, startRedis } from "../differential/redis.testkit.ts";
 
 export const PASSWORD = "correct-horse-battery";
 export const FAR = 4_102_444_800_000;
@@ -35,8 +35,8 @@ export class Stage {
   #env: Record<string, string> = {};
   readonly #started: Started[] = [];
 
-  constructor() {
-    beforeAll(() => this.#open());
+  constructor(server: RedisServer = "redis-server") {
+    beforeAll(() => this.#open(server));
     beforeEach(async () => {
       await Promise.all([this.redis.flushall(), this.kvorum.flushall(), this.kvorum.function("FLUSH")]);
     });
@@ -80,7 +80,7 @@ export class Stage {
     return result.err;
   }
 
-  async #open(): Promise<void> {
+  async #open(server: RedisServer): Promise<void> {
     this.#folder = mkdtempSync(join(tmpdir(), "kvorum-transfer-"));
     const material = new TestAuthority().node();
     for (const [name, text] of Object.entries({ ...material, password: PASSWORD }))
@@ -99,7 +99,7 @@ export class Stage {
       tls: { ca: material.ca },
       protocol: 2,
     });
-    this.#server = await startRedis({ dir: this.#folder });
+    this.#server = await startRedis({ dir: this.#folder }, server);
     this.url = `redis://${this.#server.address}`;
     this.redis = new Redis(this.url, { protocol: 2 });
   }

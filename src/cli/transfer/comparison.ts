@@ -1,11 +1,14 @@
 /** Compares keys by content digests, independent of their encoding and of how they were split into pieces. */
 import { binaryBytes } from "../../core/bytes.ts";
 import { avalanche, hash64 } from "../../core/hash64.ts";
+import { EMPTY } from "../../data/engine/keys.ts";
+import type { GroupValue, Pending } from "../../data/types/value.ts";
 import { encodeId } from "../../data/types/stream/ids.ts";
 import { ahead, BATCH_KEYS, type Items, type Piece } from "./items.ts";
 import { pairsOf } from "./link.ts";
 import { NameSet } from "./name-set.ts";
 import { readExpecting } from "./reading.ts";
+import type { Findings } from "./report.ts";
 import type { Server } from "./server.ts";
 
 /** The sum of the hashes of a key's elements. */
@@ -16,9 +19,15 @@ class Digest {
   high = 0;
   low = 0;
   lastId = 0n;
+  counters = "";
+  /** Pending ids whose entries are gone. A dump can carry them, but no command. */
+  pendingDeleted = 0;
   #ids: NameSet | null = null;
+  /** Of the target, which decides what can be copied of a stream. */
+  readonly #version: number;
 
-  constructor({ key, value, expiresAt }: Piece) {
+  constructor({ key, value, expiresAt }: Piece, version: number) {
+    this.#version = version;
     this.key = key;
     this.type = value.type;
     this.expiresAt = expiresAt;
@@ -40,14 +49,28 @@ class Digest {
         ids.add(String(id));
         this.#element([encodeId(id), ...fields]);
       }
-      for (const group of value.groups) {
-        this.#element([group.name, encodeId(group.lastId)]);
-        // No command makes a deleted entry pending, and nobody can be handed one.
-        for (const { name, pending } of group.consumers)
-          for (const { id, count } of pending)
-            if (ids.has(String(id))) this.#element([group.name, name, encodeId(id)], count);
-      }
+      // A piece has the counters so far.
+      if (this.#version >= 700) this.counters = `${value.entriesAdded} ${value.maxDeletedId}`;
+      for (const group of value.groups) this.#group(group, value.entriesAdded, ids);
     }
+  }
+
+  #group(
+    { name: group, lastId, entriesRead, consumers, released }: GroupValue,
+    added: number,
+    ids: NameSet,
+  ): void {
+    this.#element([group, encodeId(lastId)]);
+    if (this.#version >= 700) this.#element([group], Math.min(entriesRead ?? -1, added) + 2);
+    const addPending = (owner: readonly Uint8Array[], { id, count }: Omit<Pending, "time">): void => {
+      if (ids.has(String(id))) this.#element([group, ...owner, encodeId(id)], count);
+      else this.pendingDeleted++;
+    };
+    for (const { name, pending } of consumers) {
+      if (this.#version >= 602) this.#element([group, name], -1);
+      for (const each of pending) addPending([name], each);
+    }
+    for (const each of released) addPending([EMPTY, EMPTY], each);
   }
 
   finish(): void {
@@ -66,7 +89,7 @@ class Digest {
   }
 }
 
-async function* digests(items: Items): AsyncGenerator<Digest[]> {
+async function* digests(items: Items, version: number): AsyncGenerator<Digest[]> {
   const batch: Digest[] = [];
   for await (const item of items) {
     if (item.kind === "unfit") {
@@ -76,7 +99,7 @@ async function* digests(items: Items): AsyncGenerator<Digest[]> {
     if (item.offset === 0) {
       batch.at(-1)?.finish();
       if (batch.length === BATCH_KEYS) yield batch.splice(0);
-      batch.push(new Digest(item));
+      batch.push(new Digest(item, version));
     }
     batch.at(-1)!.add(item);
   }
@@ -89,18 +112,21 @@ function difference(ours: Digest, theirs: Digest | undefined, toleranceMs: numbe
   if (ours.type !== theirs.type) return "another type";
   if (ours.high !== theirs.high || ours.low !== theirs.low || ours.lastId !== theirs.lastId)
     return "another value";
+  if (ours.counters !== theirs.counters || ours.pendingDeleted < theirs.pendingDeleted)
+    return "another value";
   return Math.abs((ours.expiresAt ?? 0) - (theirs.expiresAt ?? 0)) > toleranceMs ? "another expiry" : null;
 }
 
 /** Redis 6 tells only the time that is left, and clocks differ. */
 const EXPIRY_TOLERANCE_MS = 2_000;
 
-/** For each key of `items`, how the target differs; null if it does not. */
+/** For each key of `items`, how the target differs; null if it does not. `partial` gets the keys that lack only what could not be copied. */
 export async function* compare(
   items: Items,
   target: Server,
+  partial: Findings,
 ): AsyncGenerator<(readonly [key: string, difference: string | null])[]> {
-  for await (const batch of ahead(digests(items))) {
+  for await (const batch of ahead(digests(items, target.version))) {
     const found = new Map<string, Digest>();
     for await (const some of digests(
       readExpecting(
@@ -108,8 +134,12 @@ export async function* compare(
         batch.filter(({ type }) => type !== "string").map(({ key }) => key),
         batch.filter(({ type }) => type === "string").map(({ key }) => key),
       ),
+      target.version,
     ))
       for (const digest of some) found.set(digest.key, digest);
+    for (const { key, pendingDeleted } of batch)
+      if (pendingDeleted > (found.get(key)?.pendingDeleted ?? Infinity))
+        partial.add(key, "without the pending ids of deleted entries");
     yield batch.map((ours) => [ours.key, difference(ours, found.get(ours.key), EXPIRY_TOLERANCE_MS)]);
   }
 }

@@ -13,6 +13,8 @@ export interface Piece {
   readonly offset: number;
   /** In milliseconds since 1970. */
   readonly expiresAt: number | null;
+  /** What the source has for this key besides, and no copy can have. */
+  readonly without?: string;
 }
 
 /** A key that cannot be copied. It may follow pieces of the same key, which are then void. */

@@ -81,16 +81,18 @@ function id(json: unknown, what: string): bigint {
 }
 
 function group(json: unknown): GroupValue {
-  const given = record(json, "a group", ["name", "lastId", "entriesRead", "consumers"]);
+  const given = record(json, "a group", ["name", "lastId", "entriesRead", "consumers", "released"]);
   return {
     name: bytes(given.name, "a group's name"),
     lastId: id(given.lastId ?? "0", "lastId"),
     entriesRead: (given.entriesRead ?? null) === null ? null : whole(given.entriesRead, "entriesRead", 0),
     consumers: list(given.consumers ?? [], "consumers").map((each) => {
-      const consumer = record(each, "a consumer", ["name", "seenAt", "pending"]);
+      const consumer = record(each, "a consumer", ["name", "seenAt", "activeAt", "pending"]);
+      const seenAt = whole(consumer.seenAt, "seenAt", 0);
       return {
         name: bytes(consumer.name, "a consumer's name"),
-        seenAt: whole(consumer.seenAt, "seenAt", 0),
+        seenAt,
+        activeAt: consumer.activeAt === null ? null : whole(consumer.activeAt, "activeAt", seenAt),
         pending: list(consumer.pending ?? [], "pending").map((one) => {
           const entry = record(one, "a pending entry", ["id", "time", "count"]);
           return {
@@ -100,6 +102,10 @@ function group(json: unknown): GroupValue {
           };
         }),
       };
+    }),
+    released: list(given.released ?? [], "released").map((one) => {
+      const entry = record(one, "a released entry", ["id", "count"]);
+      return { id: id(entry.id, "id"), count: whole(entry.count, "count", 1) };
     }),
   };
 }

@@ -42,11 +42,15 @@ function jsonOf(value: Value): unknown {
       name: text(group.name),
       lastId: id(group.lastId),
       entriesRead: group.entriesRead,
-      consumers: group.consumers.map(({ name, seenAt, pending }) => ({
+      consumers: group.consumers.map(({ name, seenAt, activeAt, pending }) => ({
         name: text(name),
         seenAt,
+        ...(activeAt !== seenAt && { activeAt }),
         pending: pending.map((each) => ({ ...each, id: id(each.id) })),
       })),
+      ...(group.released.length > 0 && {
+        released: group.released.map((each) => ({ id: id(each.id), count: each.count })),
+      }),
     })),
   };
 }

@@ -10,7 +10,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { CliError } from "../failure.ts";
 import type { Changes } from "./changes.ts";
-import { compare } from "./comparison.ts";
 import { ahead, BATCH_KEYS, type Item, quoted } from "./items.ts";
 import { NameSet } from "./name-set.ts";
 import { headsOf, readKeys, scan } from "./reading.ts";
@@ -173,7 +172,7 @@ export class Mirror {
     const { prefix } = transfer.choices;
     const known = keys.filter((key) => transfer.owned.has(prefix + key));
     const equal = new Set<string>();
-    for await (const batch of compare(transfer.adapted(readKeys(this.#redis, known)), transfer.target))
+    for await (const batch of transfer.compare(readKeys(this.#redis, known)))
       for (const [key, difference] of batch) if (difference === null) equal.add(key);
     count?.(equal.size);
     await this.#refresh(

@@ -11,6 +11,8 @@ import { NameSet } from "./name-set.ts";
 type Ask = (...words: Words) => Promise<Reply>;
 
 const FIRST_COUNT = 16;
+/** The idle time of an entry without an owner, and of a consumer that never got one. */
+const NEVER = -1;
 const SCANS = { set: "SSCAN", hash: "HSCAN", zset: "ZSCAN" } as const;
 
 /** As many as fill a piece, if they are like the last ones. */
@@ -95,31 +97,44 @@ async function* streamPages(ask: Ask, key: string): AsyncGenerator<Value> {
     lastId,
     maxDeletedId: idOf(info.get("max-deleted-entry-id")),
     entriesAdded,
+    hasProducers: Number(info.get("iids-tracked")) > 0,
     groups,
   };
 }
 
 async function groupOf(ask: Ask, key: string, info: ReadonlyMap<string, Reply>): Promise<GroupValue> {
   const group = info.get("name") as Uint8Array;
-  const consumers: GroupValue["consumers"][number][] = [];
-  for (const consumer of listOf(await ask("XINFO", "CONSUMERS", key, group)).map(fieldsOf)) {
-    const name = consumer.get("name") as Uint8Array;
-    const pending: Pending[] = [];
-    for (let from = 0n; from <= LAST_ID; from = pending.at(-1)!.id + 1n) {
-      const page = listOf<Reply[]>(
-        await ask("XPENDING", key, group, idReply(from), "+", PIECE_ELEMENTS, name),
-      );
-      for (const [id, , idle, count] of page)
-        pending.push({ id: idOf(id), time: Math.max(0, Date.now() - Number(idle)), count: Number(count) });
-      if (page.length < PIECE_ELEMENTS) break;
+  const ago = (ms: Reply | undefined): number => Math.max(0, Date.now() - Number(ms));
+  const owned = new Map<string, Pending[]>();
+  const released: GroupValue["released"][number][] = [];
+  for (let from = 0n; from <= LAST_ID;) {
+    const page = listOf<Reply[]>(await ask("XPENDING", key, group, idReply(from), "+", PIECE_ELEMENTS));
+    for (const [id, owner, idle, deliveries] of page) {
+      const entry = { id: idOf(id), count: Math.min(Number(deliveries), Number.MAX_SAFE_INTEGER) };
+      const own = owned.get(textOf(owner)) ?? [];
+      if (idle === NEVER) released.push(entry);
+      else if (own.push({ ...entry, time: ago(idle) }) === 1) owned.set(textOf(owner), own);
+      from = entry.id + 1n;
     }
-    consumers.push({ name, seenAt: Math.max(0, Date.now() - Number(consumer.get("idle"))), pending });
+    if (page.length < PIECE_ELEMENTS) break;
   }
+  const consumers = listOf(await ask("XINFO", "CONSUMERS", key, group)).map((reply) => {
+    const consumer = fieldsOf(reply);
+    const name = consumer.get("name") as Uint8Array;
+    const inactive = consumer.get("inactive") ?? consumer.get("idle");
+    return {
+      name,
+      seenAt: ago(consumer.get("idle")),
+      activeAt: inactive === NEVER ? null : ago(inactive),
+      pending: owned.get(textOf(name)) ?? [],
+    };
+  });
   const read = info.get("entries-read");
   return {
     name: group,
     lastId: idOf(info.get("last-delivered-id")),
     entriesRead: typeof read === "number" ? read : null,
     consumers,
+    released,
   };
 }

@@ -1,11 +1,11 @@
 /**
- * Reads an RDB file of any size: "REDIS" | version | opcodes and keys | end | CRC-64. The value encodings are
+ * Reads an RDB file of any size: "REDIS" or "VALKEY" | version | opcodes and keys | end | CRC-64. The value encodings are
  * in data/commands/rdb.
  */
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { binaryString, ByteReader, CodecError } from "../../core/bytes.ts";
 import { unsigned } from "../../data/commands/rdb/packed.ts";
-import { advanceCrc, CRC_BYTES, NEWEST_VERSION } from "../../data/commands/rdb/payload.ts";
+import { advanceCrc, CRC_BYTES, NEWEST_VERSION, VALKEY_VERSION } from "../../data/commands/rdb/payload.ts";
 import { COLLECTIONS, STREAMS, UNSUPPORTED } from "../../data/commands/rdb/reader.ts";
 import { StreamReader } from "../../data/commands/rdb/stream-reader.ts";
 import { RdbReader } from "../../data/commands/rdb/strings.ts";
@@ -25,11 +25,14 @@ import {
   streamSoFar,
 } from "./items.ts";
 import { pairsOf } from "./link.ts";
+import { skipArray, skipKeyMetadata, skipModule } from "./rdb-skipping.ts";
 
 /** Redis 4.0's. */
 const OLDEST_VERSION = 8;
 const MAX_STRING_BYTES = 512 * 1024 * 1024;
 const OPCODE = {
+  /** In Valkey: a migration of slots to this node. */
+  keyMetadata: 243,
   slot: 244,
   library: 245,
   module: 247,
@@ -41,7 +44,7 @@ const OPCODE = {
   db: 254,
   end: 255,
 };
-const TYPE = { string: 0, module: 7, expiringHash: 24, expiringListpack: 25 };
+const TYPE = { string: 0, module: 7, array: 28, valkeyHash: 22, expiringHash: 24, expiringListpack: 25 };
 
 class FileInput implements Input {
   readonly #file: number;
@@ -96,19 +99,6 @@ class FileInput implements Input {
   }
 }
 
-/** Returns the module's name, which is the first 54 bits of its id, in base64url. */
-function skipModule(reader: RdbReader): string {
-  const id = Buffer.alloc(8);
-  id.writeBigUInt64BE(reader.long());
-  for (let kind = reader.length(); kind !== 0; kind = reader.length()) {
-    check(kind <= 5, "unknown kind of module data");
-    if (kind <= 2) reader.length();
-    else if (kind === 5) reader.string();
-    else reader.input.raw(kind === 3 ? 4 : 8);
-  }
-  return id.toString("base64url").slice(0, 9);
-}
-
 function skipExpiringHash(reader: RdbReader, type: number): void {
   reader.input.raw(8);
   if (type === TYPE.expiringListpack) reader.string();
@@ -118,6 +108,14 @@ function skipExpiringHash(reader: RdbReader, type: number): void {
       reader.string();
       reader.string();
     }
+}
+
+function skipValkeyHash(reader: RdbReader): void {
+  for (let left = reader.length(); left > 0; left--) {
+    reader.string();
+    reader.string();
+    reader.input.raw(8);
+  }
 }
 
 function* streamPieces(reader: RdbReader, revision: number): Generator<Value> {
@@ -177,8 +175,12 @@ function* itemsOfKey(reader: RdbReader, type: number, expiresAt: number | null):
     }
   } else if (type === TYPE.module) yield { kind: "unfit", key, why: `${why} (${skipModule(reader)})` };
   else {
-    check(type >= TYPE.expiringHash, `${quoted(key)} is ${why}`);
-    skipExpiringHash(reader, type);
+    if (type === TYPE.array) skipArray(reader);
+    else if (type === TYPE.valkeyHash) skipValkeyHash(reader);
+    else {
+      check([TYPE.expiringHash, TYPE.expiringListpack].includes(type), `${quoted(key)} is ${why}`);
+      skipExpiringHash(reader, type);
+    }
     yield { kind: "unfit", key, why };
   }
 }
@@ -188,10 +190,11 @@ export function rdbFile(path: string, name: string, chosen: number, note: (text:
   const databases = new Set<number>();
   const modules = new Set<string>();
 
-  function* body(input: FileInput): Generator<Item> {
+  function* body(input: FileInput, isValkey: boolean): Generator<Item> {
     const reader = new RdbReader(input, { elements: Infinity, bytes: Infinity });
     let db = 0;
     let expiresAt: number | null = null;
+    let hasMetadata = false;
     for (let code = input.u8(); code !== OPCODE.end; code = input.u8()) {
       if (code === OPCODE.expiry) expiresAt = Math.min(unsigned(input, 8), Number.MAX_SAFE_INTEGER);
       else if (code === OPCODE.db) db = reader.length();
@@ -201,14 +204,27 @@ export function rdbFile(path: string, name: string, chosen: number, note: (text:
       else if (code === OPCODE.aux) for (let i = 0; i < 2; i++) reader.string();
       else if (code === OPCODE.sizes) for (let i = 0; i < 2; i++) reader.length();
       else if (code === OPCODE.slot) for (let i = 0; i < 3; i++) reader.length();
-      else if (code === OPCODE.module) {
+      else if (code === OPCODE.keyMetadata) {
+        if (isValkey)
+          throw new CliError(
+            `${name} was saved while slots were moving to its node, so it has only some of their keys`,
+            "Finish or cancel the migration, and save it again.",
+          );
+        skipKeyMetadata(reader);
+        hasMetadata = true;
+      } else if (code === OPCODE.module) {
         const module = skipModule(reader);
         if (!modules.has(module)) note(`what the module ${module} keeps outside of keys is left out`);
         modules.add(module);
       } else {
         databases.add(db);
-        for (const item of itemsOfKey(reader, code, expiresAt)) if (db === chosen) yield item;
+        for (const item of itemsOfKey(reader, code, expiresAt))
+          if (db === chosen)
+            yield hasMetadata && item.kind === "piece"
+              ? { ...item, without: "what modules have attached to it" }
+              : item;
         expiresAt = null;
+        hasMetadata = false;
       }
     }
     const computed = input.checksum();
@@ -229,12 +245,13 @@ export function rdbFile(path: string, name: string, chosen: number, note: (text:
       const input = (reading = new FileInput(file));
       try {
         const version = Number(binaryString(input.raw(9)).replace(/^\D+/, ""));
-        if (!(version >= OLDEST_VERSION && version <= NEWEST_VERSION))
+        const isValkey = version === VALKEY_VERSION;
+        if (!(isValkey || (version >= OLDEST_VERSION && version <= NEWEST_VERSION)))
           throw new CliError(
-            `${name} has RDB version ${version}; Kvorum reads ${OLDEST_VERSION} to ${NEWEST_VERSION} (Redis 4.0 to 7.4)`,
+            `${name} has RDB version ${version}; Kvorum reads ${OLDEST_VERSION} to ${NEWEST_VERSION} (Redis 4.0 to 8.8) and ${VALKEY_VERSION} (Valkey 9)`,
             "Start a Redis on the file, and import from that: kvorum import redis://host:port",
           );
-        yield* body(input);
+        yield* body(input, isValkey);
       } catch (error) {
         if (!(error instanceof CodecError)) throw error;
         throw new CliError(

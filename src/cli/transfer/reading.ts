@@ -129,7 +129,8 @@ async function* readBySize(server: Server, others: readonly Head[]): AsyncGenera
       yield {
         kind: "unfit",
         key,
-        why: facts === undefined ? `a value of a module (${type})` : `a ${type}`,
+        why:
+          type === "array" ? "an array" : facts === undefined ? `a value of a module (${type})` : `a ${type}`,
       };
     else if (type === "string" && typeof size === "number" && size > MAX_VALUE_BYTES)
       yield { kind: "unfit", key, why: `a string of more than ${MAX_VALUE_BYTES} bytes` };

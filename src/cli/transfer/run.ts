@@ -141,8 +141,8 @@ async function copyChecked(transfer: Transfer, flags: Flags, report: Report): Pr
       report.say(`${transfer.summary}; to complete the copy, ${transfer.howToComplete}`);
     throw error;
   });
-  const { summary } = transfer;
-  return `${summary}; ${flags.compare ? await compared(transfer) : "not compared"}`;
+  const comparison = flags.compare ? await compared(transfer) : "not compared";
+  return `${transfer.summary}; ${comparison}`;
 }
 
 async function copyLive(

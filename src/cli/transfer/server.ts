@@ -13,7 +13,7 @@ import { connectResp, type RespConnection, type Words } from "../remote/resp-con
 import { loginOf } from "../remote/target.ts";
 import { readTextFile } from "../input/text-file.ts";
 import { bytes } from "../text/units.ts";
-import { stringsOf } from "../../data/types/value.ts";
+import { hasReleased, stringsOf } from "../../data/types/value.ts";
 import { binaryOf, type Piece } from "./items.ts";
 import { Link, passes, textOf } from "./link.ts";
 import type { Report } from "./report.ts";
@@ -148,7 +148,10 @@ export function mergesAt(server: Server, key: string): boolean {
 /** Null if the server can hold it. */
 export function whyUnfit(server: Server, { key, value, expiresAt }: Piece): string | null {
   const keyspace = keyspaceOf(server, key);
-  if (keyspace === undefined) return null;
+  if (keyspace === undefined)
+    return value.type === "stream" && hasReleased(value) && server.version < 808
+      ? "pending entries without an owner need Redis 8.8"
+      : null;
   const { name, replication, limits, conflicts } = keyspace;
   const where = `the ${replication} keyspace ${name}`;
   if (key.length > limits.maxKeyBytes) return `${where} takes keys of up to ${bytes(limits.maxKeyBytes)}`;

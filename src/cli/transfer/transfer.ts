@@ -7,7 +7,7 @@ import type { Words } from "../remote/resp-connection.ts";
 import { plural } from "../text/units.ts";
 import { compare } from "./comparison.ts";
 import { Destinations } from "./destinations.ts";
-import { ahead, inBatches, type Item, type Items, quoted, type Source } from "./items.ts";
+import { ahead, inBatches, type Item, type Items, type Piece, quoted, type Source } from "./items.ts";
 import { lackingLibraries, libraryName, loadLibrary } from "./libraries.ts";
 import { NameSet } from "./name-set.ts";
 import { type Counter, Findings, type Report } from "./report.ts";
@@ -42,6 +42,7 @@ export class Transfer {
   total = 0;
   readonly #source: Source;
   readonly #unfit: Findings;
+  readonly #partial: Findings;
   readonly #existing: Findings;
   readonly #ownLibraries = new Set<string>();
   readonly #expired = new NameSet();
@@ -56,6 +57,7 @@ export class Transfer {
     this.state = state;
     this.report = report;
     this.#unfit = new Findings(report, "cannot copy");
+    this.#partial = new Findings(report, "copying");
     this.#existing = new Findings(report, choices.existing === "keep" ? "keeping" : "in the way:");
   }
 
@@ -70,6 +72,7 @@ export class Transfer {
       // Perhaps only a later piece was unfit: the first must not replace what the target has.
       if (this.#unfit.keys.has(item.key) && !this.owned.has(item.key)) continue;
       const why = item.kind === "unfit" ? item.why : whyUnfit(this.target, item);
+      if (why === null && item.kind === "piece") this.#noteLoss(item);
       if (why !== null) {
         dropped = given.key;
         this.#unfit.add(item.key, why);
@@ -82,6 +85,17 @@ export class Transfer {
         this.#expired.add(item.key);
       }
     }
+  }
+
+  #noteLoss({ key, value, without }: Piece): void {
+    if (without !== undefined) this.#partial.add(key, `without ${without}`);
+    if (value.type === "stream" && value.hasProducers === true)
+      this.#partial.add(key, "without the ids that XADD IDMP remembers");
+  }
+
+  /** For each key of `items`, how the target differs; null if it does not. */
+  compare(items: Items): ReturnType<typeof compare> {
+    return compare(this.adapted(items), this.target, this.#partial);
   }
 
   /** Reads the whole source, and throws if anything would be lost or overwritten unasked. Writes nothing. */
@@ -139,7 +153,7 @@ export class Transfer {
   async compareAll(differences: Findings): Promise<number> {
     const count = this.report.counter("comparing", this.total);
     let compared = 0;
-    for await (const batch of compare(this.adapted(this.#source.items()), this.target)) {
+    for await (const batch of this.compare(this.#source.items())) {
       for (const [key, difference] of batch) {
         if (this.#existing.keys.has(key) && !this.owned.has(key)) continue;
         compared++;
@@ -156,6 +170,7 @@ export class Transfer {
       `${plural(this.#written, "key")} written`,
       ...(this.#expired.size > 0 ? [`${this.#expired.size} already expired`] : []),
       ...(this.#existing.keys.size > 0 ? [`${this.#existing.keys.size} existing kept`] : []),
+      ...(this.#partial.keys.size > 0 ? [`${this.#partial.summary} copied in part`] : []),
       ...(this.#unfit.keys.size > 0 ? [`${this.#unfit.summary} left out`] : []),
     ].join(", ");
   }

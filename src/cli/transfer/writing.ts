@@ -45,8 +45,8 @@ export function commandsFor(server: Server, { key, value, offset, expiresAt }: P
       : [["SET", key, value.bytes], ...expiry];
   if (offset === 0 && modern && !mergesAt(server, key) && bytesOf(value) <= 2 * BATCH_BYTES) {
     const body = new ByteWriter();
-    atOnce(writeValue(body, value));
-    const payload = atOnce(seal(body));
+    const withActiveTimes = server.version >= 702 || server.keyspaces.size > 0;
+    const payload = atOnce(seal(body, atOnce(writeValue(body, value, withActiveTimes))));
     // A keyspace takes the whole payload for one value.
     if (payload.length <= (keyspaceOf(server, key)?.limits.maxValueBytes ?? Infinity))
       return [["RESTORE", key, expiresAt ?? 0, payload, "REPLACE", "ABSTTL"]];
@@ -90,7 +90,7 @@ function streamAdditions({ version }: Server, key: string, stream: StreamValue):
     );
   const counters = ["ENTRIESADDED", stream.entriesAdded, "MAXDELETEDID", idReply(stream.maxDeletedId)];
   commands.push(["XSETID", key, idReply(stream.lastId), ...(version >= 700 ? counters : [])], ["EXEC"]);
-  for (const { name: group, lastId, entriesRead, consumers } of stream.groups) {
+  for (const { name: group, lastId, entriesRead, consumers, released } of stream.groups) {
     const read = version >= 700 && entriesRead !== null ? ["ENTRIESREAD", entriesRead] : [];
     commands.push(["XGROUP", "CREATE", key, group, idReply(lastId), ...read]);
     for (const { name, pending } of consumers) {
@@ -111,6 +111,8 @@ function streamAdditions({ version }: Server, key: string, stream: StreamValue):
           "JUSTID",
         ]);
     }
+    for (const { id, count } of released)
+      commands.push(["XNACK", key, group, "FAIL", "IDS", 1, idReply(id), "RETRYCOUNT", count, "FORCE"]);
   }
   return commands;
 }

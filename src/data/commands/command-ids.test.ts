@@ -42,6 +42,8 @@ const GIVEN: Readonly<Record<number, string>> = {
   368: "xadd .xadd-trim xtrim xdel xsetid xlen xrange xrevrange xread xreadgroup .xread .xreadgroup",
   380: "xack xpending xclaim xautoclaim xinfo xgroup .xgroup-create .xgroup-setid .xgroup-destroy",
   389: ".xgroup-createconsumer .xgroup-delconsumer .xgroup-ensure .xadd-after",
+  850: "xdelex xackdel xnack",
+  856: "delex delifeq digest msetex increx .increx-float",
 
   // Transactions
   400: ".versioned .export .import .part .turn-take .turn-end",

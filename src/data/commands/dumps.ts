@@ -12,6 +12,7 @@ import { SYNTAX_ERROR } from "../engine/failures.ts";
 import { headerType, typeName, withExpiry } from "../engine/header.ts";
 import { clearKey, findKey, storeKey } from "../engine/keys.ts";
 import { clampToSafe } from "../engine/numbers.ts";
+import { REDIS_8_VERSION } from "../engine/redis-8.ts";
 import type { ShardContext } from "../engine/shard-state.ts";
 import type { Work } from "../engine/work.ts";
 import type { DataType } from "../types/descriptor.ts";
@@ -19,7 +20,7 @@ import { DATA_TYPES, dataTypeOf } from "../types/table.ts";
 import type { Value } from "../types/value.ts";
 import { UnsupportedValue } from "./rdb/input.ts";
 import { seal, unseal } from "./rdb/payload.ts";
-import { readValue } from "./rdb/reader.ts";
+import { FIRST_NEW_TYPE, readValue } from "./rdb/reader.ts";
 import type { Bounds } from "./rdb/strings.ts";
 import { writeValue } from "./rdb/writer.ts";
 
@@ -31,6 +32,7 @@ const BAD_IDLE_TIME = new Failure("ERR Invalid IDLETIME value, must be >= 0");
 const BAD_FREQUENCY = new Failure("ERR Invalid FREQ value, must be >= 0 and <= 255");
 const BAD_FRAME = new Failure("ERR DUMP payload version or checksum are wrong");
 const BAD_FORMAT = new Failure("ERR Bad data format");
+const HAS_PRODUCERS = new Failure("ERR Kvorum cannot restore a stream with idempotent producers");
 const TOO_LARGE = new Failure(`ERR Kvorum cannot dump more than ${BOUNDS.bytes} bytes`);
 
 /**
@@ -50,8 +52,8 @@ function* dump(records: RecordReader, args: Args, context: ShardContext): Work {
   const value = yield* whole.read(records, context, key, header);
   if (value instanceof Failure) return value;
   const body = new ByteWriter();
-  yield* writeValue(body, value);
-  return body.length > BOUNDS.bytes ? TOO_LARGE : yield* seal(body);
+  const version = yield* writeValue(body, value);
+  return body.length > BOUNDS.bytes ? TOO_LARGE : yield* seal(body, version);
 }
 
 /** Returns the names of the given options. IDLETIME and FREQ concern eviction, so they are only validated. */
@@ -70,12 +72,15 @@ function restoreOptions(args: Args): ReadonlySet<string> | Failure {
   return given;
 }
 
-function* decode(payload: Uint8Array): Work<Value | Failure> {
-  const body = yield* unseal(payload);
+function* decode(payload: Uint8Array, upgraded: boolean): Work<Value | Failure> {
+  const body = yield* unseal(payload, upgraded);
   if (body === null) return BAD_FRAME;
   try {
     const input = new ByteReader(body);
-    return yield* readValue(input.u8(), input, BOUNDS);
+    const typeByte = input.u8();
+    if (typeByte >= FIRST_NEW_TYPE && !upgraded) return BAD_FORMAT;
+    const value = yield* readValue(typeByte, input, BOUNDS);
+    return value.type === "stream" && value.hasProducers === true ? HAS_PRODUCERS : value;
   } catch (error) {
     if (error instanceof CodecError) return BAD_FORMAT;
     if (error instanceof UnsupportedValue) return new Failure(`ERR Kvorum cannot restore ${error.message}`);
@@ -91,7 +96,7 @@ function* restore(records: RecordWriter, args: Args, context: ShardContext): Wor
   const ttl = offsetArg(args[1]!);
   if (ttl instanceof Failure) return ttl;
   if (ttl < 0) return BAD_TTL;
-  const value = yield* decode(args[2]!);
+  const value = yield* decode(args[2]!, context.clusterVersion >= REDIS_8_VERSION);
   if (value instanceof Failure) return value;
 
   const expiry = options.has("absttl") ? ttl : clampToSafe(context.time + ttl);

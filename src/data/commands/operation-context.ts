@@ -1,5 +1,6 @@
 /** The context of a command: its inputs besides records and arguments. */
 import type { LoadedRange, RecordReader } from "../../core/records.ts";
+import { PEER_VERSION } from "../../core/world.ts";
 import type { BatchHeader } from "../engine/batch.ts";
 import { SeededRandom } from "../engine/random.ts";
 import type { ShardContext, ShardState } from "../engine/shard-state.ts";
@@ -60,6 +61,7 @@ export class OperationContext implements ShardContext {
 
   /** For a read outside the log: it may differ between replicas, so any seed will do. */
   beginRead(now: number): void {
+    this.clusterVersion = PEER_VERSION;
     this.maxValueBytes = READ_LIMIT;
     this.#open(now, this.shard.version, this.#reads++);
   }

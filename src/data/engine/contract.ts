@@ -127,6 +127,11 @@ export interface CommandTraits {
    * one.
    */
   readonly peerVersion: number;
+  /**
+   * For a command that has gained options: the version that these arguments need. Scripts bypass this check,
+   * so under an older version `run` must still refuse the options as that version did.
+   */
+  readonly peerVersionFor: ((args: Args) => number) | undefined;
 }
 
 interface CommandBase extends CommandTraits {

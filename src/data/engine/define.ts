@@ -87,6 +87,7 @@ function complete(access: "read" | "write", given: ReadDefinition | WriteDefinit
     housekeeping: given.housekeeping ?? false,
     forClients: given.forClients ?? !given.name.startsWith("."),
     peerVersion: given.peerVersion ?? 1,
+    peerVersionFor: given.peerVersionFor,
   } satisfies Record<keyof WriteCommand, unknown>;
 }
 

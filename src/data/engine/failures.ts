@@ -12,6 +12,9 @@ export const OUT_OF_RANGE = new Failure("ERR value is out of range");
 export const NOT_POSITIVE = new Failure("ERR value is out of range, must be positive");
 export const WOULD_OVERFLOW = new Failure("ERR increment or decrement would overflow");
 export const WOULD_BE_NAN = new Failure("ERR increment would produce NaN or Infinity");
+export const WRONG_ARITY_IN_SCRIPT = new Failure(
+  "ERR Wrong number of args calling Redis command from script",
+);
 export const NO_SUCH_KEY = new Failure("ERR no such key");
 export const VALUE_TOO_LARGE = tooLarge("value", " (proto-max-bulk-len)");
 export const COLLECTION_TOO_LARGE = tooLarge("collection", " to be read at once; use SSCAN or HSCAN");

@@ -6,7 +6,7 @@ import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { doubleText } from "../../core/double-text.ts";
 import type { RangeRequest } from "../../core/records.ts";
 import { isMonotonic } from "../../core/replications.ts";
-import { Failure } from "../../core/reply.ts";
+import { Failure, NULL_ARRAY } from "../../core/reply.ts";
 import { keyArg } from "../engine/arguments.ts";
 import type { Args } from "../engine/contract.ts";
 import { VALUE_TOO_LARGE } from "../engine/failures.ts";
@@ -22,6 +22,7 @@ import { entriesReply, scoreReply } from "../types/sorted-set/replies.ts";
 import { spanOfQuery, spanOfRange } from "../types/sorted-set/spans.ts";
 import { type MergingCommand, type MergingReader, type MergingWriter, sizeCommand } from "./access.ts";
 import { SCORE } from "./address.ts";
+import { refuseRankOption } from "../types/sorted-set/members.ts";
 import { adding, cells } from "./cells.ts";
 import { fieldOf, removeCells } from "./hashes.ts";
 import { fromBytes } from "./lattices/index.ts";
@@ -74,8 +75,13 @@ const ranking = (reverse: boolean): MergingCommand => ({
   access: "read",
   ranges,
   *run(reader, args) {
+    const refusal = refuseRankOption(reverse ? "zrevrank" : "zrank", args);
+    if (refusal !== null) return refusal;
     const set = yield* rankingOf(reader, keyArg(args, 0));
-    return set instanceof Failure ? set : set.rank(keyArg(args, 1), reverse);
+    if (set instanceof Failure) return set;
+    const rank = set.rank(keyArg(args, 1), reverse);
+    if (args.length === 2) return rank;
+    return rank === null ? NULL_ARRAY : [rank, scoreReply(scoreAt(reader, keyArg(args, 0), args[1]!))];
   },
 });
 

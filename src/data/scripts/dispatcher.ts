@@ -3,12 +3,13 @@ import { binaryBytes } from "../../core/bytes.ts";
 import { Failure, flattened, type Reply } from "../../core/reply.ts";
 import { admitsArguments, optionName } from "../engine/arguments.ts";
 import type { Args, CommandSpec, FindCommand } from "../engine/contract.ts";
-import { VALUE_TOO_LARGE } from "../engine/failures.ts";
+import { VALUE_TOO_LARGE, WRONG_ARITY_IN_SCRIPT as WRONG_ARITY } from "../engine/failures.ts";
 import { parseInteger } from "../engine/numbers.ts";
 import { refuseKey, type Scope } from "../engine/scope.ts";
 import type { Task } from "../engine/work.ts";
 import { formatNumber, type Value } from "../lua/index.ts";
 import type { Protocol } from "./conversions.ts";
+import { REDIS_8_VERSION } from "../engine/redis-8.ts";
 import { MAX_OUTPUT_BYTES, ScriptLimit, SCRIPTS_VERSION } from "./limits.ts";
 import { NOT_FOR_SCRIPTS, type Server, SERVER_COMMANDS, type ServerCommand } from "./server-commands.ts";
 import type { Workspace } from "./workspace.ts";
@@ -24,7 +25,6 @@ interface Call {
 const NO_WORDS = new Failure("ERR Please specify at least one argument for this redis lib call");
 const BAD_WORD = new Failure("ERR Lua redis lib command arguments must be strings or integers");
 const UNKNOWN = new Failure("ERR Unknown Redis command called from script");
-const WRONG_ARITY = new Failure("ERR Wrong number of args calling Redis command from script");
 const NOT_ALLOWED = new Failure("ERR This Redis command is not allowed from script");
 const READ_ONLY = new Failure("ERR Write commands are not allowed from read-only scripts.");
 const NO_WHOLE_SHARD = new Failure(
@@ -130,7 +130,8 @@ export class Dispatcher implements Server {
     if (command instanceof Failure) return command;
     if (!admitsArguments(command.arity, args.length)) return WRONG_ARITY;
     if (BLOCKING_POPS.has(name)) return NOT_ALLOWED;
-    if (name.startsWith("xread") && hasBlockOption(args))
+    const { clusterVersion = 1 } = this.records.conditions;
+    if (clusterVersion < REDIS_8_VERSION && name.startsWith("xread") && hasBlockOption(args))
       return new Failure(`ERR ${words[0] as string} command is not allowed with BLOCK option from scripts`);
     return { command, args };
   }
@@ -139,7 +140,8 @@ export class Dispatcher implements Server {
     const spec = name.startsWith(".") ? undefined : this.#find(name);
     if (name === "move" && this.database !== null) return OTHER_DATABASE;
     if (NOT_FOR_SCRIPTS.has(name)) return NOT_ALLOWED;
-    if (spec === undefined || spec.peerVersion > SCRIPTS_VERSION) return UNKNOWN;
+    const version = Math.max(SCRIPTS_VERSION, this.records.conditions.clusterVersion ?? 1);
+    if (spec === undefined || spec.peerVersion > version) return UNKNOWN;
     // `lasting` and `resolve` commands need preparation before they enter the log, which a script cannot
     // provide.
     if (spec.script !== undefined || spec.lasting || spec.resolve !== undefined) return NOT_ALLOWED;

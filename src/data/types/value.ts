@@ -26,6 +26,8 @@ export interface StreamValue {
   readonly entriesAdded: number;
   /** From a Redis before 7.0, which did not count what groups have read. */
   readonly lacksCounters?: boolean;
+  /** The source remembers ids of idempotent producers (`XADD … IDMP`), which Kvorum does not have. */
+  readonly hasProducers?: boolean;
   readonly groups: readonly GroupValue[];
 }
 
@@ -36,8 +38,12 @@ export interface GroupValue {
   readonly consumers: readonly {
     readonly name: Uint8Array;
     readonly seenAt: number;
+    /** Null if it never got an entry. */
+    readonly activeAt: number | null;
     readonly pending: readonly Pending[];
   }[];
+  /** The pending entries that XNACK has left without an owner, in the order of their release. */
+  readonly released: readonly Omit<Pending, "time">[];
 }
 
 export interface Pending {
@@ -56,6 +62,9 @@ export interface WholeValue<V extends Value> {
 }
 
 export const TOO_LARGE_TO_READ = tooLarge("collection", " to be read at once");
+
+export const hasReleased = ({ groups }: StreamValue): boolean =>
+  groups.some(({ released }) => released.length > 0);
 
 /** All strings of the value, without scores, ids and groups. */
 export function stringsOf(value: Value): readonly Uint8Array[] {

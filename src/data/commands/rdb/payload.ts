@@ -3,9 +3,13 @@ import type { ByteWriter } from "../../../core/bytes.ts";
 import { charge, PIECE_BYTES, type Work } from "../../engine/work.ts";
 
 /** The RDB version of Redis 7.0. */
-const WRITTEN_VERSION = 10;
-/** Later RDB versions only add types, and unknown types are rejected individually. */
-export const NEWEST_VERSION = 12;
+export const BASE_VERSION = 10;
+/** The last version that nodes read until all are upgraded. */
+const REDIS_7_4_VERSION = 12;
+/** Of Redis 8.8. Later RDB versions only add types, and unknown types are rejected individually. */
+export const NEWEST_VERSION = 14;
+/** Valkey 9 continues from version 11 with numbers of its own. */
+export const VALKEY_VERSION = 80;
 export const CRC_BYTES = 8;
 const TRAILER_BYTES = 2 + CRC_BYTES;
 
@@ -41,8 +45,8 @@ function* crc64(bytes: Uint8Array): Work<Uint8Array> {
   return crc;
 }
 
-export function* seal(body: ByteWriter): Work<Uint8Array> {
-  body.u8(WRITTEN_VERSION);
+export function* seal(body: ByteWriter, version = BASE_VERSION): Work<Uint8Array> {
+  body.u8(version);
   body.raw(new Uint8Array(TRAILER_BYTES - 1));
   const payload = body.finish();
   payload.set(yield* crc64(payload.subarray(0, -CRC_BYTES)), payload.length - CRC_BYTES);
@@ -50,9 +54,12 @@ export function* seal(body: ByteWriter): Work<Uint8Array> {
 }
 
 /** The body; null if version or checksum are wrong. */
-export function* unseal(payload: Uint8Array): Work<Uint8Array | null> {
+export function* unseal(payload: Uint8Array, upgraded = true): Work<Uint8Array | null> {
   const end = payload.length - TRAILER_BYTES;
-  if (end < 0 || payload[end]! + 256 * payload[end + 1]! > NEWEST_VERSION) return null;
+  if (end < 0) return null;
+  const version = payload[end]! + 256 * payload[end + 1]!;
+  if (upgraded ? version > NEWEST_VERSION && version !== VALKEY_VERSION : version > REDIS_7_4_VERSION)
+    return null;
   const crc = yield* crc64(payload.subarray(0, -CRC_BYTES));
   return crc.every((byte, i) => byte === payload[end + 2 + i]) ? payload.subarray(0, end) : null;
 }

@@ -56,13 +56,17 @@ export const COLLECTIONS: Readonly<Record<number, Encoding>> = {
   20: ["set", packed(listpack)],
 };
 
-/** Type bytes of streams in Redis 5.0, 7.0 and 7.2. */
-export const STREAMS = [15, 19, 21];
+/** Type bytes of streams in Redis 5.0, 7.0, 7.2, 8.6 and 8.8. */
+export const STREAMS = [15, 19, 21, 26, 27];
+/** Type bytes from this one on are unknown to nodes before the upgrade. */
+export const FIRST_NEW_TYPE = 26;
 
 export const UNSUPPORTED: readonly (readonly [what: string, typeBytes: readonly number[]])[] = [
   ["an encoding from before Redis 4.0", [3, 9, 10]],
   ["a value of a module", [6, 7]],
   ["a hash whose fields expire", [22, 23, 24, 25]],
+  ["an array", [28]],
+  ["a key with the metadata of a module", [243]],
 ];
 
 /** `width`: strings for each element. */

@@ -15,6 +15,8 @@ import type { GroupValue, Pending, StreamValue } from "../../types/value.ts";
 
 const DELETED = 1n;
 const SHARED_NAMES = 2n;
+/** The time -1, as it is read. */
+const NEVER = Number.MAX_SAFE_INTEGER;
 
 const haveDistinctNames = (all: readonly { readonly name: Uint8Array }[]): boolean =>
   new Set(all.map(({ name }) => binaryString(name))).size === all.length;
@@ -54,6 +56,7 @@ export class StreamReader {
     const groups: GroupValue[] = [];
     for (let left = reader.length(); left > 0; left--) groups.push(yield* this.#group());
     check(haveDistinctNames(groups), "a group occurs twice");
+    const hasProducers = this.#revision > 3 && (yield* this.#producers());
     return {
       type: "stream",
       entries,
@@ -62,7 +65,22 @@ export class StreamReader {
       entriesAdded,
       groups,
       lacksCounters: this.#revision === 1,
+      hasProducers,
     };
+  }
+
+  /** Skips two settings, the ids that producers have sent, and two counters. Returns whether there are ids. */
+  *#producers(): Work<boolean> {
+    const reader = this.#reader;
+    let found = false;
+    for (let i = 0; i < 2; i++) reader.length();
+    for (let left = reader.length(); left > 0; left--) {
+      reader.string();
+      const ids = yield* this.#times(reader.length(), () => void [reader.string(), this.#id()]);
+      found ||= ids.length > 0;
+    }
+    for (let i = 0; i < 2; i++) reader.length();
+    return found;
   }
 
   /**
@@ -139,21 +157,26 @@ export class StreamReader {
         count: clampToSafe(reader.length()),
       });
     });
+    const take = (): Pending => {
+      const key = binaryString(reader.input.raw(ID_BYTES));
+      const found = unowned.get(key);
+      check(found !== undefined, "a consumer has an entry that is not pending");
+      unowned.delete(key);
+      return found;
+    };
     const consumers: GroupValue["consumers"][number][] = [];
     for (let left = reader.length(); left > 0; left--) {
       const consumer = { name: reader.string(), seenAt: this.#time() };
-      if (this.#revision > 2) this.#time();
+      const activeAt = this.#revision > 2 ? this.#time() : consumer.seenAt;
       const pending = yield* this.#times(reader.length(), () => {
-        const key = binaryString(reader.input.raw(ID_BYTES));
-        const found = unowned.get(key);
-        check(found !== undefined, "a consumer has an entry that is not pending");
-        unowned.delete(key);
         reader.count(consumer.name.length);
-        return found;
+        return take();
       });
-      consumers.push({ ...consumer, pending });
+      consumers.push({ ...consumer, activeAt: activeAt === NEVER ? null : activeAt, pending });
     }
+    const released = this.#revision > 4 ? yield* this.#times(reader.length(), take) : [];
     check(unowned.size === 0 && haveDistinctNames(consumers), "a consumer is missing, or occurs twice");
-    return { name, lastId, entriesRead: read === LAST_SEQUENCE ? null : clampToSafe(read), consumers };
+    const entriesRead = read === LAST_SEQUENCE ? null : clampToSafe(read);
+    return { name, lastId, entriesRead, consumers, released };
   }
 }

@@ -1,5 +1,6 @@
-/** Writes a stream as Redis 7.0 does (see stream-reader.ts), but shares no field names. */
+/** Writes a stream as Redis does (see stream-reader.ts), but shares no field names. */
 import type { ByteWriter } from "../../../core/bytes.ts";
+import { LONG_MAX } from "../../engine/numbers.ts";
 import { encodeId, LAST_SEQUENCE } from "../../types/stream/ids.ts";
 import { endsPiece, inPieces, type Work } from "../../engine/work.ts";
 import { listpackOf, writeInteger } from "./packed.ts";
@@ -7,6 +8,8 @@ import { writeLength, writeLong, writeString } from "./strings.ts";
 import type { GroupValue, StreamValue } from "../../types/value.ts";
 
 const NODE_ENTRIES = 100;
+/** The defaults of Redis for how long and how many ids of producers it remembers; no producers; two counters. */
+const NO_PRODUCERS = [100, 100, 0, 0, 0];
 
 function writeId(output: ByteWriter, id: bigint): void {
   writeLong(output, id >> 64n);
@@ -27,27 +30,33 @@ function writeNode(output: ByteWriter, entries: StreamValue["entries"]): void {
   writeString(output, listpackOf([entries.length, 0, 0, 0, ...elements]));
 }
 
-function* writeGroup(output: ByteWriter, group: GroupValue): Work<void> {
+function* writeGroup(output: ByteWriter, group: GroupValue, revision: number): Work<void> {
   writeString(output, group.name);
   writeId(output, group.lastId);
   writeLong(output, BigInt(group.entriesRead ?? -1));
-  const all = group.consumers.flatMap(({ pending }) => pending);
+  const all = group.consumers
+    .flatMap(({ pending }) => pending)
+    .concat(group.released.map(({ id, count }) => ({ id, time: 0, count })));
   writeLength(output, all.length);
   yield* inPieces(all, ({ id, time, count }) => {
     output.raw(encodeId(id));
     writeInteger(output, time, 8);
-    writeLong(output, BigInt(count));
+    writeLong(output, BigInt(revision > 4 && count === Number.MAX_SAFE_INTEGER ? LONG_MAX : count));
   });
   writeLength(output, group.consumers.length);
-  for (const { name, seenAt, pending } of group.consumers) {
+  for (const { name, seenAt, activeAt, pending } of group.consumers) {
     writeString(output, name);
     writeInteger(output, seenAt, 8);
+    if (revision > 2) writeInteger(output, activeAt ?? -1, 8);
     writeLength(output, pending.length);
     yield* inPieces(pending, ({ id }) => output.raw(encodeId(id)));
   }
+  if (revision < 5) return;
+  writeLength(output, group.released.length);
+  yield* inPieces(group.released, ({ id }) => output.raw(encodeId(id)));
 }
 
-export function* writeStream(output: ByteWriter, stream: StreamValue): Work<void> {
+export function* writeStream(output: ByteWriter, stream: StreamValue, revision: number): Work<void> {
   const { entries, groups } = stream;
   writeLength(output, Math.ceil(entries.length / NODE_ENTRIES));
   for (let at = 0; at < entries.length; at += NODE_ENTRIES) {
@@ -58,5 +67,6 @@ export function* writeStream(output: ByteWriter, stream: StreamValue): Work<void
   for (const id of [stream.lastId, entries[0]?.id ?? 0n, stream.maxDeletedId]) writeId(output, id);
   writeLong(output, BigInt(stream.entriesAdded));
   writeLength(output, groups.length);
-  for (const group of groups) yield* writeGroup(output, group);
+  for (const group of groups) yield* writeGroup(output, group, revision);
+  if (revision > 3) for (const number of NO_PRODUCERS) writeLength(output, number);
 }

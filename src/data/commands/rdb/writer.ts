@@ -1,21 +1,37 @@
 /** Writes values in the plainest encodings, uncompressed: Redis packs them as it reads them. */
 import type { ByteWriter } from "../../../core/bytes.ts";
 import { inPieces, type Work } from "../../engine/work.ts";
+import { BASE_VERSION, NEWEST_VERSION } from "./payload.ts";
+import { STREAMS } from "./reader.ts";
 import { writeStream } from "./stream-writer.ts";
 import { writeLength, writeString } from "./strings.ts";
-import type { Value } from "../../types/value.ts";
+import { hasReleased, type Value } from "../../types/value.ts";
 
-const TYPE_BYTES: Readonly<Record<Value["type"], number>> = {
+const TYPE_BYTES: Readonly<Record<Exclude<Value["type"], "stream">, number>> = {
   string: 0,
   list: 1,
   set: 2,
   hash: 4,
   zset: 5,
-  stream: 19,
 };
 
-/** Writes the value, including its type byte. */
-export function* writeValue(output: ByteWriter, value: Value): Work<void> {
+const REDIS_7_2_VERSION = 11;
+
+/**
+ * Writes the value, including its type byte, and returns the RDB version that it needs. That is the one of
+ * Redis 7.0, unless data would be lost. The active times of consumers are left out unless they are asked for.
+ */
+export function* writeValue(output: ByteWriter, value: Value, withActiveTimes = false): Work<number> {
+  if (value.type === "stream") {
+    const [revision, version] = hasReleased(value)
+      ? [5, NEWEST_VERSION]
+      : withActiveTimes
+        ? [3, REDIS_7_2_VERSION]
+        : [2, BASE_VERSION];
+    output.u8(STREAMS[revision - 1]!);
+    yield* writeStream(output, value, revision);
+    return version;
+  }
   output.u8(TYPE_BYTES[value.type]);
   if (value.type === "string") {
     writeString(output, value.bytes);
@@ -28,10 +44,9 @@ export function* writeValue(output: ByteWriter, value: Value): Work<void> {
       view.setFloat64(0, score, true);
       output.raw(double);
     });
-  } else if (value.type === "stream") {
-    yield* writeStream(output, value);
   } else {
     writeLength(output, value.elements.length / (value.type === "hash" ? 2 : 1));
     yield* inPieces(value.elements, (element) => writeString(output, element));
   }
+  return BASE_VERSION;
 }

@@ -14,6 +14,7 @@ import { BatchRun } from "../apply.ts";
 import { callsOf, type Operation } from "../../engine/batch.ts";
 import { expireAt, type Header, isKeySpace } from "../../engine/header.ts";
 import { EMPTY } from "../../engine/keys.ts";
+import { PEER_VERSION } from "../../../core/world.ts";
 import { OperationContext } from "../../commands/operation-context.ts";
 import { ShardState } from "../../engine/shard-state.ts";
 import { Receipts } from "./receipts.ts";
@@ -145,6 +146,8 @@ export class KeyInterpreter implements Interpreter<Operation, Reply> {
       time: state.logTime,
       seed: 0,
       maxValueBytes: this.#host.maxValueBytes(),
+      // No other node runs the operation, and all versions store a string alike.
+      clusterVersion: PEER_VERSION,
       operations: [operation],
     };
     // Work on a draft, so that an exception changes nothing.

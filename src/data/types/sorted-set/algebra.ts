@@ -13,6 +13,7 @@ import { type CommandFacts, readCommand, writeCommand } from "../../engine/defin
 import { NOTHING_TO_LOAD } from "../../engine/elements.ts";
 import { SYNTAX_ERROR } from "../../engine/failures.ts";
 import { type Acts, answering, type Plan } from "../../engine/plans.ts";
+import { REDIS_8_VERSION } from "../../engine/redis-8.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { compareBytes } from "../../engine/tree/page.ts";
 import { atOnce, expectWork, sorted, type Work } from "../../engine/work.ts";
@@ -54,8 +55,14 @@ function refuseKeyCount({ name }: Form, args: Args): Failure | null {
 
 const weighs = ({ operation, output }: Form): boolean => operation !== difference && output !== "count";
 
-function algebraOptions(form: Form, args: Args, keyCount: number): Options | Failure {
-  const options: Options = { weights: [], aggregate: AGGREGATES.get("sum")!, withScores: false, limit: 0 };
+function algebraOptions(form: Form, args: Args, keyCount: number, upgraded: boolean): Options | Failure {
+  const options: Options = {
+    weights: [],
+    aggregate: AGGREGATES.get("sum")!,
+    counts: false,
+    withScores: false,
+    limit: 0,
+  };
   for (let at = 1 + keyCount; at < args.length;) {
     const name = optionName(args[at++]!);
     const left = args.length - at;
@@ -64,7 +71,9 @@ function algebraOptions(form: Form, args: Args, keyCount: number): Options | Fai
       if (!weights.every((weight) => weight !== undefined)) return BAD_WEIGHT;
       options.weights = weights;
     } else if (name === "aggregate" && weighs(form) && left > 0) {
-      const aggregate = AGGREGATES.get(optionName(args[at++]!));
+      const word = optionName(args[at++]!);
+      options.counts = upgraded && word === "count";
+      const aggregate = AGGREGATES.get(options.counts ? "sum" : word);
       if (aggregate === undefined) return SYNTAX_ERROR;
       options.aggregate = aggregate;
     } else if (name === "limit" && form.output === "count" && left > 0) {
@@ -77,12 +86,25 @@ function algebraOptions(form: Form, args: Args, keyCount: number): Options | Fai
   return options;
 }
 
+function versionFor(form: Form, args: Args): number {
+  if (refuseKeyCount(form, args) !== null) return 0;
+  const count = sourcesOf(args).length;
+  const isRefused = (upgraded: boolean): boolean =>
+    algebraOptions(form, args, count, upgraded) instanceof Failure;
+  return isRefused(false) && !isRefused(true) ? REDIS_8_VERSION : 0;
+}
+
 const inOrder = (a: Scored, b: Scored): number =>
   a.score - b.score || compareBytes(a.member, 0, a.member.length, b.member);
 
-function* evaluate(form: Form, args: Args, operands: readonly Operand[] | Failure): Work<Result | Failure> {
+function* evaluate(
+  form: Form,
+  args: Args,
+  operands: readonly Operand[] | Failure,
+  version: number,
+): Work<Result | Failure> {
   if (operands instanceof Failure) return operands;
-  const options = algebraOptions(form, args, operands.length);
+  const options = algebraOptions(form, args, operands.length, version >= REDIS_8_VERSION);
   if (options instanceof Failure) return options;
   const entries = yield* form.operation.combine(operands, options);
   if (entries instanceof Failure) return entries;
@@ -107,7 +129,7 @@ const apart = (form: Form, args: Args, use: (result: Result) => Acts): Plan => (
     expectWork(answers.reduce<number>((sum, pairs) => sum + (Array.isArray(pairs) ? pairs.length : 0), 0));
     const operands =
       answers.find((answer) => answer instanceof Failure) ?? answers.map(entriesOf).map(sentOperand);
-    const result = atOnce(evaluate(form, args, operands));
+    const result = atOnce(evaluate(form, args, operands, REDIS_8_VERSION));
     return result instanceof Failure ? answering(result) : use(result);
   },
 });
@@ -119,7 +141,7 @@ function* replyOf({ output }: Form, { entries, withScores, limit }: Result): Wor
 }
 
 const syntaxOf = (form: Form): string =>
-  `numkeys key [key ...]${weighs(form) ? " [WEIGHTS weight [weight ...]] [AGGREGATE (SUM|MIN|MAX)]" : ""}`;
+  `numkeys key [key ...]${weighs(form) ? " [WEIGHTS weight [weight ...]] [AGGREGATE (SUM|MIN|MAX|COUNT)]" : ""}`;
 
 const reading = (form: Form): CommandSpec =>
   readCommand({
@@ -130,11 +152,17 @@ const reading = (form: Form): CommandSpec =>
     keys: (args) => countedKeys(args, 0),
     pairs: true,
     peerVersion: 4,
+    peerVersionFor: (args) => versionFor(form, args),
     validate: (args) => refuseKeyCount(form, args),
     apart: (args) => apart(form, args, (result) => answering(atOnce(replyOf(form, result)))),
     ranges: (records, args, context) => open(form, records, args, context).ranges,
     *run(records, args, context) {
-      const result = yield* evaluate(form, args, open(form, records, args, context).operands);
+      const result = yield* evaluate(
+        form,
+        args,
+        open(form, records, args, context).operands,
+        context.clusterVersion,
+      );
       return result instanceof Failure ? result : yield* replyOf(form, result);
     },
   });
@@ -150,11 +178,17 @@ const writing = (form: Form): CommandSpec =>
     event: `z ${form.name}`,
     cannotMerge: CANNOT_MERGE.moves,
     peerVersion: 4,
+    peerVersionFor: (args) => versionFor(form, args.slice(1)),
     validate: (args) => refuseKeyCount(form, args.slice(1)),
     apart: ([destination, ...args]) => apart(form, args, ({ entries }) => storing(destination!, entries)),
     ranges: (records, args, context) => open(form, records, args.slice(1), context).ranges,
     *run(records, [destination, ...args], context) {
-      const result = yield* evaluate(form, args, open(form, records, args, context).operands);
+      const result = yield* evaluate(
+        form,
+        args,
+        open(form, records, args, context).operands,
+        context.clusterVersion,
+      );
       return result instanceof Failure
         ? result
         : yield* replaceBySortedSet(records, context, destination!, result.entries);

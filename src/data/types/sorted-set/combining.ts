@@ -24,6 +24,8 @@ export interface Weighing {
   /** For each operand; 1 where there is none. */
   weights: readonly number[];
   aggregate: Aggregate;
+  /** AGGREGATE COUNT: every score is taken to be 1. */
+  counts: boolean;
 }
 
 export interface Operation {
@@ -51,7 +53,7 @@ const bySize = (
 
 export const union: Operation = {
   walked: (operands) => operands,
-  *combine(operands, { weights, aggregate }) {
+  *combine(operands, { weights, aggregate, counts }) {
     const byMember = new Map<string, { readonly member: Uint8Array; score: number }>();
     const all = new Gathered();
     // Each entry is read, and then looked up.
@@ -68,14 +70,17 @@ export const union: Operation = {
         yield* inPieces(entries, ({ member, score }) => {
           charge(stepsOfName(4 * member.length));
           const name = binaryString(member);
-          const entry = { member, score: orZero(score * weight) };
+          const entry = { member, score: orZero(counts ? weight : score * weight) };
           const known = byMember.get(name);
           if (known !== undefined) known.score = aggregate(known.score, entry.score);
           else if (all.add(entry)) byMember.set(name, entry);
           read.get(operand)?.push([score, known ?? entry]);
         });
       } else {
-        yield* inPieces(again, ([score, sum]) => (sum.score = aggregate(sum.score, orZero(score * weight))));
+        yield* inPieces(
+          again,
+          ([score, sum]) => (sum.score = aggregate(sum.score, orZero(counts ? weight : score * weight))),
+        );
       }
       if (!all.fits) break;
       // Operands that are too small to pause add up too.
@@ -88,13 +93,13 @@ export const union: Operation = {
 
 export const intersection: Operation = {
   walked: (operands) => [bySize(operands, [])[0]!.operand],
-  *combine(operands, { weights, aggregate }) {
+  *combine(operands, { weights, aggregate, counts }) {
     const [smallest, ...others] = bySize(operands, weights);
     const candidates = yield* smallest!.operand.entries();
     if (candidates instanceof Failure) return candidates;
     const scored = candidates.map(({ member, score }) => ({
       member,
-      score: orZero(score * smallest!.weight),
+      score: orZero((counts ? 1 : score) * smallest!.weight),
     }));
     /** For each operand, the last entry that was looked up there: it may be named again. */
     const last = new Map<Operand, readonly [entry: Scored, score: number | undefined]>();
@@ -102,7 +107,7 @@ export const intersection: Operation = {
       if (last.get(operand)?.[0] === entry) charge(1);
       else last.set(operand, [entry, operand.score(entry.member)]);
       const next = last.get(operand)![1];
-      if (next !== undefined) entry.score = aggregate(entry.score, next * weight);
+      if (next !== undefined) entry.score = aggregate(entry.score, counts ? weight : next * weight);
       return next !== undefined;
     });
   },

@@ -1,26 +1,21 @@
 /** XADD and XTRIM, which share their options. */
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
+import { Failure } from "../../../core/reply.ts";
 import { optionName } from "../../engine/arguments.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { SYNTAX_ERROR, wrongArity } from "../../engine/failures.ts";
-import { refuse } from "../../engine/refusal.ts";
+import { REDIS_8_VERSION } from "../../engine/redis-8.ts";
+import { orFailure, refuse } from "../../engine/refusal.ts";
 import type { Work } from "../../engine/work.ts";
 import { CAUSE } from "./causes.ts";
 import { streamWrite } from "./define.ts";
 import { firstIdAt, type Id, idArg, idReply, isSign, LAST_ID, LAST_SEQUENCE } from "./ids.ts";
+import { isPolicy } from "./references.ts";
 import { integer } from "./refusals.ts";
-import type { Stream, Streams } from "./stream.ts";
-import { countBefore } from "./walks.ts";
+import type { Streams } from "./stream.ts";
+import { type Trimming, trimStream } from "./trimming.ts";
 
-/** `~` removes whole blocks, of about the size that they have in Redis. */
-const BLOCK_ENTRIES = 100;
-const BLOCK_BYTES = 4096;
-const DEFAULT_LIMIT = 10_000;
-
-interface Options {
-  keep: { readonly length: number } | { readonly from: Id } | null;
-  roughly: boolean;
-  limit: number | null;
+interface Options extends Trimming {
   creates: boolean;
   /** Where they end in the arguments. */
   end: number;
@@ -31,13 +26,14 @@ function amount(arg: Uint8Array, option: string): number {
   return value < 0 ? refuse(`The ${option} argument must be >= 0.`) : value;
 }
 
-function trimOptions(args: Args, adds: boolean): Options {
-  const options: Options = { keep: null, roughly: false, limit: null, creates: true, end: 0 };
+function trimOptions(args: Args, adds: boolean, upgraded: boolean): Options {
+  const options: Options = { keep: null, roughly: false, limit: null, policy: null, creates: true, end: 0 };
   let at = 1;
   for (; at < args.length; at++) {
     const name = optionName(args[at]!);
     const next = args[at + 1];
     if (adds && name === "nomkstream") options.creates = false;
+    else if (upgraded && options.policy === null && isPolicy(name)) options.policy = name;
     else if (next && name === "limit") options.limit = amount(args[++at]!, "LIMIT");
     else if (next && (name === "maxlen" || name === "minid")) {
       if (options.keep !== null)
@@ -58,8 +54,8 @@ function checkOptions({ keep, roughly, limit }: Options, adds: boolean): void {
   if (limit !== null && !roughly) refuse("syntax error, LIMIT cannot be used without the special ~ option");
 }
 
-function parseTrim(args: Args): Options {
-  const options = trimOptions(args, false);
+function parseTrim(args: Args, upgraded = true): Options {
+  const options = trimOptions(args, false, upgraded);
   if (options.end < args.length) refuse(SYNTAX_ERROR);
   checkOptions(options, false);
   return options;
@@ -76,8 +72,8 @@ function parseWanted(arg: Uint8Array | undefined): Wanted {
   return [id, anySequence ? id + LAST_SEQUENCE : id];
 }
 
-function parseAdd(args: Args): { options: Options; wanted: Wanted; fields: Args } {
-  const options = trimOptions(args, true);
+function parseAdd(args: Args, upgraded = true): { options: Options; wanted: Wanted; fields: Args } {
+  const options = trimOptions(args, true, upgraded);
   const wanted = parseWanted(args[options.end]);
   checkOptions(options, true);
   const fields = args.slice(options.end + 1);
@@ -86,20 +82,14 @@ function parseAdd(args: Args): { options: Options; wanted: Wanted; fields: Args 
   return { options, wanted, fields };
 }
 
-function surplus({ entries, entriesAdded }: Stream, { keep, roughly, limit }: Options): number {
-  if (keep === null) return 0;
-  const exact = "from" in keep ? countBefore(entries, keep.from) : Math.max(0, entries.size - keep.length);
-  if (!roughly || exact === 0) return exact;
-  const most = (limit ?? DEFAULT_LIMIT) || Infinity;
-  const count = Math.min(exact, most);
-  if (count === entries.size) return count;
-  const block = Math.min(BLOCK_ENTRIES, most, Math.ceil(BLOCK_BYTES / entries.at(0).value().length));
-  // Blocks are counted from the first entry ever, as Redis fills its nodes.
-  return Math.max(0, count - ((entriesAdded - entries.size + count) % block));
+/** Whether the arguments name a policy, which older nodes do not know. */
+function versionFor(args: Args, adds: boolean): number {
+  const options = orFailure(() => trimOptions(args, adds, true));
+  return options instanceof Failure || options.policy === null ? 0 : REDIS_8_VERSION;
 }
 
 function* add(streams: Streams, args: Args): Work {
-  const { options, wanted, fields } = parseAdd(args);
+  const { options, wanted, fields } = parseAdd(args, streams.upgraded);
   const stream = streams.open(args[0]!);
   if (!stream.exists && !options.creates) return null;
   if (stream.lastId === LAST_ID)
@@ -108,17 +98,15 @@ function* add(streams: Streams, args: Args): Work {
   const id = lowest > stream.lastId ? lowest : stream.lastId + 1n;
   if (id > highest) refuse("The ID specified in XADD is equal or smaller than the target stream top item");
   stream.append(id, fields);
-  const count = surplus(stream, options);
-  yield* stream.entries.removeInPieces(0, count);
+  const count = options.keep === null ? 0 : yield* trimStream(stream, options);
   stream.cause = count > 0 ? CAUSE.addAndTrim : CAUSE.add;
   return idReply(id);
 }
 
 function* trim(streams: Streams, args: Args): Work {
-  const options = parseTrim(args);
+  const options = parseTrim(args, streams.upgraded);
   const stream = streams.open(args[0]!);
-  const count = surplus(stream, options);
-  yield* stream.entries.removeInPieces(0, count);
+  const count = yield* trimStream(stream, options);
   stream.cause = CAUSE.trim;
   return count;
 }
@@ -129,11 +117,12 @@ export const addingCommands: readonly CommandSpec[] = [
     name: "xadd",
     cost: { work: "linear", written: "arguments", reply: "small" },
     syntax:
-      "key [NOMKSTREAM] [(MAXLEN|MINID) [=|~] threshold [LIMIT count]] (*|id) field value [field value ...]",
+      "key [NOMKSTREAM] [KEEPREF|DELREF|ACKED] [(MAXLEN|MINID) [=|~] threshold [LIMIT count]] (*|id) field value [field value ...]",
     doc: ["stream", "5.0.0", "Appends an entry to a stream"],
     arity: -5,
     keyFlags: ["RW update"],
     event: "t xadd",
+    peerVersionFor: (args) => versionFor(args, true),
     check: parseAdd,
     run: add,
   }),
@@ -149,12 +138,13 @@ export const addingCommands: readonly CommandSpec[] = [
     id: CAUSE.trim,
     name: "xtrim",
     cost: { work: "linear", written: "arguments", reply: "small" },
-    syntax: "key (MAXLEN|MINID) [=|~] threshold [LIMIT count]",
+    syntax: "key (MAXLEN|MINID) [=|~] threshold [LIMIT count] [KEEPREF|DELREF|ACKED]",
     doc: ["stream", "5.0.0", "Removes the oldest entries"],
     arity: -4,
     keyFlags: ["RW delete"],
     event: "t xtrim",
     frees: true,
+    peerVersionFor: (args) => versionFor(args, false),
     check: parseTrim,
     run: trim,
   }),

@@ -7,7 +7,7 @@ import { refuse } from "../../engine/refusal.ts";
 import { filtered, mapped, type Work } from "../../engine/work.ts";
 import { CAUSE } from "./causes.ts";
 import { streamRead, streamWrite } from "./define.ts";
-import { boundArg, encodeId, type Id, idArg } from "./ids.ts";
+import { boundArg, type Id, idArg } from "./ids.ts";
 import { integer } from "./refusals.ts";
 import type { Streams } from "./stream.ts";
 import { countBefore } from "./walks.ts";
@@ -28,8 +28,7 @@ function* remove(streams: Streams, args: Args): Work {
   const stream = streams.open(args[0]!);
   if (!stream.exists) return 0;
   const ids = yield* mapped(args.slice(1), idArg);
-  const removed = yield* filtered(ids, (id) => stream.entries.delete(encodeId(id)));
-  for (const id of removed) if (id > stream.maxDeletedId) stream.maxDeletedId = id;
+  const removed = yield* filtered(ids, (id) => stream.delete(id));
   if (removed.length > 0) stream.storeSummary();
   stream.cause = CAUSE.delete;
   return removed.length;
@@ -59,6 +58,7 @@ function setId(streams: Streams, args: Args): Reply {
   const stream = streams.open(args[0]!);
   const { entries } = stream;
   if (!stream.exists) refuse(NO_SUCH_KEY);
+  if (streams.upgraded && id < stream.maxDeletedId) tooSmall("ID", "current max_deleted_entry_id");
   if (countBefore(entries, id + 1n) < entries.size) tooSmall("ID", "the target stream top item");
   if (added !== null && added < entries.size) tooSmall("entries_added", "the target stream length");
   stream.lastId = id;

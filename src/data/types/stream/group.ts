@@ -2,14 +2,15 @@
 import { ByteReader, ByteWriter, ON_HEAP_BYTES } from "../../../core/bytes.ts";
 import { numberedId } from "../../engine/draft.ts";
 import { EMPTY } from "../../engine/keys.ts";
+import { LONG_MAX } from "../../engine/numbers.ts";
 import { refuse } from "../../engine/refusal.ts";
 import { happenedAt } from "../../engine/rewinds.ts";
 import type { Tree } from "../../engine/tree/tree.ts";
-import { PIECE, type Work } from "../../engine/work.ts";
+import { PIECE, sorted, type Work } from "../../engine/work.ts";
 import { CAUSE } from "./causes.ts";
 import { decodeId, encodeId, type Id, ID_BYTES } from "./ids.ts";
-import { incremented, type Stream } from "./stream.ts";
-import { collect, type Walk } from "./walks.ts";
+import { incremented, type Stream, type Streams } from "./stream.ts";
+import { collect, countBefore, type Walk } from "./walks.ts";
 
 /** A consumer's name is stored with each of its deliveries. */
 const MAX_NAME_BYTES = 1024;
@@ -17,16 +18,21 @@ const MAX_NAME_BYTES = 1024;
 export interface Consumer {
   readonly name: Uint8Array;
   readonly number: number;
+  /** When it last tried to read or claim, and when that last gave it an entry. */
   readonly seenAt: number;
+  readonly activeAt: number | null;
   /** The ids of its deliveries. */
   readonly pending: Tree;
 }
 
 export interface Delivery {
   readonly id: Id;
-  readonly consumer: Uint8Array;
+  /** Null after XNACK has released the entry. Its time is 0 then. */
+  readonly consumer: Uint8Array | null;
   readonly time: number;
   readonly count: number;
+  /** Rises from one released entry to the next; 0 for others. */
+  readonly turn: number;
 }
 
 export class Group {
@@ -69,7 +75,11 @@ export class Group {
     const { stream, lastId } = this;
     if (stream.entriesAdded === 0) return 0;
     const read = (stream.hasGapFrom(lastId) ? null : this.entriesRead) ?? stream.addedUpTo(lastId);
-    return read === null ? null : stream.entriesAdded - read;
+    if (!stream.command.upgraded) return read === null ? null : stream.entriesAdded - read;
+    const { entries, firstId, maxDeletedId } = stream;
+    if (read === null && entries.size > 0 && (lastId >= firstId || maxDeletedId >= firstId)) return null;
+    // Counted, because `entriesRead` may be wrong: older versions skipped gaps, and clients can set it.
+    return entries.size - countBefore(entries, lastId + 1n);
   }
 
   store(): void {
@@ -82,9 +92,13 @@ export class Group {
 
   /** Moves the read position to `id`, the next entry of the stream. */
   advance(id: Id): void {
-    const { stream, entriesRead } = this;
-    this.entriesRead =
-      entriesRead === null || stream.hasGapFrom(id) ? stream.addedUpTo(id) : incremented(entriesRead);
+    const { stream, entriesRead, lastId } = this;
+    const countsOn =
+      entriesRead !== null &&
+      (stream.command.upgraded
+        ? lastId >= stream.firstId && !stream.hasGapFrom(lastId)
+        : !stream.hasGapFrom(id));
+    this.entriesRead = countsOn ? incremented(entriesRead) : stream.addedUpTo(id);
     this.lastId = id;
   }
 
@@ -112,13 +126,33 @@ export class Group {
     });
   }
 
-  /** Notes that the consumer is active, and creates it if need be. */
-  see(name: Uint8Array, time = this.stream.command.context.time): Consumer {
+  /** Notes that the consumer has asked for entries, and creates it if need be. */
+  see(name: Uint8Array): Consumer {
     const known = this.findConsumer(name);
+    return this.#storeConsumer(name, known, this.stream.command.context.time, known?.activeAt ?? null);
+  }
+
+  /** Like `see`, for a consumer that gets entries. */
+  serve(name: Uint8Array): Consumer {
+    const { time } = this.stream.command.context;
+    return this.putConsumer(name, time, time);
+  }
+
+  putConsumer(name: Uint8Array, seenAt: number, activeAt: number | null): Consumer {
+    return this.#storeConsumer(name, this.findConsumer(name), seenAt, activeAt);
+  }
+
+  #storeConsumer(
+    name: Uint8Array,
+    known: Consumer | undefined,
+    seenAt: number,
+    activeAt: number | null,
+  ): Consumer {
     if (known === undefined) this.stream.cause = CAUSE.createConsumer;
     const writer = new ByteWriter(ON_HEAP_BYTES);
     writer.varint(known?.number ?? this.#numberFor(name));
-    writer.varint(time);
+    writer.varint(seenAt);
+    if (this.stream.command.upgraded && activeAt !== seenAt) writer.varint(activeAt ?? 0);
     const record = writer.finish();
     this.consumers.set(name, record);
     return this.#consumer(name, record);
@@ -139,7 +173,7 @@ export class Group {
   #decodeDelivery(id: Id, record: Uint8Array): Delivery {
     const delivery = decodeDelivery(id, record);
     const { shard, time } = this.stream.command.context;
-    if (shard.rewinds.length === 0) return delivery;
+    if (shard.rewinds.length === 0 || delivery.consumer === null) return delivery;
     return { ...delivery, time: happenedAt(shard.rewinds, delivery.time, time) };
   }
 
@@ -148,10 +182,19 @@ export class Group {
     return collect((consumer ?? this).pending, walk, (at) => {
       const id = decodeId(at.key());
       const delivery = consumer === undefined ? this.#decodeDelivery(id, at.value()) : this.delivery(id)!;
-      if (delivery.time > latest) return undefined;
-      this.stream.command.charge(delivery.consumer.length);
+      if (delivery.consumer !== null && delivery.time > latest) return undefined;
+      this.stream.command.charge(delivery.consumer?.length ?? 0);
       return delivery;
     });
+  }
+
+  /** The deliveries made no later than `latest`, in the order in which they are to be claimed. */
+  *idleDeliveries(latest: number): Work<Delivery[]> {
+    const idle = yield* collect(this.pending, {}, (at) => {
+      const delivery = this.#decodeDelivery(decodeId(at.key()), at.value());
+      return delivery.consumer === null || delivery.time <= latest ? delivery : undefined;
+    });
+    return yield* sorted(idle, (a, b) => a.time - b.time || a.turn - b.turn);
   }
 
   /** Assigns the entry to the consumer, taking it from any previous one. */
@@ -166,6 +209,15 @@ export class Group {
     to.pending.set(key, EMPTY);
   }
 
+  /** Makes the entry pending without an owner, so that anybody can claim it at once. */
+  release(id: Id, count: number): void {
+    this.#disown(id);
+    const writer = new ByteWriter(ON_HEAP_BYTES);
+    writer.bytes(EMPTY);
+    for (const number of [0, count, this.stream.newNumber()]) writer.varint(number);
+    this.pending.set(encodeId(id), writer.finish());
+  }
+
   /** Returns whether the entry was pending. */
   acknowledge(id: Id): boolean {
     this.#disown(id);
@@ -173,14 +225,16 @@ export class Group {
   }
 
   #disown(id: Id): void {
-    const old = this.delivery(id);
-    if (old !== undefined) this.findConsumer(old.consumer)!.pending.delete(encodeId(id));
+    const owner = this.delivery(id)?.consumer;
+    if (owner) this.findConsumer(owner)!.pending.delete(encodeId(id));
   }
 
   #consumer(name: Uint8Array, record: Uint8Array): Consumer {
     const reader = new ByteReader(record);
     const number = reader.varint();
-    return { name, number, seenAt: reader.varint(), pending: this.stream.tree(numberedId("O", number)) };
+    const seenAt = reader.varint();
+    const activeAt = reader.remaining > 0 ? reader.varint() || null : seenAt;
+    return { name, number, seenAt, activeAt, pending: this.stream.tree(numberedId("O", number)) };
   }
 
   #numberFor(name: Uint8Array): number {
@@ -192,5 +246,19 @@ export class Group {
 
 function decodeDelivery(id: Id, record: Uint8Array): Delivery {
   const reader = new ByteReader(record);
-  return { id, consumer: reader.bytes(), time: reader.varint(), count: reader.varint() };
+  const name = reader.bytes();
+  const time = reader.varint();
+  const count = reader.varint();
+  const turn = reader.remaining > 0 ? reader.varint() : 0;
+  return { id, consumer: turn > 0 ? null : name, time, count, turn };
 }
+
+export const groupsOf = (stream: Stream): Work<Group[]> =>
+  collect(stream.groups, {}, (at) => {
+    stream.command.charge(at.key().length);
+    return new Group(stream, at.key(), at.value());
+  });
+
+/** The highest count stands for the highest of Redis, with which XNACK marks an entry as fatal. */
+export const countReply = ({ upgraded }: Streams, count: number): number | bigint =>
+  upgraded && count === Number.MAX_SAFE_INTEGER ? LONG_MAX : count;

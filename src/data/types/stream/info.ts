@@ -6,12 +6,12 @@ import { NO_SUCH_KEY } from "../../engine/failures.ts";
 import { refuse } from "../../engine/refusal.ts";
 import { mapOf } from "../../engine/replies.ts";
 import { mapped, type Work } from "../../engine/work.ts";
+import { EMPTY } from "../../engine/keys.ts";
 import { container, streamRead } from "./define.ts";
-import { Group } from "./group.ts";
+import { countReply, Group, groupsOf } from "./group.ts";
 import { idReply } from "./ids.ts";
 import { integer, misused, noGroup } from "./refusals.ts";
 import type { Stream, Streams } from "./stream.ts";
-import { collect } from "./walks.ts";
 
 const DEFAULT_COUNT = 10;
 
@@ -21,12 +21,6 @@ function openStream(streams: Streams, key: Uint8Array): Stream {
   const stream = streams.open(key);
   return stream.exists ? stream : refuse(NO_SUCH_KEY);
 }
-
-const groupsOf = (stream: Stream): Work<Group[]> =>
-  collect(stream.groups, {}, (at) => {
-    stream.command.charge(at.key().length);
-    return new Group(stream, at.key(), at.value());
-  });
 
 const progressOf = ({ lastId, entriesRead, lag }: Group): Fields => ({
   "last-delivered-id": idReply(lastId),
@@ -47,31 +41,53 @@ function* describeGroups(streams: Streams, key: Uint8Array): Work {
 
 function* describeConsumers(streams: Streams, [, key, groupName]: Args): Work {
   const group = Group.find(openStream(streams, key!), groupName!) ?? refuse(noGroup(key!, groupName!));
-  return yield* mapped(yield* group.listConsumers(), ({ name, pending, seenAt }) =>
-    mapOf({ name, pending: pending.size, idle: Math.max(0, streams.context.clock - seenAt) }),
+  const since = (time: number | null): number =>
+    time === null ? -1 : Math.max(0, streams.context.clock - time);
+  return yield* mapped(yield* group.listConsumers(), ({ name, pending, seenAt, activeAt }) =>
+    mapOf({
+      name,
+      pending: pending.size,
+      idle: since(seenAt),
+      ...(streams.upgraded && { inactive: since(activeAt) }),
+    }),
   );
 }
 
 function* groupInFull(group: Group, most: number): Work {
+  const streams = group.stream.command;
   const consumers: Reply[] = [];
+  let released = group.pending.size;
   for (const consumer of yield* group.listConsumers()) {
     const own = yield* group.deliveries({ count: most }, consumer);
-    const pending = yield* mapped(own, ({ id, time, count }) => [idReply(id), time, count]);
+    const pending = yield* mapped(own, ({ id, time, count }) => [
+      idReply(id),
+      time,
+      countReply(streams, count),
+    ]);
+    released -= consumer.pending.size;
     consumers.push(
       mapOf({
         name: consumer.name,
         "seen-time": consumer.seenAt,
+        ...(streams.upgraded && { "active-time": consumer.activeAt ?? -1 }),
         "pel-count": consumer.pending.size,
         pending,
       }),
     );
   }
   const all = yield* group.deliveries({ count: most });
-  const pending = yield* mapped(all, ({ id, consumer, time, count }) => [idReply(id), consumer, time, count]);
+  const pending = yield* mapped(all, ({ id, consumer, time, count }) => [
+    idReply(id),
+    consumer ?? EMPTY,
+    time,
+    countReply(streams, count),
+  ]);
   return mapOf({
     name: group.name,
     ...progressOf(group),
     "pel-count": group.pending.size,
+    // Only where XNACK is in use, because older clients fail on a field that they do not know.
+    ...(released > 0 && { "nacked-count": released }),
     pending,
     consumers,
   });

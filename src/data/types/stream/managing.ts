@@ -37,6 +37,10 @@ function groupOptions(args: Args, mayCreate: boolean): { creates: boolean; entri
   return { creates, entriesRead: read < 0 ? null : read };
 }
 
+/** No group has read more entries than were added. */
+const possible = ({ command, entriesAdded }: Stream, read: number | null): number | null =>
+  read !== null && command.upgraded ? Math.min(read, entriesAdded) : read;
+
 function create(streams: Streams, args: Args): Reply {
   const { creates, entriesRead } = groupOptions(args, true);
   const stream = openStream(streams, args, creates);
@@ -44,7 +48,7 @@ function create(streams: Streams, args: Args): Reply {
   if (Group.find(stream, args[2]!)) refuse(new Failure("BUSYGROUP Consumer Group name already exists"));
   const group = new Group(stream, args[2]!);
   group.lastId = lastId;
-  group.entriesRead = entriesRead;
+  group.entriesRead = possible(stream, entriesRead);
   group.store();
   return OK;
 }
@@ -60,7 +64,7 @@ function move(streams: Streams, args: Args): Reply {
   const { entriesRead } = groupOptions(args, false);
   const group = openGroup(streams, args);
   group.lastId = isSign(args[3]!, "$") ? group.stream.lastId : positionArg(args[3]!);
-  group.entriesRead = entriesRead;
+  group.entriesRead = possible(group.stream, entriesRead);
   group.store();
   return OK;
 }

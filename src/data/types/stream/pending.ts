@@ -4,11 +4,12 @@ import { NULL_ARRAY, type Reply } from "../../../core/reply.ts";
 import { optionName } from "../../engine/arguments.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { SYNTAX_ERROR } from "../../engine/failures.ts";
+import { EMPTY } from "../../engine/keys.ts";
 import { parseInteger } from "../../engine/numbers.ts";
 import { refuse } from "../../engine/refusal.ts";
 import { endsPiece, filtered, inPieces, mapped, type Work } from "../../engine/work.ts";
 import { streamRead, streamWrite } from "./define.ts";
-import { type Consumer, Group } from "./group.ts";
+import { type Consumer, countReply, Group } from "./group.ts";
 import { boundArg, decodeId, type Id, ID_BYTES, idArg, idReply, parseId } from "./ids.ts";
 import { integer, noKeyOrGroup, shown } from "./refusals.ts";
 import { incremented, type Streams } from "./stream.ts";
@@ -19,7 +20,7 @@ const LOOKS_PER_CLAIM = 10;
 const DEFAULT_CLAIMS = 100;
 const TOO_MANY_CLAIMS = 2 ** 59;
 
-const openGroup = (streams: Streams, [key, name]: Args): Group =>
+export const openGroup = (streams: Streams, [key, name]: Args): Group =>
   Group.find(streams.open(key!), name!) ?? refuse(noKeyOrGroup(key!, name!));
 
 const pendingIdAt = ({ pending }: Group, rank: number): Id =>
@@ -56,9 +57,9 @@ function* list(streams: Streams, args: Args): Work {
   const deliveries = yield* group.deliveries(walk, owner, idle > 0 ? now - idle : Infinity);
   return yield* mapped(deliveries, ({ id, consumer, time, count }) => [
     idReply(id),
-    consumer,
-    Math.max(0, now - time),
-    count,
+    consumer ?? EMPTY,
+    consumer === null ? -1 : Math.max(0, now - time),
+    countReply(streams, count),
   ]);
 }
 
@@ -85,6 +86,7 @@ class Claims {
     this.#group = group;
     this.#name = name;
     this.#terms = terms;
+    if (group.stream.command.upgraded) group.see(name);
   }
 
   consider(id: Id): void {
@@ -96,10 +98,10 @@ class Claims {
     if (old === undefined && !force) return;
     if (!stream.has(id)) {
       if (group.acknowledge(id)) this.deleted.push(this.#idReply(id));
-    } else if (old === undefined || Math.max(0, now - old.time) >= minIdle) {
+    } else if (!old?.consumer || Math.max(0, now - old.time) >= minIdle) {
       const before = old?.count ?? 1;
       const after = count >= 0 ? count : justId ? before : incremented(before);
-      this.#consumer ??= group.see(this.#name);
+      this.#consumer ??= group.serve(this.#name);
       group.deliver(id, this.#consumer, time < 0 || time > now ? now : time, after);
       this.claimed.push(justId ? this.#idReply(id) : stream.entry(id)!);
     }

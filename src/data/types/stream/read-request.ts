@@ -17,11 +17,13 @@ export interface ReadRequest {
   timeout: Millis | null;
   member: readonly [group: Uint8Array, consumer: Uint8Array] | null;
   noAck: boolean;
+  /** Pending entries that have been idle for so long are delivered before new ones. */
+  claim: Millis | null;
   /** The reader has been waiting: a key that has gone since is not its mistake. */
   again: boolean;
 }
 
-export function parseRead(name: ReadName, args: Args): ReadRequest {
+export function parseRead(name: ReadName, args: Args, upgraded = true): ReadRequest {
   const request: ReadRequest = {
     keys: [],
     ids: [],
@@ -29,6 +31,7 @@ export function parseRead(name: ReadName, args: Args): ReadRequest {
     timeout: null,
     member: null,
     noAck: false,
+    claim: null,
     again: false,
   };
   let at = 0;
@@ -38,6 +41,7 @@ export function parseRead(name: ReadName, args: Args): ReadRequest {
     else if (option === "block") request.timeout = timeoutArg(next());
     else if (option === "group") request.member = [next(), next()];
     else if (option === "noack") request.noAck = true;
+    else if (option === "claim" && upgraded) request.claim = idleArg(name, next());
     else if (option === "again" && name.startsWith(".")) request.again = true;
     else refuse(SYNTAX_ERROR);
     if (name === "xread" && (request.member !== null || request.noAck))
@@ -45,11 +49,21 @@ export function parseRead(name: ReadName, args: Args): ReadRequest {
   }
   const streams = (args.length - at) / 2 || refuse(SYNTAX_ERROR);
   if (!Number.isInteger(streams))
-    refuse("Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.");
+    refuse(
+      upgraded
+        ? `Unbalanced '${name}' list of streams: for each stream key an ID${name === "xread" ? ", '+', or '$'" : " or '>'"} must be specified.`
+        : "Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.",
+    );
   if (name === "xreadgroup" && request.member === null) refuse("Missing GROUP option for XREADGROUP");
   request.keys = args.slice(at, -streams);
   request.ids = args.slice(-streams);
   return request;
+}
+
+function idleArg(name: ReadName, arg: Uint8Array): Millis {
+  if (name === "xread") refuse("The CLAIM option is only supported by XREADGROUP. You called XREAD instead.");
+  const idle = integer(arg, "min-idle-time is not an integer or out of range");
+  return idle < 0 ? refuse("min-idle-time must be a positive integer") : idle;
 }
 
 function timeoutArg(arg: Uint8Array): Millis {
@@ -57,11 +71,12 @@ function timeoutArg(arg: Uint8Array): Millis {
   return timeout < 0 ? refuse("timeout is negative") : timeout || Infinity;
 }
 
-export function attemptArgs({ keys, ids, count, member, noAck, again }: ReadRequest): Args {
+export function attemptArgs({ keys, ids, count, member, noAck, claim, again }: ReadRequest): Args {
   const options = [
     "count",
     String(count),
     ...(noAck ? ["noack"] : []),
+    ...(claim === null ? [] : ["claim", String(claim)]),
     ...(again ? ["again"] : []),
     "streams",
   ];

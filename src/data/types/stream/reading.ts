@@ -8,21 +8,28 @@ import { Failure, NestedMap, NULL_ARRAY, type Reply } from "../../../core/reply.
 import type { Blocking } from "../../engine/blocking.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { answering, type Plan, type Words } from "../../engine/plans.ts";
+import { REDIS_8_VERSION } from "../../engine/redis-8.ts";
 import { orFailure, refuse } from "../../engine/refusal.ts";
-import { mapped, PIECE, type Work } from "../../engine/work.ts";
+import { inPieces, mapped, PIECE, type Work } from "../../engine/work.ts";
 import { type Definition, streamRead, streamWrite } from "./define.ts";
-import { type Consumer, Group } from "./group.ts";
+import { type Consumer, countReply, Group } from "./group.ts";
 import { decodeId, type Id, idArg, idReply, isSign, LAST_ID } from "./ids.ts";
 import { attemptArgs, parseRead, type ReadName, type ReadRequest } from "./read-request.ts";
 import { noKeyOrGroup } from "./refusals.ts";
 import { incremented, type Streams } from "./stream.ts";
 import { collect } from "./walks.ts";
 
+/** Entries become idle without a write, so a consumer that waits for them has to look again. */
+const CLAIM_POLL_MS = { least: 20, most: 250 };
+
 const NEEDS_GROUP =
   "The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.";
-const NEEDS_NO_GROUP =
-  "The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by " +
-  "specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set.";
+const needsNoGroup = (sign: string): never =>
+  refuse(
+    `The ${sign} ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer ` +
+      `by specifying a proper ID, or use the > ID to get new messages. The ${sign} ID would just return an ` +
+      "empty result set.",
+  );
 
 /** What one stream has for the reader, or else the id to ask with next time. */
 type Found = Reply[] | Uint8Array;
@@ -31,6 +38,10 @@ function* readAlone(streams: Streams, key: Uint8Array, id: Uint8Array, request: 
   const stream = streams.find(key);
   if (stream instanceof Failure) return request.again ? id : refuse(stream);
   if (isSign(id, ">")) refuse(NEEDS_GROUP);
+  if (isSign(id, "+") && streams.upgraded) {
+    const last = yield* stream.range({ count: 1, reverse: true });
+    return last.length > 0 ? last : idReply(stream.lastId);
+  }
   const after = isSign(id, "$") ? stream.lastId : idArg(id);
   const entries = yield* stream.range({ start: after + 1n, count: request.count || Infinity });
   return entries.length > 0 ? entries : idReply(after);
@@ -55,19 +66,41 @@ function* readInGroup(streams: Streams, key: Uint8Array, id: Uint8Array, request
   const [groupName, name] = request.member!;
   const group = groupToRead(streams, key, groupName, request.again);
   const count = request.count || Infinity;
-  if (isSign(id, "$")) refuse(NEEDS_NO_GROUP);
+  if (isSign(id, "$")) needsNoGroup("$");
+  if (isSign(id, "+") && streams.upgraded) needsNoGroup("+");
   const after = isSign(id, ">") ? LAST_ID : idArg(id);
   if (after !== LAST_ID) return yield* redeliver(group, group.see(name), after, count);
+  const claimed = request.claim === null ? [] : yield* claimIdle(group, name, request.claim, count);
+  const walk = { start: group.lastId + 1n, count: count - claimed.length };
   let consumer: Consumer | undefined;
-  const entries = yield* collect(group.stream.entries, { start: group.lastId + 1n, count }, (at) => {
-    consumer ??= group.see(name);
+  const entries = yield* collect(group.stream.entries, walk, (at) => {
+    consumer ??= request.noAck ? group.see(name) : group.serve(name);
     group.advance(decodeId(at.key()));
     if (!request.noAck) group.deliver(group.lastId, consumer, streams.context.time, 1);
-    return group.stream.entryReply(group.lastId, at.value());
+    const entry = group.stream.entryReply(group.lastId, at.value());
+    return request.claim === null ? entry : [...entry, 0, 0];
   });
-  if (entries.length === 0) return id;
-  group.store();
-  return entries;
+  if (entries.length > 0) group.store();
+  // A waiting consumer was seen when it began to wait.
+  else if (streams.upgraded && !request.again) group.see(name);
+  if (claimed.length > 0) return claimed.concat(entries);
+  return entries.length > 0 ? entries : id;
+}
+
+/** Released entries come first, in their order, and then those that have been idle for longest. */
+function* claimIdle(group: Group, name: Uint8Array, minIdle: number, most: number): Work<Reply[]> {
+  const { stream } = group;
+  const now = stream.command.context.time;
+  const idle = yield* group.idleDeliveries(minIdle === 0 ? Infinity : now - minIdle);
+  const claimed: Reply[] = [];
+  let consumer: Consumer | undefined;
+  yield* inPieces(idle, ({ id, time, count }) => {
+    const entry = claimed.length < most ? stream.entry(id) : undefined;
+    if (entry === undefined) return;
+    group.deliver(id, (consumer ??= group.serve(name)), now, incremented(count));
+    claimed.push([...entry, Math.max(0, now - time), countReply(stream.command, count)]);
+  });
+  return claimed;
 }
 
 function* redeliver(group: Group, consumer: Consumer, after: Id, most: number): Work<Reply[]> {
@@ -81,7 +114,7 @@ function* redeliver(group: Group, consumer: Consumer, after: Id, most: number): 
 }
 
 function* read(streams: Streams, name: ReadName, args: Args): Work {
-  const request = parseRead(name, args);
+  const request = parseRead(name, args, streams.upgraded);
   const readOne = request.member === null ? readAlone : readInGroup;
   const parts: Reply[] = [];
   let unpaused = 0;
@@ -114,9 +147,12 @@ function readApart(name: ReadName, args: Args): Plan {
     asks: each(".xread", request.member === null ? request.count : 1),
     acts(answers) {
       const reply = answers.find((answer) => answer instanceof Failure) ?? joined(name, answers);
-      if (request.member === null || !(reply instanceof NestedMap)) return answering(reply);
+      if (request.member === null || reply instanceof Failure) return answering(reply);
+      // The first attempt shows the consumer to every group.
+      const concerns = (at: number): boolean => !request.again || answers[at] instanceof NestedMap;
+      if (request.again && !(reply instanceof NestedMap)) return answering(reply);
       return {
-        commands: each(".xreadgroup", request.count).filter((_, at) => answers[at] instanceof NestedMap),
+        commands: each(".xreadgroup", request.count).filter((_, at) => concerns(at)),
         reply: (parts) => joined(name, parts),
       };
     },
@@ -127,13 +163,16 @@ function waitForEntries(command: "xread" | "xreadgroup", args: Args): Blocking |
   const request = orFailure(() => parseRead(command, args));
   if (request instanceof Failure || request.timeout === null) return null;
   const name = `.${command}`;
+  const { claim } = request;
+  const retryAfter =
+    claim === null ? null : Math.min(Math.max(claim / 4, CLAIM_POLL_MS.least), CLAIM_POLL_MS.most);
   return {
     timeout: request.timeout,
     attempt: { name, args: attemptArgs(request) },
-    line: request.member && `${command} ${binaryString(request.member[0])}`,
+    line: request.member && `${command} ${claim ?? ""} ${binaryString(request.member[0])}`,
     // Repeated blindly, a delivery would leave entries pending that the consumer has not seen.
     repeatable: request.member === null,
-    notYet: (reply) => (reply instanceof NestedMap ? null : { retryAfter: null }),
+    notYet: (reply) => (reply instanceof NestedMap ? null : { retryAfter }),
     next: (ids) => ({ name, args: attemptArgs({ ...request, ids: ids as Args, again: true }) }),
     answer: (reply) => (reply instanceof NestedMap ? reply : NULL_ARRAY),
   };
@@ -148,6 +187,11 @@ const reader = (id: number, name: ReadName, arity: number): Omit<Definition, "co
     return request instanceof Failure
       ? []
       : request.keys.map((_, at, { length }) => args.length - 2 * length + at);
+  },
+  peerVersionFor(args) {
+    const request = orFailure(() => parseRead(name, args));
+    if (request instanceof Failure) return 0;
+    return request.claim !== null || request.ids.some((id) => isSign(id, "+")) ? REDIS_8_VERSION : 0;
   },
   check: (args) => parseRead(name, args),
   apart: (args) => readApart(name, args),
@@ -166,7 +210,7 @@ export const readingCommands: readonly CommandSpec[] = [
     ...reader(377, "xreadgroup", -7),
     cost: { work: "linear", written: "collection", reply: "values" },
     syntax:
-      "GROUP group consumer [COUNT count] [BLOCK milliseconds] [NOACK] STREAMS key [key ...] id [id ...]",
+      "GROUP group consumer [COUNT count] [BLOCK milliseconds] [CLAIM min-idle-time] [NOACK] STREAMS key [key ...] id [id ...]",
     doc: ["stream", "5.0.0", "Delivers new entries to a consumer of a group, or its pending ones again"],
     frees: true,
     blocking: (args) => waitForEntries("xreadgroup", args),

@@ -9,10 +9,12 @@ import { draftOf, findCollection, MAX_ELEMENTS } from "../../engine/elements.ts"
 import { COUNT_TOO_LARGE } from "../../engine/failures.ts";
 import { type Header, newCollectionHeader, withCount } from "../../engine/header.ts";
 import { findKeyToReplace, storeCollection, storeKey, storeKeyQuietly } from "../../engine/keys.ts";
+import { REDIS_8_VERSION } from "../../engine/redis-8.ts";
 import { refuse } from "../../engine/refusal.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { Tree } from "../../engine/tree/tree.ts";
 import type { Work } from "../../engine/work.ts";
+import type { FirstBlock } from "./blocks.ts";
 import { decodeId, encodeId, type Id, ID_BYTES, idReply } from "./ids.ts";
 import { collect, type Walk } from "./walks.ts";
 
@@ -28,6 +30,8 @@ export const incremented = (counter: number): number => Math.min(counter + 1, Nu
 export class Streams {
   readonly records: RecordReader;
   readonly context: ShardContext;
+  /** Until all nodes are upgraded, streams behave as in Redis 7.0, and from then on as in Redis 8. */
+  readonly upgraded: boolean;
   readonly #opened = new Map<string, Stream>();
   #elements = 0;
   #bytes = 0;
@@ -35,6 +39,7 @@ export class Streams {
   constructor(records: RecordReader, context: ShardContext) {
     this.records = records;
     this.context = context;
+    this.upgraded = context.clusterVersion >= REDIS_8_VERSION;
   }
 
   /** A missing key is an empty stream. */
@@ -79,10 +84,11 @@ export class Stream {
   readonly draft: Draft;
   /** The command that watchers are told of. Null for deliveries and acknowledgements, which wake nobody. */
   cause: number | null = null;
-  /** These four are the summary: call `storeSummary` after a change. */
+  /** These five are the summary: call `storeSummary` after a change. */
   lastId: Id = 0n;
   maxDeletedId: Id = 0n;
   entriesAdded = 0;
+  firstBlock: FirstBlock | null = null;
   #lastNumber = 0;
   readonly #trees = new Map<string, Tree>();
 
@@ -96,6 +102,8 @@ export class Stream {
     this.maxDeletedId = decodeId(reader.raw(ID_BYTES));
     this.entriesAdded = reader.varint();
     this.#lastNumber = reader.varint();
+    if (reader.remaining > 0)
+      this.firstBlock = { room: reader.varint(), entries: reader.varint(), bytes: reader.varint() };
   }
 
   get exists(): boolean {
@@ -128,11 +136,16 @@ export class Stream {
     writer.raw(encodeId(this.maxDeletedId));
     writer.varint(this.entriesAdded);
     writer.varint(this.#lastNumber);
+    if (this.firstBlock !== null) {
+      writer.varint(this.firstBlock.room);
+      writer.varint(this.firstBlock.entries);
+      writer.varint(this.firstBlock.bytes);
+    }
     if (this.exists) this.draft.update(SUMMARY, writer.finish());
     else this.draft.create(SUMMARY, writer.finish());
   }
 
-  /** Allocates the number that names the trees of a new group or consumer. */
+  /** Allocates the number that names the trees of a new group or consumer, or orders a released entry. */
   newNumber(): number {
     this.#lastNumber++;
     this.storeSummary();
@@ -149,13 +162,21 @@ export class Stream {
     this.entries.set(encodeId(id), writer.finish());
   }
 
+  /** Deletes an entry as XDEL does, and returns whether it was there. Call `storeSummary` afterwards. */
+  delete(id: Id): boolean {
+    if (!this.entries.delete(encodeId(id))) return false;
+    if (id > this.maxDeletedId) this.maxDeletedId = id;
+    this.firstBlock = null;
+    return true;
+  }
+
   has(id: Id): boolean {
     const key = encodeId(id);
     const at = this.entries.seek(key);
     return at.valid && at.compare(key) === 0;
   }
 
-  entry(id: Id): Reply | undefined {
+  entry(id: Id): Reply[] | undefined {
     const value = this.entries.get(encodeId(id));
     return value && this.entryReply(id, value);
   }
@@ -164,7 +185,7 @@ export class Stream {
     return collect(this.entries, walk, (at) => this.entryReply(decodeId(at.key()), at.value()));
   }
 
-  entryReply(id: Id, value: Uint8Array): Reply {
+  entryReply(id: Id, value: Uint8Array): Reply[] {
     return [idReply(id), this.fieldsOf(value)];
   }
 
@@ -181,14 +202,17 @@ export class Stream {
   /** Whether XDEL has left a gap among the entries, at this id or later. */
   hasGapFrom(id: Id): boolean {
     const gap = this.maxDeletedId;
-    return gap !== 0n && gap >= id && this.entries.size > 0 && gap >= this.firstId;
+    if (gap === 0n || gap < id || this.entries.size === 0) return false;
+    return this.command.upgraded || gap >= this.firstId;
   }
 
   /** How many entries were ever added up to this id. Like Redis, it tells only at the ends of the stream. */
   addedUpTo(id: Id): number | null {
     const { entriesAdded, lastId, firstId, entries } = this;
-    if (entriesAdded === 0 || id === lastId || (id < lastId && entries.size === 0)) return entriesAdded;
-    if (id > firstId || this.hasGapFrom(0n)) return null;
+    if (entriesAdded === 0 || (id <= lastId && entries.size === 0)) return entriesAdded;
+    if (this.command.upgraded && id !== 0n && id < this.maxDeletedId) return null;
+    if (id === lastId) return entriesAdded;
+    if (id > firstId || this.hasGapFrom(firstId)) return null;
     return entriesAdded - entries.size + (id === firstId ? 1 : 0);
   }
 }

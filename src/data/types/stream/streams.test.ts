@@ -1,5 +1,6 @@
 /** What a comparison with Redis cannot show: time, bounds and records. */
 import { expect, test } from "vitest";
+import { SeededRandom } from "../../engine/random.ts";
 import { type Plain, Shard } from "../../data.testkit.ts";
 
 function run(shard: Shard, line: string): Plain {
@@ -49,4 +50,80 @@ test("groups and entries leave no records behind, and refusals none either", () 
     error: "ERR the name of a group or consumer has at most 1024 bytes",
   });
   expect(records()).toBe(empty);
+});
+
+const fieldOf = (reply: Plain, name: string): Plain | undefined =>
+  (reply as readonly { map: [string, Plain][] }[])[0]!.map.find(([field]) => field === name)?.[1];
+
+test("the lag of a group is the number of its unread entries, or unknown", () => {
+  const random = new SeededRandom();
+  let known = 0;
+  for (let seed = 0; seed < 20; seed++) {
+    random.reseed(seed, 0);
+    const below = (limit: number): number => Math.floor(random.next() * limit);
+    const shard = new Shard();
+    run(shard, "xgroup create s g 0 mkstream");
+    for (let step = 0, last = 0; step < 40; step++) {
+      const lines = [
+        `xdel s ${last - below(4)}`,
+        `xtrim s maxlen ${below(6)}`,
+        `xtrim s maxlen ${below(3)} acked`,
+        `xreadgroup group g ann count ${1 + below(3)} noack streams s >`,
+      ];
+      run(shard, lines[below(8)] ?? `xadd s ${++last} f v`);
+      const info = run(shard, "xinfo groups s");
+      const unread = run(shard, `xrange s (${fieldOf(info, "last-delivered-id") as string} +`) as Plain[];
+      if (fieldOf(info, "lag") === null) continue;
+      known++;
+      expect(fieldOf(info, "lag")).toBe(unread.length);
+    }
+  }
+  expect(known).toBeGreaterThan(500);
+});
+
+test("a consumer is idle since it last asked, and inactive since it last got an entry", () => {
+  const shard = new Shard();
+  const times = (): unknown[] =>
+    ["idle", "inactive"].map((name) => fieldOf(run(shard, "xinfo consumers s g"), name));
+  for (const line of ["xgroup create s g 0 mkstream", "xreadgroup group g ann streams s >"]) run(shard, line);
+  expect(times()).toEqual([0, -1]);
+  for (const line of ["xadd s 1 f v", "xreadgroup group g ann streams s >"]) run(shard, line);
+  shard.time += 70;
+  run(shard, "xreadgroup group g ann streams s >");
+  shard.time += 5;
+  run(shard, "set other 1");
+  expect(times()).toEqual([5, 75]);
+});
+
+test("a dump keeps released entries apart from those of a consumer with an empty name", () => {
+  const shard = new Shard();
+  for (const line of ["xadd s 1 f v", "xadd s 2 f v", "xgroup create s g 0"]) run(shard, line);
+  shard.run("xreadgroup", "group", "g", "", "streams", "s", ">");
+  run(shard, "xnack s g fatal ids 1 2");
+  shard.run("restore", "t", 0, run(shard, "dump s") as string);
+  expect(run(shard, "xpending t g - + 9")).toEqual([
+    ["1-0", "", 0, 1],
+    ["2-0", "", -1, 2n ** 63n - 1n],
+  ]);
+});
+
+test("until all nodes are upgraded, commands answer and write as the older version does", () => {
+  const shard = new Shard();
+  shard.clusterVersion = 4;
+  run(shard, "xgroup create s g 0 mkstream");
+  const before = shard.records.dump();
+  for (const line of ["xreadgroup group g ann streams s >", "xautoclaim s g ann 0 -"]) run(shard, line);
+  for (const line of [
+    "xtrim s maxlen 0 acked",
+    "xreadgroup group g ann claim 0 streams s >",
+    "set k v ifne w",
+    "bitop one k a b",
+    "zunionstore k 1 z aggregate count",
+  ])
+    expect(run(shard, line)).toEqual({ error: "ERR syntax error" });
+  expect(shard.records.dump()).toEqual(before);
+  for (let id = 1; id <= 150; id++) run(shard, `xadd s ${id} f v`);
+  expect(run(shard, "xtrim s maxlen ~ 0 limit 10")).toBe(10);
+  shard.clusterVersion = 5;
+  expect(run(shard, "xtrim s maxlen ~ 0 limit 10")).toBe(0);
 });

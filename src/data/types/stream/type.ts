@@ -9,6 +9,7 @@ import { linkingCommands } from "./linking.ts";
 import { managingCommands } from "./managing.ts";
 import { pendingCommands } from "./pending.ts";
 import { readingCommands } from "./reading.ts";
+import { settlingCommands } from "./settling.ts";
 import { replaceByStream, wholeStream } from "./whole.ts";
 
 export const streamType: DataType<"stream"> = {
@@ -20,6 +21,7 @@ export const streamType: DataType<"stream"> = {
     infoCommand,
     ...managingCommands,
     ...linkingCommands,
+    ...settlingCommands,
   ],
   whole: {
     read: (records, context, _key, header) => unlessRefused(wholeStream(records, context, header)),

@@ -28,7 +28,15 @@ export function* wholeStream(
     const consumers: GroupValue["consumers"][number][] = [];
     for (const consumer of yield* group.listConsumers())
       consumers.push({ ...consumer, pending: yield* group.deliveries({}, consumer) });
-    groups.push({ name: group.name, lastId: group.lastId, entriesRead: group.entriesRead, consumers });
+    const owned = consumers.reduce((sum, { pending }) => sum + pending.length, 0);
+    const released = owned < group.pending.size ? yield* group.idleDeliveries(-1) : [];
+    groups.push({
+      name: group.name,
+      lastId: group.lastId,
+      entriesRead: group.entriesRead,
+      consumers,
+      released,
+    });
   }
   const { lastId, maxDeletedId, entriesAdded } = stream;
   return { type: "stream", entries, lastId, maxDeletedId, entriesAdded, groups };
@@ -52,14 +60,15 @@ export function* replaceByStream(
     group.lastId = given.lastId;
     group.entriesRead = value.lacksCounters === true ? stream.addedUpTo(given.lastId) : given.entriesRead;
     group.store();
-    for (const { name, seenAt, pending } of given.consumers) {
-      const consumer = group.see(name, seenAt);
+    for (const { name, seenAt, activeAt, pending } of given.consumers) {
+      const consumer = group.putConsumer(name, seenAt, activeAt);
       for (const { id, time, count } of pending) {
         group.deliver(id, consumer, time, count);
         if (endsPiece(++steps)) yield;
       }
       if (endsPiece(++steps)) yield;
     }
+    yield* inPieces(given.released, ({ id, count }) => group.release(id, count));
     if (endsPiece(++steps)) yield;
   }
   yield* stream.draft.writeInPieces(records);

@@ -8,6 +8,7 @@ import { allKeys, writeCommand } from "../../engine/define.ts";
 import { SYNTAX_ERROR } from "../../engine/failures.ts";
 import { EMPTY, findKeyToReplace, removeKey, storeString } from "../../engine/keys.ts";
 import { answering } from "../../engine/plans.ts";
+import { REDIS_8_VERSION } from "../../engine/redis-8.ts";
 import {
   atOnce,
   charge,
@@ -22,10 +23,19 @@ import { findStrings, type Operand, withStrings } from "./string-operands.ts";
 
 const ONE_SOURCE = new Failure("ERR BITOP NOT must be called with a single source key.");
 
+/** The operators of Redis 8.2. All but ONE set the first source against the union of the others. */
+const NEWER_OPERATORS: ReadonlySet<string> = new Set(["diff", "diff1", "andor", "one"]);
+
+const versionFor = (args: Args): number => (NEWER_OPERATORS.has(optionName(args[0]!)) ? REDIS_8_VERSION : 0);
+
 function validate(args: Args): Failure | null {
   const operator = optionName(args[0]!);
   if (operator === "not") return args.length === 3 ? null : ONE_SOURCE;
-  return ["and", "or", "xor"].includes(operator) ? null : SYNTAX_ERROR;
+  if (["and", "or", "xor", "one"].includes(operator)) return null;
+  if (!NEWER_OPERATORS.has(operator)) return SYNTAX_ERROR;
+  return args.length > 3
+    ? null
+    : new Failure(`ERR BITOP ${operator.toUpperCase()} must be called with at least two source keys.`);
 }
 
 const stepsOfFolding = (bytes: number): number => Math.floor((2 * PIECE * bytes) / PIECE_BYTES);
@@ -38,11 +48,41 @@ function fold(operator: string, target: Uint8Array, source: Uint8Array): void {
   else for (let i = 0; i < length; i++) target[i] = ~source[i]!;
 }
 
+/** Like `fold`, for the newer operators, which keep a second string of the same length beside the result. */
+function foldBeside(
+  operator: string,
+  isFirst: boolean,
+  target: Uint8Array,
+  beside: Uint8Array,
+  source: Uint8Array,
+): void {
+  const { length } = source;
+  if (operator === "one")
+    for (let i = 0; i < length; i++) {
+      // `beside` has the bits that any earlier source had.
+      target[i] = (target[i]! & ~source[i]!) | (source[i]! & ~beside[i]!);
+      beside[i]! |= source[i]!;
+    }
+  else if (isFirst) (operator === "diff" ? target : beside).set(source);
+  else if (operator === "diff") for (let i = 0; i < length; i++) target[i]! &= ~source[i]!;
+  else if (operator === "diff1") for (let i = 0; i < length; i++) target[i]! |= source[i]! & ~beside[i]!;
+  else for (let i = 0; i < length; i++) target[i]! |= source[i]! & beside[i]!;
+}
+
+function lengthened(bytes: Uint8Array, length: number): Uint8Array<ArrayBuffer> {
+  charge(stepsOfBytes(length));
+  const longer = new Uint8Array(length);
+  longer.set(bytes);
+  return longer;
+}
+
 function* combine(args: Args, operands: Iterable<Operand>): Work<Uint8Array | Failure> {
   const refusal = validate(args);
   if (refusal !== null) return refusal;
   const operator = optionName(args[0]!);
+  const isNewer = NEWER_OPERATORS.has(operator);
   let result = EMPTY;
+  let beside = EMPTY;
   let shortest = Infinity;
   let seen = 0;
   let sincePause = 0;
@@ -58,14 +98,13 @@ function* combine(args: Args, operands: Iterable<Operand>): Work<Uint8Array | Fa
     expectWork(left * stepsOfFolding(source.length));
     shortest = Math.min(shortest, source.length);
     if (source.length > result.length) {
-      charge(stepsOfBytes(source.length));
-      const longer = new Uint8Array(source.length);
-      longer.set(result);
-      result = longer;
+      result = lengthened(result, source.length);
+      if (isNewer) beside = lengthened(beside, source.length);
     }
     for (let at = 0; at < source.length; at += PIECE_BYTES) {
       const piece = source.subarray(at, at + PIECE_BYTES);
-      fold(seen === 0 && operator === "and" ? "or" : operator, result.subarray(at), piece);
+      if (isNewer) foldBeside(operator, seen === 0, result.subarray(at), beside.subarray(at), piece);
+      else fold(seen === 0 && operator === "and" ? "or" : operator, result.subarray(at), piece);
       charge(stepsOfFolding(piece.length));
       sincePause += piece.length;
       if (sincePause >= PIECE_BYTES) yield;
@@ -80,12 +119,13 @@ export const bitopCommand: CommandSpec = writeCommand({
   id: 194,
   name: "bitop",
   cost: { work: "operands", written: "value", reply: "small" },
-  syntax: "(AND|OR|XOR|NOT) destination key [key ...]",
+  syntax: "(AND|OR|XOR|NOT|DIFF|DIFF1|ANDOR|ONE) destination key [key ...]",
   doc: ["bitmap", "2.6.0", "Combines strings bit by bit, and stores the result"],
   arity: -4,
   keys: (args) => allKeys(args).slice(1),
   keyFlags: ["OW update", "RO access"],
   peerVersion: 4,
+  peerVersionFor: versionFor,
   event: "$ set",
   cannotMerge: CANNOT_MERGE.moves,
   validate,
@@ -96,6 +136,7 @@ export const bitopCommand: CommandSpec = writeCommand({
       return answering(result.length, [result.length > 0 ? ["set", args[1]!, result] : ["del", args[1]!]]);
     }),
   *run(records, args, context) {
+    if (context.clusterVersion < versionFor(args)) return SYNTAX_ERROR;
     const result = yield* combine(args, findStrings(records, context, args.slice(2)));
     if (result instanceof Failure) return result;
     const key = keyArg(args, 1);

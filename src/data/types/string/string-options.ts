@@ -1,12 +1,15 @@
-/** The options of SET and GETEX. */
+/** The options of SET, MSETEX and GETEX. */
 import type { Failure } from "../../../core/reply.ts";
 import { optionName } from "../../engine/arguments.ts";
 import type { Args } from "../../engine/contract.ts";
 import { EXPIRY_UNITS, type ExpiryUnit } from "../../engine/expiry-time.ts";
 import { SYNTAX_ERROR } from "../../engine/failures.ts";
+import { type Comparison, isComparison } from "./comparing.ts";
 
 export interface StringOptions {
-  condition: "nx" | "xx" | null;
+  condition: "nx" | "xx" | Comparison | null;
+  /** What a comparison compares with. */
+  operand: Uint8Array | null;
   get: boolean;
   /** What becomes of the expiry; null: SET drops it, GETEX leaves it. */
   expiry:
@@ -20,28 +23,35 @@ export interface StringOptions {
 export function parseStringOptions(
   args: Args,
   from: number,
-  command: "set" | "getex",
+  command: "set" | "msetex" | "getex",
 ): StringOptions | Failure {
-  const options: StringOptions = { condition: null, get: false, expiry: null };
+  const options: StringOptions = { condition: null, operand: null, get: false, expiry: null };
   for (let i = from; i < args.length; i++) {
     const name = optionName(args[i]!);
+    if (name === "get" && command !== "set") return SYNTAX_ERROR;
     if (
-      command === "set" ? takeSetOption(options, name) : name === "persist" && takeExpiryWord(options, name)
+      command === "getex" ? name === "persist" && takeExpiryWord(options, name) : takeSetOption(options, name)
     )
       continue;
     const arg = args[++i];
+    if (command === "set" && arg !== undefined && isComparison(name) && takeCondition(options, name)) {
+      options.operand = arg;
+      continue;
+    }
     if (!isExpiryUnit(name) || arg === undefined || !admitsExpiry(options, name)) return SYNTAX_ERROR;
     options.expiry = { arg, unit: EXPIRY_UNITS[name], name };
   }
   return options;
 }
 
+function takeCondition(options: StringOptions, name: StringOptions["condition"]): boolean {
+  if (options.condition !== null && options.condition !== name) return false;
+  options.condition = name;
+  return true;
+}
+
 function takeSetOption(options: StringOptions, name: string): boolean {
-  if (name === "nx" || name === "xx") {
-    if (options.condition !== null && options.condition !== name) return false;
-    options.condition = name;
-    return true;
-  }
+  if (name === "nx" || name === "xx") return takeCondition(options, name);
   if (name === "get") return (options.get = true);
   return name === "keepttl" && takeExpiryWord(options, "keep");
 }

@@ -7,7 +7,7 @@ import { because, CANNOT_MERGE } from "../../engine/cannot-merge.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { allKeys, type CommandFacts, everyOtherKey, readCommand, writeCommand } from "../../engine/define.ts";
 import { EXPIRY_UNITS, type ExpiryUnit, positiveExpireMoment } from "../../engine/expiry-time.ts";
-import { VALUE_TOO_LARGE, WRONG_TYPE, wrongArity } from "../../engine/failures.ts";
+import { SYNTAX_ERROR, VALUE_TOO_LARGE, WRONG_TYPE, wrongArity } from "../../engine/failures.ts";
 import {
   bodyOffset,
   expireAt,
@@ -28,8 +28,10 @@ import {
 } from "../../engine/keys.ts";
 import { setAll, setAllIfAbsent } from "../../engine/plans.ts";
 import { CHECKS_ITSELF } from "../../engine/protected-keys.ts";
+import { REDIS_8_VERSION } from "../../engine/redis-8.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { inPieces, valuesOf, type Work } from "../../engine/work.ts";
+import { CANNOT_COMPARE, type Comparison, holds } from "./comparing.ts";
 import { parseStringOptions } from "./string-options.ts";
 
 /** What GET answers for this header. */
@@ -63,16 +65,22 @@ function hasGetOption(args: Args): boolean {
 function setWithOptions(records: RecordWriter, args: Args, context: ShardContext): Reply {
   const options = parseStringOptions(args, 2, "set");
   if (options instanceof Failure) return options;
-  const { condition, expiry } = options;
+  const { condition, operand, expiry } = options;
+  if (operand !== null && context.clusterVersion < REDIS_8_VERSION) return SYNTAX_ERROR;
   const moment = expiryMoment(expiry, context, "set");
   if (moment instanceof Failure) return moment;
 
   const key = keyArg(args, 0);
-  const find = options.get ? findKeyToWrite : findKeyToReplace;
+  const find = options.get || operand !== null ? findKeyToWrite : findKeyToReplace;
   const old = find(records, context, key);
   const previous = options.get ? valueReply(old) : null;
   if (previous instanceof Failure) return previous;
-  if (condition === (old === undefined ? "xx" : "nx")) return options.get ? previous : null;
+  const goesAhead =
+    operand === null
+      ? condition !== (old === undefined ? "xx" : "nx")
+      : holds(condition as Comparison, operand, old);
+  if (goesAhead instanceof Failure) return goesAhead;
+  if (!goesAhead) return options.get ? previous : null;
   const refusal = old && context.whyKeyStays(records, key, headerType(old));
   if (refusal) return refusal;
 
@@ -83,11 +91,11 @@ function setWithOptions(records: RecordWriter, args: Args, context: ShardContext
 
 type ExpiryOption = { readonly arg: Uint8Array; readonly unit: ExpiryUnit } | string | null;
 
-const unitOf = (expiry: ExpiryOption): ExpiryUnit | null =>
+export const unitOf = (expiry: ExpiryOption): ExpiryUnit | null =>
   expiry === null || typeof expiry === "string" ? null : expiry.unit;
 
 /** The moment that an EX, PX, EXAT or PXAT option means; 0 without one. */
-function expiryMoment(expiry: ExpiryOption, context: ShardContext, command: string): number | Failure {
+export function expiryMoment(expiry: ExpiryOption, context: ShardContext, command: string): number | Failure {
   return expiry === null || typeof expiry === "string"
     ? 0
     : positiveExpireMoment(expiry.arg, expiry.unit, context.time, command);
@@ -113,8 +121,14 @@ function whySetCannotMerge(args: Args): string | null {
   if (args.length === 2) return null;
   const options = parseStringOptions(args, 2, "set");
   if (options instanceof Failure) return null;
+  if (options.operand !== null) return CANNOT_COMPARE;
   if (options.condition !== null) return CANNOT_MERGE.first;
   return options.get ? CANNOT_MERGE.previous : null;
+}
+
+function versionForSet(args: Args): number {
+  const options = parseStringOptions(args, 2, "set");
+  return options instanceof Failure || options.operand === null ? 0 : REDIS_8_VERSION;
 }
 
 /** SETEX and PSETEX: key, duration, value. */
@@ -223,12 +237,14 @@ export const stringCommands: readonly CommandSpec[] = [
     id: 33,
     name: "set",
     cost: { work: "constant", written: "arguments", reply: "value", asksForValue: hasGetOption },
-    syntax: "key value [NX|XX] [GET] [EX seconds|PX ms|EXAT unix-seconds|PXAT unix-ms|KEEPTTL]",
+    syntax:
+      "key value [NX|XX|IFEQ value|IFNE value|IFDEQ digest|IFDNE digest] [GET] [EX seconds|PX ms|EXAT unix-seconds|PXAT unix-ms|KEEPTTL]",
     doc: ["string", "1.0.0", "Writes a string, replacing whatever the key held"],
     arity: -3,
     keyFlags: ["OW update"],
     event: setsString,
     cannotMerge: whySetCannotMerge,
+    peerVersionFor: versionForSet,
     validate: validateSet,
     destroys: CHECKS_ITSELF,
     run: set,

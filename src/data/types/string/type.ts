@@ -8,9 +8,12 @@ import { replacing } from "../value.ts";
 import { bitFieldCommands } from "./bit-fields.ts";
 import { bitopCommand } from "./bit-operations.ts";
 import { bitCommands } from "./bits.ts";
+import { boundedCounterCommands } from "./bounded-counters.ts";
+import { comparingCommands } from "./comparing.ts";
 import { counterCommands } from "./counters.ts";
 import { hyperLogLogCommands } from "./hyperloglog/commands.ts";
 import { lcsCommands } from "./lcs.ts";
+import { msetexCommand } from "./set-expiring.ts";
 import { stringPartCommands } from "./string-parts.ts";
 import { stringCommands } from "./strings.ts";
 
@@ -27,6 +30,9 @@ export const stringType: DataType<"string"> = {
     ...hyperLogLogCommands,
     ...lcsCommands,
     ...counterCommands,
+    ...comparingCommands,
+    msetexCommand,
+    ...boundedCounterCommands,
   ],
   /* oxlint-disable require-yield -- A string is one record, so there is nothing to pause between. */
   whole: {
