@@ -1,9 +1,11 @@
 import { expect, test } from "vitest";
 import { SeededRandom } from "../../../core/seeded-random.testkit.ts";
 import { hashOf, PackedRecords } from "./packed-records.ts";
-import { bytes, text } from "./world.testkit.ts";
+import { bytes, text as textOf } from "./world.testkit.ts";
 
 const MiB = 1024 * 1024;
+
+const text = (value: Uint8Array | null | undefined): string | null | undefined => value && textOf(value);
 
 test.each([
   { limit: 2000, ids: 40, longest: 100 },
