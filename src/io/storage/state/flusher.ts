@@ -285,7 +285,8 @@ export class Flusher {
       this.records += sealed.layer.records;
       state.durableIndex = sealed.index;
       state.durableMeta = sealed.meta;
-      for (const space of sealed.layer.dropped) state.listed.add(space);
+      for (const space of sealed.toPurge) state.listed.add(space);
+      for (const space of sealed.layer.dropped) if (!state.listed.has(space)) state.forgetDropped(space);
       this.#host.flushed(state, sealed);
       if (state.wantsFlush) this.want(state);
       this.#answer(state);
@@ -346,6 +347,7 @@ function seal(state: GroupState, layer: Layer): void {
     index: state.appliedIndex,
     meta: state.meta,
     indexChanges: new IndexChanges(),
+    toPurge: [...layer.dropped].filter((space) => !state.stored.lacks(space)),
   };
 }
 
@@ -381,7 +383,7 @@ function* operationsOf(
       yield value === null ? { type: "delete", key } : { type: "put", key, value };
     }
   }
-  for (const space of sealed.layer.dropped) {
+  for (const space of sealed.toPurge) {
     yield { type: "put", key: droppedSpaceKey(state.group, state.generation, space), value: EMPTY };
   }
   yield { type: "put", key: appliedKey(state.group), value: encodeApplied(sealed) };

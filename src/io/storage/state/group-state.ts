@@ -24,6 +24,8 @@ export interface Sealed {
   readonly meta: Uint8Array;
   /** Changes to apply to the record index once the layer is in the store. */
   readonly indexChanges: IndexChanges;
+  /** The dropped spaces that may have records in the store. The others need no purging. */
+  readonly toPurge: readonly string[];
 }
 
 /** Waits until everything up to `index` is in the store. */

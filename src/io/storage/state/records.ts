@@ -137,7 +137,7 @@ export class ShardRecords implements RecordWriter {
     if (state.stored.lacks(space)) return undefined;
     const stored = this.#read(this.#key.make(state.prefix, space, id));
     state.cache.add(space, id, stored ?? null);
-    if (stored === undefined) state.stored.onMiss(space, this.#host);
+    if (stored === undefined) state.stored.onNeed(space, this.#host);
     return stored;
   }
 
@@ -180,6 +180,7 @@ export class ShardRecords implements RecordWriter {
     this.#host.flusher.overlayBytes += state.overlay.drop(space);
     state.dropped.add(space);
     state.cache.drop(space);
+    state.stored.onNeed(space, this.#host);
   }
 
   /** The changes of one log entry begin. It may last over several turns, with loads in between. */

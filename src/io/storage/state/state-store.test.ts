@@ -373,6 +373,7 @@ test("on a full disk what was dropped waits, and is deleted when there is space"
   const node = new TestNode();
   const records = node.state.openGroup(G1);
   apply(records, ["s", "a", "1"]);
+  node.flush();
   applyDrop(records, "s");
   node.flush();
   node.disk.setFull(true);

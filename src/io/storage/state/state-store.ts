@@ -184,7 +184,7 @@ export class StateStore {
       cache: this.#cache,
       groups: () => [...this.#groups.values()].map((group) => group.state),
       flushed: (state, sealed) => {
-        for (const space of sealed.layer.dropped) this.#purgeSpace(state, space);
+        for (const space of sealed.toPurge) this.#purgeSpace(state, space);
         options.onFlushed(state.group, sealed.index);
       },
       fail,

@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
-import { apply, G1, TestNode } from "./state.testkit.ts";
-import { MISSES_FOR_A_READ } from "./stored-spaces.ts";
+import { apply, applyDrop, everything, G1, shown, TestNode } from "./state.testkit.ts";
+import { NEEDS_FOR_A_READ } from "./stored-spaces.ts";
 import { text } from "./world.testkit.ts";
 
 /** A node that has restarted with the spaces `e1` and `e3` in its store, and has found the last one. */
@@ -10,7 +10,7 @@ function restarted(cacheBytes: number) {
   node.flush();
   node.restart();
   const records = node.state.openGroup(G1);
-  for (let i = 0; i < MISSES_FOR_A_READ; i++) records.get("e1", `absent ${i}`);
+  for (let i = 0; i < NEEDS_FOR_A_READ; i++) records.get("e1", `absent ${i}`);
   return { node, records };
 }
 
@@ -32,6 +32,19 @@ test("a space that is flushed while the last one is being read stays readable", 
   node.flush();
   node.clock.run(100);
   expect(text(records.get("e5", "a"))).toBe("5");
+});
+
+test("a dropped space is purged only if it may have been stored", () => {
+  const { node, records } = restarted(0);
+  node.clock.run(100);
+  apply(records, ["e4", "a", "4"], ["e5", "a", "5"]);
+  applyDrop(records, "e3", "e4");
+  node.flush();
+  node.purge();
+  expect(node.state.stats().purged).toBe(1);
+  node.restart();
+  const left = node.load(node.state.openGroup(G1), ...["e3", "e4", "e5"].map(everything));
+  expect(left.map(shown)).toEqual(["", "", "a=5"]);
 });
 
 test("an absent record is looked up once, and is found after it is written and flushed", () => {

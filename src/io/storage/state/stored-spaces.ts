@@ -1,6 +1,6 @@
 /**
  * Tells which spaces of one generation of one group have no record in the store, so that a read of an absent
- * element of a new collection need not ask LevelDB.
+ * element of a new collection need not ask LevelDB, and a short-lived collection needs no purging.
  *
  * A family is the spaces whose names have the same length and first character. Collections are numbered in the
  * order of their creation, so a new one sorts after the last stored space of its family. That space is known
@@ -9,14 +9,14 @@
 import type { ScanHost } from "./indexed-space.ts";
 import { familyRange, spaceOf } from "./keys.ts";
 
-/** A family that is seldom asked for absent records is not worth the read. */
-export const MISSES_FOR_A_READ = 16;
+/** A family for which the answer is seldom needed is not worth the read. */
+export const NEEDS_FOR_A_READ = 16;
 
 interface Family {
   /** No later space is in the store, once `isKnown`. */
   last: string;
   isKnown: boolean;
-  misses: number;
+  needs: number;
 }
 
 export class StoredSpaces {
@@ -41,10 +41,10 @@ export class StoredSpaces {
     if (space > family.last) family.last = space;
   }
 
-  /** Called for a look-up in the store that found nothing. */
-  onMiss(space: string, host: ScanHost): void {
+  /** Called for work that `lacks` may have saved: a look-up that found nothing, or a purge. */
+  onNeed(space: string, host: ScanHost): void {
     const family = this.#familyOf(space);
-    if (family.isKnown || ++family.misses !== MISSES_FOR_A_READ || host.closing) return;
+    if (family.isKnown || ++family.needs !== NEEDS_FOR_A_READ || host.closing) return;
     host.loading(1);
     const range = {
       ...familyRange(this.#prefix, space),
@@ -68,7 +68,7 @@ export class StoredSpaces {
     const name = (space.length << 8) | space.charCodeAt(0);
     let family = this.#families.get(name);
     if (family === undefined) {
-      family = { last: "", isKnown: this.#beganEmpty, misses: 0 };
+      family = { last: "", isKnown: this.#beganEmpty, needs: 0 };
       this.#families.set(name, family);
     }
     return family;
