@@ -20,7 +20,8 @@ export class Draft {
   size: number;
   readonly #records: RecordReader;
   readonly #space: string;
-  readonly #changes = new Map<string, Value | null>();
+  /** Made by the first change, as most drafts are only read. */
+  #changes: Map<string, Value | null> | undefined;
   readonly #isNew: boolean;
 
   constructor(records: RecordReader, space: string, size: number) {
@@ -31,11 +32,11 @@ export class Draft {
   }
 
   get changed(): boolean {
-    return this.#changes.size > 0;
+    return this.#changes !== undefined;
   }
 
   find(id: string): Uint8Array | undefined {
-    const value = this.#changes.get(id);
+    const value = this.#changes?.get(id);
     if (value === undefined) return this.#isNew ? undefined : this.#records.get(this.#space, id);
     return value === null ? undefined : bytesOf(value);
   }
@@ -48,24 +49,28 @@ export class Draft {
 
   create(id: string, value: Value): void {
     this.size++;
-    this.#changes.set(id, value);
+    this.#set(id, value);
   }
 
   update(id: string, value: Value): void {
-    this.#changes.set(id, value);
+    this.#set(id, value);
   }
 
   delete(id: string): void {
     this.size--;
-    this.#changes.set(id, null);
+    this.#set(id, null);
+  }
+
+  #set(id: string, value: Value | null): void {
+    (this.#changes ??= new Map()).set(id, value);
   }
 
   writeTo(records: RecordWriter): void {
-    this.#changes.forEach((value, id) => this.#write(records, id, value));
+    this.#changes?.forEach((value, id) => this.#write(records, id, value));
   }
 
   *writeInPieces(records: RecordWriter): Work<void> {
-    if (this.#changes.size <= PIECE) return this.writeTo(records);
+    if (this.#changes === undefined || this.#changes.size <= PIECE) return this.writeTo(records);
     let written = 0;
     for (const [id, value] of this.#changes) {
       this.#write(records, id, value);

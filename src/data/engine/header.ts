@@ -5,7 +5,7 @@
  */
 import { ALL_TYPES, type NamedType, type TypeName, TYPES } from "../../api/types/table.ts";
 import { readU64, writeU64 } from "../../core/big-endian.ts";
-import { allocate } from "./slab.ts";
+import { allocate, restOf } from "./slab.ts";
 
 /** A string is its header alone. All other types are collections, which have their own element space. */
 export const STRING = TYPES.string.code;
@@ -63,10 +63,9 @@ export function bodyOffset(header: Header): number {
   return hasExpiry(header) ? EXPIRING_BODY : PLAIN_BODY;
 }
 
-/** The value of a string: a view of the record. */
+/** The value of a string. It may be a view of the record. */
 export function stringValue(header: Header): Uint8Array {
-  const from = bodyOffset(header);
-  return new Uint8Array(header.buffer, header.byteOffset + from, header.length - from);
+  return restOf(header, bodyOffset(header));
 }
 
 /** How many elements the collection has. */
@@ -118,7 +117,7 @@ export function withCount(header: Header, version: number, count: number): Heade
 export function withExpiry(header: Header, version: number, expiry: number): Header {
   const from = bodyOffset(header);
   const changed = newHeader(headerType(header) as KeyType, version, expiry, header.length - from);
-  changed.set(header.subarray(from), bodyOffset(changed));
+  changed.set(restOf(header, from), bodyOffset(changed));
   return changed;
 }
 

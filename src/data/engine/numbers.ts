@@ -7,8 +7,6 @@ export type Int = number | bigint;
 export const LONG_MAX = 0x7fff_ffff_ffff_ffffn;
 export const LONG_MIN = -0x8000_0000_0000_0000n;
 
-/** Up to this many digits a decimal number is a safe `number`. */
-const SAFE_DIGITS = 15;
 /** Digits of 2^63. */
 const MAX_DIGITS = 19;
 
@@ -27,9 +25,10 @@ export function parseInteger(bytes: Uint8Array, start = 0, end = bytes.length): 
   if (digits < 1 || digits > MAX_DIGITS) return undefined;
   if (bytes[first] === ZERO) return digits === 1 && !negative ? 0 : undefined;
   for (let i = first; i < end; i++) if (bytes[i]! < ZERO || bytes[i]! > NINE) return undefined;
-  if (digits > SAFE_DIGITS) return parseLong(bytes, first, end, negative);
   let value = 0;
   for (let i = first; i < end; i++) value = value * 10 + (bytes[i]! - ZERO);
+  // Each step is exact while the sum is safe, and rounding never takes a larger sum below 2^53.
+  if (value > Number.MAX_SAFE_INTEGER) return parseLong(bytes, first, end, negative);
   return negative ? -value : value;
 }
 

@@ -32,9 +32,14 @@ export function atOnce<T>(work: Work<T>): T {
   }
 }
 
+/** Every generator is an instance of this. V8 tests that much faster than it finds `next` on many kinds. */
+const AnyGenerator = Object.assign(function () {}, {
+  prototype: (Object.getPrototypeOf(function* () {}) as { prototype: object }).prototype,
+});
+
 /** Whether a command returned unfinished work rather than a reply. */
 export function isWork(result: Reply | Work): result is Work {
-  return typeof result === "object" && result !== null && "next" in result;
+  return result instanceof AnyGenerator;
 }
 
 /** Elements between two pauses. Each may have to be read from the store: some milliseconds. */
