@@ -46,6 +46,7 @@ import { DRY_RUN_OPTION, showPlan } from "../placement/dry-run.ts";
 import { untilKeyspaceSettled, untilVotersSettled, warnOfShortfalls } from "../placement/settling.ts";
 import { placementLines } from "../text/plan.ts";
 import { count } from "../input/count.ts";
+import { databaseOfKeyspace, isDatabase } from "../../core/databases.ts";
 
 interface LimitFlags extends UrlFlag {
   readonly maxValueBytes?: string;
@@ -462,7 +463,9 @@ async function describeText(
       "keys",
       info.name === "default"
         ? "all that belong to no other keyspace"
-        : `those that start with ${info.name}:`,
+        : isDatabase(info.name)
+          ? `those of the Redis database ${databaseOfKeyspace(info.name)}`
+          : `those that start with ${info.name}:`,
     ],
     ["replication", summaryOf(info)],
     ...(info.migration ? [["migration", migrationText(info, nodes)]] : []),

@@ -73,7 +73,9 @@ export async function collect<Page extends { readonly cursor: string | null }, I
 }
 
 export const orderedKeyspaces = ({ status }: Reached): string[] =>
-  status.keyspaces.filter(({ replication }) => promisesOf(replication).ordered).map(({ name }) => name);
+  status.keyspaces
+    .filter(({ name, replication }) => promisesOf(replication).ordered && !isDatabase(name))
+    .map(({ name }) => name);
 
 /** The keyspace whose prefix a whole key has, if any. */
 export const ownerOf = (keyspaces: readonly string[], name: string): string | undefined =>

@@ -27,6 +27,7 @@ beforeAll(async () => {
     { type: "keyspace-create", spec: { name: "own2", shards: 1 } },
     { type: "user-set", name: "root", verifier, grants: ADMIN },
     { type: "user-set", name: "reader", verifier, grants: [{ keyspace: "*", role: "read" }] },
+    { type: "user-set", name: "bob", verifier, grants: [{ keyspace: "_db1", role: "write" }] },
     {
       type: "user-set",
       name: "ann",
@@ -153,4 +154,23 @@ test("a subscriber that logs in as a lesser user gets no further message", async
   await subscriber.pipeline(["SUBSCRIBE", "news"], ["AUTH", "ann", "secret"]);
   await root.call("PUBLISH", "news", "secret");
   await expect(subscriber.read()).rejects.toThrow(/closed/);
+});
+
+test("a role in a database holds there alone", async () => {
+  const bob = await TestClient.connect(server.addresses.resp!);
+  onTestFinished(async () => void (await bob.close()));
+  const isRefused = async (client: TestClient, ...commands: string[]): Promise<boolean[]> =>
+    (await client.pipeline(...commands.map((command) => command.split(" ")))).map(
+      (reply) => typeof reply === "string" && reply.startsWith("-NOPERM"),
+    );
+  await bob.pipeline(["AUTH", "bob", "secret"], ["SELECT", 1]);
+  expect(await isRefused(bob, "SET own:k 1", "EVAL return(1) 0", "COPY own:k k", "FLUSHDB")).not.toContain(
+    true,
+  );
+  expect(await isRefused(bob, "MOVE k 0", "COPY k k DB 2", "SWAPDB 1 2", "FLUSHALL")).not.toContain(false);
+  await bob.pipeline(["SET", "own:k", 1], ["SELECT", 0]);
+  expect(await isRefused(bob, "GET _db1:k", "EVAL return(1) 0", "FLUSHDB")).not.toContain(false);
+  const seen = await ann.pipeline(["SELECT", 1], ["GET", "own:k"], ["KEYS", "*"], ["SELECT", 0]);
+  expect(seen).toEqual(["+OK", expect.stringMatching(/^-NOPERM/), [], "+OK"]);
+  expect(server.node.keyspaces().map(({ name }) => name)).not.toContain("_db2");
 });

@@ -21,6 +21,11 @@ const TOO_MANY_KEYS = failureReply(
   `SWAPDB copies both databases in one step, so they may have at most ${MAX_SWAPPED_KEYS} keys together.`,
   "Let the clients SELECT the other database instead.",
 );
+const HAS_HIDDEN_KEYS = failureReply(
+  "contradiction",
+  "SWAPDB would lose keys of default that another keyspace hides.",
+  "Run `kvorum keyspace take-over` for that keyspace first.",
+);
 const ONE_SHARD = new Failure("ERR two databases never share a shard");
 
 const keysOfShards = (args: Args): number[] => [...args.keys()].filter((at) => at % 2 === 0);
@@ -75,6 +80,7 @@ export const wholeShardCommands: readonly CommandSpec[] = [
     run(_records, args, { shard, loaded }) {
       if (mostOf(args) === 0) return [];
       const entries = loaded[0]?.entries ?? [];
+      if (entries.some(({ id }) => shard.prefixes?.stateOfId(id) !== undefined)) return HAS_HIDDEN_KEYS;
       return entries.length < shard.keys ? TOO_MANY_KEYS : entries.map(({ id }) => binaryBytes(id));
     },
   }),
