@@ -1,5 +1,6 @@
 /** Lists the keys of one type across all keyspaces. */
 import type { ComponentType, ReactNode } from "react";
+import { isDatabase } from "../../../src/core/databases.ts";
 import { promisesOf, type Replication } from "../../../src/core/replications.ts";
 import { ApiError, hasCode, hasRole, type Need, useApi, useSession } from "../api/index.ts";
 import { type Column, href, KeyspacePicker, Loaded, usePlace } from "../ui/index.ts";
@@ -73,7 +74,7 @@ export function KeyspaceList<Row>({
   const [chosen, choose] = useParameter("keyspace");
   const query = useApi("GET /v1/keyspaces", {}, { everyMs: 6 * REFRESH.everyMs });
   const names = (query.data ?? [])
-    .filter(({ replication }) => promisesOf(replication as Replication).ordered)
+    .filter(({ name, replication }) => promisesOf(replication as Replication).ordered && !isDatabase(name))
     .map(({ name }) => name)
     .filter((keyspace) => hasRole(session, { role: "read", keyspace }));
   const keyspaces = chosen === "" ? names : [chosen];
