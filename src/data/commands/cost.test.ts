@@ -71,7 +71,8 @@ test("every command stays within the cost that it states, in short pieces", () =
   expect(results.flatMap(({ problems }) => problems.slice(0, 2))).toEqual([]);
   // A command that was always refused has shown nothing. Scripts run as `.script`, further down.
   const unseen = results.filter(({ spec, done }) => done === 0 && spec.doc !== undefined && !spec.script);
-  expect(unseen.map(({ spec }) => spec.name)).toEqual([]);
+  // No shard runs MOVE: its two keys are never in one, so it always becomes `.export`, `.import` and DEL.
+  expect(unseen.map(({ spec }) => spec.name)).toEqual(["move"]);
 });
 
 test("DUMP and RESTORE cost what they do in released versions, which apply the same log", () => {
