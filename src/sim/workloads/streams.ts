@@ -19,9 +19,11 @@ import {
   operationOf,
 } from "./workload.ts";
 
+/** The entry shares the millisecond of the last one, which `*` seldom does at this pace. */
 const CREATE_AND_ADD = `
   redis.pcall('xgroup', 'create', KEYS[1], 'g', '0', 'mkstream')
-  return redis.call('xadd', KEYS[1], '*', 'n', ARGV[1])`;
+  local last = redis.call('xrevrange', KEYS[1], '+', '-', 'count', 1)[1]
+  return redis.call('xadd', KEYS[1], last and last[1]:match('%d+') .. '-*' or '*', 'n', ARGV[1])`;
 
 const READ_ALL = `
   local consumers, all = {}, {}
