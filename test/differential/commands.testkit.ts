@@ -243,11 +243,14 @@ const dbsize = fc.constant<Command[]>([["EXISTS", ...KEYS], ["DBSIZE"]]);
 /** It may be taken for a key. */
 const junk = value.map((word) => `{t}${word}`);
 
+/** These take a word more than in Redis 7.0, so newer-commands.test.ts compares what they make of it. */
+const LONGER_THAN_IN_7_0 = new Set(["ZRANK", "ZREVRANK"]);
+
 /** Now and then a word too many, a word too few, or another case. */
 export const disturb = (commands: fc.Arbitrary<Command>): fc.Arbitrary<Command> =>
   fc.tuple(commands, fc.nat(99), junk).map(([words, chance, extra]): Command => {
     if (chance < 4 && words.length > 1) return words.slice(0, -1);
-    if (chance < 7) return [...words, extra];
+    if (chance < 7 && !LONGER_THAN_IN_7_0.has(words[0]!)) return [...words, extra];
     if (chance < 15) return [words[0]!.toLowerCase(), ...words.slice(1)];
     if (chance < 16) return [`${words[0]!}X`, ...words.slice(1)];
     return words;

@@ -2,7 +2,7 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { publicCommands } from "../../src/data/shard/command-table.ts";
 import { createNode, type EmbeddedNode } from "../../src/index.ts";
 import { TestClient, type Wire } from "../../src/server/resp/client.testkit.ts";
@@ -41,12 +41,21 @@ describe.skipIf(lacks("redis-server"))("beside Redis", () => {
       }),
     );
 
-  test("COMMAND says where the keys of each command are", async () => {
-    const names = publicCommands.filter(({ doc }) => doc?.[1] !== null).map(({ name }) => name);
-    const [ours, theirs] = await atBoth(async (client) =>
-      ((await client.call("COMMAND", "INFO", ...names)) as Wire[][]).map(([name, arity, flags, ...range]) =>
-        JSON.stringify([name, arity, (flags as Wire[]).includes("+movablekeys"), range.slice(0, 3)]),
-      ),
+  test.skipIf(lacks("redis8"))("COMMAND says where the keys of each command are", async () => {
+    // Redis 8 has all of them, but for Kvorum's own and those of Valkey 9.
+    const names = publicCommands
+      .filter(({ doc }) => Number.parseInt(doc?.[1] ?? "") < 9)
+      .map(({ name }) => name);
+    const newer = await startRedis({}, "redis8");
+    onTestFinished(() => newer.close());
+    const [ours, theirs] = await Promise.all(
+      [await TestClient.connect(kvorum.addresses.resp!), await newer.connect()].map(async (client) => {
+        const infos = (await client.call("COMMAND", "INFO", ...names)) as Wire[][];
+        await client.close();
+        return infos.map(([name, arity, flags, ...range]) =>
+          JSON.stringify([name, arity, (flags as Wire[]).includes("+movablekeys"), range.slice(0, 3)]),
+        );
+      }),
     );
     expect(ours).toEqual(theirs);
   });

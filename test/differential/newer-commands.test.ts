@@ -13,6 +13,7 @@ const expiry = orElse(word("KEEPTTL"), both(word("EX"), word("5000", "0", "x")))
 const number = word("-3", "2", "7", "9223372036854775807");
 const condition = word("NX", "XX");
 const zset = both(word("2"), key, key, maybe(both(word("WEIGHTS"), word("2"), word("-3"))));
+const rankOptions = orElse(word("WITHSCORE"), listOf(word("WITHSCORE", "JUNK"), 1, 2));
 const aggregate = both(word("AGGREGATE"), word("COUNT", "COUNT", "MAX"));
 
 const check = compareFamily("newer commands", {
@@ -36,10 +37,7 @@ const check = compareFamily("newer commands", {
     command("MSETEX", word("2", "2", "2", "9", "0"), key, value, key, value, maybe(condition), maybe(expiry)),
     command("BITOP", word("DIFF", "DIFF1", "ANDOR", "ONE"), key, listOf(key, 1, 4)),
     command("ZADD", key, word("1", "2.5"), value),
-    fc.oneof(
-      command("ZRANK", key, value, word("WITHSCORE")),
-      command("ZREVRANK", key, value, word("WITHSCORE")),
-    ),
+    fc.oneof(command("ZRANK", key, value, rankOptions), command("ZREVRANK", key, value, rankOptions)),
     fc.oneof(
       command("ZUNION", zset, aggregate, word("WITHSCORES")),
       command("ZINTERSTORE", key, zset, aggregate),
