@@ -55,6 +55,8 @@ export interface MeterTotals {
 export interface CallOptions {
   /** Milliseconds until the caller gets `timeout`. Default: the node's `requestTimeout`. */
   readonly timeout?: Millis;
+  /** Time in line behind work that advances does not count. Default: true unless `timeout` is given. */
+  readonly isExtensible?: boolean;
   /**
    * For reads. Default: linearizable in ordered keyspaces. Merging keyspaces have their own read semantics,
    * and refuse an explicit request for linearizability.

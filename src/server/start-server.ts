@@ -376,6 +376,8 @@ const respOptions = ({ limits }: ServerOptions, budget: ConnectionBudget): Parti
   maxBulkBytes: MAX_OPERATION_BYTES,
   maxCommandBytes: limits.maxCommandBytes,
   maxPipelinedCommands: limits.maxPipelinedCommands,
+  // The rest is for commands of several parts, each client's first command, and the other endpoints.
+  maxCommandsUnderWay: Math.ceil(limits.maxInFlight / 4),
   maxPipelinedBytes: limits.maxPipelinedBytes,
   maxOutputBytes: limits.maxOutputBytes,
   maxSubscriberBytes: limits.maxSubscriberBytes,

@@ -218,11 +218,13 @@ export class RangeRouting {
       return;
     }
     const deadline = this.#deadlineOf(options);
+    const isExtensible = options.isExtensible ?? options.timeout === undefined;
+    const left = (): Millis => Math.max(1, deadline - this.#host.clock.now());
     this.#lines.add(unit, {
       deadline,
       giveUp: () => done(MOVING, null),
       send: (answered) =>
-        attempt({ ...options, timeout: Math.max(1, deadline - this.#host.clock.now()) }, (reply, seen) => {
+        attempt({ ...options, timeout: left(), isExtensible }, (reply, seen) => {
           const code = codeOf(reply);
           if (code === "wrong-shard") {
             answered("refused");

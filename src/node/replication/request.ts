@@ -81,7 +81,10 @@ export class Request {
   readonly maxStaleness: Millis | null;
   readonly quorum: number | null;
   readonly ack: Ack | null;
-  readonly deadline: Millis;
+  deadline: Millis;
+  /** Time in line behind work that advances does not count (`requests/progress.ts`). */
+  isExtensible = false;
+  isExtended = false;
   readonly origin: NodeId | null;
   /** The request may have been ordered somewhere, so a timeout is now indefinite. */
   exposed = false;

@@ -1,24 +1,29 @@
 import { expect, test, vi } from "vitest";
 import { groupId } from "../../core/ids.ts";
 import { Deadlines } from "./deadlines.ts";
+import { Progress } from "./progress.ts";
+import type { Backlog } from "../replication/log/apply-queue.ts";
 import { Request, NO_OPERATION } from "../replication/request.ts";
 import { VirtualClock } from "../../io/world/clocks.testkit.ts";
 
 /** Deadlines on a clock that moves by hand. */
-function clockwork() {
+function clockwork(backlog: () => Backlog | null = () => null) {
   const clock = new VirtualClock();
   const expired: Request[] = [];
-  const deadlines = new Deadlines(clock, (request) => {
+  const expire = (request: Request): void => {
     expired.push(request);
     request.giveUp("timeout");
-  });
+  };
+  const deadlines = new Deadlines(clock, expire, new Progress(clock, backlog), () => 1000);
   deadlines.start();
-  const watch = (timeout: number): Request => {
-    const request = new Request(
-      { group: groupId(1), operation: NO_OPERATION, write: true, deadline: clock.now() + timeout },
-      null,
-      () => undefined,
+  const watch = (timeout: number, isExtensible = false, group = 1): Request => {
+    const request: Request = new Request(
+      { group: groupId(group), operation: NO_OPERATION, write: true, deadline: clock.now() + timeout },
+      () => false,
+      (_reply, failure) => failure ?? deadlines.answered(request),
     );
+    request.isExtensible = isExtensible;
+    request.exposed = true;
     deadlines.watch(request, timeout);
     return request;
   };
@@ -68,4 +73,45 @@ test("when the node closes, all that wait are given up at once", () => {
   const requests = [watch(50), watch(1000), watch(50)];
   deadlines.expireAll();
   expect(new Set(expired)).toEqual(new Set(requests));
+});
+
+test("time behind requests that are being answered does not count, until the answers stop", () => {
+  const { expired, watch, pass } = clockwork();
+  const line = Array.from({ length: 10 }, () => watch(1000, true));
+  const [fixed, elsewhere] = [watch(1000), watch(1000, true, 2)];
+  for (const request of line.slice(0, 8)) {
+    pass(700);
+    request.succeed(null, 0);
+  }
+  pass(950);
+  expect(expired).toEqual([fixed, elsewhere]);
+  pass(100);
+  expect(expired).toEqual([fixed, elsewhere, ...line.slice(8)]);
+});
+
+test("a lost request expires although its shard answers later ones", () => {
+  const { expired, watch, pass } = clockwork();
+  const lost = watch(1000, true);
+  for (let i = 0; i < 3; i++) {
+    const later = watch(1000, true);
+    pass(350);
+    later.succeed(null, 0);
+  }
+  expect(expired).toEqual([lost]);
+});
+
+test("a request waits while the replica applies what was in its log, but not for later entries", () => {
+  let index = 7;
+  const { clock, expired, watch, pass } = clockwork(() => ({
+    lastIndex: index + 1,
+    slowEntry: { index, at: clock.now() },
+  }));
+  const request = watch(1000, true);
+  pass(5000);
+  index = 8;
+  pass(5000);
+  expect(expired).toEqual([]);
+  index = 9;
+  pass(1100);
+  expect(expired).toEqual([request]);
 });

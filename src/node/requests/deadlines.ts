@@ -1,13 +1,17 @@
 /**
  * Expires requests without a timer for each: requests with the same timeout are due in arrival order. No
- * timer runs while there are no requests.
+ * timer runs while there are no requests. An extensible deadline is put off while the work ahead of its
+ * request advances (`progress.ts`).
  */
 import type { Millis } from "../../core/machine.ts";
 import type { Clock } from "../../core/world.ts";
 import type { Request } from "../replication/request.ts";
+import type { Progress } from "./progress.ts";
 
 const SWEEP_INTERVAL_MS = 25;
 const MAX_IDLE_QUEUES = 4;
+/** Answers within this share of the timeout are not noted: they are the common case, and show no line. */
+const QUICK_SHARE = 0.1;
 
 /**
  * Requests in arrival order. A power-of-two ring buffer, since turnover is constant and the size fairly
@@ -43,12 +47,23 @@ class Queue {
 export class Deadlines {
   readonly #clock: Clock;
   readonly #expire: (request: Request) => void;
+  readonly #progress: Progress;
+  readonly #defaultTimeout: () => Millis;
+  /** Set by each sweep, so that an answer costs no look at the clock. */
+  #slowDeadline: Millis = -Infinity;
   #state: "new" | "started" | "stopped" = "new";
   #ticking = false;
   readonly #queues = new Map<number, Queue>();
 
-  constructor(clock: Clock, expire: (request: Request) => void) {
+  constructor(
+    clock: Clock,
+    expire: (request: Request) => void,
+    progress: Progress,
+    defaultTimeout: () => Millis,
+  ) {
     this.#clock = clock;
+    this.#progress = progress;
+    this.#defaultTimeout = defaultTimeout;
     this.#expire = expire;
   }
 
@@ -89,6 +104,25 @@ export class Deadlines {
     this.#tickSoon();
   }
 
+  /** To be called when the request's shard has answered it. */
+  answered(request: Request): void {
+    if (request.isExtended || request.deadline <= this.#slowDeadline)
+      this.#progress.answered(request, this.#clock.now() - this.#defaultTimeout());
+  }
+
+  /** False: the request has to expire. */
+  #extend(request: Request, now: Millis): boolean {
+    if (!request.isExtensible || request.heldKey !== null) return false;
+    // The node that forwarded it may have given up, so a write must not begin after its deadline.
+    if (request.forwarded && request.write && !request.exposed) return false;
+    const deadline = this.#progress.lastAheadOf(request) + this.#defaultTimeout();
+    if (deadline <= now) return false;
+    request.deadline = deadline;
+    request.isExtended = true;
+    this.watch(request, deadline - now);
+    return true;
+  }
+
   #tickSoon(): void {
     if (this.#ticking || this.#state !== "started" || this.#isIdle()) return;
     this.#ticking = true;
@@ -107,16 +141,20 @@ export class Deadlines {
 
   sweep(): void {
     const now = this.#clock.now();
+    this.#slowDeadline = now + (1 - QUICK_SHARE) * this.#defaultTimeout();
+    const overdue: Request[] = [];
     for (const [ticks, queue] of this.#queues) {
       for (let next = queue.first; next !== undefined; next = queue.first) {
         if (!next.settled) {
           if (next.deadline > now) break;
-          this.#expire(next);
+          overdue.push(next);
         }
         queue.shift();
       }
       // Drop only idle queues, which would pile up if every request had a different timeout.
       if (queue.first === undefined && this.#queues.size > MAX_IDLE_QUEUES) this.#queues.delete(ticks);
     }
+    for (const request of overdue) if (!request.settled && !this.#extend(request, now)) this.#expire(request);
+    if (this.#isIdle()) this.#progress.clear();
   }
 }

@@ -27,6 +27,7 @@ import {
 } from "../calls/commands.ts";
 import { refuseMalformed } from "../../data/engine/malformed.ts";
 import { Deadlines } from "./deadlines.ts";
+import { Progress } from "./progress.ts";
 import { failureReply } from "../../data/engine/failures.ts";
 import { heldSentence } from "../../data/engine/holds.ts";
 import { WritePause } from "../backup/write-pause.ts";
@@ -111,10 +112,15 @@ export class Requests {
     this.#tracer = options.tracer;
     this.meter = new Meter(clock);
     this.pause = new WritePause(clock);
-    this.deadlines = new Deadlines(clock, (request) => expire(request, state.table));
+    const progress = new Progress(clock, (group) => {
+      const replica = state.running?.context.replicas.get(group);
+      return replica?.kind === "ordered" ? replica.backlog : null;
+    });
+    const timeout = (): Millis => this.defaultTimeout();
+    this.deadlines = new Deadlines(clock, (request) => expire(request, state.table), progress, timeout);
     const once: RoutingHost = {
       clock,
-      requestTimeout: () => this.defaultTimeout(),
+      requestTimeout: timeout,
       random: () => random.next(),
       table: () => state.table,
       execute: (call, options, done) => {
@@ -486,7 +492,7 @@ export class Requests {
     const positions = this.#positionsOf(group, options);
     const wanted = positions !== null && !write && consistency === "sequential" ? positions.of(group) : 0;
     const atLeast = options.atLeast ?? wanted;
-    const request = new Request(
+    const request: Request = new Request(
       {
         group,
         operation: envelope === undefined ? operation : inEnvelope(operation, envelope),
@@ -507,6 +513,7 @@ export class Requests {
       router.retry,
       (reply, failure, seen) => {
         if (counts) this.inFlight--;
+        if (failure === null) this.deadlines.answered(request);
         if (counts && reply instanceof Failure) this.meter.failed(reply);
         if (typeof seen === "number") positions?.note(group, seen, wanted);
         if (failure === null) done(reply, seen);
@@ -514,6 +521,7 @@ export class Requests {
       },
     );
     request.leaderOnly = leaderOnly;
+    request.isExtensible = counts && (options.isExtensible ?? options.timeout === undefined);
     request.keepsOrder = wanted > 0 || (consistency === "sequential" && options.positions !== undefined);
     // Steps and clients' sessions have retries of their own, and must not wait in line with other writes.
     if (write && counts && envelope === undefined && !opensSession(operation))

@@ -40,7 +40,7 @@ export interface RouterParts {
   readonly space: Pick<Space, "admission" | "canLog" | "refusesWrite">;
   readonly short: Pick<ShortShards, "of">;
   readonly external: ExternalEngine;
-  readonly deadlines: Pick<Deadlines, "watch">;
+  readonly deadlines: Pick<Deadlines, "watch" | "answered">;
   /** Continues another node's trace, if tracing is enabled here. */
   trace(request: Request, traceparent: string): void;
 }
@@ -527,7 +527,8 @@ export class Router {
         deadline: now + timeout,
         origin: from,
       };
-      const request = new Request(wanted, null, (reply, failure, seen) => {
+      const request: Request = new Request(wanted, null, (reply, failure, seen) => {
+        if (failure === null) this.#parts.deadlines.answered(request);
         this.#answers.add(from, epoch, {
           id,
           outcome:
@@ -536,6 +537,8 @@ export class Router {
               : { ok: false, error: failure.error, detail: failure.detail, leader: failure.leader },
         });
       });
+      // The other node decides how long its caller waits.
+      request.isExtensible = true;
       if (asked.traceparent !== undefined) this.#parts.trace(request, asked.traceparent);
       this.#parts.deadlines.watch(request, timeout);
       this.submit(request);

@@ -9,7 +9,7 @@ export const limits = z.strictObject({
     5_000,
     10,
     3_600_000,
-    "How long a request may take before it fails with `timeout` (indefinite) or `no-leader` (definite).",
+    "How long a request may take before it fails with `timeout` (indefinite) or `no-leader` (definite). Time in line behind work that advances does not count.",
   ),
   memoryBytes: byteCount(
     0,

@@ -99,6 +99,15 @@ const WRITE_BYTES = 512 * 1024;
 
 const LOWER_CASE = 0x61;
 
+/** The errors with which a command's deadline passes. */
+const STALLS: ReadonlySet<Failure["code"]> = new Set([
+  "timeout",
+  "no-leader",
+  "unknown",
+  "behind",
+  "contended",
+]);
+
 /** A command pipelined behind a pending login, or behind one that waits for its database. */
 interface Held {
   readonly command: Command | Failure;
@@ -188,7 +197,7 @@ export class Connection implements MultiClient {
       kill: (reason) => this.kill(reason),
     });
     this.keptLocks = new KeptLocks(server.node);
-    this.#window = new Window(server.options.maxPipelinedBytes, () => this.outputBytes);
+    this.#window = new Window(server.options.maxPipelinedBytes, () => this.outputBytes, server.shared.load);
     socket.on("data", (chunk) => this.#onData(chunk));
     socket.on("drain", () => this.#onDrain());
     socket.on("end", () => this.#onEnd());
@@ -472,9 +481,11 @@ export class Connection implements MultiClient {
     this.#window.launch(operation);
   }
 
-  #count(command: Command, args: Args, startedAt: number, reply: Output): void {
+  /** Returns the milliseconds that the command took. */
+  #count(command: Command, args: Args, startedAt: number, reply: Output): number {
     const took = performance.now() - startedAt;
     this.server.shared.monitoring.answered(command, args, took, reply instanceof Failure, this);
+    return took;
   }
 
   #countFailure(reply: Output): void {
@@ -490,7 +501,7 @@ export class Connection implements MultiClient {
     const reply = bytes > this.server.options.maxOutputBytes ? this.#tooLong(operation, bytes) : given;
     operation.answered = true;
     operation.reply = reply;
-    this.#count(operation.command, operation.args, operation.startedAt, reply);
+    const took = this.#count(operation.command, operation.args, operation.startedAt, reply);
     this.tracker?.answered(operation, reply);
     operation.args = NO_ARGS;
     this.#countFailure(reply);
@@ -498,7 +509,8 @@ export class Connection implements MultiClient {
     operation.bytes = reply === given ? bytes : replyBytes(reply);
     this.#replyBytes += operation.bytes;
     this.#order.finished(operation);
-    this.#window.answered(operation.bytes);
+    if (reply instanceof Failure && STALLS.has(reply.code)) this.#window.stalled();
+    this.#window.answered(operation, operation.bytes, took);
     if (this.#closed) return;
     if (this.#replyBytes > this.server.options.maxOutputBytes) this.#overflow();
     else if (this.#slots[this.#head] === operation) this.#scheduleFlush();
@@ -612,6 +624,7 @@ export class Connection implements MultiClient {
   }
 
   cutOffAt(operation: Running): void {
+    this.#window.abandoned();
     if (this.#closed) return;
     this.#parser.stop();
     this.#order.stop();

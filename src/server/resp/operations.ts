@@ -73,6 +73,8 @@ export abstract class Running extends Operation implements Slot {
   bytes: number;
   /** When its turn came, by `performance.now`. */
   startedAt = 0;
+  /** Owned by `Window`. */
+  position = 0;
   answered = false;
   reply: Reply = null;
 

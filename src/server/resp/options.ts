@@ -10,6 +10,8 @@ export interface RespOptions {
   maxCommandBytes: number;
   /** Unanswered commands of one client, at which reading from it pauses. */
   readonly maxPipelinedCommands: number;
+  /** Commands in flight of all clients, at which each client's next one waits for its earlier ones. */
+  readonly maxCommandsUnderWay: number;
   /** Bytes of unanswered requests and unsent replies of one client, at which reading from it pauses. */
   readonly maxPipelinedBytes: number;
   /** A client with more unsent reply bytes than this is disconnected. */
@@ -39,6 +41,7 @@ export const DEFAULT_OPTIONS: RespOptions = {
   maxBulkBytes: 16 * 1024 * 1024 + 64 * 1024,
   maxCommandBytes: 64 * 1024 * 1024,
   maxPipelinedCommands: 10_000,
+  maxCommandsUnderWay: 25_000,
   maxPipelinedBytes: 32 * 1024 * 1024,
   maxOutputBytes: 256 * 1024 * 1024,
   maxSubscriberBytes: 32 * 1024 * 1024,

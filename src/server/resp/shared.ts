@@ -6,9 +6,11 @@ import { Notifications } from "./notifications/notifications.ts";
 import { DEFAULT_OPTIONS, type RespOptions } from "./options.ts";
 import { TrackingTable } from "./tracking/table.ts";
 import { Monitors } from "./monitoring/monitors.ts";
+import type { Load } from "./window.ts";
 
 export class Shared {
   readonly options: RespOptions;
+  readonly load: Load;
   readonly monitoring = new Monitoring();
   readonly monitors = new Monitors();
   readonly notifications: Notifications;
@@ -24,6 +26,7 @@ export class Shared {
   ) {
     this.notifications = new Notifications(node, log);
     this.options = { ...DEFAULT_OPTIONS, ...options };
+    this.load = { underWay: 0, limit: this.options.maxCommandsUnderWay };
     this.tracking = new TrackingTable(node, this.options, maxTrackingBytes);
   }
 }

@@ -1,41 +1,74 @@
 import { describe, expect, test } from "vitest";
-import { Window } from "./window.ts";
+import { type Load, Window } from "./window.ts";
 
 const MEGABYTE = 1 << 20;
+
+const windowOf = (
+  maxBytes: number,
+  unsent = () => 0,
+  load: Load = { underWay: 0, limit: Infinity },
+): Window => new Window(maxBytes, unsent, load);
+
+const answer = (window: Window, bytes: number, tookMs = 1, position = 256): void =>
+  window.answered({ position, run: () => undefined }, bytes, tookMs);
 
 /** Commands that are answered by hand. */
 function launches(window: Window, count: number): { readonly started: number[] } {
   const started: number[] = [];
-  for (let i = 0; i < count; i++) window.launch({ run: () => started.push(i) });
+  for (let i = 0; i < count; i++) window.launch({ position: 0, run: () => started.push(i) });
   return { started };
 }
 
 describe("the window of commands under way", () => {
   test("is wide at first, and opens further when replies turn out small", () => {
-    const window = new Window(32 * MEGABYTE, () => 0);
+    const window = windowOf(32 * MEGABYTE, () => 0);
     const { started } = launches(window, 10_000);
     const first = started.length;
     expect(first).toBeGreaterThanOrEqual(200);
-    for (let i = 0; i < 50; i++) window.answered(16);
+    for (let i = 0; i < 50; i++) answer(window, 16);
     expect(started.length).toBeGreaterThan(first * 10);
     expect(started).toEqual(started.map((_, i) => i));
   });
 
   test("narrows when replies turn out large, and one is always under way", () => {
-    const window = new Window(32 * MEGABYTE, () => 0);
+    const window = windowOf(32 * MEGABYTE, () => 0);
     launches(window, 1);
-    window.answered(16 * MEGABYTE);
+    answer(window, 16 * MEGABYTE);
     const { started } = launches(window, 10);
     expect(started).toEqual([0, 1]);
-    window.answered(64 * MEGABYTE);
+    answer(window, 64 * MEGABYTE);
     expect(started).toEqual([0, 1]);
-    window.answered(64 * MEGABYTE);
+    answer(window, 64 * MEGABYTE);
     expect(started).toEqual([0, 1, 2]);
+  });
+
+  test("admits what the shards answer in a second, and the rest once they have stalled", () => {
+    const window = windowOf(32 * MEGABYTE);
+    const { started } = launches(window, 4000);
+    for (let i = 0; i < 100; i++) answer(window, 16, 3000);
+    expect(started).toHaveLength(100 + 256);
+    answer(window, 16, 500);
+    expect(started).toHaveLength(101 + 512);
+    window.stalled();
+    answer(window, 16, 5000);
+    expect(started).toHaveLength(4000);
+    expect(launches(window, 1).started).toEqual([]);
+  });
+
+  test("admits one command of each client while the node has too many", () => {
+    const load = { underWay: 0, limit: 100 };
+    const [first, second] = [windowOf(MEGABYTE ** 2, () => 0, load), windowOf(MEGABYTE ** 2, () => 0, load)];
+    expect(launches(first, 100).started).toHaveLength(100);
+    const { started } = launches(second, 100);
+    expect(started).toEqual([0]);
+    for (let i = 0; i < 10; i++) answer(first, 16);
+    answer(second, 16);
+    expect(started).toHaveLength(11);
   });
 
   test("is shut while replies are not taken", () => {
     let unsent = 40 * MEGABYTE;
-    const window = new Window(32 * MEGABYTE, () => unsent);
+    const window = windowOf(32 * MEGABYTE, () => unsent);
     const { started } = launches(window, 3);
     expect(started).toEqual([]);
     unsent = 0;
@@ -45,13 +78,14 @@ describe("the window of commands under way", () => {
 
   test("commands that are answered at once do not nest", () => {
     let unsent = 40 * MEGABYTE;
-    const window = new Window(32 * MEGABYTE, () => unsent);
+    const window = windowOf(32 * MEGABYTE, () => unsent);
     let ran = 0;
     for (let i = 0; i < 100_000; i++) {
       window.launch({
+        position: 0,
         run: () => {
           ran++;
-          window.answered(16);
+          answer(window, 16);
         },
       });
     }
@@ -61,7 +95,7 @@ describe("the window of commands under way", () => {
   });
 
   test("after a stop nothing is launched", () => {
-    const window = new Window(1, () => 1);
+    const window = windowOf(1, () => 1);
     const { started } = launches(window, 3);
     window.stop();
     window.drain();

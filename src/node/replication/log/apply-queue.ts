@@ -1,5 +1,5 @@
 /** Queues committed entries, applies them one at a time in log order, and tracks the applied index. */
-import type { Committed, LogIndex } from "../../../core/machine.ts";
+import type { Committed, LogIndex, Millis } from "../../../core/machine.ts";
 import type { OrderedVocabulary } from "../../../core/ordered.ts";
 import type { Reply } from "../../../core/reply.ts";
 import type { ShardRecords } from "../../../io/storage/state/records.ts";
@@ -15,7 +15,15 @@ export type CommandEntry = Extract<Entry, { readonly kind: "command" }>;
 
 type OnApplied = (entry: CommandEntry, replies: readonly Reply[]) => void;
 
+/** What a replica of an ordered keyspace knows of its line. */
+export interface Backlog {
+  readonly lastIndex: LogIndex;
+  /** The latest entry that took more than one turn to apply, and when it last advanced. */
+  readonly slowEntry: { readonly index: LogIndex; readonly at: Millis } | null;
+}
+
 export class ApplyQueue {
+  slowEntry: Backlog["slowEntry"] = null;
   readonly #replica: OrderedReplica;
   readonly #applier: Applier;
   readonly #records: ShardRecords;
@@ -116,6 +124,7 @@ export class ApplyQueue {
       this.#onApplied(entry, step.replies);
       return;
     }
+    this.slowEntry = { index: entry.index, at: replica.host.clock.now() };
     prepareNext(replica, step, (ranges) => {
       replica.guard(() => this.#run(entry, run, ranges));
       replica.onProgress();

@@ -30,7 +30,7 @@ import type { ReplicaDescription } from "../../../core/replica-description.ts";
 import { type Place, HostedReplica } from "../hosted.ts";
 import type { ReplicaHost } from "../replica.ts";
 import type { Request } from "../request.ts";
-import { ApplyQueue } from "./apply-queue.ts";
+import { ApplyQueue, type Backlog } from "./apply-queue.ts";
 import { Demand } from "./demand.ts";
 import { describeReplica } from "./description.ts";
 import { Drain } from "./drain.ts";
@@ -189,6 +189,10 @@ export class OrderedReplica extends HostedReplica {
    */
   get freshAt(): Millis {
     return this.#reads.freshAt;
+  }
+
+  get backlog(): Backlog {
+    return { lastIndex: this.machine.lastIndex, slowEntry: this.#queue.slowEntry };
   }
 
   get configuration(): Members {
