@@ -370,7 +370,11 @@ function openHttp(
   return startHttpServer(node, { ...http, ...(dev && { tickets: dev.tickets }) }, log);
 }
 
-const respOptions = ({ limits }: ServerOptions, budget: ConnectionBudget): Partial<RespOptions> => ({
+const respOptions = (
+  { limits, sentinelName }: ServerOptions,
+  budget: ConnectionBudget,
+): Partial<RespOptions> => ({
+  sentinelName,
   maxConnections: Math.min(limits.maxConnections, budget.maxOfOneKind),
   // Keyspaces limit value sizes. The endpoint rejects only what no keyspace allows.
   maxBulkBytes: MAX_OPERATION_BYTES,

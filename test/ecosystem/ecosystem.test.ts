@@ -37,6 +37,7 @@ async function run(name: string, part: "uses" | "failover", store: Store): Promi
   const ports = (await store.prepare()).map(String);
   const child = fork(here("run.mjs"), [file, part, ...ports], {
     execArgv: [],
+    env: { ...process.env, UPSTASH_REDIS_REST_URL: store.httpUrl?.(), UPSTASH_REDIS_REST_TOKEN: "unused" },
     silent: true,
     timeout: WAIT_LIMIT_MS,
   });
@@ -58,7 +59,7 @@ async function run(name: string, part: "uses" | "failover", store: Store): Promi
 }
 
 test.each(extent({ gate: ["ioredis", "bullmq"], soak: ALL }))("npm package %s", async (name) => {
-  if (redis !== undefined) await run(name, "uses", redis);
+  if (redis !== undefined && !name.startsWith("@upstash/")) await run(name, "uses", redis);
   const works = await run(name, "uses", kvorum);
   const holds = await run(name, "failover", kvorum);
   const manifest = readFileSync(here(`node_modules/${name}/package.json`), "utf8");

@@ -34,3 +34,16 @@ export async function serve(application) {
   await once(server, "listening");
   return `http://127.0.0.1:${server.address().port}`;
 }
+
+/** The master's address and then the other nodes', as a deployment would list its sentinels. */
+export async function sentinelsOf(address) {
+  const redis = ioredis(address, { protocol: 2 });
+  const master = await redis.call("SENTINEL", "MASTER", "mymaster");
+  const replicas = await redis.call("SENTINEL", "REPLICAS", "mymaster");
+  redis.disconnect();
+  const field = (node, name) => node[node.indexOf(name) + 1];
+  return [master, ...replicas].map((node) => ({
+    host: field(node, "ip"),
+    port: Number(field(node, "port")),
+  }));
+}

@@ -9,6 +9,8 @@ import { startRedis } from "../differential/redis.testkit.ts";
 export interface Store {
   /** Empties the store, and answers two ports: the first leads to the leader, the second to a follower. */
   prepare(): Promise<readonly number[]>;
+  /** The HTTP port of a follower, after `prepare`. Redis has none. */
+  httpUrl?(): string;
   killLeader(): Promise<void>;
   close(): Promise<void>;
 }
@@ -69,6 +71,7 @@ export async function kvorumStore(): Promise<Store> {
       await empty(leader.ports.resp);
       return balancers.map(({ port }) => port);
     },
+    httpUrl: () => `http://127.0.0.1:${leaderFirst[1]!.ports.http}`,
     async killLeader() {
       await (await leaderOf(cluster)).signal("SIGKILL");
     },

@@ -46,6 +46,11 @@ export interface NodeSettings {
    */
   readonly clusterKeyspace?: string;
   /**
+   * The master's name that Sentinel clients are configured with. Use the same value on all nodes. Default:
+   * "mymaster".
+   */
+  readonly sentinelName?: string;
+  /**
    * Failure domain of the node, such as a rack or a data centre. The replicas of a shard are placed in
    * different zones where possible, and clients read from their own. Default: null.
    */
@@ -158,8 +163,8 @@ export interface NodeSettings {
   };
   readonly limits?: {
     /**
-     * How long a request may take before it fails with `timeout` (indefinite) or `no-leader` (definite).
-     * Default: 5000.
+     * How long a request may take before it fails with `timeout` (indefinite) or `no-leader` (definite). Time
+     * in line behind work that advances does not count. Default: 5000.
      */
     readonly requestTimeout?: Duration;
     /**

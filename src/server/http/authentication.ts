@@ -57,6 +57,8 @@ const NEEDS: Readonly<Record<string, RouteNeed>> = {
   "/v1/admin": "login",
   "/v1/transactions": "login",
   "/v1/commands": "login",
+  "/v1/redis": "login",
+  "/v1/redis/*": "login",
   "/v1/users": "admin",
   "/v1/keyspaces/:keyspace/explain": "sees",
 };

@@ -18,6 +18,7 @@
  *   /v1/keyspaces/…      reading, writing, watching and explaining: `data/routes.ts`, `data/watch.ts`
  *   /v1/backup/…, /v1/restore/…   `backup.ts`
  *   /v1/commands         one Redis command at a time: `commands/`
+ *   /v1/redis            Upstash's REST protocol, also without this prefix: `upstash/`
  *   /v1/client           typed clients in web pages, by WebSocket: `web-clients.ts`
  *   GET  /v1/openapi.json, /v1/docs   the API reference
  *
@@ -53,6 +54,7 @@ import { serveLive } from "./live/serve.ts";
 import { liveTopics } from "./live/topics.ts";
 import { serveHistory } from "./history.ts";
 import { parseJson, readBody, refuseBodies } from "./body.ts";
+import { rewriteUpstashUrl, serveUpstash } from "./upstash/routes.ts";
 import { serveWebClients, type WebClientLimits } from "./web-clients.ts";
 import { answerClientError, answerExpectation, answerProblems, answerUnreadable } from "./problems.ts";
 
@@ -110,7 +112,7 @@ export function buildApp(
   log: Logger,
   onRoute: (method: string, url: string) => void = () => undefined,
 ): FastifyInstance {
-  const app = bareApp(log, options.tls);
+  const app = bareApp(log, options.tls, rewriteUpstashUrl);
   app.addHook("onRoute", ({ method, url }) => {
     for (const each of [method].flat()) onRoute(each, url);
   });
@@ -132,15 +134,21 @@ export function buildApp(
   serveData(app, node, authentication);
   serveChannels(app, node, authentication);
   serveCommands(app, authentication, options);
+  serveUpstash(app, authentication, options);
   serveWebClients(app, { node, security, log }, options);
   return app;
 }
 
 /** Limits, bodies and errors, without routes or guards. */
-export function bareApp(log: Logger, tls?: TlsIdentity): FastifyInstance {
+export function bareApp(
+  log: Logger,
+  tls?: TlsIdentity,
+  rewriteUrl?: (request: IncomingMessage) => string,
+): FastifyInstance {
   const http = { maxHeaderSize: MAX_HEADER_BYTES, headersTimeout: HEADERS_TIMEOUT_MS };
   const settings = {
     logger: false,
+    ...(rewriteUrl && { rewriteUrl }),
     connectionTimeout: 30_000,
     requestTimeout: REQUEST_TIMEOUT_MS,
     keepAliveTimeout: 60_000,

@@ -3,6 +3,7 @@ import { FakeNode } from "../resp/fake-node.testkit.ts";
 import { TestEndpoint } from "./data/endpoint.testkit.ts";
 import { buildApp } from "./http-server.ts";
 import { type OpenApi, openApi } from "./openapi.ts";
+import { UPSTASH_PATH } from "./upstash/routes.ts";
 
 const quiet = { debug: ignore, info: ignore, warn: ignore, error: ignore };
 function ignore(): void {
@@ -27,7 +28,9 @@ test("every route of the endpoint is in the document, and the other way round", 
   const options = { host: "127.0.0.1", port: 0, allowedHosts: [], corsOrigins: [] };
   const app = buildApp(new FakeNode(), options, quiet, (method, url) => {
     // Fastify serves HEAD beside GET.
-    if (method !== "HEAD") served.add(`${method} ${url.replace(/:(\w+)/g, "{$1}")}`);
+    // Upstash's protocol has a guide instead.
+    if (method !== "HEAD" && !url.startsWith(UPSTASH_PATH))
+      served.add(`${method} ${url.replace(/:(\w+)/g, "{$1}")}`);
   });
   await app.ready();
   const described = operations(openApi("1")).map(({ method, path }) => `${method.toUpperCase()} ${path}`);

@@ -76,6 +76,12 @@ export const schema = z.strictObject({
     expects: "the name of a keyspace",
     placeholder: "keyspace",
   }),
+  sentinelName: identifier.default("mymaster").register(info, {
+    description:
+      "The master's name that Sentinel clients are configured with. Use the same value on all nodes.",
+    expects: "a name",
+    placeholder: "name",
+  }),
   zone: identifier.nullable().default(null).register(info, {
     description:
       "Failure domain of the node, such as a rack or a data centre. The replicas of a shard are placed in different zones where possible, and clients read from their own.",

@@ -10,6 +10,7 @@ import type { KvorumNode } from "../../node/api.ts";
 import { DEFAULT_KEYSPACE } from "../../node/catalog/state.ts";
 import type { Role } from "../../api/users.ts";
 import type { Access } from "../security/access.ts";
+import { areSentinelEvents } from "./failovers.ts";
 import { word } from "./values.ts";
 import type { Command, OrderedCommand } from "./session.ts";
 import { UNDECIDED_ACCESS, whyUndecided } from "../security/starting.ts";
@@ -72,7 +73,9 @@ function roleRefusal(
       return keysRefusal(name, command.keyRole ?? "read", keys, args, access, node);
     }
     case "subscription":
-      return mayListen(node, access) ? null : noCommand(command.name);
+      return mayListen(node, access) || (command.name !== "ssubscribe" && areSentinelEvents(args))
+        ? null
+        : noCommand(command.name);
     case "transaction":
       return command.name === "watch" ? keysRefusal("watch", "read", args.keys(), args, access, node) : null;
     case "login":

@@ -36,6 +36,7 @@ import {
   ScriptOperation,
 } from "./operations.ts";
 import { CommandOrder } from "./order.ts";
+import { mayWrite } from "./pause.ts";
 import { ProtocolError, RequestParser } from "./parser.ts";
 import {
   type Command,
@@ -108,7 +109,7 @@ const STALLS: ReadonlySet<Failure["code"]> = new Set([
   "contended",
 ]);
 
-/** A command pipelined behind a pending login, or behind one that waits for its database. */
+/** A command that waits for an earlier login, for a database to open, or for the end of CLIENT PAUSE. */
 interface Held {
   readonly command: Command | Failure;
   readonly args: Args;
@@ -169,7 +170,7 @@ export class Connection implements MultiClient {
   #listeningAs: Rights | null = null;
   #flushScheduled = false;
   #paused = false;
-  /** Null while no command holds back the later ones. */
+  /** Null while nothing holds back the client's commands. */
   #held: Held[] | null = null;
   /** Later commands are ignored. */
   #quitting = false;
@@ -211,6 +212,7 @@ export class Connection implements MultiClient {
   get idle(): boolean {
     return (
       this.#slots.length === this.#head &&
+      this.#held === null &&
       this.subscriber.count + this.keptLocks.count === 0 &&
       !this.server.shared.monitors.sessions.has(this)
     );
@@ -222,6 +224,10 @@ export class Connection implements MultiClient {
 
   get isLeaving(): boolean {
     return this.#ending;
+  }
+
+  get isBlocked(): boolean {
+    return this.blocked.waits || this.server.shared.pause.holds(this);
   }
 
   get queued(): number {
@@ -303,11 +309,22 @@ export class Connection implements MultiClient {
 
   #take(command: Command | Failure, args: Args, bytes: number): void {
     if (this.#held === null) {
-      this.#dispatch(command, args, bytes);
-      return;
+      const { pause } = this.server.shared;
+      if (pause.mode === null || !this.#isPaused(command)) {
+        this.#dispatch(command, args, bytes);
+        return;
+      }
+      this.#held = [];
+      pause.hold(this, () => this.#resume());
     }
     this.#held.push({ command, args, bytes });
     this.#inputBytes += bytes;
+  }
+
+  #isPaused(command: Command | Failure): boolean {
+    if (command instanceof Failure) return false;
+    if (this.server.shared.pause.mode === "all") return true;
+    return command.name === "exec" ? this.#multi.mayWrite : mayWrite(command);
   }
 
   /** `command` is a failure if the request names no valid command. */
@@ -636,6 +653,7 @@ export class Connection implements MultiClient {
   #onClose(): void {
     if (this.#closed) return;
     this.#closed = true;
+    this.server.shared.pause.forget(this);
     this.server.shared.monitors.sessions.delete(this);
     this.subscriber.close();
     this.tracker?.stop();

@@ -5,6 +5,7 @@ import type { Args } from "../../data/engine/contract.ts";
 import { crossSlotOfTransaction } from "./cluster/cross-slot.ts";
 import { redirection } from "./cluster/redirect.ts";
 import { ExecOperation, type OperationClient, type Running, WatchOperation } from "./operations.ts";
+import { mayWrite } from "./pause.ts";
 import type { Command, ImmediateCommand, TransactionCommand } from "./session.ts";
 import { EXECABORT, type QueuedCommand, Transaction, Watches } from "./transaction.ts";
 import { databaseOf } from "../../core/databases.ts";
@@ -34,6 +35,7 @@ export class Multi {
   readonly #client: MultiClient;
   #transaction: Transaction | null = null;
   #watches = new Watches();
+  #mayWrite = false;
 
   constructor(client: MultiClient) {
     this.#client = client;
@@ -53,12 +55,18 @@ export class Multi {
     return this.#watches.names.size;
   }
 
+  /** Whether a queued command may write. */
+  get mayWrite(): boolean {
+    return this.#mayWrite;
+  }
+
   get bytes(): number {
     return (this.#transaction?.bytes ?? 0) + this.#watches.bytes;
   }
 
   reset(): void {
     this.#transaction = null;
+    this.#mayWrite = false;
     this.#watches = new Watches();
   }
 
@@ -121,6 +129,7 @@ export class Multi {
     } else {
       // Do not spend memory on a transaction that has already failed.
       if (!transaction.failed) transaction.queue(command, args, bytes);
+      this.#mayWrite ||= mayWrite(command);
       this.#client.reply(QUEUED);
     }
     return true;

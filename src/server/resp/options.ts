@@ -34,6 +34,8 @@ export interface RespOptions {
   readonly maxCursors: number;
   /** KEYS refuses to answer with more. */
   readonly maxListedKeys: number;
+  /** The master's name in SENTINEL MASTERS and in Sentinel's events. */
+  readonly sentinelName: string;
 }
 
 export const DEFAULT_OPTIONS: RespOptions = {
@@ -53,6 +55,7 @@ export const DEFAULT_OPTIONS: RespOptions = {
   closeTimeout: 5_000,
   maxCursors: 10_000,
   maxListedKeys: 1_000_000,
+  sentinelName: "mymaster",
 };
 
 /** Counters since the start, except for those that say "now". */

@@ -31,7 +31,8 @@ import { newStats, type RespOptions, type RespStats } from "./options.ts";
 import type { Command, DataCommand, EndpointInfo } from "./session.ts";
 import { SESSION_COMMANDS } from "./session/index.ts";
 import { Shared } from "./shared.ts";
-import { runSingle, type SingleCommand } from "./single-command.ts";
+import { sentinelSubscriptions } from "./failovers.ts";
+import { type LocalClient, runLocally } from "./local-client.ts";
 import { ReplyWriter } from "./writer.ts";
 
 export interface RespServerSettings {
@@ -176,6 +177,7 @@ export class RespServer implements ConnectionHost {
       this.#every(Math.max(10, loginTimeout / IDLE_SWEEPS), () => this.#sweepLoggedOut());
       this.#every(SUBSCRIBERS_SWEEP_MS, () => {
         this.#sweepSubscribers();
+        if (this.endpoint.keyspace === null) this.shared.failovers.follow(this.clients.values());
         this.#followTimeout();
         this.shared.notifications.follow();
         this.shared.tracking.follow();
@@ -194,12 +196,14 @@ export class RespServer implements ConnectionHost {
     this.#server.emit("connection", socket);
   }
 
-  /** Runs one command for a caller who has logged in elsewhere. */
-  async run(command: SingleCommand): Promise<Reply> {
-    if (this.#onEmpty !== null) return failureReply("closing");
+  /** Runs commands for a caller who has logged in elsewhere, and resolves with a reply for each. */
+  async run(client: LocalClient): Promise<readonly Reply[]> {
+    if (this.#onEmpty !== null) return client.commands.map(() => failureReply("closing"));
     if (this.stats.connections >= this.options.maxConnections)
-      return failureReply("overloaded", "The node has as many clients as it takes.");
-    return runSingle(command, (socket, writer) => this.#connect(socket, writer));
+      return client.commands.map(() =>
+        failureReply("overloaded", "The node has as many clients as it takes."),
+      );
+    return runLocally(client, (socket, writer) => this.#connect(socket, writer));
   }
 
   /** Stops accepting clients and commands, answers in-flight ones for at most `closeTimeout`, then closes. */
@@ -220,6 +224,7 @@ export class RespServer implements ConnectionHost {
     }, this.options.closeTimeout);
     if (this.#server.listening) this.#server.close();
     this.#onEmpty = finish;
+    this.shared.pause.end();
     for (const client of this.clients.values()) {
       client.closeAfterReply();
       client.blocked.stop();
@@ -370,7 +375,10 @@ export class RespServer implements ConnectionHost {
     for (const client of this.clients.values()) {
       if (client.subscriber.count === 0) continue;
       const { access } = client;
-      if (access === null || !mayListen(this.node, access)) client.kill("its user may not listen any more");
+      const isAllowed =
+        access !== null &&
+        (mayListen(this.node, access) || sentinelSubscriptions(client) === client.subscriber.count);
+      if (!isAllowed) client.kill("its user may not listen any more");
     }
   }
 

@@ -47,6 +47,8 @@ export interface Session {
   readonly lastActiveAt: number;
   /** Whether the client has sent QUIT or closed its end. */
   readonly isLeaving: boolean;
+  /** Whether a blocking command or CLIENT PAUSE holds it up. */
+  readonly isBlocked: boolean;
   readonly lastCommand: string;
   /** Commands queued by MULTI; -1 outside of a transaction. */
   readonly queued: number;

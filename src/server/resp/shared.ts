@@ -6,11 +6,15 @@ import { Notifications } from "./notifications/notifications.ts";
 import { DEFAULT_OPTIONS, type RespOptions } from "./options.ts";
 import { TrackingTable } from "./tracking/table.ts";
 import { Monitors } from "./monitoring/monitors.ts";
+import { Failovers } from "./failovers.ts";
+import { ClientPause } from "./pause.ts";
 import type { Load } from "./window.ts";
 
 export class Shared {
   readonly options: RespOptions;
   readonly load: Load;
+  readonly pause = new ClientPause();
+  readonly failovers: Failovers;
   readonly monitoring = new Monitoring();
   readonly monitors = new Monitors();
   readonly notifications: Notifications;
@@ -26,6 +30,7 @@ export class Shared {
   ) {
     this.notifications = new Notifications(node, log);
     this.options = { ...DEFAULT_OPTIONS, ...options };
+    this.failovers = new Failovers(node, this.options.sentinelName);
     this.load = { underWay: 0, limit: this.options.maxCommandsUnderWay };
     this.tracking = new TrackingTable(node, this.options, maxTrackingBytes);
   }

@@ -90,6 +90,10 @@ export class Subscriber implements ChannelListener {
     return this.#kinds.shard.names.size;
   }
 
+  has(kind: KindName, name: string): boolean {
+    return this.#kinds[kind].names.has(name);
+  }
+
   /** Finishes in this turn unless there are many names. `done` is not called once the client is gone. */
   subscribe(kindName: KindName, names: readonly Uint8Array[], done: (confirmed: Pushes) => void): void {
     const kind = this.#kinds[kindName];

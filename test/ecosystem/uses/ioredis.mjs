@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { ioredis, numbers } from "../kit.mjs";
+import { ioredis, numbers, sentinelsOf } from "../kit.mjs";
 
 export const uses = {
   async "pipelines and scans"([, b]) {
@@ -32,5 +32,15 @@ export const uses = {
   async "blocking pops"([a, b]) {
     const [popped] = await Promise.all([ioredis(b).blpop("high", "low", 0), ioredis(a).rpush("low", "x")]);
     assert.deepEqual(popped, ["low", "x"]);
+  },
+};
+
+export const failover = {
+  async "a Sentinel client goes on"([address], killLeader) {
+    const redis = ioredis({ sentinels: await sentinelsOf(address), name: "mymaster" });
+    await redis.set("before", "1");
+    await killLeader();
+    await redis.set("after", "2");
+    assert.deepEqual(await redis.mget("before", "after"), ["1", "2"]);
   },
 };

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { nodeRedis, until } from "../kit.mjs";
+import { logged, nodeRedis, until, sentinelsOf } from "../kit.mjs";
 
 export const uses = {
   async "transactions in RESP2 and RESP3"([, b]) {
@@ -41,5 +41,17 @@ export const uses = {
     );
     await writer.set("price", "2");
     await until(async () => (await reader.get("price")) === "2");
+  },
+};
+
+export const failover = {
+  async "a Sentinel client goes on"([address], killLeader) {
+    const { createSentinel } = await import("redis");
+    const sentinelRootNodes = await sentinelsOf(address);
+    const redis = await logged(createSentinel({ sentinelRootNodes, name: "mymaster" })).connect();
+    await redis.set("before", "1");
+    await killLeader();
+    await redis.set("after", "2");
+    assert.deepEqual(await redis.mGet(["before", "after"]), ["1", "2"]);
   },
 };

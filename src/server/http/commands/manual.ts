@@ -27,7 +27,7 @@ const FOR_CONNECTIONS =
 
 /** Besides those flagged `readonly`. A command that is missing here counts as a write. */
 const READS =
-  names(`ping echo select time role wait info lastsave command cluster pubsub module|list acl|whoami acl|users
+  names(`ping echo select time role wait waitaof sentinel info lastsave command cluster pubsub module|list acl
   client|id client|getname client|info client|list client|getredir client|trackinginfo config|get slowlog|get slowlog|len
   latency|latest latency|histogram latency|history latency|doctor kvorum|status kvorum|siblings kvorum|channels
   kvorum|explain script|exists function|list function|dump function|stats`);
@@ -39,6 +39,7 @@ const WARNINGS: ReadonlyMap<string, string> = new Map([
   ["keys", "It reads every key of the cluster. SCAN does so a page at a time."],
   ["debug", "It is meant for tests."],
   ["config|set", "It changes this node for all of its clients."],
+  ["client|pause", "It holds back the commands of all Redis clients of this node."],
   ["client|kill", "It disconnects other clients."],
   ["script|flush", "It removes the scripts of all clients."],
   ["function|flush", "It removes all libraries of functions."],

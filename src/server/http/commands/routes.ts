@@ -96,10 +96,10 @@ export function serveCommands(
     const timer = setTimeout(() => stop.abort(), limit);
     reply.raw.once("close", () => stop.abort());
     const { principal, address } = authentication.callerOf(request);
-    const answer = await endpoint
-      .run({ words, principal: principal(), address, signal: stop.signal })
+    const [answer] = await endpoint
+      .run({ commands: [words], principal: principal(), address, signal: stop.signal })
       .finally(() => clearTimeout(timer));
     if (answer instanceof Failure && answer.code !== null) throw problemOf(answer);
-    return jsonOfReply(answer);
+    return jsonOfReply(answer!);
   });
 }

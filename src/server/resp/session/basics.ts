@@ -1,11 +1,9 @@
 /** Commands that every client sends or expects, and that touch no key. */
-import { majorityOf, promisedDisks } from "../../../core/in-sync.ts";
-import { promisesOf } from "../../../core/replications.ts";
 import { Failure, OK, Status, type Reply } from "../../../core/reply.ts";
 import type { Args } from "../../../data/engine/contract.ts";
-import { NOT_AN_INTEGER, wrongArity } from "../../../data/engine/failures.ts";
+import { wrongArity } from "../../../data/engine/failures.ts";
 import type { ImmediateCommand, Session, SessionCommand } from "../session.ts";
-import { bulk, bulks, integer } from "../values.ts";
+import { bulk, bulks } from "../values.ts";
 import { chooseConsistency } from "./call-options.ts";
 import { chosenDatabase } from "../databases.ts";
 
@@ -122,40 +120,6 @@ export const BASIC_COMMANDS: readonly SessionCommand[] = [
         .status()
         .replicas.reduce((sum, { appliedIndex }) => sum + appliedIndex, 0);
       return [bulk("master"), applied, []];
-    },
-  },
-  {
-    kind: "ordered",
-    group: "generic",
-    flags: ["noscript"],
-    name: "wait",
-    arity: 3,
-    since: "3.0.0",
-    summary: "Answers at once: a majority has each write before it is acknowledged",
-    run(session, args, done) {
-      const timeout = integer(args[1]);
-      if (integer(args[0]) === undefined) done(NOT_AN_INTEGER);
-      else if (timeout === undefined) done(new Failure("ERR timeout is not an integer or out of range"));
-      else if (timeout < 0) done(new Failure("ERR timeout is negative"));
-      else {
-        // Report a bound that holds for every key: the smallest majority of any shard, minus the replica that
-        // Redis calls the primary. That replica alone may suffice.
-        const disks = session.server.node.keyspaces().flatMap((keyspace) => {
-          const { external, views, acks } = promisesOf(keyspace.replication);
-          if (external === true) return [];
-          const ack = (acks === true ? session.ack : null) ?? keyspace.ack;
-          return keyspace.shardList.map(({ replicas, counted: length = replicas.length, inSync }) => {
-            if (views !== true) return majorityOf(length);
-            // A keyspace that may go on with one replica has as many disks as are in sync now.
-            const now =
-              ack === "primary" || keyspace.answer === "first"
-                ? 1
-                : majorityOf(inSync?.replicas.length ?? length);
-            return Math.max(now, promisedDisks(keyspace, length, ack));
-          });
-        });
-        done(disks.length === 0 ? 0 : Math.min(...disks) - 1);
-      }
     },
   },
   consistencySwitch(

@@ -73,7 +73,7 @@ export const CLIENT = container(
       admin: true,
       help: [
         "KILL <ip:port> | <option> <value> ...",
-        "Disconnects clients by ID, ADDR, LADDR, TYPE, USER or SKIPME.",
+        "Disconnects clients by ID, ADDR, LADDR, TYPE, USER, MAXAGE or SKIPME.",
       ],
       run: kill,
     },
@@ -99,10 +99,23 @@ export const CLIENT = container(
       run: unblock,
     },
     ...TRACKING_SUBCOMMANDS,
+    pause: {
+      arity: -3,
+      admin: true,
+      help: [
+        "PAUSE <timeout> [WRITE|ALL]",
+        "Holds back the commands of this node's clients, in milliseconds.",
+      ],
+      run: pause,
+    },
     unpause: {
       arity: 2,
-      help: ["UNPAUSE", "Accepted; clients are never paused."],
-      run: () => OK,
+      admin: true,
+      help: ["UNPAUSE", "Ends a pause of writes."],
+      run({ server }) {
+        server.shared.pause.end();
+        return OK;
+      },
     },
   },
 );
@@ -132,6 +145,18 @@ function unblock(session: Session, args: Args): Reply {
   const reply =
     reason === "ERROR" ? new Failure("UNBLOCKED client unblocked via CLIENT UNBLOCK") : NULL_ARRAY;
   return session.server.clients.get(id)?.blocked.unblock(reply) === true ? 1 : 0;
+}
+
+function pause({ server }: Session, args: Args): Reply {
+  if (args.length > 2)
+    return new Failure("ERR unknown subcommand or wrong number of arguments for 'pause'. Try CLIENT HELP.");
+  const mode = args.length === 1 ? "ALL" : word(args[1]);
+  if (mode !== "ALL" && mode !== "WRITE") return new Failure("ERR CLIENT PAUSE mode must be WRITE or ALL");
+  const timeout = integer(args[0]);
+  if (timeout === undefined) return new Failure("ERR timeout is not an integer or out of range");
+  if (timeout < 0) return new Failure("ERR timeout is negative");
+  server.shared.pause.begin(mode === "ALL" ? "all" : "write", timeout);
+  return OK;
 }
 
 function replyMode(session: Session, args: Args): Reply {
@@ -181,10 +206,7 @@ function describe(client: Session, now: number): string {
     ["name", client.name],
     ["age", Math.floor((now - client.connectedAt) / 1000)],
     ["idle", Math.floor((now - client.lastActiveAt) / 1000)],
-    [
-      "flags",
-      client.queued >= 0 ? "x" : client.subscriber.count > 0 ? "P" : client.blocked.waits ? "b" : "N",
-    ],
+    ["flags", client.queued >= 0 ? "x" : client.subscriber.count > 0 ? "P" : client.isBlocked ? "b" : "N"],
     ["db", client.database],
     ["sub", client.subscriber.channelCount],
     ["psub", client.subscriber.patternCount],
@@ -244,6 +266,11 @@ function kill(session: Session, args: Args): Reply {
       const type = word(value);
       if (!CLIENT_TYPES.has(type)) return unrecognized("Unknown client type", value);
       tests.push((client) => typeOf(client) === type);
+    } else if (option === "MAXAGE") {
+      const seconds = integer(value);
+      if (seconds === undefined) return new Failure("ERR maxage is not an integer or out of range");
+      if (seconds <= 0) return new Failure("ERR maxage should be greater than 0");
+      tests.push((client) => Date.now() - client.connectedAt >= 1000 * seconds);
     } else if (option === "SKIPME" && ["YES", "NO"].includes(word(value))) skipMe = word(value) === "YES";
     else return SYNTAX_ERROR;
   }

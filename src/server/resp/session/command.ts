@@ -91,6 +91,9 @@ function manualOf({ doc }: CommandSpec): CommandManual {
 const keyFlagsOf = (command: Command): readonly KeyFlags[] =>
   (command.kind === "data" ? command.spec : command).keyFlags ?? ["RO access"];
 
+const isForAdmins = (command: Command, subcommand: string): boolean =>
+  command.kind !== "data" && command.admin !== true && command.admin?.has(subcommand) === true;
+
 function entryOf(command: Command): Entry {
   const manual = command.kind === "data" ? manualOf(command.spec) : command;
   const own = {
@@ -100,6 +103,7 @@ function entryOf(command: Command): Entry {
   };
   const subcommands = [...(command.subcommands ?? [])].map(([name, { arity, summary, hasKey }]) => ({
     ...own,
+    flags: isForAdmins(command, name) ? [...own.flags, "admin"] : own.flags,
     name: `${command.name}|${name}`,
     arity,
     manual: { ...manual, summary },
@@ -166,9 +170,7 @@ export function keyRange(spec: CommandSpec): KeyRange {
 
 /** One entry of COMMAND, in the shape of Redis 7: ten elements. */
 function describe(entry: Entry): Reply {
-  const { name, arity, flags, manual, access, range, subcommands } = entry;
-  const categories = [`@${categoryOf(manual)}`, flags.includes("fast") ? "@fast" : "@slow"];
-  if (access !== null) categories.unshift(`@${access}`);
+  const { name, arity, flags, range, subcommands } = entry;
   return [
     bulk(name),
     arity,
@@ -176,14 +178,34 @@ function describe(entry: Entry): Reply {
     range.first,
     range.last,
     range.step,
-    new SetReply(categories.map((category) => new Status(category))),
+    new SetReply(categoriesOf(entry).map((category) => new Status(`@${category}`))),
     [],
     range.step === 0 ? [] : [keySpecification(entry)],
     subcommands.map(describe),
   ];
 }
 
-const categoryOf = ({ group }: CommandManual): string => group.replace("-", "");
+/** The groups of commands whose ACL category has another name. */
+const CATEGORIES: Readonly<Record<string, string>> = {
+  generic: "keyspace",
+  transactions: "transaction",
+  "sorted-set": "sortedset",
+};
+
+const categoriesOf = ({ access, manual: { group }, flags }: Entry): readonly string[] => [
+  ...(access === null ? [] : [access]),
+  CATEGORIES[group] ?? group,
+  ...(flags.includes("admin") ? ["admin", "dangerous"] : []),
+  flags.includes("fast") ? "fast" : "slow",
+];
+
+export function commandsByCategory(commands: CommandCatalog): ReadonlyMap<string, readonly string[]> {
+  const names = new Map<string, string[]>();
+  for (const entry of withSubcommands(commands))
+    for (const category of categoriesOf(entry))
+      names.set(category, [...(names.get(category) ?? []), entry.name]);
+  return names;
+}
 
 const dataFlags = (spec: CommandSpec): readonly string[] => [
   spec.access === "read" ? "readonly" : "write",
@@ -234,7 +256,7 @@ function list(commands: CommandCatalog, args: Args): Reply {
     case "module":
       return [];
     case "aclcat":
-      return named(({ access, manual }) => access === value || categoryOf(manual) === value);
+      return named((entry) => categoriesOf(entry).includes(value));
     case "pattern": {
       const refusal = refuseGlobs(args.slice(2));
       if (refusal !== null) return refusal;

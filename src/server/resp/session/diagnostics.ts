@@ -7,8 +7,7 @@ import type { Args } from "../../../data/engine/contract.ts";
 import { textOf } from "../failures.ts";
 import type { Monitoring } from "../monitoring/monitoring.ts";
 import type { Session, SessionCommand } from "../session.ts";
-import { bulk, bulks, container, integer, mapReply } from "../values.ts";
-import { DEFAULT_USER, userOf } from "./client.ts";
+import { bulk, container, integer, mapReply } from "../values.ts";
 
 export const DIAGNOSTIC_COMMANDS: readonly SessionCommand[] = [
   container(
@@ -76,25 +75,6 @@ export const DIAGNOSTIC_COMMANDS: readonly SessionCommand[] = [
       summary: "Answers that there are no modules",
     },
     { list: { arity: 2, help: ["LIST", "Answers an empty list."], run: () => [] } },
-  ),
-  container(
-    { name: "acl", group: "server", since: "6.0.0", summary: "Tells about users" },
-    {
-      whoami: {
-        arity: 2,
-        help: ["WHOAMI", "Says who is logged in here."],
-        run: (session) => bulk(userOf(session)),
-      },
-      users: {
-        arity: 2,
-        admin: true,
-        help: ["USERS", "Names the cluster's users."],
-        run({ server }) {
-          const users = server.node.users().map(({ name }) => name);
-          return bulks(users.length === 0 ? [DEFAULT_USER] : users);
-        },
-      },
-    },
   ),
   {
     kind: "immediate",

@@ -1,5 +1,6 @@
 /** All commands that the RESP endpoint handles itself, with or without calling the node. */
 import type { SessionCommand } from "../session.ts";
+import { ACL } from "./acl.ts";
 import { BASIC_COMMANDS } from "./basics.ts";
 import { CLIENT } from "./client.ts";
 import { CLUSTER } from "./cluster.ts";
@@ -15,11 +16,16 @@ import { MEMORY } from "./memory.ts";
 import { PUBSUB_COMMANDS } from "./pubsub.ts";
 import { SCAN_COMMANDS } from "./scan.ts";
 import { SCRIPTING_COMMANDS } from "./scripting.ts";
+import { SENTINEL } from "./sentinel.ts";
+import { WAIT_COMMANDS } from "./wait.ts";
 import { SWAPDB } from "./whole-databases.ts";
 
 export const SESSION_COMMANDS: readonly SessionCommand[] = [
   ...BASIC_COMMANDS,
   ...HELLO_COMMANDS,
+  ...WAIT_COMMANDS,
+  ACL,
+  SENTINEL,
   CLIENT,
   CLUSTER,
   COMMAND_COMMAND,

@@ -126,7 +126,7 @@ function clientsSection({ clients, stats, options, cursors }: ServerContext): Fi
     ["connected_clients", stats.connections],
     ["cluster_connections", 0],
     ["maxclients", options.maxConnections],
-    ["blocked_clients", [...clients.values()].filter(({ blocked }) => blocked.waits).length],
+    ["blocked_clients", [...clients.values()].filter(({ isBlocked }) => isBlocked).length],
     ["tracking_clients", [...clients.values()].filter(({ tracker }) => tracker !== null).length],
     ["client_buffered_bytes", stats.bufferedBytes],
     ["slow_clients_closed", stats.slowClientsClosed],
