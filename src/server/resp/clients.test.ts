@@ -141,7 +141,7 @@ describe.skipIf(lacks("redis-cli"))("redis-cli", () => {
     expect(await cli("-3", "hset", "h", "f", "v")).toBe("1");
     expect(await cli("-3", "--json", "hgetall", "h")).toBe('{"f":"v"}');
     expect((await cli("--scan")).split("\n").sort()).toEqual(["a", "h"]);
-    expect(await cli("info", "server")).toContain("redis_version:7.0");
+    expect(await cli("info", "server")).toContain("redis_version:7.4");
   });
 
   test("an interactive session: it learns our commands by COMMAND DOCS", async () => {

@@ -28,7 +28,7 @@ describe("handshakes", () => {
     const hello = mapOf(await call("HELLO", "3", "AUTH", "default", "anything", "SETNAME", "me"));
     expect(Object.fromEntries(hello)).toEqual({
       server: "redis",
-      version: expect.stringMatching(/^7\.0\./),
+      version: expect.stringMatching(/^7\.4\./),
       proto: 3,
       id: expect.any(Number),
       mode: "standalone",
@@ -188,7 +188,7 @@ describe("CONFIG and INFO", () => {
     const text = String(await call("INFO"));
     for (const line of [
       /^# Server\r$/m,
-      /^redis_version:7\.0/m,
+      /^redis_version:7\.4/m,
       /^loading:0\r$/m,
       /^role:master\r$/m,
       /^connected_clients:1\r$/m,
