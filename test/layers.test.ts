@@ -36,7 +36,7 @@ const LAYERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
   ],
   "src/data": [["engine", "lua"], ["types"], ["commands"], ["merging", "scripts"], ["shard"]],
   "src/node": [
-    ["replication", "peers", "seen-positions.ts"],
+    ["replication", "peers", "eviction", "seen-positions.ts"],
     ["quarantine", "shard-applier.ts", "loop.ts"],
     ["catalog"],
     ["replica-set.ts", "mesh", "backup", "external.ts"],

@@ -1,5 +1,6 @@
 /** Keyspaces and their shards, as they are declared and as nodes describe them. */
 import type { GroupId, NodeId } from "../core/ids.ts";
+import type { EvictionPolicy } from "../core/eviction.ts";
 import type { GossipSpec } from "../core/gossip.ts";
 import type { Ack } from "../core/machine.ts";
 import type { MinInSync, QuorumSpec, ReplicationChoice } from "../core/replications.ts";
@@ -22,6 +23,10 @@ export interface KeyspaceLimits {
   /** With placement `range`: a range splits beyond so many bytes, or requests a second. */
   readonly maxRangeBytes?: number;
   readonly maxRangeLoad?: number;
+  /** The size of all keys and values, of which each shard gets its share. Absent or 0: no limit. */
+  readonly maxBytes?: number;
+  /** What happens beyond `maxBytes`. Absent: `noeviction`. */
+  readonly eviction?: EvictionPolicy;
 }
 
 /** The failure domains of which a keyspace can ask to survive the loss of any one. */

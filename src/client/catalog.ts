@@ -44,6 +44,8 @@ function differencesOf(options: KeyspaceOptions, actual: KeyspaceInfo): string[]
     maxValueBytes: [limits?.maxValueBytes, actual.limits.maxValueBytes],
     maxRangeBytes: [limits?.maxRangeBytes, actual.limits.maxRangeBytes],
     maxRangeLoad: [limits?.maxRangeLoad, actual.limits.maxRangeLoad],
+    maxBytes: [limits?.maxBytes, actual.limits.maxBytes ?? 0],
+    eviction: [limits?.eviction, actual.limits.eviction ?? "noeviction"],
     sloppy: [quorum?.sloppy, actual.quorum?.sloppy],
     conflicts: [conflicts, actual.conflicts],
     placement: [placement, actual.placement],

@@ -17,6 +17,9 @@ import type { ShardRecords } from "../io/storage/state/records.ts";
 import type { Applier, EarlyStep, ReadRun, Run, RunStep } from "./replication/hosting/applier.ts";
 import { internalCall } from "../data/shard/internal-call.ts";
 import { MAX_LEAD_MS } from "../data/engine/rewinds.ts";
+import type { Bound } from "../data/engine/bound.ts";
+import type { KeyCounts } from "../data/engine/key-counts.ts";
+import { Evictor, type EvictorHost } from "./eviction/evictor.ts";
 import type { Prefixes } from "../data/engine/prefixes.ts";
 import type { Blocker } from "../data/engine/holds.ts";
 import type { OpenTransactions, Prepared } from "../data/engine/open-transactions.ts";
@@ -24,7 +27,8 @@ import type { AttemptId } from "../data/engine/transaction-steps.ts";
 import type { QuarantineGuard } from "./replication/hosting/quarantine-guard.ts";
 import type { Replica } from "./replication/replica.ts";
 
-export interface ShardApplierHost {
+export interface ShardApplierHost extends EvictorHost {
+  readonly counts: KeyCounts;
   readonly clock: Clock;
   /** This replica leads and has committed an entry of its own term. */
   isLeader(): boolean;
@@ -84,6 +88,7 @@ export class ShardApplier implements Applier {
   readonly #records: ShardRecords;
   readonly #host: ShardApplierHost;
   #machine: ShardMachine;
+  readonly evictor: Evictor;
   readonly #reading: ReadHost = {
     read: (call, loaded, now) => this.#machine.read(call, loaded, Math.floor(now)),
     expire: (time) => this.#expire(time),
@@ -101,6 +106,7 @@ export class ShardApplier implements Applier {
   constructor(records: ShardRecords, host: ShardApplierHost) {
     this.#records = records;
     this.#host = host;
+    this.evictor = new Evictor(host, () => this.#machine);
     this.#machine = this.#open();
   }
 
@@ -132,6 +138,10 @@ export class ShardApplier implements Applier {
     return this.#machine.prefixes;
   }
 
+  get bound(): Bound | null {
+    return this.#machine.bound;
+  }
+
   get transactions(): OpenTransactions {
     return this.#machine.transactions;
   }
@@ -160,6 +170,7 @@ export class ShardApplier implements Applier {
         if (step.type === "done") {
           this.#host.onChanges();
           this.#reportOpenTransactions();
+          if (this.bound !== null && this.bound.excess > 0) this.evictor.tend();
           if (this.logTime > this.#plausibleUpTo) this.#checkLeap();
         }
         return step;
@@ -189,6 +200,7 @@ export class ShardApplier implements Applier {
   onLead(): void {
     this.#reportOpenTransactions();
     this.followClock();
+    this.evictor.onLead();
     // In the middle of a batch that waits for the disk nothing may be read; ordering `.expire` later finds
     // out as well.
     if (this.#machine.busy) {
@@ -237,6 +249,7 @@ export class ShardApplier implements Applier {
   }
 
   close(): void {
+    this.evictor.close();
     this.#timer?.cancel();
     this.#timer = null;
     this.#due = Number.POSITIVE_INFINITY;
@@ -256,7 +269,8 @@ export class ShardApplier implements Applier {
   #open(): ShardMachine {
     const { meta } = this.#records;
     const noteExpiry = (at: number): void => this.#noteExpiry(at);
-    const options = { noteExpiry, history: this.#host.history };
+    const onServed = (key: string): void => this.evictor.onServed(key);
+    const options = { noteExpiry, onServed, history: this.#host.history, counts: this.#host.counts };
     return new ShardMachine(this.#records, meta.length === 0 ? options : { ...options, meta });
   }
 

@@ -149,6 +149,7 @@ export function KeyspaceDetail({ overview, keyspace }: Props): ReactNode {
                   Conflicts: said.conflicts.text,
                   Quorum: said.quorum?.text,
                   Ranges: said.ranges?.text,
+                  Size: said.size?.text,
                   Risk: said.risk?.text,
                   Staleness: said.staleness?.text,
                 }}

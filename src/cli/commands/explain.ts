@@ -89,6 +89,7 @@ function explanationText(
     ...(risk === null || risk === undefined ? [] : [["at risk", risk.text] as const]),
     ["failover", failover.text],
     ["conflicts", conflicts.text],
+    ...(explanation.size === undefined ? [] : [["size", explanation.size.text] as const]),
     ...(explanation.ranges === undefined ? [] : [["ranges", explanation.ranges.text] as const]),
     ...(leaders ?? []).map(
       ({ shard, leader, text }, i) =>

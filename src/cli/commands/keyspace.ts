@@ -1,4 +1,5 @@
 /** `kvorum keyspace`: create, list, describe, alter, promote, drop. */
+import { EVICTION_POLICIES, type EvictionPolicy, evictionPolicyNamed } from "../../core/eviction.ts";
 import { ACKS, CONFLICTS, ALL_REPLICATIONS, isExternal, promisesOf } from "../../core/replications.ts";
 import type { Command } from "commander";
 import { type KeyspaceDeclaration, type KeyspaceInfo, PLACEMENTS } from "../../api/keyspaces.ts";
@@ -53,6 +54,8 @@ interface LimitFlags extends UrlFlag {
   readonly maxKeyBytes?: string;
   readonly maxRangeBytes?: string;
   readonly maxRangeLoad?: string;
+  readonly maxBytes?: string;
+  readonly eviction?: string;
 }
 
 interface CreateFlags extends LimitFlags, FrontEndFlags, GossipFlags, LocalityFlags {
@@ -95,6 +98,14 @@ const ACK_HELP = `primary: which replicas store a write before it is acknowledge
 const RANGE_BYTES = [
   "--max-range-bytes <bytes>",
   "placement range: a larger range splits (default: 64MiB)",
+] as const;
+const MAX_BYTES = [
+  "--max-bytes <bytes>",
+  "size of all keys and values, such as 2GiB; 0 for no limit",
+] as const;
+const EVICTION = [
+  "--eviction <policy>",
+  "what happens at --max-bytes: noeviction (default), allkeys-lru or another policy of Redis",
 ] as const;
 const RANGE_LOAD = [
   "--max-range-load <count>",
@@ -144,6 +155,8 @@ function addCreate(keyspace: Command, context: CliContext): void {
     .option("--shards <count>", "parts that work independently (default: 8)")
     .option("--max-value-bytes <bytes>", "largest value, such as 1048576 or 1MiB (default: 16MiB)")
     .option("--max-key-bytes <bytes>", "longest key, at most 64KiB (default: 64KiB)")
+    .option(...MAX_BYTES)
+    .option(...EVICTION)
     .option(...RANGE_BYTES)
     .option(...RANGE_LOAD)
     .option(...DRY_RUN_OPTION)
@@ -246,6 +259,8 @@ function addAlter(keyspace: Command, context: CliContext): void {
   addGossip(addChoices(alter))
     .option("--max-value-bytes <bytes>", "largest value, such as 1048576 or 1MiB")
     .option("--max-key-bytes <bytes>", "longest key, at most 64KiB")
+    .option(...MAX_BYTES)
+    .option(...EVICTION)
     .option(...RANGE_BYTES)
     .option(...RANGE_LOAD)
     .option(...URL_OPTION)
@@ -257,6 +272,7 @@ function addAlter(keyspace: Command, context: CliContext): void {
     ["kvorum keyspace alter carts --shards 16 --dry-run", "what would move"],
     ["kvorum keyspace alter carts --survives region --leader-region eu", ""],
     ["kvorum keyspace alter carts --max-value-bytes 1MiB", ""],
+    ["kvorum keyspace alter pages --max-bytes 2GiB --eviction allkeys-lru", "a cache"],
     ["kvorum keyspace alter likes --gossip-mode both --fanout 3 --stop-rule coin:4", ""],
     ["kvorum keyspace alter carts --replication chain", "while clients write"],
     ["kvorum keyspace alter carts --min-in-sync 1", "go on with a single replica, and risk its disk"],
@@ -416,7 +432,15 @@ function limitsOf(flags: LimitFlags): Partial<KeyspaceInfo["limits"]> {
   const maxRangeLoad = count("--max-range-load", flags.maxRangeLoad);
   const maxValueBytes = size("--max-value-bytes", flags.maxValueBytes);
   const maxKeyBytes = size("--max-key-bytes", flags.maxKeyBytes);
-  return defined({ maxValueBytes, maxKeyBytes, maxRangeBytes, maxRangeLoad });
+  const maxBytes = flags.maxBytes === "0" ? 0 : size("--max-bytes", flags.maxBytes);
+  const eviction = policyOf(flags.eviction);
+  return defined({ maxValueBytes, maxKeyBytes, maxRangeBytes, maxRangeLoad, maxBytes, eviction });
+}
+
+function policyOf(text: string | undefined): EvictionPolicy | undefined {
+  const policy = text === undefined ? undefined : evictionPolicyNamed(text);
+  if (text === undefined || policy !== undefined) return policy;
+  throw usage(`--eviction: "${text}" is not a policy`, `Choose one of ${EVICTION_POLICIES.join(", ")}.`);
 }
 
 function size(flag: string, text: string | undefined): number | undefined {

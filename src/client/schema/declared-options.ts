@@ -27,6 +27,8 @@ const LIMITS: OptionNames<NonNullable<KeyspaceOptions["limits"]>> = {
   maxValueBytes: "maxValueSize",
   maxRangeBytes: "maxRangeSize",
   maxRangeLoad: "",
+  maxBytes: "maxmemory",
+  eviction: "",
 };
 
 const QUORUM: OptionNames<NonNullable<MergingOptions["quorum"]>> = {

@@ -96,6 +96,9 @@ const GIVEN: Readonly<Record<number, string>> = {
 
   // Databases
   800: "move .move .list-shard .flush-shards .swap-shards",
+
+  // Size limits
+  810: ".bound .measure .evict .evict-none .used .candidates .size",
 };
 
 test("every command keeps the number that it was given", () => {

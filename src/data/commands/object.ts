@@ -5,6 +5,8 @@
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { RangeRequest, RecordReader } from "../../core/records.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
+import { isByFrequency } from "../../core/eviction.ts";
+import { type KeyUse, unusedFrequency } from "../engine/key-uses.ts";
 import { keyArg, optionName } from "../engine/arguments.ts";
 import type { Args, CommandSpec, SubcommandFacts } from "../engine/contract.ts";
 import { readCommand, secondKey } from "../engine/define.ts";
@@ -29,20 +31,41 @@ const NO_FREQUENCY = new Failure(
     "policies at runtime LRU and LFU data will take some time to adjust.",
 );
 
+const NO_IDLE_TIME = new Failure(
+  "ERR An LFU maxmemory policy is selected, idle time not tracked. Please note that when switching between " +
+    "policies at runtime LRU and LFU data will take some time to adjust.",
+);
+
 const SUBCOMMAND_FACTS = new Map<string, SubcommandFacts>([
   ["encoding", { arity: 3, summary: "Names the encoding that Redis would choose", hasKey: true }],
-  ["freq", { arity: 3, summary: "Answers an error: accesses are not counted", hasKey: true }],
-  ["idletime", { arity: 3, summary: "Tells the seconds since the key was written", hasKey: true }],
+  ["freq", { arity: 3, summary: "Tells how often the key is used, under an LFU policy", hasKey: true }],
+  ["idletime", { arity: 3, summary: "Tells the seconds since the key was used", hasKey: true }],
   ["refcount", { arity: 3, summary: "Answers 1: values are never shared", hasKey: true }],
   ["help", HELP],
 ]);
 
-const SUBCOMMANDS: Readonly<Record<string, (header: Header, context: ShardContext) => Reply>> = {
+const countsUses = ({ shard: { bound } }: ShardContext): boolean =>
+  bound !== null && isByFrequency(bound.policy);
+
+/** Replicas see different reads, so a command in the log knows of none. */
+const lastUse = ({ shard, meter, clock }: ShardContext, key: string): KeyUse | null =>
+  meter.isOutsideLog ? shard.uses.of(key, clock) : null;
+
+const writtenAt = (header: Header, { shard }: ShardContext): number =>
+  shard.timeline.timeOf(headerVersion(header));
+
+const SUBCOMMANDS: Readonly<Record<string, (header: Header, context: ShardContext, key: string) => Reply>> = {
   encoding: (header, context) => binaryBytes(encodingOf(header, context)),
-  freq: () => NO_FREQUENCY,
-  // Reads are not tracked, so idle time counts from the last write.
-  idletime: (header, { shard, clock }) =>
-    Math.max(0, Math.floor((clock - shard.timeline.timeOf(headerVersion(header))) / 1000)),
+  freq(header, context, key) {
+    if (!countsUses(context)) return NO_FREQUENCY;
+    const idle = context.meter.isOutsideLog ? context.clock - writtenAt(header, context) : 0;
+    return lastUse(context, key)?.frequency ?? unusedFrequency(idle);
+  },
+  idletime(header, context, key) {
+    if (countsUses(context)) return NO_IDLE_TIME;
+    const usedAt = Math.max(writtenAt(header, context), lastUse(context, key)?.time ?? 0);
+    return Math.max(0, Math.floor((context.clock - usedAt) / 1000));
+  },
   refcount: () => 1,
 };
 
@@ -53,8 +76,9 @@ function run(records: RecordReader, args: Args, context: ShardContext): Reply {
   if (refused !== null) return refused;
   const name = optionName(args[0]!);
   if (name === "help") return helpReply("object", SUBCOMMAND_FACTS);
-  const header = findKey(records, context, binaryString(args[1]!));
-  return header === undefined ? null : SUBCOMMANDS[name]!(header, context);
+  const key = binaryString(args[1]!);
+  const header = findKey(records, context, key);
+  return header === undefined ? null : SUBCOMMANDS[name]!(header, context, key);
 }
 
 function ranges(records: RecordReader, args: Args, context: ShardContext): readonly RangeRequest[] {

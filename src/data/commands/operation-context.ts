@@ -24,6 +24,7 @@ export class OperationContext implements ShardContext {
   clock = 0;
   /** The latest expiry, among the keys read, that `clock` has reached but the log time has not; 0 if none. */
   early = 0;
+  misses = 0;
   version = 0;
   maxValueBytes = 0;
   clusterVersion = 1;
@@ -70,6 +71,7 @@ export class OperationContext implements ShardContext {
     this.time = this.shard.logTime;
     this.clock = Math.max(this.time, clock);
     this.early = 0;
+    this.misses = 0;
     this.version = this.shard.version;
     this.loaded = NOTHING_LOADED;
     this.#seed = seed;

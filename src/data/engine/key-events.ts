@@ -1,7 +1,7 @@
 /** Rules for a command's `event`: the keyspace notifications that a change of a key causes. */
 
 /** The class by which `notify-keyspace-events` chooses, and the event's name. */
-export type KeyEventName = `${"g" | "$" | "l" | "h" | "s" | "z" | "t" | "x"} ${string}`;
+export type KeyEventName = `${"g" | "$" | "l" | "h" | "s" | "z" | "t" | "x" | "e"} ${string}`;
 
 export interface KeyChange {
   readonly gone: boolean;

@@ -28,7 +28,9 @@ import type { ShardContext } from "./shard-state.ts";
 /** The header of a key that exists at the context's time. */
 export function findKey(records: RecordReader, context: ShardContext, key: string): Header | undefined {
   const header = records.get(context.shard.keySpace, key);
-  return header === undefined || context.isDue(expireAt(header)) ? undefined : header;
+  if (header !== undefined && !context.isDue(expireAt(header))) return header;
+  context.misses++;
+  return undefined;
 }
 
 /** Like `findKey`, for writes: an expired key is physically removed first. */
@@ -91,6 +93,7 @@ export function clearKey(records: RecordWriter, context: ShardContext, key: stri
 /** Like `removeKey`, for a key that has expired according to `expiryInEffect`, whatever its header says. */
 export function expireKey(records: RecordWriter, context: ShardContext, key: string, header: Header): void {
   context.shard.noteRemoval(key);
+  context.shard.counts.expired++;
   context.shard.history.noteRemoval(key, "expire");
   removeKeyQuietly(records, context, key, header);
 }
@@ -118,7 +121,9 @@ export function expiryInEffect(
 export function forgetKey(records: RecordWriter, context: ShardContext, key: string, header: Header): void {
   const { shard } = context;
   shard.noteRemoval(key);
-  shard.history.noteRemoval(key, context.isDue(expireAt(header)) ? "expire" : "delete");
+  const isDue = context.isDue(expireAt(header));
+  if (isDue) shard.counts.expired++;
+  shard.history.noteRemoval(key, isDue ? "expire" : "delete");
   forgetKeyQuietly(records, context, key, header);
 }
 

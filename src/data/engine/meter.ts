@@ -108,7 +108,7 @@ export class Meter implements RecordWriter, Account {
   work = 0;
   /** Why the meter last refused a command of this operation. */
   refusal: Failure | null = null;
-  readonly #isOutsideLog: boolean;
+  readonly isOutsideLog: boolean;
   #refuses = false;
   #records: RecordWriter | null = null;
   #pieceWork = 0;
@@ -127,12 +127,12 @@ export class Meter implements RecordWriter, Account {
   #announcedBytes = 0;
 
   constructor({ outsideLog = false } = {}) {
-    this.#isOutsideLog = outsideLog;
+    this.isOutsideLog = outsideLog;
   }
 
   /** Begins a command, or a transaction. */
   begin(inForce = false): void {
-    this.inForce = inForce || this.#isOutsideLog;
+    this.inForce = inForce || this.isOutsideLog;
     this.#refuses = this.inForce;
     this.work = 0;
     this.refusal = null;

@@ -17,6 +17,7 @@ import {
   keySpaceOf,
   u64,
 } from "./header.ts";
+import { sizeOfRecord } from "./shard-size.ts";
 import { decodeShardState } from "./shard-state.ts";
 
 export function checkRecords({ records, machine }: Shard): void {
@@ -68,6 +69,15 @@ export function checkRecords({ records, machine }: Shard): void {
   const { prepared, committed } = state.transactions;
   expect([prepared.size, committed.size]).toEqual([space("p").length, space("c").length]);
 
+  // R8: a size that has been measured is that of the headers and their elements.
+  if (state.bound?.size?.isComplete === true) {
+    const counted = [...headers, ...collections.flatMap(([, header]) => space(elementSpace(header)))];
+    expect(state.bound.size.bytes).toBe(
+      counted.reduce((sum, [id, value]) => sum + sizeOfRecord(id, value), 0),
+    );
+    expect(space(state.bound.size.space)).toHaveLength(collections.length);
+  }
+
   // R5 (and R3, because two owners would make the numbers differ): nothing else is there.
   const garbage = state.garbage.map(({ epoch }) => keySpaceOf(epoch));
   const garbageHeaders = garbage.flatMap((space) => [...(records.spaces.get(space)?.values() ?? [])]);
@@ -90,6 +100,7 @@ export function checkRecords({ records, machine }: Shard): void {
     ...replySpaces,
     state.keySpace,
     ...(state.ownership?.index ? [state.ownership.index.space] : []),
+    ...(state.bound?.size ? [state.bound.size.space] : []),
     expirySpaceOf(state.epoch),
     ...INDEXED_TYPES.map((type) => indexSpaceOf(type, state.epoch)),
     ...garbage,

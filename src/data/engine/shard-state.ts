@@ -3,6 +3,9 @@
  * is equal on all replicas. The host stores it with the applied index (data/RECORDS.md, "The meta").
  */
 import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
+import { Bound } from "./bound.ts";
+import { KeyCounts } from "./key-counts.ts";
+import { KeyUses } from "./key-uses.ts";
 import type { CommandContext } from "./contract.ts";
 import { keySpaceOf, expirySpaceOf } from "./header.ts";
 import { History, type HistoryLimits } from "./history.ts";
@@ -29,6 +32,8 @@ const META_FORMAT = 7;
 
 /** Added to the format while rewinds are in effect, which then end the meta. */
 const HAS_REWINDS = 128;
+/** Added to the format once the shard has had a size limit or a policy, which precede the rewinds. */
+const HAS_BOUND = 64;
 
 const REMOVAL_CLASSES = 64;
 
@@ -75,6 +80,13 @@ export class ShardState {
   ownership: Ownership | null = null;
   /** Null if the shard has not taken part in the hand-over of a prefix. */
   prefixes: Prefixes | null = null;
+  /** Null if the keyspace has never had a size limit or an eviction policy. */
+  bound: Bound | null = null;
+  /** Neither is part of the meta. */
+  readonly uses = new KeyUses();
+  counts = new KeyCounts();
+  /** Hears of reads outside the log, which only this replica sees, if eviction depends on them. */
+  onServed: ((key: string) => void) | undefined;
   #scratch: ShardState | null = null;
   /** For each class of keys: the number of the command that last removed one of them. */
   readonly #removals = new Float64Array(REMOVAL_CLASSES);
@@ -105,6 +117,7 @@ export class ShardState {
     if (copy.garbage.length > 0) copy.garbage = [];
     copy.ownership = this.ownership;
     copy.prefixes = this.prefixes;
+    copy.bound = this.bound;
     copy.#removals.set(this.#removals);
     if (copy.epoch !== this.epoch) copy.epoch = this.epoch;
     return copy;
@@ -159,6 +172,10 @@ export class ShardState {
     this.#removals[classOf(key)] = this.version;
   }
 
+  noteUse(key: string, time: number): void {
+    this.uses.note(key, this.version, time, this.keys);
+  }
+
   noteRemovalOfAll(): void {
     this.#removals.fill(this.version);
   }
@@ -202,6 +219,8 @@ export interface ShardContext extends CommandContext {
    * read then waits for the log.
    */
   isDue(expiry: number): boolean;
+  /** How often the running command has looked for a key in vain. */
+  misses: number;
   /** Null if the key, whose type has this code, may be replaced or removed. */
   whyKeyStays(records: RecordReader, key: string, type: number): Failure | null;
 }
@@ -216,7 +235,7 @@ export function encodeShardState(state: ShardState): Uint8Array {
       : nodeSessions.size > 0 || state.floor > 0
         ? SESSIONS_FORMAT
         : olderFormat;
-  writer.u8(state.rewinds.length > 0 ? format + HAS_REWINDS : format);
+  writer.u8(format + (state.rewinds.length > 0 ? HAS_REWINDS : 0) + (state.bound === null ? 0 : HAS_BOUND));
   writer.varint(state.logTime);
   writer.varint(state.version);
   writer.u32(state.epoch);
@@ -245,6 +264,7 @@ export function encodeShardState(state: ShardState): Uint8Array {
   }
   ownership?.encode(writer);
   prefixes?.encode(writer);
+  state.bound?.encode(writer);
   if (state.rewinds.length > 0) encodeRewinds(writer, state.rewinds);
   return writer.finish();
 }
@@ -257,7 +277,7 @@ export function decodeShardState(
 ): ShardState {
   const reader = new ByteReader(bytes);
   const first = reader.u8();
-  const format = first % HAS_REWINDS;
+  const format = first % HAS_BOUND;
   if (format < 1 || format > META_FORMAT)
     throw new CodecError(`shard meta has format ${first}, this version knows 1 to ${META_FORMAT}`);
   const state = new ShardState(limits);
@@ -283,6 +303,7 @@ export function decodeShardState(
   if (format >= 6) state.nodeSessions.decode(reader);
   if (format >= 6 ? reader.u8() === 1 : format === RANGES_FORMAT) state.ownership = Ownership.decode(reader);
   if (format >= 7) state.prefixes = Prefixes.decode(reader);
+  if ((first & HAS_BOUND) !== 0) state.bound = Bound.decode(reader);
   if (first >= HAS_REWINDS) state.rewinds = decodeRewinds(reader);
   reader.end();
   state.history.begin(state.version);

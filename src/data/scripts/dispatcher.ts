@@ -2,6 +2,7 @@
 import { binaryBytes } from "../../core/bytes.ts";
 import { Failure, flattened, type Reply } from "../../core/reply.ts";
 import { admitsArguments, optionName } from "../engine/arguments.ts";
+import { mayGrow, OUT_OF_MEMORY } from "../engine/bound.ts";
 import type { Args, CommandSpec, FindCommand } from "../engine/contract.ts";
 import { VALUE_TOO_LARGE, WRONG_ARITY_IN_SCRIPT as WRONG_ARITY } from "../engine/failures.ts";
 import { parseInteger } from "../engine/numbers.ts";
@@ -56,6 +57,8 @@ export class Dispatcher implements Server {
   readonly time: number;
   readonly messages: (readonly [channel: Uint8Array, message: Uint8Array])[] = [];
   readOnly = false;
+  /** The shard is full. As in Redis, a script that has begun to write may finish all the same. */
+  refusesGrowth: boolean;
   readonly #scope: Scope;
   readonly #find: FindCommand;
   #cursors: Map<string, string> | undefined;
@@ -64,6 +67,7 @@ export class Dispatcher implements Server {
   constructor(workspace: Workspace, scope: Scope, find: FindCommand) {
     this.records = workspace;
     this.time = workspace.conditions.time;
+    this.refusesGrowth = workspace.isShardFull;
     this.#scope = scope;
     this.#find = find;
   }
@@ -89,6 +93,8 @@ export class Dispatcher implements Server {
       return copy instanceof Failure ? copy : this.records.perform(copy.spec, copy.args);
     }
     if ("answer" in command) return command.answer(this, args);
+    if (this.refusesGrowth && mayGrow(command)) return OUT_OF_MEMORY;
+    if (command.access === "write") this.refusesGrowth = false;
     const task = this.records.perform(command, args);
     return command.pairs && protocol === 2 ? inResp2(task) : task;
   }

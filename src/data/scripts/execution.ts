@@ -59,6 +59,9 @@ export interface Invocation {
 }
 
 export const NO_FUNCTION = new Failure("ERR Function not found");
+const MAY_GROW = new Failure(
+  "OOM allow-oom flag is not set on the script, can not run it when used memory > 'maxmemory'",
+);
 const MAY_WRITE = new Failure("ERR Can not execute a script with write flag using *_ro command.");
 
 const MAX_LOG_LINES = 100;
@@ -294,7 +297,9 @@ export class Execution implements Caller {
   #adopt(flags: readonly string[] | null): Failure | null {
     const { readOnly } = this.#invocation;
     this.#dispatcher.readOnly = flags?.includes("no-writes") ?? readOnly;
-    return readOnly && !this.#dispatcher.readOnly ? MAY_WRITE : null;
+    if (readOnly && !this.#dispatcher.readOnly) return MAY_WRITE;
+    if (flags?.includes("allow-oom") === true) this.#dispatcher.refusesGrowth = false;
+    return flags !== null && !this.#dispatcher.readOnly && this.#dispatcher.refusesGrowth ? MAY_GROW : null;
   }
 }
 

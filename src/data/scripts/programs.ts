@@ -7,7 +7,7 @@ import { compile, type Form, LuaError, type LuaFunction } from "../lua/index.ts"
 import { failureReply } from "../engine/failures.ts";
 import { MAX_SOURCE_BYTES } from "./limits.ts";
 
-/** In the order in which FUNCTION LIST shows them. Only `no-writes` has an effect. */
+/** In the order in which FUNCTION LIST shows them. Only `no-writes` and `allow-oom` have an effect. */
 export const FLAGS: readonly string[] = [
   "no-writes",
   "allow-oom",

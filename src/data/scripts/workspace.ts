@@ -7,6 +7,7 @@ import type { Reply } from "../../core/reply.ts";
 import type { BatchHeader } from "../engine/batch.ts";
 import type { Args, CommandSpec } from "../engine/contract.ts";
 import { elementSpace, headerType, newElementSpace } from "../engine/header.ts";
+import { countRead } from "../engine/key-counts.ts";
 import { HASH } from "../types/hash/hashes.ts";
 import { OperationContext } from "../commands/operation-context.ts";
 import type { ShardContext } from "../engine/shard-state.ts";
@@ -133,6 +134,10 @@ export class Workspace implements RecordWriter {
     this.#trial.drop(space);
   }
 
+  get isShardFull(): boolean {
+    return this.#context.shard.bound?.refusesGrowth === true;
+  }
+
   get accesses(): number {
     return this.#accesses;
   }
@@ -158,6 +163,7 @@ export class Workspace implements RecordWriter {
     context.shard.history.command = spec.id;
     const result = meter === null ? spec.run(this, args, context) : meter.run(spec, this, args, context);
     this.#countAtLeast(start + context.meter.work);
+    countRead(spec, args, context);
     if (!isWork(result)) return result;
     for (;;) {
       const before = this.#accesses;

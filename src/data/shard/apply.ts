@@ -56,6 +56,11 @@ import type { Prefixes } from "../engine/prefixes.ts";
 import { NOT_HERE, type Ownership } from "../engine/ownership.ts";
 import { Meter } from "../engine/meter.ts";
 import { amplifiesWrites, COSTS_VERSION, hasSmallReply, MAX_ENTRY_BYTES } from "../engine/cost.ts";
+import { type Bound, OUT_OF_MEMORY } from "../engine/bound.ts";
+import { countRead, type KeyCounts } from "../engine/key-counts.ts";
+import type { KeyUses } from "../engine/key-uses.ts";
+import { refusesGrowth } from "./eviction/refusal.ts";
+import { CountedRecords } from "./eviction/counted-records.ts";
 import { declaredKeysOf } from "../engine/scope.ts";
 
 export type RunStep =
@@ -90,6 +95,8 @@ export interface ShardMachineOptions {
   readonly noteExpiry?: (at: number) => void;
   /** Size limits of the change history for watchers. */
   readonly history?: HistoryLimits;
+  readonly counts?: KeyCounts;
+  readonly onServed?: (key: string) => void;
 }
 
 export class ShardMachine {
@@ -103,10 +110,12 @@ export class ShardMachine {
   /** Throws `CodecError` when `meta` is malformed or of a newer format. */
   constructor(
     records: RecordWriter,
-    { meta, noteExpiry = () => undefined, history }: ShardMachineOptions = {},
+    { meta, noteExpiry = () => undefined, history, counts, onServed }: ShardMachineOptions = {},
   ) {
     this.#records = records;
     this.#state = meta === undefined ? new ShardState(history) : decodeShardState(meta, records, history);
+    if (counts !== undefined) this.#state.counts = counts;
+    this.#state.onServed = onServed;
     this.#applying = new OperationContext(this.#state, noteExpiry);
     this.#reading = readingContext(this.#state, noteExpiry);
     this.#noteExpiry = noteExpiry;
@@ -143,6 +152,14 @@ export class ShardMachine {
 
   get prefixes(): Prefixes | null {
     return this.#state.prefixes;
+  }
+
+  get bound(): Bound | null {
+    return this.#state.bound;
+  }
+
+  get uses(): KeyUses {
+    return this.#state.uses;
   }
 
   get transactions(): OpenTransactions {
@@ -203,7 +220,7 @@ export class ShardMachine {
     // A constant-cost read without ranges can neither pause nor reach a limit.
     if (spec.cost.work === "constant" && spec.ranges === undefined) {
       const result = spec.run(this.#records, args, context);
-      return answered(isWork(result) ? atOnce(result) : result, context);
+      return answered(call, isWork(result) ? atOnce(result) : result, context);
     }
     const { meter } = context;
     meter.begin();
@@ -216,18 +233,19 @@ export class ShardMachine {
     } else {
       context.loaded = loaded;
     }
+    context.misses = 0;
     const result = meter.run(spec, this.#records, args, context);
-    if (isWork(result)) return this.#goOn(result, context);
+    if (isWork(result)) return this.#goOn(call, result, context);
     meter.end();
-    return answered(result, context);
+    return answered(call, result, context);
   }
 
-  #goOn(work: Work, context: OperationContext): ReadStep {
+  #goOn(call: CommandCall, work: Work, context: OperationContext): ReadStep {
     const { done, value } = work.next();
-    if (done === true) return answered(value, context);
+    if (done === true) return answered(call, value, context);
     // Other reads may come in between.
     if (context === this.#reading) this.#reading = readingContext(this.#state, this.#noteExpiry);
-    return { type: "pause", next: () => this.#goOn(work, context) };
+    return { type: "pause", next: () => this.#goOn(call, work, context) };
   }
 }
 
@@ -265,12 +283,17 @@ const admits = (ownership: Ownership, operation: Operation): boolean =>
 const ownsAll = (ownership: Ownership, keys: readonly number[], args: Args): boolean =>
   keys.every((at) => ownership.owns(binaryString(args[at]!)));
 
-const answered = (reply: Reply, context: OperationContext): ReadStep =>
-  context.early > 0 ? { type: "early", time: context.early } : { type: "done", reply };
+function answered({ spec, args }: CommandCall, reply: Reply, context: OperationContext): ReadStep {
+  if (context.early > 0) return { type: "early", time: context.early };
+  countRead(spec, args, context);
+  return { type: "done", reply };
+}
 
 /** A batch being applied. */
 export class BatchRun {
-  readonly #records: RecordWriter;
+  #records: RecordWriter;
+  /** Stands in for the records once the shard has a size limit. */
+  #counted: CountedRecords | null = null;
   readonly #state: ShardState;
   readonly #context: OperationContext;
   readonly #batch: Batch;
@@ -321,8 +344,11 @@ export class BatchRun {
     const { operations } = this.#batch;
     while (this.#replies.length < operations.length) {
       const operation = operations[this.#replies.length]!;
+      if (this.#counted === null && this.#state.bound?.size)
+        this.#records = this.#counted = new CountedRecords(this.#records, this.#state);
       const step = this.#advance(operation);
       if (step !== null) return step;
+      this.#counted?.settle();
       if (operation.serial !== undefined) this.#rememberNumbered(operation.serial);
       this.#state.history.commit(this.#state.version);
       this.#observer?.onOperationDone();
@@ -358,6 +384,7 @@ export class BatchRun {
         return null;
       }
     }
+    if (atStart && this.#refuseGrowth(operation)) return null;
     if (operation.kind === "command") {
       const step = this.#perform(operation);
       if (step === null) this.#finish(operation, this.#reply);
@@ -408,6 +435,17 @@ export class BatchRun {
     return blocker !== null;
   }
 
+  /** Rejects what would grow a full shard. The steps of a two-phase commit do so in their own way. */
+  #refuseGrowth(operation: Operation): boolean {
+    const { bound } = this.#state;
+    if (bound === null) return false;
+    bound.refusesGrowth = bound.isFull;
+    const isStep = operation.kind === "transaction" && operation.step !== undefined;
+    if (isStep || !refusesGrowth(this.#state, callsOf(operation))) return false;
+    this.#finish(operation, OUT_OF_MEMORY);
+    return true;
+  }
+
   /** Null: the command is done. */
   #perform(call: CommandCall): LoadStep | PauseStep | null {
     if (call.spec.task !== undefined) return this.#performScript(call);
@@ -417,6 +455,7 @@ export class BatchRun {
       this.#state.history.command = call.spec.id;
       const result = this.#context.meter.run(call.spec, this.#records, call.args, this.#context);
       if (!isWork(result)) {
+        countRead(call.spec, call.args, this.#context);
         this.#reply = result;
         return null;
       }
@@ -424,6 +463,7 @@ export class BatchRun {
     }
     const { done, value } = this.#work.next();
     if (done !== true) return PAUSE;
+    countRead(call.spec, call.args, this.#context);
     this.#work = null;
     this.#reply = value;
     return null;

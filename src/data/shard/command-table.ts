@@ -6,6 +6,7 @@ import { copyCommands } from "../commands/copy.ts";
 import { dumpCommands } from "../commands/dumps.ts";
 import { expiringCommands } from "../commands/expiring.ts";
 import { freeingCommands } from "../shard/freeing.ts";
+import { evictionCommands } from "../shard/eviction/commands.ts";
 import { rewindCommand } from "../shard/rewinding.ts";
 import { keyspaceCommands } from "../commands/keys.ts";
 import { objectCommands } from "../commands/object.ts";
@@ -33,6 +34,7 @@ const all: readonly CommandSpec[] = [
   ...shardCommands,
   ...scanCommands,
   ...freeingCommands,
+  ...evictionCommands,
   rewindCommand,
   ...keyspaceCommands,
   ...expiringCommands,

@@ -1,4 +1,5 @@
 /** The catalog's commands that create, change and drop a keyspace in one step. */
+import { isUnderWay } from "../../core/migration.ts";
 import { type GroupId, groupId } from "../../core/ids.ts";
 import { firstAcceptors } from "../../core/per-key.ts";
 import { IN_SYNC_VERSION } from "../../core/in-sync.ts";
@@ -7,6 +8,7 @@ import type { KeyspaceDeclaration, KeyspaceSpec } from "../../api/keyspaces.ts";
 import {
   ackOf,
   checkLimits,
+  checkSizeLimit,
   keptMinInSync,
   keyspaceSpec,
   summaryOf,
@@ -127,7 +129,10 @@ export function alterKeyspace(catalog: Catalog, command: AlterRequest): Outcome 
   const keyspace = isPlacing ? withPlacement(catalog, found, command) : found;
   if ("code" in keyspace) return keyspace;
   const limits = { ...keyspace.limits, ...changes };
-  const problem = checkLimits(limits, keyspace);
+  // A migration under way must not end in a protocol that cannot keep the limit.
+  const { migration } = keyspace;
+  const future = { ...keyspace, ...(isUnderWay(migration) && { replication: migration!.to.replication }) };
+  const problem = checkLimits(limits, keyspace) ?? checkSizeLimit(limits, future);
   if (problem !== null) return badRequest(problem);
   const ack = wanted === undefined ? keyspace.ack : ackOf(wanted, keyspace.replication);
   if (typeof ack === "object") return ack;

@@ -1,4 +1,5 @@
 /** Turns a keyspace declaration into its specification: applies defaults and rejects contradictions. */
+import { EVICTION_POLICIES } from "../../core/eviction.ts";
 import { IN_SYNC_VERSION, majorityOf, waitsForAll } from "../../core/in-sync.ts";
 import type { Ack } from "../../core/machine.ts";
 import {
@@ -197,14 +198,40 @@ export function checkLimits(
   if (!isCount(maxValueBytes) || maxValueBytes > MAX_VALUE_BYTES) {
     return `maxValueBytes must be a whole number from 1 to ${MAX_VALUE_BYTES} (48 MiB).`;
   }
-  return null;
+  return checkSizeLimit(limits, { placement, replication });
+}
+
+/** Whether the keyspace has a size limit, or an eviction policy that waits for one. */
+export const isBounded = ({ maxBytes = 0, eviction = "noeviction" }: Partial<KeyspaceLimits>): boolean =>
+  maxBytes !== 0 || eviction !== "noeviction";
+
+export function checkSizeLimit(
+  limits: KeyspaceLimits,
+  { placement, replication }: Pick<KeyspaceSpec, "placement" | "replication">,
+): string | null {
+  const { maxBytes = 0, eviction = "noeviction" } = limits;
+  if (!Number.isSafeInteger(maxBytes) || maxBytes < 0)
+    return "maxBytes must be a whole number, or 0 for no limit.";
+  if (!EVICTION_POLICIES.includes(eviction))
+    return `eviction must be one of ${EVICTION_POLICIES.join(", ")}.`;
+  if (!isBounded(limits)) return null;
+  if (!promisesOf(replication).ordered || isExternal(replication))
+    return `A size limit and eviction need a log that orders all writes of a shard, and ${replication} keeps none here: use raft, primary, chain or active.`;
+  return placement === "range"
+    ? "A size limit is divided evenly among the shards, and placement range does not fill them evenly: use another placement."
+    : null;
+}
+
+/** Empty without a limit. */
+function sizeLimitText({ maxBytes = 0, eviction = "noeviction" }: KeyspaceLimits): string {
+  return maxBytes === 0 ? "" : `, at most ${plural(maxBytes, "byte")} (${eviction})`;
 }
 
 /** Such as `quorum (r 2, w 2, sloppy), 3 replicas, 8 shards`. */
 export function summaryOf(spec: KeyspaceSpec): string {
   if (isExternal(spec.replication)) return `stored in ${spec.replication}`;
   const placed = spec.placement === "spread" ? "" : `, placed by ${spec.placement}`;
-  return `${protocolText(spec)}, ${plural(spec.replicas, "replica")}, ${plural(spec.shards, "shard")}${placed}`;
+  return `${protocolText(spec)}, ${plural(spec.replicas, "replica")}, ${plural(spec.shards, "shard")}${placed}${sizeLimitText(spec.limits)}`;
 }
 
 export function protocolText({

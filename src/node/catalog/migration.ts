@@ -6,7 +6,7 @@ import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { LogIndex, Millis } from "../../core/machine.ts";
 import { isUnderWay, type Migration } from "../../core/migration.ts";
 import { isMerging, promisesOf, type ReplicationChoice } from "../../core/replications.ts";
-import { keptMinInSync, keyspaceSpec, protocolText } from "./keyspace.ts";
+import { isBounded, keptMinInSync, keyspaceSpec, protocolText } from "./keyspace.ts";
 import {
   type Catalog,
   type CatalogGroup,
@@ -185,7 +185,7 @@ function start(catalog: Catalog, subject: Subject, target: MigrationTarget): Sub
 }
 
 function whyNever(
-  { name, replication, readReplicas, layout }: CatalogKeyspace,
+  { name, replication, readReplicas, layout, limits }: CatalogKeyspace,
   to: MigrationTarget,
 ): string | null {
   const instead = "Create another keyspace and copy the keys.";
@@ -193,6 +193,8 @@ function whyNever(
     return `"${name}" cannot migrate: ${replication} has no common log in which a last write could be fixed. ${instead}`;
   if (isMerging(to.replication) && layout?.bySlot === true)
     return `"${name}" cannot migrate to ${to.replication}: it was resharded. ${instead}`;
+  if (isMerging(to.replication) && isBounded(limits))
+    return `"${name}" cannot migrate to ${to.replication}, which keeps no size limit. Remove it first: kvorum keyspace alter ${name} --max-bytes 0 --eviction noeviction.`;
   if (isMerging(to.replication) && readReplicas !== undefined)
     return `"${name}" cannot migrate to ${to.replication}, which has no log for read replicas to follow. Drop them first: kvorum keyspace alter ${name} --no-read-replicas.`;
   if (isMerging(to.replication))

@@ -51,6 +51,16 @@ export function askedOfPlanner(command: CatalogCommand): string | null {
   return mentionsLocality(asked) ? "Placing a keyspace by zones or regions" : null;
 }
 
+export function choosesSizeLimit(command: CatalogCommand): boolean {
+  const limits =
+    command.type === "keyspace-create"
+      ? command.spec.limits
+      : command.type === "keyspace-alter"
+        ? command.limits
+        : {};
+  return (limits?.maxBytes ?? limits?.eviction) !== undefined;
+}
+
 export function choosesGossip(command: CatalogCommand): boolean {
   if (command.type === "keyspace-create") return command.spec.gossip !== undefined;
   return command.type === "keyspace-alter" && command.gossip !== undefined;

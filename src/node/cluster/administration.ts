@@ -1,5 +1,6 @@
 /** Routes catalog changes and leadership transfers to the node that decides them: this one, or the leader. */
 import { type ErrorCode, ERRORS } from "../../core/errors.ts";
+import { EVICTION_VERSION } from "../../core/eviction.ts";
 import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
 import { IN_SYNC_VERSION } from "../../core/in-sync.ts";
 import type { Millis } from "../../core/machine.ts";
@@ -21,6 +22,7 @@ import {
   awaitedVersion,
   awaitsMinInSync,
   choosesGossip,
+  choosesSizeLimit,
   unknownTo,
 } from "../catalog/version-checks.ts";
 import { whyOverShardLimit, whyPlanOverShardLimit } from "../catalog/shard-limit.ts";
@@ -114,6 +116,7 @@ function requirementOf(catalog: Catalog, command: CatalogCommand): RequiredVersi
   if (awaitsMinInSync(catalog, command)) return MIN_IN_SYNC;
   if (choosesGossip(command)) return { version: GOSSIP_OPTIONS_VERSION, what: "Choosing options of gossip" };
   if (command.type === "keyspace-create" && isDatabase(command.spec.name)) return DATABASE;
+  if (choosesSizeLimit(command)) return { version: EVICTION_VERSION, what: "A size limit" };
   const placing = askedOfPlanner(command);
   if (placing !== null) return { version: PLANNER_VERSION, what: placing };
   return NEW_COMMANDS.find(({ prefix }) => command.type.startsWith(prefix));

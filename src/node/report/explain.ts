@@ -19,6 +19,7 @@ import type { KeyspaceInfo, KeyspaceSpec } from "../../api/keyspaces.ts";
 import { DEFAULT_TIMINGS } from "../options.ts";
 import { ETCD_EXPLANATION, ETCD_REFUSES } from "./explain-etcd.ts";
 import { EXPLAIN_SLOTS, explainRanges, RANGES_REFUSE } from "./explain-ranges.ts";
+import { explainSize } from "./explain-size.ts";
 import { DEFAULT_GOSSIP, type GossipSpec } from "../../core/gossip.ts";
 import { explainGossip } from "./explain-gossip.ts";
 import { plural } from "../../core/plural.ts";
@@ -28,6 +29,8 @@ import { keyOrderOf } from "../../core/placement/layout.ts";
 export interface Explanation {
   /** Only with placement `range`. */
   readonly ranges?: { readonly text: string };
+  /** Only with a size limit. */
+  readonly size?: { readonly text: string };
   /** Only with gossip: its options, including the defaults. */
   readonly gossip?: GossipSpec & { readonly text: string };
   readonly keyspace: string;
@@ -137,6 +140,7 @@ function explainSpec(spec: KeyspaceSpec, measured: MeasuredLegs | null): Explana
         ...(replicas > 1 && { failover: withRepeatedWrites(particular.failover) }),
         refused: ORDERED_REFUSES,
         conflicts: NO_CONFLICTS,
+        ...((spec.limits.maxBytes ?? 0) > 0 && { size: { text: explainSize(spec) } }),
         ...(spec.layout?.bySlot && { ranges: { text: EXPLAIN_SLOTS } }),
         ...(keyOrderOf(spec) && {
           ranges: { text: explainRanges(spec, spec.layout!) },

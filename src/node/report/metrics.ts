@@ -35,6 +35,7 @@ export function replicaMetrics(
   gone: LeaderlessTotals,
 ): NodeMetrics {
   const open = replicas.flatMap((replica) => shardStateOf(replica)?.transactions ?? []);
+  const bounds = replicas.flatMap((replica) => shardStateOf(replica)?.bound ?? []);
   const merging = replicas.filter((replica) => replica.kind === "merging");
   const stores = replicas.flatMap((replica) => (replica.kind === "per-key" ? [replica.store] : []));
   const now = new LeaderlessTotals();
@@ -66,6 +67,9 @@ export function replicaMetrics(
       replicas_failed: replicas.filter((replica) => replica.failure !== null).length,
       transactions_prepared: open.reduce((sum, { prepared }) => sum + prepared.size, 0),
       transactions_decided: open.reduce((sum, { committed }) => sum + committed.size, 0),
+      bounded_bytes: bounds.reduce((sum, { size }) => sum + (size?.bytes ?? 0), 0),
+      bounded_limit_bytes: bounds.reduce((sum, { limit }) => sum + limit, 0),
+      replicas_full: bounds.filter(({ isFull }) => isFull).length,
       replicas_merging: merging.length,
       replicas_ready: merging.filter((replica) => replica.isReady).length,
       replicas_standing_in: merging.filter(({ members }) => !members.holders.includes(self)).length,

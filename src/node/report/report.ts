@@ -1,4 +1,5 @@
 /** A node's reports about itself: its status, what keeps it from serving, its peers, and its metrics. */
+import { KeyCounts } from "../../data/engine/key-counts.ts";
 import { PlacementReport } from "../catalog/planner/describe.ts";
 import { isPlanned } from "../catalog/state.ts";
 import { type GroupId, nodeId } from "../../core/ids.ts";
@@ -35,7 +36,13 @@ const NO_USERS: Finding = { problem: "no-users", reason: "the first administrato
 
 export class Report {
   readonly #placement = new PlacementReport();
-  readonly counters = { leaderChanges: 0, framesDropped: 0, snapshotBytes: 0, writesLost: 0 };
+  readonly counters = {
+    leaderChanges: 0,
+    framesDropped: 0,
+    snapshotBytes: 0,
+    writesLost: 0,
+    keys: new KeyCounts(),
+  };
   /** The totals of the replicas that this node has deleted. */
   readonly gone = new LeaderlessTotals();
   readonly #state: Readonly<NodeState>;
@@ -207,6 +214,10 @@ export class Report {
         leader_moves_disk_full_total: totals?.leaderMoves["disk-full"] ?? 0,
         writes_repeated_total: running?.router.repeatedTotal ?? 0,
         requests_forwarded_total: running?.router.forwardedTotal ?? 0,
+        keyspace_hits_total: this.counters.keys.hits,
+        keyspace_misses_total: this.counters.keys.misses,
+        keys_expired_total: this.counters.keys.expired,
+        keys_evicted_total: this.counters.keys.evicted,
         snapshot_bytes_total: this.counters.snapshotBytes,
         peer_frames_dropped_total: this.counters.framesDropped,
         mesh_relayed_total: this.#parts.transport.counters.relayed,

@@ -1,4 +1,5 @@
 /** What `Running` gets from its node. Storage may be closed and opened anew, for example to heal damage. */
+import type { KeyCounts } from "../../data/engine/key-counts.ts";
 import type { DiskError, World } from "../../core/world.ts";
 import type { Replica } from "../replication/replica.ts";
 import type { Catalog } from "../catalog/state.ts";
@@ -39,6 +40,7 @@ export interface RunningHost extends NodeParts, Findings {
     framesDropped: number;
     snapshotBytes: number;
     writesLost: number;
+    readonly keys: KeyCounts;
   };
   /** The routing table of the newest locally known catalog. */
   table(): RoutingTable;

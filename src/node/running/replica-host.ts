@@ -18,6 +18,7 @@ import type { ShardRecords } from "../../io/storage/state/records.ts";
 import { CatalogApplier } from "../catalog/applier.ts";
 import type { CatalogCommand } from "../catalog/commands.ts";
 import { MAX_SKEW_MS } from "../cluster/cluster-clock.ts";
+import { shareOf } from "../eviction/share.ts";
 import { isSealLifted } from "../migration/migrations.ts";
 import { ReplicaSet, type ReplicaSetHost } from "../replica-set.ts";
 import { protocolFrameStart } from "../peers/frames.ts";
@@ -189,6 +190,17 @@ function createApplier(parts: Parts, replicas: ReplicaSet, group: GroupId, recor
         "the log time was ahead of the clock, and is set back",
       ),
     history,
+    counts: parts.counters.keys,
+    wantedBound: () => {
+      const table = parts.table();
+      const keyspace = table.keyspaceOfGroup(group);
+      const shard = table.group(group)?.shard;
+      if (keyspace === undefined || shard === undefined) return null;
+      const { eviction = "noeviction" } = keyspace.limits;
+      return { catalogVersion: table.catalog.version, limit: shareOf(keyspace, shard), policy: eviction };
+    },
+    ask: (call, done) =>
+      requests.askShard(group, call, call.spec.access === "read" ? { consistency: "stale" } : {}, done),
     quarantineGuard: parts.above.quarantineGuard(group),
     onChanges: () => watches.onChanges(group),
     onOpenTransactions: () => parts.above.onOpenTransactions(group),

@@ -384,8 +384,8 @@ export class Running {
     this.#host.requests.ranges.retry();
     this.#host.prefixes.retry();
     this.#ranges.tend();
-    // This catalog may have completed the upgrade that allows setting log times back.
-    this.#tendLogTimes();
+    // This catalog may have completed the upgrade that allows setting log times back, or changed a size limit.
+    this.#tendShards();
     this.#handovers.tend();
     this.#migrations.follow();
   }
@@ -429,7 +429,7 @@ export class Running {
     this.router.sweep();
     this.#host.clusterClock.tend();
     this.#measureRoundTrips();
-    this.#tendLogTimes();
+    this.#tendShards();
     this.space.sweep();
     this.quarantine.sweep();
   }
@@ -467,8 +467,12 @@ export class Running {
     for (const { id } of table().catalog.nodes) if (id !== self && isUp(id)) send(id, encodeLoadFrame(lag));
   }
 
-  #tendLogTimes(): void {
-    for (const replica of this.replicas.all()) shardStateOf(replica)?.followClock();
+  #tendShards(): void {
+    for (const replica of this.replicas.all()) {
+      const shard = shardStateOf(replica);
+      shard?.followClock();
+      shard?.evictor.tend();
+    }
   }
 
   // Reporting -----------------------------------------------------------------------------------------------

@@ -1,6 +1,7 @@
 /**
  * The request schema of POST /v1/admin. It only rejects malformed requests; the node checks their meaning.
  */
+import { EVICTION_POLICIES } from "../../core/eviction.ts";
 import { ACKS, ANSWERS, ORDERINGS, CONFLICTS, ALL_REPLICATIONS } from "../../core/replications.ts";
 import { z } from "zod";
 import { GOSSIP_MODES, STOP_RULES } from "../../core/gossip.ts";
@@ -24,6 +25,8 @@ const someLimits = z.strictObject({
   maxValueBytes: count.exactOptional(),
   maxRangeBytes: count.exactOptional(),
   maxRangeLoad: count.exactOptional(),
+  maxBytes: z.int().min(0).exactOptional(),
+  eviction: z.enum(EVICTION_POLICIES).exactOptional(),
 });
 
 const minInSync = z.union([count, z.literal("majority")]).exactOptional();

@@ -89,6 +89,13 @@ export const METRIC_HELP: Readonly<Record<string, string>> = {
   spans_exported_total: "Spans that the OpenTelemetry collector has accepted.",
   spans_dropped_total:
     "Spans lost because the collector is down, refuses them or is too slow. The log says which.",
+  keyspace_hits_total: "Keys that reads found at the replicas here.",
+  keyspace_misses_total: "Keys that reads did not find at the replicas here.",
+  keys_expired_total: "Keys that the replicas here removed because their time to live ended.",
+  keys_evicted_total: "Keys that the replicas here removed to stay within a size limit.",
+  bounded_bytes: "The size of the replicas here whose keyspaces have a size limit.",
+  bounded_limit_bytes: "The sum of these replicas' shares of their limits.",
+  replicas_full: "Replicas here that are over their size limit and refuse writes.",
   snapshot_bytes_total: "Bytes of snapshots sent to replicas that are new, have moved or are far behind.",
   peer_frames_dropped_total:
     "Messages to other nodes discarded because the send queue was full. Protocols repeat them; steady growth means a slow link or an overloaded node.",

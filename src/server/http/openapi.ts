@@ -112,7 +112,12 @@ const keyspaceInfo = z.looseObject({
   leaderRegion: z.string().optional(),
   regions: z.array(z.string()).optional(),
   readReplicas: z.record(z.string(), z.int()).optional(),
-  limits: z.looseObject({ maxKeyBytes: z.int(), maxValueBytes: z.int() }),
+  limits: z.looseObject({
+    maxKeyBytes: z.int(),
+    maxValueBytes: z.int(),
+    maxBytes: z.int().optional(),
+    eviction: z.string().optional(),
+  }),
   migration: z
     .looseObject({
       from: z.string(),

@@ -347,6 +347,8 @@ export class RespServer implements ConnectionHost {
   }
 
   #sample(): void {
+    // An idle node spends nothing on finding the peak of its memory.
+    if (this.stats.commands !== this.#samples.at(-1)) this.shared.usage.sampleMemory();
     this.#samples.push(this.stats.commands);
     if (this.#samples.length > RATE_SAMPLES) this.#samples.shift();
   }

@@ -124,7 +124,7 @@ describe("COMMAND", () => {
     )) as Wire[][];
     expect(get!.slice(0, 6)).toEqual(["get", 2, ["+readonly"], 1, 1, 1]);
     expect(get).toHaveLength(10);
-    expect(mset!.slice(0, 6)).toEqual(["mset", -3, ["+write"], 1, -1, 2]);
+    expect(mset!.slice(0, 6)).toEqual(["mset", -3, ["+write", "+denyoom"], 1, -1, 2]);
     expect(none).toBeNull();
     expect(hscan!.slice(3, 6)).toEqual([1, 1, 1]);
     const count = await call("COMMAND", "COUNT");

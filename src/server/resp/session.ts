@@ -182,6 +182,8 @@ export interface OrderedCommand extends SessionCommandBase {
   readonly everywhere?: Role;
   /** The databases that it concerns as a whole, if it is sent in `database`. */
   databases?(args: Args, database: number): readonly number[];
+  /** For a subcommand that otherwise replies at once: whether it has to be ordered with these arguments. */
+  takes?(args: Args): boolean;
   /** It may be part of MULTI, and then runs once the transaction has committed. */
   readonly afterCommit?: true;
   /** A read that may come before or after all writes of a MULTI. It runs just before or after the commit. */

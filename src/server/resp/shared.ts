@@ -5,6 +5,7 @@ import { Monitoring } from "./monitoring/monitoring.ts";
 import { Notifications } from "./notifications/notifications.ts";
 import { DEFAULT_OPTIONS, type RespOptions } from "./options.ts";
 import { TrackingTable } from "./tracking/table.ts";
+import { Usage } from "./monitoring/usage.ts";
 import { Monitors } from "./monitoring/monitors.ts";
 import { Failovers } from "./failovers.ts";
 import { ClientPause } from "./pause.ts";
@@ -18,6 +19,7 @@ export class Shared {
   readonly monitoring = new Monitoring();
   readonly monitors = new Monitors();
   readonly notifications: Notifications;
+  readonly usage: Usage;
   readonly tracking: TrackingTable;
   /** Settings of Redis that mean nothing here, as CONFIG SET left them. */
   readonly accepted = new Map<string, string>();
@@ -29,6 +31,7 @@ export class Shared {
     maxTrackingBytes = Infinity,
   ) {
     this.notifications = new Notifications(node, log);
+    this.usage = new Usage(node);
     this.options = { ...DEFAULT_OPTIONS, ...options };
     this.failovers = new Failovers(node, this.options.sentinelName);
     this.load = { underWay: 0, limit: this.options.maxCommandsUnderWay };

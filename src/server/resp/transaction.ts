@@ -1,4 +1,5 @@
 /** The commands queued by MULTI and the keys remembered by WATCH, until EXEC or DISCARD. */
+import { OUT_OF_MEMORY } from "../../data/engine/bound.ts";
 import { Failure, flattened, NULL_ARRAY, type Reply } from "../../core/reply.ts";
 import type { Args, CommandCall } from "../../data/engine/contract.ts";
 import type { WatchedKey } from "../../api/operation.ts";
@@ -19,6 +20,11 @@ import { runsAsScript } from "../../data/engine/scope.ts";
 
 export const EXECABORT = new Failure("EXECABORT Transaction discarded because of previous errors.");
 const WATCH_FAILED = new Failure("EXECABORT Transaction discarded because a WATCH before it had failed.");
+
+const DISCARDED_AS_FULL = new Failure(`EXECABORT Transaction discarded because of: ${OUT_OF_MEMORY.message}`);
+
+const isOutOfMemory = (reply: Reply): boolean =>
+  reply instanceof Failure && reply.message === OUT_OF_MEMORY.message;
 
 /** The keys watched since the last EXEC, DISCARD or UNWATCH. Versions arrive after the WATCH was read. */
 export class Watches {
@@ -187,7 +193,7 @@ export class Transaction {
     runOutside(session, early, () =>
       session.server.node.transaction(calls, watches.keys, options, (reply) => {
         if (Array.isArray(reply)) conclude(reply as readonly Reply[]);
-        else done(reply ?? NULL_ARRAY);
+        else done(isOutOfMemory(reply) ? DISCARDED_AS_FULL : (reply ?? NULL_ARRAY));
       }),
     );
   }

@@ -43,6 +43,8 @@ interface ImmediateSubcommand extends Described {
   /** For administrators of the cluster only. */
   readonly admin?: true;
   run(session: Session, args: Args): Reply;
+  /** Takes the place of `run` for the arguments that it `takes`. In MULTI it runs after the commit. */
+  readonly ordered?: { takes(args: Args): boolean; readonly start: OrderedCommand["run"] };
 }
 
 /** Asks shards or other nodes. It is dispatched as an `OrderedCommand`. */
@@ -69,7 +71,8 @@ export function container(
   const deferred = new Map<string, Command>();
   for (const [name, subcommand] of all) {
     if ("run" in subcommand) immediate.set(name, subcommand);
-    else deferred.set(name, asCommand({ ...facts, name: `${facts.name}|${name}` }, subcommand));
+    const command = asCommand({ ...facts, name: `${facts.name}|${name}` }, subcommand);
+    if (command !== null) deferred.set(name, command);
   }
   return {
     ...facts,
@@ -97,7 +100,18 @@ export function container(
   };
 }
 
-function asCommand(facts: ContainerFacts, subcommand: OrderedSubcommand | DataSubcommand): Command {
+function asCommand(facts: ContainerFacts, subcommand: Subcommand): Command | null {
+  if ("run" in subcommand) {
+    const { ordered, admin, arity, help } = subcommand;
+    if (ordered === undefined) return null;
+    const command = asCommand(facts, {
+      arity,
+      help,
+      start: ordered.start,
+      ...(admin && { everywhere: "admin" }),
+    });
+    return { ...(command as OrderedCommand), afterCommit: true, takes: ordered.takes };
+  }
   if ("spec" in subcommand) {
     const { spec } = subcommand;
     return { kind: "data", name: facts.name, arity: spec.arity, spec, pairs: false };
@@ -115,8 +129,10 @@ function asCommand(facts: ContainerFacts, subcommand: OrderedSubcommand | DataSu
 }
 
 /** Returns the asynchronous subcommand that the first argument names, if any. */
-export const deferredSubcommand = (command: Command, args: Args): Command | undefined =>
-  command.kind === "immediate" ? command.deferred?.get(word(args[0]).toLowerCase()) : undefined;
+export function deferredSubcommand(command: Command, args: Args): Command | undefined {
+  const found = command.kind === "immediate" ? command.deferred?.get(word(args[0]).toLowerCase()) : undefined;
+  return found?.kind === "ordered" && found.takes?.(args.slice(1)) === false ? undefined : found;
+}
 
 function help(name: string, subcommands: ReadonlyMap<string, Subcommand>): Reply {
   const lines = [helpHeading(name)];

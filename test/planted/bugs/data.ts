@@ -7,8 +7,8 @@ export const DATA_BUGS: readonly PlantedBug[] = [
     breaks:
       "A read that meets a value which has expired by its node's clock does not wait until the log says so too.",
     file: "apply.ts",
-    find: `context.early > 0 ? { type: "early", time: context.early } : { type: "done", reply }`,
-    replace: `context.early < 0 ? { type: "early", time: context.early } : { type: "done", reply }`,
+    find: `if (context.early > 0) return { type: "early", time: context.early };`,
+    replace: `if (context.early < 0) return { type: "early", time: context.early };`,
     scenarios: ["expiry"],
   },
   {

@@ -6,10 +6,12 @@ import { ByteReader, ByteWriter } from "../../../core/bytes.ts";
 import { readList } from "../../../core/fields.ts";
 import { Failure } from "../../../core/reply.ts";
 import type { BatchHeader, Transaction } from "../../engine/batch.ts";
+import { OUT_OF_MEMORY } from "../../engine/bound.ts";
 import { claimOf, WHOLE_SHARD } from "../../engine/holds.ts";
 import type { Prepared } from "../../engine/open-transactions.ts";
 import { type AttemptId, type StepOf, VERDICT, type Verdict } from "../../engine/transaction-steps.ts";
 import type { Task } from "../../engine/work.ts";
+import { refusesGrowth } from "../eviction/refusal.ts";
 import { readCall } from "../batch-codec.ts";
 import {
   isAllOrNothing,
@@ -59,6 +61,7 @@ function* add(
   { decider, timeoutMs, claim }: Omit<Prepared, "intent">,
   { conditions, writes }: Intent,
 ): Task<Verdict> {
+  if (refusesGrowth(site.context.shard, part.calls)) return [VERDICT.answered, OUT_OF_MEMORY];
   const calls = [...writes, ...numbered(site, part.calls)];
   const replies = yield* perform({ ...site, conditions }, calls, {
     keeps: false,

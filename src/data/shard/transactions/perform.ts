@@ -7,12 +7,14 @@ import type { LoadedRange, RangeRequest, RecordWriter } from "../../../core/reco
 import { Failure, NULL_ARRAY, type Reply } from "../../../core/reply.ts";
 import { OperationContext } from "../../commands/operation-context.ts";
 import type { BatchHeader, Transaction } from "../../engine/batch.ts";
+import { OUT_OF_MEMORY } from "../../engine/bound.ts";
 import type { CommandCall } from "../../engine/contract.ts";
 import { failureReply, textOfKey } from "../../engine/failures.ts";
 import { isAbsentVersion, keyVersion } from "../../engine/keys.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { TrialRecords } from "../../engine/trial-records.ts";
 import { isWork, PAUSE, PIECE, type Task } from "../../engine/work.ts";
+import { refusesGrowth } from "../eviction/refusal.ts";
 
 export interface TransactionContext {
   readonly records: RecordWriter;
@@ -129,6 +131,7 @@ function* onTrial<T>(task: Task<T>, trial: TrialRecords | null): Task<T> {
 export function* performWhole(site: TransactionContext, transaction: Transaction): Task<Reply> {
   const changed = refuseChanged(site, transaction);
   if (changed !== null) return changed;
+  if (refusesGrowth(site.context.shard, transaction.calls)) return OUT_OF_MEMORY;
   const calls = numbered(site, transaction.calls);
   const stops = isAllOrNothing(transaction);
   if (transaction.mode === "rehearsal") return yield* perform(site, calls, { keeps: false, stops });

@@ -4,6 +4,7 @@ import type { LoadedRange, RangeRequest } from "../../../core/records.ts";
 import type { Reply } from "../../../core/reply.ts";
 import type { Operation } from "../../../data/engine/batch.ts";
 import type { WatchedKey } from "../../../api/operation.ts";
+import type { Bound } from "../../../data/engine/bound.ts";
 import type { Blocker } from "../../../data/engine/holds.ts";
 import type { Prepared } from "../../../data/engine/open-transactions.ts";
 import type { AttemptId } from "../../../data/engine/transaction-steps.ts";
@@ -41,6 +42,8 @@ export interface Applier {
    */
   readonly commandNumber?: number;
   readonly floor?: number;
+  /** Shards only: the size limit. */
+  readonly bound?: Bound | null;
   /** If false, the command and all later ones have to wait (`QuarantineGuard`). */
   admits?(index: LogIndex, command: Uint8Array): boolean;
   /** Starts a committed command, one at a time. `known`: its operations, if this node proposed it. */

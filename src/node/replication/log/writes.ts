@@ -19,6 +19,7 @@ import type { Request } from "../request.ts";
 import { Admission, operationsAfter } from "./admission.ts";
 import type { CommandEntry } from "./apply-queue.ts";
 import { decodeResult, encodeResult, FrontEnd, isBarrier } from "./front-end.ts";
+import { GrowthGate } from "./growth-gate.ts";
 import type { LeaseGate } from "./lease-gate.ts";
 import type { OrderedReplica } from "./ordered-replica.ts";
 import type { Proposals } from "./proposals.ts";
@@ -40,6 +41,7 @@ export class Writes {
   readonly #proposals: Proposals;
   readonly #gate: LeaseGate;
   readonly #admission: Admission;
+  readonly #growth: GrowthGate;
   /** Writes that wait, in order, until this replica leads the protocol generation that it has founded. */
   #inherited: Request[] | null = null;
   /**
@@ -63,6 +65,10 @@ export class Writes {
       ...proposals.batch,
     ];
     this.#admission = new Admission(replica, unapplied, (request) => this.#collect(request));
+    this.#growth = new GrowthGate(
+      () => replica.applier.bound ?? null,
+      (request) => this.#admit(request),
+    );
   }
 
   placeOf(request: Request, canLog: boolean): Place {
@@ -72,7 +78,11 @@ export class Writes {
 
   propose(request: Request): void {
     if (this.#inherited !== null) this.#inherited.push(request);
-    else if (this.frontEnd !== null && !this.#replica.isLeader) this.#collect(request);
+    else if (this.#growth.admits(request)) this.#admit(request);
+  }
+
+  #admit(request: Request): void {
+    if (this.frontEnd !== null && !this.#replica.isLeader) this.#collect(request);
     else this.#admission.take(request);
   }
 
@@ -129,6 +139,7 @@ export class Writes {
   }
 
   endTurn(): void {
+    this.#growth.review();
     this.#admission.endTurn();
     if (!this.#proposals.isBatchEmpty) this.#proposeBatch();
   }
@@ -204,6 +215,7 @@ export class Writes {
     const proposal = entry.request === null ? undefined : this.#proposals.get(entry.request);
     this.#admission.onApplied(proposal?.operations ?? null);
     this.frontEnd?.onApplied();
+    if (this.#growth.holdsWrites) this.#replica.schedule();
     if (entry.frontEnd !== undefined) this.#answerFrontEnd(entry.frontEnd, entry.index, replies);
     if (entry.request === null) return;
     const requests = proposal?.requests ?? [];
@@ -238,7 +250,8 @@ export class Writes {
   }
 
   dismissWaiting(): void {
-    for (const request of this.#admission.takeAll()) request.fail("not-leader", "", this.#replica.leader);
+    for (const request of [...this.#admission.takeAll(), ...this.#growth.takeAll()])
+      request.fail("not-leader", "", this.#replica.leader);
   }
 
   inherit(writes: readonly Request[]): void {
@@ -270,15 +283,16 @@ export class Writes {
   sweep(): void {
     this.#proposals.sweep();
     this.#admission.review();
+    if (this.#growth.holdsWrites) this.#replica.schedule();
   }
 
   /** Takes the writes that were not applied, in order. */
   takeUndone(): readonly Request[] {
-    const writes = [...this.#proposals.takeUndone(), ...this.#admission.takeAll()];
+    const writes = [...this.#proposals.takeUndone(), ...this.#admission.takeAll(), ...this.#growth.takeAll()];
     return writes.sort((a, b) => a.sequence - b.sequence);
   }
 
   takeAll(): readonly Request[] {
-    return [...this.#proposals.takeAll(), ...this.#admission.takeAll()];
+    return [...this.#proposals.takeAll(), ...this.#admission.takeAll(), ...this.#growth.takeAll()];
   }
 }

@@ -1,6 +1,7 @@
 /**
  * The manifest lists the contents of a backup. It is written last, and a backup exists only once it has one.
  */
+import { EVICTION_POLICIES } from "../../../core/eviction.ts";
 import { createHash } from "node:crypto";
 import { z } from "zod";
 import { ACKS, ANSWERS, CONFLICTS, ORDERINGS, REPLICATIONS } from "../../../core/replications.ts";
@@ -27,6 +28,8 @@ export const specSchema = z.object({
     maxValueBytes: count,
     maxRangeBytes: count.exactOptional(),
     maxRangeLoad: count.exactOptional(),
+    maxBytes: z.int().min(0).exactOptional(),
+    eviction: z.enum(EVICTION_POLICIES).exactOptional(),
   }),
   placement: z.enum(PLACEMENTS),
   quorum: z.object({ r: count, w: count, sloppy: z.boolean() }).nullable(),

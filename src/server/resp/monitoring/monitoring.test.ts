@@ -152,9 +152,9 @@ describe("CONFIG SET", () => {
       "hash-max-listpack-entries",
       "64",
     ]);
-    expect(await client.call("CONFIG", "SET", "maxmemory", 0)).toBe("+OK");
-    expect(await client.call("CONFIG", "SET", "maxmemory", "1gb")).toBe(
-      refused("maxmemory", "Kvorum evicts no keys, so a limit would not be kept"),
+    expect(await client.call("CONFIG", "SET", "min-replicas-to-write", 0)).toBe("+OK");
+    expect(await client.call("CONFIG", "SET", "min-replicas-to-write", 1)).toBe(
+      refused("min-replicas-to-write", "every acknowledged write is on the disks of a majority"),
     );
     expect(await client.call("CONFIG", "SET", "databases", 2)).toBe(
       refused("databases", "can't set immutable config"),

@@ -1,4 +1,5 @@
 /** COMMAND: what clients and redis-cli learn about our commands, derived from the commands themselves. */
+import { mayGrow } from "../../../data/engine/bound.ts";
 import { Failure, MapReply, SetReply, Status, type Reply } from "../../../core/reply.ts";
 import type { Args, CommandSpec, KeyFlags } from "../../../data/engine/contract.ts";
 import { compileGlob, refuseGlobs } from "../../../data/engine/glob.ts";
@@ -209,6 +210,7 @@ export function commandsByCategory(commands: CommandCatalog): ReadonlyMap<string
 
 const dataFlags = (spec: CommandSpec): readonly string[] => [
   spec.access === "read" ? "readonly" : "write",
+  ...(mayGrow(spec) ? ["denyoom"] : []),
   ...(hasMovableKeys(spec) ? ["movablekeys"] : []),
 ];
 

@@ -6,8 +6,12 @@ import { SYNTAX_ERROR } from "../../../data/engine/failures.ts";
 import { textOf } from "../failures.ts";
 import type { RespStats } from "../options.ts";
 import type { Session } from "../session.ts";
-import { bulk, container } from "../values.ts";
+import { bulk, container, word } from "../values.ts";
 import { type Parameter, PARAMETERS } from "./parameters.ts";
+import { changeSizeLimit } from "./size-limit.ts";
+
+const namesLimit = (args: Args): boolean =>
+  args.some((arg) => PARAMETERS.get(word(arg).toLowerCase())?.limit !== undefined);
 
 export const CONFIG = container(
   {
@@ -20,22 +24,11 @@ export const CONFIG = container(
     get: {
       arity: -3,
       help: ["GET <pattern> [<pattern> ...]", "Reads settings by name; *, ? and [] are wildcards."],
-      run(session, args) {
-        const refusal = refuseGlobs(args);
-        if (refusal !== null) return refusal;
-        const found = new Map<string, string>();
-        for (const arg of args) {
-          const pattern = textOf(arg).toLowerCase();
-          const exact = PARAMETERS.get(pattern);
-          // A name comes back as it was asked for, as some clients look it up by that.
-          if (exact !== undefined) found.set(textOf(arg), exact.get(session));
-          else if (/[*?[]/.test(pattern)) {
-            const matches = compileGlob(pattern);
-            for (const [name, parameter] of PARAMETERS)
-              if (matches(name)) found.set(name, parameter.get(session));
-          }
-        }
-        return new MapReply(Array.from(found, ([name, value]) => [bulk(name), bulk(value)] as const));
+      run: getParameters,
+      // So that it follows a CONFIG SET of the same pipeline.
+      ordered: {
+        takes: namesLimit,
+        start: (session, args, done, database) => done(getParameters(session, args, database)),
       },
     },
     set: {
@@ -43,9 +36,10 @@ export const CONFIG = container(
       admin: true,
       help: [
         "SET <directive> <value> [<directive> <value> ...]",
-        "Changes settings of this node, until it stops.",
+        "Changes settings of this node until it stops, or the size limit for good.",
       ],
       run: setParameters,
+      ordered: { takes: namesLimit, start: setWithLimit },
     },
     resetstat: {
       arity: 2,
@@ -54,6 +48,7 @@ export const CONFIG = container(
       run({ server: { stats, shared } }) {
         for (const counter of RESET) stats[counter] = 0;
         shared.monitoring.reset();
+        shared.usage.reset();
         return OK;
       },
     },
@@ -80,8 +75,45 @@ const RESET: readonly (keyof RespStats)[] = [
   "bytesOut",
 ];
 
+function getParameters(session: Session, args: Args, database = session.database): Reply {
+  const refusal = refuseGlobs(args);
+  if (refusal !== null) return refusal;
+  const found = new Map<string, string>();
+  for (const arg of args) {
+    const pattern = textOf(arg).toLowerCase();
+    const exact = PARAMETERS.get(pattern);
+    // A name comes back as it was asked for, as some clients look it up by that.
+    if (exact !== undefined) found.set(textOf(arg), exact.get(session, database));
+    else if (/[*?[]/.test(pattern)) {
+      const matches = compileGlob(pattern);
+      for (const [name, parameter] of PARAMETERS)
+        if (matches(name)) found.set(name, parameter.get(session, database));
+    }
+  }
+  return new MapReply(Array.from(found, ([name, value]) => [bulk(name), bulk(value)] as const));
+}
+
 /** Sets all parameters or none. */
 function setParameters(session: Session, args: Args): Reply {
+  const wanted = checked(session, args);
+  if (wanted instanceof Failure) return wanted;
+  for (const [parameter, value] of wanted.values()) parameter.apply(value, session);
+  return OK;
+}
+
+/** The catalog comes first, as only it can still refuse. */
+function setWithLimit(session: Session, args: Args, done: (reply: Reply) => void, database: number): void {
+  const wanted = checked(session, args);
+  if (wanted instanceof Failure) return done(wanted);
+  const limits = [...wanted].filter(([, [parameter]]) => parameter.limit !== undefined);
+  if (limits.length === 0) return done(setParameters(session, args));
+  const change = Object.assign({}, ...limits.map(([, [parameter, value]]) => parameter.limit!(value)));
+  return changeSizeLimit(session, database, change, (problem) =>
+    done(problem === null ? setParameters(session, args) : refused(limits[0]![0], problem)),
+  );
+}
+
+function checked(session: Session, args: Args): ReadonlyMap<string, readonly [Parameter, string]> | Failure {
   if (args.length % 2 !== 0) return SYNTAX_ERROR;
   const wanted = new Map<string, readonly [Parameter, string]>();
   for (let at = 0; at < args.length; at += 2) {
@@ -96,8 +128,7 @@ function setParameters(session: Session, args: Args): Reply {
     const problem = parameter.check(value, session);
     if (problem !== null) return refused(name, problem);
   }
-  for (const [parameter, value] of wanted.values()) parameter.apply(value, session);
-  return OK;
+  return wanted;
 }
 
 const refused = (name: string, why: string): Failure =>

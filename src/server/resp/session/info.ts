@@ -4,6 +4,8 @@ import type { OrderedCommand, ServerContext, Session } from "../session.ts";
 import { textOf } from "../failures.ts";
 import { bulk } from "../values.ts";
 import { type Portion, portionsOf } from "./portions.ts";
+import { systemMemory } from "../monitoring/usage.ts";
+import { askSize, type Occupancy, sizeLimitOf } from "./size-limit.ts";
 import { onShard } from "./shards.ts";
 import { onEach } from "../../../node/calls/on-each.ts";
 import { describeSystem } from "../../../io/world/platform/system.ts";
@@ -13,7 +15,9 @@ import { ALL_DATABASES } from "../databases.ts";
 
 type Fields = readonly (readonly [string, string | number])[];
 
-const SECTIONS: Readonly<Record<string, (server: ServerContext, session: Session) => Fields>> = {
+const SECTIONS: Readonly<
+  Record<string, (server: ServerContext, session: Session, keyspace: Occupancy) => Fields>
+> = {
   server: serverSection,
   clients: clientsSection,
   memory: memorySection,
@@ -47,28 +51,33 @@ export const INFO: OrderedCommand = {
   since: "1.0.0",
   summary: "Reports this node's state and counters",
   flags: ["loading", "stale"],
-  run(session, args, done) {
+  run(session, args, done, database) {
     const { server } = session;
     const wanted = new Set(args.map((arg) => textOf(arg).toLowerCase()));
     const everything = [...wanted].some((name) => ALL.has(name));
     const usual = everything || wanted.size === 0 || wanted.has("default");
     const isWanted = (name: string): boolean =>
       wanted.has(name) || (ON_DEMAND.has(name) ? everything : usual);
-    const texts = Object.entries(SECTIONS)
-      .filter(([name]) => isWanted(name))
-      .map(([name, fields]) => section(name, fields(server, session)));
-    const finish = (): void => done(bulk(texts.join("\r\n")));
-    if (!isWanted(KEYSPACE)) {
-      finish();
-      return;
-    }
-    estimateKeys(session, (counts) => {
-      const fields = counts.flatMap(
-        (keys, database): Fields => (keys > 0 ? [[`db${database}`, `keys=${keys},expires=0,avg_ttl=0`]] : []),
-      );
-      texts.push(section(KEYSPACE, fields));
-      finish();
-    });
+    const report = (keyspace: Occupancy): void => {
+      const texts = Object.entries(SECTIONS)
+        .filter(([name]) => isWanted(name))
+        .map(([name, fields]) => section(name, fields(server, session, keyspace)));
+      const finish = (): void => done(bulk(texts.join("\r\n")));
+      if (!isWanted(KEYSPACE)) {
+        finish();
+        return;
+      }
+      estimateKeys(session, (counts) => {
+        const fields = counts.flatMap(
+          (keys, database): Fields =>
+            keys > 0 ? [[`db${database}`, `keys=${keys},expires=0,avg_ttl=0`]] : [],
+        );
+        texts.push(section(KEYSPACE, fields));
+        finish();
+      });
+    };
+    if (isWanted("memory")) askSize(session, database, report);
+    else report({ ...sizeLimitOf(session, database), size: null });
   },
 };
 
@@ -135,18 +144,27 @@ function clientsSection({ clients, stats, options, cursors }: ServerContext): Fi
   ];
 }
 
-function memorySection(server: ServerContext): Fields {
-  const { heapUsed, external, rss } = process.memoryUsage();
-  const used = heapUsed + external;
+/** Dashboards divide `used_memory` by `maxmemory`, so under a limit it is the size that the limit counts. */
+function memorySection(server: ServerContext, _session: Session, keyspace: Occupancy): Fields {
+  const memory = server.shared.usage.sampleMemory();
+  const { used, peak } = keyspace.size ?? memory;
+  const { maxBytes, eviction } = keyspace;
+  const inBytes = (name: string, bytes: number): Fields => [
+    [name, bytes],
+    [`${name}_human`, human(bytes)],
+  ];
   return [
-    ["used_memory", used],
-    ["used_memory_human", human(used)],
-    ["used_memory_rss", rss],
-    ["used_memory_rss_human", human(rss)],
-    ["maxmemory", 0],
-    ["maxmemory_human", "0B"],
-    ["maxmemory_policy", "noeviction"],
-    ["mem_fragmentation_ratio", (rss / used).toFixed(2)],
+    ...inBytes("used_memory", used),
+    ...inBytes("used_memory_rss", memory.rss),
+    ...inBytes("used_memory_peak", peak),
+    ["used_memory_peak_perc", `${(peak === 0 ? 100 : (100 * used) / peak).toFixed(2)}%`],
+    ...inBytes("total_system_memory", systemMemory()),
+    ...inBytes("maxmemory", maxBytes),
+    ["maxmemory_policy", eviction],
+    ["mem_fragmentation_ratio", (memory.rss / memory.used).toFixed(2)],
+    ["mem_fragmentation_bytes", memory.rss - memory.used],
+    ["mem_clients_normal", server.stats.bufferedBytes],
+    ["heap_bytes", memory.used],
     ["overlay_bytes", server.node.status().storage.overlayBytes],
   ];
 }
@@ -194,7 +212,7 @@ function statsSection({ node, clients, shared, stats, commandsPerSecond }: Serve
     ["total_error_replies", stats.errors],
     ["redirects", stats.redirects],
     ["protocol_errors", stats.protocolErrors],
-    ["evicted_keys", 0],
+    ...shared.usage.keyCounts(),
     ["evicted_clients", stats.slowClientsClosed],
     ["pubsub_channels", channels],
     ["pubsub_patterns", patterns],

@@ -2,16 +2,20 @@
  * The parameters of CONFIG. Some reflect this node, and some of those can be changed. Parameters with no
  * meaning here are accepted and echoed if ignoring them is harmless, and otherwise rejected with the reason.
  */
+import { EVICTION_POLICIES, evictionPolicyNamed } from "../../../core/eviction.ts";
 import { canonicalFlags, UNKNOWN_CLASS } from "../notifications/flags.ts";
 import type { RespOptions } from "../options.ts";
 import type { Session } from "../session.ts";
 import { DATABASES } from "../../../core/databases.ts";
+import { type SizeLimit, sizeLimitOf } from "./size-limit.ts";
 
 export interface Parameter {
-  get(session: Session): string;
+  get(session: Session, database?: number): string;
   /** Returns null if the value is accepted, so that `apply` can set it; otherwise the reason. */
   check(value: string, session: Session): string | null;
   apply(value: string, session: Session): void;
+  /** Set for a parameter that the catalog stores: the change that an accepted value asks for. */
+  limit?(value: string): Partial<SizeLimit>;
 }
 
 const UNLIMITED = Number.MAX_SAFE_INTEGER;
@@ -93,7 +97,6 @@ function fixed(
 }
 
 const DURABLE = "every acknowledged write is on the disks of a majority";
-const NO_EVICTION = "Kvorum evicts no keys, so a limit would not be kept";
 const USERS = "create users with: kvorum user add";
 
 const KNOWN: Readonly<Record<string, Parameter>> = {
@@ -111,9 +114,22 @@ const KNOWN: Readonly<Record<string, Parameter>> = {
   databases: fixed(String(DATABASES)),
   "io-threads": fixed("1"),
   maxclients: option("maxConnections", [1, 4_294_967_295]),
-  maxmemory: fixed("0", NO_EVICTION),
-  "maxmemory-clients": fixed("0", NO_EVICTION),
-  "maxmemory-policy": fixed("noeviction", NO_EVICTION),
+  maxmemory: {
+    get: (session, database = 0) => String(sizeLimitOf(session, database).maxBytes),
+    check: (value) => (Number.isSafeInteger(parseBytes(value)) ? null : "argument must be a memory value"),
+    apply: () => undefined,
+    limit: (value) => ({ maxBytes: parseBytes(value)! }),
+  },
+  "maxmemory-clients": fixed("0", "clients' buffers are bounded when a node starts: see kvorum serve --help"),
+  "maxmemory-policy": {
+    get: (session, database = 0) => sizeLimitOf(session, database).eviction,
+    check: (value) =>
+      evictionPolicyNamed(value.toLowerCase()) === undefined
+        ? `argument(s) must be one of the following: ${EVICTION_POLICIES.join(", ")}`
+        : null,
+    apply: () => undefined,
+    limit: (value) => ({ eviction: evictionPolicyNamed(value.toLowerCase())! }),
+  },
   "min-replicas-to-write": fixed("0", DURABLE),
   "notify-keyspace-events": {
     get: ({ server }) => server.shared.notifications.flags,

@@ -1,0 +1,37 @@
+/** Counts what happens to keys, for INFO and metrics. The replicas of a node share the counters. */
+import { binaryString } from "../../core/bytes.ts";
+import type { Args, CommandSpec } from "./contract.ts";
+import type { ShardContext } from "./shard-state.ts";
+
+export class KeyCounts {
+  hits = 0;
+  misses = 0;
+  expired = 0;
+  evicted = 0;
+}
+
+/** As in Redis, asking about a key is no use of it. */
+const ONLY_ASK: ReadonlySet<string> = new Set(
+  "exists type ttl pttl expiretime pexpiretime object".split(" "),
+);
+
+/** The internal reads with which the typed client and HTTP fetch a value. */
+const FETCH: ReadonlySet<string> = new Set([".entry", ".versioned"]);
+
+/** Records the hits, misses and uses of a command that has just run, if it is a client's read. */
+export function countRead(spec: CommandSpec, args: Args, context: ShardContext): void {
+  if (spec.access !== "read" || (spec.name.startsWith(".") && !FETCH.has(spec.name))) return;
+  const { shard } = context;
+  const keys = spec.keys(args);
+  // A command may look a key up more than once.
+  const misses = Math.min(context.misses, keys.length);
+  shard.counts.misses += misses;
+  shard.counts.hits += keys.length - misses;
+  const isTracked = shard.bound?.tracksUses === true || spec.name === "touch";
+  if (!isTracked || misses === keys.length || ONLY_ASK.has(spec.name)) return;
+  for (const at of keys) {
+    const key = binaryString(args[at]!);
+    shard.noteUse(key, context.clock);
+    if (context.meter.isOutsideLog && shard.bound?.size && shard.bound.tracksUses) shard.onServed?.(key);
+  }
+}

@@ -1,0 +1,86 @@
+/** Lists the keys that may be evicted, page by page, each with a score: the lowest should go first. */
+import { binaryBytes } from "../../../core/bytes.ts";
+import {
+  EVICTION_VERSION,
+  type EvictionPolicy,
+  isByFrequency,
+  isByUse,
+  isVolatile,
+} from "../../../core/eviction.ts";
+import { Double } from "../../../core/reply.ts";
+import { keyArg } from "../../engine/arguments.ts";
+import type { CommandSpec } from "../../engine/contract.ts";
+import { noKeys, readCommand } from "../../engine/define.ts";
+import { NOTHING_TO_LOAD } from "../../engine/elements.ts";
+import { expireAt, type Header, headerVersion, splitExpiryId } from "../../engine/header.ts";
+import { unusedFrequency } from "../../engine/key-uses.ts";
+import type { ShardContext, ShardState } from "../../engine/shard-state.ts";
+
+export const CANDIDATES_PER_PAGE = 1000;
+const PAGE_BYTES = 4 * 1024 * 1024;
+
+/** `next` is null behind the last page. `inUse` counts the keys that may be evicted later. */
+export type CandidatePage = readonly [
+  next: Uint8Array | null,
+  inUse: number,
+  candidates: readonly (readonly [key: Uint8Array, version: number, score: Double])[],
+];
+
+/** Whether a transaction holds the key, or it is on its way to another shard or keyspace. */
+export const isInUse = ({ ownership, prefixes, transactions }: ShardState, key: string): boolean =>
+  ownership?.takesWrites(key) === false ||
+  prefixes?.stateOfId(key) !== undefined ||
+  transactions.holds.holderOf(key) !== undefined;
+
+function scoreOf(policy: EvictionPolicy, key: string, header: Header, context: ShardContext): number {
+  if (policy === "volatile-ttl") return expireAt(header);
+  if (!isByUse(policy)) return context.random();
+  const { shard, clock } = context;
+  const version = headerVersion(header);
+  const use = shard.uses.of(key, clock);
+  const order = Math.max(version, use?.order ?? 0);
+  if (!isByFrequency(policy)) return order;
+  const frequency = use?.frequency ?? unusedFrequency(clock - shard.timeline.timeOf(version));
+  // Among equally frequent keys, the least recently used goes first.
+  return frequency + 1 / (2 + Math.max(0, shard.version - order));
+}
+
+/** `from`: an id of the key space or, under a volatile policy, of the expiry index. */
+export const candidatesCommand: CommandSpec = readCommand({
+  id: 815,
+  name: ".candidates",
+  cost: { work: "page", written: "nothing", reply: "values" },
+  arity: 2,
+  keys: noKeys,
+  peerVersion: EVICTION_VERSION,
+  ranges(_records, args, { shard: { bound, keySpace, expirySpace } }) {
+    if (bound === null) return NOTHING_TO_LOAD;
+    const space = isVolatile(bound.policy) ? expirySpace : keySpace;
+    return [{ space, from: keyArg(args, 0), limit: CANDIDATES_PER_PAGE, bytes: PAGE_BYTES }];
+  },
+  run(records, _args, context): CandidatePage {
+    const { shard, loaded } = context;
+    const { bound } = shard;
+    if (bound === null || loaded[0] === undefined) return [null, 0, []];
+    const { entries, more } = loaded[0];
+    const isIndex = isVolatile(bound.policy);
+    const candidates: CandidatePage[2][number][] = [];
+    let inUse = 0;
+    let bytes = 0;
+    for (const { id, value } of entries) {
+      if (bytes > PAGE_BYTES) return [binaryBytes(id), inUse, candidates];
+      const key = isIndex ? splitExpiryId(id).key : id;
+      const header = isIndex ? records.get(shard.keySpace, key) : value;
+      if (isIndex) bytes += header?.length ?? 0;
+      if (header === undefined || !bound.mayEvict(key, header)) continue;
+      if (isInUse(shard, key)) inUse++;
+      else
+        candidates.push([
+          binaryBytes(key),
+          headerVersion(header),
+          new Double(scoreOf(bound.policy, key, header, context)),
+        ]);
+    }
+    return [more ? binaryBytes(`${entries.at(-1)!.id}\0`) : null, inUse, candidates];
+  },
+});

@@ -1,0 +1,132 @@
+import { expect, test } from "vitest";
+import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
+import { binaryBytes } from "../../core/bytes.ts";
+import { Double } from "../../core/reply.ts";
+import { PEER_VERSION } from "../../core/world.ts";
+import { type Asked, Story } from "../../sim/stories.testkit.ts";
+import { Victims } from "./victims.ts";
+
+const VALUE = "x".repeat(1000);
+const LIMIT = 100_000;
+
+function cache(spec: Partial<KeyspaceDeclaration>): Story {
+  const story = new Story({ defaultShards: 1, peerVersion: PEER_VERSION });
+  story.until("the upgrade", () => story.host("n1").node!.clusterVersion === PEER_VERSION);
+  story.createKeyspace({
+    name: "c",
+    shards: 1,
+    limits: { maxBytes: LIMIT, eviction: "allkeys-lru" },
+    ...spec,
+  });
+  story.pass(500);
+  return story;
+}
+
+const sizes = (story: Story): number[] =>
+  story.cluster.hosts.flatMap(({ node }) => node?.metrics().gauges["bounded_bytes"] ?? []);
+
+const fill = (story: Story, host: string, from: number, length: number): Asked[] =>
+  Array.from({ length }, (_, at) => story.ask(host, `set c:${from + at} ${VALUE}`));
+
+test.each(["raft", "primary", "chain", "active"] as const)(
+  "%s keeps the limit under a burst of writes",
+  (replication) => {
+    const story = cache({ replication });
+    const asked = fill(story, "n2", 0, 500);
+    let most = 0;
+    for (let left = 5000; left > 0 && !asked.at(-1)!.done; left--) {
+      story.pass(1);
+      most = Math.max(most, ...sizes(story));
+    }
+    expect(new Set(story.answers(asked))).toEqual(new Set(["OK"]));
+    // A front end of `active` may have its answers before its own state shows the writes.
+    expect(most).toBeLessThan(LIMIT + (replication === "active" ? 2 : 1) * 17_000);
+    story.pass(200);
+    expect(sizes(story).filter((size) => size > 0.95 * LIMIT && size <= LIMIT)).toHaveLength(3);
+    expect([story.do("n1", "exists c:0"), story.do("n1", "exists c:499")]).toEqual([0, 1]);
+  },
+);
+
+test("keys that are read at a follower survive, also a failover, and the replicas stay equal", () => {
+  const story = cache({});
+  const leader = story.leaderOf("c:a");
+  const [reader, writer] = story.othersThan(leader).map(({ name }) => name) as [string, string];
+  story.do(writer, "sadd c:hot m");
+  for (let round = 0; round < 12; round++) {
+    const asked = fill(story, writer, round * 30, 30);
+    if (round === 6) leader.crash();
+    expect(new Set(story.answers(asked))).toEqual(new Set(["OK"]));
+    expect(story.do(reader, "scard c:hot")).toBe(1);
+    story.pass(200);
+  }
+  leader.start();
+  story.ready();
+  story.pass(1000);
+  const [first, ...others] = sizes(story);
+  expect([first! <= LIMIT, others]).toEqual([true, [first, first]]);
+  const keys = Array.from({ length: 360 }, (_, at) => `c:${at}`).join(" ");
+  const seen = story.cluster.hosts.map(({ name }) =>
+    story.do(name, `mget ${keys}`, { consistency: "stale" }),
+  );
+  expect(seen).toEqual([seen[0], seen[0], seen[0]]);
+});
+
+test("a limit counts older data, follows resharding, and refuses across shards as a whole", () => {
+  const story = cache({ limits: {} });
+  story.answers(fill(story, "n1", 0, 80));
+  const alter = (change: object): unknown =>
+    story.admin("n1", { type: "keyspace-alter", name: "c", limits: {}, ...change }).ok;
+  alter({ limits: { maxBytes: 2 * LIMIT, eviction: "allkeys-random" } });
+  story.pass(200);
+  const before = sizes(story);
+  expect(before[0]).toBeGreaterThan(80_000);
+  expect(alter({ shards: 3 })).toBe(true);
+  story.until("the end of resharding", () =>
+    story.statusOf("n1").keyspaces.every(({ resharding }) => !resharding),
+  );
+  story.pass(500);
+  expect(sizes(story)).toEqual(before);
+  expect(story.host("n1").node!.metrics().gauges["bounded_limit_bytes"]).toBeLessThan(2 * LIMIT + 4);
+  alter({ limits: { maxBytes: 1000, eviction: "volatile-ttl" } });
+  story.pass(200);
+  for (const keys of ["plain 1 c:0 1", "c:0 1 plain 1"])
+    expect(story.do("n2", `mset ${keys}`)).toMatch(/^OOM /);
+  expect([story.do("n2", "get plain"), story.do("n2", "del c:0")]).toEqual([null, 1]);
+});
+
+test("a keyspace far over a lowered limit takes writes while it shrinks", () => {
+  const story = cache({ limits: { maxBytes: 100 * LIMIT, eviction: "allkeys-lru" } });
+  story.answers(fill(story, "n1", 0, 600));
+  story.admin("n1", { type: "keyspace-alter", name: "c", limits: { maxBytes: 1 } });
+  const { name, node } = story.leaderOf("c:a");
+  const size = (): number => node!.metrics().gauges["bounded_bytes"]!;
+  story.until("eviction", () => size() < 5 * LIMIT);
+  expect(story.answers(fill(story, name, 600, 1))).toEqual(["OK"]);
+  expect(size()).toBeGreaterThan(LIMIT / 5);
+  story.until("an empty keyspace", () => size() === 0);
+});
+
+test("keyspaces that cannot keep a limit say why", () => {
+  const story = cache({});
+  const limits = { maxBytes: LIMIT };
+  const refusalOf = (spec: Partial<KeyspaceDeclaration>): unknown =>
+    story.admin("n1", { type: "keyspace-create", spec: { name: "d", limits, ...spec } });
+  for (const replication of ["gossip", "quorum", "paxos"] as const)
+    expect(refusalOf({ replication })).toMatchObject({ message: expect.stringContaining("need a log") });
+  expect(refusalOf({ placement: "range" })).toMatchObject({ message: expect.stringContaining("evenly") });
+  const migration = story.admin("n1", { type: "migration-start", name: "c", to: { replication: "gossip" } });
+  expect(migration).toMatchObject({ message: expect.stringContaining("keeps no size limit") });
+});
+
+test("in a large shard, a window of recently used keys gives up few of them", () => {
+  const victims = new Victims(false);
+  const chosenFrom = (lowest: number): number => {
+    const page = Array.from(
+      { length: 100 },
+      (_, at) => [binaryBytes("k"), 1, new Double(lowest + at)] as const,
+    );
+    for (let left = 8; left > 0; left--) victims.add([binaryBytes("next"), 0, page], 1, 100_000);
+    return victims.chosen.length;
+  };
+  expect([chosenFrom(0), chosenFrom(1000)]).toEqual([200, 25]);
+});
