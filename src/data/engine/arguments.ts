@@ -4,6 +4,7 @@ import { Failure } from "../../core/reply.ts";
 import type { Args } from "./contract.ts";
 import { NOT_AN_INTEGER, NOT_POSITIVE, outsideRange } from "./failures.ts";
 import { clampToSafe, LONG_MAX, LONG_MIN, parseInteger, type Int } from "./numbers.ts";
+import { idOf } from "./record-ids.ts";
 
 /** Longer than any option's name. */
 const MAX_OPTION_BYTES = 16;
@@ -30,7 +31,7 @@ export function* optionsIn(
 
 /** The argument as a key, member or field. */
 export function keyArg(args: Args, index: number): string {
-  return binaryString(args[index]!);
+  return idOf(args[index]!);
 }
 
 export function integerArg(arg: Uint8Array): Int | Failure {

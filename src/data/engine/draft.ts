@@ -85,17 +85,3 @@ export class Draft {
 }
 
 const bytesOf = (value: Value): Uint8Array => (value instanceof Uint8Array ? value : value.encode());
-
-/** A letter and 48 bits, as one flat string. */
-export function numberedId(letter: string, number: number): string {
-  const high = Math.floor(number / 0x1_0000_0000);
-  return String.fromCharCode(
-    letter.charCodeAt(0),
-    high >>> 8,
-    high & 0xff,
-    number >>> 24,
-    (number >>> 16) & 0xff,
-    (number >>> 8) & 0xff,
-    number & 0xff,
-  );
-}

@@ -5,6 +5,7 @@
  */
 import { ALL_TYPES, type NamedType, type TypeName, TYPES } from "../../api/types/table.ts";
 import { readU64, writeU64 } from "../../core/big-endian.ts";
+import { elementSpaceOf } from "./record-ids.ts";
 import { allocate, restOf } from "./slab.ts";
 
 /** A string is its header alone. All other types are collections, which have their own element space. */
@@ -75,17 +76,7 @@ export function elementCount(header: Header): number {
 
 /** The space of the collection's elements. */
 export function elementSpace(header: Header): string {
-  const at = bodyOffset(header);
-  return `e${String.fromCharCode(
-    header[at]!,
-    header[at + 1]!,
-    header[at + 2]!,
-    header[at + 3]!,
-    header[at + 4]!,
-    header[at + 5]!,
-    header[at + 6]!,
-    header[at + 7]!,
-  )}`;
+  return elementSpaceOf(readU64(header, bodyOffset(header)));
 }
 
 /** A header with room for `bodyLength` bytes behind it, which the caller fills in from `bodyOffset` on. */
@@ -173,7 +164,7 @@ export function expirySpaceOf(epoch: number): string {
 
 /** The space of the elements of the collection that the command with this version creates. */
 export function newElementSpace(version: number): string {
-  return `e${u64(version)}`;
+  return elementSpaceOf(version);
 }
 
 /** Ids of the expiry space sort by time. */

@@ -42,6 +42,10 @@ export function isWork(result: Reply | Work): result is Work {
   return result instanceof AnyGenerator;
 }
 
+export function isTask(started: Reply | Task<Reply>): started is Task<Reply> {
+  return started instanceof AnyGenerator;
+}
+
 /** Elements between two pauses. Each may have to be read from the store: some milliseconds. */
 export const PIECE = 1000;
 

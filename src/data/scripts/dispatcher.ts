@@ -1,5 +1,4 @@
 /** Implements `redis.call`: finds the command, checks it against the script's scope, and starts it. */
-import { binaryBytes } from "../../core/bytes.ts";
 import { Failure, flattened, type Reply } from "../../core/reply.ts";
 import { admitsArguments, optionName } from "../engine/arguments.ts";
 import { mayGrow, OUT_OF_MEMORY } from "../engine/bound.ts";
@@ -13,6 +12,7 @@ import type { Protocol } from "./conversions.ts";
 import { REDIS_8_VERSION } from "../engine/redis-8.ts";
 import { MAX_OUTPUT_BYTES, ScriptLimit, SCRIPTS_VERSION } from "./limits.ts";
 import { NOT_FOR_SCRIPTS, type Server, SERVER_COMMANDS, type ServerCommand } from "./server-commands.ts";
+import { argumentOf, commandName } from "./words.ts";
 import type { Workspace } from "./workspace.ts";
 import { databaseOfKeyspace } from "../../core/databases.ts";
 import { copyWithin } from "../commands/copy.ts";
@@ -50,7 +50,6 @@ const BLOCKING_POPS: ReadonlySet<string> = new Set([
 
 /** A message is as much work for the node that sends it. */
 const ACCESSES_PER_MESSAGE = 50;
-const MAX_NAME_BYTES = 32;
 
 export class Dispatcher implements Server {
   readonly records: Workspace;
@@ -128,9 +127,9 @@ export class Dispatcher implements Server {
       const word = words[i];
       const text = typeof word === "number" ? formatNumber(word, 17) : word;
       if (typeof text !== "string") return BAD_WORD;
-      if (i === 0) name = text.slice(0, MAX_NAME_BYTES).toLowerCase();
+      if (i === 0) name = commandName(text);
       else if (text.length > this.records.conditions.maxValueBytes) return VALUE_TOO_LARGE;
-      else args.push(binaryBytes(text));
+      else args.push(argumentOf(text));
     }
     const command = SERVER_COMMANDS.get(name) ?? this.#dataCommand(name, args);
     if (command instanceof Failure) return command;

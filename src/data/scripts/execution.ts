@@ -32,7 +32,7 @@ import {
   type Value,
 } from "../lua/index.ts";
 import type { Args } from "../engine/contract.ts";
-import { type LoadStep, PAUSE, type PauseStep, type Task } from "../engine/work.ts";
+import { isTask, type LoadStep, PAUSE, type PauseStep, type Task } from "../engine/work.ts";
 import { luaString, messageOf, type Protocol, toReply } from "./conversions.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import {
@@ -95,9 +95,6 @@ class Suspension {
     }
   }
 }
-
-const isTask = (started: Reply | Task<Reply>): started is Task<Reply> =>
-  typeof started === "object" && started !== null && "next" in started;
 
 const running: { caller: Caller | null } = { caller: null };
 const REDIS_FIELDS = redisFields(() => running.caller!);

@@ -22,6 +22,7 @@ const TWO_32 = 0x1_0000_0000;
 /** Most copies of a branch are garbage a moment later: a leaf that stays should not keep them alive. */
 const leafSlabs = new Slabs(32 * 1024);
 const branchSlabs = new Slabs(64 * 1024);
+const partSlabs = new Slabs(8 * 1024);
 
 const EMPTY_LEAF = new Uint8Array(ENDS_AT);
 const EMPTY_BRANCH = new Uint8Array(ENDS_AT).fill(1, 0, 1);
@@ -236,8 +237,9 @@ export class Page {
 
   #part(from: number, to: number): Uint8Array {
     const { bytes } = this;
-    return this.#copied
-      ? bytes.slice(from, to)
-      : new Uint8Array(bytes.buffer, bytes.byteOffset + from, to - from);
+    if (!this.#copied) return new Uint8Array(bytes.buffer, bytes.byteOffset + from, to - from);
+    const part = partSlabs.take(to - from);
+    for (let at = from; at < to; at++) part[at - from] = bytes[at]!;
+    return part;
   }
 }

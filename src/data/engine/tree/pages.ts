@@ -1,7 +1,8 @@
 /** One command's view of a tree's records: its pages, and the keys and values too long to store inline. */
 import { invariant } from "../../../core/assert.ts";
-import { type Draft, numberedId } from "../draft.ts";
+import type { Draft } from "../draft.ts";
 import { copyOf } from "../header.ts";
+import { numberedId } from "../record-ids.ts";
 import { allocate } from "../slab.ts";
 import {
   compareBytes,
@@ -133,9 +134,6 @@ export class Pages {
   }
 
   #id(number: number): string {
-    const name = this.#name;
-    return name.length === 1
-      ? numberedId(name, number)
-      : name.slice(0, -1) + numberedId(name.slice(-1), number);
+    return numberedId(this.#name, number);
   }
 }

@@ -1,6 +1,5 @@
 /** A list is one tree without keys (../../engine/tree/RECORDS.md), named `l`, in its key's element space. */
 import { TYPES } from "../../../api/types/table.ts";
-import { binaryString } from "../../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Failure } from "../../../core/reply.ts";
 import type { Draft } from "../../engine/draft.ts";
@@ -8,6 +7,7 @@ import { draftOf, findCollection, MAX_ELEMENTS } from "../../engine/elements.ts"
 import { COUNT_TOO_LARGE } from "../../engine/failures.ts";
 import type { Header } from "../../engine/header.ts";
 import { findKeyToWrite, storeCollection } from "../../engine/keys.ts";
+import { idOf } from "../../engine/record-ids.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { Tree } from "../../engine/tree/tree.ts";
 import { endsPiece, isPieceFull, PIECE, type Work } from "../../engine/work.ts";
@@ -90,7 +90,7 @@ export class List {
 
 /** A missing key is an empty list. */
 export function openList(records: RecordReader, context: ShardContext, key: Uint8Array): List | Failure {
-  const name = binaryString(key);
+  const name = idOf(key);
   const header = findCollection(records, context, name, LIST);
   return header instanceof Failure ? header : new List(records, context, name, header);
 }

@@ -8,7 +8,7 @@ import { invariant } from "../../../core/assert.ts";
 import { ByteReader, CodecError } from "../../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import type { Draft } from "../../engine/draft.ts";
-import { numberedId } from "../../engine/draft.ts";
+import { numberedId } from "../../engine/record-ids.ts";
 import { draftOf } from "../../engine/elements.ts";
 import { type Header, withCount } from "../../engine/header.ts";
 import { findKeyToWrite, storeCollection, storeKeyQuietly } from "../../engine/keys.ts";

@@ -6,7 +6,7 @@ import type { Reply } from "../../../core/reply.ts";
 import { type ArgumentReader, noWords, shown } from "../../engine/argument-reader.ts";
 import { optionName } from "../../engine/arguments.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
-import { numberedId } from "../../engine/draft.ts";
+import { numberedId } from "../../engine/record-ids.ts";
 import { copyOf } from "../../engine/header.ts";
 import { refuse } from "../../engine/refusal.ts";
 import { mapOf } from "../../engine/replies.ts";

@@ -15,6 +15,7 @@ import {
   storeCollection,
   storeKey,
 } from "../../engine/keys.ts";
+import { idOf } from "../../engine/record-ids.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import type { Cursor } from "../../engine/tree/cursor.ts";
 import { compareBytes } from "../../engine/tree/page.ts";
@@ -31,7 +32,7 @@ export const MEMBER = "m";
 /** Limit on the bytes of the members that one command reads. */
 const MAX_BYTES = 64 * 1024 * 1024;
 
-const idOf = (member: Uint8Array): string => MEMBER + binaryString(member);
+const memberId = (member: Uint8Array): string => MEMBER + binaryString(member);
 const scoreAt = ({ page, index }: Cursor): number => decodeScore(page.bytes, page.keyStart(index));
 const entryAt = (at: Cursor): Scored => ({ member: at.key(SCORE_BYTES), score: scoreAt(at) });
 
@@ -64,7 +65,7 @@ export class SortedSet implements Ranked {
 
   score(member: Uint8Array): number | undefined {
     if (this.#indexed) {
-      const record = this.#draft.find(idOf(member));
+      const record = this.#draft.find(memberId(member));
       return record && decodeScore(record);
     }
     charge(1);
@@ -133,12 +134,12 @@ export class SortedSet implements Ranked {
     if (old !== undefined) this.#tree.delete(encodeScore(old, member));
     this.#tree.set(encodeScore(score, member), EMPTY);
     if (this.#indexed) {
-      if (old === undefined) this.#draft.create(idOf(member), encodeScore(score));
-      else this.#draft.update(idOf(member), encodeScore(score));
+      if (old === undefined) this.#draft.create(memberId(member), encodeScore(score));
+      else this.#draft.update(memberId(member), encodeScore(score));
     } else if (this.#draft.size > 1) {
       this.#indexed = true;
       for (const at = this.#tree.at(0); at.valid; at.move(1))
-        this.#draft.create(idOf(at.key(SCORE_BYTES)), encodeScore(scoreAt(at)));
+        this.#draft.create(memberId(at.key(SCORE_BYTES)), encodeScore(scoreAt(at)));
     }
   }
 
@@ -146,7 +147,7 @@ export class SortedSet implements Ranked {
     const score = this.score(member);
     if (score === undefined) return false;
     this.#tree.delete(encodeScore(score, member));
-    if (this.#indexed) this.#draft.delete(idOf(member));
+    if (this.#indexed) this.#draft.delete(memberId(member));
     return true;
   }
 
@@ -155,7 +156,7 @@ export class SortedSet implements Ranked {
     // Dropping the space takes constant time.
     this.#cleared = span.count === this.size && span.count > PIECE;
     if (this.#cleared) return;
-    if (this.#indexed) yield* this.visit(span, false, ({ member }) => this.#draft.delete(idOf(member)));
+    if (this.#indexed) yield* this.visit(span, false, ({ member }) => this.#draft.delete(memberId(member)));
     yield* this.#tree.removeInPieces(span.from, span.count);
   }
 
@@ -163,7 +164,7 @@ export class SortedSet implements Ranked {
   *save(records: RecordWriter, context: ShardContext, keyBytes: Uint8Array): Work<void> {
     const { header } = this;
     const draft = this.#draft;
-    const key = binaryString(keyBytes);
+    const key = idOf(keyBytes);
     if (this.#cleared) return removeKey(records, context, key, header!);
     if (!draft.changed) return;
     yield* draft.writeInPieces(records);
@@ -200,7 +201,7 @@ export function openSortedSet(
   context: ShardContext,
   key: Uint8Array,
 ): SortedSet | Failure {
-  const header = findCollection(records, context, binaryString(key), SORTED_SET);
+  const header = findCollection(records, context, idOf(key), SORTED_SET);
   return header instanceof Failure ? header : new SortedSet(records, context, header);
 }
 
@@ -212,7 +213,7 @@ export function* replaceBySortedSet(
   entries: readonly Scored[],
 ): Work<number> {
   if (entries.length === 0) {
-    clearKey(records, context, binaryString(key));
+    clearKey(records, context, idOf(key));
     return 0;
   }
   const set = new SortedSet(records, context, undefined);

@@ -1,6 +1,6 @@
 /** A consumer group: its read position, its consumers, and their unacknowledged entries (RECORDS.md). */
 import { ByteReader, ByteWriter, ON_HEAP_BYTES } from "../../../core/bytes.ts";
-import { numberedId } from "../../engine/draft.ts";
+import { numberedId } from "../../engine/record-ids.ts";
 import { EMPTY } from "../../engine/keys.ts";
 import { LONG_MAX } from "../../engine/numbers.ts";
 import { refuse } from "../../engine/refusal.ts";

@@ -1,5 +1,6 @@
 /** The id of an entry, `milliseconds-sequence`, as one number of 128 bits. */
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
+import { parseInteger } from "../../engine/numbers.ts";
 import { refuse } from "../../engine/refusal.ts";
 
 export type Id = bigint;
@@ -9,6 +10,7 @@ export const LAST_SEQUENCE = (1n << 64n) - 1n;
 export const LAST_ID: Id = (1n << 128n) - 1n;
 
 const MAX_TEXT_BYTES = 127;
+const DASH = 0x2d;
 const FORM = /^[ \t-\r]*\+?(\d+)(?:-[ \t-\r]*\+?(\d+))?$/;
 const INVALID = "Invalid stream ID specified as stream command argument";
 
@@ -22,11 +24,24 @@ export const isSign = (arg: Uint8Array, sign: string): boolean =>
 
 /** `sequence` stands in for one that is left out. */
 export function parseId(arg: Uint8Array, sequence = 0n): Id | undefined {
+  const plain = parsePlainId(arg);
+  if (plain !== undefined) return plain;
   const parts = arg.length > MAX_TEXT_BYTES ? null : FORM.exec(binaryString(arg));
   if (parts === null) return undefined;
   const high = BigInt(parts[1]!);
   const low = BigInt(parts[2] ?? sequence);
   return high > LAST_SEQUENCE || low > LAST_SEQUENCE ? undefined : (high << 64n) | low;
+}
+
+/** An id as replies show it, if both of its parts are safe integers. */
+function parsePlainId(arg: Uint8Array): Id | undefined {
+  let dash = 0;
+  while (dash < arg.length && arg[dash] !== DASH) dash++;
+  if (dash === arg.length || arg[dash + 1] === DASH) return undefined;
+  const high = parseInteger(arg, 0, dash);
+  const low = parseInteger(arg, dash + 1);
+  if (typeof high !== "number" || typeof low !== "number") return undefined;
+  return (BigInt(high) << 64n) | BigInt(low);
 }
 
 export const idArg = (arg: Uint8Array, sequence = 0n): Id => parseId(arg, sequence) ?? refuse(INVALID);
@@ -46,14 +61,23 @@ export function boundArg(arg: Uint8Array, side: "start" | "end"): Id {
 const scratch = new Uint8Array(ID_BYTES);
 const halves = new DataView(scratch.buffer);
 
-/** Sorts as the id does. */
+const ZERO_ID = new Uint8Array(ID_BYTES);
+/** Commands need the same id for several trees in a row. */
+const encoded: { id: Id; bytes: Uint8Array } = { id: 0n, bytes: ZERO_ID };
+
+/** Sorts as the id does. The result may be shared, and must not be changed. */
 export function encodeId(id: Id): Uint8Array {
+  if (id === 0n) return ZERO_ID;
+  if (id === encoded.id) return encoded.bytes;
   halves.setBigUint64(0, id >> 64n);
   halves.setBigUint64(8, id);
-  return scratch.slice();
+  const bytes = new Uint8Array(ID_BYTES);
+  for (let i = 0; i < ID_BYTES; i++) bytes[i] = scratch[i]!;
+  encoded.id = id;
+  return (encoded.bytes = bytes);
 }
 
-export function decodeId(bytes: Uint8Array): Id {
-  scratch.set(bytes);
+export function decodeId(bytes: Uint8Array, at = 0): Id {
+  for (let i = 0; i < ID_BYTES; i++) scratch[i] = bytes[at + i]!;
   return (halves.getBigUint64(0) << 64n) | halves.getBigUint64(8);
 }

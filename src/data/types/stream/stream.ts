@@ -1,6 +1,6 @@
 /** A stream as one command sees it (RECORDS.md). Changes reach the shard with `Streams.save`. */
 import { TYPES } from "../../../api/types/table.ts";
-import { binaryString, ByteReader, ByteWriter, ON_HEAP_BYTES } from "../../../core/bytes.ts";
+import { ByteReader, ByteWriter, ON_HEAP_BYTES } from "../../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import type { Args } from "../../engine/contract.ts";
@@ -9,9 +9,11 @@ import { draftOf, findCollection, MAX_ELEMENTS } from "../../engine/elements.ts"
 import { COUNT_TOO_LARGE } from "../../engine/failures.ts";
 import { type Header, newCollectionHeader, withCount } from "../../engine/header.ts";
 import { findKeyToReplace, storeCollection, storeKey, storeKeyQuietly } from "../../engine/keys.ts";
+import { idOf } from "../../engine/record-ids.ts";
 import { REDIS_8_VERSION } from "../../engine/redis-8.ts";
 import { refuse } from "../../engine/refusal.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
+import { restOf } from "../../engine/slab.ts";
 import { Tree } from "../../engine/tree/tree.ts";
 import type { Work } from "../../engine/work.ts";
 import type { FirstBlock } from "./blocks.ts";
@@ -22,6 +24,9 @@ export const STREAM = TYPES.stream.code;
 
 const SUMMARY = "S";
 const MAX_STREAM_REPLY_BYTES = 64 * 1024 * 1024;
+
+/** Entries are copied into their tree, so they can share a buffer. */
+const entryWriter = new ByteWriter(4096, { slabs: true });
 
 /** Clients can set counters to anything, and replies hold safe integers. */
 export const incremented = (counter: number): number => Math.min(counter + 1, Number.MAX_SAFE_INTEGER);
@@ -44,7 +49,7 @@ export class Streams {
 
   /** A missing key is an empty stream. */
   find(key: Uint8Array): Stream | Failure {
-    const name = binaryString(key);
+    const name = idOf(key);
     const header = findCollection(this.records, this.context, name, STREAM);
     if (header instanceof Failure) return header;
     const stream = this.#opened.get(name) ?? new Stream(this, header);
@@ -97,9 +102,10 @@ export class Stream {
     this.header = header;
     this.draft = draftOf(command.records, command.context, header);
     if (header === undefined) return;
-    const reader = new ByteReader(this.draft.get(SUMMARY));
-    this.lastId = decodeId(reader.raw(ID_BYTES));
-    this.maxDeletedId = decodeId(reader.raw(ID_BYTES));
+    const summary = this.draft.get(SUMMARY);
+    this.lastId = decodeId(summary);
+    this.maxDeletedId = decodeId(summary, ID_BYTES);
+    const reader = new ByteReader(restOf(summary, 2 * ID_BYTES));
     this.entriesAdded = reader.varint();
     this.#lastNumber = reader.varint();
     if (reader.remaining > 0)
@@ -153,13 +159,13 @@ export class Stream {
   }
 
   append(id: Id, fields: Args): void {
-    const writer = new ByteWriter(ON_HEAP_BYTES);
-    for (const word of fields) writer.bytes(word);
-    if (writer.length > this.command.context.maxValueBytes) refuse("Elements are too large to be stored");
+    for (const word of fields) entryWriter.bytes(word);
+    const entry = entryWriter.finish();
+    if (entry.length > this.command.context.maxValueBytes) refuse("Elements are too large to be stored");
     this.lastId = id;
     this.entriesAdded = incremented(this.entriesAdded);
     this.storeSummary();
-    this.entries.set(encodeId(id), writer.finish());
+    this.entries.set(encodeId(id), entry);
   }
 
   /** Deletes an entry as XDEL does, and returns whether it was there. Call `storeSummary` afterwards. */
